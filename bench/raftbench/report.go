@@ -15,9 +15,9 @@ import (
 
 // reportWriters maps each value of --format to the function that writes it.
 var reportWriters = map[string]func(io.Writer, []*report.Report) error{
-	"text":     func(w io.Writer, reports []*report.Report) error { return report.WriteText(w, reports...) },
-	"html":     func(w io.Writer, reports []*report.Report) error { return reports[0].WriteHTML(w) },
-	"markdown": report.WriteMarkdown,
+	"text":     func(w io.Writer, r []*report.Report) error { return report.Digest(r...).WriteText(w) },
+	"html":     func(w io.Writer, r []*report.Report) error { return report.Page(r[0]).WriteHTML(w) },
+	"markdown": func(w io.Writer, r []*report.Report) error { return report.Digest(r...).WriteMarkdown(w) },
 	"json":     report.WriteJSON,
 	"go":       report.WriteGo,
 }

@@ -138,7 +138,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 	}
 	saveErr := r.Save()
 	f.linkLatest(cmd.ErrOrStderr(), dir)
-	writeErr := report.WriteText(cmd.OutOrStdout(), r)
+	writeErr := report.Digest(r).WriteText(cmd.OutOrStdout())
 	if errors.Is(writeErr, syscall.EPIPE) { // the run directory also holds the report
 		writeErr = nil
 	}

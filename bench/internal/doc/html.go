@@ -22,10 +22,10 @@ var Stylesheet string
 // templates has the template "page", and one for each type of block, under the name of that type.
 var templates = template.New("page")
 
-func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to each other
+func init() { //nolint:gochecknoinits // the templates and HTML refer to each other
 	template.Must(templates.Funcs(template.FuncMap{
-		"one":         blocksHTML,
-		"all":         func(blocks []Block) (template.HTML, error) { return blocksHTML(blocks...) },
+		"one":         HTML,
+		"all":         func(blocks []Block) (template.HTML, error) { return HTML(blocks...) },
 		"shown":       func(blocks []Block) []Block { return shown(blocks, Full) },
 		"stylesheet":  func() template.CSS { return template.CSS(Stylesheet) }, //nolint:gosec // embedded
 		"splitAtLink": splitAtLink,
@@ -37,19 +37,10 @@ func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to e
 
 // WriteHTML writes the full form of the document as one self-contained page without scripts. If it
 // fails, part of the page may have been written.
-func (d Document) WriteHTML(w io.Writer) error {
-	var sections []Section
-	for _, s := range d.Sections {
-		if !s.isEmpty(Full) {
-			sections = append(sections, s)
-		}
-	}
-	d.Sections = sections
-	return templates.Execute(w, d)
-}
+func (d Document) WriteHTML(w io.Writer) error { return templates.Execute(w, d) }
 
-// blocksHTML renders some blocks, each with the template of its type.
-func blocksHTML(blocks ...Block) (template.HTML, error) {
+// HTML renders the full form of some blocks, for use within a page.
+func HTML(blocks ...Block) (template.HTML, error) {
 	var out strings.Builder
 	for _, b := range shown(blocks, Full) {
 		if err := templates.ExecuteTemplate(&out, reflect.TypeOf(b).Name(), b); err != nil {

@@ -63,7 +63,7 @@ func TestDotPlot(t *testing.T) {
 	groups := r.measuredVariants(true).Groups
 	require.Len(t, groups, 2)
 	assert.Equal(t, "link-delay=0s link-bandwidth=0 (unlimited)", groups[0].Title)
-	assert.Len(t, r.referenceVariants().Groups, 1)
+	assert.Len(t, referencesTable(r).Groups, 1)
 
 	for _, group := range groups {
 		require.NotNil(t, group.Plot)

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
@@ -152,6 +153,16 @@ func (c cell) plainText() string {
 		return c.Text + fewSamplesMark
 	}
 	return cmp.Or(c.Text, doc.Missing)
+}
+
+// styled returns the cell for a page.
+func (c cell) styled() doc.Cell {
+	tone, isProse := strings.CutSuffix(c.Class, "note")
+	out := doc.Cell{Text: c.Text, Range: c.Range, Tone: doc.Tone(strings.TrimSpace(tone)), Prose: isProse}
+	if c.FewSamples {
+		out.Tone = doc.Faint
+	}
+	return out
 }
 
 // cell formats a variant's value for the column.

@@ -169,23 +169,23 @@ func (r *Report) terminalCurves() []analysis.Curve {
 	return curves
 }
 
-// writeCurves writes the table of each curve for the terminal. shown are the tables before them.
-func (r *Report) writeCurves(b *strings.Builder, shown []doc.Table) {
+// curveTablesSection has a table for each curve that the brief report shows.
+func curveTablesSection(r *Report, maxVariants int) doc.Section {
+	var blocks []doc.Block
 	curves := r.terminalCurves()
 	if omitted := len(r.Summary.Curves) - len(curves); omitted > 0 {
-		writeParagraph(b, "", "The HTML report has "+humanize.Plural(omitted, "curve")+".")
+		blocks = doc.Paragraphs(referToPage(omitted, "curve"))
 	}
 	fewSamples := false
 	for i := range curves {
-		b.WriteString("\n")
-		t := r.curveTable(&curves[i])
-		writeTable(b, t)
+		blocks = append(blocks, doc.Section{Blocks: []doc.Block{r.curveTable(&curves[i])}})
 		fewSamples = fewSamples || r.hasFewSamples(&curves[i])
 	}
 	explainsMark := func(t doc.Table) bool { return slices.Contains(t.Notes, fewSamplesNote) }
-	if fewSamples && !slices.ContainsFunc(shown, explainsMark) {
-		writeParagraph(b, "", fewSamplesNote)
+	if fewSamples && !slices.ContainsFunc(r.resultTables(maxVariants), explainsMark) {
+		blocks = append(blocks, doc.Paragraph{Text: fewSamplesNote})
 	}
+	return doc.InBrief(blocks...)
 }
 
 // hasFewSamples reports whether a percentile of a curve rests on too few samples.

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/results"
 )
 
@@ -102,9 +103,10 @@ func TestCurveChart(t *testing.T) {
 	r := curveReport()
 	sections := r.curveSections(false)
 	require.Len(t, sections, 1)
-	require.Len(t, sections[0].Charts, 4)
-	assert.NotContains(t, sections[0].Charts[0].Caption, "Too few samples")
-	assert.Contains(t, sections[0].Charts[1].Caption, "Too few samples", "p99 of about 100 operations")
+	charts := chartsOf(sections[0].Blocks)
+	require.Len(t, charts, 4)
+	assert.NotContains(t, charts[0].Caption, "Too few samples")
+	assert.Contains(t, charts[1].Caption, "Too few samples", "p99 of about 100 operations")
 	assert.Contains(t, renderHTML(t, r), ">chunk-size, log scale</text>")
 
 	curve := &r.Summary.Curves[0]
@@ -132,4 +134,20 @@ func TestPageCollapsesSideCurves(t *testing.T) {
 	page := renderHTML(t, topologyReport())
 	assert.Regexp(t, `(?s)id="variants".*<summary>Curves \(\d\)</summary>\s*<section [^>]+-curve-1">`, page)
 	assert.NotContains(t, renderHTML(t, curveReport()), "<summary>Curves")
+}
+
+// chartsOf returns the charts among some blocks, including those that are folded away.
+func chartsOf(blocks []doc.Block) []*chart.Chart {
+	var charts []*chart.Chart
+	for _, b := range blocks {
+		switch b := b.(type) {
+		case doc.Fold:
+			charts = append(charts, chartsOf(b.Blocks)...)
+		case doc.Charts:
+			for _, figure := range b {
+				charts = append(charts, figure.(*chart.Chart))
+			}
+		}
+	}
+	return charts
 }

@@ -7,33 +7,15 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
-// curveSection is a curve on the page, with one chart per metric.
-type curveSection struct {
-	ID     string
-	Title  string
-	Notes  []string
-	Charts []*chart.Chart
-}
-
-// numMainCharts is the number of a curve's charts that are visible at first.
-const numMainCharts = 2
-
-// MainCharts returns the charts of the most important metrics.
-func (s curveSection) MainCharts() []*chart.Chart {
-	return s.Charts[:min(len(s.Charts), numMainCharts)]
-}
-
-// MoreCharts returns the other charts.
-func (s curveSection) MoreCharts() []*chart.Chart { return s.Charts[len(s.MainCharts()):] }
-
 // curveSections returns the curves that have something to draw, and that are side curves or not.
-func (r *Report) curveSections(side bool) []curveSection {
-	var sections []curveSection
+func (r *Report) curveSections(side bool) []doc.Section {
+	var sections []doc.Section
 	hasLoadChart := r.mainChart() != nil
 	for i := range r.Summary.Curves {
 		c := &r.Summary.Curves[i]
@@ -41,21 +23,21 @@ func (r *Report) curveSections(side bool) []curveSection {
 		if isSide := r.isSideCurve(c) || isInLoadChart; isSide != side {
 			continue
 		}
-		id := r.elementID(fmt.Sprint("curve-", i+1))
-		section := curveSection{ID: id, Title: r.curveTitle(c), Notes: r.explainCurve(c)}
-		if text := concludeCurve(c); text != "" {
-			section.Notes = slices.Insert(section.Notes, 0, text)
-		}
+		var charts []*chart.Chart
 		for _, metric := range c.Metrics {
 			if plot := curveChart(c, columnOf(metric)); plot != nil {
 				if r.hasFewSamplesOf(c, metric) {
 					plot.AddCaption("Too few samples for a reliable percentile.")
 				}
-				section.Charts = append(section.Charts, plot)
+				charts = append(charts, plot)
 			}
 		}
-		if len(section.Charts) > 0 {
-			sections = append(sections, section)
+		if len(charts) > 0 {
+			sections = append(sections, doc.Section{
+				ID:     elementID(r.Run, fmt.Sprint("curve-", i+1)),
+				Title:  r.curveTitle(c),
+				Blocks: slices.Concat(doc.Paragraphs(concludeCurve(c)), doc.Paragraphs(r.explainCurve(c)...), curveCharts(charts)),
+			})
 		}
 	}
 	return sections

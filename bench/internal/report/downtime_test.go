@@ -2,7 +2,6 @@ package report
 
 import (
 	"html"
-	"io"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -33,7 +32,7 @@ func TestDowntimeByOperationType(t *testing.T) {
 	text := unwrap(renderText(t, r))
 	page := html.UnescapeString(renderHTML(t, r))
 	json := renderJSON(t, r)
-	markdown := unwrap(render(t, func(w io.Writer) error { return WriteMarkdown(w, []*Report{r}) }))
+	markdown := unwrap(render(t, Digest(r).WriteMarkdown))
 	for _, output := range []string{text, page, json, markdown} {
 		assert.Contains(t, output, "Downtime after the leader was killed: "+downtime+".")
 		assert.NotContains(t, output, "did not record")

@@ -58,14 +58,14 @@ func measuredBuild(env results.Environment) process.Build {
 
 // formatBuild names the measured build, as in "raftlab 0.1.0 (45fe45a467fc)".
 func formatBuild(env results.Environment) string {
-	return phrase.Join(" ", "raftlab", doc.Sanitize(measuredBuild(env).Label()))
+	return phrase.Join(" ", "raftlab", measuredBuild(env).Label())
 }
 
 // shortCommit returns the abbreviated commit of the measured build.
 func shortCommit(env results.Environment) string { return measuredBuild(env).Revision() }
 
 // environment identifies the run, and describes the machine and the build in full.
-func (r *Report) environment() []doc.Property {
+func environment(r *Report) []doc.Property {
 	run := []doc.Property{
 		{Name: "run", Value: r.Run.ID},
 		{Name: "reproduce with", Value: r.RerunCommand("--seed", strconv.FormatUint(r.Run.Seed, 10))},
@@ -74,12 +74,11 @@ func (r *Report) environment() []doc.Property {
 		value := fmt.Sprintf("%s (SHA-256 %s)", cmp.Or(file.Path, "built in"), file.SHA256)
 		run = append(run, doc.Property{Name: "file of target=" + file.Target, Value: value})
 	}
-	return append(run, r.machine()...)
+	return append(run, machine(r.Run.Environment)...)
 }
 
 // machine describes the machine and the build in full.
-func (r *Report) machine() []doc.Property {
-	env := r.Run.Environment
+func machine(env results.Environment) []doc.Property {
 	race := "off"
 	if env.Race {
 		race = "on, so the results are not representative"
@@ -112,7 +111,7 @@ func serverNotes(reports []*Report) []string {
 	var notes []string
 	for _, r := range reports {
 		for _, note := range r.Run.ServerNotes {
-			if note = doc.Sanitize(strings.TrimSuffix(note, ".")) + "."; !slices.Contains(notes, note) {
+			if note = strings.TrimSuffix(note, ".") + "."; !slices.Contains(notes, note) {
 				notes = append(notes, note)
 			}
 		}
@@ -206,3 +205,6 @@ func uptimeNote(reports []*Report) string {
 	}
 	return "Server uptime was " + uptime + " when trials ended, so rarer periodic work is not captured."
 }
+
+// timeLayout is the format of all timestamps.
+const timeLayout = "2006-01-02 15:04 UTC"

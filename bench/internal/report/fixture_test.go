@@ -38,12 +38,12 @@ func render(t *testing.T, write func(io.Writer) error) string {
 
 func renderText(t *testing.T, reports ...*Report) string {
 	t.Helper()
-	return render(t, func(w io.Writer) error { return WriteText(w, reports...) })
+	return render(t, Digest(reports...).WriteText)
 }
 
 func renderHTML(t *testing.T, r *Report) string {
 	t.Helper()
-	return render(t, r.WriteHTML)
+	return render(t, Page(r).WriteHTML)
 }
 
 func renderJSON(t *testing.T, r *Report) string {

@@ -175,3 +175,13 @@ func formatPreciseDelta(ratio stats.Estimate) string {
 	}
 	return fmt.Sprintf("%s [%s, %s]", percent(ratio.Center), percent(ratio.Lo), percent(ratio.Hi))
 }
+
+// loadsSection shows loadsTable on the page.
+func (r *Report) loadsSection() doc.Section {
+	if r.Summary.Loads == nil {
+		return doc.Section{}
+	}
+	t := r.loadsTable()
+	t.Title = ""
+	return doc.Section{ID: "loads", Title: "Change by load", Detail: doc.Full, Blocks: []doc.Block{t}}
+}

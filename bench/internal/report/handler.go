@@ -165,11 +165,21 @@ func serveReport(w http.ResponseWriter, root, name string) {
 		return
 	}
 	if r.Progress == nil {
-		serveTemplate(w, "page.gohtml", r)
+		servePage(w, Page(r))
 		return
 	}
 	w.Header().Set("Refresh", "2")
-	serveTemplate(w, "running.gohtml", r)
+	page := ProgressPage(r)
+	page.Preface = []doc.Block{doc.Paragraph{
+		Text: "All runs · " + r.Run.Experiment.Name, Tone: doc.Soft, Link: "../../", LinkText: "All runs",
+	}}
+	servePage(w, page)
+}
+
+// servePage writes a page. An error truncates it, since the status has been sent by then.
+func servePage(w http.ResponseWriter, page doc.Document) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	_ = page.WriteHTML(w)
 }
 
 func isRegularFile(path string) bool {

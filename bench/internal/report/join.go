@@ -11,10 +11,10 @@ import (
 var joinMetrics = []string{results.MetricJoinBytes, results.MetricJoinKeys}
 
 // joinTable returns the catch-up of up to maxVariants variants with a joining node as a table for the
-// terminal, whose main table has no room for it. It returns nil if there are none.
-func (r *Report) joinTable(maxVariants int) *doc.Table {
+// brief report, whose main table has no room for it. It is empty if there are none.
+func joinTable(r *Report, maxVariants int) doc.Table {
 	metrics := append([]string{results.MetricCatchUp}, joinMetrics...)
-	t := &doc.Table{Title: "Catch-up of the joining node", Columns: doc.TextColumns("variant")}
+	t := doc.Table{Title: "Catch-up of the joining node", Columns: doc.TextColumns("variant")}
 	for _, metric := range metrics {
 		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
 	}
@@ -37,7 +37,7 @@ func (r *Report) joinTable(maxVariants int) *doc.Table {
 		}
 	}
 	if variants == 0 {
-		return nil
+		return doc.Table{}
 	}
 	t.Fit(len(t.Columns))
 	return t

@@ -245,7 +245,7 @@ func TestChartsFollowTheRules(t *testing.T) {
 	} {
 		charts := slices.Concat(r.timelineCharts(), r.leadingCharts(), r.timeSeriesCharts("v01"))
 		for _, section := range slices.Concat(r.curveSections(false), r.curveSections(true)) {
-			charts = append(charts, section.Charts...)
+			charts = append(charts, chartsOf(section.Blocks)...)
 			assert.Contains(t, section.ID, r.Run.ID, "several runs can share a page")
 		}
 		for _, c := range charts {

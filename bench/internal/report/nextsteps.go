@@ -16,23 +16,41 @@ import (
 	"raftlab/internal/cli"
 )
 
+// nextStepsSection suggests commands to run next. A page also has what it takes to reproduce its run.
+func nextStepsSection(reports []*Report) doc.Section {
+	r := reports[0]
+	steps := nextSteps(reports...)
+	fold := func(title string, content doc.Block) doc.Fold {
+		return doc.Fold{Title: title, Blocks: []doc.Block{content}}
+	}
+	return doc.Section{ID: "next", Title: "Next steps", Blocks: []doc.Block{
+		doc.InBrief(doc.Commands{Items: slices.Concat(viewSteps(reports), profileSteps(reports), steps)}),
+		doc.InFull(
+			doc.Commands{Items: steps},
+			fold("Experiment definition", doc.Code(r.Run.Experiment.Source)),
+			fold("Machine and build", doc.Properties{Layout: doc.Definitions, Items: environment(r)}),
+			fold("Best settings as Go code", doc.Code(goCode(r))),
+		),
+	}}
+}
+
 // viewSteps says how to get from the terminal to the HTML report. It returns nil if the run did not
 // record its command line.
-func viewSteps(reports []*Report) []doc.Property {
+func viewSteps(reports []*Report) []doc.Command {
 	first := reports[0]
 	if len(first.Run.Command) == 0 {
 		return nil
 	}
-	var steps []doc.Property
+	var steps []doc.Command
 	page := filepath.Join(first.Dir, HTMLFile)
 	if _, err := os.Stat(page); err == nil { // a run that was killed has no page
 		location := cli.ShellQuote(page)
 		if len(reports) > 1 {
 			location = HTMLFile + " in each run directory"
 		}
-		steps = append(steps, doc.Property{Name: "Open the HTML report", Value: location})
+		steps = append(steps, doc.Command{Purpose: "Open the HTML report", Line: location})
 	}
-	return append(steps, doc.Property{Name: "Browse all runs", Value: cli.ShellQuote(first.Run.Command[0]) + " view"})
+	return append(steps, doc.Command{Purpose: "Browse all runs", Line: cli.ShellQuote(first.Run.Command[0]) + " view"})
 }
 
 // minSuggestedGateRepetitions is the number of repetitions with which a regression gate can rule out
@@ -41,14 +59,14 @@ const minSuggestedGateRepetitions = 32
 
 // nextSteps suggests commands to run next. It returns nil if the run did not record its command
 // line.
-func nextSteps(reports ...*Report) []doc.Property {
+func nextSteps(reports ...*Report) []doc.Command {
 	first := reports[0]
 	if len(first.Run.Command) == 0 {
 		return nil
 	}
 	program := cli.ShellQuote(first.Run.Command[0])
 
-	var steps []doc.Property
+	var steps []doc.Command
 	for i, r := range reports {
 		if !slices.ContainsFunc(r.Summary.Results, r.needsMoreRepetitions) {
 			continue
@@ -65,7 +83,7 @@ func nextSteps(reports ...*Report) []doc.Property {
 		if len(reports) > 1 {
 			name += fmt.Sprintf(" of experiment %d", i+1)
 		}
-		steps = append(steps, doc.Property{Name: name, Value: r.RerunCommand("--repetitions", strconv.Itoa(repetitions))})
+		steps = append(steps, doc.Command{Purpose: name, Line: r.RerunCommand("--repetitions", strconv.Itoa(repetitions))})
 	}
 
 	if len(reports) == 1 {
@@ -76,10 +94,10 @@ func nextSteps(reports ...*Report) []doc.Property {
 		best, _ := first.bestVariants()
 		if code, _ := experiment.GoCode(best...); code != "" {
 			command := program + " report " + cli.ShellQuote(first.Dir) + " --format go"
-			steps = append(steps, doc.Property{Name: "Print the settings as Go code", Value: command})
+			steps = append(steps, doc.Command{Purpose: "Print the settings as Go code", Line: command})
 		}
 	}
-	return append(steps, doc.Property{Name: "List other experiments", Value: program + " list"})
+	return append(steps, doc.Command{Purpose: "List other experiments", Line: program + " list"})
 }
 
 // needsMoreRepetitions reports whether narrower intervals could change a result.

@@ -12,10 +12,18 @@ import (
 	"raftlab/bench/internal/results"
 )
 
+// operationsSection breaks the results of mixed loads down by operation type.
+func operationsSection(r *Report, maxVariants int) doc.Section {
+	return doc.Section{ID: "operations", Title: sectionOperations, Attached: true, Blocks: []doc.Block{
+		doc.InBrief(operationsTable(r, maxVariants)),
+		doc.InFull(operationsTable(r, len(r.Run.Variants))),
+	}}
+}
+
 // operationsTable has a row for each operation type of each variant with a mixed load, under the
 // name of the variant. If there are more than maxVariants such variants, it shows those with the
-// highest p99. It returns nil if there are none.
-func (r *Report) operationsTable(maxVariants int) *doc.Table {
+// highest p99. It is empty if there are none.
+func operationsTable(r *Report, maxVariants int) doc.Table {
 	measured := r.Run.MeasuredVariants()
 	var mixed []*analysis.VariantSummary
 	for _, variant := range measured {
@@ -24,12 +32,11 @@ func (r *Report) operationsTable(maxVariants int) *doc.Table {
 		}
 	}
 	if len(mixed) == 0 {
-		return nil
+		return doc.Table{}
 	}
 
 	percentiles := []string{"p50", "p99", "max"}
-	t := &doc.Table{
-		Title: sectionOperations,
+	t := doc.Table{
 		Columns: slices.Concat(
 			doc.TextColumns("op"),
 			doc.NumberColumns("downtime", "ops/s", "errors"),

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -300,9 +301,7 @@ func TestHistogramTable(t *testing.T) {
 		table := histogramTable(&analysis.VariantSummary{Latency: logNormalHistogram(test.median, test.sigma)})
 		assert.LessOrEqual(t, len(table.Rows), maxHistogramRows)
 		assert.Equal(t, "100.00%", table.Rows[len(table.Rows)-1][2])
-		var b strings.Builder
-		writeTable(&b, table)
-		assert.Contains(t, unwrap(b.String()), test.want)
+		assert.Contains(t, unwrap(doc.Document{Intro: []doc.Block{table}}.Text()), test.want)
 	}
 	assert.Empty(t, histogramTable(&analysis.VariantSummary{}).Rows)
 }

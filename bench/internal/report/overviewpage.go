@@ -118,11 +118,11 @@ func (o *Overview) leaderCPU() (total, byLayer string) {
 }
 
 // chunkSections returns the sections of the run's curves, under titles that a newcomer can read.
-func (r *Report) chunkSections() []curveSection {
+func (r *Report) chunkSections() []doc.Section {
 	sections := r.curveSections(false)
 	for i := range r.Summary.Curves {
 		c := &r.Summary.Curves[i]
-		if j := slices.IndexFunc(sections, func(s curveSection) bool { return s.Title == r.curveTitle(c) }); j >= 0 {
+		if j := slices.IndexFunc(sections, func(s doc.Section) bool { return s.Title == r.curveTitle(c) }); j >= 0 {
 			name, conditions := describeTransfer(&r.Variant(c.Points[0].Variant).Variant)
 			sections[j].Title = fmt.Sprintf("Chunk size, %s: %s", name, conditions)
 		}
@@ -131,13 +131,13 @@ func (r *Report) chunkSections() []curveSection {
 }
 
 // profileSections returns the profiles of small values, and then those of large ones.
-func (o *Overview) profileSections() []*profileSection {
-	var sections []*profileSection
+func (o *Overview) profileSections() []doc.Section {
+	var sections []doc.Section
 	add := func(r *Report, subject string) {
 		if r == nil {
 			return
 		}
-		if section := r.profileSection(); section != nil {
+		if section := profilesSection(r); section.Title != "" {
 			section.Title += " with " + subject
 			sections = append(sections, section)
 		}

@@ -5,9 +5,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
@@ -243,3 +245,42 @@ func (o *Overview) paths() []doc.Property {
 	}
 	return paths
 }
+
+// indent precedes every line below a heading.
+const indent = "  "
+
+// Marks at the start of a paragraph.
+const (
+	markViolation = "!!"
+	markWarning   = "!"
+	markPassed    = "✓"
+)
+
+// writeCodeBlock writes text as an indented Markdown code block.
+func writeCodeBlock(w io.Writer, text string) error {
+	const newline = "\n    "
+	_, err := io.WriteString(w, newline+strings.ReplaceAll(strings.TrimSpace(text), "\n", newline)+"\n")
+	return err
+}
+
+// writeWrapped writes text after a prefix, and wraps it at textWidth. Continuation lines are
+// indented by the width of the prefix.
+func writeWrapped(b *strings.Builder, prefix, text string) {
+	line := prefix
+	for i, word := range unbreakable.FindAllString(text, -1) {
+		switch {
+		case i == 0:
+			line += word
+		case utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) <= doc.TextWidth:
+			line += " " + word
+		default:
+			b.WriteString(line + "\n")
+			line = strings.Repeat(" ", utf8.RuneCountInString(prefix)) + word
+		}
+	}
+	b.WriteString(strings.TrimRight(line, " ") + "\n")
+}
+
+// unbreakable matches the units that line wrapping keeps together: an interval such as
+// [-88%, -85%], a number with its unit, or else a word.
+var unbreakable = regexp.MustCompile(`\[[^\[\]]{1,24}\]\S*|\S*\d (?:[nµm]?s|ops/s|MB/s|[KMG]iB)\b\S*|\S+`)

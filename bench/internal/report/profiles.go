@@ -39,65 +39,51 @@ var layerNames = map[results.Layer]string{
 
 func layerName(layer string) string { return cmp.Or(layerNames[results.Layer(layer)], layer) }
 
-// profileSection is the part of a page that says where the leader's CPU time goes. The template
-// "profiles" renders it.
-type profileSection struct {
-	ID          string // unique among the runs of a page
-	Title       string
-	Conclusions []string
-	Warnings    []string
-	Tables      []doc.Table // the CPU time by layer, and the functions that changed
-	Leaders     []topFunctions
-	Commands    []doc.Property
-}
-
-// topFunctions lists the top functions of one variant's leader.
-type topFunctions struct {
-	Title  string
-	Tables []doc.Table
-}
-
-// profileSection returns nil if the run has no profile trials.
-func (r *Report) profileSection() *profileSection {
+// profilesSection says on the page where the leader's CPU time goes. It is empty if the run has no
+// profile trials.
+func profilesSection(r *Report) doc.Section {
 	p := r.Summary.Profiles
 	if p == nil {
-		return nil
+		return doc.Section{}
 	}
-	section := &profileSection{
-		ID:       "run-" + r.Run.ID + "-profiles",
-		Title:    "Where the leader's CPU time goes",
-		Warnings: r.profileWarnings(),
+	section := doc.Section{
+		ID:     "run-" + r.Run.ID + "-profiles",
+		Title:  "Where the leader's CPU time goes",
+		Detail: doc.Full,
+		Blocks: []doc.Block{doc.Note{Severity: doc.Warning, Items: profileWarnings(r)}},
 	}
 	if len(p.Leaders) == 0 {
 		return section
 	}
-	section.Conclusions = r.concludeProfiles()
-	section.Tables = []doc.Table{r.layersTable()}
+	blocks := slices.Concat(doc.Paragraphs(concludeProfiles(r)...), section.Blocks, []doc.Block{layersTable(r)})
 	if p.Change != nil && len(p.Change.Functions) > 0 {
-		section.Tables = append(section.Tables, r.changedFunctionsTable())
+		blocks = append(blocks, changedFunctionsTable(r))
 	}
-	for _, leader := range p.Leaders {
-		name := r.profileName(leader.Variant)
-		section.Leaders = append(section.Leaders, topFunctions{
+	commands := doc.Commands{Title: "Open in pprof"}
+	for i, leader := range p.Leaders {
+		name := profileName(r, leader.Variant)
+		blocks = append(blocks, doc.Fold{
 			Title: fmt.Sprintf("Top functions of %s (%d samples in %s)",
 				name, leader.Samples, humanize.Seconds(math.Round(leader.DurationS))),
-			Tables: []doc.Table{
+			Open: i == 0,
+			Blocks: []doc.Block{doc.Columns{Wide: true, Blocks: []doc.Block{
 				functionsTable("Flat: in the function itself", leader.Flat, p.Unit),
 				functionsTable("Cumulative: including callees, without wrappers", leader.Cumulative, p.Unit),
-			},
+			}}},
 		})
-		if command := r.pprofCommand(leader.Variant); command != "" {
-			section.Commands = append(section.Commands, doc.Property{Name: name, Value: command})
+		if command := pprofCommand(r, leader.Variant); command != "" {
+			commands.Items = append(commands.Items, doc.Command{Purpose: name, Line: command})
 		}
 	}
-	if command := r.diffCommand(); command != "" {
-		section.Commands = append(section.Commands, doc.Property{Name: "difference per " + string(p.Unit), Value: command})
+	if command := diffCommand(r.Dir, p); command != "" {
+		commands.Items = append(commands.Items, doc.Command{Purpose: "difference per " + string(p.Unit), Line: command})
 	}
+	section.Blocks = append(blocks, commands)
 	return section
 }
 
 // profileName names a profiled variant by what distinguishes it from those it is compared with.
-func (r *Report) profileName(id string) string {
+func profileName(r *Report, id string) string {
 	v := r.Variant(id)
 	leaders := r.Summary.Profiles.Leaders
 	switch {
@@ -112,7 +98,7 @@ func (r *Report) profileName(id string) string {
 
 // profileConditions lists the conditions under which the first variant was profiled, if the run has
 // several sets of them.
-func (r *Report) profileConditions() string {
+func profileConditions(r *Report) string {
 	for _, result := range r.Summary.Results {
 		if len(r.Summary.Results) > 1 && slices.Contains(result.Variants, r.Summary.Profiles.Leaders[0].Variant) {
 			return r.FormatConditions(result.Conditions)
@@ -122,7 +108,7 @@ func (r *Report) profileConditions() string {
 }
 
 // concludeProfiles says where the first leader's CPU time goes, and what differs in the second.
-func (r *Report) concludeProfiles() []string {
+func concludeProfiles(r *Report) []string {
 	const maxLayers = 3
 	p := r.Summary.Profiles
 	first := &p.Leaders[0]
@@ -134,8 +120,8 @@ func (r *Report) concludeProfiles() []string {
 	for _, layer := range first.Layers[:min(len(first.Layers), maxLayers)] {
 		layers = append(layers, humanize.Percent(layer.Share)+" in "+layerName(layer.Name))
 	}
-	name := r.profileName(first.Variant)
-	if conditions := r.profileConditions(); conditions != "" {
+	name := profileName(r, first.Variant)
+	if conditions := profileConditions(r); conditions != "" {
 		name += " (" + conditions + ")"
 	}
 	conclusions := []string{fmt.Sprintf("With %s, %s uses %s of a core, or %s of CPU time per %s: %s.", name, subject,
@@ -145,7 +131,7 @@ func (r *Report) concludeProfiles() []string {
 	}
 
 	second := &p.Leaders[1]
-	text := fmt.Sprintf("With %s, it uses %s per %s (%s).", r.profileName(second.Variant),
+	text := fmt.Sprintf("With %s, it uses %s per %s (%s).", profileName(r, second.Variant),
 		humanize.Latency(second.CPUNs), p.Unit, phrase.Delta(stats.Estimate{Center: second.CPUNs / first.CPUNs}))
 	if i := slices.IndexFunc(p.Change.Layers, func(c analysis.CPUChange) bool { return c.ExceedsNoise }); i >= 0 {
 		c := p.Change.Layers[i]
@@ -157,7 +143,7 @@ func (r *Report) concludeProfiles() []string {
 }
 
 // profileWarnings lists the profiles that are missing, too short, or cover more than the leader.
-func (r *Report) profileWarnings() []string {
+func profileWarnings(r *Report) []string {
 	p := r.Summary.Profiles
 	if p == nil {
 		return nil
@@ -165,10 +151,10 @@ func (r *Report) profileWarnings() []string {
 	var warnings []string
 	for _, missing := range p.Missing {
 		warnings = append(warnings,
-			fmt.Sprintf("There is no CPU profile of the leader for %s: %s.", r.profileName(missing.Variant), missing.Reason))
+			fmt.Sprintf("There is no CPU profile of the leader for %s: %s.", profileName(r, missing.Variant), missing.Reason))
 	}
 	for _, leader := range p.Leaders {
-		name := r.profileName(leader.Variant)
+		name := profileName(r, leader.Variant)
 		if leader.FewSamples {
 			const margin = 1.2
 			needed := math.Ceil(margin * leader.DurationS * results.MinProfileSamples / float64(leader.Samples))
@@ -185,14 +171,14 @@ func (r *Report) profileWarnings() []string {
 }
 
 // layersTable splits the CPU time of the first two leaders by layer.
-func (r *Report) layersTable() doc.Table {
+func layersTable(r *Report) doc.Table {
 	p := r.Summary.Profiles
 	leaders := p.Leaders[:min(len(p.Leaders), 2)]
-	t := doc.Table{Title: "CPU time per " + string(p.Unit) + " by layer", Columns: doc.TextColumns("layer")}
+	t := doc.Table{Title: "CPU time per " + string(p.Unit) + " by layer", Columns: doc.TextColumns("layer"), Wrap: true}
 	total := []string{"total"}
 	var layers []string
 	for _, leader := range leaders {
-		t.Columns = append(t.Columns, doc.NumberColumns(r.profileName(leader.Variant), "share")...)
+		t.Columns = append(t.Columns, doc.NumberColumns(profileName(r, leader.Variant), "share")...)
 		total = append(total, formatCPUTime(leader.CPUNs, leaders[0].CPUNs), "100%")
 		for _, layer := range leader.Layers {
 			if !slices.Contains(layers, layer.Name) {
@@ -228,12 +214,13 @@ func (r *Report) layersTable() doc.Table {
 	return t
 }
 
-func (r *Report) changedFunctionsTable() doc.Table {
+func changedFunctionsTable(r *Report) doc.Table {
 	p := r.Summary.Profiles
 	t := doc.Table{
 		Title: "Functions that changed most: CPU time per " + string(p.Unit) + ", including callees",
+		Wrap:  true,
 		Columns: append(doc.TextColumns("function"),
-			doc.NumberColumns(r.profileName(p.Leaders[0].Variant), r.profileName(p.Leaders[1].Variant), "change")...),
+			doc.NumberColumns(profileName(r, p.Leaders[0].Variant), profileName(r, p.Leaders[1].Variant), "change")...),
 	}
 	scale := p.Leaders[0].CPUNs
 	for _, c := range p.Change.Functions {
@@ -244,7 +231,11 @@ func (r *Report) changedFunctionsTable() doc.Table {
 }
 
 func functionsTable(title string, functions []analysis.CPUShare, unit results.WorkUnit) doc.Table {
-	t := doc.Table{Title: title, Columns: append(doc.TextColumns("function"), doc.NumberColumns("share", "per "+string(unit))...)}
+	t := doc.Table{
+		Title:   title,
+		Columns: append(doc.TextColumns("function"), doc.NumberColumns("share", "per "+string(unit))...),
+		Wrap:    true,
+	}
 	for _, f := range functions {
 		t.AddRow(shortFunctionName(f.Name), humanize.Percent(f.Share), formatCPUTime(f.CPUNs, functions[0].CPUNs))
 	}
@@ -270,7 +261,7 @@ func shortFunctionName(name string) string {
 func formatCPUTime(ns, scaleNs float64) string {
 	switch {
 	case ns == 0:
-		return "–"
+		return doc.Missing
 	case scaleNs >= 1e6:
 		return humanize.Number(ns/1e6) + " ms"
 	}
@@ -291,11 +282,11 @@ var profileFilePattern = regexp.MustCompile(`^pprof/\w[\w=.,-]*/\w[\w-]*/[\w-]+\
 
 // profilePath returns the path of a file in a profile's directory. It returns "" if the run has no
 // directory, or if it recorded a name that the runner would not have chosen.
-func (r *Report) profilePath(dir, file string) string {
-	if r.Dir == "" || !profileFilePattern.MatchString(dir+"/"+file) {
+func profilePath(runDir, dir, file string) string {
+	if runDir == "" || !profileFilePattern.MatchString(dir+"/"+file) {
 		return ""
 	}
-	return filepath.Join(r.Dir, dir, file)
+	return filepath.Join(runDir, dir, file)
 }
 
 // LeaderProfileDir returns the path of the directory with the profiles of the baseline's leader, which
@@ -305,7 +296,7 @@ func (r *Report) LeaderProfileDir() string {
 	if p == nil || len(p.Leaders) == 0 {
 		return ""
 	}
-	if file := r.profilePath(p.Leaders[0].Dir, results.CPUProfileFile); file != "" {
+	if file := profilePath(r.Dir, p.Leaders[0].Dir, results.CPUProfileFile); file != "" {
 		return filepath.Dir(file)
 	}
 	return ""
@@ -313,14 +304,14 @@ func (r *Report) LeaderProfileDir() string {
 
 // pprofCommand returns a command that opens the CPU profile of a variant's leader. If the leader is
 // unknown, the command merges the profiles of all processes. It returns "" if there are none.
-func (r *Report) pprofCommand(variant string) string {
+func pprofCommand(r *Report, variant string) string {
 	var paths []string
 	for _, t := range r.Run.TrialsOf(variant, results.TrialProfile) {
 		for _, name := range t.Profiles {
 			dir := path.Dir(name)
 			file := path.Base(name)
 			isWanted := file == results.CPUProfileFile && (t.LeaderProfile == nil || t.LeaderProfile.Dir == dir)
-			if p := r.profilePath(dir, file); isWanted && p != "" {
+			if p := profilePath(r.Dir, dir, file); isWanted && p != "" {
 				paths = append(paths, cli.ShellQuote(p))
 			}
 		}
@@ -333,13 +324,12 @@ func (r *Report) pprofCommand(variant string) string {
 
 // diffCommand returns a command that shows the difference in CPU time per unit of work between the
 // first two leaders, or "" if they are not comparable.
-func (r *Report) diffCommand() string {
-	p := r.Summary.Profiles
+func diffCommand(runDir string, p *analysis.Profiles) string {
 	if p.Change == nil {
 		return ""
 	}
-	baseline := r.profilePath(p.Leaders[0].Dir, p.Unit.ProfileFile())
-	variant := r.profilePath(p.Leaders[1].Dir, p.Unit.ProfileFile())
+	baseline := profilePath(runDir, p.Leaders[0].Dir, p.Unit.ProfileFile())
+	variant := profilePath(runDir, p.Leaders[1].Dir, p.Unit.ProfileFile())
 	if baseline == "" || variant == "" {
 		return ""
 	}
@@ -347,8 +337,8 @@ func (r *Report) diffCommand() string {
 }
 
 // profileSteps returns, for each run, the command that opens the CPU profile of its baseline's leader.
-func profileSteps(reports []*Report) []doc.Property {
-	var steps []doc.Property
+func profileSteps(reports []*Report) []doc.Command {
+	var steps []doc.Command
 	for i, r := range reports {
 		dir := r.LeaderProfileDir()
 		if dir == "" {
@@ -362,7 +352,8 @@ func profileSteps(reports []*Report) []doc.Property {
 			name += fmt.Sprintf(" (only %d samples)", leader.Samples)
 		}
 		file := filepath.Join(dir, results.CPUProfileFile)
-		steps = append(steps, doc.Property{Name: name, Value: pprofViewer + " " + cli.ShellQuote(file)})
+		line := pprofViewer + " " + cli.ShellQuote(file)
+		steps = append(steps, doc.Command{Purpose: name, Line: line, BreakAfter: pprofViewer})
 	}
 	return steps
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
 )
@@ -48,23 +47,21 @@ func profiledReport(change func(baseline, variant *results.Trial)) *Report {
 
 func TestProfileSection(t *testing.T) {
 	r := profiledReport(nil)
-	section := r.profileSection()
-	require.NotNil(t, section)
-	assert.Contains(t, section.ID, r.Run.ID)
-	assert.Empty(t, section.Warnings)
+	assert.Contains(t, profilesSection(r).ID, r.Run.ID)
+	assert.Empty(t, profileWarnings(r))
 	assert.Equal(t, []string{
 		"With batching=greedy, the leader uses 100% of a core, or 10 µs of CPU time per op: " +
 			"60% in system calls; 40% in Raft and its log.",
 		"With batching=none, it uses 40 µs per op (4.0x). The largest change is +29.9 µs in system calls.",
-	}, section.Conclusions)
+	}, concludeProfiles(r))
 	assert.Equal(t, [][]string{
 		{"system calls", "6 µs", "60%", "35.9 µs", "90%", "+29.9 µs"},
 		{"Raft and its log", "4 µs", "40%", "4.1 µs", "10%", "within noise"},
 		{"total", "10 µs", "100%", "40 µs", "100%", "+30 µs"},
-	}, section.Tables[0].Rows)
-	assert.Equal(t, [][]string{{"syscall.write", "6 µs", "35.9 µs", "+29.9 µs"}}, section.Tables[1].Rows)
+	}, layersTable(r).Rows)
+	assert.Equal(t, [][]string{{"syscall.write", "6 µs", "35.9 µs", "+29.9 µs"}}, changedFunctionsTable(r).Rows)
 	assert.Equal(t, [][]string{{"syscall.write", "60%", "6 µs"}, {"raft/v3.step", "40%", "4 µs"}},
-		section.Leaders[0].Tables[1].Rows)
+		functionsTable("", r.Summary.Profiles.Leaders[0].Cumulative, r.Summary.Profiles.Unit).Rows)
 
 	const leader = "my run/pprof/v01-batching=greedy/leader"
 	assert.Equal(t, leader, r.LeaderProfileDir())
@@ -75,12 +72,12 @@ func TestProfileSection(t *testing.T) {
 }
 
 func TestProfilesOfLargeValuesArePerMB(t *testing.T) {
-	section := profiledReport(func(baseline, variant *results.Trial) {
+	r := profiledReport(func(baseline, variant *results.Trial) {
 		baseline.BytesPerS = 1e5 * baseline.OpsPerS
 		variant.BytesPerS = 1e5 * variant.OpsPerS
-	}).profileSection()
-	assert.Contains(t, section.Conclusions[0], "100 µs of CPU time per MB")
-	assert.Contains(t, section.Commands[2].Value, "cpu-per-MB.pb.gz")
+	})
+	assert.Contains(t, concludeProfiles(r)[0], "100 µs of CPU time per MB")
+	assert.Contains(t, diffCommand(r.Dir, r.Summary.Profiles), "cpu-per-MB.pb.gz")
 }
 
 func TestProfileWarnings(t *testing.T) {
@@ -97,7 +94,7 @@ func TestProfileWarnings(t *testing.T) {
 		r := profiledReport(change)
 		assert.Contains(t, renderHTML(t, r), want)
 		assert.Equal(t, r.Summary.Profiles.Leaders[len(r.Summary.Profiles.Leaders)-1].FewSamples,
-			r.diffCommand() != "", "only two leaders are compared: %s", want)
+			diffCommand(r.Dir, r.Summary.Profiles) != "", "only two leaders are compared: %s", want)
 	}
 }
 
@@ -112,7 +109,8 @@ func TestUntrustedProfiles(t *testing.T) {
 			baseline.LeaderProfile.Layers["negative"] = -5
 		})
 		assert.Empty(t, r.LeaderProfileDir(), dir)
-		assert.Len(t, r.profileSection().Commands, 1, dir)
+		assert.Empty(t, pprofCommand(r, "v01"), dir)
+		assert.Empty(t, diffCommand(r.Dir, r.Summary.Profiles), dir)
 		assert.NotContains(t, renderHTML(t, r), "<script>")
 	}
 }

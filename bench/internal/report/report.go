@@ -70,7 +70,7 @@ func loadRun(dir string, restoreHistograms bool) (*Report, error) {
 func (r *Report) Save() error {
 	writeJSON := func(w io.Writer) error { return WriteJSON(w, []*Report{r}) }
 	return errors.Join(
-		results.WriteFile(filepath.Join(r.Dir, HTMLFile), r.WriteHTML),
+		results.WriteFile(filepath.Join(r.Dir, HTMLFile), Page(r).WriteHTML),
 		results.WriteFile(filepath.Join(r.Dir, jsonFile), writeJSON),
 	)
 }

@@ -56,7 +56,11 @@ func moveSettingToHeading(t *doc.Table, column int) {
 	}
 }
 
-// writeTable writes a table with its title and notes for the terminal.
-func writeTable(b *strings.Builder, t doc.Table) {
-	b.WriteString(doc.Document{Intro: []doc.Block{t}}.Text())
+// tablesSection has the main tables of the brief report, below the settings that all variants share.
+func tablesSection(r *Report, maxVariants int) doc.Section {
+	return doc.Section{ID: "tables", Detail: doc.Brief, Blocks: slices.Concat(
+		doc.Paragraphs(formatProperties(r.fixedSettings())),
+		doc.Blocks(r.resultTables(maxVariants)),
+		[]doc.Block{joinTable(r, maxVariants)},
+	)}
 }

@@ -8,10 +8,10 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// tcpTable returns the plain-TCP references as a table for the terminal, or nil if there are none.
-func (r *Report) tcpTable() *doc.Table {
+// tcpSection has the plain-TCP references for the brief report. The page lists them with its checks.
+func tcpSection(r *Report) doc.Section {
 	metrics := []string{results.MetricBytesPerSecond, results.MetricThroughput, results.MetricP50, results.MetricP99}
-	t := &doc.Table{Title: "Ceiling: the same values over plain TCP", Columns: doc.TextColumns("load")}
+	t := doc.Table{Title: "Ceiling: the same values over plain TCP", Columns: doc.TextColumns("load")}
 	for _, metric := range metrics {
 		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
 	}
@@ -33,8 +33,8 @@ func (r *Report) tcpTable() *doc.Table {
 		t.AddRow(row...)
 	}
 	if len(t.Rows) == 0 {
-		return nil
+		return doc.Section{}
 	}
 	t.Fit(2)
-	return t
+	return doc.InBrief(t)
 }

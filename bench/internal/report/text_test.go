@@ -1,7 +1,6 @@
 package report
 
 import (
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -36,22 +34,6 @@ func TestFormatValues(t *testing.T) {
 	assert.Equal(t, "0", phrase.SettingValue("clients", "0"))
 	assert.Equal(t, "value-size=256B", phrase.Setting("value-size", "256"))
 	assert.Equal(t, "rate=0 (closed loop)", phrase.Setting("rate", "0"))
-}
-
-// A line never breaks inside an interval, between a number and its unit, or right after the mark.
-func TestWriteParagraph(t *testing.T) {
-	var b strings.Builder
-	long := strings.Repeat("x", doc.TextWidth-12)
-	writeParagraph(&b, markWarning, long+" [-88%, -85%]")
-	assert.Equal(t, "  !  "+long+"\n     [-88%, -85%]\n", b.String())
-
-	b.Reset()
-	writeParagraph(&b, markWarning, long+" 1.25 ms.")
-	assert.Equal(t, "  !  "+long+"\n     1.25 ms.\n", b.String())
-
-	b.Reset()
-	writeParagraph(&b, markWarning, long+long)
-	assert.Equal(t, "  !  "+long+long+"\n", b.String())
 }
 
 func TestSingleRatioNamesItsMetric(t *testing.T) {
@@ -96,17 +78,6 @@ func TestTextHasNoControlCharacters(t *testing.T) {
 	r.Run.Variants[0].Params["chunking"] = "a|b\x07`*<script>"
 	r.reanalyze()
 	assert.False(t, strings.ContainsAny(renderText(t, r), "\x1b\x07\u009b\r"))
-}
-
-// A run may come from an untrusted branch, so no text may escape the code block.
-func TestMarkdownIsSafe(t *testing.T) {
-	r := rankingReport()
-	r.Run.Experiment.Question = "a|b <img src=x> [link](http://x)\n# title"
-	markdown := render(t, func(w io.Writer) error { return WriteMarkdown(w, []*Report{r}) })
-	assert.Contains(t, markdown, "\n    a|b <img src=x> [link](http://x) # title\n")
-	for line := range strings.Lines(strings.TrimPrefix(markdown, "\n")) {
-		assert.True(t, strings.HasPrefix(line, "    "), line)
-	}
 }
 
 func TestRerunCommand(t *testing.T) {

@@ -124,12 +124,22 @@ func (r *Report) tuningOptions() []doc.Property {
 	return options
 }
 
-// writeTuningOptions writes each list of options on a line of its own, which is never wrapped.
-func (r *Report) writeTuningOptions(b *strings.Builder) {
-	for _, options := range r.tuningOptions() {
-		b.WriteString("\n")
-		writeParagraph(b, "", options.Name+", with all else as it was at the start:")
-		b.WriteString(indent + indent + indent + doc.Sanitize(options.Value) + "\n")
+// tuningSections returns the options to paste, for the brief report and for the page, which adds the
+// confirmation. It returns nil for other runs.
+func (r *Report) tuningSections() []doc.Section {
+	if r.Run.Tuning == nil {
+		return nil
+	}
+	var options []doc.Block
+	for _, o := range r.tuningOptions() {
+		label := doc.Paragraph{Text: o.Name + ", with all else as it was at the start:"}
+		options = append(options, doc.Section{Blocks: []doc.Block{label, doc.Code(o.Value)}})
+	}
+	confirmation := r.tuningTable()
+	confirmation.Title = ""
+	return []doc.Section{
+		doc.InBrief(options...),
+		{ID: "tuning", Title: "Configuration", Detail: doc.Full, Blocks: append(slices.Clip(options), confirmation)},
 	}
 }
 
@@ -206,7 +216,7 @@ func (r *Report) tuningNotes() []string {
 }
 
 // tuningSteps returns the commands that follow a tuning run, or the one that follows a ranking.
-func (r *Report) tuningSteps(program string) []doc.Property {
+func (r *Report) tuningSteps(program string) []doc.Command {
 	t := r.Run.Tuning
 	switch {
 	case t == nil && r.Summary.Kind == analysis.RankingExperiment:
@@ -215,22 +225,22 @@ func (r *Report) tuningSteps(program string) []doc.Property {
 		return nil
 	case t.Verdict != results.TuningImproved && r.Run.Complete:
 		budget := fmt.Sprintf("%.0fm", math.Ceil(3*t.BudgetS/60))
-		return []doc.Property{{Name: "Search for longer", Value: r.RerunCommand("--budget", budget)}}
+		return []doc.Command{{Purpose: "Search for longer", Line: r.RerunCommand("--budget", budget)}}
 	case r.Dir == "" || len(t.Changes) == 0:
 		return nil
 	}
 	check := program + " run " + cli.ShellQuote(filepath.Join(r.Dir, results.CheckFile))
-	steps := []doc.Property{{Name: "Check the result", Value: check}}
+	steps := []doc.Command{{Purpose: "Check the result", Line: check}}
 	if t.SLO != nil {
 		search := check + " --slo " + cli.ShellQuote(t.SLO.String())
-		steps = append(steps, doc.Property{Name: "Check it in an open loop", Value: search})
+		steps = append(steps, doc.Command{Purpose: "Check it in an open loop", Line: search})
 	}
 	return steps
 }
 
 // stepsFromRanking returns the command that tunes the workload of the built-in ranking. The workload of
 // another ranking is in its file, which the tune command does not read.
-func (r *Report) stepsFromRanking(program string) []doc.Property {
+func (r *Report) stepsFromRanking(program string) []doc.Command {
 	if r.Run.Experiment.Name != results.OverviewSettings {
 		return nil
 	}
@@ -241,7 +251,7 @@ func (r *Report) stepsFromRanking(program string) []doc.Property {
 			words = append(words, "--set", cli.ShellQuote(command[i]))
 		}
 	}
-	return []doc.Property{{Name: "Search combinations", Value: strings.Join(words, " ")}}
+	return []doc.Command{{Purpose: "Search combinations", Line: strings.Join(words, " ")}}
 }
 
 // rankingNote says what a ranking cannot show. It returns "" for other runs.

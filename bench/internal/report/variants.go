@@ -9,14 +9,12 @@ import (
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// variantList holds variants with their columns. The page renders it directly, and variantsTable
-// converts it for the terminal.
+// variantList holds variants with their columns. expandableTable converts it for the page, and
+// variantsTable for the brief report.
 type variantList struct {
-	Report    *Report
 	Columns   []column // of the main table
 	Groups    []variantGroup
 	PlotTitle string // the metric of the dot plot; empty if there is none
@@ -41,7 +39,7 @@ type variantRow struct {
 }
 
 func (r *Report) newVariantList() variantList {
-	list := variantList{Report: r}
+	var list variantList
 	for _, c := range r.columns() {
 		if c.section == "" {
 			list.Columns = append(list.Columns, c)
@@ -96,22 +94,6 @@ func (r *Report) newVariantGroup(result *analysis.Result) variantGroup {
 		})
 	}
 	return group
-}
-
-// referenceVariants lists the variants that are measured only for reference, such as the echo
-// server and the A/A controls.
-func (r *Report) referenceVariants() variantList {
-	var group variantGroup
-	for i := range r.Summary.Variants {
-		if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleMeasured {
-			group.Rows = append(group.Rows, variantRow{VariantSummary: v})
-		}
-	}
-	list := r.newVariantList()
-	if len(group.Rows) > 0 {
-		list.Groups = []variantGroup{group}
-	}
-	return list
 }
 
 // variantsTable returns the measured variants as a table for the terminal, with as many columns as

@@ -1,0 +1,103 @@
+package report
+
+import "raftlab/bench/internal/doc"
+
+// Glossary explains the terms of a page.
+func Glossary() doc.Fold {
+	return doc.Fold{Title: "Glossary", Blocks: []doc.Block{doc.Properties{Layout: doc.Definitions, Items: terms}}}
+}
+
+var terms = []doc.Property{
+	{Name: "variant", Value: "One combination of settings."},
+	{Name: "trial", Value: "One measurement of one variant on a freshly started cluster."},
+	{
+		Name: "repetition",
+		Value: "One trial of every variant, in random order, so that changes in the machine's speed affect all " +
+			"variants alike. If the trials are interleaved, their clusters run at the same time and the load " +
+			"switches between them many times per second.",
+	},
+	{
+		Name: "median, 95% CI, min–max",
+		Value: "Values are medians over the repetitions. The 95% confidence interval (CI) of a median needs six " +
+			"repetitions; with four or five, the range of the observed values is shown instead. In a closed " +
+			"loop, percentiles are computed for each trial. At a fixed rate, they are computed over the " +
+			"operations of all trials.",
+	},
+	{
+		Name: "baseline",
+		Value: "The variant that the others are compared with. Comparisons are paired by repetition, so a change " +
+			"can differ from the ratio of the medians.",
+	},
+	{
+		Name: "significant",
+		Value: "The confidence interval of the change excludes zero. All intervals of a result hold " +
+			"simultaneously.",
+	},
+	{
+		Name: "equivalent",
+		Value: "The change is not significant, and its whole confidence interval lies within 10% of the " +
+			"baseline.",
+	},
+	{
+		Name: "inconclusive",
+		Value: "The confidence interval includes both zero and a change of more than 10%, or there are too few " +
+			"repetitions.",
+	},
+	{
+		Name:  "A/A control",
+		Value: "A second cluster with the baseline's settings. Any difference between the two is noise.",
+	},
+	{
+		Name: "latency",
+		Value: "The response time: from the moment an operation was scheduled to start until its response " +
+			"arrived.",
+	},
+	{
+		Name: "closed loop, open loop",
+		Value: "In a closed loop, each client waits for a response before it sends its next request. A server " +
+			"stall then delays only a few operations, so tail latency is underestimated (coordinated " +
+			"omission). In an open loop, requests are scheduled at a fixed rate, and a stall counts in full.",
+	},
+	{
+		Name: "p99",
+		Value: "The latency that 99% of the operations did not exceed. It is gray if fewer than ten operations " +
+			"per trial were slower, and “failed” if more than 1% of the operations failed.",
+	},
+	{
+		Name: "stage",
+		Value: "A part of the write path. A step that took longer than the slowest write is not shown, because " +
+			"no write can have waited for it.",
+	},
+	{
+		Name: "downtime",
+		Value: "The longest gap between two successful responses around an event or, without events, in the " +
+			"whole measurement window. Under a mixed load, each operation type has a downtime of its own, and " +
+			"the longest one counts.",
+	},
+	{
+		Name: "join MB/s, join keys/s",
+		Value: "The values and the keys in the leader's store, divided by the time that an empty node took to " +
+			"catch up. “At most” means that the node had not caught up when the measurement window ended.",
+	},
+	{
+		Name: "vs echo",
+		Value: "Throughput relative to the echo server, a grpc-go server that receives and returns the same " +
+			"messages and does nothing else. This ratio is comparable across machines; absolute throughput is " +
+			"not. raftkv's inline server can exceed 100%.",
+	},
+	{
+		Name: "vs TCP",
+		Value: "Throughput relative to a leader and its followers that only move the same values over plain TCP, " +
+			"without gRPC, Raft, TLS, a disk or a copy in user space. It is the ceiling for large values, as " +
+			"the echo server is for small ones.",
+	},
+	{
+		Name: "leader CPU",
+		Value: "The leader's CPU time per operation. The number of the leader's cores divided by this is an " +
+			"upper bound on throughput.",
+	},
+	{
+		Name:  "election timeout",
+		Value: "How long a follower waits for its leader before it starts an election: election-ticks × tick.",
+	},
+}

@@ -1,0 +1,119 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/results"
+)
+
+// Limits of the brief report. The page has everything.
+const (
+	maxTableRows = 30 // over all runs
+	maxNotes     = 4  // failures per run; warnings, and violations, over all runs
+)
+
+// runSections lists the sections about one of numRuns runs, in the order of every format. Each
+// function decides through doc.Detail where its section appears, and returns an empty one if it has
+// nothing to say.
+func runSections(r *Report, numRuns int) []doc.Section {
+	maxRows := maxTableRows / numRuns
+	return slices.Concat(
+		[]doc.Section{resultSection(r)},
+		r.tuningSections(),
+		[]doc.Section{
+			timelinesSection(r),
+			curveChartsSection(r),
+			latencySection(r),
+			r.loadsSection(),
+			tablesSection(r, maxRows),
+			variantsSection(r),
+			operationsSection(r, maxRows),
+			curveTablesSection(r, maxRows),
+			tcpSection(r),
+			remarksSection(r, numRuns == 1),
+			profilesSection(r),
+		},
+	)
+}
+
+// jointSections lists the sections that follow those of the runs, and cover all of them.
+func jointSections(reports ...*Report) []doc.Section {
+	return []doc.Section{checksSection(reports), nextStepsSection(reports)}
+}
+
+// Page returns the report of a run as a document for [doc.Document.WriteHTML].
+func Page(r *Report) doc.Document {
+	info := &r.Run.Experiment
+	return doc.Document{
+		Name:     info.Name + " · raftlab",
+		Preface:  []doc.Block{doc.Paragraph{Text: "raftlab · " + info.Name, Tone: doc.Soft}},
+		Title:    info.Question,
+		Sections: append(runSections(r, 1), jointSections(r)...),
+	}
+}
+
+// Digest returns the reports of one or more runs as a document for the terminal or Markdown: the
+// results of each run, then the checks and warnings, and finally the commands to run next.
+func Digest(reports ...*Report) doc.Document {
+	d := doc.Document{
+		Preface: doc.Paragraphs(formatHeader(reports...)),
+		Intro:   doc.Paragraphs(environmentNotes(reports...)...),
+	}
+	for i, r := range reports {
+		title := cmp.Or(r.Run.Experiment.Question, r.Run.Experiment.Name)
+		if len(reports) > 1 {
+			title = fmt.Sprintf("%d. %s", i+1, title)
+		}
+		d.Sections = append(d.Sections, doc.Section{Title: title, Blocks: doc.Blocks(runSections(r, len(reports)))})
+	}
+	d.Sections = append(d.Sections, jointSections(reports...)...)
+	return d
+}
+
+// ProgressPage returns the page of a run that is in progress, with the results so far.
+func ProgressPage(r *Report) doc.Document {
+	var tables []doc.Block
+	if r.Run.TrialsCompleted > 0 {
+		for _, t := range r.resultTables(len(r.Run.Variants)) {
+			title := doc.Paragraph{Text: t.Title, Tone: doc.Soft}
+			t.Title = ""
+			tables = append(tables, title, t)
+		}
+	}
+	if len(tables) > 0 {
+		tables = slices.Insert(tables, 0, doc.Block(failuresNote(r.failures())))
+	}
+	info := &r.Run.Experiment
+	return doc.Document{
+		Name:  info.Name + " · running",
+		Title: info.Question,
+		Intro: []doc.Block{setup(r)},
+		Sections: []doc.Section{
+			{ID: "running", Title: "Running", Blocks: []doc.Block{
+				Progress(r),
+				doc.Paragraph{
+					Text: "This page refreshes automatically, and shows the report when the run has finished.",
+					Tone: doc.Soft,
+				},
+			}},
+			{Blocks: []doc.Block{Violations(r.Run)}},
+			{ID: "results", Title: "Results so far", Blocks: tables},
+		},
+	}
+}
+
+// Progress lists how far a run in progress has come. It is empty for other runs.
+func Progress(r *Report) doc.Properties {
+	list := doc.Properties{Layout: doc.Prominent}
+	for _, p := range r.Progress {
+		list.Items = append(list.Items, doc.Property{Name: p[0], Value: p[1]})
+	}
+	return list
+}
+
+// elementID returns an ID for an element that is unique even if several runs share a page.
+func elementID(run *results.Run, name string) string { return url.PathEscape(run.ID) + "-" + name }

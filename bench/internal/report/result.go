@@ -1,0 +1,120 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// resultSection leads a report with the conclusions, and with whatever limits them.
+func resultSection(r *Report) doc.Section {
+	return doc.Section{
+		ID:        "result",
+		Title:     "Result",
+		HideTitle: true,
+		Attached:  true,
+		Blocks:    []doc.Block{briefResult(r), fullResult(r)},
+	}
+}
+
+func briefResult(r *Report) doc.Section {
+	conclusions, moreConclusions := abridge(r.conclusions(), analysis.MaxDetailedResults, "more result")
+	failures, moreFailures := abridge(r.failures(), maxNotes, "more failure")
+	return doc.InBrief(
+		doc.Conclusions(conclusions),
+		doc.Paragraph{Text: moreConclusions},
+		failuresNote(failures),
+		doc.Note{Severity: doc.Warning, Text: moreFailures},
+		doc.Note{Severity: doc.Warning, Label: "INCOMPLETE:", Text: r.incompleteNote()},
+	)
+}
+
+// abridge returns at most limit items. If there are more, it also returns a sentence that counts
+// them with the given noun.
+func abridge[T any](items []T, limit int, noun string) (shown []T, rest string) {
+	if len(items) <= limit {
+		return items, ""
+	}
+	return items[:limit], referToPage(len(items)-limit, noun)
+}
+
+// referToPage says how many things the brief report leaves to the page.
+func referToPage(n int, noun string) string {
+	return "The HTML report has " + humanize.Plural(n, noun) + "."
+}
+
+// fullResult also describes the run, which the brief report does once for all runs.
+func fullResult(r *Report) doc.Section {
+	conclusions := doc.Conclusions(r.conclusions())
+	var noResult doc.Paragraph
+	if len(conclusions) == 0 {
+		noResult.Text = NoResult
+	}
+	if change := r.changeSinceLastRun(); change != "" {
+		since := doc.Conclusion{Conditions: []string{"since the last run"}, Text: change}
+		conclusions = append(slices.Clip(conclusions), since)
+	}
+	return doc.InFull(
+		Violations(r.Run),
+		noResult,
+		conclusions,
+		failuresNote(r.failures()),
+		doc.Note{Severity: doc.Warning, Label: "Incomplete run.", Text: r.incompleteNote()},
+		doc.Paragraph{Text: r.rankingNote()},
+		doc.Paragraph{Text: formatHeader(r)},
+		doc.Paragraph{Text: strings.Join(environmentNotes(r), " ")},
+		setup(r),
+	)
+}
+
+// NoResult stands in for the conclusions of a run that has none.
+const NoResult = "No result: there are no valid trials."
+
+// Violations lists the consistency violations of a run. It is empty if there are none.
+func Violations(run *results.Run) doc.Note {
+	violations := run.Violations()
+	if len(violations) == 0 {
+		return doc.Note{}
+	}
+	return doc.Note{
+		Severity: doc.Alert,
+		Label:    "Consistency violations: lost writes or incorrect reads.",
+		Text:     "Don't rely on any result until they are explained.",
+		Items:    violations,
+	}
+}
+
+func failuresNote(failures []string) doc.Note {
+	return doc.Note{Severity: doc.Warning, Items: failures}
+}
+
+// setup describes the load, the cluster and the schedule of the run.
+func setup(r *Report) doc.Properties {
+	properties := r.fixedSettings()
+	for i, p := range properties {
+		properties[i].Value = phrase.SettingValue(p.Name, p.Value)
+	}
+
+	info := &r.Run.Experiment
+	numVariants := len(r.Run.MeasuredVariants())
+	variants := humanize.Plural(numVariants, "variant")
+	switch {
+	case numVariants == 1:
+	case info.Interleaved:
+		variants += " (interleaved)"
+	default:
+		variants += " (sequential)"
+	}
+	trials := fmt.Sprintf("%s × %s × %s",
+		variants, humanize.Plural(info.Repetitions, "repetition"), humanize.Seconds(info.DurationS))
+	return doc.Properties{Layout: doc.Inline, Items: append(properties,
+		doc.Property{Name: "trials", Value: trials},
+		doc.Property{Name: "started", Value: r.Run.Started.UTC().Format(timeLayout)},
+	)}
+}
