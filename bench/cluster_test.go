@@ -21,6 +21,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
@@ -153,7 +154,7 @@ func nodeConfig(tb testing.TB, settings string) node.Config {
 type testbed struct {
 	workload
 	cluster *cluster.Cluster
-	monitor *builtin.Servers
+	monitor *driver.Servers
 	client  *client.Client
 	value   []byte
 }

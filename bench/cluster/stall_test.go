@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results"
 )
 
 // TestStall checks that the load generator avoids coordinated omission. It pauses the only node of
@@ -38,7 +38,7 @@ func TestStall(t *testing.T) {
 		stall = 200 * time.Millisecond
 	}
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
-	client, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: c.Endpoints(), Conns: 1})
+	client, err := builtin.Raftkv().NewClient(driver.Options{Endpoints: c.Endpoints(), Conns: 1})
 	require.NoError(t, err)
 	defer func() {
 		assert.NoError(t, client.Close())

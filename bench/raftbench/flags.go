@@ -34,6 +34,8 @@ const (
 
 // runFlags holds the flags of the run command.
 type runFlags struct {
+	targets *driver.Registry // the flags and the experiment may add to them
+
 	set             []string
 	vary            []string
 	duration        time.Duration
@@ -127,7 +129,7 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	if err := f.useTargets(); err != nil {
 		return nil, nil, err
 	}
-	e, err := experiment.Load(name)
+	e, err := experiment.Load(name, f.targets)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -145,7 +147,7 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 		return nil, nil, err
 	}
 	for _, v := range m.Variants {
-		if err := driver.Lookup(v.Settings.Target).ValidateEndpoints(f.endpoints); err != nil {
+		if err := v.Settings.Driver().ValidateEndpoints(f.endpoints); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -157,13 +159,13 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 
 // describeTargets names what an experiment measures, for use as the subject of its question.
 func describeTargets(m *experiment.Matrix) string {
-	switch name := m.Variants[0].Settings.Target; {
+	switch d := m.Variants[0].Settings.Driver(); {
 	case slices.Contains(m.Axes, "target"):
 		return "each target"
-	case name == serviceTarget:
+	case d.Name == serviceTarget:
 		return "the service"
-	case driver.LookupSystem(name) != nil:
-		return name
+	case !d.ReadyOnStart:
+		return d.Name
 	}
 	return "raftkv"
 }

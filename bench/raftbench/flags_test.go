@@ -14,7 +14,7 @@ import (
 // expandWith expands an experiment file with the given body and flags.
 func expandWith(t *testing.T, body, flags string) (*experiment.Experiment, *experiment.Matrix, error) {
 	t.Helper()
-	f := &runFlags{}
+	f := &runFlags{targets: experiment.NewRegistry()}
 	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(flags)))
 	return f.expand(cmd, experimentFile(t, "name: x\nceiling: none\n"+body+"\n"))
@@ -91,7 +91,7 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 		profileVariants: experiment.ProfileAll,
 		slices:          experiment.LongSlices,
 	}
-	e, err := experiment.Load("quick")
+	e, err := experiment.Load("quick", experiment.NewRegistry())
 	require.NoError(t, err)
 	require.NoError(t, f.applyTo(e, func(string) bool { return true }))
 

@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
 )
 
 // exampleCommands returns the command lines in a command's examples, split into arguments.
@@ -24,7 +26,7 @@ func exampleCommands(cmd *cobra.Command) [][]string {
 }
 
 func TestEveryCommandHasHelp(t *testing.T) {
-	root := newRootCommand("mybench")
+	root := newRootCommand("mybench", experiment.NewRegistry())
 	for _, cmd := range slices.Concat(root.Commands(), []*cobra.Command{root}) {
 		t.Run(cmd.Name(), func(t *testing.T) {
 			assert.NotEmpty(t, cmd.Short)
@@ -42,11 +44,11 @@ func TestEveryCommandHasHelp(t *testing.T) {
 // requireValid checks a command line without running it.
 func requireValid(t *testing.T, args []string) {
 	t.Helper()
-	cmd, rest, err := newRootCommand("raftbench").Find(args)
+	cmd, rest, err := newRootCommand("raftbench", experiment.NewRegistry()).Find(args)
 	require.NoError(t, err, "%q", args)
 	require.True(t, cmd.HasParent(), "%q names no command", args)
 
-	var flags runFlags
+	flags := runFlags{targets: experiment.NewRegistry()}
 	isRun := cmd.Name() == "run"
 	if isRun {
 		cmd = flags.command()

@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/target"
 	"raftlab/internal/process"
 )
@@ -40,10 +39,13 @@ func TestMain(m *testing.M) {
 	}))
 }
 
+// systems are the additional targets of the command lines; see registerSystem.
+var systems []target.System
+
 // raftbench runs a command line in this process.
 func raftbench(ctx context.Context, args ...string) (code int, stdout, stderr string) {
 	var outBuf, errBuf bytes.Buffer
-	code = Run(ctx, append([]string{"raftbench"}, args...), &outBuf, &errBuf)
+	code = Run(ctx, append([]string{"raftbench"}, args...), &outBuf, &errBuf, systems...)
 	return code, outBuf.String(), errBuf.String()
 }
 
@@ -98,8 +100,8 @@ func newRunPath(t *testing.T) string { return filepath.Join(t.TempDir(), "run") 
 func registerSystem(t *testing.T, system *target.System) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	t.Cleanup(func() { driver.Systems = nil })
-	driver.Systems = []*target.System{system}
+	t.Cleanup(func() { systems = nil })
+	systems = []target.System{*system}
 }
 
 // unwrap undoes line wrapping.

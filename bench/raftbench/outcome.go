@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
@@ -15,11 +16,13 @@ import (
 
 // finish saves the report of a run, and returns it with the error that determines the exit code.
 // runErr is the reason why the run ended early, if it did. The report is nil if no trial completed.
-func finish(dir string, run *results.Run, verify bool, runErr error) (*report.Report, error) {
+func finish(
+	dir string, run *results.Run, targets *driver.Registry, verify bool, runErr error,
+) (*report.Report, error) {
 	var r *report.Report
 	var saveErr error
 	if run.TrialsCompleted > 0 {
-		if r, saveErr = report.Load(dir); saveErr == nil {
+		if r, saveErr = report.Load(dir, targets); saveErr == nil {
 			saveErr = r.Save()
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
@@ -93,7 +94,7 @@ func TestExitCodeOfGate(t *testing.T) {
 			after := tt.after * (1 + tt.noise*float64(i%4-1))
 			run.Trials = append(run.Trials, fakeTrial("v01", i, tt.before), fakeTrial("v02", i, after))
 		}
-		_, err := finish("", run, false, nil)
+		_, err := finish("", run, experiment.NewRegistry(), false, nil)
 		assertExitCode(t, tt.want, err, name)
 	}
 }
@@ -119,7 +120,7 @@ func TestViolationFailsTheRun(t *testing.T) {
 			tt.trial.Violations = []string{violation}
 			run := &results.Run{Trials: []results.Trial{fakeTrial("v01", 1, 5), tt.trial}}
 
-			_, err := finish("", run, false, ctx.Err())
+			_, err := finish("", run, experiment.NewRegistry(), false, ctx.Err())
 			assert.ErrorContains(t, err, violation)
 			assert.Equal(t, exitFailed, exitCode(ctx, err))
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/runner"
@@ -31,8 +32,8 @@ var overviewParts = []struct {
 // overviewFlags are the flags of the run command that also apply to an overview.
 var overviewFlags = []string{"duration", "warmup", "repetitions", "seed", "out", "no-profiles"}
 
-func newOverviewCommand() *cobra.Command {
-	f := new(runFlags)
+func newOverviewCommand(targets *driver.Registry) *cobra.Command {
+	f := &runFlags{targets: targets}
 	cmd := &cobra.Command{
 		Use:   "overview",
 		Short: "Measure throughput, latency, chunk sizes and the main settings",
@@ -127,7 +128,7 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (plans []*runner.Options, du
 
 // reportOverview saves and prints the report of the overview in dir, unless nothing was measured.
 func (f *runFlags) reportOverview(stdout, stderr io.Writer, dir string) error {
-	overview, err := report.LoadOverview(dir)
+	overview, err := report.LoadOverview(dir, f.targets)
 	if err != nil || len(overview.Reports()) == 0 {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
@@ -29,7 +30,7 @@ var overviewWriters = map[string]func(*report.Overview, io.Writer) error{
 	"markdown": (*report.Overview).WriteMarkdown,
 }
 
-func newReportCommand() *cobra.Command {
+func newReportCommand(targets *driver.Registry) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "report RUN|latest...",
@@ -46,7 +47,9 @@ func newReportCommand() *cobra.Command {
   # Print the best settings as Go code for your own service.
   raftbench report profiles/reference --format go`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return printReports(cmd.OutOrStdout(), format, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return printReports(cmd.OutOrStdout(), format, args, targets)
+		},
 	}
 	cmd.Flags().StringVar(&format, "format", "text",
 		"output `FORMAT`: text, html, markdown, json, or go for the best settings as Go code")
@@ -55,7 +58,7 @@ func newReportCommand() *cobra.Command {
 
 // printReports prints the reports of the named runs. A run that measured nothing is still printed,
 // but also results in an error.
-func printReports(out io.Writer, format string, names []string) error {
+func printReports(out io.Writer, format string, names []string, targets *driver.Registry) error {
 	write, ok := reportWriters[format]
 	if !ok {
 		return cli.Usagef("format %q is not one of text, html, markdown, json, go", format)
@@ -67,7 +70,7 @@ func printReports(out io.Writer, format string, names []string) error {
 	var reports []*report.Report
 	var overview *report.Overview
 	for _, name := range names {
-		found, foundOverview, err := loadReports(name)
+		found, foundOverview, err := loadReports(name, targets)
 		if err != nil {
 			return err
 		}
@@ -88,17 +91,17 @@ func printReports(out io.Writer, format string, names []string) error {
 }
 
 // loadReports loads the named run or, if the name is that of an overview, the overview and its runs.
-func loadReports(name string) ([]*report.Report, *report.Overview, error) {
+func loadReports(name string, targets *driver.Registry) ([]*report.Report, *report.Overview, error) {
 	dir, err := results.FindRun(runsRoot, name)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !results.IsOverview(dir) {
-		r, err := report.Load(dir)
+		r, err := report.Load(dir, targets)
 		return []*report.Report{r}, nil, err
 	}
 
-	overview, err := report.LoadOverview(dir)
+	overview, err := report.LoadOverview(dir, targets)
 	if err != nil {
 		return nil, nil, err
 	}

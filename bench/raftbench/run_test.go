@@ -19,6 +19,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -298,7 +299,7 @@ func TestReproduceCommand(t *testing.T) {
 		args = "my.yaml --set op=get quick --verify --endpoints a:1,b:1 --repetitions=2 --set nodes=1"
 		want = "run quick --endpoints a:1 --endpoints b:1 --repetitions 2 --set op=get --set nodes=1 --verify"
 	)
-	cmd := newRunCommand()
+	cmd := newRunCommand(experiment.NewRegistry())
 	require.NoError(t, cmd.ParseFlags(strings.Fields(args)))
 	assert.Equal(t, want, strings.Join(reproduceCommand(cmd, "quick")[1:], " "))
 }
@@ -393,14 +394,14 @@ func TestExternalClusterWithoutQuorum(t *testing.T) {
 // Reports offer the recorded command for pasting, so it must parse to the same values.
 func TestReproducedFlagsKeepTheirValues(t *testing.T) {
 	args := []string{"--import-paths", `"a,b",c`, "--set", `a="b,c"`, "-H", "Host: canary.test"}
-	newRunCommand().Flags().VisitAll(func(flag *pflag.Flag) {
+	newRunCommand(experiment.NewRegistry()).Flags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Value.Type() == "bool" {
 			args = append(args, "--"+flag.Name+"=false")
 		}
 	})
-	original := newRunCommand()
+	original := newRunCommand(experiment.NewRegistry())
 	require.NoError(t, original.ParseFlags(args))
-	pasted := newRunCommand()
+	pasted := newRunCommand(experiment.NewRegistry())
 	require.NoError(t, pasted.ParseFlags(reproduceCommand(original, "quick")[3:]))
 	assert.Empty(t, pasted.Flags().Args())
 	original.Flags().Visit(func(flag *pflag.Flag) {

@@ -7,17 +7,15 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/runner"
-	"raftlab/bench/target"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 )
 
 // findServers locates the raftkv binary of each variant and records its build in opts.
-func findServers(ctx context.Context, opts *runner.Options) error {
+func findServers(ctx context.Context, opts *runner.Options, targets *driver.Registry) error {
 	builds := map[string]process.Build{} // by the value of server-bin
 	for i := range opts.Matrix.Variants {
 		v := &opts.Matrix.Variants[i]
@@ -27,7 +25,7 @@ func findServers(ctx context.Context, opts *runner.Options) error {
 
 		serverBin := v.Settings.Cluster.ServerBin
 		if _, known := builds[serverBin]; !known {
-			path, build, err := findServer(ctx, serverBin, opts.Build)
+			path, build, err := findServer(ctx, serverBin, opts.Build, targets)
 			if err != nil {
 				return err
 			}
@@ -46,7 +44,9 @@ func findServers(ctx context.Context, opts *runner.Options) error {
 // findServer returns the path and the build of the raftkv binary that serverBin names. If serverBin
 // is empty, it finds the default binary, which must have been built from the same commit as this
 // program. Otherwise a forgotten rebuild would silently measure old code.
-func findServer(ctx context.Context, serverBin string, self process.Build) (string, process.Build, error) {
+func findServer(
+	ctx context.Context, serverBin string, self process.Build, targets *driver.Registry,
+) (string, process.Build, error) {
 	path, err := cluster.FindServer(serverBin)
 	if err != nil {
 		return "", process.Build{}, &cli.ExitError{Code: exitUsage, Err: err}
@@ -57,8 +57,8 @@ func findServer(ctx context.Context, serverBin string, self process.Build) (stri
 	}
 
 	// A user's own program that calls Main does not know raftlab's commit.
-	isFromGo := func(s *target.System) bool { return experiment.TargetFile(s.Name) == nil }
-	isUserProgram := slices.ContainsFunc(driver.Systems, isFromGo) && self.Commit == "unknown"
+	isFromGo := func(d *driver.Driver) bool { return !d.ReadyOnStart && d.File == nil }
+	isUserProgram := slices.ContainsFunc(targets.All(), isFromGo) && self.Commit == "unknown"
 	if serverBin == "" && !isUserProgram && !build.Matches(self) {
 		return "", process.Build{}, cli.Usagef(
 			"%s was built from commit %s (dirty=%s), but raftbench from commit %s (dirty=%s); "+

@@ -13,7 +13,6 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/secret"
 	"raftlab/bench/internal/service"
-	"raftlab/bench/target"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
@@ -119,8 +118,9 @@ func (f *runFlags) useService(changed func(flag string) bool) error {
 		return cli.Usagef("--import-paths has no effect without --proto")
 	}
 
+	f.targets = f.targets.Clone() // each experiment of the command registers the service anew
 	user, password, _ := strings.Cut(s.user, ":")
-	if err := s.registerTarget(password); err != nil {
+	if err := s.registerTarget(f.targets, password); err != nil {
 		return cli.Usagef("%w", err)
 	}
 	f.set = slices.Insert(f.set, 0, "target="+serviceTarget)
@@ -138,10 +138,7 @@ func (f *runFlags) chooses(name string) bool {
 	})
 }
 
-// describedSystem is the element of driver.Systems that --put has most recently added, or nil.
-var describedSystem *target.System
-
-func (f *serviceFlags) registerTarget(password string) error {
+func (f *serviceFlags) registerTarget(targets *driver.Registry, password string) error {
 	d := f.description
 	for _, header := range f.headers {
 		d.Headers = append(d.Headers, service.Text{Value: header})
@@ -160,12 +157,7 @@ func (f *serviceFlags) registerTarget(password string) error {
 	system.Settings = reflect.New(reflect.StructOf(s.SettingFields())).Interface()
 	setting.SetDefaults(system.Settings)
 
-	driver.Systems = slices.DeleteFunc(driver.Systems, func(s *target.System) bool { return s == describedSystem })
-	if err := experiment.RegisterSystem(system); err != nil {
-		return err
-	}
-	describedSystem = driver.LookupSystem(serviceTarget)
-	return nil
+	return targets.AddSystem(system)
 }
 
 // checkGets rejects a workload that needs --get if there is none.

@@ -7,15 +7,12 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/bench/internal/driver"
 )
 
 const (
@@ -23,12 +20,6 @@ const (
 	servicePut   = `--put=PUT /kv/${key} {"value": "${value}"}`
 	serviceGet   = "--get=GET /kv/${key}"
 )
-
-// keepSystems undoes the registrations of a test when it ends.
-func keepSystems(t *testing.T) {
-	systems := slices.Clone(driver.Systems)
-	t.Cleanup(func() { driver.Systems = systems })
-}
 
 // jsonStore is an HTTP service that keeps its values in JSON strings and requires a token.
 type jsonStore struct {
@@ -38,7 +29,6 @@ type jsonStore struct {
 }
 
 func startJSONStore(t *testing.T) (store *jsonStore, address string) {
-	keepSystems(t)
 	store = &jsonStore{values: map[string]string{}, sizes: map[int]int{}}
 	server := httptest.NewServer(store)
 	t.Cleanup(server.Close)

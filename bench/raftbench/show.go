@@ -15,7 +15,7 @@ import (
 	"raftlab/kv/setting"
 )
 
-func newShowCommand() *cobra.Command {
+func newShowCommand(targets *driver.Registry) *cobra.Command {
 	var showSettings bool
 	cmd := &cobra.Command{
 		Use:   "show NAME|FILE",
@@ -38,13 +38,13 @@ func newShowCommand() *cobra.Command {
 			out := cmd.OutOrStdout()
 			switch {
 			case showSettings && len(args) == 0:
-				return listSettings(out, new(experiment.DefaultSettings()).All())
+				return listSettings(out, new(experiment.DefaultSettings(targets)).All())
 			case showSettings:
-				return listTargetSettings(out, args[0])
+				return listTargetSettings(out, args[0], targets)
 			case len(args) == 0:
 				return cli.Usagef(`show requires an experiment, a target or --fields; "list" prints the built-in ones`)
 			}
-			source, err := loadSource(args[0])
+			source, err := loadSource(args[0], targets)
 			if err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ func newShowCommand() *cobra.Command {
 }
 
 // loadSource validates an experiment or a target file, and returns its text.
-func loadSource(name string) (string, error) {
+func loadSource(name string, targets *driver.Registry) (string, error) {
 	if slices.Contains(targetfile.Names(), name) || targetfile.IsTargetFile(name) {
 		file, err := targetfile.Load(name)
 		if err != nil {
@@ -65,7 +65,7 @@ func loadSource(name string) (string, error) {
 		}
 		return file.Source, nil
 	}
-	e, err := experiment.Load(name)
+	e, err := experiment.Load(name, targets)
 	if err != nil {
 		return "", err
 	}
@@ -73,9 +73,9 @@ func loadSource(name string) (string, error) {
 }
 
 // listTargetSettings lists the settings of a target file, or of a system that this program has added.
-func listTargetSettings(out io.Writer, name string) error {
-	system := driver.LookupSystem(name)
-	if system == nil {
+func listTargetSettings(out io.Writer, name string, targets *driver.Registry) error {
+	system := targets.Lookup(name)
+	if system == nil || system.ReadyOnStart {
 		if !targetfile.IsPath(name) && !slices.Contains(targetfile.Names(), name) {
 			return cli.Usagef(`%q is neither a target file nor one of %s; "show --fields" lists raftkv's settings`,
 				name, strings.Join(targetfile.Names(), ", "))
@@ -84,7 +84,7 @@ func listTargetSettings(out io.Writer, name string) error {
 		if err != nil {
 			return err
 		}
-		system = new(file.System())
+		system = driver.FromSystem(file.System())
 	}
 	if system.Settings == nil {
 		return nil

@@ -23,7 +23,7 @@ func (f *runFlags) useTargets() error {
 		}
 	}
 	for _, value := range values {
-		if err := experiment.UseTarget(value); err != nil {
+		if err := f.targets.Use(value, ""); err != nil {
 			return err
 		}
 	}
@@ -34,7 +34,7 @@ func (f *runFlags) useTargets() error {
 func checkTargetFiles(m *experiment.Matrix) error {
 	for i := range m.Variants {
 		s := &m.Variants[i].Settings
-		file := experiment.TargetFile(s.Target)
+		file := s.Driver().File
 		if file == nil || s.Cluster.Topology == cluster.External {
 			continue
 		}

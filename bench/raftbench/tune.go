@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
@@ -60,8 +61,8 @@ type tuneFlags struct {
 	budget     time.Duration
 }
 
-func newTuneCommand() *cobra.Command {
-	f := &tuneFlags{runFlags: runFlags{noProfiles: true}}
+func newTuneCommand(targets *driver.Registry) *cobra.Command {
+	f := &tuneFlags{runFlags: runFlags{targets: targets, noProfiles: true}}
 	cmd := &cobra.Command{
 		Use:     "tune",
 		Short:   "Search for the best configuration and confirm its gain",
@@ -132,7 +133,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 		}
 		return runErr
 	}
-	r, err := report.Load(dir)
+	r, err := report.Load(dir, f.targets)
 	if err != nil {
 		return errors.Join(runErr, err)
 	}
@@ -189,7 +190,7 @@ func (f *tuneFlags) plan(cmd *cobra.Command) (*experiment.Experiment, runner.Tun
 	if err := f.useTargets(); err != nil {
 		return nil, tuning, err
 	}
-	e, err := experiment.NewTuning()
+	e, err := experiment.NewTuning(f.targets)
 	if err != nil {
 		return nil, tuning, err
 	}

@@ -11,13 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 	"raftlab/kv/setting"
 )
 
-func newViewCommand() *cobra.Command {
+func newViewCommand(targets *driver.Registry) *cobra.Command {
 	var addr string
 	cmd := &cobra.Command{
 		Use:   "view",
@@ -31,7 +32,7 @@ func newViewCommand() *cobra.Command {
   raftbench view --addr 127.0.0.1:8080`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return serveReports(cmd.Context(), cmd.OutOrStdout(), addr)
+			return serveReports(cmd.Context(), cmd.OutOrStdout(), addr, targets)
 		},
 	}
 	cmd.Flags().StringVar(&addr, "addr", "127.0.0.1:0", "loopback `HOST:PORT` to listen on; port 0 picks a free port")
@@ -39,7 +40,7 @@ func newViewCommand() *cobra.Command {
 }
 
 // serveReports prints the URL of the report server to out, and serves until ctx is canceled.
-func serveReports(ctx context.Context, out io.Writer, addr string) error {
+func serveReports(ctx context.Context, out io.Writer, addr string, targets *driver.Registry) error {
 	if err := setting.ValidateLoopback("addr", addr); err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func serveReports(ctx context.Context, out io.Writer, addr string) error {
 	_, _ = fmt.Fprintf(out, "runs in %s: http://%s/\n", runsRoot, listener.Addr())
 
 	server := &http.Server{
-		Handler:           process.RejectCrossOrigin(nil, report.NewHandler(runsRoot)),
+		Handler:           process.RejectCrossOrigin(nil, report.NewHandler(runsRoot, targets)),
 		ReadHeaderTimeout: 10 * time.Second,
 	}
 	context.AfterFunc(ctx, func() { _ = server.Close() })

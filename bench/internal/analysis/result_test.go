@@ -18,7 +18,7 @@ import (
 
 func loadExperiment(t *testing.T, name string) *experiment.Experiment {
 	t.Helper()
-	e, err := experiment.Load(name)
+	e, err := experiment.Load(name, experiment.NewRegistry())
 	require.NoError(t, err)
 	return e
 }

@@ -26,23 +26,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestNewClientRejectsInvalidOptions(t *testing.T) {
-	endpoints := []string{"127.0.0.1:1"}
-	for _, tt := range []struct {
-		name    string
-		options driver.Options
-		want    string
-	}{
-		{
-			name:    "telnet",
-			options: driver.Options{Endpoints: endpoints},
-			want:    `target "telnet" is not one of raftkv, direct, echo`,
-		},
-		{name: results.TargetRaftkv, want: "target raftkv has no endpoints"},
-		{name: results.TargetEcho, want: "target echo has no endpoints"},
-	} {
-		_, err := driver.NewClient(tt.name, tt.options)
-		require.ErrorContains(t, err, tt.want, tt.name)
+var targets = driver.NewRegistry(nil, builtin.Drivers()...)
+
+func TestNewClientRequiresEndpoints(t *testing.T) {
+	for _, d := range targets.All() {
+		_, err := d.NewClient(driver.Options{})
+		require.ErrorContains(t, err, "target "+d.Name+" has no endpoints")
 	}
 }
 
@@ -71,7 +60,7 @@ func echoOptions(t *testing.T) driver.Options {
 
 func openSender(t *testing.T, name string, o driver.Options) load.Sender {
 	t.Helper()
-	targetClient, err := driver.NewClient(name, o)
+	targetClient, err := targets.Lookup(name).NewClient(o)
 	require.NoError(t, err)
 	s, err := targetClient.Open(t.Context(), 0)
 	require.NoError(t, err)
@@ -175,7 +164,7 @@ func TestClusterTargets(t *testing.T) {
 		o := driver.Options{
 			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read, LocalNodes: nodes,
 		}
-		targetClient, err := driver.NewClient(tt.name, o)
+		targetClient, err := targets.Lookup(tt.name).NewClient(o)
 		require.NoError(t, err)
 		cfg := loadConfig()
 		_, err = load.WriteKeys(t.Context(), cfg, targetClient, load.Put, 0)
@@ -246,7 +235,7 @@ func TestReadRouting(t *testing.T) {
 		for read, counters := range map[string][]string{
 			"linearizable": {"reads"}, "follower": {"reads"}, "lease": {"lease_reads", "lease_fallbacks"}, "stale": nil,
 		} {
-			targetClient, err := driver.NewClient(name, driver.Options{
+			targetClient, err := targets.Lookup(name).NewClient(driver.Options{
 				Endpoints: c.Endpoints(), Calls: calls, Read: read, LocalNodes: nodes,
 			})
 			require.NoError(t, err)
@@ -281,7 +270,7 @@ func TestReadRouting(t *testing.T) {
 			}
 		}
 	}
-	_, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: c.Endpoints(), Read: "dirty"})
+	_, err := builtin.Raftkv().NewClient(driver.Options{Endpoints: c.Endpoints(), Read: "dirty"})
 	want := `target raftkv: read="dirty" is not one of linearizable, lease, follower, stale`
 	require.EqualError(t, err, want)
 }

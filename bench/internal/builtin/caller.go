@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/internal/h2"
 	"raftlab/internal/sharedfield"
@@ -48,15 +49,15 @@ type unaryCaller struct {
 	response h2.Response // the memory that a large value in getResp refers to
 }
 
-func newUnaryCaller(cfg ClientConfig) *unaryCaller {
+func newUnaryCaller(cfg driver.ClientConfig) *unaryCaller {
 	maxRequestSize := int(cfg.Node.MaxRequestSize)
 	c := &unaryCaller{options: []grpc.CallOption{
 		grpc.StaticMethod(),
 		grpc.MaxCallRecvMsgSize(maxRequestSize + 1<<20),
 		grpc.MaxCallSendMsgSize(maxRequestSize),
 	}}
-	c.read = cfg.Read
-	c.getReq.Consistency = cfg.Read.Consistency()
+	c.read = cfg.ReadMode
+	c.getReq.Consistency = cfg.ReadMode.Consistency()
 	return c
 }
 

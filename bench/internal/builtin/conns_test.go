@@ -48,7 +48,7 @@ func TestConnections(t *testing.T) {
 		for i, o := range []driver.Options{tt.few, tt.many} {
 			address, accepted := startCountingProxy(t, tt.server)
 			o.Endpoints = []string{address}
-			targetClient, err := driver.NewClient(tt.name, o)
+			targetClient, err := targets.Lookup(tt.name).NewClient(o)
 			require.NoError(t, err)
 			for client := range 3 {
 				s, err := targetClient.Open(t.Context(), client)
@@ -72,7 +72,7 @@ func TestForwardedPorts(t *testing.T) {
 		c.Node(id + 1).Address = "127.0.0.1:1"
 	}
 	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary} {
-		targetClient, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: endpoints, Calls: calls})
+		targetClient, err := builtin.Raftkv().NewClient(driver.Options{Endpoints: endpoints, Calls: calls})
 		require.NoError(t, err)
 		s, err := targetClient.Open(t.Context(), 0)
 		require.NoError(t, err)

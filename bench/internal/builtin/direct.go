@@ -8,31 +8,35 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// directTarget is a raftkv cluster in this process that is called without gRPC.
-type directTarget struct{ raftkvTarget }
-
-func (directTarget) System() target.System {
-	return target.System{
-		Name:            results.TargetDirect,
-		Usage:           "raftkv called in-process, without gRPC",
-		SuspendWhenIdle: true,
-		SupportsScans:   true,
+// Direct returns the driver of a raftkv cluster in this process that is called without gRPC.
+func Direct() *driver.Driver {
+	d := &driver.Driver{
+		Name:         results.TargetDirect,
+		Usage:        "raftkv called in-process, without gRPC",
+		Capabilities: Raftkv().Capabilities,
+		Backend:      directBackend{},
+		CanStart:     true,
 	}
+	d.CallsInProcess = true
+	d.SupportsConns = false
+	return d
 }
 
-func (directTarget) NewClient(cfg ClientConfig) (Client, error) {
+type directBackend struct{ raftkvBackend }
+
+func (directBackend) NewClient(cfg driver.ClientConfig) (driver.Client, error) {
 	if cfg.Calls == results.CallsBatched { // only for unmeasured work, such as preloading keys
 		return newGoClient(cfg)
 	}
-	return &directClient{nodes: cfg.LocalNodes, read: cfg.Read}, nil
+	return &directClient{nodes: cfg.LocalNodes, read: cfg.ReadMode}, nil
 }
 
 // directClient calls the KV service of the leader as a Go method. Follower reads and stale reads go

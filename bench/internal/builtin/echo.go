@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -19,20 +20,24 @@ import (
 	"raftlab/internal/h2"
 )
 
-// echoTarget is the echo server, which measures the cost of gRPC alone.
-type echoTarget struct{}
-
-func (echoTarget) System() target.System {
-	return target.System{Name: results.TargetEcho, Usage: "a gRPC echo server", SuspendWhenIdle: true}
+// Echo returns the driver of the echo server, which measures the cost of gRPC alone.
+func Echo() *driver.Driver {
+	d := &driver.Driver{
+		Name:         results.TargetEcho,
+		Usage:        "a gRPC echo server",
+		Capabilities: referenceCapabilities,
+		Backend:      echoBackend{},
+		CanStart:     true,
+	}
+	d.SupportsConns = true
+	return d
 }
 
-func (echoTarget) Capabilities() Capabilities {
-	return Capabilities{ReadyOnStart: true, ReportsRevisions: true, PreventsAmnesia: true, Stateless: true}
-}
+type echoBackend struct{}
 
 // Start runs the echo server where the topology would run a node: in a pod, in a child process or
 // in this process.
-func (echoTarget) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
+func (echoBackend) Start(ctx context.Context, cfg driver.StartConfig) (*driver.Servers, error) {
 	args := []string{
 		EchoCommand,
 		"--value-size", strconv.Itoa(cfg.ValueSize),
@@ -49,7 +54,7 @@ func (echoTarget) Start(ctx context.Context, cfg StartConfig) (*Servers, error) 
 	return startEchoInProcess(ctx, cfg)
 }
 
-func startEchoPod(ctx context.Context, pods *kube.Pods, args []string) (*Servers, error) {
+func startEchoPod(ctx context.Context, pods *kube.Pods, args []string) (*driver.Servers, error) {
 	addrFlag := fmt.Sprintf("--addr=0.0.0.0:%d", kube.ClientPort)
 	set, err := pods.StartServers(ctx, kube.ServerSpec{
 		Replicas: 1,
@@ -58,30 +63,30 @@ func startEchoPod(ctx context.Context, pods *kube.Pods, args []string) (*Servers
 	if err != nil {
 		return nil, err
 	}
-	return &Servers{Servers: target.Servers{Endpoints: set.Addrs(), Close: set.Close}}, nil
+	return &driver.Servers{Servers: target.Servers{Endpoints: set.Addrs(), Close: set.Close}}, nil
 }
 
-func startEchoProcess(ctx context.Context, bin string, args []string) (*Servers, error) {
+func startEchoProcess(ctx context.Context, bin string, args []string) (*driver.Servers, error) {
 	p, err := cluster.StartProcess(ctx, bin, args...)
 	if err != nil {
 		return nil, err
 	}
-	return &Servers{Servers: target.Servers{Endpoints: []string{p.Addr}, Processes: []*cluster.Process{p}}}, nil
+	return &driver.Servers{Servers: target.Servers{Endpoints: []string{p.Addr}, Processes: []*cluster.Process{p}}}, nil
 }
 
-func startEchoInProcess(ctx context.Context, cfg StartConfig) (*Servers, error) {
+func startEchoInProcess(ctx context.Context, cfg driver.StartConfig) (*driver.Servers, error) {
 	addr, stop, err := serveInProcess(ctx, func(ctx context.Context, lis net.Listener) error {
 		return ServeEcho(ctx, lis, cfg.Cluster.Node, cfg.ValueSize, cfg.LargeValues)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Servers{Servers: target.Servers{Endpoints: []string{addr}, Close: stop}}, nil
+	return &driver.Servers{Servers: target.Servers{Endpoints: []string{addr}, Close: stop}}, nil
 }
 
-func (echoTarget) NewClient(cfg ClientConfig) (Client, error) {
+func (echoBackend) NewClient(cfg driver.ClientConfig) (driver.Client, error) {
 	c := &echoClient{cfg: cfg}
-	options := append(cfg.dialOptions(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry())
+	options := append(dialOptions(&cfg), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry())
 	for range cfg.Conns {
 		if cfg.Calls == results.CallsUnaryRaw {
 			c.conns = append(c.conns, h2.NewClient(cfg.Endpoints[0], nil))
@@ -99,7 +104,7 @@ func (echoTarget) NewClient(cfg ClientConfig) (Client, error) {
 // echoClient calls the echo server with plain unary RPCs, without routing or retries.
 type echoClient struct {
 	conns []unaryConn
-	cfg   ClientConfig
+	cfg   driver.ClientConfig
 }
 
 func (c *echoClient) Open(_ context.Context, clientIndex int) (load.Sender, error) {

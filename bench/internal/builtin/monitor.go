@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/internal/dial"
@@ -20,8 +21,8 @@ import (
 // Monitor returns the Servers of a running raftkv cluster, with an Observe function that collects
 // the metrics of its nodes. Their Close function closes the connections to the debug ports, but not
 // the cluster.
-func Monitor(c *cluster.Cluster) *Servers {
-	s := &Servers{Cluster: c}
+func Monitor(c *cluster.Cluster) *driver.Servers {
+	s := &driver.Servers{Cluster: c}
 	debugConns := map[uint64]*grpc.ClientConn{} // by node ID
 	for _, n := range c.Nodes() {
 		if n.DebugAddr == "" {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -58,7 +59,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 			for _, read := range client.ReadModeNames() {
 				t.Run(fmt.Sprint(name, " ", calls, " ", read), func(t *testing.T) {
 					proxy := start(t, nodes...)
-					targetClient, err := driver.NewClient(results.TargetRaftkv, driver.Options{
+					targetClient, err := builtin.Raftkv().NewClient(driver.Options{
 						Endpoints: []string{proxy.Addr}, External: true, Calls: calls, Read: read,
 					})
 					require.NoError(t, err)
@@ -88,7 +89,7 @@ func TestLoadUsesLeaderOnlyIfItIsAnEndpoint(t *testing.T) {
 	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
 		open := func(endpoints ...string) (putIsForwarded func() bool) {
 			options := driver.Options{Endpoints: endpoints, External: true, Calls: calls}
-			targetClient, err := driver.NewClient(results.TargetRaftkv, options)
+			targetClient, err := builtin.Raftkv().NewClient(options)
 			require.NoError(t, err)
 			t.Cleanup(func() { assert.NoError(t, targetClient.Close()) })
 			send, err := targetClient.Open(ctx, 0)

@@ -7,50 +7,53 @@ import (
 	"sync"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/kv/client"
 )
 
-// raftkvTarget is a raftkv cluster that is called over gRPC.
-type raftkvTarget struct{}
-
-func (raftkvTarget) System() target.System {
-	return target.System{
-		Name:            results.TargetRaftkv,
-		Usage:           "a raftkv cluster",
-		SuspendWhenIdle: true,
-		SupportsScans:   true,
+// Raftkv returns the driver of a raftkv cluster that is called over gRPC.
+func Raftkv() *driver.Driver {
+	return &driver.Driver{
+		Name:  results.TargetRaftkv,
+		Usage: "a raftkv cluster",
+		Capabilities: driver.Capabilities{
+			RunsNodes:          true,
+			ReadyOnStart:       true,
+			SteadyOnStart:      true,
+			SuspendWhenIdle:    true,
+			SupportsBatching:   true,
+			SupportsConns:      true,
+			SupportsScans:      true,
+			SelectsConsistency: true,
+			ReportsRevisions:   true,
+			PreventsAmnesia:    true,
+		},
+		Backend:  raftkvBackend{},
+		CanStart: true,
 		DeleteCommand: "raftkv scan PREFIX --endpoints ENDPOINTS | grep -o '^PREFIX[0-9-]*' | " +
 			"xargs -r -P 16 -n 1 raftkv del --endpoints ENDPOINTS",
 	}
 }
 
-func (raftkvTarget) Capabilities() Capabilities {
-	return Capabilities{
-		ReadyOnStart:       true,
-		ReportsRevisions:   true,
-		SelectsConsistency: true,
-		SupportsBatching:   true,
-		PreventsAmnesia:    true,
-	}
-}
+type raftkvBackend struct{}
 
-func (raftkvTarget) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
+func (raftkvBackend) Start(ctx context.Context, cfg driver.StartConfig) (*driver.Servers, error) {
 	if cfg.Pods != nil {
 		cfg.Cluster.Launcher = cfg.Pods
 	}
 	c, err := cluster.Start(ctx, cfg.Cluster)
 	if err != nil {
-		return &Servers{}, err
+		return &driver.Servers{}, err
 	}
 	return Monitor(c), nil
 }
 
-func (raftkvTarget) NewClient(cfg ClientConfig) (Client, error) {
+func (raftkvBackend) NewClient(cfg driver.ClientConfig) (driver.Client, error) {
 	var streamLimit int
-	if cfg.EndpointsOnly && cfg.Calls != results.CallsBatched { // an endpoint may be a proxy
+	if cfg.External && cfg.Calls != results.CallsBatched { // an endpoint may be a proxy
 		streamLimit = lowestStreamLimit(cfg)
 	}
 	if streamLimit > 0 && !cfg.ConnsFixed {
@@ -70,19 +73,19 @@ func (raftkvTarget) NewClient(cfg ClientConfig) (Client, error) {
 // goClient calls raftkv through its Go client. It implements calls=unary and calls=batched.
 type goClient struct {
 	kv          *client.Client
-	cfg         ClientConfig
+	cfg         driver.ClientConfig
 	findLeader  sync.Once
 	streamLimit int // 0 if unknown
 }
 
-func newGoClient(cfg ClientConfig) (*goClient, error) {
+func newGoClient(cfg driver.ClientConfig) (*goClient, error) {
 	kv, err := client.New(client.Config{
 		Endpoints:      cfg.Endpoints,
-		EndpointsOnly:  cfg.EndpointsOnly,
+		EndpointsOnly:  cfg.External,
 		Conns:          cfg.Conns,
 		AttemptTimeout: cfg.AttemptTimeout,
 		Unary:          cfg.Calls == results.CallsUnary || cfg.Calls == results.CallsUnaryRaw,
-		DialOptions:    append(cfg.dialOptions(), cfg.Certificate.DialOption(0)),
+		DialOptions:    append(dialOptions(&cfg), cfg.Certificate.DialOption(0)),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("target raftkv: %w", err)
@@ -99,7 +102,7 @@ func (c *goClient) Open(ctx context.Context, _ int) (load.Sender, error) {
 
 func (c *goClient) send(ctx context.Context, op *load.Op) load.Result {
 	if op.Kind == load.Get {
-		return getResult(c.kv.Get(ctx, op.Key, c.cfg.Read))
+		return getResult(c.kv.Get(ctx, op.Key, c.cfg.ReadMode))
 	}
 	if op.Kind == load.Scan {
 		return c.scan(ctx, op)

@@ -46,7 +46,7 @@ func (c *unaryCaller) scan(ctx context.Context, conn unaryConn, op *load.Op) loa
 // scan uses the iterator of the Go client, which sends unary RPCs even with calls=batched.
 func (c *goClient) scan(ctx context.Context, op *load.Op) load.Result {
 	scanned := 0
-	for _, err := range c.kv.Scan(ctx, newScanRequest(op), c.cfg.Read) {
+	for _, err := range c.kv.Scan(ctx, newScanRequest(op), c.cfg.ReadMode) {
 		if err != nil {
 			return load.Result{Err: err}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
@@ -20,7 +21,7 @@ func TestScan(t *testing.T) {
 
 	// A page has at most 1,000 keys.
 	cfg := load.Config{Clients: 64, Keys: 1200, ValueSize: 8}
-	writer, err := driver.NewClient(results.TargetRaftkv, options.Batched())
+	writer, err := builtin.Raftkv().NewClient(options.Batched())
 	require.NoError(t, err)
 	_, err = load.WriteKeys(t.Context(), cfg, writer, load.Put, 0)
 	require.NoError(t, err)

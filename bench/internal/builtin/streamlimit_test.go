@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
@@ -22,13 +23,13 @@ func TestConnsFollowTheStreamLimitOfEndpoints(t *testing.T) {
 		endpoints = append(endpoints, listener.Addr().String())
 	}
 	for fixed, want := range map[bool]int{false: 3, true: 1} {
-		c, err := raftkvTarget{}.NewClient(ClientConfig{
-			Endpoints:     endpoints,
-			EndpointsOnly: true,
-			Calls:         results.CallsUnaryRaw,
-			Conns:         1,
-			ConnsFixed:    fixed,
-			Clients:       257,
+		c, err := Raftkv().NewClient(driver.Options{
+			Endpoints:  endpoints,
+			External:   true,
+			Calls:      results.CallsUnaryRaw,
+			Conns:      1,
+			ConnsFixed: fixed,
+			Clients:    257,
 		})
 		require.NoError(t, err)
 		assert.Equal(t, want, c.(*rawClient).cfg.Conns)

@@ -13,25 +13,29 @@ import (
 	"sync"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
 
-// tcpTarget is the plain-TCP reference, which measures the cost of moving the values alone.
-type tcpTarget struct{}
-
-func (tcpTarget) System() target.System {
-	return target.System{Name: results.TargetTCP, Usage: "replication over plain TCP", SuspendWhenIdle: true}
+// TCP returns the driver of the plain-TCP reference, which measures the cost of moving the values
+// alone.
+func TCP() *driver.Driver {
+	return &driver.Driver{
+		Name:         results.TargetTCP,
+		Usage:        "replication over plain TCP",
+		Capabilities: referenceCapabilities,
+		Backend:      tcpBackend{},
+		CanStart:     true,
+	}
 }
 
-func (tcpTarget) Capabilities() Capabilities {
-	return Capabilities{ReadyOnStart: true, ReportsRevisions: true, PreventsAmnesia: true, Stateless: true}
-}
+type tcpBackend struct{}
 
 // Start runs a server for each node, in child processes or in this process. The only endpoint is the
 // leader's.
-func (tcpTarget) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
+func (tcpBackend) Start(ctx context.Context, cfg driver.StartConfig) (*driver.Servers, error) {
 	var processes []*cluster.Process
 	var stops []func() error
 	stopAll := func() error {
@@ -81,7 +85,7 @@ func (tcpTarget) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 	} else {
 		servers.Close = stopAll
 	}
-	return &Servers{Servers: servers}, nil
+	return &driver.Servers{Servers: servers}, nil
 }
 
 // args returns the arguments with which raftbench runs a server with this configuration.
@@ -94,7 +98,7 @@ func (c *TCPConfig) args() []string {
 	}
 }
 
-func (tcpTarget) NewClient(cfg ClientConfig) (Client, error) {
+func (tcpBackend) NewClient(cfg driver.ClientConfig) (driver.Client, error) {
 	return &tcpClient{addr: cfg.Endpoints[0]}, nil
 }
 

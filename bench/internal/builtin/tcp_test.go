@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 )
 
@@ -23,7 +24,7 @@ const manyClients = TCPRetainedBytes
 
 func openTCP(t *testing.T, addr string) load.Sender {
 	t.Helper()
-	c, err := tcpTarget{}.NewClient(ClientConfig{Endpoints: []string{addr}})
+	c, err := TCP().NewClient(driver.Options{Endpoints: []string{addr}})
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, c.Close()) })
 	send, err := c.Open(t.Context(), 0)
@@ -33,7 +34,7 @@ func openTCP(t *testing.T, addr string) load.Sender {
 
 func startTCP(t *testing.T, nodes, valueSize int) load.Sender {
 	t.Helper()
-	servers, err := tcpTarget{}.Start(t.Context(), StartConfig{
+	servers, err := tcpBackend{}.Start(t.Context(), driver.StartConfig{
 		Cluster:   cluster.Config{Topology: cluster.InProcess, Nodes: nodes},
 		ValueSize: valueSize,
 		Clients:   manyClients,

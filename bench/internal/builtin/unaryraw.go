@@ -62,7 +62,7 @@ func (c *rawClient) Open(ctx context.Context, clientIndex int) (load.Sender, err
 	}
 	caller := newUnaryCaller(c.cfg)
 	return func(ctx context.Context, op *load.Op) load.Result {
-		anyNode := isRead(op) && c.cfg.Read.IsLoadBalanced()
+		anyNode := isRead(op) && c.cfg.ReadMode.IsLoadBalanced()
 		r, err := c.pickRoute(ctx, anyNode, clientIndex)
 		if err != nil {
 			return c.send(ctx, op)
@@ -141,7 +141,7 @@ func (c *rawClient) pickRoute(ctx context.Context, anyNode bool, clientIndex int
 
 // dial creates the connections to one node. The caller must hold c.mu.
 func (c *rawClient) dial(address string) []*h2.Client {
-	tlsConfig := c.cfg.tlsConfig()
+	tlsConfig := clientTLSConfig(&c.cfg)
 	header := hpack.HeaderField{Name: dial.ClusterHeader, Value: c.clusterID}
 	var conns []*h2.Client
 	for range c.cfg.Conns {

@@ -2,12 +2,14 @@ package driver
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"runtime"
-	"strings"
+	"slices"
 	"time"
 
-	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/kv/client"
@@ -16,7 +18,11 @@ import (
 )
 
 // Client is a load generator's set of connections to a target.
-type Client = builtin.Client
+type Client interface {
+	load.Target
+	// Close closes the connections.
+	Close() error
+}
 
 // Options describe where a target is and how to call it. They are sent to remote load generators
 // as JSON.
@@ -40,7 +46,7 @@ type Options struct {
 	Read string `setting:"read" guarantee:"true" needs:"op=get,scan,rmw,mixed" values:"linearizable,lease,follower,stale" usage:"consistency of gets and scans. linearizable: the leader confirms its leadership with a quorum (ReadIndex); lease: the leader relies on its lease, which assumes bounded clock drift; follower: any node responds after a round trip to the leader; stale: any node responds immediately, possibly with outdated data"`
 	// LocalNodes are the nodes in this process, which the direct target calls.
 	LocalNodes []*node.Node `json:"-"`
-	// SystemSettings are the variant's values of System.Settings, for an added system.
+	// SystemSettings are the variant's values of Driver.Settings.
 	SystemSettings any `json:"-"`
 	// Node has the settings of the nodes. Unset fields take the defaults of raftkv serve.
 	Node node.Config
@@ -58,45 +64,28 @@ func (o Options) Batched() Options {
 	return o
 }
 
-// NewClient returns a client of the named target, which connects on the first call to Open. It
-// fails if the target is unknown or the options are invalid. The caller must close the client.
-func NewClient(name string, o Options) (Client, error) {
+// ClientConfig holds the options of a client after they have been validated. Calls, Conns and Node
+// have their defaults filled in.
+type ClientConfig struct {
+	Options
+	// ReadMode is the parsed form of Read.
+	ReadMode client.ReadMode
+}
+
+// NewClient returns a client, which connects on the first call to Open. It fails if the options are
+// invalid. The caller must close the client.
+func (d *Driver) NewClient(o Options) (Client, error) {
 	read, err := client.ParseReadMode(cmp.Or(o.Read, client.ReadLinearizable.String()))
 	if err != nil {
-		return nil, fmt.Errorf("target %s: %w", name, err)
-	}
-	d := Lookup(name)
-	if d == nil {
-		return nil, fmt.Errorf("target %q is not one of %s", name, strings.Join(Names(), ", "))
+		return nil, fmt.Errorf("target %s: %w", d.Name, err)
 	}
 	if len(o.Endpoints) == 0 && len(o.LocalNodes) == 0 {
-		return nil, fmt.Errorf("target %s has no endpoints", name)
+		return nil, fmt.Errorf("target %s has no endpoints", d.Name)
 	}
-
-	conns := max(o.Conns, 1)
-	if d.IsBuiltin() {
-		return d.builtin.NewClient(builtin.ClientConfig{
-			Endpoints:      o.Endpoints,
-			EndpointsOnly:  o.External,
-			LocalNodes:     o.LocalNodes,
-			Calls:          cmp.Or(o.Calls, results.CallsUnaryRaw),
-			Conns:          conns,
-			ConnsFixed:     o.ConnsFixed,
-			Clients:        o.Clients,
-			Read:           read,
-			AttemptTimeout: o.AttemptTimeout,
-			Node:           o.Node.WithDefaults(),
-			Certificate:    o.Certificate,
-		})
-	}
-	connection := target.Connection{
-		Endpoints:  o.Endpoints,
-		Settings:   o.SystemSettings,
-		Conns:      conns,
-		ConnsFixed: o.ConnsFixed,
-		External:   o.External,
-	}
-	return newSystemClient(&d.System, connection, read == client.ReadStale), nil
+	o.Calls = cmp.Or(o.Calls, results.CallsUnaryRaw)
+	o.Conns = max(o.Conns, 1)
+	o.Node = o.Node.WithDefaults()
+	return d.Backend.NewClient(ClientConfig{Options: o, ReadMode: read})
 }
 
 // MinConns returns the number of connections that are needed for each client to have one RPC in
@@ -105,14 +94,40 @@ func MinConns(clients int) int {
 	return max(1, (clients+client.MaxCallsPerConn-1)/client.MaxCallsPerConn)
 }
 
-// StreamNotes returns a note for the report if the server's limit of concurrent streams is too low
-// for the connections in o, with which the client was created.
-func StreamNotes(client Client, o Options) []string {
+// optional returns the implementation of one of the optional interfaces of package target, if the
+// client has one. A client of a target.System has them only once it has connected.
+func optional[T any](client load.Target) (impl T, ok bool) {
 	var inner any = client
-	if c, ok := client.(*systemClient); ok && c.connectErr == nil {
+	if c, isSystem := client.(*systemClient); isSystem && c.connectErr == nil {
 		inner = c.client
 	}
-	limiter, ok := inner.(target.StreamLimiter)
+	impl, ok = inner.(T)
+	return impl, ok
+}
+
+// ReadSpace returns the storage usage of the store behind a client that has been opened. It fails
+// if the client does not implement target.SpaceReporter.
+func ReadSpace(ctx context.Context, client load.Target) (target.Space, error) {
+	if reporter, ok := optional[target.SpaceReporter](client); ok {
+		return reporter.Space(ctx)
+	}
+	return target.Space{}, errors.New("its client has no method Space")
+}
+
+// Notes returns what the report must say about a client that was created with the options o. It
+// must be called before the client is closed.
+func Notes(client Client, o Options) []string {
+	var notes []string
+	if reporter, ok := optional[target.NoteReporter](client); ok {
+		notes = reporter.Notes()
+	}
+	return slices.Concat(notes, streamNotes(client, o))
+}
+
+// streamNotes returns a note if the server's limit of concurrent streams is too low for the
+// connections in o.
+func streamNotes(client Client, o Options) []string {
+	limiter, ok := optional[target.StreamLimiter](client)
 	if !ok {
 		return nil
 	}

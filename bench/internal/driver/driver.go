@@ -1,69 +1,61 @@
-// Package driver gives raftbench one interface to all benchmark targets: the built-in ones and the
-// systems that a program adds.
+// Package driver gives raftbench one interface to all benchmark targets: raftkv and its references,
+// the systems that a program adds, and the stores that target files describe.
 //
-// [Lookup] finds the [Driver] of a target, which starts its servers, and [NewClient] connects the
-// load generator to them. Each load client has one operation in flight, so the number of clients is
-// the concurrency.
+// A [Driver] starts the servers of a target and connects the load generator to them. Code that treats
+// targets differently asks for one of their [Capabilities], never for a name. The command line
+// collects the drivers in a [Registry].
+//
+// Each load client has one operation in flight, so the number of clients is the concurrency.
 package driver
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
-	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/targetfile"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
-// Systems are the systems that this program has added. It must not change once a run has started.
-var Systems []*target.System
-
-// Driver describes a target and starts its servers.
+// Driver describes a target, starts its servers and connects to them. It must not change once it is
+// in a [Registry], and is then safe for concurrent use.
+//
+// A field without a comment has the meaning of the same field of target.System.
 type Driver struct {
-	target.System
-	builtin.Capabilities
+	Name  string
+	Usage string
+	Capabilities
 
-	builtin builtin.Target // nil for a system that the program has added
+	// Backend does the work of [Driver.Start] and [Driver.NewClient].
+	Backend Backend
+	// CanStart is false if the target can be measured only at --endpoints.
+	CanStart bool
+	// File is the target file that describes the target, or nil.
+	File *targetfile.File
+
+	Settings        any
+	StartTimeout    time.Duration
+	Schemes         []string
+	CredentialsHint string
+	DeleteCommand   string
+	Consistency     func(settings any) string
+	Check           func(ctx context.Context, c target.Connection, key []byte) error
+
+	// ConnectionNotes, if not nil, connects to a store and returns what its client has to say before
+	// any load, for example that two endpoints claim to lead. It returns nil if it cannot connect.
+	ConnectionNotes func(ctx context.Context, c target.Connection) []string
 }
 
-// IsBuiltin reports whether the target ships with raftlab.
-func (d *Driver) IsBuiltin() bool { return d.builtin != nil }
-
-// Names returns the names of all targets, starting with the built-in ones.
-func Names() []string {
-	var names []string
-	for _, t := range builtin.Targets() {
-		names = append(names, t.System().Name)
-	}
-	for _, system := range Systems {
-		names = append(names, system.Name)
-	}
-	return names
-}
-
-// Lookup returns the driver of the named target, or nil if there is no such target.
-func Lookup(name string) *Driver {
-	for _, t := range builtin.Targets() {
-		if system := t.System(); system.Name == name {
-			return &Driver{System: system, Capabilities: t.Capabilities(), builtin: t}
-		}
-	}
-	if system := LookupSystem(name); system != nil {
-		return &Driver{System: *system}
-	}
-	return nil
-}
-
-// LookupSystem returns the element of [Systems] with the given name. It returns nil for any other
-// name, including that of a built-in target.
-func LookupSystem(name string) *target.System {
-	for _, system := range Systems {
-		if system.Name == name {
-			return system
-		}
-	}
-	return nil
+// Backend is the part of a [Driver] that each kind of target implements in its own way.
+type Backend interface {
+	// Start starts the servers, or attaches to them in the external topology. It may return partially
+	// started servers together with an error. It need not set Servers.Cluster.
+	Start(ctx context.Context, cfg StartConfig) (*Servers, error)
+	// NewClient returns a client, which connects on the first call to Open.
+	NewClient(cfg ClientConfig) (Client, error)
 }
 
 // ValidateEndpoints checks that each endpoint is host:port, optionally preceded by one of the

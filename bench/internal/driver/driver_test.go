@@ -5,23 +5,20 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 func TestValidateEndpoints(t *testing.T) {
 	const secret = "hunter2"
-	d := &Driver{System: target.System{
+	d := &Driver{
 		Name:            "mystore",
 		Schemes:         []string{"http", "https"},
 		CredentialsHint: "set STORE_PASSWORD",
-	}}
+	}
 	require.NoError(t, d.ValidateEndpoints([]string{"a:1", "http://b:2", "https://[::1]:3/"}))
 	require.ErrorContains(t, d.ValidateEndpoints([]string{"tls://a:1"}), "http://host:port or https://host:port")
 	require.ErrorContains(t, d.ValidateEndpoints([]string{"://a:1"}), "is not host:port")
 	require.ErrorContains(t, d.ValidateEndpoints([]string{"http://a"}), "is not host:port")
-	require.ErrorContains(t, Lookup(results.TargetRaftkv).ValidateEndpoints([]string{"http://a:1"}), "is not host:port")
+	require.ErrorContains(t, new(Driver).ValidateEndpoints([]string{"http://a:1"}), "is not host:port")
 	for _, endpoints := range [][]string{
 		{secret + "@a:1"},
 		{"a:1", "https://root:" + secret + "@b:2"},

@@ -4,94 +4,84 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
+	"os"
+	"slices"
+
+	"github.com/prometheus/procfs"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 )
 
-// Start starts the servers of the target or, in the external topology, attaches to those at
-// cfg.Cluster.Endpoints. An added system receives spec, and a built-in target receives cfg.
-//
-// If the servers are not nil, the caller must pass them to [Driver.Adopt] and close them, even
-// after an error.
-func (d *Driver) Start(ctx context.Context, spec target.Cluster, cfg builtin.StartConfig) (*Servers, error) {
-	if d.IsBuiltin() {
-		started, err := d.builtin.Start(ctx, cfg)
-		if started == nil {
-			return nil, err
-		}
-		return &Servers{Servers: started.Servers, cluster: started.Cluster, observe: started.Observe}, err
-	}
-	if cfg.Cluster.Topology == cluster.External {
-		return &Servers{Servers: target.Servers{Endpoints: cfg.Cluster.Endpoints}, external: true}, nil
-	}
+// StartConfig describes the servers to start.
+type StartConfig struct {
+	// Cluster has the topology, the number of nodes and their settings. Its DataRoot is an empty
+	// directory, which the caller removes after the servers have stopped.
+	Cluster cluster.Config
+	// Settings holds the variant's values of Driver.Settings.
+	Settings any
+	// Explicit names the settings that the user or the experiment set, even if to their defaults.
+	Explicit []string
+	// Pods runs the servers in the kubernetes topology, and is nil in the others.
+	Pods *kube.Pods
+	// Executable is the path of this program, which also contains the servers of the stateless targets.
+	Executable string
 
-	started, err := d.System.Start(ctx, spec)
-	if started != nil {
-		return &Servers{Servers: *started}, err
-	}
-	if err == nil {
-		err = errors.New("System.Start returned neither servers nor an error")
-	}
-	return nil, err
+	// ValueSize is the size in bytes of the values that a stateless server returns.
+	ValueSize int
+	// LargeValues says for which keys a stateless server returns a larger value.
+	LargeValues load.LargeValues
+	// Clients is the number of load clients, for each of which a server may keep buffers.
+	Clients int
 }
+
+// ObserveFunc samples the state and metrics of a node. It may return a partial observation together
+// with an error.
+type ObserveFunc func(ctx context.Context, n *cluster.Node) (*target.Observation, error)
 
 // Servers describes the running servers of a target.
 type Servers struct {
 	target.Servers
 
-	external bool                // an added system at --endpoints
-	cluster  *cluster.Cluster    // set only for raftkv
-	observe  builtin.ObserveFunc // set only together with cluster
+	// Cluster controls the nodes. The caller closes it before calling Close.
+	Cluster *cluster.Cluster
+	// Observe is nil if the nodes expose no metrics.
+	Observe ObserveFunc
 }
 
-// Adopt returns a cluster that controls the servers, and a function that samples their metrics. The
-// function is nil if they expose none. settings are the variant's values of System.Settings.
-func (d *Driver) Adopt(s *Servers, settings any) (*cluster.Cluster, builtin.ObserveFunc) {
-	if s.cluster != nil {
-		return s.cluster, s.observe
+// Start starts the servers of the target or, in the external topology, attaches to those at
+// cfg.Cluster.Endpoints. ctx bounds only the start.
+//
+// If the servers are not nil, they have a Cluster, and the caller must close them, even after an
+// error.
+func (d *Driver) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
+	s, err := d.Backend.Start(ctx, cfg)
+	if s == nil || s.Cluster != nil {
+		return s, err
 	}
-
-	var observe builtin.ObserveFunc
-	if d.Observe != nil {
-		observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
-			return d.Observe(ctx, s.connection(n.Addr, settings))
-		}
+	if i := slices.IndexFunc(s.Processes, isUncontrollable); i >= 0 {
+		err = errors.Join(err, fmt.Errorf("server process %d has no PID, or includes this program", i+1))
+		s.Processes = s.Processes[:i] // the valid ones must still be stopped
 	}
-	findLeader := func(ctx context.Context) (int, error) {
+	s.Cluster = cluster.Adopt(s.Endpoints, s.Processes, func(ctx context.Context) (int, error) {
 		switch {
 		case s.Leader != nil:
 			return s.Leader(ctx)
-		case d.Observe != nil:
-			return d.observedLeader(ctx, s, settings), nil
 		case len(s.Processes) == 1:
 			return 1, nil
 		}
 		return 0, fmt.Errorf("target %s cannot identify its leader without Servers.Leader or System.Observe: "+
 			"select a node by its number, such as 1", d.Name)
-	}
-	return cluster.Adopt(s.Endpoints, s.Processes, findLeader), observe
+	})
+	return s, err
 }
 
-func (s *Servers) connection(endpoint string, settings any) target.Connection {
-	return target.Connection{Endpoints: []string{endpoint}, Settings: settings, External: s.external}
-}
-
-// observedLeader returns the number of the leader, counting from 1, or 0 if there is none. It asks
-// all nodes and picks the highest term, because a deposed leader may not know about its successor.
-func (d *Driver) observedLeader(ctx context.Context, s *Servers, settings any) int {
-	var leader int
-	var term uint64
-	for i, endpoint := range s.Endpoints {
-		attemptCtx, cancel := context.WithTimeout(ctx, time.Second) // a paused node never responds
-		o, err := d.Observe(attemptCtx, s.connection(endpoint, settings))
-		cancel()
-		if err == nil && o.IsLeader && o.Term >= term {
-			leader = i + 1
-			term = o.Term
-		}
-	}
-	return leader
+// isUncontrollable reports whether a process is unknown, or includes this program in its tree, so
+// that suspending it would suspend the run itself.
+func isUncontrollable(p *cluster.Process) bool {
+	isSelf := func(member procfs.ProcStat) bool { return member.PID == os.Getpid() }
+	return p == nil || p.PID <= 0 || slices.ContainsFunc(subprocess.Tree(p.PID), isSelf)
 }

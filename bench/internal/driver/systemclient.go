@@ -145,27 +145,3 @@ func (c *systemClient) tracker(key []byte) *putTracker {
 	}
 	return tracker.(*putTracker)
 }
-
-// Notes returns the client's notes for the report. It returns nil unless the client has connected
-// to an added system and implements target.NoteReporter.
-func Notes(client Client) []string {
-	if c, ok := client.(*systemClient); ok && c.connectErr == nil {
-		if reporter, ok := c.client.(target.NoteReporter); ok {
-			return reporter.Notes()
-		}
-	}
-	return nil
-}
-
-// ReadSpace returns the storage usage of the store behind a client that has been opened. It fails
-// if the client does not implement target.SpaceReporter.
-func ReadSpace(ctx context.Context, client load.Target) (target.Space, error) {
-	var inner any = client
-	if c, ok := client.(*systemClient); ok {
-		inner = c.client
-	}
-	if reporter, ok := inner.(target.SpaceReporter); ok {
-		return reporter.Space(ctx)
-	}
-	return target.Space{}, errors.New("its client has no method Space")
-}

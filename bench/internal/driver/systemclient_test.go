@@ -53,9 +53,8 @@ func TestReadBackDetectsLostPut(t *testing.T) {
 	}
 	s := &fakeStore{keys: map[string][]byte{}, lostKey: string(cfg.AppendKey(nil, 3))}
 	connect := func(context.Context, target.Connection) (target.Client, error) { return s, nil }
-	driver.Systems = []*target.System{{Name: "map", Connect: connect}}
-	t.Cleanup(func() { driver.Systems = nil })
-	client, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
+	d := driver.FromSystem(target.System{Name: "map", Connect: connect})
+	client, err := d.NewClient(driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
 	recording, err := load.Run(t.Context(), cfg, client, nil)
 	require.NoError(t, err)
@@ -84,9 +83,8 @@ func TestConnectIsAttemptedOnce(t *testing.T) {
 		attempts++
 		return nil, errors.New("no such host")
 	}
-	driver.Systems = []*target.System{{Name: "map", Connect: connect}}
-	t.Cleanup(func() { driver.Systems = nil })
-	client, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
+	d := driver.FromSystem(target.System{Name: "map", Connect: connect})
+	client, err := d.NewClient(driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
 	for range 2 {
 		_, err = client.Open(t.Context(), 0)
@@ -110,9 +108,8 @@ func (s *failingStore) Put(ctx context.Context, key, value []byte) error {
 func TestFailedPutHidesNoLoss(t *testing.T) {
 	s := &failingStore{fakeStore{keys: map[string][]byte{}, lostKey: "lost"}}
 	connect := func(context.Context, target.Connection) (target.Client, error) { return s, nil }
-	driver.Systems = []*target.System{{Name: "map", Connect: connect}}
-	t.Cleanup(func() { driver.Systems = nil })
-	client, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
+	d := driver.FromSystem(target.System{Name: "map", Connect: connect})
+	client, err := d.NewClient(driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
 	send, err := client.Open(t.Context(), 0)
 	require.NoError(t, err)

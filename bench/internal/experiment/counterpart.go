@@ -27,8 +27,8 @@ var techniques = map[string]string{
 // Counterpart returns how users get the effect of a target's setting in their own service. For a
 // setting of another store, that is the store's flag or variable, even if raftkv has a setting of
 // the same name. Otherwise it is a library option or a technique. It returns "" if there is none.
-func Counterpart(target, name string) string {
-	if system := driver.LookupSystem(target); system != nil && system.Settings != nil {
+func Counterpart(targets *driver.Registry, target, name string) string {
+	if system := targets.Lookup(target); system != nil && system.Settings != nil {
 		if field, ok := setting.Lookup(system.Settings, name); ok {
 			return field.Source
 		}
@@ -36,7 +36,7 @@ func Counterpart(target, name string) string {
 	if technique := techniques[name]; technique != "" {
 		return technique
 	}
-	s := DefaultSettings()
+	s := DefaultSettings(targets)
 	field, _ := s.lookup(name)
 	option, _, _ := strings.Cut(field.Source, " (") // drop the port
 	option, _, _ = strings.Cut(option, ", ")        // drop the corresponding dial option

@@ -3,6 +3,8 @@ package experiment
 import (
 	"fmt"
 	"slices"
+
+	"raftlab/bench/internal/driver"
 )
 
 // Margin is the smallest relative difference between variants that matters in practice.
@@ -21,7 +23,7 @@ type Experiment struct {
 	// of them has an effect. It is empty if the question applies to every target.
 	Subject stringList
 	// Fixed holds the settings that all variants share.
-	Fixed Fields
+	Fixed Fields `yaml:"-"`
 	// Alternatives lists sets of axes. The cross product of each set is measured.
 	Alternatives [][]Axis `yaml:"-"`
 	// OneAtATime reports that the experiment is a ranking: each variant differs from its baseline
@@ -31,7 +33,7 @@ type Experiment struct {
 	Changes Fields `yaml:"-"`
 	// Baseline selects, by their settings, the variants with which the others are compared. If it
 	// is empty, nothing is compared.
-	Baseline Fields
+	Baseline Fields `yaml:"-"`
 	// GroupBy lists the axes whose values each get a separate result.
 	GroupBy stringList `yaml:"group-by"`
 	// Metric is the key of the primary metric, or results.MetricAuto.
@@ -51,6 +53,9 @@ type Experiment struct {
 	// InFile lists the settings that appear in a user's file, including those under "measure". It
 	// is empty for a built-in experiment, whose values are only defaults.
 	InFile []string `yaml:"-"`
+
+	// targets holds the targets that the experiment can use.
+	targets *driver.Registry
 }
 
 // IsExplicit reports whether the user chose a setting, with a flag or in a file. An explicit value
@@ -61,7 +66,7 @@ func (e *Experiment) IsExplicit(setting string) bool {
 
 // HasRate reports whether any variant runs an open loop at a fixed rate.
 func (e *Experiment) HasRate() bool {
-	isRate := func(f Field) bool { return f.Key == "rate" && !f.isDefault() }
+	isRate := func(f Field) bool { return f.Key == "rate" && !f.isDefault(e.targets) }
 	return slices.ContainsFunc(e.Fixed, isRate) || slices.Contains(e.axisKeys(), "rate")
 }
 
@@ -91,8 +96,8 @@ type Field struct {
 }
 
 // isDefault reports whether the field's value is the default of its setting.
-func (f Field) isDefault() bool {
-	s := DefaultSettings()
+func (f Field) isDefault(targets *driver.Registry) bool {
+	s := DefaultSettings(targets)
 	defaultValue := s.Get(f.Key)
 	return s.Set(f.Key, f.Value) == nil && s.hasOneForm(f.Key) && s.Get(f.Key) == defaultValue
 }
@@ -125,10 +130,10 @@ type Axis struct {
 }
 
 // newAxis canonicalizes the values and rejects duplicates.
-func newAxis(key string, values []string) (Axis, error) {
+func newAxis(targets *driver.Registry, key string, values []string) (Axis, error) {
 	axis := Axis{Key: key}
 	for _, value := range values {
-		value, err := canonical(key, value)
+		value, err := canonical(targets, key, value)
 		if err != nil {
 			return axis, err
 		}

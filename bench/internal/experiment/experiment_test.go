@@ -27,14 +27,14 @@ measure: {warmup: 1s, duration: 2s, repetitions: 7}
 // parse parses source as a built-in experiment, whose values are not explicit.
 func parse(t testing.TB, source string) *Experiment {
 	t.Helper()
-	e, err := parseBuiltIn([]byte(source), "test.yaml")
+	e, err := parseBuiltIn([]byte(source), "test.yaml", targets)
 	require.NoError(t, err)
 	return e
 }
 
 func mustLoad(t testing.TB, name string) *Experiment {
 	t.Helper()
-	e, err := Load(name)
+	e, err := Load(name, targets)
 	require.NoError(t, err)
 	return e
 }
@@ -47,7 +47,7 @@ func mustExpand(t testing.TB, e *Experiment) *Matrix {
 }
 
 func TestLoadUnknownExperiment(t *testing.T) {
-	_, err := Load("quikc")
+	_, err := Load("quikc", targets)
 	require.ErrorContains(t, err,
 		`unknown experiment "quikc" (did you mean quick?); the built-in experiments are batching, `)
 }

@@ -78,5 +78,5 @@ func TestFastPathFlagIsPassedOnlyIfNeeded(t *testing.T) {
 	flags := func(s Settings) string { return strings.Join(cluster.ServerFlags(s.Node), " ") }
 	assert.Contains(t, flags(m.Variants[0].Settings), "--peer-fast-path=off")
 	assert.NotContains(t, flags(m.Variants[1].Settings), fastPathKey)
-	assert.NotContains(t, flags(DefaultSettings().effective()), fastPathKey)
+	assert.NotContains(t, flags(DefaultSettings(targets).effective()), fastPathKey)
 }

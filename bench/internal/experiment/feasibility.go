@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 	"raftlab/transport"
@@ -40,7 +39,6 @@ func (s *Settings) infeasibleReason() string {
 // infeasibleTargetReason checks that the target supports the topology and the type of calls.
 func (s *Settings) infeasibleTargetReason() string {
 	topology := s.Cluster.Topology
-	system := driver.LookupSystem(s.Target)
 	switch {
 	case s.Target == results.TargetDirect && !s.InProcess():
 		return fmt.Sprintf("target=direct requires topology=in-process, not topology=%s", topology)
@@ -52,9 +50,9 @@ func (s *Settings) infeasibleTargetReason() string {
 		return fmt.Sprintf("target=tcp requires values of one size; remove large-value-size=%s", s.LargeValueSize)
 	case s.Target == results.TargetTCP && !s.ValueSize.IsFixed():
 		return fmt.Sprintf("target=tcp requires values of one size, not value-size=%s", s.ValueSize)
-	case system != nil && topology != cluster.Processes && !s.isExternal():
+	case s.isOtherSystem() && topology != cluster.Processes && !s.isExternal():
 		return fmt.Sprintf("target=%s requires topology=processes or --endpoints, not topology=%s", s.Target, topology)
-	case system != nil && system.Start == nil && !s.isExternal():
+	case !s.Driver().CanStart && !s.isExternal():
 		return fmt.Sprintf("this program cannot start target=%s; start it yourself and pass --endpoints", s.Target)
 	case s.Target == results.TargetEcho && s.Client.Calls != results.CallsUnaryRaw && s.Client.Calls != results.CallsUnary:
 		return fmt.Sprintf("target=echo requires calls=unary-raw or calls=unary, not calls=%s", s.Client.Calls)

@@ -110,7 +110,7 @@ func GoCode(variants ...*results.Variant) (string, error) {
 // recordedSettings reconstructs the settings of a recorded variant. ok is false unless raftbench
 // started raftkv nodes for it. This program may not even know another target.
 func recordedSettings(v *results.Variant) (s Settings, ok bool, err error) {
-	s = DefaultSettings()
+	s = DefaultSettings(NewRegistry())
 	knownTarget := s.Set("target", cmp.Or(v.Config["target"], s.Target)) == nil
 	if !knownTarget || s.isOtherSystem() {
 		return s, false, nil

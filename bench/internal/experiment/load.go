@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/targetfile"
 )
@@ -28,18 +29,18 @@ func Names() []string {
 	return names
 }
 
-// Load reads a built-in experiment or, if name contains a dot or a slash, a YAML file. Errors are
-// of type *results.UsageError.
-func Load(name string) (*Experiment, error) {
+// Load reads a built-in experiment or, if name contains a dot or a slash, a YAML file. The target
+// files that it names are added to targets. Errors are of type *results.UsageError.
+func Load(name string, targets *driver.Registry) (*Experiment, error) {
 	names := Names()
 	if slices.Contains(names, name) {
 		source, err := builtInFiles.ReadFile("experiments/" + name + ".yaml")
 		if err != nil {
 			return nil, err
 		}
-		return parseBuiltIn(source, name+".yaml")
+		return parseBuiltIn(source, name+".yaml", targets)
 	}
-	if slices.Contains(builtInTargetFiles, name) || targetfile.IsTargetFile(name) {
+	if slices.Contains(targetfile.Names(), name) || targetfile.IsTargetFile(name) {
 		return nil, results.Usagef("%s is a target, not an experiment; measure it with --set target=%[1]s", name)
 	}
 	if !strings.ContainsAny(name, "./") {
@@ -51,5 +52,5 @@ func Load(name string) (*Experiment, error) {
 	if err != nil {
 		return nil, &results.UsageError{Err: err}
 	}
-	return Parse(source, name)
+	return Parse(source, name, targets)
 }

@@ -92,7 +92,7 @@ func Expand(e *Experiment) (*Matrix, error) {
 // each combination with each of the changes.
 func (m *Matrix) candidates() ([]candidate, error) {
 	e := m.experiment
-	base := DefaultSettings()
+	base := DefaultSettings(e.targets)
 	if err := base.apply(e.Fixed); err != nil {
 		return nil, err
 	}

@@ -237,6 +237,7 @@ func drawExperiment(t *rapid.T) *Experiment {
 	}
 
 	e := &Experiment{
+		targets:     targets,
 		Name:        "random",
 		Metric:      results.MetricThroughput,
 		Measure:     Measure{Duration: time.Second},
@@ -273,7 +274,7 @@ func TestExpandProperties(t *testing.T) {
 
 		m, err := Expand(e)
 		if err != nil {
-			require.Regexp(t, "^no variant is feasible| has no effect without ", err.Error())
+			require.Regexp(t, "^no variant (of target=\\w+ )?is feasible| has no effect without ", err.Error())
 			return
 		}
 		again, err := Expand(e)

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -13,11 +12,11 @@ import (
 // the baseline takes on the new value. Errors are of type *results.UsageError.
 func (e *Experiment) Set(key, value string) error {
 	if key == "target" {
-		if err := UseTarget(value); err != nil {
+		if err := e.targets.Use(value, ""); err != nil {
 			return err
 		}
 	}
-	value, err := canonical(key, value)
+	value, err := canonical(e.targets, key, value)
 	if err != nil {
 		return results.Usagef("--set: %w", err)
 	}
@@ -45,10 +44,11 @@ func (e *Experiment) Set(key, value string) error {
 // removeNamesakes removes what a built-in experiment fixes or ranks for raftkv's nodes, if a target
 // file has an unrelated setting of the same name.
 func (e *Experiment) removeNamesakes(target string) {
-	if TargetFile(target) == nil {
+	d := e.targets.Lookup(target)
+	if d.File == nil {
 		return
 	}
-	for _, field := range setting.List(driver.LookupSystem(target).Settings) {
+	for _, field := range setting.List(d.Settings) {
 		if field.Source == "" || e.IsExplicit(field.Name) {
 			continue
 		}
@@ -62,8 +62,8 @@ func (e *Experiment) removeNamesakes(target string) {
 
 // addSystemChanges adds the candidate values that a system declares for its settings to a ranking.
 func (e *Experiment) addSystemChanges(name string) error {
-	system := driver.LookupSystem(name)
-	if system == nil || system.Settings == nil {
+	system := e.targets.Lookup(name)
+	if system.Settings == nil {
 		return nil
 	}
 	for _, field := range setting.List(system.Settings) {
@@ -89,12 +89,12 @@ func (e *Experiment) addSystemChanges(name string) error {
 func (e *Experiment) SetVary(key string, values []string) error {
 	if key == "target" {
 		for _, value := range values {
-			if err := UseTarget(value); err != nil {
+			if err := e.targets.Use(value, ""); err != nil {
 				return err
 			}
 		}
 	}
-	axis, err := newAxis(key, values)
+	axis, err := newAxis(e.targets, key, values)
 	if err != nil {
 		return results.Usagef("--vary: %w", err)
 	}
@@ -117,7 +117,7 @@ func (e *Experiment) SetVary(key string, values []string) error {
 
 	case e.OneAtATime && key != results.ServerBinKey:
 		e.Overridden = append(e.Overridden, key)
-		if defaults := DefaultSettings(); len(defaults.systemsWith(key)) > 0 {
+		if defaults := DefaultSettings(e.targets); len(defaults.systemsWith(key)) > 0 {
 			// The setting of another system may have no default, so use the first value instead.
 			e.Fixed = append(e.Fixed, first)
 			values = values[1:]
@@ -172,7 +172,7 @@ func (e *Experiment) addChanges(key string, values []string) error {
 	if e.Baseline.has(key) {
 		return nil
 	}
-	unchanged := DefaultSettings()
+	unchanged := DefaultSettings(e.targets)
 	err := unchanged.apply(e.Fixed)
 	e.Baseline = append(e.Baseline, Field{Key: key, Value: unchanged.Get(key)})
 	return err
@@ -194,7 +194,7 @@ func (e *Experiment) SetExternal() error {
 	if err := e.Set("topology", cluster.External); err != nil {
 		return err
 	}
-	s := DefaultSettings()
+	s := DefaultSettings(e.targets)
 	if err := s.apply(e.Fixed); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func vary(e *Experiment, arg string) error {
 }
 
 func TestSet(t *testing.T) {
-	e, err := Parse([]byte(sampleYAML), "sample.yaml")
+	e, err := Parse([]byte(sampleYAML), "sample.yaml", targets)
 	require.NoError(t, err)
 	for _, arg := range []string{"chunking=none", "link-delay=3ms", "clients=4"} {
 		require.NoError(t, set(e, arg))
@@ -52,7 +52,7 @@ func TestOverrideErrors(t *testing.T) {
 		{vary: "server-bin=a,", want: "--vary: server-bin must not be empty"},
 	} {
 		t.Run(tt.set+tt.vary, func(t *testing.T) {
-			e, err := Parse([]byte(sampleYAML), "sample.yaml")
+			e, err := Parse([]byte(sampleYAML), "sample.yaml", targets)
 			require.NoError(t, err)
 			if tt.set != "" {
 				err = set(e, tt.set)

@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -22,6 +23,8 @@ import (
 // document is the YAML representation of an experiment.
 type document struct {
 	Experiment `yaml:",inline"`
+	Fixed      axisList
+	Baseline   axisList
 	Vary       axisList
 	Include    []axisList
 	Each       axisList
@@ -45,12 +48,12 @@ var experimentNamePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,63}$`)
 // Parse parses an experiment that a user wrote. Every value in it is explicit, exactly as if it had
 // been given as a flag. Errors are of type *results.UsageError and name the file.
 //
-// Parse registers the target files that the experiment names, whose paths are relative to file.
-func Parse(source []byte, file string) (*Experiment, error) {
-	if err := useTargetsIn(source, filepath.Dir(file)); err != nil {
+// The target files that the experiment names, with paths relative to file, are added to targets.
+func Parse(source []byte, file string, targets *driver.Registry) (*Experiment, error) {
+	if err := useTargetsIn(targets, source, filepath.Dir(file)); err != nil {
 		return nil, &results.UsageError{Where: file, Err: err}
 	}
-	e, err := parseBuiltIn(source, file)
+	e, err := parseBuiltIn(source, file, targets)
 	if err != nil {
 		return nil, err
 	}
@@ -70,11 +73,12 @@ func Parse(source []byte, file string) (*Experiment, error) {
 
 // parseBuiltIn parses an experiment whose values are only defaults, which may be adapted to the
 // workload and to the system under test.
-func parseBuiltIn(source []byte, file string) (*Experiment, error) {
+func parseBuiltIn(source []byte, file string, targets *driver.Registry) (*Experiment, error) {
 	doc := document{
 		Experiment: Experiment{
-			Source: string(source),
-			Metric: results.MetricAuto,
+			Source:  string(source),
+			Metric:  results.MetricAuto,
+			targets: targets,
 			Measure: Measure{
 				Warmup:          500 * time.Millisecond,
 				Duration:        2 * time.Second,
@@ -134,10 +138,31 @@ func checkKeys(source []byte) error {
 	return nil
 }
 
+// canonicalize validates the values of all settings, and fills in the experiment's fixed settings
+// and baseline.
+func (d *document) canonicalize() (err error) {
+	e := &d.Experiment
+	if e.Fixed, err = d.Fixed.fields(e.targets); err != nil {
+		return err
+	}
+	for _, list := range slices.Concat([]axisList{d.Vary}, d.Include, []axisList{d.Each}) {
+		for i, entry := range list {
+			if list[i].Axis, err = newAxis(e.targets, entry.Key, entry.Values); err != nil {
+				return fmt.Errorf("line %d: %w", entry.line, err)
+			}
+		}
+	}
+	e.Baseline, err = d.Baseline.fields(e.targets)
+	return err
+}
+
 // resolve validates a decoded document and derives the remaining fields of its experiment.
 func (d *document) resolve() error {
 	e := &d.Experiment
-	var err error
+	err := d.canonicalize()
+	if err != nil {
+		return err
+	}
 	if e.Metric, err = ParseMetric(e.Metric); err != nil {
 		return err
 	}
@@ -156,10 +181,10 @@ func (d *document) resolve() error {
 	e.MeasureTCP = d.Ceiling == ceilingAuto || d.Ceiling == results.TargetTCP
 	e.OneAtATime = d.Each != nil
 	if d.Include == nil {
-		e.Alternatives = [][]Axis{d.Vary}
+		e.Alternatives = [][]Axis{d.Vary.axes()}
 	}
 	for _, included := range d.Include {
-		e.Alternatives = append(e.Alternatives, slices.Concat(d.Vary, included))
+		e.Alternatives = append(e.Alternatives, slices.Concat(d.Vary, included).axes())
 	}
 	for _, axis := range d.Each {
 		if err := e.addChanges(axis.Key, axis.Values); err != nil {
@@ -195,51 +220,17 @@ func (l *stringList) UnmarshalYAML(n *yaml.Node) error {
 
 // axisList is a YAML mapping from settings to lists of values. Unlike a Go map it keeps the order
 // of the file, which determines the order of variants and of table columns.
-type axisList []Axis
+type axisList []axisEntry
 
-// UnmarshalYAML implements yaml.Unmarshaler.
+// axisEntry is a setting of a file, with the line of its values.
+type axisEntry struct {
+	Axis
+	line int
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler. It does not check the names and values, which depend
+// on the targets.
 func (l *axisList) UnmarshalYAML(n *yaml.Node) error {
-	return forEachSetting(n, func(name string, values stringList) error {
-		axis, err := newAxis(name, values)
-		*l = append(*l, axis)
-		return err
-	})
-}
-
-// UnmarshalYAML implements yaml.Unmarshaler. Each setting must have exactly one value.
-func (f *Fields) UnmarshalYAML(n *yaml.Node) error {
-	return forEachSetting(n, func(name string, values stringList) error {
-		if len(values) > 1 {
-			return fmt.Errorf(`%s must have a single value here; lists belong under "vary", "include" or "each"`, name)
-		}
-		value, err := canonical(name, values[0])
-		*f = append(*f, Field{Key: name, Value: value})
-		return err
-	})
-}
-
-// UnmarshalYAML implements yaml.Unmarshaler. Fields that the mapping omits keep their values.
-func (m *Measure) UnmarshalYAML(n *yaml.Node) error {
-	return forEachSetting(n, func(name string, values stringList) error {
-		field, ok := setting.Lookup(m, name)
-		if !ok {
-			var known []string
-			for _, field := range setting.List(m) {
-				known = append(known, field.Name)
-			}
-			return fmt.Errorf(`unknown key %q under "measure"%s; the valid keys are %s`,
-				name, didYouMean(name, known), strings.Join(known, ", "))
-		}
-		if len(values) > 1 {
-			return fmt.Errorf("%s must have a single value", name)
-		}
-		return cmp.Or(field.Set(values[0]), field.Validate())
-	})
-}
-
-// forEachSetting calls visit with each key of a mapping and its values, of which there is at least
-// one. It stops at the first error, and adds the line number to it.
-func forEachSetting(n *yaml.Node, visit func(name string, values stringList) error) error {
 	if n.Kind != yaml.MappingNode {
 		return fmt.Errorf("line %d: expected a mapping of the form {NAME: VALUE, ...}", n.Line)
 	}
@@ -247,20 +238,71 @@ func forEachSetting(n *yaml.Node, visit func(name string, values stringList) err
 	if err := n.Decode(new(map[string]yaml.Node)); err != nil {
 		return err
 	}
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		name := n.Content[i].Value
-		value := n.Content[i+1]
-
+	for pair := range slices.Chunk(n.Content, 2) {
+		name := pair[0].Value
 		var values stringList
-		if err := value.Decode(&values); err != nil {
+		if err := pair[1].Decode(&values); err != nil {
 			return err
 		}
 		if len(values) == 0 {
-			return fmt.Errorf("line %d: %s has no value", value.Line, name)
+			return fmt.Errorf("line %d: %s has no value", pair[1].Line, name)
 		}
-		if err := visit(name, values); err != nil {
-			return fmt.Errorf("line %d: %w", value.Line, err)
+		*l = append(*l, axisEntry{Axis: Axis{Key: name, Values: values}, line: pair[1].Line})
+	}
+	return nil
+}
+
+func (l axisList) axes() []Axis {
+	var axes []Axis
+	for _, entry := range l {
+		axes = append(axes, entry.Axis)
+	}
+	return axes
+}
+
+// fields returns the settings of a list in which each must have exactly one value, in canonical form.
+func (l axisList) fields(targets *driver.Registry) (Fields, error) {
+	var fields Fields
+	for _, entry := range l {
+		if len(entry.Values) > 1 {
+			return nil, fmt.Errorf(`line %d: %s must have a single value here; lists belong under "vary", "include" or "each"`,
+				entry.line, entry.Key)
+		}
+		value, err := canonical(targets, entry.Key, entry.Values[0])
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", entry.line, err)
+		}
+		fields = append(fields, Field{Key: entry.Key, Value: value})
+	}
+	return fields, nil
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler. Fields that the mapping omits keep their values.
+func (m *Measure) UnmarshalYAML(n *yaml.Node) error {
+	var entries axisList
+	if err := entries.UnmarshalYAML(n); err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if err := m.set(entry.Key, entry.Values); err != nil {
+			return fmt.Errorf("line %d: %w", entry.line, err)
 		}
 	}
 	return nil
+}
+
+func (m *Measure) set(name string, values []string) error {
+	field, ok := setting.Lookup(m, name)
+	if !ok {
+		var known []string
+		for _, field := range setting.List(m) {
+			known = append(known, field.Name)
+		}
+		return fmt.Errorf(`unknown key %q under "measure"%s; the valid keys are %s`,
+			name, didYouMean(name, known), strings.Join(known, ", "))
+	}
+	if len(values) > 1 {
+		return fmt.Errorf("%s must have a single value", name)
+	}
+	return cmp.Or(field.Set(values[0]), field.Validate())
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -45,7 +46,7 @@ func TestParse(t *testing.T) {
 			ProfileVariants: ProfilePair,
 		},
 	}
-	assert.Empty(t, cmp.Diff(want, parse(t, sampleYAML)), "(-want +got)")
+	assert.Empty(t, cmp.Diff(want, parse(t, sampleYAML), cmpopts.IgnoreUnexported(Experiment{})), "(-want +got)")
 }
 
 func TestParseErrors(t *testing.T) {
@@ -179,7 +180,7 @@ func TestParseErrors(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := Parse([]byte(tt.source), "x.yaml")
+			_, err := Parse([]byte(tt.source), "x.yaml", targets)
 			assert.ErrorAs(t, err, new(*results.UsageError))
 			assert.EqualError(t, err, "x.yaml: "+tt.want)
 		})
@@ -198,7 +199,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("a: &a [*a]"))
 	f.Add([]byte("<<: {name: x}"))
 	f.Fuzz(func(t *testing.T, source []byte) {
-		if _, err := Parse(source, "fuzz.yaml"); err != nil {
+		if _, err := Parse(source, "fuzz.yaml", targets); err != nil {
 			require.ErrorAs(t, err, new(*results.UsageError))
 		}
 	})

@@ -69,7 +69,7 @@ func TestParsePlanErrors(t *testing.T) {
 		"slow 1 by 5ms at 0s for 2s; partition 2 at 1s for 1s": `starts "partition 2 at 1s for 1s" ` +
 			`before "slow 1 by 5ms at 0s for 2s" has ended; slow and partition events must not overlap`,
 	} {
-		_, err := Parse([]byte("name: x\nfixed:\n  events: "+text+"\n"), "x.yaml")
+		_, err := Parse([]byte("name: x\nfixed:\n  events: "+text+"\n"), "x.yaml", targets)
 		assert.ErrorAs(t, err, new(*results.UsageError), text)
 		assert.EqualError(t, err, fmt.Sprintf("x.yaml: line 3: events=%q %s", text, want))
 	}
@@ -118,7 +118,7 @@ func TestInfeasiblePlans(t *testing.T) {
 		{source: "fixed: {topology: kubernetes, events: partition leader at 1s for 1s}"},
 		{source: "vary: {nodes: [1, 3], events: [kill 3 at 1s]}"},
 	} {
-		e, err := Parse([]byte("name: x\n"+tt.source), "x.yaml")
+		e, err := Parse([]byte("name: x\n"+tt.source), "x.yaml", targets)
 		require.NoError(t, err, tt.source)
 		_, err = Expand(e)
 		if tt.want == "" {

@@ -28,7 +28,7 @@ func TestSettingsReference(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, cmp.Diff(want, string(got)), "the reference is stale; run make settings-reference")
 
-	for _, s := range new(DefaultSettings()).All() {
+	for _, s := range new(DefaultSettings(targets)).All() {
 		assert.Contains(t, want, "\n| `"+s.Name+"` |", "no section lists this setting")
 	}
 }
@@ -43,8 +43,8 @@ type referenceSection struct {
 
 func formatReference(t *testing.T) string {
 	t.Helper()
-	defaults := DefaultSettings()
-	empty, err := parseBuiltIn([]byte("name: empty"), "empty.yaml")
+	defaults := DefaultSettings(targets)
+	empty, err := parseBuiltIn([]byte("name: empty"), "empty.yaml", targets)
 	require.NoError(t, err)
 	sections := []referenceSection{
 		{
@@ -94,7 +94,7 @@ func formatReference(t *testing.T) string {
 			for _, s := range setting.List(config) {
 				if s.IsIdentity == section.isIdentity {
 					require.NotEmpty(t, s.Usage, "setting %s has no description", s.Name)
-					b.WriteString(formatReferenceRow(withRegisteredTargets(s), tagOf(config, s.Name)))
+					b.WriteString(formatReferenceRow(new(DefaultSettings(targets)).withTargets(s), tagOf(config, s.Name)))
 				}
 			}
 		}
@@ -190,7 +190,7 @@ func referenceRequirements(name string, tag reflect.StructTag) string {
 		}
 		all = append(all, "`"+prefix+strings.ReplaceAll(needs, ",", "` or `"+prefix)+"`")
 	}
-	for _, r := range new(DefaultSettings()).requirements() {
+	for _, r := range new(DefaultSettings(targets)).requirements() {
 		// The introduction says once that the settings of nodes don't apply to a running cluster.
 		isGeneral := r.description == needsManagedNodes || r.description == needsManagedServers
 		if slices.Contains(r.settings, name) && !isGeneral {
@@ -208,7 +208,7 @@ var codePattern = regexp.MustCompile(
 // markUpCode puts the parts of a description that a user would type into backquotes.
 func markUpCode(text string) string {
 	return codePattern.ReplaceAllStringFunc(text, func(match string) string {
-		field, _ := new(DefaultSettings()).lookup(match)
+		field, _ := new(DefaultSettings(targets)).lookup(match)
 		isOrdinaryWord := field.Name == "" && !strings.ContainsAny(match, `"'=.`) && !strings.HasPrefix(match, "--")
 		if isOrdinaryWord {
 			return match

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -55,10 +54,10 @@ func (s *Settings) unmetRequirement(key string) string {
 
 	_, isNodeSetting := setting.Lookup(&s.Node, key)
 	_, isClientSetting := setting.Lookup(&s.Client, key)
-	if system := driver.LookupSystem(s.Target); system != nil {
+	if s.isOtherSystem() {
 		configuresRaftkv := isNodeSetting || isClientSetting || key == "tls" || key == results.ServerBinKey
 		switch {
-		case key == "conns" && system.SupportsConns:
+		case key == "conns" && s.Driver().SupportsConns:
 			return ""
 		case configuresRaftkv && key != "storage": // every system has a storage setting
 			return needsRaftkv

@@ -12,7 +12,7 @@ import (
 // settingsWith returns the default settings with some assignments of the form key=value applied.
 func settingsWith(t *testing.T, assignments ...string) *Settings {
 	t.Helper()
-	s := DefaultSettings()
+	s := DefaultSettings(targets)
 	for _, assignment := range assignments {
 		if key, value, ok := strings.Cut(assignment, "="); ok {
 			require.NoError(t, s.Set(key, value))
@@ -79,7 +79,7 @@ func TestUsesDependsOnOtherSettings(t *testing.T) {
 }
 
 func TestRequirementsNameExistingSettings(t *testing.T) {
-	s := DefaultSettings()
+	s := DefaultSettings(targets)
 	for _, r := range s.requirements() {
 		for _, key := range r.settings {
 			_, ok := s.lookup(key)

@@ -48,6 +48,8 @@ type Settings struct {
 
 	// loadTime is how long the load runs in a trial, which determines how many keys it inserts.
 	loadTime time.Duration
+	// targets holds the drivers from which Target selects.
+	targets *driver.Registry
 	// systems holds the settings struct of each registered system, by name. Copies of a Settings
 	// value share the map and the structs, so Set copies them before it writes.
 	systems map[string]any
@@ -62,8 +64,9 @@ type rejection struct {
 	err    error
 }
 
-// DefaultSettings returns the settings of an experiment that sets nothing.
-func DefaultSettings() Settings {
+// DefaultSettings returns the settings of an experiment that sets nothing. They include the
+// settings of all targets that are in the registry at the time of the call.
+func DefaultSettings(targets *driver.Registry) Settings {
 	s := Settings{
 		Target:          results.TargetRaftkv,
 		Workload:        results.NoWorkload,
@@ -85,11 +88,12 @@ func DefaultSettings() Settings {
 		Client:  driver.Options{Calls: results.CallsUnaryRaw, Read: "linearizable"},
 		Cluster: cluster.Config{Topology: cluster.InProcess, Nodes: 3, TLS: cluster.TLSOff},
 		Node:    node.DefaultConfig(),
+		targets: targets,
 		systems: map[string]any{},
 	}
-	for _, system := range driver.Systems {
-		if system.Settings != nil {
-			s.systems[system.Name] = system.Settings
+	for _, d := range targets.All() {
+		if d.Settings != nil {
+			s.systems[d.Name] = d.Settings
 		}
 	}
 	return s
@@ -122,7 +126,7 @@ func (s *Settings) All() []setting.Setting {
 			if systems := s.systemsWith(field.Name); len(systems) > 0 && config != any(&s.Node) {
 				field.Usage = strings.Join(systems, ", ") + ": " + field.Usage
 			}
-			all = append(all, withRegisteredTargets(field))
+			all = append(all, s.withTargets(field))
 		}
 	}
 	return all
@@ -132,7 +136,7 @@ func (s *Settings) All() []setting.Setting {
 func (s *Settings) lookup(key string) (setting.Setting, bool) {
 	for _, config := range s.structs() {
 		if field, ok := setting.Lookup(config, key); ok {
-			return withRegisteredTargets(field), !field.IsIdentity
+			return s.withTargets(field), !field.IsIdentity
 		}
 	}
 	return setting.Setting{}, false
@@ -153,7 +157,7 @@ func (s *Settings) Set(key, value string) error {
 			return
 		}
 		previous := field.String()
-		if err := s.setField(withRegisteredTargets(field), value); err != nil {
+		if err := s.setField(s.withTargets(field), value); err != nil {
 			rejections = append(rejections, rejection{key: key, system: system, err: err})
 			_ = field.Set(previous) // every setting can parse what it prints
 			return
@@ -249,11 +253,11 @@ func (s *Settings) Map() map[string]string {
 
 // canonical validates the value of a setting and returns it in canonical form. For example, 1024KiB
 // becomes 1MiB, and the path of a target file becomes the name of its target.
-func canonical(key, value string) (string, error) {
-	if name, ok := targetNames[value]; ok && key == "target" {
-		value = name
+func canonical(targets *driver.Registry, key, value string) (string, error) {
+	if key == "target" {
+		value = targets.NameOf(value)
 	}
-	s := DefaultSettings()
+	s := DefaultSettings(targets)
 	if err := s.Set(key, value); err != nil {
 		return "", err
 	}
@@ -273,8 +277,8 @@ func canonical(key, value string) (string, error) {
 // effective returns a copy of s in which unset values have been derived from the others.
 func (s Settings) effective() Settings {
 	s.Node = s.Node.Effective()
-	if system := driver.LookupSystem(s.Target); system != nil && system.Consistency != nil {
-		s.Client.Read = system.Consistency(s.SystemSettings())
+	if d := s.Driver(); d.Consistency != nil {
+		s.Client.Read = d.Consistency(s.SystemSettings())
 	}
 
 	minConns := 1
@@ -293,7 +297,7 @@ func (s Settings) effective() Settings {
 // defaults. Variants that behave identically therefore have identical normalized settings.
 func (s Settings) normalized() Settings {
 	result := s
-	defaults := DefaultSettings()
+	defaults := DefaultSettings(s.targets)
 	for _, field := range s.All() {
 		if s.uses(field.Name) {
 			continue
@@ -316,7 +320,7 @@ func (s *Settings) StartsServer() bool { return s.uses(results.ServerBinKey) }
 func (s *Settings) isExternal() bool { return s.Cluster.Topology == cluster.External }
 
 // isOtherSystem reports whether the target is a registered system rather than a built-in one.
-func (s *Settings) isOtherSystem() bool { return driver.LookupSystem(s.Target) != nil }
+func (s *Settings) isOtherSystem() bool { return !s.Driver().ReadyOnStart }
 
 // isStateless reports whether the target is one of the built-in ones that store nothing.
 func (s *Settings) isStateless() bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -15,8 +16,8 @@ const rankingName = "settings"
 
 // NewTuning returns the experiment from which the tune command starts: the workload of the built-in
 // ranking, on servers with their default settings.
-func NewTuning() (*Experiment, error) {
-	e, err := Load(rankingName)
+func NewTuning(targets *driver.Registry) (*Experiment, error) {
+	e, err := Load(rankingName, targets)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +111,7 @@ func (s *Space) setStart(e *Experiment) error {
 	e.OneAtATime = true
 	m.scaleToValueSize(&c)
 	// Expand has resolved peer-fast-path=auto, but a node with other settings may decide otherwise.
-	c.settings.Node.PeerFastPath = cmp.Or(e.Fixed.toMap()[fastPathKey], DefaultSettings().Node.PeerFastPath)
+	c.settings.Node.PeerFastPath = cmp.Or(e.Fixed.toMap()[fastPathKey], DefaultSettings(e.targets).Node.PeerFastPath)
 	s.start = c.settings
 	s.Matrix = m
 	m.Variants = []Variant{s.Variant(nil, results.StartID)}
@@ -155,7 +156,7 @@ func (s *Space) checkServerSetting(key string) error {
 
 // builtInAxes returns the values that rankings try for the target, together with its defaults.
 func (s *Space) builtInAxes() ([]Axis, error) {
-	ranking, err := Load(rankingName)
+	ranking, err := Load(rankingName, s.start.targets)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +187,7 @@ func (s *Space) builtInAxes() ([]Axis, error) {
 // defaultValue returns the target's default for a setting. A default that is derived from the other
 // defaults is spelled out.
 func (s *Space) defaultValue(key string) string {
-	defaults := DefaultSettings()
+	defaults := DefaultSettings(s.start.targets)
 	defaults.Target = s.start.Target
 	if field, _ := defaults.lookup(key); field.AllowsAuto && s.start.Get(key) != field.String() {
 		defaults = defaults.effective()

@@ -17,7 +17,7 @@ const poorStart = "batching=none peer-transport=unary chunk-size=4KiB grpc-windo
 
 func newTestSpace(t *testing.T, set string, vary ...Axis) (*Space, error) {
 	t.Helper()
-	e, err := NewTuning()
+	e, err := NewTuning(targets)
 	require.NoError(t, err)
 	for assignment := range strings.FieldsSeq(set) {
 		key, value, _ := strings.Cut(assignment, "=")
@@ -67,7 +67,7 @@ func TestWriteCheck(t *testing.T) {
 		require.NoError(t, err)
 		var file bytes.Buffer
 		require.NoError(t, s.WriteCheck(&file, s.Defaults()))
-		e, err := Parse(file.Bytes(), results.CheckFile)
+		e, err := Parse(file.Bytes(), results.CheckFile, targets)
 		require.NoError(t, err, file.String())
 		e.SkipAA = true
 		m, err := Expand(e)
@@ -87,7 +87,7 @@ func TestCheckKeepsTheChosenDurations(t *testing.T) {
 	s.Matrix.experiment.Measure = Measure{Warmup: time.Minute, FixedWarmup: true, Duration: time.Hour, FixedDuration: true}
 	var file bytes.Buffer
 	require.NoError(t, s.WriteCheck(&file, s.Defaults()))
-	e, err := Parse(file.Bytes(), results.CheckFile)
+	e, err := Parse(file.Bytes(), results.CheckFile, targets)
 	require.NoError(t, err)
 	assert.Equal(t, time.Minute, e.Measure.Warmup)
 	assert.Equal(t, time.Hour, e.Measure.Duration)
@@ -118,7 +118,7 @@ func TestSpaceOfTargetFile(t *testing.T) {
 
 	var file bytes.Buffer
 	require.NoError(t, s.WriteCheck(&file, []int{1, 1}))
-	e, err := Parse(file.Bytes(), "elsewhere/"+results.CheckFile)
+	e, err := Parse(file.Bytes(), "elsewhere/"+results.CheckFile, targets)
 	require.NoError(t, err, file.String())
 	assert.Equal(t, []string{"cache-bytes=1KiB/compression=lz4", "cache-bytes=1MiB/compression=snappy"},
 		variantNames(t, e))

@@ -60,7 +60,7 @@ func (s *Space) Changes(config []int) []results.SettingChange {
 		switch {
 		case !settings.isOtherSystem():
 			option = "--" + f.Key
-		case TargetFile(settings.Target) != nil:
+		case settings.Driver().File != nil:
 			value = targetfile.ServerValue(field)
 		}
 
@@ -112,7 +112,7 @@ func (s *Space) WriteCheck(w io.Writer, config []int) error {
 			fixed[key] = s.start.Get(key)
 		}
 	}
-	if file := TargetFile(s.start.Target); file != nil && file.Path != "" {
+	if file := s.start.Driver().File; file != nil && file.Path != "" {
 		fixed["target"] = file.Path
 	}
 	if s.start.HasWorkload() { // the built-in values would now count as explicit, and override the workload's

@@ -17,7 +17,7 @@ var conditionSettings = []string{"link-delay", "link-jitter", "link-bandwidth", 
 
 // hasCondition reports whether key is one of the conditionSettings, and is turned on.
 func (s *Settings) hasCondition(key string) bool {
-	return slices.Contains(conditionSettings, key) && !Field{Key: key, Value: s.Get(key)}.isDefault()
+	return slices.Contains(conditionSettings, key) && !Field{Key: key, Value: s.Get(key)}.isDefault(s.targets)
 }
 
 // targetCandidates holds the candidates of one target.
@@ -137,7 +137,7 @@ func checkCondition(targets []targetCandidates, key string) error {
 	for _, t := range targets {
 		for _, c := range t.feasible {
 			if c.settings.uses(key) && c.settings.hasCondition(key) {
-				defaults := DefaultSettings()
+				defaults := DefaultSettings(c.settings.targets)
 				return results.Usagef("%s=%s applies to target=%s but not to target=%s, so the two cannot be compared; "+
 					"use --set %[1]s=%[5]s, or measure one target at a time",
 					key, c.settings.Get(key), t.name, targets[lacking].name, defaults.Get(key))
@@ -152,7 +152,7 @@ func checkCondition(targets []targetCandidates, key string) error {
 func (m *Matrix) noteUnevenSettings(targets []targetCandidates) {
 	for _, f := range m.experiment.Fixed {
 		isUsed := slices.ContainsFunc(targets, func(t targetCandidates) bool { return t.uses(f.Key) })
-		if !isUsed || f.isDefault() || !slices.Contains(m.experiment.Overridden, f.Key) {
+		if !isUsed || f.isDefault(m.experiment.targets) || !slices.Contains(m.experiment.Overridden, f.Key) {
 			continue
 		}
 		for _, t := range targets {

@@ -72,7 +72,7 @@ func TestLostSubject(t *testing.T) {
 		assert.ErrorContains(t, err, want, line)
 	}
 
-	_, err := Parse([]byte("name: x\nsubject: tsl\nvary: {tls: [on, off]}"), "x.yaml")
+	_, err := Parse([]byte("name: x\nsubject: tsl\nvary: {tls: [on, off]}"), "x.yaml", targets)
 	assert.ErrorContains(t, err, `subject "tsl" is not a setting that the experiment fixes or varies`)
 }
 

@@ -1,77 +1,44 @@
 package experiment
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
 	"slices"
 
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/target"
+	"raftlab/bench/internal/targetfile"
 	"raftlab/kv/setting"
 )
-
-var systemNamePattern = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 
 // clusterSettings are the settings of package cluster and package node that apply to every system.
 var clusterSettings = []string{"nodes", "storage", "topology"}
 
-// RegisterSystem makes a system available as a target in all experiments. It returns an error if
-// the system is incomplete or its name or settings are invalid. It must be called before any other
-// function of this package, and is not safe for concurrent use.
-func RegisterSystem(system target.System) error {
-	if err := validateSystem(&system); err != nil {
-		return fmt.Errorf("target %q: %w", system.Name, err)
-	}
-	driver.Systems = append(driver.Systems, &system)
-	return nil
-}
-
-func validateSystem(system *target.System) error {
-	switch {
-	case !systemNamePattern.MatchString(system.Name):
-		return errors.New("the name must consist of lowercase letters, digits and dashes, and start with a letter")
-	case slices.Contains(driver.Names(), system.Name):
-		return errors.New("a target with this name already exists")
-	case system.Connect == nil:
-		return errors.New("System.Connect must not be nil")
-	case system.Settings == nil:
-		return nil
-	}
-
-	if t := reflect.TypeOf(system.Settings); t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
-		return fmt.Errorf("System.Settings must be a pointer to a struct, not %s", t)
-	}
-	for _, field := range setting.List(system.Settings) {
-		if isReservedSetting(field.Name) {
-			return fmt.Errorf("the setting name %q is reserved by raftbench; choose another", field.Name)
-		}
-	}
-	if err := setting.ValidateFields(system.Settings); err != nil {
-		return fmt.Errorf("System.Settings: %w", err)
-	}
-	return nil
-}
-
-// isReservedSetting reports whether a setting applies to every target, so that none can declare it.
-func isReservedSetting(name string) bool {
+// NewRegistry returns a registry with the built-in targets, to which others can be added.
+func NewRegistry() *driver.Registry {
+	// These settings apply to every target, so that none can declare them.
+	var reserved []string
 	var s Settings
-	_, isGeneral := setting.Lookup(&s, name)
-	_, isWorkload := setting.Lookup(&s.Load, name)
-	return isGeneral || isWorkload || slices.Contains(clusterSettings, name)
+	for _, field := range slices.Concat(setting.List(&s), setting.List(&s.Load)) {
+		reserved = append(reserved, field.Name)
+	}
+	return driver.NewRegistry(slices.Concat(reserved, clusterSettings), builtin.Drivers()...)
 }
 
-// withRegisteredTargets adds the registered systems to the allowed values and the help text of the
-// target setting. It returns other settings unchanged.
-func withRegisteredTargets(field setting.Setting) setting.Setting {
+// Driver returns the driver of the target. It is not nil for the settings of a variant.
+func (s *Settings) Driver() *driver.Driver { return s.targets.Lookup(s.Target) }
+
+// withTargets adds the registered targets to the allowed values and the help text of the target
+// setting. It returns other settings unchanged.
+func (s *Settings) withTargets(field setting.Setting) setting.Setting {
 	if field.Name == "target" {
-		field.Values = driver.Names()
-		for _, system := range driver.Systems {
-			field.Usage += "; " + system.Name + ": " + system.Usage
+		field.Values = s.targets.Names()
+		for _, d := range s.targets.All() {
+			if !d.ReadyOnStart {
+				field.Usage += "; " + d.Name + ": " + d.Usage
+			}
 		}
-		for _, name := range builtInTargetFiles {
+		for _, name := range targetfile.Names() {
 			if !slices.Contains(field.Values, name) {
 				field.Values = append(field.Values, name)
 			}

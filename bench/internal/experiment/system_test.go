@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 )
@@ -27,13 +26,13 @@ func stubStart(context.Context, target.Cluster) (*target.Servers, error)    { re
 // start, and remote, which it cannot. It then registers any additional ones.
 func registerSystems(t *testing.T, additional ...target.System) {
 	t.Helper()
-	t.Cleanup(func() { driver.Systems = nil })
+	resetTargetsAfter(t)
 	systems := []target.System{
 		{Name: "mystore", Usage: "a map", Start: stubStart, Connect: stubConnect, Settings: &storeSettings{Shards: 4}},
 		{Name: "remote", Connect: stubConnect},
 	}
 	for _, system := range append(systems, additional...) {
-		require.NoError(t, RegisterSystem(system))
+		require.NoError(t, targets.AddSystem(system))
 	}
 }
 
@@ -248,7 +247,7 @@ func TestRegisterSystemErrors(t *testing.T) {
 			want:   "System.Settings: shards=0 must be at least 1",
 		},
 	} {
-		assert.EqualError(t, RegisterSystem(tt.system), fmt.Sprintf("target %q: %s", tt.system.Name, tt.want))
+		assert.EqualError(t, targets.AddSystem(tt.system), fmt.Sprintf("target %q: %s", tt.system.Name, tt.want))
 	}
 }
 
@@ -281,7 +280,13 @@ func TestCounterpartOfASettingThatRaftkvAlsoHas(t *testing.T) {
 		Cores int `setting:"gomaxprocs" usage:"number of cores" source:"GOMAXPROCS"`
 	}
 	registerSystems(t, target.System{Name: "gostore", Connect: stubConnect, Settings: &settings{}})
-	assert.Equal(t, "GOMAXPROCS", Counterpart("gostore", "gomaxprocs"))
-	assert.Equal(t, techniques["gomaxprocs"], Counterpart("raftkv", "gomaxprocs"))
-	assert.Equal(t, techniques["conns"], Counterpart("gostore", "conns"))
+	assert.Equal(t, "GOMAXPROCS", Counterpart(targets, "gostore", "gomaxprocs"))
+	assert.Equal(t, techniques["gomaxprocs"], Counterpart(targets, "raftkv", "gomaxprocs"))
+	assert.Equal(t, techniques["conns"], Counterpart(targets, "gostore", "conns"))
 }
+
+// targets holds the targets that the experiments of the tests can use.
+var targets = NewRegistry()
+
+// resetTargetsAfter removes the targets that a test has added when it ends.
+func resetTargetsAfter(t *testing.T) { t.Cleanup(func() { targets = NewRegistry() }) }

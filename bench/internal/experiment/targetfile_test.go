@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/target"
 )
 
@@ -27,11 +26,7 @@ settings:
 // when it ends.
 func writeTargetFile(t *testing.T, source string) (path string) {
 	t.Helper()
-	t.Cleanup(func() {
-		driver.Systems = nil
-		clear(targetFiles)
-		clear(targetNames)
-	})
+	resetTargetsAfter(t)
 	path = filepath.Join(t.TempDir(), "store.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(source), 0o600))
 	return path
@@ -51,7 +46,7 @@ func variantNames(t *testing.T, e *Experiment) []string {
 }
 
 func TestRankingOfATargetFile(t *testing.T) {
-	e, err := Load("settings")
+	e, err := Load("settings", targets)
 	require.NoError(t, err)
 	require.NoError(t, e.Set("target", writeTargetFile(t, storeFile)))
 	assert.Equal(t, []string{"default", "compression=snappy"}, variantNames(t, e))
@@ -62,7 +57,7 @@ func TestRankingOfATargetFile(t *testing.T) {
 func TestTargetFileInAnExperiment(t *testing.T) {
 	path := writeTargetFile(t, storeFile)
 	const source = "name: x\nvary: {tick: [1, 2], fsync: [true]}\nfixed: {target: store.yaml}"
-	e, err := Parse([]byte(source), filepath.Join(filepath.Dir(path), "x.yaml"))
+	e, err := Parse([]byte(source), filepath.Join(filepath.Dir(path), "x.yaml"), targets)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"tick=1/fsync=true", "tick=2/fsync=true"}, variantNames(t, e))
 
@@ -75,7 +70,7 @@ func TestTargetFileInAnExperiment(t *testing.T) {
 
 // A value has to be valid for the target that is measured, and only for that one.
 func TestSettingSharedWithRaftkv(t *testing.T) {
-	require.NoError(t, UseTarget(writeTargetFile(t, storeFile)))
+	require.NoError(t, targets.Use(writeTargetFile(t, storeFile), ""))
 	for _, tt := range []struct{ fixed, want string }{
 		{fixed: "compression: snappy, target: store"},
 		{fixed: "compression: gzip, target: raftkv"},
@@ -83,7 +78,7 @@ func TestSettingSharedWithRaftkv(t *testing.T) {
 		{fixed: "compression: snappy, target: raftkv", want: `target=raftkv: compression="snappy" is not one of none`},
 		{fixed: "compression: zip, target: store", want: `compression="zip" is not one of`},
 	} {
-		e, err := Parse([]byte("name: x\nfixed: {"+tt.fixed+"}"), "x.yaml")
+		e, err := Parse([]byte("name: x\nfixed: {"+tt.fixed+"}"), "x.yaml", targets)
 		if err == nil {
 			_, err = Expand(e)
 		}
@@ -96,18 +91,19 @@ func TestSettingSharedWithRaftkv(t *testing.T) {
 }
 
 func TestUseTarget(t *testing.T) {
-	assert.ErrorContains(t, UseTarget(writeTargetFile(t, storeFile+"  --clients: [1]")),
+	assert.ErrorContains(t, targets.Use(writeTargetFile(t, storeFile+"  --clients: [1]"), ""),
 		`store.yaml: line 9: the setting name "clients" is reserved`)
-	assert.ErrorContains(t, UseTarget(writeTargetFile(t, storeFile+"  --a: {default: 1, needs: storag=wal}")),
+	assert.ErrorContains(t, targets.Use(writeTargetFile(t, storeFile+"  --a: {default: 1, needs: storag=wal}"), ""),
 		`store.yaml: line 9: a needs the unknown setting "storag" (did you mean storage?)`)
-	assert.ErrorContains(t, UseTarget(writeTargetFile(t, storeFile+"name: raftkv")), `there already is a target "raftkv"`)
+	assert.ErrorContains(t, targets.Use(writeTargetFile(t, storeFile+"name: raftkv"), ""),
+		`there already is a target "raftkv"`)
 
 	// A built-in file is registered on demand, unless a system of the program has its name.
-	assert.Empty(t, new(DefaultSettings()).Get("raft-multiplier"))
-	require.NoError(t, UseTarget("consul"))
-	assert.Equal(t, "5", new(DefaultSettings()).Get("raft-multiplier"))
+	assert.Empty(t, new(DefaultSettings(targets)).Get("raft-multiplier"))
+	require.NoError(t, targets.Use("consul", ""))
+	assert.Equal(t, "5", new(DefaultSettings(targets)).Get("raft-multiplier"))
 
-	require.NoError(t, RegisterSystem(target.System{Name: "valkey", Connect: stubConnect}))
-	require.NoError(t, UseTarget("valkey"))
-	assert.Nil(t, TargetFile("valkey"))
+	require.NoError(t, targets.AddSystem(target.System{Name: "valkey", Connect: stubConnect}))
+	require.NoError(t, targets.Use("valkey", ""))
+	assert.Nil(t, targets.Lookup("valkey").File)
 }

@@ -21,7 +21,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	}
 
 	for _, f := range m.experiment.Fixed {
-		if f.isDefault() || candidates[0].settings.implies(f) {
+		if f.isDefault(m.experiment.targets) || candidates[0].settings.implies(f) {
 			continue
 		}
 		if err := m.checkUsed(candidates, "--set", f.Key, f.Value); err != nil {

@@ -11,7 +11,7 @@ import (
 
 func expandFixed(t *testing.T, fixed string) (*Matrix, error) {
 	t.Helper()
-	e, err := Parse([]byte("name: x\nceiling: none\nfixed: {"+fixed+"}"), "test.yaml")
+	e, err := Parse([]byte("name: x\nceiling: none\nfixed: {"+fixed+"}"), "test.yaml", targets)
 	require.NoError(t, err)
 	return Expand(e)
 }
@@ -37,7 +37,7 @@ func TestSizingWithLargeValues(t *testing.T) {
 	// By default, the data set shrinks to about maxDataSize, but the clients remain.
 	scaled := settingsOf("large-value-size: 4MiB")
 	assert.InEpsilon(t, maxDataSize, float64(scaled.dataSize()), 0.1)
-	assert.Equal(t, DefaultSettings().Load.Clients, scaled.Load.Clients)
+	assert.Equal(t, DefaultSettings(targets).Load.Clients, scaled.Load.Clients)
 
 	// 100 of 10,000 keys are large, but few of the 1,000 clients have a large value at any time.
 	_, without := settingsOf("keys: 10000, clients: 1000").LocalNodes()

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/ycsb"
@@ -85,7 +84,7 @@ func (m *Matrix) applyWorkload(c *candidate) error {
 	var overridden []string
 	for _, wanted := range workload.Settings {
 		key := wanted.Name
-		value, err := canonical(key, wanted.Value)
+		value, err := canonical(m.experiment.targets, key, wanted.Value)
 		if err != nil {
 			return results.Usagef("%s: %s: %w", label, wanted.Origin, err)
 		}
@@ -139,7 +138,7 @@ func (s *Settings) infeasibleOperationsReason() string {
 	case cfg.PutRatio() < 0:
 		return fmt.Sprintf("read-ratio=%v, scan-ratio=%v, insert-ratio=%v and rmw-ratio=%v add up to more than 1; "+
 			"lower one of them", cfg.ReadRatio, cfg.ScanRatio, cfg.InsertRatio, cfg.RMWRatio)
-	case cfg.ScanRatio > 0 && !driver.Lookup(s.Target).SupportsScans:
+	case cfg.ScanRatio > 0 && !s.Driver().SupportsScans:
 		return fmt.Sprintf("%s needs scans, which target=%s does not support; docs/workloads.md explains how to add them",
 			s.scanSetting(), s.Target)
 	case cfg.Large.Size > 0 && !cfg.HasOnlyPutsAndGets():

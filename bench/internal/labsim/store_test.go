@@ -99,13 +99,15 @@ type simulation struct {
 
 var current *simulation // the simulation behind target=sim
 
+var targets = experiment.NewRegistry()
+
 func init() {
 	register("sim", &storeSettings{"old", "off", 1})
 	register("ranked", &rankedSettings{"old", "off", 1})
 }
 
 func register(name string, defaults any) {
-	err := experiment.RegisterSystem(target.System{
+	err := targets.AddSystem(target.System{
 		Name: name, Usage: "a simulated store", Settings: defaults,
 		Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
 			if err := current.boot(ctx); err != nil {

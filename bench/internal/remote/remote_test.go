@@ -70,7 +70,7 @@ func newEchoTask(t *testing.T, clients int, length time.Duration) *Task {
 // A remote load generator sends all operations that are due and streams its intervals. A subsequent
 // read-back uses the same clock as the measurement.
 func TestClientRunsTasks(t *testing.T) {
-	r := connect(t, serve(t, Serve))
+	r := connect(t, serve(t, serveBuiltIn))
 	task := newEchoTask(t, 5, 200*time.Millisecond)
 	task.Load.Rate = 1000
 	task.Load.Warmup = 50 * time.Millisecond
@@ -119,7 +119,7 @@ func TestPrivateKeyRequiresLoopback(t *testing.T) {
 
 // A load generator rejects malformed tasks, unknown tasks, and tasks from a different build.
 func TestRejectedTasks(t *testing.T) {
-	r := connect(t, serve(t, Serve))
+	r := connect(t, serve(t, serveBuiltIn))
 	for task, want := range map[string]struct {
 		code    codes.Code
 		message string
@@ -143,7 +143,7 @@ func TestRejectedTasks(t *testing.T) {
 
 // A load generator reports the CPU time of its process.
 func TestUsage(t *testing.T) {
-	r := connect(t, serve(t, Serve))
+	r := connect(t, serve(t, serveBuiltIn))
 	used, err := labv1.NewLabClient(r.conn).Usage(t.Context(), &labv1.UsageRequest{})
 	require.NoError(t, err)
 	assert.Positive(t, used.GetCpuUserNanos()+used.GetCpuSystemNanos())
@@ -188,7 +188,7 @@ func (f *freezableProxy) Write(p []byte) (int, error) {
 // one. The suspended caller gets an error that names the load generator.
 func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
 	testutil.SkipIfShort(t)
-	addr := serve(t, Serve)
+	addr := serve(t, serveBuiltIn)
 	f := &freezableProxy{to: addr}
 	suspended := connect(t, serve(t, f.serve))
 	other := connect(t, addr)
@@ -234,4 +234,9 @@ func TestRaiseGOMAXPROCSHonorsEnvironment(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	defer RaiseGOMAXPROCS(100)()
 	assert.Equal(t, 1, runtime.GOMAXPROCS(0))
+}
+
+// serveBuiltIn runs a load generator for the built-in targets.
+func serveBuiltIn(ctx context.Context, lis net.Listener) error {
+	return Serve(ctx, lis, driver.NewRegistry(nil, builtin.Drivers()...))
 }

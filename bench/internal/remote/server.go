@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"net"
 	"net/http"
 	"runtime"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -26,11 +28,12 @@ import (
 const keepaliveTimeout = 5 * time.Second
 
 // Serve runs a load generator on lis until ctx is done. It serves tasks, resource usage and pprof
-// profiles. A task is canceled when its caller disconnects, and leaves nothing running.
-func Serve(ctx context.Context, lis net.Listener) error {
+// profiles. A task is canceled when its caller disconnects, and leaves nothing running. Tasks can
+// call the given targets.
+func Serve(ctx context.Context, lis net.Listener, targets *driver.Registry) error {
 	grpcServer := grpc.NewServer(grpc.MaxRecvMsgSize(math.MaxInt32), grpc.WaitForHandlers(true))
 	defer grpcServer.Stop()
-	s := &server{taskLock: make(chan struct{}, 1)}
+	s := &server{targets: targets, taskLock: make(chan struct{}, 1)}
 	labv1.RegisterGeneratorServer(grpcServer, s)
 	labv1.RegisterLabServer(grpcServer, s)
 
@@ -48,6 +51,7 @@ type server struct {
 	labv1.UnimplementedGeneratorServer
 	labv1.UnimplementedLabServer
 
+	targets *driver.Registry
 	// taskLock is held by the running task. It is a channel so that waiting for it can be canceled.
 	taskLock chan struct{}
 	// windowStart is the start of the most recent measurement window. It is guarded by taskLock.
@@ -115,7 +119,11 @@ func (s *server) run(ctx context.Context, task *Task) (*Result, error) {
 	if task.Options.Certificate, err = task.Certificate.Load(); err != nil {
 		return &Result{}, err
 	}
-	tgt, err := driver.NewClient(task.Target, task.Options)
+	d := s.targets.Lookup(task.Target)
+	if d == nil {
+		return &Result{}, fmt.Errorf("target %q is not one of %s", task.Target, strings.Join(s.targets.Names(), ", "))
+	}
+	tgt, err := d.NewClient(task.Options)
 	if err != nil {
 		return &Result{}, err
 	}

@@ -44,7 +44,7 @@ const (
 type Task struct {
 	// Kind selects what the task does.
 	Kind Kind
-	// Target is the name of the target, as passed to driver.NewClient.
+	// Target is the name of the target, by which a remote load generator finds its driver.
 	Target string
 	// Options describes how to connect to the target.
 	Options driver.Options

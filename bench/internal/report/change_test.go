@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 )
 
@@ -59,7 +60,7 @@ func TestChangeSinceLastRun(t *testing.T) {
 			later.Environment.ServerInfo = "0123456789ab go1.26.8"
 			saveRun(t, filepath.Join(root, "second"), later)
 
-			r, err := Load(filepath.Join(root, "second"))
+			r, err := Load(filepath.Join(root, "second"), experiment.NewRegistry())
 			require.NoError(t, err)
 			if tt.want == "" {
 				assert.Empty(t, r.changeSinceLastRun())

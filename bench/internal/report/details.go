@@ -5,7 +5,6 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -158,7 +157,7 @@ func legend(r *Report) []doc.Property {
 		}
 	}
 	add("target", func(value string) string {
-		if system := driver.LookupSystem(value); system != nil {
+		if system := r.Targets.Lookup(value); system != nil && !system.ReadyOnStart {
 			return system.Usage
 		}
 		return ""

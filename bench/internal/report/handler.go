@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -31,13 +32,13 @@ const maxDetailedRuns = 20
 //
 // It reads the runs anew for each request. They may be untrusted, so the pages load no other
 // resources, and no path can escape root.
-func NewHandler(root string) http.Handler {
+func NewHandler(root string, targets *driver.Registry) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, req *http.Request) {
 		serveIndex(w, root, req.FormValue("find"))
 	})
 	mux.HandleFunc("GET /runs/{run}/"+HTMLFile, func(w http.ResponseWriter, req *http.Request) {
-		serveReport(w, root, req.PathValue("run"))
+		serveReport(w, root, req.PathValue("run"), targets)
 	})
 	mux.HandleFunc("GET /runs/{overview}/{run}/"+HTMLFile, func(w http.ResponseWriter, req *http.Request) {
 		name := req.PathValue("overview")
@@ -45,7 +46,7 @@ func NewHandler(root string) http.Handler {
 			http.Error(w, http.StatusText(http.StatusNotFound), http.StatusNotFound)
 			return
 		}
-		serveReport(w, filepath.Join(root, name), req.PathValue("run"))
+		serveReport(w, filepath.Join(root, name), req.PathValue("run"), targets)
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		header := w.Header()
@@ -135,8 +136,8 @@ func isPathElement(name string) bool {
 }
 
 // serveOverview serves the report of an overview, with the runs that have results so far.
-func serveOverview(w http.ResponseWriter, dir string) {
-	overview, err := LoadOverview(dir)
+func serveOverview(w http.ResponseWriter, dir string, targets *driver.Registry) {
+	overview, err := LoadOverview(dir, targets)
 	if err == nil && len(overview.Reports()) == 0 {
 		err = errors.New("the overview has no results yet")
 	}
@@ -149,17 +150,17 @@ func serveOverview(w http.ResponseWriter, dir string) {
 
 // serveReport serves the report of a run or an overview. For a run that is in progress, it serves a
 // page that refreshes itself.
-func serveReport(w http.ResponseWriter, root, name string) {
+func serveReport(w http.ResponseWriter, root, name string, targets *driver.Registry) {
 	dir := filepath.Join(root, name)
 	if isPathElement(name) && results.IsOverview(dir) {
-		serveOverview(w, dir)
+		serveOverview(w, dir, targets)
 		return
 	}
 	if !isPathElement(name) || !isRegularFile(filepath.Join(dir, results.RunFile)) {
 		http.Error(w, http.StatusText(http.StatusNotFound), http.StatusNotFound)
 		return
 	}
-	r, err := Load(dir)
+	r, err := Load(dir, targets)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return

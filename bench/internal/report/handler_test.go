@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 )
 
@@ -26,7 +27,7 @@ import (
 func serve(t *testing.T, root, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
-	NewHandler(root).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
+	NewHandler(root, experiment.NewRegistry()).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
 	return w
 }
 
@@ -58,7 +59,7 @@ func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.R
 	}
 	require.NoError(t, os.Symlink(filepath.Join(parent, "secret"), filepath.Join(root, "good", "link.txt")))
 
-	server := httptest.NewServer(NewHandler(root))
+	server := httptest.NewServer(NewHandler(root, experiment.NewRegistry()))
 	t.Cleanup(server.Close)
 	return func(path string) (*http.Response, string) {
 		t.Helper()

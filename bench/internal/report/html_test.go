@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/html"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 )
 
@@ -116,7 +117,7 @@ func TestInjection(t *testing.T) {
 
 // The page is self-contained, has no broken references, and is accessible to screen readers.
 func TestHTML(t *testing.T) {
-	reference, err := Load(referenceRun) // has histograms
+	reference, err := Load(referenceRun, experiment.NewRegistry()) // has histograms
 	require.NoError(t, err)
 	for name, r := range map[string]*Report{
 		"topology": topologyReport(), "chunk-size": chunkSizeReport(), "reference": reference,

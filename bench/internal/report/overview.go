@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 )
 
@@ -24,14 +25,14 @@ type Overview struct {
 
 // LoadOverview reads and analyzes the runs of the overview in dir, which may be incomplete. It
 // returns the errors of [Load].
-func LoadOverview(dir string) (*Overview, error) {
+func LoadOverview(dir string, targets *driver.Registry) (*Overview, error) {
 	var errs []error
 	load := func(name string) *Report {
 		path := filepath.Join(dir, name)
 		if !isRegularFile(filepath.Join(path, results.RunFile)) {
 			return nil
 		}
-		r, err := Load(path)
+		r, err := Load(path, targets)
 		if err != nil || r.Run.TrialsCompleted == 0 {
 			errs = append(errs, err)
 			return nil

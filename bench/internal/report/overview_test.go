@@ -28,7 +28,7 @@ import (
 // tested with the rows that it really has. opsPerS gives the true throughput of each variant.
 func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]string) float64) *results.Run {
 	t.Helper()
-	e, err := experiment.Load(name)
+	e, err := experiment.Load(name, experiment.NewRegistry())
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
@@ -117,7 +117,7 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 	for _, part := range parts {
 		saveRun(t, filepath.Join(dir, part), runs[part])
 	}
-	o, err := LoadOverview(dir)
+	o, err := LoadOverview(dir, experiment.NewRegistry())
 	require.NoError(t, err)
 	require.NoError(t, o.Save())
 	return o

@@ -155,7 +155,7 @@ func (o *Overview) profileSections() []doc.Section {
 // settingsLegend explains each setting that the run changes.
 func (r *Report) settingsLegend() []doc.Property {
 	var legend []doc.Property
-	defaults := experiment.DefaultSettings()
+	defaults := experiment.DefaultSettings(r.Targets)
 	for _, s := range defaults.All() {
 		if slices.Contains(r.VaryingAxes(), s.Name) {
 			legend = append(legend, doc.Property{Name: s.Name, Value: s.Usage})

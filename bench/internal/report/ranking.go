@@ -145,7 +145,7 @@ func (r *Report) recommendCombination(combined *analysis.Comparison, better []an
 func (r *Report) restoresDefault(c *analysis.Comparison) bool {
 	v := &r.Variant(c.Variant).Variant
 	name := r.changedSetting(c)
-	defaults := experiment.DefaultSettings()
+	defaults := experiment.DefaultSettings(r.Targets)
 	resolved := defaults // with "auto" replaced by what it means
 	resolved.Node = defaults.Node.Effective()
 	isRaftkv := v.Config["target"] == "" || v.Config["target"] == results.TargetRaftkv
@@ -264,7 +264,7 @@ func (r *Report) describeChange(c *analysis.Comparison) (before, counterpart str
 	if before == "0" && zeroIsAuto && target == results.TargetRaftkv {
 		before = "auto"
 	}
-	return before, experiment.Counterpart(target, name)
+	return before, experiment.Counterpart(r.Targets, target, name)
 }
 
 // annotation returns the small print below a variant's name on the HTML page. For a setting with a

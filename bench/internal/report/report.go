@@ -1,7 +1,7 @@
 // Package report presents a recorded run as terminal text, Markdown, JSON, Go code, or a
 // self-contained HTML page.
 //
-//	r, err := report.Load("profiles/2026-01-31-quick-1f0c")
+//	r, err := report.Load("profiles/2026-01-31-quick-1f0c", targets)
 //	...
 //	err = report.WriteText(os.Stdout, r)
 //	...
@@ -24,6 +24,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 )
 
@@ -41,11 +42,19 @@ type Report struct {
 	Summary analysis.Summary
 	// Progress holds name-value pairs that describe a run in progress. It is nil for other runs.
 	Progress [][2]string
+	// Targets describes the run's targets, as far as this program knows them. It may be nil.
+	Targets *driver.Registry
 }
 
 // Load reads and analyzes the run in dir, which may be incomplete or still in progress. It returns
 // the errors of [results.ReadRun].
-func Load(dir string) (*Report, error) { return loadRun(dir, true) }
+func Load(dir string, targets *driver.Registry) (*Report, error) {
+	r, err := loadRun(dir, true)
+	if err == nil {
+		r.Targets = targets
+	}
+	return r, err
+}
 
 // loadRun implements Load. Restoring the histograms of an older run takes seconds, so a caller that
 // shows no charts can skip it.

@@ -116,7 +116,7 @@ func TestIncompleteRun(t *testing.T) {
 	run.TrialsCompleted = 30
 	dir := filepath.Join(t.TempDir(), "run #1") // needs quoting in a shell
 	saveRun(t, dir, run)
-	r, err := Load(dir)
+	r, err := Load(dir, experiment.NewRegistry())
 	require.NoError(t, err)
 
 	pagePath := filepath.Join(dir, HTMLFile)
@@ -167,7 +167,7 @@ func TestRanking(t *testing.T) {
 	for _, want := range []string{
 		"Largest slowdowns: batching=none (-30%), grpc-window=64KiB (-10%). Keep the defaults.",
 		"Baseline (defaults): 1k ops/s",
-		"batching=none greedy -30% [-30%, -29%] " + experiment.Counterpart("raftkv", "batching"),
+		"batching=none greedy -30% [-30%, -29%] " + experiment.Counterpart(nil, "raftkv", "batching"),
 		"grpc-window=64KiB -10% [-11%, -9%] grpc.StaticStreamWindowSize",
 		"Equivalent within 2%: codec=proto [-1%, +1%]",
 	} {
@@ -175,7 +175,7 @@ func TestRanking(t *testing.T) {
 	}
 
 	page := html.UnescapeString(renderHTML(t, r))
-	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+experiment.Counterpart("raftkv", "batching"))
+	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+experiment.Counterpart(nil, "raftkv", "batching"))
 	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
 
 	r.Run.Variants[0].Config["peer-fast-path"] = "off"

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
@@ -70,7 +69,7 @@ func auditReads(m *experiment.Matrix) []string {
 
 // hasKnownConsistency reports whether the read setting describes the gets of a variant's target.
 func hasKnownConsistency(s *experiment.Settings) bool {
-	system := driver.Lookup(s.Target)
+	system := s.Driver()
 	return system.Consistency != nil || system.SelectsConsistency
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
@@ -36,8 +35,9 @@ func addCache(t *testing.T, evictions func(spaceCalls int) (int64, error)) *cach
 	t.Helper()
 	cache := &cacheStore{meteredStore: &meteredStore{quota: 16 << 20, inPlace: true}, evictions: evictions}
 	addStore(t, cache.meteredStore)
-	driver.Systems[0].Evicts = true
-	driver.Systems[0].Connect = func(context.Context, target.Connection) (target.Client, error) { return cache, nil }
+	mystore.Evicts = true
+	mystore.Connect = func(context.Context, target.Connection) (target.Client, error) { return cache, nil }
+	setSystem(t, mystore)
 	return cache
 }
 

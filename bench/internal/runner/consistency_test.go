@@ -74,7 +74,7 @@ func TestGetsOfDifferentConsistency(t *testing.T) {
 			"mystore uses the equivalent of read=stale, raftkv of read=linearizable"},
 	} {
 		source := "name: x\nfixed: {" + fixed + "}\nvary: {target: [raftkv, mystore]}\nbaseline: {target: raftkv}\n"
-		e, err := experiment.Parse([]byte(source), "x.yaml")
+		e, err := experiment.Parse([]byte(source), "x.yaml", targets)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)

@@ -7,7 +7,6 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -164,7 +163,7 @@ func (o *Options) estimateTrial(v *experiment.Variant, window time.Duration) tim
 		overhead = podOverhead
 	case startsStore(v):
 		overhead = storeOverhead
-	case driver.LookupSystem(v.Settings.Target) != nil:
+	case !v.Settings.Driver().ReadyOnStart:
 		overhead = externalOverhead
 	}
 	warmup := o.Experiment.Measure.Warmup + o.extraWarmup(warmupKey(o.Experiment, o.Matrix, v))
@@ -175,7 +174,7 @@ func (o *Options) estimateTrial(v *experiment.Variant, window time.Duration) tim
 // default number of keys is small enough to be part of a trial's overhead. Other stores are left
 // out, because their speed is unknown and they may keep their keys from one trial to the next.
 func (o *Options) estimatePreload(s *experiment.Settings) time.Duration {
-	if !o.hasExplicitKeys(s) || o.maxRate(s) > 0 || !driver.Lookup(s.Target).SupportsBatching {
+	if !o.hasExplicitKeys(s) || o.maxRate(s) > 0 || !s.Driver().SupportsBatching {
 		return 0
 	}
 	keys := float64(s.Load.Keys)

@@ -14,7 +14,7 @@ import (
 )
 
 func TestEstimateOfSearch(t *testing.T) {
-	e, err := experiment.Parse([]byte("name: x\nvary: {clients: [1, 2]}\n"), "x.yaml")
+	e, err := experiment.Parse([]byte("name: x\nvary: {clients: [1, 2]}\n"), "x.yaml", targets)
 	require.NoError(t, err)
 	o, err := results.ParseSLO("p99<10ms")
 	require.NoError(t, err)
@@ -35,7 +35,7 @@ func TestEstimateOfSearch(t *testing.T) {
 
 func TestEstimateIncludesPreload(t *testing.T) {
 	estimateWith := func(keys string) (int, time.Duration) {
-		e, err := experiment.Load("snapshot")
+		e, err := experiment.Load("snapshot", targets)
 		require.NoError(t, err)
 		require.NoError(t, e.Set("value-size", "256"))
 		require.NoError(t, e.Set("keys", keys))
@@ -54,7 +54,7 @@ func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 		"quick": 150, "chunk-size": 360, "chunk-size-short": 150, "reads": 100, "wan": 130, "failover": 300,
 	}
 	for name, limit := range maxSeconds {
-		e, err := experiment.Load(name)
+		e, err := experiment.Load(name, targets)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
@@ -83,7 +83,7 @@ func TestScheduleFitsMemory(t *testing.T) {
 		{"quick", "256", 1, "6"},
 		{"quick", "64MiB", 1, "need about"},
 	} {
-		e, err := experiment.Load(tt.experiment)
+		e, err := experiment.Load(tt.experiment, targets)
 		require.NoError(t, err)
 		require.NoError(t, e.Set("value-size", tt.size))
 		m, err := experiment.Expand(e)

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
@@ -49,7 +48,7 @@ func (o *Options) maxRate(s *experiment.Settings) float64 {
 // announceKeys tells the user, before the first write, how to clean up if the run gets killed.
 func (r *runner) announceKeys() {
 	r.run.KeyPrefix = r.keyPrefix
-	keepsKeys := func(v experiment.Variant) bool { return driver.Lookup(v.Settings.Target).KeepsKeys }
+	keepsKeys := func(v experiment.Variant) bool { return v.Settings.Driver().KeepsKeys }
 	fate := "the run deletes them when it ends"
 	command := r.deleteCommand()
 	switch {
@@ -70,7 +69,7 @@ func (r *runner) checkStores(ctx context.Context) error {
 	checked := map[string]bool{}
 	for _, v := range r.Matrix.Variants {
 		s := &v.Settings
-		system := driver.Lookup(s.Target)
+		system := s.Driver()
 		if system.Check == nil || s.Cluster.Topology != cluster.External || checked[s.Target] {
 			continue
 		}
@@ -91,7 +90,7 @@ func (r *runner) checkStores(ctx context.Context) error {
 func (r *runner) deleteCommand() string {
 	placeholders := strings.NewReplacer("PREFIX", r.keyPrefix, "ENDPOINTS", strings.Join(r.Endpoints, ","))
 	for _, v := range r.Matrix.Variants {
-		if command := driver.Lookup(v.Settings.Target).DeleteCommand; command != "" {
+		if command := v.Settings.Driver().DeleteCommand; command != "" {
 			return placeholders.Replace(command)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/target"
 )
@@ -123,7 +122,8 @@ func TestOverloadedStoreIsCleanedUp(t *testing.T) {
 		return nil
 	}}}
 	addStore(t, store.meteredStore)
-	driver.Systems[0].Connect = func(context.Context, target.Connection) (target.Client, error) { return store, nil }
+	mystore.Connect = func(context.Context, target.Connection) (target.Client, error) { return store, nil }
+	setSystem(t, mystore)
 	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: put, rate: 200, arrivals: even, clients: 1, keys: 1}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
 	require.NoError(t, err)
@@ -157,7 +157,7 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 		{fields: "topology: external}", wantKeys: 10_000},
 		{fields: "topology: processes, rate: 50}", wantKeys: 10_000},
 	} {
-		e, err := experiment.Parse([]byte("name: x\nceiling: none\nfixed: {target: mystore, op: get, "+c.fields), "x.yaml")
+		e, err := experiment.Parse([]byte("name: x\nceiling: none\nfixed: {target: mystore, op: get, "+c.fields), "x.yaml", targets)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
@@ -172,12 +172,13 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 
 func TestKeysLeftBehindIncludeTheCheck(t *testing.T) {
 	store := addLoggingStore(t, nil)
-	system := driver.Systems[0]
+	system := mystore
 	system.KeepsKeys = true
 	system.Check = func(ctx context.Context, _ target.Connection, key []byte) error { return store.Put(ctx, key, nil) }
 	system.Connect = func(context.Context, target.Connection) (target.Client, error) {
 		return struct{ target.Client }{store}, nil // without Delete
 	}
+	setSystem(t, system)
 	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: put, clients: 1}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
 	require.NoError(t, err)

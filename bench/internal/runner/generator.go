@@ -92,11 +92,10 @@ func (t *trial) Run(ctx context.Context, task *remote.Task) (result *remote.Resu
 // openTarget opens the target of a task. It stays open until the trial ends.
 func (t *trial) openTarget(task *remote.Task) (tgt driver.Client, err error) {
 	// The goroutines of the connections are part of the load generator.
-	asGenerator(context.Background(), func(context.Context) { tgt, err = driver.NewClient(task.Target, task.Options) })
+	asGenerator(context.Background(), func(context.Context) { tgt, err = t.system.NewClient(task.Options) })
 	if err == nil {
 		t.closers = append(t.closers, func() error {
-			t.runner.addNotes(driver.Notes(tgt))
-			t.runner.addNotes(driver.StreamNotes(tgt, task.Options))
+			t.runner.addNotes(driver.Notes(tgt, task.Options))
 			return tgt.Close()
 		})
 	}

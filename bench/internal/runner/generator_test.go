@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 )
@@ -24,7 +25,7 @@ func TestMain(m *testing.M) {
 		lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 		if err == nil {
 			fmt.Printf("{\"event\": \"ready\", \"addr\": %q}\n", lis.Addr())
-			err = remote.Serve(context.Background(), lis)
+			err = remote.Serve(context.Background(), lis, experiment.NewRegistry())
 		}
 		panic(err)
 	}

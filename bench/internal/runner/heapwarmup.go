@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/results"
 )
 
 // A fresh node takes a page fault for every page of its heap that it touches for the first time.
@@ -27,7 +26,7 @@ const maxGarbage = 256 << 20
 // heapWarmupOperations returns the number of operations after which a variant's nodes have touched
 // their whole heap. It returns 0 if that is unknown, or if the load doesn't grow the heap.
 func heapWarmupOperations(s *experiment.Settings) uint64 {
-	if s.Target != results.TargetRaftkv || s.Op != "put" {
+	if d := s.Driver(); !d.RunsNodes || d.CallsInProcess || s.Op != "put" {
 		return 0
 	}
 	heapSize := s.StableMemoryLimit()

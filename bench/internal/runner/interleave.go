@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -68,7 +67,7 @@ func (o *Options) needsSequentialTrials() bool {
 // suspended is faster at the start of a slice.
 func (o *Options) keepsIdleServersRunning() bool {
 	return slices.ContainsFunc(o.Matrix.Variants, func(v experiment.Variant) bool {
-		return !driver.Lookup(v.Settings.Target).SuspendWhenIdle
+		return !v.Settings.Driver().SuspendWhenIdle
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
@@ -20,7 +21,7 @@ import (
 // newTestRunner returns a runner that has scheduled an experiment.
 func newTestRunner(t *testing.T, source string) *runner {
 	t.Helper()
-	e, err := experiment.Parse([]byte(source), "x.yaml")
+	e, err := experiment.Parse([]byte(source), "x.yaml", targets)
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
@@ -101,12 +102,15 @@ func TestNeedsSequentialTrials(t *testing.T) {
 
 // If one target keeps running between its time slices, all targets do.
 func TestKeepsIdleServersRunning(t *testing.T) {
-	t.Cleanup(func() { driver.Systems = nil })
-	driver.Systems = []*target.System{{Name: "busy", SuspendWhenIdle: true}, {Name: "store"}}
+	targets := driver.NewRegistry(nil, builtin.Raftkv(),
+		driver.FromSystem(target.System{Name: "busy", SuspendWhenIdle: true}),
+		driver.FromSystem(target.System{Name: "store"}))
 	o := &Options{Matrix: &experiment.Matrix{}}
 	for _, name := range []string{"raftkv", "busy", "store"} {
 		assert.False(t, o.keepsIdleServersRunning(), "before %s", name)
-		o.Matrix.Variants = append(o.Matrix.Variants, experiment.Variant{Settings: experiment.Settings{Target: name}})
+		s := experiment.DefaultSettings(targets)
+		s.Target = name
+		o.Matrix.Variants = append(o.Matrix.Variants, experiment.Variant{Settings: s})
 	}
 	assert.True(t, o.keepsIdleServersRunning())
 }

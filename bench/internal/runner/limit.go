@@ -69,7 +69,7 @@ func isExpectedToBreak(s *experiment.Settings) bool {
 // startsRaftkv reports whether the servers are raftkv nodes that run with the variant's settings.
 func (b *testbed) startsRaftkv() bool {
 	external := b.variant.Settings.Cluster.Topology == cluster.External
-	return b.system != nil && b.system.IsBuiltin() && !b.system.Stateless && !external
+	return b.system != nil && b.system.RunsNodes && !external
 }
 
 // mayExceedLimit reports whether the leader can build a message that a follower does not accept.

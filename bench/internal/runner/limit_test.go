@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -69,7 +68,7 @@ func TestStallDetector(t *testing.T) {
 }
 
 func TestStallDoesNotEndSearch(t *testing.T) {
-	b := testbed{runner: new(runner), system: driver.Lookup(results.TargetRaftkv)}
+	b := testbed{runner: new(runner), system: targets.Lookup(results.TargetRaftkv)}
 	b.variant.Settings.Node.Chunking = transport.ChunkingNone
 	assert.True(t, b.endsAtStall())
 	b.runner.SLO = new(results.SLO)

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/target"
 )
@@ -14,20 +13,12 @@ import (
 // then it is too late to stop a load that goes to the wrong place.
 func connectionNotes(ctx context.Context, m *experiment.Matrix, endpoints []string) []string {
 	s := &m.Variants[0].Settings
-	system := driver.LookupSystem(s.Target)
-	if system == nil || s.Cluster.Topology != cluster.External {
+	system := s.Driver()
+	if system.ConnectionNotes == nil || s.Cluster.Topology != cluster.External {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
 	defer cancel()
 	connection := target.Connection{Endpoints: endpoints, Settings: s.SystemSettings(), External: true}
-	client, err := system.Connect(ctx, connection)
-	if err != nil || client == nil { // the first trial reports that
-		return nil
-	}
-	defer client.Close() //nolint:errcheck // it has sent nothing
-	if reporter, ok := client.(target.NoteReporter); ok {
-		return reporter.Notes()
-	}
-	return nil
+	return system.ConnectionNotes(ctx, connection)
 }

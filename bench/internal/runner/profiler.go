@@ -93,7 +93,7 @@ func (b *testbed) newProfiler(ctx context.Context, plan *profilePlan) (*profiler
 	}
 	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	serveErr := make(chan error, 1)
-	go func() { serveErr <- remote.Serve(serveCtx, lis) }()
+	go func() { serveErr <- remote.Serve(serveCtx, lis, nil) }()
 	b.closers = append(b.closers, func() error {
 		stop()
 		return <-serveErr

@@ -58,7 +58,7 @@ func TestBuiltinExperimentsTakeProfiles(t *testing.T) {
 	for name, want := range map[string]int{
 		"small-values": 2, "chunk-size-short": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
 	} {
-		e, err := experiment.Load(name)
+		e, err := experiment.Load(name, targets)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
@@ -31,7 +30,7 @@ func hasQuorum(nodes, down int) bool { return 2*down < nodes }
 // lossExcuse says why a variant's store is allowed to lose acknowledged writes. It returns "" if the
 // store promises to keep them, so that a loss is a consistency violation.
 func lossExcuse(s *experiment.Settings) string {
-	system := driver.Lookup(s.Target)
+	system := s.Driver()
 	if system.AsyncReplication && len(s.Events) > 0 && s.Cluster.Nodes > 1 {
 		return s.Target + " replicates asynchronously"
 	}
@@ -54,7 +53,7 @@ func uncheckedWrites(m *experiment.Matrix) []string {
 	var notices []string
 	for i := range m.Variants {
 		s := &m.Variants[i].Settings
-		system := driver.Lookup(s.Target)
+		system := s.Driver()
 		_, down := countKills(s)
 		losesQuorum := down > 0 && !hasQuorum(s.Cluster.Nodes, down)
 
@@ -77,7 +76,7 @@ func uncheckedWrites(m *experiment.Matrix) []string {
 func CheckVerifiable(m *experiment.Matrix) error {
 	var reason string
 	for _, v := range m.Variants {
-		switch system := driver.Lookup(v.Settings.Target); {
+		switch system := v.Settings.Driver(); {
 		case v.IsCeiling():
 		case system.Stateless:
 			reason = fmt.Sprintf("target %s stores nothing", system.Name)

@@ -18,7 +18,7 @@ import (
 
 func expandFixed(t *testing.T, fields string) *experiment.Matrix {
 	t.Helper()
-	e, err := experiment.Parse([]byte("name: x\nceiling: none\nfixed: {topology: processes, "+fields+"}"), "x.yaml")
+	e, err := experiment.Parse([]byte("name: x\nceiling: none\nfixed: {topology: processes, "+fields+"}"), "x.yaml", targets)
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)

@@ -72,7 +72,7 @@ func supportsShortSlices(s *experiment.Settings) bool {
 	// A mixed load is also compared by the latency of each kind of operation.
 	isMixed := s.Op == "mixed" || s.LargeValueSize > 0
 	// With inserts, a faster variant would soon have more keys than the others.
-	return s.Target == results.TargetRaftkv && isLocal && !isMixed && !s.HasInserts()
+	return s.Driver().RunsNodes && isLocal && !isMixed && !s.HasInserts()
 }
 
 func haveSameLoad(a, b *experiment.Settings) bool {

@@ -199,7 +199,7 @@ func TestNeedsHeapWarmup(t *testing.T) {
 		"a slow link":     {valueSize: 4 << 20, latency: time.Second, operations: 2},
 		"small values":    {valueSize: 256, latency: 500 * time.Microsecond, operations: 1000},
 	} {
-		settings := experiment.DefaultSettings()
+		settings := experiment.DefaultSettings(targets)
 		settings.ValueSize = load.FixedSize(tt.valueSize)
 		settings.Load.Clients = 2
 		settings.Load.Keys = 4
@@ -232,7 +232,7 @@ func TestAdaptRepetitions(t *testing.T) {
 		{experiment: "large-values", set: "link-delay=1ms", explicit: "duration", want: "4 x 2s"},
 		{experiment: "large-values", set: "link-delay=1ms", explicit: "repetitions", want: "2 x 2s"},
 	} {
-		e, err := experiment.Load(tt.experiment)
+		e, err := experiment.Load(tt.experiment, targets)
 		require.NoError(t, err)
 		if name, value, ok := strings.Cut(tt.set, "="); ok {
 			require.NoError(t, e.Set(name, value))

@@ -17,7 +17,6 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/clustertest"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -27,7 +26,7 @@ import (
 // tryExecute runs an experiment that may fail, and returns the notices that it printed.
 func tryExecute(t *testing.T, source string, change func(*Options)) (run *results.Run, notices []string, err error) {
 	t.Helper()
-	e, err := experiment.Parse([]byte("name: x\nceiling: none\n"+source), "test.yaml")
+	e, err := experiment.Parse([]byte("name: x\nceiling: none\n"+source), "test.yaml", targets)
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
@@ -305,10 +304,11 @@ func TestLargeDataSet(t *testing.T) {
 	const keys = 25_000
 	store := &meteredStore{}
 	addStore(t, store)
-	system := driver.Systems[0]
+	system := mystore
 	system.StartTimeout = 2 * time.Second
 	gated := &gatedStore{meteredStore: store, open: make(chan struct{})}
 	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return gated, nil }
+	setSystem(t, system)
 	var shown []KeyProgress
 	run, _, err := tryExecute(t,
 		"fixed: {target: mystore, topology: external, op: get, clients: 1, keys: 25000}\n"+
@@ -386,7 +386,7 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 				require.ErrorContains(t, err, "the disk has no space")
 				assert.NotContains(t, err.Error(), "StartTimeout")
 				assert.Len(t, run.Trials, len(run.Variants))
-				assert.LessOrEqual(t, store.puts, c.accepted+experiment.DefaultSettings().Load.Clients, "puts were retried")
+				assert.LessOrEqual(t, store.puts, c.accepted+experiment.DefaultSettings(targets).Load.Clients, "puts were retried")
 				assert.NotContains(t, strings.Join(run.Warnings, "\n"), "left in the store")
 				if c.accepted == 0 {
 					assert.NotContains(t, strings.Join(run.Warnings, "\n"), "old versions", "nothing was stored")

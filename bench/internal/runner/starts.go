@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 )
@@ -31,7 +30,7 @@ const (
 
 // startsStore reports whether a variant starts the servers of a store that is not built in.
 func startsStore(v *experiment.Variant) bool {
-	return driver.LookupSystem(v.Settings.Target) != nil && v.Settings.Cluster.Topology != cluster.External
+	return !v.Settings.Driver().ReadyOnStart && v.Settings.Cluster.Topology != cluster.External
 }
 
 // storeJobs returns the jobs of a group that start a store that is not built in.

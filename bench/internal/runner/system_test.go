@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
@@ -39,8 +40,23 @@ func addSystem(t *testing.T, s target.System) {
 			return &slowStore{values: map[string][]byte{}}, nil
 		}
 	}
-	driver.Systems = []*target.System{&s}
-	t.Cleanup(func() { driver.Systems = nil })
+	setSystem(t, s)
+}
+
+// targets holds the targets that the experiments of the tests can use, and mystore the system that
+// has been added to them.
+var (
+	targets = experiment.NewRegistry()
+	mystore target.System
+)
+
+// setSystem makes s the only system in targets for the duration of the test.
+func setSystem(t *testing.T, s target.System) {
+	t.Helper()
+	mystore = s
+	targets = experiment.NewRegistry()
+	t.Cleanup(func() { targets = experiment.NewRegistry() })
+	require.NoError(t, targets.AddSystem(s))
 }
 
 // If the functions of a user-defined system return nil or invalid values, the trial reports it.
@@ -196,8 +212,9 @@ func TestObservedSystem(t *testing.T) {
 			}, nil
 		},
 	})
-	nodes, _ := driver.Lookup("mystore").Adopt(&driver.Servers{Servers: *servers}, nil)
-	leader, err := nodes.Leader(t.Context())
+	started, err := targets.Lookup("mystore").Start(t.Context(), driver.StartConfig{})
+	require.NoError(t, err)
+	leader, err := started.Cluster.Leader(t.Context())
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, leader.ID)
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\n"+

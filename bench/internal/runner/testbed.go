@@ -6,24 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
-	"raftlab/bench/target"
-	"raftlab/kv/node"
 )
 
 // defaultStartTimeout is how long a trial's cluster may take to become ready.
@@ -37,7 +32,7 @@ type testbed struct {
 	system   *driver.Driver
 	launched *launch // nil until the servers have been started
 	nodes    *cluster.Cluster
-	observe  builtin.ObserveFunc // nil if the nodes do not report their state
+	observe  driver.ObserveFunc // nil if the nodes do not report their state
 
 	generatorConn *grpc.ClientConn  // connection to a remote load generator, or nil
 	pids          map[string]int    // processes whose usage is read from /proc, by name
@@ -67,7 +62,7 @@ func (b *testbed) start(ctx context.Context) error {
 		b.adoptLaunched()
 	}
 	if err := b.launched.err; err != nil {
-		if ctx.Err() != nil && !b.system.IsBuiltin() && !load.IsPermanent(err) {
+		if ctx.Err() != nil && !b.system.ReadyOnStart && !load.IsPermanent(err) {
 			err = fmt.Errorf("%w; %s", err, startTimeoutAdvice)
 		}
 		return fmt.Errorf("target %s: %w", b.system.Name, err)
@@ -83,7 +78,7 @@ func (b *testbed) start(ctx context.Context) error {
 func (b *testbed) launch(ctx context.Context) *launch {
 	began := time.Now()
 	s := &b.variant.Settings
-	b.system = driver.Lookup(s.Target)
+	b.system = s.Driver()
 	dataDir, err := b.createDataDir()
 	if err != nil {
 		return &launch{err: err, began: began}
@@ -93,15 +88,10 @@ func (b *testbed) launch(ctx context.Context) *launch {
 		return &launch{err: err, began: began}
 	}
 
-	spec := target.Cluster{
-		Nodes:    s.Cluster.Nodes,
-		Durable:  s.Node.Storage == node.StorageWAL,
-		Dir:      dataDir,
-		Settings: s.SystemSettings(),
-		Explicit: b.explicitSettings(),
-	}
-	servers, err := b.system.Start(ctx, spec, builtin.StartConfig{
+	servers, err := b.system.Start(ctx, driver.StartConfig{
 		Cluster:     cfg,
+		Settings:    s.SystemSettings(),
+		Explicit:    b.explicitSettings(),
 		Pods:        b.runner.Pods,
 		Executable:  b.runner.SelfBin,
 		ValueSize:   int(math.Round(s.ValueSize.Mean())),
@@ -114,7 +104,7 @@ func (b *testbed) launch(ctx context.Context) *launch {
 // adoptLaunched takes ownership of the servers in b.launched, if there are any.
 func (b *testbed) adoptLaunched() {
 	if b.launched.servers != nil {
-		b.launched.err = errors.Join(b.launched.err, b.adopt(b.launched.servers))
+		b.adopt(b.launched.servers)
 	}
 	b.serverClosers = len(b.closers)
 }
@@ -195,33 +185,24 @@ func (b *testbed) explicitSettings() []string {
 	return names
 }
 
-// adopt takes ownership of the servers that a system has started. Even if it returns an error,
-// close stops them.
-func (b *testbed) adopt(servers *driver.Servers) error {
+// adopt takes ownership of the servers that a driver has started.
+func (b *testbed) adopt(servers *driver.Servers) {
 	if servers.Close != nil {
 		b.closers = append(b.closers, servers.Close)
 	}
 
-	var err error
-	isSelf := func(member procfs.ProcStat) bool { return member.PID == os.Getpid() }
 	for i, p := range servers.Processes {
-		// Suspending a process tree that includes this program would suspend the run itself.
-		if p == nil || p.PID <= 0 || slices.ContainsFunc(subprocess.Tree(p.PID), isSelf) {
-			err = fmt.Errorf("server process %d has no PID, or includes this program", i+1)
-			servers.Processes = servers.Processes[:i] // the valid ones must still be stopped
-			break
-		}
 		b.pids[nodeName(uint64(i)+1)] = p.PID
 	}
 	for i, addr := range servers.PprofAddrs {
 		b.pprof[nodeName(uint64(i)+1)] = addr
 	}
 
-	b.nodes, b.observe = b.system.Adopt(servers, b.variant.Settings.SystemSettings())
+	b.nodes = servers.Cluster
+	b.observe = servers.Observe
 	b.runner.addNotes(b.nodes.Notes())
 	b.closers = append(b.closers, b.nodes.Close)
 	b.describeServers(servers)
-	return err
 }
 
 // describeServers corrects the variant's settings where its servers differ from them.

@@ -16,7 +16,7 @@ import (
 // All variants of a repetition receive the same operations, and the next repetition has different
 // ones.
 func TestSeedPerRepetition(t *testing.T) {
-	e, err := experiment.Parse([]byte("name: x\nceiling: none\nvary: {clients: [1, 2]}\n"), "x.yaml")
+	e, err := experiment.Parse([]byte("name: x\nceiling: none\nvary: {clients: [1, 2]}\n"), "x.yaml", targets)
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)

@@ -160,7 +160,7 @@ func (t *trial) startTimeout() time.Duration {
 	if s.Cluster.Topology == cluster.Kubernetes {
 		timeout = kube.StartTimeout
 	}
-	return cmp.Or(driver.Lookup(s.Target).StartTimeout, timeout)
+	return cmp.Or(s.Driver().StartTimeout, timeout)
 }
 
 // prepare does everything that precedes the trial's own warm-up.

@@ -30,7 +30,7 @@ import (
 // execute runs an experiment from its YAML source.
 func execute(t *testing.T, source string, change func(*Options)) *results.Run {
 	t.Helper()
-	e, err := experiment.Parse([]byte(source), "test.yaml")
+	e, err := experiment.Parse([]byte(source), "test.yaml", targets)
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
@@ -62,7 +62,7 @@ func TestKeysAreDeleted(t *testing.T) {
 	before := store.State().Revision
 	for _, interrupted := range []bool{false, true} {
 		e, err := experiment.Parse([]byte("name: x\nceiling: none\nfixed: {topology: external, op: mixed, keys: 100}\n"+
-			"measure: {warmup: 0s, duration: 100ms, interval: 20ms, repetitions: 1, profile-duration: 0s}\n"), "test.yaml")
+			"measure: {warmup: 0s, duration: 100ms, interval: 20ms, repetitions: 1, profile-duration: 0s}\n"), "test.yaml", targets)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)

@@ -82,7 +82,7 @@ func (t *trial) readBack(ctx context.Context, rec *load.Recording) error {
 	defer cancel()
 	result, err := t.generator.Run(ctx, task)
 	checkReadings(&t.Trial, rec, result.Readings)
-	if len(t.Violations) > 0 && !t.system.IsBuiltin() {
+	if len(t.Violations) > 0 && !t.system.ReportsRevisions {
 		t.Warn("if this target may serve stale reads or does not store values, set System.StaleReads, " +
 			"or stale-reads in its file")
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
@@ -38,7 +37,7 @@ var warmupInterval = 500 * time.Millisecond
 func (t *trial) waitUntilServing(ctx context.Context) error {
 	put := func(cfg load.Config) error {
 		task := t.newTask(remote.Preload, cfg)
-		tgt, err := driver.NewClient(task.Target, task.Options)
+		tgt, err := t.system.NewClient(task.Options)
 		if err != nil {
 			return load.Permanent(err)
 		}
@@ -84,11 +83,11 @@ func (w warmupEstimate) isConclusive() bool {
 // raftbench, which has neither a JIT compiler nor a cache.
 func warmupKey(e *experiment.Experiment, m *experiment.Matrix, v *experiment.Variant) string {
 	s := &v.Settings
-	isBuiltin := driver.LookupSystem(s.Target) == nil
+	isSteady := s.Driver().SteadyOnStart
 	switch {
-	case isBuiltin && s.StartsServer() && slices.Contains(m.Axes, results.ServerBinKey):
+	case isSteady && s.StartsServer() && slices.Contains(m.Axes, results.ServerBinKey):
 		return results.ServerBinKey + "=" + s.Cluster.ServerBin
-	case isBuiltin:
+	case isSteady:
 		return ""
 	case s.Cluster.Topology == cluster.External: // all variants use the same servers
 		return s.Target

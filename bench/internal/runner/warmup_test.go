@@ -90,7 +90,7 @@ func TestColdSystem(t *testing.T) {
 // When builds of raftkv are compared, each gets its own steady-state detection. The default build
 // needs none.
 func TestBuildsLearnTheirWarmup(t *testing.T) {
-	e, err := experiment.Load("quick")
+	e, err := experiment.Load("quick", targets)
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)

@@ -154,11 +154,11 @@ func (f *File) Info() results.TargetFile {
 }
 
 // CheckSettings returns a *results.UsageError for the first setting of the file whose name is
-// reserved, or whose needs key refers to a setting that exists neither in the file nor in others.
-func (f *File) CheckSettings(isReserved func(name string) bool, others []string) error {
-	known := slices.Concat(f.settingNames(), others)
+// reserved, or whose needs key refers to a setting that is neither in the file nor reserved.
+func (f *File) CheckSettings(reserved []string) error {
+	known := slices.Concat(f.settingNames(), reserved)
 	for _, d := range f.settings {
-		if isReserved(d.name) {
+		if slices.Contains(reserved, d.name) {
 			return f.usageError(d.key.Errorf("the setting name %q is reserved by raftbench; "+
 				`choose another with the key "name"`, d.name))
 		}

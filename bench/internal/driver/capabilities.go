@@ -1,0 +1,52 @@
+package driver
+
+// Capabilities says what a target can do and what it promises. The zero value describes a store
+// about which nothing is known.
+type Capabilities struct {
+	// The servers.
+
+	// RunsNodes is true if the servers are raftkv nodes, so that all node settings apply to them.
+	RunsNodes bool
+	// ReadyOnStart is true if the servers start within moments and handle requests as soon as Start
+	// returns. Other servers are polled until they respond, and may be started ahead of their trial.
+	ReadyOnStart bool
+	// SteadyOnStart is true if the servers have neither a JIT compiler nor a cache, so that a short,
+	// fixed warm-up is enough. Other servers are warmed up until their throughput is steady.
+	SteadyOnStart bool
+	// SuspendWhenIdle is true if the servers are suspended while other variants are measured.
+	SuspendWhenIdle bool
+
+	// The clients.
+
+	// CallsInProcess is true if the load generator calls the servers as Go methods, without a network.
+	CallsInProcess bool
+	// SupportsBatching is true if the target accepts calls=batched, which speeds up unmeasured work
+	// such as preloading keys.
+	SupportsBatching bool
+	// SupportsConns is true if the conns setting applies.
+	SupportsConns bool
+	// SupportsScans is true if the clients can read a range of keys.
+	SupportsScans bool
+	// SelectsConsistency is true if the read setting determines the consistency of gets.
+	SelectsConsistency bool
+	// ReportsRevisions is true if responses carry the key's revision. Otherwise the client infers
+	// revisions from the puts that it has sent, so the same client must read the keys back.
+	ReportsRevisions bool
+
+	// The data.
+
+	// Stateless is true if the servers store nothing, so that keys are neither preloaded nor read
+	// back. Such a target is a reference for what the machine can do.
+	Stateless bool
+	// PreventsAmnesia is true if a node cannot rejoin after it has lost its data, so that killing
+	// nodes never loses acknowledged writes silently, even with storage=memory.
+	PreventsAmnesia bool
+	// StaleReads is true if no get is sure to return the latest value.
+	StaleReads bool
+	// AsyncReplication is true if a failover may lose acknowledged writes.
+	AsyncReplication bool
+	// Evicts is true if the store is a cache, which may drop other keys when it is full.
+	Evicts bool
+	// KeepsKeys is true if the clients cannot delete keys.
+	KeepsKeys bool
+}
