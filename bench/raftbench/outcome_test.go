@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/target"
 )
 
@@ -25,7 +26,9 @@ func assertExitCode(t *testing.T, want int, err error, name any) {
 
 func TestExitCodeOfTrials(t *testing.T) {
 	trial := func(variantID string, outcome results.Outcome, operations uint64) results.Trial {
-		return results.Trial{Variant: variantID, Kind: results.TrialMeasured, Outcome: outcome, Operations: operations}
+		return results.Trial{
+			Variant: variantID, Kind: results.TrialMeasured, Repetition: 1, Outcome: outcome, Operations: operations,
+		}
 	}
 	var (
 		valid    = trial("v01", results.OutcomeOK, 5)
@@ -38,14 +41,16 @@ func TestExitCodeOfTrials(t *testing.T) {
 		trials []results.Trial
 		want   int
 	}{
-		"one is valid":        {trials: []results.Trial{valid, invalid, failed, wentDown}, want: exitDone},
+		"one is valid":        {trials: []results.Trial{wentDown, invalid, failed, valid}, want: exitDone},
 		"all are invalid":     {trials: []results.Trial{invalid, invalid}, want: exitInvalid},
 		"all failed":          {trials: []results.Trial{wentDown, failed}, want: exitFailed},
 		"no operations":       {trials: []results.Trial{failed}, want: exitFailed},
 		"only an echo server": {trials: []results.Trial{failed, echo}, want: exitFailed},
 	} {
-		run := &results.Run{Trials: tt.trials, Variants: []results.Variant{{ID: "v03", Role: results.RoleEcho}}}
-		assertExitCode(t, tt.want, checkUsable(run, false), name)
+		run := &results.Run{Trials: tt.trials, Variants: []results.Variant{
+			{ID: "v01", Role: results.RoleMeasured}, {ID: "v03", Role: results.RoleEcho},
+		}}
+		assertExitCode(t, tt.want, checkOutcome(run, false), name)
 	}
 }
 
@@ -54,7 +59,11 @@ func TestExitCodeOfVerify(t *testing.T) {
 	for inconclusive, want := range map[int]int{1: exitDone, 2: exitInconclusive} {
 		trial := fakeTrial("v01", 1, 5)
 		trial.Histories = &results.HistoryCheck{Keys: 2, Inconclusive: inconclusive}
-		assertExitCode(t, want, checkUsable(&results.Run{Trials: []results.Trial{trial}}, true), trial.Histories)
+		run := &results.Run{
+			Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}},
+			Trials:   []results.Trial{trial},
+		}
+		assertExitCode(t, want, checkOutcome(run, true), trial.Histories)
 	}
 }
 
@@ -66,7 +75,7 @@ func TestExitCodeOfSearch(t *testing.T) {
 		results.SearchFailed:       exitFailed,
 	} {
 		run := &results.Run{SLO: &results.SLO{Rates: []results.SearchResult{{Outcome: outcome}}}}
-		assertExitCode(t, want, checkUsable(run, false), outcome)
+		assertExitCode(t, want, checkOutcome(run, false), outcome)
 	}
 }
 
@@ -132,9 +141,9 @@ func TestEchoServerAloneIsNoMeasurement(t *testing.T) {
 		Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}, {ID: "v02", Role: results.RoleEcho}},
 		Trials:   []results.Trial{{Variant: "v02", Operations: 1}},
 	}
-	assert.ErrorContains(t, checkMeasured(interrupted), "nothing was measured")
+	assert.ErrorContains(t, all.For(interrupted).CheckMeasured(interrupted, nil), "nothing was measured")
 	interrupted.Trials[0].Variant = "v01"
-	assert.NoError(t, checkMeasured(interrupted))
+	assert.NoError(t, all.For(interrupted).CheckMeasured(interrupted, nil))
 }
 
 // nullStore is a client of a store that discards all writes and has a quota of 64 MiB.

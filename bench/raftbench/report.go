@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
 	"raftlab/internal/cli"
 )
 
@@ -80,7 +81,7 @@ func printReports(out io.Writer, format string, names []string, targets *driver.
 
 	var emptyErr error
 	for _, r := range reports {
-		if err := checkMeasured(r.Run); err != nil {
+		if err := all.For(r.Run).CheckMeasured(r.Run, &r.Summary); err != nil {
 			emptyErr = errors.Join(emptyErr, fmt.Errorf("run %s: %w", r.Dir, err))
 		}
 	}

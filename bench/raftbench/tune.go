@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/runner"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/tune"
 	"raftlab/internal/cli"
 )
@@ -146,13 +147,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 	if err := errors.Join(runErr, saveErr, writeErr); err != nil {
 		return err
 	}
-	switch {
-	case run.Tuning.MissesSLO():
-		return exitErrorf(exitMissed, "no configuration was confirmed to meet the SLO %s", tuning.SLO)
-	case run.Tuning.Verdict == results.TuningUnconfirmed:
-		return exitErrorf(exitInconclusive, "--budget %v ran out before a result was confirmed; raise it", f.budget)
-	}
-	return nil
+	return all.For(run).Outcome(run, &r.Summary)
 }
 
 // discardRun removes the record of a run that has no result, so that the command can be repeated with

@@ -17,6 +17,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
 )
 
@@ -59,12 +60,12 @@ func TestBenchstatAgrees(t *testing.T) {
 		return values
 	}
 	drawRun := func(repetitions int, low, high float64) *results.Run {
-		run := runOf(throughputs{
+		run := runtest.Of(runtest.Throughputs{
 			"clients=1": draw(repetitions, low, 0.03),
 			"clients=2": draw(repetitions, 9000, 0.1),
 			"clients=4": draw(repetitions, high, 0.01),
 		})
-		for _, trial := range trialsOf(run, "") {
+		for _, trial := range runtest.TrialsOf(run, "") {
 			trial.BytesPerS = 256 * trial.OpsPerS
 		}
 		return run

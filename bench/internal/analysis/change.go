@@ -21,13 +21,13 @@ const RunToRunNoise = 0.1
 // Each throughput is first normalized by that of the echo server in the same run. Absolute numbers
 // are not comparable, since a shared machine can be twice as fast in one hour as in the next.
 func ChangeSince(earlier, run *results.Run) (mean, lowest float64) {
-	before := newSummarizer(earlier)
-	after := newSummarizer(run)
+	before := New(earlier)
+	after := New(run)
 	var ratios []float64
 	for _, v := range run.MeasuredVariants() {
-		current := after.samples[v.ID].estimate(results.MetricEchoFraction).Center
+		current := after.samples[v.ID].Estimate(results.MetricEchoFraction).Center
 		for _, old := range earlier.MeasuredVariants() {
-			ratio := current / before.samples[old.ID].estimate(results.MetricEchoFraction).Center
+			ratio := current / before.samples[old.ID].Estimate(results.MetricEchoFraction).Center
 			if ratio > 0 && sameSettings(v, old) {
 				ratios = append(ratios, ratio)
 			}

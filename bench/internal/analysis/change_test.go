@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 // Runs are compared relative to the echo server, so it doesn't matter that the later run's machine
@@ -16,10 +17,10 @@ import (
 func TestChangeSince(t *testing.T) {
 	runOn := func(machineSpeed, first, second float64, keys string) *results.Run {
 		variants := []results.Variant{
-			newVariant("v01", "clients=1", "", "v04"),
-			newVariant("v02", "clients=16", "", "v04"),
-			newVariant("v03", "clients=64", "", "v04"),
-			withRole(results.RoleEcho, newVariant("v04", "target=echo", "")),
+			runtest.Variant("v01", "clients=1", "", "v04"),
+			runtest.Variant("v02", "clients=16", "", "v04"),
+			runtest.Variant("v03", "clients=64", "", "v04"),
+			runtest.WithRole(results.RoleEcho, runtest.Variant("v04", "target=echo", "")),
 		}
 		for i := range variants {
 			variants[i].Config = map[string]string{
@@ -29,11 +30,11 @@ func TestChangeSince(t *testing.T) {
 			}
 		}
 		variants[2].Config["keys"] = keys
-		echo := scaled(machineSpeed, []float64{1000, 1010, 990, 1005, 995})
-		return newRun(variants, throughputs{
-			"v01": scaled(first, echo),
-			"v02": scaled(second, echo),
-			"v03": scaled(1.0/9, echo),
+		echo := runtest.Scaled(machineSpeed, []float64{1000, 1010, 990, 1005, 995})
+		return runtest.New(variants, runtest.Throughputs{
+			"v01": runtest.Scaled(first, echo),
+			"v02": runtest.Scaled(second, echo),
+			"v03": runtest.Scaled(1.0/9, echo),
 			"v04": echo,
 		})
 	}
@@ -41,6 +42,6 @@ func TestChangeSince(t *testing.T) {
 	assert.InDelta(t, math.Sqrt(0.9*0.8), mean, 1e-9)
 	assert.InDelta(t, 0.8, lowest, 1e-9)
 
-	mean, _ = analysis.ChangeSince(runOn(1, 1, 1, "1"), newRun(nil, nil))
+	mean, _ = analysis.ChangeSince(runOn(1, 1, 1, "1"), runtest.New(nil, nil))
 	assert.True(t, math.IsNaN(mean), "the runs have no variant in common")
 }

@@ -52,7 +52,7 @@ func (c *Comparison) Fails() bool { return c.Problem != nil && c.Verdict != stat
 
 // Exceeds reports whether the difference is significant and at least as large as the margin.
 func (c *Comparison) Exceeds(margin float64) bool {
-	return c.Ratio.Significant() && c.factor() >= 1+margin
+	return c.Ratio.Significant() && c.Factor() >= 1+margin
 }
 
 // Improves reports whether the variant is significantly better than its baseline, and no operation
@@ -63,7 +63,7 @@ func (c *Comparison) Improves(margin float64) bool {
 
 // Speedup returns Ratio oriented so that higher is better. It is 0 for a variant that fails.
 func (c *Comparison) Speedup() float64 {
-	if direction(c.Metric) == stats.HigherIsBetter || c.Problem != nil {
+	if Direction(c.Metric) == stats.HigherIsBetter || c.Problem != nil {
 		return c.Ratio.Center
 	}
 	return 1 / c.Ratio.Center
@@ -71,27 +71,26 @@ func (c *Comparison) Speedup() float64 {
 
 // ClearlyWorseThan reports whether c's whole confidence interval is worse than the other's.
 func (c *Comparison) ClearlyWorseThan(other *Comparison) bool {
-	if direction(c.Metric) == stats.HigherIsBetter {
+	if Direction(c.Metric) == stats.HigherIsBetter {
 		return c.Ratio.Hi < other.Ratio.Lo
 	}
 	return c.Ratio.Lo > other.Ratio.Hi
 }
 
-// factor returns the size of the difference regardless of its direction. It is at least 1.
-func (c *Comparison) factor() float64 { return max(c.Ratio.Center, 1/c.Ratio.Center) }
+// Factor returns the size of the difference regardless of its direction. It is at least 1.
+func (c *Comparison) Factor() float64 { return max(c.Ratio.Center, 1/c.Ratio.Center) }
 
 // isValid reports whether both sides have values that can be compared.
 func (c *Comparison) isValid() bool { return c.Problem == nil && c.Warning == nil }
 
-// orderComparisons sorts problems first, then significant differences from large to small, then
-// the other intervals from narrow to wide, and finally comparisons without an interval.
+// orderComparisons is the order of [Result.SortComparisons].
 func orderComparisons(a, b Comparison) int {
 	sortKey := func(c *Comparison) (class int, size float64) {
 		switch {
 		case c.Problem != nil:
 			return 0, 0
 		case c.Ratio.Significant():
-			return 1, -c.factor()
+			return 1, -c.Factor()
 		case c.Ratio.HasInterval():
 			return 2, c.Ratio.MaxFactor()
 		}
@@ -102,14 +101,14 @@ func orderComparisons(a, b Comparison) int {
 	return cmp.Or(cmp.Compare(classA, classB), cmp.Compare(sizeA, sizeB))
 }
 
-// compare compares variants with a baseline by a metric and, under a mixed load, by each operation
+// Compare compares variants with a baseline by a metric and, under a mixed load, by each operation
 // type. All intervals hold simultaneously. If ids includes the baseline, it is skipped.
-func (s *summarizer) compare(metric string, baseline *variantSamples, ids ...string) []Comparison {
-	secondary := slices.DeleteFunc(s.operationMetrics(baseline.variant), func(m string) bool { return m == metric })
-	level := stats.PerComparisonConfidence(s.confidence, 1+len(secondary))
-	comparisons := s.compareBy(metric, level, baseline, ids)
+func (a *Analyzer) Compare(metric string, baseline *Samples, ids ...string) []Comparison {
+	secondary := slices.DeleteFunc(a.OperationMetrics(&baseline.Variant), func(m string) bool { return m == metric })
+	level := stats.PerComparisonConfidence(a.Confidence, 1+len(secondary))
+	comparisons := a.compareBy(metric, level, baseline, ids)
 	for _, m := range secondary {
-		for i, c := range s.compareBy(m, level, baseline, ids) {
+		for i, c := range a.compareBy(m, level, baseline, ids) {
 			if c.Problem == nil && c.Ratio.N > 0 {
 				comparisons[i].ByOperation = append(comparisons[i].ByOperation, c)
 			}
@@ -120,19 +119,19 @@ func (s *summarizer) compare(metric string, baseline *variantSamples, ids ...str
 
 // compareBy compares variants with a baseline by one metric. The intervals hold simultaneously at
 // the given confidence level.
-func (s *summarizer) compareBy(metric string, level float64, baseline *variantSamples, ids []string) []Comparison {
+func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, ids []string) []Comparison {
 	var comparisons []Comparison
-	var valid []*variantSamples // one entry per valid comparison
+	var valid []*Samples // one entry per valid comparison
 	for _, id := range ids {
-		v := s.samples[id]
+		v := a.samples[id]
 		if v == baseline {
 			continue
 		}
-		c := Comparison{Variant: id, Baseline: baseline.variant.ID, Name: s.nameOf(v.variant), Metric: metric}
-		c.Load, _ = s.splitSettings(v.variant, baseline.variant)
+		c := Comparison{Variant: id, Baseline: baseline.Variant.ID, Name: v.Name, Metric: metric}
+		c.Load, _ = SplitSettings(a.Run.Experiment.Axes, &v.Variant, &baseline.Variant)
 		c.Problem = v.findProblem(metric, baseline)
 		if c.Problem == nil {
-			c.Warning = s.checkComparable(metric, v, baseline)
+			c.Warning = CheckComparable(metric, v, baseline)
 		}
 		switch {
 		case c.isValid():
@@ -143,15 +142,15 @@ func (s *summarizer) compareBy(metric string, level float64, baseline *variantSa
 		comparisons = append(comparisons, c)
 	}
 
-	estimateRatios := s.pairedRatios
+	estimateRatios := a.pairedRatios
 	if isPooled(metric, baseline) {
-		estimateRatios = s.pooledRatios
+		estimateRatios = a.pooledRatios
 	}
 	ratios := estimateRatios(metric, level, baseline, valid)
 	for i := range comparisons {
 		if c := &comparisons[i]; c.isValid() {
 			c.Ratio = ratios[0]
-			c.Verdict = c.Ratio.Verdict(direction(metric))
+			c.Verdict = c.Ratio.Verdict(Direction(metric))
 			ratios = ratios[1:]
 		}
 	}
@@ -160,16 +159,16 @@ func (s *summarizer) compareBy(metric string, level float64, baseline *variantSa
 
 // pairedRatios compares variants with a baseline within each repetition. The intervals hold
 // simultaneously at the given confidence level.
-func (s *summarizer) pairedRatios(
-	metric string, level float64, baseline *variantSamples, variants []*variantSamples,
+func (a *Analyzer) pairedRatios(
+	metric string, level float64, baseline *Samples, variants []*Samples,
 ) []stats.Estimate {
 	var values [][]float64
 	for _, v := range variants {
 		values = append(values, v.values[metric])
 	}
 	reference := baseline.values[metric]
-	control := s.companion(baseline.variant.ID, results.RoleAA)
-	if control != nil && !slices.Contains(variants, control) && !control.isCensored(metric) {
+	control := a.Companion(baseline.Variant.ID, results.RoleAA)
+	if control != nil && !slices.Contains(variants, control) && !control.IsCensored(metric) {
 		reference = averageWithControl(reference, control.values[metric])
 	}
 	return stats.PairedRatios(values, reference, level)
@@ -189,48 +188,46 @@ func averageWithControl(baseline, control []float64) []float64 {
 
 // compareAcrossLoads returns the comparisons of one change, such as a new build, under each load,
 // followed by their geometric mean. It returns nil unless there are more than MaxDetailedResults.
-func (s *summarizer) compareAcrossLoads(groups []Result) []Comparison {
+func (a *Analyzer) compareAcrossLoads(groups []Result) []Comparison {
 	var rows []Comparison
 	for _, r := range groups {
 		if r.Kind != SingleVariant {
 			rows = append(rows, r.Comparisons...)
 		}
 	}
-	mean := s.geomean(rows)
+	mean, _ := a.Geomean(rows)
 	if len(rows) <= MaxDetailedResults || mean == nil {
 		return nil
 	}
 	return append(rows, *mean)
 }
 
-// geomean combines the comparisons of one change under several loads. It takes the geometric mean
-// of their ratios within each repetition, which is more precise than any single load. It returns
-// nil unless there are at least two rows, all valid and all of the same change and metric.
-func (s *summarizer) geomean(rows []Comparison) *Comparison {
+// Geomean combines the comparisons of one change under several loads. It takes the geometric mean of
+// their ratios within each repetition, which is more precise than any single load, and also returns
+// these means. The comparison is nil unless there are at least two rows, all valid and all of the same
+// change and metric.
+func (a *Analyzer) Geomean(rows []Comparison) (mean *Comparison, means []float64) {
 	incompatible := func(c Comparison) bool {
 		return c.Metric != rows[0].Metric || c.Name != rows[0].Name || !c.isValid()
 	}
 	if len(rows) < 2 || slices.ContainsFunc(rows, incompatible) {
-		return nil
+		return nil, nil
 	}
 
-	means := slices.Repeat([]float64{1}, s.run.Experiment.Repetitions)
+	means = slices.Repeat([]float64{1}, a.Run.Experiment.Repetitions)
 	for _, row := range rows {
-		ratios := divide(s.samples[row.Variant].values[row.Metric], s.samples[row.Baseline].values[row.Metric])
+		ratios := divide(a.samples[row.Variant].values[row.Metric], a.samples[row.Baseline].values[row.Metric])
 		means = means[:min(len(means), len(ratios))]
 		for i := range means {
 			means[i] *= math.Pow(ratios[i], 1/float64(len(rows)))
 		}
 	}
 	if len(means) == 0 {
-		return nil
+		return nil, nil
 	}
 
-	mean := Comparison{Load: Geomean, Name: rows[0].Name, Metric: rows[0].Metric}
-	s.applyGate(&mean, means, slices.Repeat([]float64{1}, len(means)))
-	if s.run.Experiment.MaxRegression == 0 {
-		mean.Gate = ""
-		mean.MaxLoss = nil
-	}
-	return &mean
+	mean = &Comparison{Load: Geomean, Name: rows[0].Name, Metric: rows[0].Metric}
+	mean.Ratio = stats.PairedRatio(means, slices.Repeat([]float64{1}, len(means)), a.Confidence)
+	mean.Verdict = mean.Ratio.Verdict(Direction(mean.Metric))
+	return mean, means
 }

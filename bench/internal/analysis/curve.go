@@ -92,17 +92,17 @@ func (c *Curve) variantIDs() []string {
 
 // findCurves returns a curve for each ordered setting and each combination of the other axes under
 // which the experiment gives that setting enough values.
-func (s *summarizer) findCurves() []Curve {
+func (a *Analyzer) findCurves() []Curve {
 	var curves []Curve
-	for _, axis := range s.run.Experiment.Axes {
-		remaining := s.run.MeasuredVariants()
+	for _, axis := range a.Run.Experiment.Axes {
+		remaining := a.Run.MeasuredVariants()
 		for len(remaining) > 0 {
 			first := remaining[0]
-			isAligned := func(v *results.Variant) bool { return s.differOnlyIn(axis, v, first) }
+			isAligned := func(v *results.Variant) bool { return a.differOnlyIn(axis, v, first) }
 			aligned := slices.DeleteFunc(slices.Clone(remaining), func(v *results.Variant) bool { return !isAligned(v) })
 			remaining = slices.DeleteFunc(remaining, isAligned)
 			if points := orderedPoints(axis, aligned); points != nil {
-				curves = append(curves, s.newCurve(axis, points))
+				curves = append(curves, a.newCurve(axis, points))
 			}
 		}
 	}
@@ -113,11 +113,11 @@ func (s *summarizer) findCurves() []Curve {
 func settingOf(v *results.Variant, axis string) string { return cmp.Or(v.Params[axis], v.Config[axis]) }
 
 // differOnlyIn reports whether two variants agree on all axes but one.
-func (s *summarizer) differOnlyIn(axis string, a, b *results.Variant) bool {
-	return !slices.ContainsFunc(s.run.Experiment.Axes, func(other string) bool {
+func (a *Analyzer) differOnlyIn(axis string, v, w *results.Variant) bool {
+	return !slices.ContainsFunc(a.Run.Experiment.Axes, func(other string) bool {
 		// A setting that neither variant chooses may be derived from the axis.
-		isChosen := a.Params[other] != "" || b.Params[other] != ""
-		return other != axis && isChosen && settingOf(a, other) != settingOf(b, other)
+		isChosen := v.Params[other] != "" || w.Params[other] != ""
+		return other != axis && isChosen && settingOf(v, other) != settingOf(w, other)
 	})
 }
 
@@ -166,37 +166,37 @@ func parseOrdered(value string) (x float64, ok bool) {
 }
 
 // newCurve estimates the metrics of the points and, if users tune the setting, compares them.
-func (s *summarizer) newCurve(axis string, points []CurvePoint) Curve {
+func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
 	c := Curve{Setting: axis, Conditions: map[string]string{}, Points: points}
-	var working []*variantSamples
+	var working []*Samples
 	for _, p := range points {
-		v := s.samples[p.Variant]
-		maps.Copy(c.Conditions, v.variant.Params)
+		v := a.samples[p.Variant]
+		maps.Copy(c.Conditions, v.Variant.Params)
 		if v.Worked() {
 			working = append(working, v)
 		}
 	}
 	delete(c.Conditions, axis)
 
-	primary := s.primaryMetric(s.samples[points[0].Variant].variant)
+	primary := a.primaryMetric(&a.samples[points[0].Variant].Variant)
 	c.Metrics = curveMetrics(primary, working)
 	for _, metric := range c.Metrics {
-		c.estimate(metric, working)
+		c.setMetric(metric, working)
 	}
-	if !s.isCondition(axis) && !results.IsWorkloadSetting(axis) {
-		s.findPlateau(&c, primary)
-		s.findSlopes(&c, primary)
+	if !a.groups.isCondition(axis) && !results.IsWorkloadSetting(axis) {
+		a.findPlateau(&c, primary)
+		a.findSlopes(&c, primary)
 	}
 	return c
 }
 
 // curveMetrics returns the primary metric, followed by throughput, p99 latency, the leader's CPU
 // time and peak memory.
-func curveMetrics(primary string, variants []*variantSamples) []string {
+func curveMetrics(primary string, variants []*Samples) []string {
 	throughput := results.MetricThroughput
 	cpu := results.MetricLeaderCPU
-	hasLargeValues := func(v *variantSamples) bool {
-		return v.estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.estimate(results.MetricThroughput).Center
+	hasLargeValues := func(v *Samples) bool {
+		return v.Estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.Estimate(results.MetricThroughput).Center
 	}
 	if primary == results.MetricBytesPerSecond || slices.ContainsFunc(variants, hasLargeValues) {
 		throughput = results.MetricBytesPerSecond
@@ -209,19 +209,19 @@ func curveMetrics(primary string, variants []*variantSamples) []string {
 	return append([]string{primary}, slices.DeleteFunc(others, func(m string) bool { return m == primary })...)
 }
 
-// estimate sets one metric of the points of the given variants.
-func (c *Curve) estimate(metric string, variants []*variantSamples) {
-	var banded []*variantSamples
+// setMetric sets one metric of the points of the given variants.
+func (c *Curve) setMetric(metric string, variants []*Samples) {
+	var banded []*Samples
 	var values [][]float64
 	for _, v := range variants {
-		e := v.estimate(metric)
+		e := v.Estimate(metric)
 		if e.N == 0 {
 			continue
 		}
-		c.Point(v.variant.ID).Metrics[metric] = e
+		c.Point(v.Variant.ID).Metrics[metric] = e
 
 		// A pooled percentile has an interval of its own, and failures and bounds have no mean.
-		isOpenLoopLatency := results.IsLatency(metric) && v.variant.Rate() > 0
+		isOpenLoopLatency := results.IsLatency(metric) && v.Variant.Rate() > 0
 		hasFailure := slices.ContainsFunc(v.values[metric], func(x float64) bool { return IsFailedLatency(metric, x) })
 		if !isOpenLoopLatency && !hasFailure && !e.Censored {
 			banded = append(banded, v)
@@ -229,29 +229,29 @@ func (c *Curve) estimate(metric string, variants []*variantSamples) {
 		}
 	}
 	for i, e := range stats.Band(values, confidence) {
-		c.Point(banded[i].variant.ID).Metrics[metric] = e
+		c.Point(banded[i].Variant.ID).Metrics[metric] = e
 	}
 }
 
 // findPlateau sets the best point of a curve, the MaxLoss of each point, and the plateau.
-func (s *summarizer) findPlateau(c *Curve, metric string) {
+func (a *Analyzer) findPlateau(c *Curve, metric string) {
 	var plateau Plateau
 	var best float64
 	for i := range c.Points {
 		p := &c.Points[i]
-		v := s.samples[p.Variant]
+		v := a.samples[p.Variant]
 		e, ok := p.Metrics[c.Metrics[0]]
 		failsAgainst := func(other CurvePoint) bool {
-			return s.samples[other.Variant].Worked() && v.findProblem(metric, s.samples[other.Variant]) != nil
+			return a.samples[other.Variant].Worked() && v.findProblem(metric, a.samples[other.Variant]) != nil
 		}
 		if !ok || slices.ContainsFunc(c.Points, failsAgainst) {
 			continue
 		}
-		if c.Best == "" || (e.Center > best) == bool(direction(metric)) {
+		if c.Best == "" || (e.Center > best) == bool(Direction(metric)) {
 			c.Best = p.Variant
 			best = e.Center
 		}
-		p.MaxLoss = s.maxLoss(metric, v, c.variantIDs())
+		p.MaxLoss = a.maxLoss(metric, v, c.variantIDs())
 		if p.MaxLoss != nil && *p.MaxLoss <= stats.EquivalenceMargin {
 			plateau.Values = append(plateau.Values, p.Value)
 			plateau.MaxLoss = max(plateau.MaxLoss, *p.MaxLoss)
@@ -267,15 +267,15 @@ func (s *summarizer) findPlateau(c *Curve, metric string) {
 //
 // These are the bounds of Hsu's multiple comparisons with the best (1984). They hold for all
 // variants together, because only the one-sided comparisons with the true best can make one wrong.
-func (s *summarizer) maxLoss(metric string, v *variantSamples, ids []string) *float64 {
+func (a *Analyzer) maxLoss(metric string, v *Samples, ids []string) *float64 {
 	const twoSided = 1 - 2*(1-confidence)
 	loss := 0.0
-	for _, c := range s.compareBy(metric, twoSided, v, ids) {
+	for _, c := range a.compareBy(metric, twoSided, v, ids) {
 		switch {
 		case c.Fails():
 		case !c.Ratio.HasInterval():
 			return nil
-		case direction(metric) == stats.HigherIsBetter:
+		case Direction(metric) == stats.HigherIsBetter:
 			loss = max(loss, 1-1/c.Ratio.Hi)
 		default:
 			loss = max(loss, 1/c.Ratio.Lo-1)

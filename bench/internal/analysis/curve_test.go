@@ -12,19 +12,21 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/studytest"
 )
 
 // curveRun returns a comparison of variants with the given mean throughputs. The machine drifts
 // between its six repetitions, and each trial has the given relative noise.
 func curveRun(seed uint64, noise float64, opsPerS map[string]float64) *results.Run {
 	random := rand.New(rand.NewPCG(seed, 1))
-	byName := throughputs{}
+	byName := runtest.Throughputs{}
 	for _, name := range slices.Sorted(maps.Keys(opsPerS)) {
-		for _, speed := range noisy {
+		for _, speed := range runtest.Noisy {
 			byName[name] = append(byName[name], opsPerS[name]*speed/1000*math.Exp(noise*random.NormFloat64()))
 		}
 	}
-	return comparisonOf(byName)
+	return runtest.Comparison(byName)
 }
 
 func onlyCurve(t *testing.T, run *results.Run) analysis.Curve {
@@ -61,12 +63,12 @@ func TestCurvesFollowTheOrderOfTheSetting(t *testing.T) {
 		{setting: "link-seed", values: []string{"1", "2", "3"}},
 		{setting: "compression", values: []string{"none", "gzip", "zstd"}},
 	} {
-		byName := throughputs{}
+		byName := runtest.Throughputs{}
 		for _, value := range tt.values {
-			byName[tt.setting+"="+value] = quiet
+			byName[tt.setting+"="+value] = runtest.Quiet
 		}
 		var got []string
-		for _, c := range analysis.Summarize(comparisonOf(byName)).Curves {
+		for _, c := range analysis.Summarize(runtest.Comparison(byName)).Curves {
 			got = append(got, valuesOf(c)...)
 		}
 		assert.Equal(t, tt.want, got, "%s=%v", tt.setting, tt.values)
@@ -74,13 +76,13 @@ func TestCurvesFollowTheOrderOfTheSetting(t *testing.T) {
 }
 
 func TestEachCombinationOfOtherSettingsHasItsCurve(t *testing.T) {
-	byName := throughputs{"batching=none": quiet}
+	byName := runtest.Throughputs{"batching=none": runtest.Quiet}
 	for _, lanes := range []string{"shared", "split"} {
 		for _, linger := range []string{"1ms", "2ms", "4ms"} {
-			byName["batching=linger/lanes="+lanes+"/linger="+linger] = quiet
+			byName["batching=linger/lanes="+lanes+"/linger="+linger] = runtest.Quiet
 		}
 	}
-	run := comparisonOf(byName)
+	run := runtest.Comparison(byName)
 	curves := analysis.Summarize(run).Curves
 	require.Len(t, curves, 2)
 	assert.Equal(t, map[string]string{"batching": "linger", "lanes": "split"}, curves[1].Conditions)
@@ -93,11 +95,11 @@ func TestEachCombinationOfOtherSettingsHasItsCurve(t *testing.T) {
 // The default value counts as a point of a ranking's curve, but not toward the three that it takes.
 func TestCurveOfRanking(t *testing.T) {
 	curvesOf := func(names ...string) []analysis.Curve {
-		byID := throughputs{"v00": quiet}
+		byID := runtest.Throughputs{"v00": runtest.Quiet}
 		for _, name := range names {
-			byID[name] = quiet
+			byID[name] = runtest.Quiet
 		}
-		run := rankingOf(byID, names...)
+		run := runtest.Ranking(byID, names...)
 		for i := range run.Variants {
 			run.Variants[i].Config = map[string]string{"tick": "100ms", "codec": "zero-copy"}
 		}
@@ -127,12 +129,12 @@ func TestPlateau(t *testing.T) {
 	}
 
 	run := curveRun(1, 0.01, speeds)
-	failVariant(run, "v01", "out of memory") // chunk-size=1MiB
-	assert.Contains(t, firstResult(t, run).Conclusion, "chunk-size=64KiB has the best throughput")
+	runtest.FailVariant(run, "v01", "out of memory") // chunk-size=1MiB
+	assert.Contains(t, studytest.FirstResult(t, run).Conclusion, "chunk-size=64KiB has the best throughput")
 
 	wide := curveRun(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000})
 	assert.Nil(t, onlyCurve(t, wide).Plateau)
-	assert.Regexp(t, `^Inconclusive: tick=\dms measured best`, firstResult(t, wide).Conclusion)
+	assert.Regexp(t, `^Inconclusive: tick=\dms measured best`, studytest.FirstResult(t, wide).Conclusion)
 
 	load := onlyCurve(t, curveRun(1, 0.01, map[string]float64{"clients=1": 10, "clients=4": 40, "clients=16": 41}))
 	assert.Empty(t, load.Best, "the load is not tuned")
@@ -203,10 +205,10 @@ func TestCausesOfSlopes(t *testing.T) {
 			maps.Copy(v.Config, v.Params)
 			maps.Copy(v.Config, tt.config)
 		}
-		for _, trial := range trialsOf(run, "v01") {
+		for _, trial := range runtest.TrialsOf(run, "v01") {
 			best.record(trial)
 		}
-		for _, trial := range trialsOf(run, "v03") {
+		for _, trial := range runtest.TrialsOf(run, "v03") {
 			tt.worst.record(trial)
 		}
 		c := onlyCurve(t, run)

@@ -14,7 +14,7 @@ import (
 // steadyMargin is the largest change between the halves of a trial that counts as a steady state.
 const steadyMargin = 0.1
 
-// Keys of variantSamples.halves.
+// Keys of Samples.halves.
 const (
 	firstHalf  = "first"
 	secondHalf = "second"
@@ -79,16 +79,16 @@ func checkDrift(run *results.Run) []Warning {
 }
 
 // addHalves records the speed in each half of a trial, unless events were meant to change it.
-func (s *variantSamples) addHalves(t *results.Trial) {
+func (s *Samples) addHalves(t *results.Trial) {
 	if len(t.Events) == 0 {
-		first, second := speedByHalf(t, s.variant.Rate() > 0)
+		first, second := speedByHalf(t, s.Variant.Rate() > 0)
 		s.halves.set(firstHalf, t.Repetition, first)
 		s.halves.set(secondHalf, t.Repetition, second)
 	}
 }
 
 // speedups returns the speed in the second half of each trial relative to the first.
-func (s *variantSamples) speedups() []float64 {
+func (s *Samples) speedups() []float64 {
 	return divide(s.halves[secondHalf], s.halves[firstHalf])
 }
 

@@ -8,30 +8,15 @@ import (
 // The tests are in package analysis_test, because they read conclusions as package report words
 // them, and report imports this package. This file gives them access to a few internals.
 
-const MaxUnusableTrials = maxUnusableTrials
-
-var RepresentativeTrial = representativeTrial
-
 // PooledP99 estimates the p99 over some trials, and reports whether they were too short for it.
 func PooledP99(latencies []results.Latency, timeSeries [][]results.Point) (p99 stats.Estimate, tooShort bool) {
-	s := &variantSamples{
-		variant:    &results.Variant{Config: map[string]string{"rate": "1"}},
-		latencies:  map[string][]trialLatency{},
-		timeSeries: timeSeries,
+	s := &Samples{
+		VariantSummary: VariantSummary{Variant: results.Variant{Config: map[string]string{"rate": "1"}}},
+		latencies:      map[string][]trialLatency{},
+		timeSeries:     timeSeries,
 	}
 	for _, l := range latencies {
 		s.latencies[results.AllOperations] = append(s.latencies[results.AllOperations], trialLatency{Latency: l})
 	}
-	return s.estimate(results.MetricP99), s.tooShort(results.MetricP99)
-}
-
-// EvaluateThroughputs evaluates a gate with one load from its throughputs alone. That is much
-// faster than building a whole run.
-func EvaluateThroughputs(info results.ExperimentInfo, values, baseline []float64) *GateResult {
-	g := &GateResult{MaxRegression: info.MaxRegression}
-	row := Comparison{Metric: results.MetricThroughput}
-	newSummarizer(&results.Run{Experiment: info}).applyGate(&row, values, baseline)
-	g.checkSlowStarts(&row, stats.CountOutliers(values, baseline))
-	g.Status = row.Gate
-	return g
+	return s.Estimate(results.MetricP99), s.tooShort(results.MetricP99)
 }

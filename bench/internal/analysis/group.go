@@ -14,6 +14,39 @@ import (
 // Each axis of an experiment is either compared or a condition. Variants that agree on all
 // conditions form a group, and only the variants of one group are compared with each other.
 
+// grouping assigns the variants of a run to groups, and names them within their group.
+type grouping struct {
+	run            *results.Run
+	variants       map[string]*results.Variant // by ID
+	loadAxis       string                      // see LoadAxis
+	groupBy        []string                    // axes that get a separate Result for each value
+	comparesStores bool                        // see ComparesStores
+}
+
+func newGrouping(run *results.Run) *grouping {
+	g := &grouping{
+		run:            run,
+		variants:       map[string]*results.Variant{},
+		loadAxis:       LoadAxis(run),
+		groupBy:        run.Experiment.GroupBy,
+		comparesStores: ComparesStores(run),
+	}
+	for i := range run.Variants {
+		g.variants[run.Variants[i].ID] = &run.Variants[i]
+	}
+	g.groupByBaseline()
+	return g
+}
+
+// ComparesStores reports whether a run measures different stores. The direct, echo and tcp targets
+// don't count, since they are only parts of raftkv.
+func ComparesStores(run *results.Run) bool {
+	stores := slices.DeleteFunc(run.MeasuredVariants(), func(v *results.Variant) bool {
+		return slices.Contains([]string{results.TargetDirect, results.TargetEcho, results.TargetTCP}, v.Params["target"])
+	})
+	return Varies(stores, "target")
+}
+
 // LoadAxis returns "value-size" or "clients" if the experiment is a sweep over that setting and
 // compares nothing else. Otherwise it returns "".
 func LoadAxis(run *results.Run) string {
@@ -42,62 +75,51 @@ func LoadValue(value string) float64 {
 }
 
 // isCondition reports whether an axis separates groups, as opposed to being compared within them.
-func (s *summarizer) isCondition(axis string) bool {
-	return slices.Contains(s.groupBy, axis) || results.IsWorkloadSetting(axis) && s.loadAxis == ""
+func (g *grouping) isCondition(axis string) bool {
+	return slices.Contains(g.groupBy, axis) || results.IsWorkloadSetting(axis) && g.loadAxis == ""
 }
 
 // conditionsOf returns a variant's conditions. A condition that does not apply to the variant is
 // inherited from its baseline: target=direct, for example, has no calls setting.
-func (s *summarizer) conditionsOf(v *results.Variant) map[string]string {
+func (g *grouping) conditionsOf(v *results.Variant) map[string]string {
 	conditions := map[string]string{}
-	if baseline := s.samples[v.BaselineID]; baseline != nil {
-		maps.Copy(conditions, baseline.variant.Params)
+	if baseline := g.variants[v.BaselineID]; baseline != nil {
+		maps.Copy(conditions, baseline.Params)
 	}
 	maps.Copy(conditions, v.Params)
-	maps.DeleteFunc(conditions, func(axis, _ string) bool { return !s.isCondition(axis) })
+	maps.DeleteFunc(conditions, func(axis, _ string) bool { return !g.isCondition(axis) })
 	return conditions
 }
 
 // groupOf returns the measured variants that have the same conditions as v.
-func (s *summarizer) groupOf(v *results.Variant) []*results.Variant {
-	conditions := s.conditionsOf(v)
-	return slices.DeleteFunc(s.run.MeasuredVariants(), func(other *results.Variant) bool {
-		return !maps.Equal(s.conditionsOf(other), conditions)
+func (g *grouping) groupOf(v *results.Variant) []*results.Variant {
+	conditions := g.conditionsOf(v)
+	return slices.DeleteFunc(g.run.MeasuredVariants(), func(other *results.Variant) bool {
+		return !maps.Equal(g.conditionsOf(other), conditions)
 	})
 }
 
 // groupByBaseline turns the axes in which baselines differ into conditions, so that each baseline
 // gets its own group.
-func (s *summarizer) groupByBaseline() {
+func (g *grouping) groupByBaseline() {
 	notBaseline := func(v *results.Variant) bool { return !v.Baseline }
 	var axes []string
-	for _, v := range slices.DeleteFunc(s.run.MeasuredVariants(), notBaseline) {
-		baselines := slices.DeleteFunc(s.groupOf(v), notBaseline)
-		for _, axis := range s.run.Experiment.Axes {
-			if s.loadAxis == "" && varies(baselines, axis) {
+	for _, v := range slices.DeleteFunc(g.run.MeasuredVariants(), notBaseline) {
+		baselines := slices.DeleteFunc(g.groupOf(v), notBaseline)
+		for _, axis := range g.run.Experiment.Axes {
+			if g.loadAxis == "" && Varies(baselines, axis) {
 				axes = append(axes, axis)
 			}
 		}
 	}
-	s.groupBy = append(axes, s.groupBy...)
+	g.groupBy = append(axes, g.groupBy...)
 }
 
-// varies reports whether the variants have more than one value for an axis.
-func varies(variants []*results.Variant, axis string) bool {
+// Varies reports whether the variants have more than one value for an axis.
+func Varies(variants []*results.Variant, axis string) bool {
 	return slices.ContainsFunc(variants, func(v *results.Variant) bool {
 		return v.Params[axis] != variants[0].Params[axis]
 	})
-}
-
-// companion returns the variant with the given role that was measured alongside a baseline, such
-// as its A/A control. It returns nil if there is none.
-func (s *summarizer) companion(baselineID, role string) *variantSamples {
-	for _, v := range s.samples {
-		if v.variant.Role == role && v.variant.BaselineID == baselineID {
-			return v
-		}
-	}
-	return nil
 }
 
 // FormatSetting returns "name=value". It quotes a value that contains a space, because spaces
@@ -111,18 +133,18 @@ func FormatSetting(name, value string) string {
 
 // nameOf lists the settings that distinguish a variant within its group, leaving out those that it
 // shares with its baseline. The name is empty if there are none.
-func (s *summarizer) nameOf(v *results.Variant) string {
-	group := s.groupOf(v)
-	baseline := s.samples[v.BaselineID]
+func (g *grouping) nameOf(v *results.Variant) string {
+	group := g.groupOf(v)
+	baseline := g.variants[v.BaselineID]
 	var settings []string
-	for _, axis := range s.run.Experiment.Axes {
+	for _, axis := range g.run.Experiment.Axes {
 		value, ok := v.Params[axis]
-		sameAsBaseline := baseline != nil && axis != s.loadAxis && baseline.variant.Params[axis] == value
+		sameAsBaseline := baseline != nil && axis != g.loadAxis && baseline.Params[axis] == value
 		hasOtherValue := func(other *results.Variant) bool { return other.Params[axis] != value }
 		switch {
-		case axis == "target" && s.comparesStores():
+		case axis == "target" && g.comparesStores:
 			settings = append(settings, value) // a store goes by its name
-		case !ok, s.isCondition(axis), sameAsBaseline:
+		case !ok, g.isCondition(axis), sameAsBaseline:
 		case slices.ContainsFunc(group, hasOtherValue):
 			settings = append(settings, FormatSetting(axis, value))
 		}
@@ -130,10 +152,10 @@ func (s *summarizer) nameOf(v *results.Variant) string {
 	return strings.Join(settings, " ")
 }
 
-// splitSettings lists the settings that a variant shares with its baseline, and those it changes.
-func (s *summarizer) splitSettings(v, baseline *results.Variant) (shared, changed string) {
+// SplitSettings lists the axes that a variant shares with its baseline, and those it changes.
+func SplitSettings(axes []string, v, baseline *results.Variant) (shared, changed string) {
 	var same, different []string
-	for _, axis := range s.run.Experiment.Axes {
+	for _, axis := range axes {
 		value, ok := v.Params[axis]
 		switch {
 		case !ok:

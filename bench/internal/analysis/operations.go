@@ -14,14 +14,14 @@ type OperationCounts struct {
 }
 
 // countOperations adds a trial's operations to Operations if the load is mixed.
-func (v *VariantSummary) countOperations(variant *results.Variant, t *results.Trial) {
-	if !variant.Mixed() {
+func (v *VariantSummary) countOperations(t *results.Trial) {
+	if !v.Variant.Mixed() {
 		return
 	}
 	if v.Operations == nil {
 		v.Operations = map[string]OperationCounts{}
 	}
-	for _, op := range variant.ReportedOperations() {
+	for _, op := range v.Variant.ReportedOperations() {
 		acknowledged, failed := t.Counts(op)
 		counts := v.Operations[op]
 		counts.Samples += acknowledged
@@ -36,30 +36,30 @@ func isReported(run *results.Run, v *results.Variant, m *results.Metric) bool {
 	return v.Reports(m) || m.Key == run.Experiment.Metric
 }
 
-// operationMetrics returns the requested metric for each operation type of a mixed load. It
+// OperationMetrics returns the requested metric for each operation type of a mixed load. It
 // returns nil for other loads.
-func (s *summarizer) operationMetrics(v *results.Variant) []string {
-	return v.PerOperationMetrics(s.requestedMetric(v))
+func (a *Analyzer) OperationMetrics(v *results.Variant) []string {
+	return v.PerOperationMetrics(a.RequestedMetric(v))
 }
 
 // primaryMetric returns the metric by which a variant is judged. For a percentile under a mixed
 // load, it picks the slowest operation type: a p99 over all operations would miss a type that
 // makes up less than 1% of them. It considers only the types that the whole group has.
-func (s *summarizer) primaryMetric(v *results.Variant) string {
-	metric := s.requestedMetric(v)
+func (a *Analyzer) primaryMetric(v *results.Variant) string {
+	metric := a.RequestedMetric(v)
 	if !results.IsLatency(metric) {
 		return metric
 	}
 	slowest := 0.0
-	for _, candidate := range s.operationMetrics(v) {
+	for _, candidate := range a.OperationMetrics(v) {
 		lacksType := func(other *results.Variant) bool { return !other.Reports(results.MetricByKey(candidate)) }
-		if slices.ContainsFunc(s.groupOf(v), lacksType) {
+		if slices.ContainsFunc(a.groups.groupOf(v), lacksType) {
 			continue
 		}
 		// With the maximum, noise would decide between two types that are equally slow in one variant.
 		total := 0.0
-		for _, other := range s.groupOf(v) {
-			if median := stats.MedianInterval(s.samples[other.ID].values[candidate], confidence).Center; median > 0 {
+		for _, other := range a.groups.groupOf(v) {
+			if median := stats.MedianInterval(a.samples[other.ID].values[candidate], confidence).Center; median > 0 {
 				total += median
 			}
 		}
@@ -101,7 +101,7 @@ func (r *Result) OperationDifferences(margin float64) []Comparison {
 	var differences []Comparison
 	for _, overall := range r.Comparisons {
 		for _, op := range overall.ByOperation {
-			expected := op.Verdict == overall.Verdict && op.factor() < 2*overall.factor()
+			expected := op.Verdict == overall.Verdict && op.Factor() < 2*overall.Factor()
 			if op.Exceeds(margin) && !expected {
 				differences = append(differences, op)
 			}
@@ -109,4 +109,17 @@ func (r *Result) OperationDifferences(margin float64) []Comparison {
 	}
 	slices.SortStableFunc(differences, orderComparisons)
 	return differences
+}
+
+// SetTrial makes a summary describe a single trial: it sets the counts of its operations and its
+// latency percentiles.
+func (v *VariantSummary) SetTrial(run *results.Run, t *results.Trial) {
+	v.Samples = t.Operations
+	v.Errors = t.Failed()
+	v.countOperations(t)
+	for _, m := range results.Metrics {
+		if value, ok := m.Value(t); ok && m.Quantile > 0 && isReported(run, &v.Variant, &m) {
+			v.Metrics[m.Key] = stats.Estimate{Center: value, N: 1}
+		}
+	}
 }

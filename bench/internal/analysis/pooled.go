@@ -97,11 +97,11 @@ func percentileOf(trials []trialLatency, quantile float64) float64 {
 }
 
 // tooShort reports whether open-loop trials were too short to estimate a latency percentile.
-func (s *variantSamples) tooShort(metric string) bool {
-	if s.variant.Rate() <= 0 || !results.IsLatency(metric) {
+func (s *Samples) tooShort(metric string) bool {
+	if s.Variant.Rate() <= 0 || !results.IsLatency(metric) {
 		return false
 	}
-	e := s.estimate(metric)
+	e := s.Estimate(metric)
 	return e.Hi > maxIntervalRatio*e.Lo || queuePersistence(s.timeSeries) > maxQueuePersistence
 }
 

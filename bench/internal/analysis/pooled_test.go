@@ -11,15 +11,16 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 // For an M/M/1 queue, the pooled p99 is within 15% of the true one, or else the trials are reported
 // as too short. Set RAFTLAB_SEARCHES=200 to log how often each happens.
 func TestPooledPercentile(t *testing.T) {
 	const seconds = 25
-	runs := simulations("RAFTLAB_SEARCHES", 5)
+	runs := runtest.Simulations("RAFTLAB_SEARCHES", 5)
 	for _, utilization := range []float64{0.6, 0.8, 0.9, 0.96} {
-		truth := math.Log(100) / (defaultCapacity * (1 - utilization)) * 1e9
+		truth := math.Log(100) / (runtest.DefaultCapacity * (1 - utilization)) * 1e9
 		var covered, accurate, tooShort, wrong int
 		var ratios []float64
 		for seed := range runs {
@@ -27,7 +28,7 @@ func TestPooledPercentile(t *testing.T) {
 			var trials []results.Latency
 			var timeSeries [][]results.Point
 			for range 4 {
-				latencies := new(queueServer).simulate(random, defaultCapacity*utilization, 2*time.Second, seconds*time.Second)
+				latencies := new(runtest.Queue).Simulate(random, runtest.DefaultCapacity*utilization, 2*time.Second, seconds*time.Second)
 				var points []results.Point
 				for second := range slices.Chunk(latencies, len(latencies)/seconds) {
 					second = slices.Sorted(slices.Values(second))
@@ -35,7 +36,7 @@ func TestPooledPercentile(t *testing.T) {
 				}
 				timeSeries = append(timeSeries, points)
 				slices.Sort(latencies)
-				trials = append(trials, summarizeLatencies(latencies))
+				trials = append(trials, runtest.Percentiles(latencies))
 			}
 
 			p99, isTooShort := analysis.PooledP99(trials, timeSeries)

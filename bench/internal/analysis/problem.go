@@ -65,38 +65,39 @@ const (
 	ProblemTooFewRepetitions ProblemKind = "too-few-repetitions"
 )
 
-// maxExtraErrorRate is how far a recommended variant's error rate may exceed its baseline's.
-const maxExtraErrorRate = 0.01
+// MaxExtraErrorRate is how far a recommended variant's error rate may exceed its baseline's.
+const MaxExtraErrorRate = 0.01
 
 // findProblem returns the reason why the variant is excluded from a comparison, or nil.
-func (s *variantSamples) findProblem(metric string, baseline *variantSamples) *Problem {
+func (s *Samples) findProblem(metric string, baseline *Samples) *Problem {
 	switch {
 	case s.Limit != nil:
 		return &Problem{Kind: ProblemLimit, Limit: s.Limit}
 	case s.Failed:
-		return s.errorProblem(ProblemFailed)
+		return s.ErrorProblem(ProblemFailed)
 	case s.Trials == 0:
-		return s.errorProblem(ProblemUnmeasured)
-	case s.percentileFailed(metric):
+		return s.ErrorProblem(ProblemUnmeasured)
+	case s.PercentileFailed(metric):
 		return &Problem{Kind: ProblemPercentileFailed}
 	case metric == results.MetricDowntime: // operations are expected to fail during the downtime
 		return nil
 	}
-	for _, op := range slices.Concat([]string{results.AllOperations}, s.variant.OperationTypes()) {
-		if s.errorRate(op) > baseline.errorRate(op)+maxExtraErrorRate {
-			return s.errorRateProblem(op)
+	for _, op := range slices.Concat([]string{results.AllOperations}, s.Variant.OperationTypes()) {
+		if s.errorRate(op) > baseline.errorRate(op)+MaxExtraErrorRate {
+			return s.ErrorRateProblem(op)
 		}
 	}
 	return nil
 }
 
-// errorProblem returns a problem that carries the variant's error. An error has one line per node,
+// ErrorProblem returns a problem that carries the variant's error. An error has one line per node,
 // and the first is enough.
-func (s *variantSamples) errorProblem(kind ProblemKind) *Problem {
+func (s *Samples) ErrorProblem(kind ProblemKind) *Problem {
 	firstLine, _, _ := strings.Cut(s.Error, "\n")
 	return &Problem{Kind: kind, Error: firstLine}
 }
 
-func (s *variantSamples) errorRateProblem(op string) *Problem {
+// ErrorRateProblem returns a problem that carries the error rate of an operation type.
+func (s *Samples) ErrorRateProblem(op string) *Problem {
 	return &Problem{Kind: ProblemErrorRate, Operation: op, ErrorRate: s.errorRate(op)}
 }

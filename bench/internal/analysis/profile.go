@@ -91,11 +91,11 @@ type MissingProfile struct {
 }
 
 // summarizeProfiles returns nil if the run has not tried to profile a leader.
-func (s *summarizer) summarizeProfiles(groups []Result) *Profiles {
+func summarizeProfiles(run *results.Run, summary *Summary) *Profiles {
 	p := &Profiles{Unit: results.PerMB, Leaders: []LeaderProfile{}}
 	trials := map[string]*results.Trial{}
 	var ids []string
-	for _, t := range s.run.TrialsOf("", results.TrialProfile) {
+	for _, t := range run.TrialsOf("", results.TrialProfile) {
 		cpu := t.LeaderProfile
 		switch {
 		case cpu != nil && cpu.Samples > 0 && cpu.DurationS > 0 && t.OpsPerS > 0:
@@ -109,7 +109,7 @@ func (s *summarizer) summarizeProfiles(groups []Result) *Profiles {
 		return nil
 	}
 
-	pair := s.mostDifferent(groups, func(id string) bool { return trials[id] != nil })
+	pair := mostDifferent(run, summary, func(id string) bool { return trials[id] != nil })
 	ids = slices.Concat(pair, slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(pair, id) }))
 	hasSmallValues := func(id string) bool { return trials[id].BytesPerS < minLargeValue*trials[id].OpsPerS }
 	hasNoValues := func(id string) bool { return trials[id].BytesPerS <= 0 }

@@ -7,16 +7,17 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 func TestMostDifferent(t *testing.T) {
 	// Each link delay has a baseline of its own. The two differ more than any pair that is compared.
 	variants := []results.Variant{
-		newBaseline("v01", "link-delay=0s/codec=a"),
-		newVariant("v02", "link-delay=0s/codec=b", "v01"),
-		newVariant("v03", "link-delay=0s/codec=c", "v01"),
-		newBaseline("v04", "link-delay=1ms/codec=a"),
-		newVariant("v05", "link-delay=1ms/codec=b", "v04"),
+		runtest.Baseline("v01", "link-delay=0s/codec=a"),
+		runtest.Variant("v02", "link-delay=0s/codec=b", "v01"),
+		runtest.Variant("v03", "link-delay=0s/codec=c", "v01"),
+		runtest.Baseline("v04", "link-delay=1ms/codec=a"),
+		runtest.Variant("v05", "link-delay=1ms/codec=b", "v04"),
 	}
 	for name, test := range map[string]struct {
 		speeds [5]float64 // 0 for a variant that fails
@@ -31,11 +32,11 @@ func TestMostDifferent(t *testing.T) {
 		"nothing to compare it with":  {speeds: [5]float64{0, 0, 0, 1, 0}, want: []string{"v04"}},
 		"nothing that can be sampled": {},
 	} {
-		byID := throughputs{}
+		byID := runtest.Throughputs{}
 		for i, v := range variants {
-			byID[v.ID] = scaled(test.speeds[i], quiet)
+			byID[v.ID] = runtest.Scaled(test.speeds[i], runtest.Quiet)
 		}
-		run := newRun(variants, byID)
+		run := runtest.New(variants, byID)
 		for i := range run.Trials {
 			trial := &run.Trials[i]
 			trial.WindowS = 1
@@ -47,6 +48,6 @@ func TestMostDifferent(t *testing.T) {
 				trial.Downgrade(results.OutcomeFailed, "broken")
 			}
 		}
-		assert.Equal(t, test.want, analysis.MostDifferent(run), name)
+		assert.Equal(t, test.want, analysis.MostDifferent(run, new(analysis.Summarize(run))), name)
 	}
 }

@@ -17,29 +17,28 @@ const minComparableDifference = 0.8
 // busiest, because their profiles take the least time.
 //
 // If there is no such pair, it returns one variant that worked, or else nil.
-func MostDifferent(run *results.Run) []string {
-	s := newSummarizer(run)
-	return s.mostDifferent(s.evaluateGroups(), func(string) bool { return true })
+func MostDifferent(run *results.Run, summary *Summary) []string {
+	return mostDifferent(run, summary, func(string) bool { return true })
 }
 
 // mostDifferent is like MostDifferent, for the variants that are eligible.
-func (s *summarizer) mostDifferent(groups []Result, eligible func(id string) bool) []string {
+func mostDifferent(run *results.Run, summary *Summary, eligible func(id string) bool) []string {
 	type pair struct {
 		ids        []string
 		difference float64
 		cost       float64 // proportional to the time that both profiles take
 	}
-	usable := func(id string) bool { return s.samples[id] != nil && s.samples[id].Worked() && eligible(id) }
+	usable := func(id string) bool { return summary.Variant(id).Worked() && eligible(id) }
 	var pairs []pair
 	largest := 0.0
-	for _, result := range groups {
+	for _, result := range summary.Results {
 		for _, c := range result.Comparisons {
 			if !usable(c.Baseline) || !usable(c.Variant) {
 				continue
 			}
-			p := pair{ids: []string{c.Baseline, c.Variant}, difference: s.difference(&c)}
+			p := pair{ids: []string{c.Baseline, c.Variant}, difference: difference(summary, &c)}
 			for _, id := range p.ids {
-				p.cost += 1 / LeaderCores(s.run, id)
+				p.cost += 1 / LeaderCores(run, id)
 			}
 			pairs = append(pairs, p)
 			largest = max(largest, p.difference)
@@ -58,7 +57,7 @@ func (s *summarizer) mostDifferent(groups []Result, eligible func(id string) boo
 		return chosen.ids
 	}
 
-	for _, v := range s.run.MeasuredVariants() {
+	for _, v := range run.MeasuredVariants() {
 		if usable(v.ID) {
 			return []string{v.ID}
 		}
@@ -68,10 +67,10 @@ func (s *summarizer) mostDifferent(groups []Result, eligible func(id string) boo
 
 // difference returns the absolute logarithm of a comparison's ratio. If the comparison has none, it
 // uses the ratio of the throughputs.
-func (s *summarizer) difference(c *Comparison) float64 {
+func difference(summary *Summary, c *Comparison) float64 {
 	ratio := c.Ratio.Center
 	if ratio <= 0 {
-		throughput := func(id string) float64 { return s.samples[id].estimate(results.MetricThroughput).Center }
+		throughput := func(id string) float64 { return summary.Variant(id).Metrics[results.MetricThroughput].Center }
 		ratio = throughput(c.Variant) / throughput(c.Baseline)
 	}
 	if difference := math.Abs(math.Log(ratio)); difference < math.Inf(1) { // false for NaN

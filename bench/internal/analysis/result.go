@@ -72,10 +72,6 @@ const (
 // one change under more loads than that, [Summary.Loads] summarizes them.
 const MaxDetailedResults = 4
 
-// guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
-// don't choose them by speed alone, so comparing them yields a TradeOff and not a recommendation.
-var guaranteeAxes = []string{"storage", "sync", "read", "tls", "topology", "events"}
-
 // Conclusive reports whether the measurements were sufficient for a conclusion.
 func (r *Result) Conclusive() bool { return r.Kind != Inconclusive }
 
@@ -91,7 +87,7 @@ func (r *Result) MaxPossibleGain() float64 {
 	for _, c := range r.Comparisons {
 		switch {
 		case !c.Ratio.HasInterval(), c.Ratio.Significant():
-		case direction(r.Metric) == stats.HigherIsBetter:
+		case Direction(r.Metric) == stats.HigherIsBetter:
 			gain = max(gain, c.Ratio.Hi-1)
 		default:
 			gain = max(gain, 1-c.Ratio.Lo)
@@ -127,108 +123,80 @@ func (r *Result) Warning() *Warning {
 	return nil
 }
 
-// evaluateGroups returns one Result for each group of variants.
-func (s *summarizer) evaluateGroups() []Result {
+// SortComparisons puts problems first, then significant differences from large to small, then the
+// other intervals from narrow to wide, and finally comparisons without an interval.
+func (r *Result) SortComparisons() { slices.SortStableFunc(r.Comparisons, orderComparisons) }
+
+// Results returns one Result for each group of variants that ran under the same conditions.
+//
+// It compares the variants of each group with their baseline. If a group has several variants and
+// enough repetitions, judge draws the conclusion: it sets Kind, and may change Best and the order of
+// the comparisons. [Analyzer.Choose] is the usual judge.
+func (a *Analyzer) Results(judge func(*Result)) []Result {
 	var all []Result
-	for _, v := range s.run.MeasuredVariants() {
-		group := s.groupOf(v)
+	for _, v := range a.Run.MeasuredVariants() {
+		group := a.groups.groupOf(v)
 		if group[0] != v { // the group has been evaluated already
 			continue
 		}
 		i := slices.IndexFunc(group, func(v *results.Variant) bool { return v.Baseline })
-		if i > 0 && s.loadAxis == "" { // move the baseline to the front
+		if i > 0 && a.groups.loadAxis == "" { // move the baseline to the front
 			baseline := group[i]
 			group = slices.Insert(slices.Delete(group, i, i+1), 0, baseline)
 		}
-		all = append(all, s.evaluateGroup(group))
+		all = append(all, a.evaluateGroup(group, judge))
 	}
 	return all
 }
 
-// evaluateGroup compares the variants of one group and draws a conclusion.
-func (s *summarizer) evaluateGroup(group []*results.Variant) Result {
-	metric := s.primaryMetric(group[0])
-	r := Result{Kind: NoData, Conditions: s.conditionsOf(group[0]), Metric: metric}
-	var working []*variantSamples
+func (a *Analyzer) evaluateGroup(group []*results.Variant, judge func(*Result)) Result {
+	r := Result{Kind: NoData, Conditions: a.groups.conditionsOf(group[0]), Metric: a.primaryMetric(group[0])}
 	for _, v := range group {
 		r.Variants = append(r.Variants, v.ID)
-		samples := s.samples[v.ID]
-		if !samples.Worked() {
-			continue
-		}
-		r.Measured++
-		if !samples.percentileFailed(metric) && len(samples.values[metric]) > 0 {
-			working = append(working, samples)
+		if a.samples[v.ID].Worked() {
+			r.Measured++
 		}
 	}
+	working := a.withValues(&r)
 	if len(working) == 0 {
 		return r
 	}
 
-	s.setBaseline(&r, working[0])
-	r.Kind = s.classify(&r, group, working)
-	switch r.Kind {
-	case Ranking:
-		s.rank(&r)
-	case LoadSweep:
-		s.findSaturation(&r, working)
-	case UseBest:
-		slices.SortStableFunc(r.Comparisons, orderComparisons)
-		s.selectBest(&r)
-		r.Contenders = s.contenders(&r)
-		r.Attribution = s.attribute(&r)
-	case KeepBaseline:
-		slices.SortStableFunc(r.Comparisons, orderComparisons)
-		r.Attribution = s.attribute(&r)
-	case TradeOff:
-		s.selectBest(&r)
-		r.Attribution = s.attribute(&r)
-	case NoData, Inconclusive, SingleVariant, MaxRate, Tuned:
-	}
-
-	// Both of these kinds claim that nothing is better, which wide intervals cannot support.
-	if (r.Kind == LoadSweep || r.Kind == KeepBaseline) && r.MayHideGain() {
+	a.setBaseline(&r, working[0])
+	switch {
+	case len(group) == 1 && !working[0].tooShort(r.Metric):
+		r.Kind = SingleVariant
+	case len(group) == 1, r.Repetitions < r.MinRepetitions:
 		r.Kind = Inconclusive
+	default:
+		judge(&r)
 	}
 	return r
 }
 
-// classify returns the kind of a result whose variants have been compared with working[0].
-func (s *summarizer) classify(r *Result, group []*results.Variant, working []*variantSamples) ResultKind {
-	experiment := &s.run.Experiment
-	baseline := working[0]
-	hasTrueBaseline := baseline.variant.Baseline
-	allOthersFailed := len(working) == 1 && !hasTrueBaseline && r.Unmeasured() == nil
-	variesInGroup := func(axis string) bool { return varies(group, axis) }
-	improves := func(c Comparison) bool { return c.Improves(experiment.Margin) }
-	improvesSomeOperation := func(c Comparison) bool {
-		return c.Verdict == stats.Better || c.anyOperationIs(stats.Better, experiment.Margin)
+// withValues returns the variants of a result that worked and have values for its metric.
+func (a *Analyzer) withValues(r *Result) []*Samples {
+	var working []*Samples
+	for _, id := range r.Variants {
+		if v := a.samples[id]; v.Worked() && !v.PercentileFailed(r.Metric) && len(v.values[r.Metric]) > 0 {
+			working = append(working, v)
+		}
 	}
+	return working
+}
 
-	switch {
-	case len(group) == 1 && !baseline.tooShort(r.Metric):
-		return SingleVariant
-	case len(group) == 1, r.Repetitions < r.MinRepetitions, r.Warning() != nil && !experiment.OneAtATime:
-		return Inconclusive
-	case hasTrueBaseline && experiment.OneAtATime && !variesInGroup(results.ServerBinKey):
-		return Ranking
-	case hasTrueBaseline && slices.ContainsFunc(slices.Concat(guaranteeAxes, experiment.GuaranteeAxes), variesInGroup):
-		return TradeOff
-	case s.loadAxis != "" && len(working) > 1:
-		return LoadSweep
-	case allOthersFailed, slices.ContainsFunc(r.Comparisons, improves):
-		return UseBest
-	case slices.ContainsFunc(r.Comparisons, improvesSomeOperation):
-		return TradeOff
-	}
-	return KeepBaseline
+// VariesIn reports whether the variants of a result have more than one value for an axis.
+func (a *Analyzer) VariesIn(r *Result, axis string) bool {
+	return slices.ContainsFunc(r.Variants, func(id string) bool {
+		return a.samples[id].Variant.Params[axis] != a.samples[r.Variants[0]].Variant.Params[axis]
+	})
 }
 
 // setBaseline compares a result's variants with one of them, which becomes the best for now.
-func (s *summarizer) setBaseline(r *Result, baseline *variantSamples) {
-	r.Baseline = baseline.variant.ID
-	r.Best = baseline.variant.ID
-	r.Comparisons = s.compare(r.Metric, baseline, r.Variants...)
+func (a *Analyzer) setBaseline(r *Result, baseline *Samples) {
+	r.Baseline = baseline.Variant.ID
+	r.Best = baseline.Variant.ID
+	r.Comparisons = a.Compare(r.Metric, baseline, r.Variants...)
 
 	r.Repetitions = len(baseline.values[r.Metric])
 	for _, c := range r.Comparisons {
@@ -239,49 +207,6 @@ func (s *summarizer) setBaseline(r *Result, baseline *variantSamples) {
 	r.Confidence = 0
 	r.MinRepetitions = minRepetitions(r.Metric, baseline)
 	if r.Repetitions >= r.MinRepetitions {
-		r.Confidence = s.confidence
+		r.Confidence = a.Confidence
 	}
-}
-
-// findSaturation advances the baseline to the first load that no other load significantly beats.
-func (s *summarizer) findSaturation(r *Result, loads []*variantSamples) {
-	isBetter := func(c Comparison) bool { return c.Verdict == stats.Better }
-	for _, next := range loads[1:] {
-		if slices.ContainsFunc(r.Comparisons, isBetter) {
-			s.setBaseline(r, next)
-		}
-	}
-	slices.SortStableFunc(r.Comparisons, orderComparisons)
-}
-
-// selectBest recommends the first variant that improves on the baseline, if there is one.
-func (s *summarizer) selectBest(r *Result) {
-	for _, c := range r.Comparisons {
-		if c.Improves(s.run.Experiment.Margin) {
-			r.Best = c.Variant
-			return
-		}
-	}
-}
-
-// contenders returns the variants that the best one is not significantly better than. The best has
-// to beat every one of them, so the tests need no correction for multiple comparisons (an
-// intersection-union test).
-func (s *summarizer) contenders(r *Result) []string {
-	best := s.samples[r.Best]
-	var ids []string
-	for _, c := range r.Comparisons {
-		if c.Variant == r.Best || c.Fails() {
-			continue
-		}
-		other := s.samples[c.Variant]
-		lead := stats.PairedRatio(best.values[r.Metric], other.values[r.Metric], s.confidence)
-		if isPooled(r.Metric, other) {
-			lead = s.pooledRatios(r.Metric, s.confidence, other, []*variantSamples{best})[0]
-		}
-		if lead.Verdict(direction(r.Metric)) != stats.Better {
-			ids = append(ids, c.Variant)
-		}
-	}
-	return ids
 }

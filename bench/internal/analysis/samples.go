@@ -33,11 +33,13 @@ func divide(numerators, denominators []float64) []float64 {
 	return quotients
 }
 
-// variantSamples holds the measurements of one variant, from which its estimates are computed.
-type variantSamples struct {
-	VariantSummary // only the counts and the failure are set
+// Samples holds the measurements of one variant, from which its estimates are computed.
+type Samples struct {
+	VariantSummary // without Metrics and Comparison
 
-	variant          *results.Variant
+	// UnusableTrials is the number of trials that failed or are invalid.
+	UnusableTrials int
+
 	values           sampleTable                     // by metric
 	halves           sampleTable                     // speed in the firstHalf and secondHalf of trials without events
 	latencies        map[string][]trialLatency       // of each valid trial, by operation type
@@ -45,20 +47,19 @@ type variantSamples struct {
 	timeSeries       [][]results.Point               // of each valid trial
 	shortSliceTrials []*results.Trial                // the valid trials that were measured in short slices
 	censoredMetrics  []string                        // metrics for which some trial has only a bound
-	unusableTrials   int                             // trials that failed or are invalid
 
 	slowestWriteNs   float64 // over the trials that recorded stages
 	impossibleStages []Stage // stages that took longer than the slowest write of some trial
 }
 
-// newVariantSamples collects a variant's measured trials. failed is run.FailedVariants().
-func newVariantSamples(run *results.Run, v *results.Variant, failed map[string]string) *variantSamples {
-	s := &variantSamples{
-		variant:    v,
-		values:     sampleTable{},
-		halves:     sampleTable{},
-		latencies:  map[string][]trialLatency{},
-		histograms: map[string][]*results.Histogram{},
+// newSamples collects a variant's measured trials. failed is run.FailedVariants().
+func newSamples(run *results.Run, v *results.Variant, failed map[string]string) *Samples {
+	s := &Samples{
+		VariantSummary: VariantSummary{Variant: *v},
+		values:         sampleTable{},
+		halves:         sampleTable{},
+		latencies:      map[string][]trialLatency{},
+		histograms:     map[string][]*results.Histogram{},
 	}
 	s.Error, s.Failed = failed[v.ID]
 	s.Limit = run.LimitOf(v.ID)
@@ -76,7 +77,7 @@ func newVariantSamples(run *results.Run, v *results.Variant, failed map[string]s
 		}
 		s.Errors += t.Failed()
 		if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
-			s.unusableTrials++
+			s.UnusableTrials++
 		}
 		if t.Outcome == results.OutcomeOK && t.Operations > 0 {
 			s.addTrial(run, t, metrics)
@@ -89,13 +90,13 @@ func newVariantSamples(run *results.Run, v *results.Variant, failed map[string]s
 
 // mergeHistograms sets Latency and OperationLatency. It leaves out a histogram that some trial
 // lacks, because that would not describe the same operations as the other metrics.
-func (s *variantSamples) mergeHistograms() {
+func (s *Samples) mergeHistograms() {
 	for op, parts := range s.histograms {
 		switch {
 		case len(parts) < len(s.latencies[op]):
 		case op == results.AllOperations:
 			s.Latency = results.MergeHistograms(parts...)
-		case slices.Contains(s.variant.ReportedOperations(), op):
+		case slices.Contains(s.Variant.ReportedOperations(), op):
 			if s.OperationLatency == nil {
 				s.OperationLatency = map[string]*results.Histogram{}
 			}
@@ -105,10 +106,10 @@ func (s *variantSamples) mergeHistograms() {
 }
 
 // addTrial records a valid trial.
-func (s *variantSamples) addTrial(run *results.Run, t *results.Trial, metrics []*results.Metric) {
+func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*results.Metric) {
 	s.Trials++
 	s.Samples += t.Operations
-	s.countOperations(s.variant, t)
+	s.countOperations(t)
 	s.censoredMetrics = append(s.censoredMetrics, t.CensoredMetrics...)
 	s.timeSeries = append(s.timeSeries, t.Series)
 	if t.ShortSlices != nil {
@@ -131,7 +132,7 @@ func (s *variantSamples) addTrial(run *results.Run, t *results.Trial, metrics []
 }
 
 // addCPU records the CPU utilization of the load generator and of the whole machine.
-func (s *variantSamples) addCPU(run *results.Run, t *results.Trial) {
+func (s *Samples) addCPU(run *results.Run, t *results.Trial) {
 	cores := float64(run.Environment.Cores)
 	total := run.BackgroundCPU * cores * t.WindowS
 	generator := 0.0
@@ -150,11 +151,15 @@ func (s *variantSamples) addCPU(run *results.Run, t *results.Trial) {
 	s.values.set(MetricTotalCPU, t.Repetition, total/t.WindowS/cores)
 }
 
-// estimate returns a metric's median over the repetitions, with its confidence interval. There are
+// Values returns the value of a metric in each repetition, with NaN for those that have none. The
+// caller must not modify it.
+func (s *Samples) Values(metric string) []float64 { return s.values[metric] }
+
+// Estimate returns a metric's median over the repetitions, with its confidence interval. There are
 // two exceptions: open-loop percentiles are pooled over all operations, and stages use the mean.
-func (s *variantSamples) estimate(metric string) stats.Estimate {
+func (s *Samples) Estimate(metric string) stats.Estimate {
 	m := results.MetricByKey(metric)
-	if trials := s.latencies[m.Operation()]; m.Quantile > 0 && s.variant.Rate() > 0 && len(trials) > 0 {
+	if trials := s.latencies[m.Operation()]; m.Quantile > 0 && s.Variant.Rate() > 0 && len(trials) > 0 {
 		return pooledPercentile(trials, m.Quantile)
 	}
 	// Means add up to the whole write; medians do not.
@@ -163,7 +168,7 @@ func (s *variantSamples) estimate(metric string) stats.Estimate {
 	}
 
 	e := stats.MedianInterval(s.values[metric], confidence)
-	if s.isCensored(metric) {
+	if s.IsCensored(metric) {
 		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
 	}
 	known := slices.DeleteFunc(slices.Clone(s.values[metric]), math.IsNaN)
@@ -174,13 +179,13 @@ func (s *variantSamples) estimate(metric string) stats.Estimate {
 	return e
 }
 
-// isCensored reports whether any repetition has only a bound for a metric.
-func (s *variantSamples) isCensored(metric string) bool {
+// IsCensored reports whether any repetition has only a bound for a metric.
+func (s *Samples) IsCensored(metric string) bool {
 	return slices.Contains(s.censoredMetrics, metric)
 }
 
-// neverWorked reports whether the variant was tried and no trial was valid.
-func (s *variantSamples) neverWorked() bool { return s.Trials == 0 && s.unusableTrials > 0 }
+// NeverWorked reports whether the variant was tried and no trial was valid.
+func (s *Samples) NeverWorked() bool { return s.Trials == 0 && s.UnusableTrials > 0 }
 
 // IsFailedLatency reports whether a metric is a latency percentile and the value means that the
 // percentile falls on a failed operation.
@@ -188,14 +193,14 @@ func IsFailedLatency(metric string, value float64) bool {
 	return results.IsLatency(metric) && value >= float64(results.FailedLatencyNs)
 }
 
-// percentileFailed reports whether so many operations failed that the metric falls on one of them.
-func (s *variantSamples) percentileFailed(metric string) bool {
-	return IsFailedLatency(metric, s.estimate(metric).Center)
+// PercentileFailed reports whether so many operations failed that the metric falls on one of them.
+func (s *Samples) PercentileFailed(metric string) bool {
+	return IsFailedLatency(metric, s.Estimate(metric).Center)
 }
 
 // errorRate returns the fraction of the operations in valid trials that failed. op is an operation
 // type or results.AllOperations.
-func (s *variantSamples) errorRate(op string) float64 {
+func (s *Samples) errorRate(op string) float64 {
 	if op != results.AllOperations {
 		counts := s.Operations[op]
 		return float64(counts.Errors) / max(1, float64(counts.Errors+counts.Samples))
@@ -207,4 +212,23 @@ func (s *variantSamples) errorRate(op string) float64 {
 		}
 	}
 	return failed / max(1, failed+float64(s.Samples))
+}
+
+// ErrorRates returns a variant's error rate in each repetition, for one operation type or for
+// [results.AllOperations]. A trial that failed or is invalid has an error rate of 1 if countUnusable is
+// set, and of NaN otherwise.
+func ErrorRates(run *results.Run, variantID, op string, countUnusable bool) []float64 {
+	rates := sampleTable{}
+	for _, t := range run.TrialsOf(variantID, results.TrialMeasured) {
+		rate := math.NaN()
+		switch {
+		case t.Outcome == results.OutcomeOK:
+			acknowledged, failed := t.Counts(op)
+			rate = float64(failed) / max(1, float64(failed+acknowledged))
+		case countUnusable && t.Outcome != results.OutcomeLate:
+			rate = 1
+		}
+		rates.set(op, t.Repetition, rate)
+	}
+	return rates[op]
 }

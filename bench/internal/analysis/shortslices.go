@@ -7,14 +7,14 @@ import (
 
 // isPooled reports whether comparisons with a baseline use the pooled regression, which requires
 // throughput that was measured in short slices.
-func isPooled(metric string, baseline *variantSamples) bool {
+func isPooled(metric string, baseline *Samples) bool {
 	isThroughput := metric == results.MetricThroughput || metric == results.MetricBytesPerSecond
 	return isThroughput && len(baseline.shortSliceTrials) > 0
 }
 
 // minRepetitions returns the number of repetitions from which comparisons with a baseline can have a
 // confidence interval.
-func minRepetitions(metric string, baseline *variantSamples) int {
+func minRepetitions(metric string, baseline *Samples) int {
 	if isPooled(metric, baseline) {
 		return stats.MinPooledRepetitions
 	}
@@ -23,17 +23,17 @@ func minRepetitions(metric string, baseline *variantSamples) int {
 
 // pooledRatios compares variants with a baseline by one regression over all trials that were
 // interleaved with them. The intervals hold simultaneously at the given confidence level.
-func (s *summarizer) pooledRatios(
-	metric string, level float64, baseline *variantSamples, variants []*variantSamples,
+func (a *Analyzer) pooledRatios(
+	metric string, level float64, baseline *Samples, variants []*Samples,
 ) []stats.Estimate {
 	// The regression knows variants by number. 0 is the baseline.
-	numbers := map[*variantSamples]int{baseline: 0}
+	numbers := map[*Samples]int{baseline: 0}
 	var compared []int
 	for i, v := range variants {
 		numbers[v] = i + 1
 		compared = append(compared, i+1)
 	}
-	number := func(v *variantSamples) int {
+	number := func(v *Samples) int {
 		if _, ok := numbers[v]; !ok {
 			numbers[v] = len(numbers)
 		}
@@ -48,12 +48,12 @@ func (s *summarizer) pooledRatios(
 	}
 
 	var observations []stats.Observation
-	for i := range s.run.Variants {
-		v := s.samples[s.run.Variants[i].ID]
+	for i := range a.Run.Variants {
+		v := a.samples[a.Run.Variants[i].ID]
 		// Unless it is being compared itself, an A/A control is one more cluster of its baseline.
 		countsAs := v
-		if _, isCompared := numbers[v]; !isCompared && v.variant.Role == results.RoleAA {
-			countsAs = s.samples[v.variant.BaselineID]
+		if _, isCompared := numbers[v]; !isCompared && v.Variant.Role == results.RoleAA {
+			countsAs = a.samples[v.Variant.BaselineID]
 		}
 		for _, t := range v.shortSliceTrials {
 			if value, ok := results.MetricByKey(metric).Value(t); ok && value > 0 && groups[t.ShortSlices.Group] {
@@ -70,7 +70,7 @@ func (s *summarizer) pooledRatios(
 
 	// If memory splits a repetition into several groups, the regression may be unable to link a variant
 	// to its baseline. The two can still be paired by repetition.
-	for i, paired := range s.pairedRatios(metric, level, baseline, variants) {
+	for i, paired := range a.pairedRatios(metric, level, baseline, variants) {
 		if !estimates[i].HasInterval() && paired.N > estimates[i].N {
 			estimates[i] = paired
 		}

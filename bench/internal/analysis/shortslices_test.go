@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
 )
 
@@ -15,13 +16,13 @@ import (
 // doubles between them. In long slices they give no interval.
 func TestVerdictsFromShortSlices(t *testing.T) {
 	variants := []results.Variant{
-		newBaseline("base", "chunk-size=1MiB"),
-		withRole(results.RoleAA, newVariant("aa", "chunk-size=1MiB", "base")),
-		newVariant("slow", "chunk-size=4KiB", "base"),
-		newVariant("same", "chunk-size=256KiB", "base"),
-		newVariant("noisy", "chunk-size=4MiB", "base"),
+		runtest.Baseline("base", "chunk-size=1MiB"),
+		runtest.WithRole(results.RoleAA, runtest.Variant("aa", "chunk-size=1MiB", "base")),
+		runtest.Variant("slow", "chunk-size=4KiB", "base"),
+		runtest.Variant("same", "chunk-size=256KiB", "base"),
+		runtest.Variant("noisy", "chunk-size=4MiB", "base"),
 	}
-	run := newRun(variants, throughputs{
+	run := runtest.New(variants, runtest.Throughputs{
 		"base":  {1005, 1990},
 		"aa":    {995, 2010},
 		"slow":  {800, 1610},
@@ -58,10 +59,10 @@ func TestVerdictsFromShortSlices(t *testing.T) {
 // A variant that never shared a group with its baseline is still compared with it.
 func TestShortSlicesInSplitGroups(t *testing.T) {
 	variants := []results.Variant{
-		newBaseline("base", "codec=proto"),
-		newVariant("apart", "codec=zero-copy", "base"),
+		runtest.Baseline("base", "codec=proto"),
+		runtest.Variant("apart", "codec=zero-copy", "base"),
 	}
-	run := newRun(variants, throughputs{"base": {1000, 1010, 990, 1005}, "apart": {500, 510, 490, 500}})
+	run := runtest.New(variants, runtest.Throughputs{"base": {1000, 1010, 990, 1005}, "apart": {500, 510, 490, 500}})
 	run.Experiment.Repetitions = 4
 	for i := range run.Trials {
 		run.Trials[i].ShortSlices = &results.ShortSlices{Group: i + 1, Count: 20, LogVariance: 1e-4}

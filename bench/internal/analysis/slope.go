@@ -72,7 +72,7 @@ const (
 const metricMessages = "leader-messages/write"
 
 // addMessages records the number of messages per write of a trial that has valid stages.
-func (s *variantSamples) addMessages(t *results.Trial) {
+func (s *Samples) addMessages(t *results.Trial) {
 	frames, ok := t.Stages.OnLeader[histogramFrames]
 	if writes := t.Stages.Writes; ok && writes != nil && writes.Count > 0 {
 		s.values.set(metricMessages, t.Repetition, float64(frames.Count)/float64(writes.Count))
@@ -81,38 +81,38 @@ func (s *variantSamples) addMessages(t *results.Trial) {
 
 // findSlopes compares the points on each side of a curve's best point with it, and explains the
 // largest significant loss of each side.
-func (s *summarizer) findSlopes(c *Curve, metric string) {
+func (a *Analyzer) findSlopes(c *Curve, metric string) {
 	if c.Best == "" {
 		return
 	}
-	best := s.samples[c.Best]
+	best := a.samples[c.Best]
 	if utilization := best.linkUtilization(); utilization >= minSaturation {
 		c.LinkUtilization = utilization
 	}
 
 	ids := c.variantIDs()
-	comparisons := s.compareBy(metric, s.confidence, best, ids)
+	comparisons := a.compareBy(metric, a.Confidence, best, ids)
 	split := slices.Index(ids, c.Best)
 	for _, side := range [][]Comparison{comparisons[:split], comparisons[split:]} {
 		losses := slices.DeleteFunc(slices.Clone(side), func(c Comparison) bool {
-			return c.Verdict != stats.Worse || !c.Exceeds(s.run.Experiment.Margin)
+			return c.Verdict != stats.Worse || !c.Exceeds(a.Run.Experiment.Margin)
 		})
 		if len(losses) > 0 {
-			c.Slopes = append(c.Slopes, s.explainSlope(slices.MinFunc(losses, orderComparisons)))
+			c.Slopes = append(c.Slopes, a.explainSlope(slices.MinFunc(losses, orderComparisons)))
 		}
 	}
 }
 
 // explainSlope finds the cause of a loss. It names one only if the settings make it possible and
 // the measurements show that it is large enough.
-func (s *summarizer) explainSlope(loss Comparison) Slope {
-	faster := s.samples[loss.Baseline]
-	slower := s.samples[loss.Variant]
+func (a *Analyzer) explainSlope(loss Comparison) Slope {
+	faster := a.samples[loss.Baseline]
+	slower := a.samples[loss.Variant]
 	best := faster.writeProfile()
 	worst := slower.writeProfile()
 	slope := Slope{Comparison: loss, Best: best, Worst: worst}
 
-	config := slower.variant.Config
+	config := slower.Variant.Config
 	grows := func(from, to float64) bool { return from > 0 && to >= minCauseFactor*from }
 	moreMessages := grows(best.Messages, worst.Messages)
 	// If messages were sent less often than before, something else would be holding them back.
@@ -125,7 +125,7 @@ func (s *summarizer) explainSlope(loss Comparison) Slope {
 	isLinkBound := slower.linkUtilization() >= minSaturation
 	fillsLink := isLinkBound && best.WireBytes > 0 &&
 		worst.WireBytes/best.WireBytes-1 > max(0, worst.intervalNs/best.intervalNs-1)/2
-	costsCPU := !isLinkBound && slower.variant.Rate() == 0 && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
+	costsCPU := !isLinkBound && slower.Variant.Rate() == 0 && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
 		worst.leaderCPUNs-best.leaderCPUNs >= minCPUShare*(worst.intervalNs-best.intervalNs)
 
 	switch {
@@ -142,7 +142,7 @@ func (s *summarizer) explainSlope(loss Comparison) Slope {
 	case costsCPU:
 		slope.Cause = CauseCPU
 	default:
-		if slope.Attribution = s.attributeDifference(faster, slower); slope.Attribution != nil {
+		if slope.Attribution = a.attributeDifference(faster, slower); slope.Attribution != nil {
 			slope.Cause = CauseStage
 		}
 	}
@@ -150,13 +150,13 @@ func (s *summarizer) explainSlope(loss Comparison) Slope {
 }
 
 // setting returns the value of an ordered setting as a number, or 0 if the variant has none.
-func (s *variantSamples) setting(name string) float64 {
-	x, _ := parseOrdered(s.variant.Config[name])
+func (s *Samples) setting(name string) float64 {
+	x, _ := parseOrdered(s.Variant.Config[name])
 	return x
 }
 
-func (s *variantSamples) writeProfile() WriteProfile {
-	center := func(metric string) float64 { return s.estimate(metric).Center }
+func (s *Samples) writeProfile() WriteProfile {
+	center := func(metric string) float64 { return s.Estimate(metric).Center }
 	p := WriteProfile{
 		BatchCount:  center(LeaderHistogram(histogramProposals).MeanKey()),
 		WireBytes:   center(results.MetricWireBytes),
@@ -174,10 +174,10 @@ func (s *variantSamples) writeProfile() WriteProfile {
 
 // linkUtilization returns the fraction of link-bandwidth that the leader sends to each follower, or
 // 0 if the bandwidth is unlimited. What the followers send is negligible.
-func (s *variantSamples) linkUtilization() float64 {
+func (s *Samples) linkUtilization() float64 {
 	capacity := s.setting("link-bandwidth") * (s.setting("nodes") - 1)
 	if capacity <= 0 {
 		return 0
 	}
-	return s.estimate(results.MetricWireBytes).Center * s.estimate(results.MetricThroughput).Center / capacity
+	return s.Estimate(results.MetricWireBytes).Center * s.Estimate(results.MetricThroughput).Center / capacity
 }

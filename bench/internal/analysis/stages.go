@@ -144,7 +144,7 @@ func (v *VariantSummary) WriteBreakdown(stages []Stage) []StageTime {
 }
 
 // addStages records the stages of a trial.
-func (s *variantSamples) addStages(t *results.Trial) {
+func (s *Samples) addStages(t *results.Trial) {
 	if t.Stages == nil || t.Stages.InvalidReason != "" {
 		return
 	}
@@ -194,7 +194,7 @@ func slowestWriteNs(t *results.Trial) float64 {
 }
 
 // addStage records one stage of a trial, and notes if it took longer than the slowest write.
-func (s *variantSamples) addStage(t *results.Trial, stage Stage, mean, p99 float64) {
+func (s *Samples) addStage(t *results.Trial, stage Stage, mean, p99 float64) {
 	if slowestWrite := slowestWriteNs(t); slowestWrite > 0 && stage.isPartOfWrite() {
 		const bucketResolution = 16.0 / 15 // of the nodes' histograms
 		if mean > slowestWrite || p99 > bucketResolution*slowestWrite {
@@ -209,7 +209,7 @@ func (s *variantSamples) addStage(t *results.Trial, stage Stage, mean, p99 float
 // dropImpossibleStages removes each stage that took longer than the slowest write of some trial.
 // No write can have waited for such a stage. It is the work of a follower outside the quorum or,
 // in an older run, includes time in which the nodes were suspended.
-func (s *variantSamples) dropImpossibleStages() {
+func (s *Samples) dropImpossibleStages() {
 	for _, stage := range s.impossibleStages {
 		delete(s.values, stage.MeanKey())
 		delete(s.values, stage.P99Key())
@@ -221,11 +221,35 @@ func (s *variantSamples) dropImpossibleStages() {
 
 // stageMean estimates the mean of a stage of a write. It clamps the interval to the durations that
 // a stage can have, from 0 to the slowest write, which does not reduce its coverage.
-func (s *variantSamples) stageMean(metric string) stats.Estimate {
+func (s *Samples) stageMean(metric string) stats.Estimate {
 	e := stats.Mean(s.values[metric], confidence)
 	e.Lo = max(e.Lo, 0)
 	if s.slowestWriteNs > 0 {
 		e.Hi = min(e.Hi, s.slowestWriteNs)
 	}
 	return e
+}
+
+// TailStage is the stage that dominates the latency of writes around the p99.
+type TailStage struct {
+	Stage   Stage   `json:"stage"`    // a stage of a write, or StageFsync
+	StageNs float64 `json:"stage_ns"` // the time spent in Stage
+	WriteNs float64 `json:"write_ns"` // the time spent in all stages
+}
+
+// FindTailStage returns the stage that dominates the slowest writes of a trial, or nil.
+func FindTailStage(t *results.Trial) *TailStage {
+	if t.Stages == nil || t.Stages.Writes == nil || len(t.Stages.Writes.P99) == 0 {
+		return nil
+	}
+	writes := t.Stages.Writes
+	total := floats.Sum(writes.P99)
+	if fsync := float64(t.Stages.OnLeader[histogramFsync].P99); fsync > total/2 {
+		return &TailStage{Stage: StageFsync, StageNs: fsync, WriteNs: total}
+	}
+	i := floats.MaxIdx(writes.P99)
+	if stage := writeStage(writes.Stages[i]); slices.Contains(writeStages, stage) {
+		return &TailStage{Stage: stage, StageNs: writes.P99[i], WriteNs: total}
+	}
+	return nil
 }

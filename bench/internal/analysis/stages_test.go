@@ -9,6 +9,8 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/studytest"
 )
 
 // breakdown is the mean time of a write in each stage, in nanoseconds.
@@ -26,7 +28,7 @@ const (
 // setStages gives the first trials of a variant one breakdown each. The p99 is ten times the mean.
 func setStages(run *results.Run, id string, breakdowns ...breakdown) {
 	for i, b := range breakdowns {
-		t := trialsOf(run, id)[i]
+		t := runtest.TrialsOf(run, id)[i]
 		inside := b[:outside]
 		t.Stages = &results.Stages{
 			Writes: &results.Breakdown{
@@ -34,7 +36,7 @@ func setStages(run *results.Run, id string, breakdowns ...breakdown) {
 				Stages: []string{"queue", "commit", "apply", "respond"},
 				Mean:   inside,
 				P50:    inside,
-				P99:    scaled(10, inside),
+				P99:    runtest.Scaled(10, inside),
 			},
 			OnLeader: map[string]results.Distribution{
 				analysis.StepLeaderAppend.Name(): {Count: 10, Mean: b[commit] / 10, P50: 1, P99: 2},
@@ -51,7 +53,7 @@ func setStages(run *results.Run, id string, breakdowns ...breakdown) {
 }
 
 func TestStageMetrics(t *testing.T) {
-	run := oneLoad(quiet[:5])
+	run := runtest.OneLoad(runtest.Quiet[:5])
 	setStages(run, "v01",
 		breakdown{10e3, 1000e3, 50e3, 5e3, 300e3},
 		breakdown{12e3, 1100e3, 50e3, 5e3, 310e3},
@@ -86,7 +88,7 @@ func TestStageMetrics(t *testing.T) {
 
 // If stages overlap, the remainder is negative. It is then not reported as a duration.
 func TestNoNegativeStage(t *testing.T) {
-	run := oneLoad(quiet[:1])
+	run := runtest.OneLoad(runtest.Quiet[:1])
 	setStages(run, "v01", breakdown{10e3, 1000e3, 50e3, 5e3, -300e3})
 	assert.NotContains(t, analysis.Summarize(run).Variants[0].Metrics, analysis.StageOutsideRaft.MeanKey())
 }
@@ -137,13 +139,13 @@ func TestAttribution(t *testing.T) {
 		{name: "no stages"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			run := newRun(
-				[]results.Variant{newBaseline("v01", "chunking=raft"), newVariant("v02", "chunking=fragment", "v01")},
-				throughputs{"v01": {100, 101, 99, 100, 100}, "v02": {200, 203, 198, 200, 201}},
+			run := runtest.New(
+				[]results.Variant{runtest.Baseline("v01", "chunking=raft"), runtest.Variant("v02", "chunking=fragment", "v01")},
+				runtest.Throughputs{"v01": {100, 101, 99, 100, 100}, "v02": {200, 203, 198, 200, 201}},
 			)
 			setStages(run, "v01", tt.slow...)
 			setStages(run, "v02", fast...)
-			result := firstResult(t, run)
+			result := studytest.FirstResult(t, run)
 			assert.Equal(t, tt.want == "", result.Attribution == nil)
 			assert.Contains(t, result.Explanation, tt.want)
 		})
@@ -152,11 +154,11 @@ func TestAttribution(t *testing.T) {
 
 // With noisy repetitions, a plain t-interval would extend below zero and beyond the slowest write.
 func TestStageIntervalsAreClamped(t *testing.T) {
-	run := oneLoad(quiet[:4])
+	run := runtest.OneLoad(runtest.Quiet[:4])
 	fast := breakdown{1e3, 1e3, 1, 1, 1}
 	slow := breakdown{1e3, 900e3, 1, 1, 1}
 	setStages(run, "v01", fast, fast, slow, slow)
-	for _, trial := range trialsOf(run, "") {
+	for _, trial := range runtest.TrialsOf(run, "") {
 		trial.Stages.Writes.P99 = trial.Stages.Writes.Mean
 		trial.Service["put"] = results.Latency{MaxNs: 1e6}
 	}
@@ -168,9 +170,9 @@ func TestStageIntervalsAreClamped(t *testing.T) {
 // from one.
 func TestNoStageOutlastsSlowestWrite(t *testing.T) {
 	const step = analysis.StepFollowerQueue
-	run := oneLoad(quiet[:4])
+	run := runtest.OneLoad(runtest.Quiet[:4])
 	setStages(run, "v01", slices.Repeat([]breakdown{{1e6, 10e6, 1e6, 1e6, 1e6}}, 4)...)
-	for _, trial := range trialsOf(run, "") {
+	for _, trial := range runtest.TrialsOf(run, "") {
 		trial.Stages.OnFollowers[step.Name()] = results.Distribution{Count: 10, Mean: 1e6, P99: 290e6}
 	}
 	metrics := analysis.Summarize(run).Variants[0].Metrics
@@ -188,12 +190,12 @@ func TestNoStageOutlastsSlowestWrite(t *testing.T) {
 // etcd times its fsyncs, but not the writes to its WAL. If those get slow, the time must not be
 // attributed to the client.
 func TestUnaccountedTime(t *testing.T) {
-	run := runOf(throughputs{"disk=fast": quiet, "disk=slow": scaled(0.2, quiet)})
-	for _, trial := range trialsOf(run, "") {
+	run := runtest.Of(runtest.Throughputs{"disk=fast": runtest.Quiet, "disk=slow": runtest.Scaled(0.2, runtest.Quiet)})
+	for _, trial := range runtest.TrialsOf(run, "") {
 		writes := &results.Breakdown{Stages: []string{"WAL fsync", "apply"}, Mean: []float64{500e3, 50e3}}
 		trial.Stages = &results.Stages{Writes: writes}
 		trial.Service = map[string]results.Latency{"put": {MeanNs: 1e9 / trial.OpsPerS, MaxNs: 1e9}}
 	}
-	assert.Contains(t, firstResult(t, run).Explanation, "Most of that is spent outside the stages that the store reports.")
+	assert.Contains(t, studytest.FirstResult(t, run).Explanation, "Most of that is spent outside the stages that the store reports.")
 	assert.NotContains(t, analysis.Summarize(run).Variants[0].Metrics, analysis.StageOutsideRaft.MeanKey())
 }

@@ -1,15 +1,13 @@
 package analysis
 
 import (
-	"cmp"
 	"slices"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// confidence is the level of all intervals and verdicts. A regression gate that may stop early
-// uses a higher level at each interim analysis, so that this one holds for the run as a whole.
+// confidence is the level of all intervals and verdicts; but see [Analyzer.Confidence].
 const confidence = stats.Confidence
 
 // Summary is the analysis of a run. Only valid measured trials contribute to it.
@@ -29,10 +27,19 @@ type Summary struct {
 	Profiles *Profiles `json:"profiles,omitempty"`
 	// TuningEffects is set if a tuning run has measured its best configuration beside the starting one.
 	TuningEffects []TuningEffect `json:"tuning_effects,omitempty"`
-	// Gate is nil unless the run is a regression gate.
-	Gate *GateResult `json:"-"`
+	// Gate is the outcome of a regression gate. It is empty for other runs.
+	Gate GateStatus `json:"-"`
 	// Warnings are the reasons to doubt the metrics, the most serious first.
 	Warnings []Warning `json:"warnings"`
+}
+
+// Variant returns the summary of the variant with the given ID, or an empty one if there is none.
+func (s *Summary) Variant(id string) *VariantSummary {
+	i := slices.IndexFunc(s.Variants, func(v VariantSummary) bool { return v.Variant.ID == id })
+	if i < 0 {
+		return &VariantSummary{Variant: results.Variant{ID: id}}
+	}
+	return &s.Variants[i]
 }
 
 // VariantSummary holds the metrics of one variant over all repetitions.
@@ -79,127 +86,21 @@ const (
 	MetricTotalCPU     = "total-cpu"     // used by all processes, including unrelated ones
 )
 
-// Summarize analyzes a run, which may be incomplete. It does not modify the run.
-func Summarize(run *results.Run) Summary {
-	s := newSummarizer(run)
-	if run.Tuning != nil {
-		return s.summarizeTuning()
-	}
-	summary := Summary{Kind: s.experimentKind(), Gate: s.evaluateGate()}
-	if run.SLO == nil {
-		summary.Results = s.evaluateGroups()
-		summary.Loads = s.compareAcrossLoads(summary.Results)
-	}
-	for i := range run.Variants {
-		summary.Variants = append(summary.Variants, s.summarizeVariant(&run.Variants[i], summary.Results))
-	}
-	if run.SLO != nil {
-		summary.addSearchResults(run)
-	} else if summary.Gate != nil {
-		summary.Loads = summary.Gate.Rows
-	} else {
-		summary.Curves = s.findCurves()
-	}
-	summary.Profiles = s.summarizeProfiles(summary.Results)
-	summary.Warnings = collectWarnings(run, summary.Variants)
-	return summary
-}
-
-// summarizer holds the state that all steps of the analysis of one run share.
-type summarizer struct {
-	run        *results.Run
-	loadAxis   string                     // see LoadAxis
-	groupBy    []string                   // axes that get a separate Result for each value
-	samples    map[string]*variantSamples // by variant ID
-	confidence float64                    // level of comparisons
-}
-
-func newSummarizer(run *results.Run) *summarizer {
-	s := &summarizer{
-		run:        run,
-		loadAxis:   LoadAxis(run),
-		groupBy:    run.Experiment.GroupBy,
-		samples:    map[string]*variantSamples{},
-		confidence: cmp.Or(run.Experiment.Confidence, confidence),
-	}
-	s.groupByBaseline()
-
-	failed := run.FailedVariants()
-	for i := range run.Variants {
-		v := &run.Variants[i]
-		s.samples[v.ID] = newVariantSamples(run, v, failed)
-	}
-	for _, v := range s.samples {
-		s.addEchoFraction(v)
-		s.addTCPFraction(v)
-	}
-
-	if run.Experiment.MaxRegression > 0 {
-		s.confidence = stats.PerComparisonConfidence(s.confidence, s.countGateRows())
-	}
-	return s
-}
-
-// addEchoFraction records a variant's throughput relative to the echo server under the same load.
-func (s *summarizer) addEchoFraction(v *variantSamples) {
-	for _, id := range v.variant.EchoIDs {
-		echo := s.samples[id]
-		if echo != nil && echo.Trials > 0 && echo.variant.Params["target"] == results.TargetEcho {
-			v.values[results.MetricEchoFraction] = divide(v.values[results.MetricThroughput], echo.values[results.MetricThroughput])
-		}
-	}
-}
-
-// addTCPFraction records a variant's throughput relative to plain TCP under the same load.
-func (s *summarizer) addTCPFraction(v *variantSamples) {
-	if tcp := s.samples[v.variant.TCPID]; tcp != nil && tcp.Trials > 0 {
-		v.values[results.MetricTCPFraction] = divide(v.values[results.MetricThroughput], tcp.values[results.MetricThroughput])
-	}
-}
-
-// summarizeVariant estimates a variant's metrics. It reuses the comparison from the variant's
-// Result, so that both show the same interval. An A/A control belongs to no Result, so it is
-// compared here.
-func (s *summarizer) summarizeVariant(v *results.Variant, groups []Result) VariantSummary {
-	samples := s.samples[v.ID]
-	summary := samples.VariantSummary
-	summary.Variant = *v
-	summary.Name = s.nameOf(v)
-	summary.Metrics = map[string]stats.Estimate{}
-	for metric := range samples.values {
-		// The time outside all stages comes out negative if stages overlap. That is not a duration.
-		if e := samples.estimate(metric); e.N > 0 && e.Center >= 0 {
-			summary.Metrics[metric] = e
-		}
-	}
-
-	for _, result := range groups {
-		i := slices.IndexFunc(result.Comparisons, func(c Comparison) bool { return c.Variant == v.ID })
-		if i >= 0 && result.Baseline == v.BaselineID {
-			summary.Comparison = result.Comparisons[i]
-			return summary
-		}
-	}
-	if baseline := s.samples[v.BaselineID]; baseline != nil {
-		summary.Comparison = s.compare(s.primaryMetric(v), baseline, v.ID)[0]
-	}
-	return summary
-}
-
-// requestedMetric returns the metric that the experiment asks for. MetricAuto means throughput,
-// unless every variant of the group runs in an open loop. Their throughput only shows whether they
-// kept up, so it then means p99 latency.
-func (s *summarizer) requestedMetric(v *results.Variant) string {
-	if metric := s.run.Experiment.Metric; metric != results.MetricAuto && metric != "" {
-		return metric
-	}
-	closedLoop := func(v *results.Variant) bool { return v.Rate() == 0 }
-	if slices.ContainsFunc(s.groupOf(v), closedLoop) {
-		return results.MetricThroughput
-	}
-	return results.MetricP99
-}
-
-func direction(metric string) stats.Direction {
+// Direction says whether higher or lower values of a metric are better.
+func Direction(metric string) stats.Direction {
 	return stats.Direction(results.MetricByKey(metric).HigherIsBetter)
 }
+
+// ExperimentKind classifies an experiment by what it varies and what it measures.
+type ExperimentKind string
+
+// Kinds of experiments.
+const (
+	ThroughputExperiment ExperimentKind = "throughput" // measures one system under several loads
+	ComparisonExperiment ExperimentKind = "comparison" // chooses the best of several variants
+	RankingExperiment    ExperimentKind = "ranking"    // changes one setting at a time
+	StoresExperiment     ExperimentKind = "stores"     // compares different stores
+	SLOExperiment        ExperimentKind = "slo"        // searches for the highest rate that meets an SLO
+	DowntimeExperiment   ExperimentKind = "downtime"   // measures the downtime after a fault
+	TuningExperiment     ExperimentKind = "tuning"     // searches for the best configuration
+)

@@ -10,18 +10,20 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/studytest"
 )
 
 func TestSummarize(t *testing.T) {
-	run := newRun([]results.Variant{
-		newBaseline("v01", "chunking=raft", "v05"),
-		newVariant("v02", "chunking=fragment", "v01", "v05"),
-		newVariant("v03", "chunking=bounded", "v01", "v05"),
-		newVariant("v04", "chunking=none", "v01", "v05"),
-		withRole(results.RoleEcho, newVariant("v05", "target=echo", "")),
-		withRole(results.RoleAA, newVariant("v06", "chunking=raft/arm=aa", "v01", "v05")),
-	}, throughputs{
+	run := runtest.New([]results.Variant{
+		runtest.Baseline("v01", "chunking=raft", "v05"),
+		runtest.Variant("v02", "chunking=fragment", "v01", "v05"),
+		runtest.Variant("v03", "chunking=bounded", "v01", "v05"),
+		runtest.Variant("v04", "chunking=none", "v01", "v05"),
+		runtest.WithRole(results.RoleEcho, runtest.Variant("v05", "target=echo", "")),
+		runtest.WithRole(results.RoleAA, runtest.Variant("v06", "chunking=raft/arm=aa", "v01", "v05")),
+	}, runtest.Throughputs{
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {200, 203, 198, 200, 201},
 		"v03": {201, 202, 199, 201, 200},
@@ -29,8 +31,8 @@ func TestSummarize(t *testing.T) {
 		"v05": {400, 404, 396, 400, 400},
 		"v06": {101, 100, 100, 99, 100},
 	})
-	failVariant(run, "v04", "message too large")
-	profile := newTrial("v01", 0, 1)
+	runtest.FailVariant(run, "v04", "message too large")
+	profile := runtest.Trial("v01", 0, 1)
 	profile.Kind = results.TrialProfile // must not affect any metric
 	run.Trials = append(run.Trials, profile)
 
@@ -54,7 +56,7 @@ func TestSummarize(t *testing.T) {
 
 	assert.Equal(t, stats.Equivalent, variants[5].Verdict, "the A/A control")
 
-	doc := describe(t, run)
+	doc := studytest.Describe(t, run)
 	require.Len(t, doc.Results, 1)
 	assert.Equal(t, "v03", doc.Results[0].Best)
 	assert.Equal(t, 0.95, doc.Results[0].Confidence)
@@ -79,12 +81,12 @@ func TestSummarizeOpenLoop(t *testing.T) {
 		for i, rate := range strings.Fields(tt.rates) {
 			for _, arm := range []string{"a", "b"} {
 				id := fmt.Sprintf("v%02d", len(variants)+1)
-				v := newVariant(id, fmt.Sprintf("rate=%s/arm=%s%d", rate, arm, i), "")
+				v := runtest.Variant(id, fmt.Sprintf("rate=%s/arm=%s%d", rate, arm, i), "")
 				v.Config = map[string]string{"rate": rate}
 				variants = append(variants, v)
 			}
 		}
-		run := newRun(variants, throughputs{
+		run := runtest.New(variants, runtest.Throughputs{
 			"v01": {500, 500, 500, 500},
 			"v02": {490, 490, 490, 490},
 			"v03": {450, 451, 449, 450},
@@ -94,10 +96,10 @@ func TestSummarizeOpenLoop(t *testing.T) {
 		run.Experiment.Metric = tt.metric
 		// The second variant of each pair has the lower latency.
 		p99 := map[string]int64{"v01": 8e6, "v02": 4e6, "v03": 8e6, "v04": 5e6}
-		for _, trial := range trialsOf(run, "") {
+		for _, trial := range runtest.TrialsOf(run, "") {
 			l := trial.Response[results.AllOperations]
 			l.P99Ns = p99[trial.Variant] + int64(trial.Repetition)
-			trial.Response = overall(l)
+			trial.Response = runtest.Overall(l)
 		}
 
 		var got []string
@@ -110,10 +112,10 @@ func TestSummarizeOpenLoop(t *testing.T) {
 
 // CPU time is attributed to the leader although a different node leads in each trial.
 func TestCPUMetrics(t *testing.T) {
-	run := runOf(throughputs{"n=1": {1e6, 1e6, 1e6}})
+	run := runtest.Of(runtest.Throughputs{"n=1": {1e6, 1e6, 1e6}})
 	run.Environment = results.Environment{Cores: 8}
 	run.BackgroundCPU = 0.25
-	for i, trial := range trialsOf(run, "") {
+	for i, trial := range runtest.TrialsOf(run, "") {
 		trial.WindowS = 1
 		trial.Stages = &results.Stages{Leader: uint64(i + 1)}
 		trial.Processes = map[string]results.Process{

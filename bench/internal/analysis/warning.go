@@ -110,7 +110,7 @@ func checkWarmups(run *results.Run) []Warning {
 // operation per client.
 func checkCoordinatedOmission(run *results.Run) []Warning {
 	m := results.MetricByKey(run.Experiment.Metric)
-	if run.SLO != nil || m.Quantile == 0 || m.Quantile == 1 {
+	if m.Quantile == 0 || m.Quantile == 1 {
 		return nil
 	}
 	var closedLoop []string
@@ -193,8 +193,7 @@ func checkTrials(run *results.Run) []Warning {
 		if t.Unverified != "" {
 			readBack = add(readBack, WarnReadBackFailed, t.Unverified, t)
 		}
-		isCeiling := func(v results.Variant) bool { return v.ID == t.Variant && v.IsCeiling() }
-		if t.Warning != "" && t.Kind != results.TrialProfile && !slices.ContainsFunc(run.Variants, isCeiling) {
+		if t.Warning != "" && t.Kind != results.TrialProfile && !run.IsCeiling(t.Variant) {
 			others = add(others, WarnTrial, t.Warning, t)
 		}
 	}
@@ -255,27 +254,27 @@ func WorstControl(variants []VariantSummary) *VariantSummary {
 	return worst
 }
 
-// checkComparable returns the reason why a variant's metric cannot be compared with its
+// CheckComparable returns the reason why a variant's metric cannot be compared with its
 // baseline's, or nil if it can.
-func (s *summarizer) checkComparable(metric string, v, baseline *variantSamples) *Warning {
+func CheckComparable(metric string, v, baseline *Samples) *Warning {
 	return cmp.Or(
-		s.checkCensored(metric, v),
-		s.checkCensored(metric, baseline),
-		s.checkWarm(v, baseline),
-		s.checkWarm(baseline, v),
+		checkCensored(metric, v),
+		checkCensored(metric, baseline),
+		checkWarm(v, baseline),
+		checkWarm(baseline, v),
 	)
 }
 
 // checkCensored warns if a variant's metric is only a lower bound.
-func (s *summarizer) checkCensored(metric string, v *variantSamples) *Warning {
-	e := v.estimate(metric)
+func checkCensored(metric string, v *Samples) *Warning {
+	e := v.Estimate(metric)
 	if !e.Censored {
 		return nil
 	}
 	return &Warning{
 		Kind:     WarnCensored,
-		Variants: []string{v.variant.ID},
-		Name:     s.nameOf(v.variant),
+		Variants: []string{v.Variant.ID},
+		Name:     v.Name,
 		Metric:   metric,
 		Estimate: e,
 	}
@@ -283,10 +282,10 @@ func (s *summarizer) checkCensored(metric string, v *variantSamples) *Warning {
 
 // checkWarm warns if a variant was not warm when it was measured: either its warm-up timed out, or
 // it sped up significantly within its trials, and more than the other variant did.
-func (s *summarizer) checkWarm(v, other *variantSamples) *Warning {
-	ids := []string{v.variant.ID}
-	if v.variant.WarmupIncomplete {
-		return &Warning{Kind: WarnWarmupIncomplete, Variants: ids, Name: s.nameOf(v.variant)}
+func checkWarm(v, other *Samples) *Warning {
+	ids := []string{v.Variant.ID}
+	if v.Variant.WarmupIncomplete {
+		return &Warning{Kind: WarnWarmupIncomplete, Variants: ids, Name: v.Name}
 	}
 	speedup := stats.PairedRatio(v.halves[secondHalf], v.halves[firstHalf], confidence)
 	if speedup.Lo <= 1+steadyMargin {
@@ -295,5 +294,5 @@ func (s *summarizer) checkWarm(v, other *variantSamples) *Warning {
 	if stats.PairedRatio(v.speedups(), other.speedups(), confidence).Lo <= 1 {
 		return nil
 	}
-	return &Warning{Kind: WarnSpeedup, Variants: ids, Name: s.nameOf(v.variant), Estimate: speedup}
+	return &Warning{Kind: WarnSpeedup, Variants: ids, Name: v.Name, Estimate: speedup}
 }

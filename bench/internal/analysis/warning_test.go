@@ -10,14 +10,16 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/studytest"
 )
 
 func TestWarningsAreOrderedBySeverity(t *testing.T) {
-	run := newRun([]results.Variant{
-		newVariant("v01", "a=1", "", "v03"),
-		withRole(results.RoleAA, newVariant("v02", "a=1/arm=aa", "v01")),
-		withRole(results.RoleEcho, newVariant("v03", "target=echo", "")),
-	}, throughputs{
+	run := runtest.New([]results.Variant{
+		runtest.Variant("v01", "a=1", "", "v03"),
+		runtest.WithRole(results.RoleAA, runtest.Variant("v02", "a=1/arm=aa", "v01")),
+		runtest.WithRole(results.RoleEcho, runtest.Variant("v03", "target=echo", "")),
+	}, runtest.Throughputs{
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {120, 121, 119, 120, math.NaN()},
 		"v03": {50, 50, 50, 50, 50},
@@ -32,7 +34,7 @@ func TestWarningsAreOrderedBySeverity(t *testing.T) {
 		"A/A control differs from its baseline a=1 by +20% (95% CI [+20%, +20%]), which happens by chance in 1 of 20 runs",
 		"3 keys are left",
 	}
-	warnings := describe(t, run).Warnings
+	warnings := studytest.Describe(t, run).Warnings
 	require.Len(t, warnings, len(want))
 	for i, w := range warnings {
 		assert.Contains(t, w.Text, want[i])
@@ -41,14 +43,14 @@ func TestWarningsAreOrderedBySeverity(t *testing.T) {
 
 // A trial in which the load generator lagged a little still counts, and the report says by how much.
 func TestLagWarning(t *testing.T) {
-	run := oneLoad([]float64{100, 101, 99, 100, 100, 100})
-	assert.Empty(t, describe(t, run).Warnings)
+	run := runtest.OneLoad([]float64{100, 101, 99, 100, 100, 100})
+	assert.Empty(t, studytest.Describe(t, run).Warnings)
 
 	for i, fraction := range []float64{0.05, 0.12, 0.31, 0.8} {
 		run.Trials[i].LagFraction = fraction
 	}
 	run.Trials[3].Downgrade(results.OutcomeLate, "the load generator fell behind its schedule")
-	warnings := describe(t, run).Warnings
+	warnings := studytest.Describe(t, run).Warnings
 	require.Len(t, warnings, 2)
 	assert.Contains(t, warnings[0].Text, "excluded 1 of ")
 	assert.Contains(t, warnings[1].Text, "lag accounts for 12% to 31% of the p99 latency in 2 trials")
@@ -58,12 +60,12 @@ func TestLagWarning(t *testing.T) {
 // by the given fraction over ten intervals, and the noise of adjacent intervals is correlated.
 func driftingRun(drift map[string]float64, rate string) *results.Run {
 	random := rand.New(rand.NewPCG(1, 2))
-	run := &results.Run{Variants: []results.Variant{newVariant("v01", "a=1", ""), newVariant("v02", "a=2", "v01")}}
+	run := &results.Run{Variants: []results.Variant{runtest.Variant("v01", "a=1", ""), runtest.Variant("v02", "a=2", "v01")}}
 	for i := range run.Variants {
 		v := &run.Variants[i]
 		v.Config = map[string]string{"rate": rate}
 		for repetition := 1; repetition <= 6; repetition++ {
-			t := newTrial(v.ID, repetition, 0)
+			t := runtest.Trial(v.ID, repetition, 0)
 			t.WindowS = 1
 			noise := 0.0
 			for interval := range 10 {
@@ -86,11 +88,11 @@ func TestDrift(t *testing.T) {
 	for _, rate := range []string{"0", "1000"} {
 		t.Run("rate="+rate, func(t *testing.T) {
 			steady := driftingRun(nil, rate)
-			assert.Empty(t, describe(t, steady).Warnings)
+			assert.Empty(t, studytest.Describe(t, steady).Warnings)
 			assert.True(t, analysis.IsSteady(analysis.Drift(steady)))
 
 			rising := driftingRun(map[string]float64{"v01": 0.5, "v02": 0.5}, rate)
-			warnings := describe(t, rising).Warnings
+			warnings := studytest.Describe(t, rising).Warnings
 			require.Len(t, warnings, 1)
 			assert.Regexp(t, `^no steady state: speed changed by \+2\d% .* --warmup`, warnings[0].Text)
 			assert.False(t, analysis.IsSteady(analysis.Drift(rising)))
@@ -101,15 +103,15 @@ func TestDrift(t *testing.T) {
 
 func TestEventsAreNotDrift(t *testing.T) {
 	run := driftingRun(map[string]float64{"v01": -0.5, "v02": -0.5}, "0")
-	for _, trial := range trialsOf(run, "") {
+	for _, trial := range runtest.TrialsOf(run, "") {
 		trial.Events = []results.Event{{Description: "kill"}}
 	}
-	assert.Empty(t, describe(t, run).Warnings)
+	assert.Empty(t, studytest.Describe(t, run).Warnings)
 }
 
 // A variant that slows down is not averaged away by another that speeds up.
 func TestOppositeDrifts(t *testing.T) {
-	warnings := describe(t, driftingRun(map[string]float64{"v01": 0.6, "v02": -0.4}, "0")).Warnings
+	warnings := studytest.Describe(t, driftingRun(map[string]float64{"v01": 0.6, "v02": -0.4}, "0")).Warnings
 	require.Len(t, warnings, 2)
 	assert.Regexp(t, `^a=2: no steady state: speed changed by -\d+%`, warnings[1].Text)
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/gate"
 )
 
 // noAlternative is the evidence for a variant that is the only one that works.
@@ -20,8 +21,8 @@ const noAlternative = "no other variant handles this load"
 // the whole run, or else the conclusion of each result. Identical conclusions are merged. A large
 // share of failed operations precedes everything but the outcome of a gate.
 func (r *Report) conclusions() []doc.Conclusion {
-	if gate := r.Summary.Gate; gate != nil {
-		return []doc.Conclusion{{Text: phrase.Join(" ", FormatGate(gate), formatFailures(r.Run))}}
+	if r.Summary.Gate != "" {
+		return []doc.Conclusion{{Text: phrase.Join(" ", gate.FormatGate(gate.Evaluate(r.Run)), formatFailures(r.Run))}}
 	}
 	if headline := r.headline(); headline != "" {
 		return leadWithFailures(r.Run, []doc.Conclusion{{Text: headline}})

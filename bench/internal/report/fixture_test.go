@@ -19,15 +19,16 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/all"
 )
 
 // referenceRun is a real run that is part of the repository.
 const referenceRun = "../../../profiles/reference"
 
-func newReport(run *results.Run) *Report { return &Report{Run: run, Summary: analysis.Summarize(run)} }
+func newReport(run *results.Run) *Report { return &Report{Run: run, Summary: all.Summarize(run)} }
 
 // reanalyze updates the summary after a test has changed the run.
-func (r *Report) reanalyze() { r.Summary = analysis.Summarize(r.Run) }
+func (r *Report) reanalyze() { r.Summary = all.Summarize(r.Run) }
 
 func render(t *testing.T, write func(io.Writer) error) string {
 	t.Helper()

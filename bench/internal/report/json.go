@@ -84,9 +84,7 @@ func (r *Report) jsonDocument() jsonDocument {
 		Results:    []jsonResult{},
 		Warnings:   []jsonWarning{},
 	}
-	if gate := r.Summary.Gate; gate != nil {
-		doc.Gate = gate.Status
-	}
+	doc.Gate = r.Summary.Gate
 	for _, result := range r.Summary.Results {
 		entry := jsonResult{Result: result, Conclusion: r.conclude(&result)}
 		if result.Attribution != nil {

@@ -11,7 +11,7 @@ import (
 // failures returns one line for each variant that failed or had too many errors, with the reason.
 // A regression gate has none, because its table shows the problem of each row.
 func (r *Report) failures() []string {
-	if r.Summary.Gate != nil {
+	if r.Summary.Gate != "" {
 		return nil
 	}
 	if r.Run.Tuning != nil {

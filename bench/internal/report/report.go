@@ -21,11 +21,11 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
-	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
 )
 
 // HTMLFile is the name of the HTML report in a run directory.
@@ -71,7 +71,7 @@ func loadRun(dir string, restoreHistograms bool) (*Report, error) {
 	if run.Complete {
 		progress = nil
 	}
-	return &Report{Dir: dir, Run: run, Summary: analysis.Summarize(run), Progress: progress}, nil
+	return &Report{Dir: dir, Run: run, Summary: all.Summarize(run), Progress: progress}, nil
 }
 
 // Save writes report.html and results.json to the run directory, replacing each file atomically.
@@ -85,10 +85,4 @@ func (r *Report) Save() error {
 }
 
 // Variant returns the summary of the variant with the given ID, or an empty one if there is none.
-func (r *Report) Variant(id string) *analysis.VariantSummary {
-	i := slices.IndexFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool { return v.Variant.ID == id })
-	if i < 0 {
-		return &analysis.VariantSummary{Variant: results.Variant{ID: id}}
-	}
-	return &r.Summary.Variants[i]
-}
+func (r *Report) Variant(id string) *analysis.VariantSummary { return r.Summary.Variant(id) }

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	slostudy "raftlab/bench/internal/study/slo"
 	"strings"
 
 	"raftlab/bench/internal/analysis"
@@ -56,7 +57,7 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 
 func concludeRateFound(slo *results.SLO, search *results.SearchResult, v *results.Variant) string {
 	text := formatSLORate(slo, search.Rate)
-	if analysis.IsWide(search.Rate) {
+	if slostudy.IsWide(search.Rate) {
 		text += " Trials in between disagree; raise --repetitions to narrow the interval."
 	}
 	if types := slo.Operations(v); search.Operation != "" && len(types) > 1 {
@@ -108,7 +109,7 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 // formatSLORate states the highest rate that meets an SLO. For a wide interval it gives only the
 // bounds, because the center would suggest more precision than there is.
 func formatSLORate(slo *results.SLO, rate stats.Estimate) string {
-	if analysis.IsWide(rate) {
+	if slostudy.IsWide(rate) {
 		return fmt.Sprintf("Throughput at the SLO %s: between %s and %s ops/s (%s).",
 			slo, formatRate(rate.Lo), formatRate(rate.Hi), phrase.CILabel)
 	}

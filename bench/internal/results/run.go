@@ -151,6 +151,17 @@ func (r *Run) TrialsOf(variantID, kind string) []*Trial {
 	return trials
 }
 
+// IsCeiling reports whether the variant with the given ID is an echo server or the plain-TCP
+// reference, whose success says nothing about the cluster.
+func (r *Run) IsCeiling(variantID string) bool {
+	return slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.ID == variantID && v.IsCeiling() })
+}
+
+// ClusterTrials returns the measured trials, except those of ceilings.
+func (r *Run) ClusterTrials() []*Trial {
+	return slices.DeleteFunc(r.TrialsOf("", TrialMeasured), func(t *Trial) bool { return r.IsCeiling(t.Variant) })
+}
+
 // Violations returns the consistency violations of the variants with the given IDs, or of all
 // variants if no ID is given. Violations in invalid trials are included.
 func (r *Run) Violations(variantIDs ...string) []string {

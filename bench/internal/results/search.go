@@ -1,7 +1,6 @@
 package results
 
 import (
-	"slices"
 	"strconv"
 
 	"raftlab/bench/internal/stats"
@@ -60,19 +59,6 @@ const (
 	// SearchInconclusive covers all other cases, including an estimate that is too imprecise.
 	SearchInconclusive SearchOutcome = "inconclusive"
 )
-
-// SearchOutcome returns the worst outcome of any variant, or "" if the run has no search results.
-func (r *Run) SearchOutcome() SearchOutcome {
-	if r.SLO == nil {
-		return ""
-	}
-	for _, outcome := range []SearchOutcome{SearchFailed, SearchMissed, SearchInconclusive, SearchFound} {
-		if slices.ContainsFunc(r.SLO.Rates, func(result SearchResult) bool { return result.Outcome == outcome }) {
-			return outcome
-		}
-	}
-	return ""
-}
 
 // RoundRate rounds a rate to three significant digits.
 func RoundRate(rate float64) float64 {

@@ -4,9 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/gate"
+	"raftlab/bench/internal/study/rank"
 )
 
 const (
@@ -59,8 +61,7 @@ func (r *runner) interimAnalysis(done int) {
 	info := &r.run.Experiment
 	info.Repetitions = repetition
 	info.Confidence = analyses[i].Confidence
-	gate := analysis.EvaluateGate(r.run)
-	if gate == nil || gate.NeedsRepetitions() {
+	if g := gate.Evaluate(r.run); g == nil || g.NeedsRepetitions() {
 		info.Repetitions = r.Experiment.Measure.Repetitions
 		return
 	}
@@ -124,7 +125,7 @@ func (r *runner) startTimeOf(groups [][]job) time.Duration {
 func classifyVariants(run *results.Run) (eliminated, minor map[string]bool, anyRemain bool) {
 	eliminated = map[string]bool{}
 	minor = map[string]bool{}
-	for _, result := range analysis.Summarize(run).Results {
+	for _, result := range all.Summarize(run).Results {
 		for _, c := range result.Comparisons {
 			halfWidth := (c.Ratio.Hi - c.Ratio.Lo) / 2 / max(1, c.Ratio.Center)
 			largeLoss := c.Verdict == stats.Worse && max(c.Ratio.Lo, 1/c.Ratio.Hi) >= 1+minClearLoss
@@ -140,7 +141,7 @@ func classifyVariants(run *results.Run) (eliminated, minor map[string]bool, anyR
 // scheduleConfirmation adds repetitions that compare the combination of the settings that a ranking
 // would recommend with its baseline. Settings that help one at a time may not help together.
 func (r *runner) scheduleConfirmation() {
-	for _, combination := range analysis.UnconfirmedCombinations(r.run) {
+	for _, combination := range rank.UnconfirmedCombinations(r.run) {
 		baseline := slices.IndexFunc(r.run.Variants, func(v results.Variant) bool { return v.ID == combination.Baseline })
 		v, err := r.Matrix.AddCombined(baseline, combination.Params)
 		if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/rank"
 )
 
 // simulateRanking runs a ranking with simulated throughputs, and returns the number of repetitions
@@ -90,7 +90,7 @@ func TestEliminateVariants(t *testing.T) {
 	maps.DeleteFunc(measured, func(_ int, together bool) bool { return !together })
 	assert.Len(t, measured, confirmationRepetitions, "repetitions of the combination")
 	assert.Equal(t, len(r.run.Trials), r.run.TrialsPlanned)
-	assert.Empty(t, analysis.UnconfirmedCombinations(r.run))
+	assert.Empty(t, rank.UnconfirmedCombinations(r.run))
 
 	// With slow trials, the remaining time suffices for only a third as many as have been run.
 	_, repetitions = simulateRanking(t, 0.75)

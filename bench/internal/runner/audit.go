@@ -9,11 +9,11 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/slo"
 )
 
 const (
@@ -142,7 +142,7 @@ func (t *trial) clientLimitAdvice() string {
 		return ""
 	}
 	return fmt.Sprintf("operations waited for a free client, so the bottleneck may be clients=%d and not the target: "+
-		"try --set clients=%d", s.Load.Clients, analysis.ClientGrowthFactor*s.Load.Clients)
+		"try --set clients=%d", s.Load.Clients, slo.ClientGrowthFactor*s.Load.Clients)
 }
 
 // auditLag records how much the p99 lag of the load generator has distorted the trial's result,

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	slostudy "raftlab/bench/internal/study/slo"
 	"raftlab/kv/setting"
 	"raftlab/transport"
 )
@@ -70,7 +70,7 @@ func estimate(opts *Options) (trials int, duration time.Duration) {
 		// Each time a search adds clients, it runs another closed-loop trial.
 		for i := range m.Variants {
 			v := &m.Variants[i]
-			for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= analysis.ClientGrowthFactor {
+			for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= slostudy.ClientGrowthFactor {
 				groups = append(groups, []job{{variant: i, kind: results.TrialSearch}})
 			}
 		}

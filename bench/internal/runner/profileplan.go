@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
 )
 
 const (
@@ -101,8 +102,9 @@ func (r *runner) profileJobs() []job {
 	if r.profileCount() == 0 {
 		return nil
 	}
-	ids := analysis.MostDifferent(r.run)
-	summaries := analysis.Summarize(r.run).Variants
+	summary := all.Summarize(r.run)
+	ids := analysis.MostDifferent(r.run, &summary)
+	summaries := summary.Variants
 	if r.Experiment.Measure.ProfileVariants == experiment.ProfileAll {
 		ids = nil
 		for _, v := range summaries {

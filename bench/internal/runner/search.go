@@ -4,19 +4,19 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/slo"
 )
 
 // searchRates finds, for each variant, the highest rate that meets the SLO. Each round runs one
 // trial of every variant whose search is not finished, in random order.
 func (r *runner) searchRates(ctx context.Context) error {
 	variants := r.Matrix.Variants
-	searches := map[string]*analysis.RateSearch{}
+	searches := map[string]*slo.RateSearch{}
 	for i := range variants {
 		v := &variants[i]
-		searches[v.ID] = analysis.NewRateSearch(r.run.SLO, &v.Variant)
+		searches[v.ID] = slo.NewRateSearch(r.run.SLO, &v.Variant)
 		searches[v.ID].AllowClients(v.Settings.Load.Clients, r.Matrix.MaxSearchClients(v))
 	}
 

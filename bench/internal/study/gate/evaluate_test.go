@@ -1,4 +1,4 @@
-package analysis_test
+package gate_test
 
 import (
 	"cmp"
@@ -13,38 +13,35 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/gate"
+	"raftlab/bench/internal/study/studytest"
 )
-
-func oneLoad(opsPerS []float64) *results.Run { return runOf(throughputs{"clients=1": opsPerS}) }
-
-func twoLoads(first, second []float64) *results.Run {
-	return runOf(throughputs{"clients=1": first, "clients=2": second})
-}
 
 func TestEvaluateGate(t *testing.T) {
 	// withOutcome returns a run in which the given repetitions have no result.
 	withOutcome := func(outcome results.Outcome, repetitions ...int) *results.Run {
-		run := oneLoad(quiet)
+		run := runtest.OneLoad(runtest.Quiet)
 		for _, repetition := range repetitions {
 			run.Trials[repetition-1].Downgrade(outcome, "slow start")
 		}
 		return run
 	}
 	withTrials := func(change func(i int, t *results.Trial)) *results.Run {
-		run := oneLoad(quiet)
+		run := runtest.OneLoad(runtest.Quiet)
 		for i := range run.Trials {
 			change(i, &run.Trials[i])
 		}
 		return run
 	}
-	good := oneLoad(quiet)
+	good := runtest.OneLoad(runtest.Quiet)
 	broken := withOutcome(results.OutcomeFailed, 1, 2, 3, 4, 5, 6)
 	failsTwice := withOutcome(results.OutcomeFailed, 5, 6)
 	stallsOnce := withOutcome(results.OutcomeFailed, 6)
 	stallsOnce.Trials[5].Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 1024}
-	halfBroken := twoLoads(quiet, quiet)
-	failVariant(halfBroken, "v01", "")
+	halfBroken := runtest.TwoLoads(runtest.Quiet, runtest.Quiet)
+	runtest.FailVariant(halfBroken, "v01", "")
 	withErrors := withTrials(func(_ int, t *results.Trial) { t.Errors = t.Operations / 10 })
 	otherNoise := []float64{1300, 900, 1000, 800, 1100, 1050}
 
@@ -60,16 +57,16 @@ func TestEvaluateGate(t *testing.T) {
 		want          string  // the status of each row, then that of the gate
 	}{
 		{name: "identical", before: good, after: good, want: passed},
-		{name: "10% slower", before: good, after: oneLoad(scaled(0.9, quiet)), want: regression},
+		{name: "10% slower", before: good, after: runtest.OneLoad(runtest.Scaled(0.9, runtest.Quiet)), want: regression},
 		{
 			name:   "significantly slower, but possibly within the limit",
-			before: good, after: oneLoad([]float64{930, 995, 940, 995, 955, 975}), want: inconclusive,
+			before: good, after: runtest.OneLoad([]float64{930, 995, 940, 995, 955, 975}), want: inconclusive,
 		},
-		{name: "10% faster", before: good, after: oneLoad(scaled(1.1, quiet)), want: passed},
-		{name: "10% slower, within the limit", before: good, after: oneLoad(scaled(0.9, quiet)), limit: 0.2, want: passed},
-		{name: "shared noise", before: oneLoad(noisy), after: oneLoad(noisy), want: passed},
-		{name: "independent noise", before: oneLoad(noisy), after: oneLoad(otherNoise), want: inconclusive},
-		{name: "too few repetitions", before: oneLoad(quiet[:3]), after: good, want: inconclusive},
+		{name: "10% faster", before: good, after: runtest.OneLoad(runtest.Scaled(1.1, runtest.Quiet)), want: passed},
+		{name: "10% slower, within the limit", before: good, after: runtest.OneLoad(runtest.Scaled(0.9, runtest.Quiet)), limit: 0.2, want: passed},
+		{name: "shared noise", before: runtest.OneLoad(runtest.Noisy), after: runtest.OneLoad(runtest.Noisy), want: passed},
+		{name: "independent noise", before: runtest.OneLoad(runtest.Noisy), after: runtest.OneLoad(otherNoise), want: inconclusive},
+		{name: "too few repetitions", before: runtest.OneLoad(runtest.Quiet[:3]), after: good, want: inconclusive},
 		{name: "no longer works", before: good, after: broken, want: regression},
 		{name: "works now", before: broken, after: good, want: "passed not compared"},
 		{name: "never worked", before: broken, after: broken, want: "inconclusive not compared"},
@@ -90,7 +87,7 @@ func TestEvaluateGate(t *testing.T) {
 		{name: "a stall in the last trial", before: good, after: stallsOnce, want: inconclusive},
 		{name: "a stall in the baseline", before: stallsOnce, after: good, want: passed},
 		{name: "two failed trials", before: good, after: failsTwice, want: inconclusive},
-		{name: "slower, with two failed trials", before: oneLoad(scaled(2, quiet)), after: failsTwice, want: regression},
+		{name: "slower, with two failed trials", before: runtest.OneLoad(runtest.Scaled(2, runtest.Quiet)), after: failsTwice, want: regression},
 		{
 			name:   "failed trials on both sides",
 			before: withOutcome(results.OutcomeFailed, 1, 2), after: withOutcome(results.OutcomeFailed, 1, 2), want: passed,
@@ -103,17 +100,17 @@ func TestEvaluateGate(t *testing.T) {
 		{name: "the same error rate", before: withErrors, after: withErrors, want: passed},
 		{
 			name:   "one of two loads is slower",
-			before: twoLoads(quiet, noisy), after: twoLoads(scaled(0.9, quiet), otherNoise),
+			before: runtest.TwoLoads(runtest.Quiet, runtest.Noisy), after: runtest.TwoLoads(runtest.Scaled(0.9, runtest.Quiet), otherNoise),
 			want: "regression inconclusive inconclusive regression",
 		},
 		{ // Each load is too noisy on its own, and a precise average says nothing about a single load.
 			name:   "only the average passes",
-			before: twoLoads(quiet, quiet),
-			after:  twoLoads(slices.Repeat([]float64{1100, 900}, 3), slices.Repeat([]float64{900, 1100}, 3)),
+			before: runtest.TwoLoads(runtest.Quiet, runtest.Quiet),
+			after:  runtest.TwoLoads(slices.Repeat([]float64{1100, 900}, 3), slices.Repeat([]float64{900, 1100}, 3)),
 			want:   "inconclusive inconclusive passed inconclusive",
 		},
 	} {
-		g := gate(twoBuilds(tt.before, tt.after), cmp.Or(tt.limit, 0.05))
+		g := evaluate(runtest.TwoBuilds(tt.before, tt.after), cmp.Or(tt.limit, 0.05))
 		var statuses []string
 		for _, row := range g.Rows {
 			statuses = append(statuses, string(row.Gate))
@@ -131,63 +128,63 @@ func TestGateViolations(t *testing.T) {
 		"v01-new": analysis.GateRegression,
 	} {
 		for _, kind := range []string{results.TrialMeasured, results.TrialProfile} {
-			run := twoBuilds(oneLoad(quiet), oneLoad(quiet))
+			run := runtest.TwoBuilds(runtest.OneLoad(runtest.Quiet), runtest.OneLoad(runtest.Quiet))
 			run.Trials = append(run.Trials, results.Trial{Variant: id, Kind: kind, Repetition: 7, Violations: lostWrite})
-			g := gate(run, 0.05)
+			g := evaluate(run, 0.05)
 			assert.Equal(t, want, g.Status, "%s trial of %s", kind, id)
 			assert.Equal(t, analysis.GatePassed, g.Rows[0].Gate, "%s trial of %s", kind, id)
 
 			run.Trials = append(run.Trials, results.Trial{Variant: "v01-old", Violations: lostWrite})
-			assert.Equal(t, analysis.GatePassed, gate(run, 0.05).Status, "both builds have violations")
+			assert.Equal(t, analysis.GatePassed, evaluate(run, 0.05).Status, "both builds have violations")
 		}
 	}
 }
 
 // A violation of the old build under one load does not excuse the new build under another.
 func TestGateViolationsByLoad(t *testing.T) {
-	run := twoBuilds(twoLoads(quiet, quiet), twoLoads(quiet, quiet))
+	run := runtest.TwoBuilds(runtest.TwoLoads(runtest.Quiet, runtest.Quiet), runtest.TwoLoads(runtest.Quiet, runtest.Quiet))
 	for _, id := range []string{"v01-old", "v02-new"} {
 		run.Trials = append(run.Trials, results.Trial{Variant: id, Violations: []string{"key 7 is missing"}})
 	}
-	assert.Equal(t, analysis.GateRegression, gate(run, 0.05).Status)
+	assert.Equal(t, analysis.GateRegression, evaluate(run, 0.05).Status)
 }
 
 func TestGateCorrectsForMultipleComparisons(t *testing.T) {
-	single := gate(twoBuilds(oneLoad(quiet), oneLoad(quiet)), 0.05)
+	single := evaluate(runtest.TwoBuilds(runtest.OneLoad(runtest.Quiet), runtest.OneLoad(runtest.Quiet)), 0.05)
 	assert.Equal(t, 0.95, single.Rows[0].Ratio.Confidence)
 
-	loads := throughputs{}
+	loads := runtest.Throughputs{}
 	for i := range 20 {
-		loads[fmt.Sprintf("clients=%d", i)] = quiet
+		loads[fmt.Sprintf("clients=%d", i)] = runtest.Quiet
 	}
-	many := gate(twoBuilds(runOf(loads), runOf(loads)), 0.05)
+	many := evaluate(runtest.TwoBuilds(runtest.Of(loads), runtest.Of(loads)), 0.05)
 	assert.Len(t, many.Rows, 21)
 	assert.GreaterOrEqual(t, many.Rows[0].Ratio.Confidence, 0.997)
 }
 
 // Slow starts count against the build that has them, whether higher or lower values are better.
 func TestGateSlowStarts(t *testing.T) {
-	steady := slices.Repeat(quiet, 20)
+	steady := slices.Repeat(runtest.Quiet, 20)
 	sometimesSlow := slices.Clone(steady)
 	for i := 0; i < len(steady); i += 10 {
 		sometimesSlow[i] /= 2
 	}
 	for _, metric := range []string{"ops/s", "p99-latency-ns"} {
-		evaluate := func(before, after *results.Run) *analysis.GateResult {
-			run := twoBuilds(before, after)
+		compare := func(before, after *results.Run) *gate.Result {
+			run := runtest.TwoBuilds(before, after)
 			run.Experiment.Metric = metric
-			return gate(run, 0.02)
+			return evaluate(run, 0.02)
 		}
-		g := evaluate(oneLoad(steady), oneLoad(sometimesSlow))
+		g := compare(runtest.OneLoad(steady), runtest.OneLoad(sometimesSlow))
 		assert.Equal(t, analysis.GateRegression, g.Status, metric)
 		assert.Equal(t, &analysis.Problem{
 			Kind:       analysis.ProblemSlowStarts,
 			SlowStarts: stats.OutlierCounts{Variant: 12, Baseline: 0, Repetitions: 120},
 		}, g.Rows[0].Problem, metric)
 
-		assert.Equal(t, analysis.GatePassed, evaluate(oneLoad(sometimesSlow), oneLoad(steady)).Status, metric)
+		assert.Equal(t, analysis.GatePassed, compare(runtest.OneLoad(sometimesSlow), runtest.OneLoad(steady)).Status, metric)
 
-		g = evaluate(twoLoads(steady, sometimesSlow), twoLoads(sometimesSlow, steady))
+		g = compare(runtest.TwoLoads(steady, sometimesSlow), runtest.TwoLoads(sometimesSlow, steady))
 		assert.Equal(t, analysis.GateRegression, g.Status, "%s: slow starts under two loads must not cancel out", metric)
 	}
 }
@@ -201,9 +198,9 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 	exactly := func(seconds int64) downtime { return downtime{seconds: seconds} }
 	atLeast := func(seconds int64) downtime { return downtime{seconds: seconds, censored: true} }
 	runWith := func(d downtime) *results.Run {
-		run := oneLoad(slices.Repeat([]float64{1000}, 40))
+		run := runtest.OneLoad(slices.Repeat([]float64{1000}, 40))
 		run.Experiment.Metric = results.MetricDowntime
-		for _, trial := range trialsOf(run, "") {
+		for _, trial := range runtest.TrialsOf(run, "") {
 			trial.DowntimeNs = d.seconds*1e9 + int64(trial.Repetition)
 			if d.censored {
 				trial.CensoredMetrics = []string{results.MetricDowntime}
@@ -220,15 +217,15 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 		"a bound that is already worse": {before: exactly(1), after: atLeast(33), want: analysis.GateRegression},
 		"worse than a bound":            {before: atLeast(5), after: exactly(20), want: analysis.GateInconclusive},
 	} {
-		run := twoBuilds(runWith(tt.before), runWith(tt.after))
-		result := firstResult(t, run)
+		run := runtest.TwoBuilds(runWith(tt.before), runWith(tt.after))
+		result := studytest.FirstResult(t, run)
 		assert.Equal(t, analysis.Inconclusive, result.Kind, name)
 		assert.Contains(t, result.Conclusion, "at least", name)
 		assert.Zero(t, result.Comparisons[0].Ratio, name)
 
-		g := gate(run, 0.05)
+		g := evaluate(run, 0.05)
 		assert.Equal(t, tt.want, g.Status, name)
-		assert.Contains(t, describe(t, run).Conclusion, "at least", name)
+		assert.Contains(t, studytest.Describe(t, run).Conclusion, "at least", name)
 		assert.False(t, g.NeedsRepetitions(), name)
 	}
 }
@@ -237,8 +234,8 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 // throughput relative to the old one under each load, and noise is a trial's standard deviation.
 func simulateGate(seed uint64, speeds []float64, noise float64) (status analysis.GateStatus, repetitions int) {
 	random := rand.New(rand.NewPCG(seed, 1))
-	before := throughputs{}
-	after := throughputs{}
+	before := runtest.Throughputs{}
+	after := runtest.Throughputs{}
 	for _, interim := range stats.InterimAnalyses(140) {
 		for i, speed := range speeds {
 			load := fmt.Sprintf("clients=%d", i+1)
@@ -247,10 +244,10 @@ func simulateGate(seed uint64, speeds []float64, noise float64) (status analysis
 				after[load] = append(after[load], 1e4*speed*math.Exp(noise*random.NormFloat64()))
 			}
 		}
-		run := twoBuilds(runOf(before), runOf(after))
+		run := runtest.TwoBuilds(runtest.Of(before), runtest.Of(after))
 		run.Experiment.Repetitions = interim.Repetitions
 		run.Experiment.Confidence = interim.Confidence
-		g := gate(run, 0.02)
+		g := evaluate(run, 0.02)
 		status = g.Status
 		repetitions = interim.Repetitions
 		if !g.NeedsRepetitions() {
@@ -263,7 +260,7 @@ func simulateGate(seed uint64, speeds []float64, noise float64) (status analysis
 // With the seven loads of the quick experiment, gains under six loads don't hide a loss under the
 // seventh, and identical builds don't fail. Set RAFTLAB_GATES=200 to log precise error rates.
 func TestGateWithSevenLoads(t *testing.T) {
-	runs := simulations("RAFTLAB_GATES", 4)
+	runs := runtest.Simulations("RAFTLAB_GATES", 4)
 	for _, tt := range []struct {
 		first, others float64 // the new build's speed under the first load and under the others
 		noise         float64
@@ -291,4 +288,23 @@ func TestGateWithSevenLoads(t *testing.T) {
 			assert.GreaterOrEqual(t, counts[analysis.GatePassed], runs*9/10, "identical builds with noise %v", tt.noise)
 		}
 	}
+}
+
+// evaluate turns a run into a regression gate and evaluates it.
+func evaluate(run *results.Run, maxRegression float64) *gate.Result {
+	run.Experiment.MaxRegression = maxRegression
+	return gate.Evaluate(run)
+}
+
+func TestGateChecksEachSizeClass(t *testing.T) {
+	result := evaluate(runtest.WithSizes(results.MetricThroughput), 0.05)
+	statuses := map[string]analysis.GateStatus{}
+	for _, row := range result.Rows {
+		statuses[row.Metric] = row.Gate
+	}
+	assert.Equal(t, map[string]analysis.GateStatus{
+		results.MetricThroughput: analysis.GatePassed,
+		"small-mean-latency-ns":  analysis.GateRegression,
+		"large-mean-latency-ns":  analysis.GatePassed,
+	}, statuses)
 }

@@ -1,4 +1,4 @@
-package analysis_test
+package slo_test
 
 import (
 	"cmp"
@@ -13,92 +13,27 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/slo"
+	"raftlab/bench/internal/study/studytest"
 )
 
-const (
-	defaultCapacity = 500  // of a queueServer, in ops/s
-	meanStallS      = 0.08 // by how much a stall exceeds queueServer.minStall on average
-)
-
-// queueServer simulates a queue with a single server. The zero value is an M/M/1 queue.
-type queueServer struct {
-	capacity float64 // in ops/s, or 0 for defaultCapacity
-
-	// The server stalls at random times, whatever its load.
-	stallsPerS float64
-	minStall   time.Duration
-
-	// If meanPause is set, half of the server's work consists of pauses that its operations cause,
-	// like those of a garbage collector.
-	meanPause time.Duration
-}
-
-// serviceTime draws the time that the server spends on one operation, in seconds.
-func (s *queueServer) serviceTime(random *rand.Rand) float64 {
-	mean := 1 / cmp.Or(s.capacity, defaultCapacity)
-	if s.meanPause == 0 {
-		return random.ExpFloat64() * mean
-	}
-	seconds := random.ExpFloat64() * mean / 2
-	if pause := s.meanPause.Seconds(); random.Float64() < mean/2/pause {
-		seconds += random.ExpFloat64() * pause
-	}
-	return seconds
-}
-
-// simulate returns the latencies in a measurement window, in seconds. The warm-up before the window
-// starts with an empty queue. A rate of 0 means a closed loop.
-func (s *queueServer) simulate(random *rand.Rand, rate float64, warmup, window time.Duration) []float64 {
-	var latencies []float64
-	arrival := -warmup.Seconds()
-	idleAt := arrival
-	nextStall := arrival + random.ExpFloat64()/s.stallsPerS
-	for arrival < window.Seconds() {
-		idleAt = max(idleAt, arrival)
-		for idleAt > nextStall {
-			idleAt = max(idleAt, nextStall+s.minStall.Seconds()+meanStallS*random.ExpFloat64())
-			nextStall = idleAt + random.ExpFloat64()/s.stallsPerS
-		}
-		idleAt += s.serviceTime(random)
-		if arrival >= 0 {
-			latencies = append(latencies, idleAt-arrival)
-		}
-		if rate == 0 {
-			arrival = idleAt
-		} else {
-			arrival += random.ExpFloat64() / rate
-		}
-	}
-	return latencies
-}
-
-// summarizeLatencies returns the percentiles of sorted latencies, which are in seconds.
-func summarizeLatencies(sorted []float64) results.Latency {
-	at := func(quantile float64) int64 {
-		return int64(1e9 * sorted[min(int(quantile*float64(len(sorted))), len(sorted)-1)])
-	}
-	return results.Latency{
-		Count: uint64(len(sorted)), P50Ns: at(0.5), P90Ns: at(0.9), P99Ns: at(0.99), P999Ns: at(0.999), MaxNs: at(1),
-	}
-}
-
-// search runs a whole rate search against the server. If generatorLags is set, every open-loop
+// searchQueue runs a whole rate search against the server. If generatorLags is set, every open-loop
 // trial misses the SLO because the load generator falls behind.
-func (s *queueServer) search(t *testing.T, limit time.Duration, seed uint64, generatorLags bool) *results.Run {
+func searchQueue(t *testing.T, s *runtest.Queue, limit time.Duration, seed uint64, generatorLags bool) *results.Run {
 	t.Helper()
-	slo, err := results.ParseSLO("p99<" + limit.String())
+	objective, err := results.ParseSLO("p99<" + limit.String())
 	require.NoError(t, err)
-	warmup, window := slo.TrialDurations(300*time.Millisecond, results.MinSearchWindow)
-	run := oneLoad(nil)
-	run.SLO = slo
+	warmup, window := objective.TrialDurations(300*time.Millisecond, results.MinSearchWindow)
+	run := runtest.OneLoad(nil)
+	run.SLO = objective
 	run.Experiment.DurationS = window.Seconds()
 
 	random := rand.New(rand.NewPCG(seed, 1))
-	search := analysis.NewRateSearch(slo, &run.Variants[0])
+	search := slo.NewRateSearch(objective, &run.Variants[0])
 	for rate, ok := search.Next(); ok; rate, ok = search.Next() {
-		latencies := s.simulate(random, rate, warmup, window)
+		latencies := s.Simulate(random, rate, warmup, window)
 		slices.Sort(latencies)
 		trial := results.Trial{
 			Variant:    "v01",
@@ -108,9 +43,9 @@ func (s *queueServer) search(t *testing.T, limit time.Duration, seed uint64, gen
 			WindowS:    window.Seconds(),
 			Operations: uint64(len(latencies)),
 			OpsPerS:    float64(len(latencies)) / window.Seconds(),
-			Response:   overall(summarizeLatencies(latencies)),
+			Response:   runtest.Overall(runtest.Percentiles(latencies)),
 		}
-		for _, limit := range slo.Limits() {
+		for _, limit := range objective.Limits() {
 			overLimit := len(latencies)
 			if !generatorLags {
 				overLimit -= sort.SearchFloat64s(latencies, limit.Seconds())
@@ -120,17 +55,17 @@ func (s *queueServer) search(t *testing.T, limit time.Duration, seed uint64, gen
 		if generatorLags && rate > 0 {
 			trial.Outcome = results.OutcomeLate
 			trial.Service = trial.Response
-			trial.Response = overall(results.Latency{P99Ns: results.FailedLatencyNs})
+			trial.Response = runtest.Overall(results.Latency{P99Ns: results.FailedLatencyNs})
 		}
 		if rate > 0 {
-			met, err := slo.Met(&trial)
+			met, err := objective.Met(&trial)
 			require.NoError(t, err)
 			trial.Met = &met
 		}
 		search.Observe(&trial)
 		run.Trials = append(run.Trials, trial)
 	}
-	slo.Rates = []results.SearchResult{search.Result()}
+	objective.Rates = []results.SearchResult{search.Result()}
 	return run
 }
 
@@ -138,7 +73,7 @@ func (s *queueServer) search(t *testing.T, limit time.Duration, seed uint64, gen
 // follow from queueing theory or, with stalls, from simulating several days. Set
 // RAFTLAB_SEARCHES=200 to log the coverage.
 func TestRateSearchCoverage(t *testing.T) {
-	searches := simulations("RAFTLAB_SEARCHES", 2)
+	searches := runtest.Simulations("RAFTLAB_SEARCHES", 2)
 	for _, tt := range []struct {
 		limit       time.Duration
 		stalled     float64 // the fraction of operations that stalls delay at a low rate
@@ -161,11 +96,11 @@ func TestRateSearchCoverage(t *testing.T) {
 		var widths []float64
 		outcomes := map[results.SearchOutcome]int{}
 		for seed := range searches {
-			server := queueServer{stallsPerS: tt.stalled / meanStallS, minStall: tt.limit}
+			server := runtest.Queue{StallsPerS: tt.stalled / runtest.MeanStallS, MinStall: tt.limit}
 			if tt.pause > 0 {
-				server = queueServer{capacity: 20_000, meanPause: tt.pause}
+				server = runtest.Queue{Capacity: 20_000, MeanPause: tt.pause}
 			}
-			run := server.search(t, tt.limit, uint64(seed), false)
+			run := searchQueue(t, &server, tt.limit, uint64(seed), false)
 			found := run.SLO.Rates[0]
 			inInterval := found.Rate.Lo <= tt.truth && tt.truth <= found.Rate.Hi
 			if inInterval || tt.truth == 0 && found.Outcome != results.SearchFound {
@@ -174,7 +109,7 @@ func TestRateSearchCoverage(t *testing.T) {
 			outcomes[found.Outcome]++
 			trials += len(run.Trials)
 			widths = append(widths, found.Rate.Hi/found.Rate.Lo-1)
-			assert.LessOrEqual(t, found.Rate.Center, cmp.Or(server.capacity, defaultCapacity))
+			assert.LessOrEqual(t, found.Rate.Center, cmp.Or(server.Capacity, runtest.DefaultCapacity))
 		}
 		slices.Sort(widths)
 		name := fmt.Sprintf("p99<%v, %v stalled, pauses of %v", tt.limit, tt.stalled, tt.pause)
@@ -193,14 +128,14 @@ func searchCurve(
 ) (run *results.Run, rates []float64) {
 	t.Helper()
 	const capacity, windowS = 52_000, 6
-	slo, err := results.ParseSLO("p99<10ms")
+	objective, err := results.ParseSLO("p99<10ms")
 	require.NoError(t, err)
 
-	run = oneLoad(nil)
-	run.SLO = slo
+	run = runtest.OneLoad(nil)
+	run.SLO = objective
 	run.Experiment.DurationS = windowS
 
-	search := analysis.NewRateSearch(slo, &run.Variants[0])
+	search := slo.NewRateSearch(objective, &run.Variants[0])
 	for rate, ok := search.Next(); ok; rate, ok = search.Next() {
 		opsPerS := cmp.Or(rate, capacity)
 		operations := uint64(windowS * opsPerS)
@@ -209,16 +144,16 @@ func searchCurve(
 			Rate: rate, WindowS: windowS, Operations: operations, OpsPerS: opsPerS,
 		}
 		latency := results.Latency{Count: operations, P99Ns: int64(time.Millisecond)}
-		for _, limit := range slo.Limits() {
+		for _, limit := range objective.Limits() {
 			fraction := min(1, slowFraction(opsPerS, limit))
 			trial.OverLimit = append(trial.OverLimit, uint64(float64(operations)*fraction))
-			if fraction > slo.ErrorBudget() {
+			if fraction > objective.ErrorBudget() {
 				latency.P99Ns = int64(limit + time.Millisecond)
 			}
 		}
-		trial.Response = overall(latency)
+		trial.Response = runtest.Overall(latency)
 		if rate > 0 {
-			met, err := slo.Met(&trial)
+			met, err := objective.Met(&trial)
 			require.NoError(t, err)
 			trial.Met = &met
 			rates = append(rates, rate)
@@ -229,7 +164,7 @@ func searchCurve(
 		search.Observe(&trial)
 		run.Trials = append(run.Trials, trial)
 	}
-	slo.Rates = []results.SearchResult{search.Result()}
+	objective.Rates = []results.SearchResult{search.Result()}
 	return run, rates
 }
 
@@ -261,7 +196,7 @@ func TestRateSearchTriesLowRates(t *testing.T) {
 		assert.Less(t, slices.Min(rates), float64(curveRate))
 		rate := run.SLO.Rates[0].Rate
 		assert.IsIncreasing(t, []float64{rate.Lo, curveRate, rate.Hi})
-		assert.Regexp(t, tt.want, describe(t, run).Conclusion)
+		assert.Regexp(t, tt.want, studytest.Describe(t, run).Conclusion)
 	}
 }
 
@@ -292,9 +227,9 @@ func TestRateSearchWithDisturbedMachine(t *testing.T) {
 		}
 		return gradualCurve(rate, limit)
 	}, func(*results.Trial) { trials++ })
-	assert.Equal(t, results.SearchInconclusive, run.SearchOutcome())
+	assert.Equal(t, results.SearchInconclusive, run.SLO.Rates[0].Outcome)
 	assert.Regexp(t, `the trials disagree\. The SLO was met in \d+ of 32 trials, .* the machine stalls\.`,
-		describe(t, run).Conclusion)
+		studytest.Describe(t, run).Conclusion)
 }
 
 // Whatever the estimate is, a search reports no rate unless a trial has met the SLO.
@@ -304,7 +239,7 @@ func TestRateSearchConfirmsRate(t *testing.T) {
 			t.Downgrade(results.OutcomeFailed, "a few operations had no response")
 		}
 	})
-	assert.Equal(t, results.SearchInconclusive, run.SearchOutcome())
+	assert.Equal(t, results.SearchInconclusive, run.SLO.Rates[0].Outcome)
 }
 
 // Misses that are due to the load generator's lag are never blamed on the store. A rate that was
@@ -327,17 +262,17 @@ func TestRateSearchWithLag(t *testing.T) {
 			if t.Rate > 0 {
 				t.Outcome = tt.outcome
 				t.LagFraction = 0.3
-				t.Service = overall(results.Latency{P99Ns: int64(time.Millisecond)})
+				t.Service = runtest.Overall(results.Latency{P99Ns: int64(time.Millisecond)})
 			}
 		})
-		assert.Regexp(t, tt.want, describe(t, run).Conclusion)
+		assert.Regexp(t, tt.want, studytest.Describe(t, run).Conclusion)
 	}
 }
 
 // Each outcome of a search has a conclusion that gives the evidence.
 func TestRateSearchConclusions(t *testing.T) {
 	for _, tt := range []struct {
-		server        queueServer
+		server        runtest.Queue
 		limit         time.Duration
 		generatorLags bool
 		outcome       results.SearchOutcome
@@ -350,13 +285,13 @@ func TestRateSearchConclusions(t *testing.T) {
 				`at 2.* ops/s, [5-7].% of operations exceeded the limit \(max `,
 		},
 		{
-			server:  queueServer{stallsPerS: 1, minStall: 20 * time.Millisecond},
+			server:  runtest.Queue{StallsPerS: 1, MinStall: 20 * time.Millisecond},
 			limit:   20 * time.Millisecond,
 			outcome: results.SearchMissed,
 			want:    `\(max .* ms\), which suggests that the disk or the machine stalls\..* Throughput at the SLO p99<[1-9]00ms`,
 		},
 		{
-			server:  queueServer{stallsPerS: 0.13, minStall: 50 * time.Millisecond},
+			server:  runtest.Queue{StallsPerS: 0.13, MinStall: 50 * time.Millisecond},
 			limit:   50 * time.Millisecond,
 			outcome: results.SearchInconclusive,
 			want:    `^Inconclusive for the SLO p99<50ms: .* Run longer trials with --duration 24s\.$`,
@@ -373,22 +308,22 @@ func TestRateSearchConclusions(t *testing.T) {
 			want:          `^Inconclusive for the SLO p99<50ms: the load generator fell behind in `,
 		},
 	} {
-		run := tt.server.search(t, tt.limit, 1, tt.generatorLags)
-		assert.Equal(t, tt.outcome, run.SearchOutcome(), "p99<%v: %+v", tt.limit, run.SLO.Rates)
-		assert.Regexp(t, tt.want, describe(t, run).Conclusion)
+		run := searchQueue(t, &tt.server, tt.limit, 1, tt.generatorLags)
+		assert.Equal(t, tt.outcome, run.SLO.Rates[0].Outcome, "p99<%v: %+v", tt.limit, run.SLO.Rates)
+		assert.Regexp(t, tt.want, studytest.Describe(t, run).Conclusion)
 		if tt.outcome == results.SearchInconclusive && !tt.generatorLags {
 			run.Complete = false
-			assert.Regexp(t, `^Inconclusive .* Let the search finish\.$`, describe(t, run).Conclusion)
+			assert.Regexp(t, `^Inconclusive .* Let the search finish\.$`, studytest.Describe(t, run).Conclusion)
 		}
 	}
 }
 
 // A search gives up on a variant that does not start or completes no operations.
 func TestRateSearchGivesUp(t *testing.T) {
-	run := oneLoad(nil)
+	run := runtest.OneLoad(nil)
 	run.SLO = &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6, MaxTrials: 20, Precision: 0.05}
-	search := analysis.NewRateSearch(run.SLO, &run.Variants[0])
-	for range analysis.MaxUnusableTrials {
+	search := slo.NewRateSearch(run.SLO, &run.Variants[0])
+	for range slo.MaxUnusableTrials {
 		rate, ok := search.Next()
 		require.True(t, ok)
 		require.Zero(t, rate, "the closed loop comes first")
@@ -398,26 +333,24 @@ func TestRateSearchGivesUp(t *testing.T) {
 	assert.False(t, ok)
 
 	run.SLO.Rates = []results.SearchResult{search.Result()}
-	assert.Equal(t, "No rate could be tested against the SLO p99<10ms: message too large.", describe(t, run).Conclusion)
-	run.SLO.Rates = []results.SearchResult{{Outcome: results.SearchMissed}, search.Result()}
-	assert.Equal(t, results.SearchFailed, run.SearchOutcome())
+	assert.Equal(t, "No rate could be tested against the SLO p99<10ms: message too large.", studytest.Describe(t, run).Conclusion)
 }
 
 func TestSLOMet(t *testing.T) {
-	slo := &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6}
+	objective := &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6}
 	trial := func(outcome results.Outcome, problem string, responseP99, serviceP99 int64) *results.Trial {
 		return &results.Trial{
 			WindowS:    2,
 			Outcome:    outcome,
 			Problem:    problem,
 			Operations: 10000,
-			Response:   overall(results.Latency{P99Ns: responseP99}),
-			Service:    overall(results.Latency{P99Ns: serviceP99}),
+			Response:   runtest.Overall(results.Latency{P99Ns: responseP99}),
+			Service:    runtest.Overall(results.Latency{P99Ns: serviceP99}),
 		}
 	}
 	withErrors := func(outcome results.Outcome, failed int) *results.Trial {
 		t := trial(outcome, "", 0, 0)
-		setErrors(t, 10000-failed, failed)
+		runtest.SetErrors(t, 10000-failed, failed)
 		return t
 	}
 	lostWrite := trial(results.OutcomeOK, "", 9e6, 8e6)
@@ -444,12 +377,12 @@ func TestSLOMet(t *testing.T) {
 		"lost writes": {trial: lostWrite, want: "acknowledged writes were lost"},
 	} {
 		got := "missed"
-		switch met, err := slo.Met(tt.trial); {
+		switch met, err := objective.Met(tt.trial); {
 		case err != nil:
 			got = err.Error()
 		case met:
 			got = "met"
-		case slo.MissedDueToLag(tt.trial):
+		case objective.MissedDueToLag(tt.trial):
 			got = "missed due to lag"
 		}
 		assert.Equal(t, tt.want, got, name)
@@ -476,7 +409,7 @@ func TestRepresentativeTrial(t *testing.T) {
 			})
 		}
 		search := &results.SearchResult{Variant: "v01", Outcome: tt.outcome}
-		assert.Equal(t, tt.want, analysis.RepresentativeTrial(run, search).Rate, "met at %v", tt.met)
+		assert.Equal(t, tt.want, slo.RepresentativeTrial(run, search).Rate, "met at %v", tt.met)
 	}
 }
 
@@ -495,12 +428,12 @@ func TestRateSearchChoosesClients(t *testing.T) {
 		"fails above 16":          {throughput: map[int]float64{16: 16e3}, clients: 16, clientBound: true},
 		"already above the limit": {throughput: map[int]float64{16: 100}, clients: 16},
 	} {
-		slo, err := results.ParseSLO("p99<100ms")
+		objective, err := results.ParseSLO("p99<100ms")
 		require.NoError(t, err)
-		search := analysis.NewRateSearch(slo, &results.Variant{ID: "v01"})
+		search := slo.NewRateSearch(objective, &results.Variant{ID: "v01"})
 		search.AllowClients(16, 1024)
 		for rate, ok := search.Next(); ok && rate == 0; rate, ok = search.Next() {
-			trial := newTrial("v01", 1, tt.throughput[search.Clients()])
+			trial := runtest.Trial("v01", 1, tt.throughput[search.Clients()])
 			trial.WindowS = 1
 			search.Observe(&trial)
 		}

@@ -1,4 +1,4 @@
-package analysis_test
+package gate_test
 
 import (
 	"fmt"
@@ -14,7 +14,9 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/gate"
 )
 
 // These tests simulate many runs to check that the error rates are what the reports claim.
@@ -63,7 +65,7 @@ func TestFalsePositiveRate(t *testing.T) {
 		}
 		var excluded, verdicts, regressions int
 		for range runs {
-			byID := throughputs{}
+			byID := runtest.Throughputs{}
 			for range repetitions {
 				a, b := drawPair()
 				c, d := drawPair()
@@ -71,10 +73,10 @@ func TestFalsePositiveRate(t *testing.T) {
 				byID["v02"] = append(byID["v02"], b)
 				byID["v03"] = append(byID["v03"], a*d/c)
 			}
-			run := newRun([]results.Variant{
-				newVariant("v01", "server-bin=a", ""),
-				newVariant("v02", "server-bin=b", "v01"),
-				withRole(results.RoleAA, newVariant("v03", "server-bin=a/arm=aa", "v01")),
+			run := runtest.New([]results.Variant{
+				runtest.Variant("v01", "server-bin=a", ""),
+				runtest.Variant("v02", "server-bin=b", "v01"),
+				runtest.WithRole(results.RoleAA, runtest.Variant("v03", "server-bin=a/arm=aa", "v01")),
 			}, byID)
 			v := analysis.Summarize(run).Variants[1]
 			if v.Ratio.Lo > 1 || v.Ratio.Hi < 1 {
@@ -83,7 +85,7 @@ func TestFalsePositiveRate(t *testing.T) {
 			if v.Verdict == stats.Better || v.Verdict == stats.Worse {
 				verdicts++
 			}
-			if gate(run, 0.001).Status == analysis.GateRegression {
+			if evaluate(run, 0.001).Status == analysis.GateRegression {
 				regressions++
 			}
 		}
@@ -100,7 +102,7 @@ func TestFalsePositiveRate(t *testing.T) {
 // most 1% of the time, and builds with one start in ten at half speed at most 5% of the time.
 func TestGateErrorRates(t *testing.T) {
 	skipIfShort(t)
-	runs := simulations("RAFTLAB_GATES", 400)
+	runs := runtest.Simulations("RAFTLAB_GATES", 400)
 	for _, tt := range []struct {
 		speed       float64 // of the new build
 		slowStarts  float64 // the fraction of its starts at half speed
@@ -130,7 +132,7 @@ func TestGateErrorRates(t *testing.T) {
 					}
 				}
 				info := results.ExperimentInfo{Confidence: interim.Confidence, MaxRegression: 0.02}
-				if g := analysis.EvaluateThroughputs(info, after, before); !g.NeedsRepetitions() {
+				if g := gate.EvaluateThroughputs(info, after, before); !g.NeedsRepetitions() {
 					return g.Status
 				}
 			}

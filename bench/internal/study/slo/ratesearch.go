@@ -1,4 +1,4 @@
-package analysis
+package slo
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"gonum.org/v1/gonum/floats"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -97,7 +98,7 @@ func (s *RateSearch) Next() (rate float64, ok bool) {
 	if 2*len(s.openLoop) >= s.slo.MaxTrials {
 		precision = wideInterval
 	}
-	if s.outcome(limit) == results.SearchFound && relativeHalfWidth(s.estimate(limit, confidence)) <= precision {
+	if s.outcome(limit) == results.SearchFound && relativeHalfWidth(s.estimate(limit, stats.Confidence)) <= precision {
 		return 0, false
 	}
 	return results.RoundRate(s.estimatorsFor(limit)[s.bottleneck(limit)].NextRate()), true
@@ -132,7 +133,7 @@ func (s *RateSearch) Result() results.SearchResult {
 		return r
 	}
 
-	r.Rate = s.estimate(0, confidence)
+	r.Rate = s.estimate(0, stats.Confidence)
 	outcome := s.outcome(0)
 	op := s.operations[s.bottleneck(0)]
 	if lowest := atLowestRates(s.openLoop); outcome != results.SearchFound && s.budgetUse(lowest, 0) > 1 {
@@ -156,7 +157,7 @@ func (s *RateSearch) Result() results.SearchResult {
 	}
 	isMet := func(limit int) bool { return s.outcome(limit) == results.SearchFound }
 	if limit := s.findRelaxedLimit(isMet); limit > 0 {
-		r.Relaxed = &results.RelaxedSLO{LimitNs: int64(s.slo.Limits()[limit]), Rate: s.estimate(limit, confidence)}
+		r.Relaxed = &results.RelaxedSLO{LimitNs: int64(s.slo.Limits()[limit]), Rate: s.estimate(limit, stats.Confidence)}
 	}
 	return r
 }
@@ -190,7 +191,7 @@ func (s *RateSearch) observeMoreClients(t *results.Trial, usable bool) {
 	s.previousClients = 0
 
 	gain := t.OpsPerS/s.result.ClosedLoopOpsPerS - 1
-	moreErrors := errorRate(t) > errorRate(s.closedLoop)+maxExtraErrorRate
+	moreErrors := errorRate(t) > errorRate(s.closedLoop)+analysis.MaxExtraErrorRate
 	if !usable || gain < -minClientEffect || moreErrors {
 		s.result.Clients = previous
 		s.result.ClientBound = !usable // nothing has shown that the store is the limit
@@ -227,7 +228,7 @@ func (s *RateSearch) estimatorsFor(limit int) []*stats.RateEstimator {
 func (s *RateSearch) bottleneck(limit int) int {
 	var rates []float64
 	for _, estimator := range s.estimatorsFor(limit) {
-		rates = append(rates, estimator.Estimate(confidence).Center)
+		rates = append(rates, estimator.Estimate(stats.Confidence).Center)
 	}
 	return floats.MinIdx(rates)
 }
@@ -257,7 +258,7 @@ func (s *RateSearch) outcome(limit int) results.SearchOutcome {
 	if len(s.openLoop) == 0 {
 		return results.SearchInconclusive
 	}
-	switch lowerBound := s.estimate(limit, confidence).Lo; {
+	switch lowerBound := s.estimate(limit, stats.Confidence).Lo; {
 	case s.isEstimateBelowRange(limit) && s.wasMissedAtMinRate(limit):
 		return results.SearchMissed
 	case lowerBound >= s.minRate() && s.wasMetNear(lowerBound, limit): // however wide the interval is
@@ -269,7 +270,7 @@ func (s *RateSearch) outcome(limit int) results.SearchOutcome {
 // isEstimateBelowRange reports whether the one-sided upper bound of the rate for a limit is below
 // every rate that the search tries.
 func (s *RateSearch) isEstimateBelowRange(limit int) bool {
-	return s.estimate(limit, 2*confidence-1).Hi < s.minRate()
+	return s.estimate(limit, 2*stats.Confidence-1).Hi < s.minRate()
 }
 
 // wasMissedAtMinRate reports whether enough trials ran at about the lowest rate of the search, and

@@ -1,4 +1,4 @@
-package report
+package gate
 
 import (
 	"testing"
@@ -51,15 +51,10 @@ func TestGateProblems(t *testing.T) {
 			getVerdict: "baseline failed",
 		},
 	} {
-		g := &analysis.GateResult{Status: tt.status, MaxRegression: 0.05, Incomplete: true, Rows: []analysis.Comparison{
+		g := &Result{Status: tt.status, MaxRegression: 0.05, Incomplete: true, Rows: []analysis.Comparison{
 			{Load: "op=get", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.get},
 			{Load: "op=put", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.put},
 		}}
 		assert.Equal(t, tt.conclusion, FormatGate(g))
-
-		r := &Report{Summary: analysis.Summary{Gate: g, Loads: g.Rows}}
-		table := r.loadsTable()
-		assert.Equal(t, tt.notes, table.Notes, tt.conclusion)
-		assert.Equal(t, tt.getVerdict, table.Rows[0][5], tt.conclusion)
 	}
 }

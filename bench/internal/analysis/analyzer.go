@@ -1,0 +1,134 @@
+package analysis
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// Analyzer holds the samples of a run, and compares its variants. It is not safe for concurrent use.
+type Analyzer struct {
+	// Run is the analyzed run, which may be incomplete. The Analyzer does not modify it.
+	Run *results.Run
+	// Confidence is the level at which the comparisons of a [Result] hold simultaneously. It is
+	// [stats.Confidence] unless a study raises it, for example to account for repeated testing.
+	Confidence float64
+
+	groups  *grouping
+	samples map[string]*Samples // by variant ID
+}
+
+// New collects the samples of a run.
+func New(run *results.Run) *Analyzer {
+	a := &Analyzer{Run: run, Confidence: confidence, groups: newGrouping(run), samples: map[string]*Samples{}}
+	failed := run.FailedVariants()
+	for i := range run.Variants {
+		v := &run.Variants[i]
+		a.samples[v.ID] = newSamples(run, v, failed)
+		a.samples[v.ID].Name = a.groups.nameOf(v)
+	}
+	for _, v := range a.samples {
+		a.addEchoFraction(v)
+		a.addTCPFraction(v)
+	}
+	return a
+}
+
+// Summarize is the default analysis of a run, which chooses the best variant of each group.
+func Summarize(run *results.Run) Summary {
+	a := New(run)
+	return a.SummarizeBy(a.Choose)
+}
+
+// SummarizeBy is like [Summarize], but leaves the conclusions to judge; see [Analyzer.Results].
+func (a *Analyzer) SummarizeBy(judge func(*Result)) Summary {
+	summary := a.NewSummary(a.Results(judge))
+	summary.Loads = a.compareAcrossLoads(summary.Results)
+	summary.Curves = a.findCurves()
+	return summary
+}
+
+// NewSummary returns a summary with the given results, and with what every run has: the metrics of
+// its variants, its profiles and its warnings.
+func (a *Analyzer) NewSummary(all []Result) Summary {
+	summary := Summary{Results: all}
+	for i := range a.Run.Variants {
+		summary.Variants = append(summary.Variants, a.summarizeVariant(&a.Run.Variants[i], all))
+	}
+	summary.Profiles = summarizeProfiles(a.Run, &summary)
+	summary.Warnings = collectWarnings(a.Run, summary.Variants)
+	return summary
+}
+
+// Samples returns the samples of the variant with the given ID, or nil if the run has no such variant.
+func (a *Analyzer) Samples(id string) *Samples { return a.samples[id] }
+
+// Companion returns the variant with the given role that was measured alongside a baseline, such
+// as its A/A control. It returns nil if there is none.
+func (a *Analyzer) Companion(baselineID, role string) *Samples {
+	for _, v := range a.samples {
+		if v.Variant.Role == role && v.Variant.BaselineID == baselineID {
+			return v
+		}
+	}
+	return nil
+}
+
+// addEchoFraction records a variant's throughput relative to the echo server under the same load.
+func (a *Analyzer) addEchoFraction(v *Samples) {
+	for _, id := range v.Variant.EchoIDs {
+		echo := a.samples[id]
+		if echo != nil && echo.Trials > 0 && echo.Variant.Params["target"] == results.TargetEcho {
+			v.values[results.MetricEchoFraction] = divide(v.values[results.MetricThroughput], echo.values[results.MetricThroughput])
+		}
+	}
+}
+
+// addTCPFraction records a variant's throughput relative to plain TCP under the same load.
+func (a *Analyzer) addTCPFraction(v *Samples) {
+	if tcp := a.samples[v.Variant.TCPID]; tcp != nil && tcp.Trials > 0 {
+		v.values[results.MetricTCPFraction] = divide(v.values[results.MetricThroughput], tcp.values[results.MetricThroughput])
+	}
+}
+
+// summarizeVariant estimates a variant's metrics. It reuses the comparison from the variant's
+// Result, so that both show the same interval. An A/A control belongs to no Result, so it is
+// compared here.
+func (a *Analyzer) summarizeVariant(v *results.Variant, groups []Result) VariantSummary {
+	samples := a.samples[v.ID]
+	summary := samples.VariantSummary
+	summary.Metrics = map[string]stats.Estimate{}
+	for metric := range samples.values {
+		// The time outside all stages comes out negative if stages overlap. That is not a duration.
+		if e := samples.Estimate(metric); e.N > 0 && e.Center >= 0 {
+			summary.Metrics[metric] = e
+		}
+	}
+
+	for _, result := range groups {
+		i := slices.IndexFunc(result.Comparisons, func(c Comparison) bool { return c.Variant == v.ID })
+		if i >= 0 && result.Baseline == v.BaselineID {
+			summary.Comparison = result.Comparisons[i]
+			return summary
+		}
+	}
+	if baseline := a.samples[v.BaselineID]; baseline != nil {
+		summary.Comparison = a.Compare(a.primaryMetric(v), baseline, v.ID)[0]
+	}
+	return summary
+}
+
+// RequestedMetric returns the metric that the experiment asks for. MetricAuto means throughput,
+// unless every variant of the group runs in an open loop. Their throughput only shows whether they
+// kept up, so it then means p99 latency.
+func (a *Analyzer) RequestedMetric(v *results.Variant) string {
+	if metric := a.Run.Experiment.Metric; metric != results.MetricAuto && metric != "" {
+		return metric
+	}
+	closedLoop := func(v *results.Variant) bool { return v.Rate() == 0 }
+	if slices.ContainsFunc(a.groups.groupOf(v), closedLoop) {
+		return results.MetricThroughput
+	}
+	return results.MetricP99
+}

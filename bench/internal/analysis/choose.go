@@ -1,0 +1,115 @@
+package analysis
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/stats"
+)
+
+// guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
+// don't choose them by speed alone, so comparing them yields a TradeOff and not a recommendation.
+var guaranteeAxes = []string{"storage", "sync", "read", "tls", "topology", "events"}
+
+// Choose concludes which variant of a result to use. One comparison that has a warning makes the
+// result inconclusive, because its variant may be the best.
+func (a *Analyzer) Choose(r *Result) {
+	if r.Warning() != nil {
+		r.Kind = Inconclusive
+		return
+	}
+	a.ChooseAmongValid(r)
+}
+
+// ChooseAmongValid is like [Analyzer.Choose], but a comparison that has a warning does not keep it from
+// recommending another variant.
+func (a *Analyzer) ChooseAmongValid(r *Result) {
+	working := a.withValues(r)
+	r.Kind = a.classify(r, working)
+	switch r.Kind {
+	case LoadSweep:
+		a.findSaturation(r, working)
+	case UseBest:
+		r.SortComparisons()
+		a.selectBest(r)
+		r.Contenders = a.contenders(r)
+		r.Attribution = a.attribute(r)
+	case TradeOff:
+		a.selectBest(r)
+		r.Attribution = a.attribute(r)
+	default: // KeepBaseline
+		r.SortComparisons()
+		r.Attribution = a.attribute(r)
+	}
+
+	// Both of these kinds claim that nothing is better, which wide intervals cannot support.
+	if (r.Kind == LoadSweep || r.Kind == KeepBaseline) && r.MayHideGain() {
+		r.Kind = Inconclusive
+	}
+}
+
+// classify returns the kind of a result whose variants have been compared with working[0].
+func (a *Analyzer) classify(r *Result, working []*Samples) ResultKind {
+	experiment := &a.Run.Experiment
+	hasTrueBaseline := working[0].Variant.Baseline
+	allOthersFailed := len(working) == 1 && !hasTrueBaseline && r.Unmeasured() == nil
+	variesInGroup := func(axis string) bool { return a.VariesIn(r, axis) }
+	improves := func(c Comparison) bool { return c.Improves(experiment.Margin) }
+	improvesSomeOperation := func(c Comparison) bool {
+		return c.Verdict == stats.Better || c.anyOperationIs(stats.Better, experiment.Margin)
+	}
+
+	switch {
+	case hasTrueBaseline && slices.ContainsFunc(slices.Concat(guaranteeAxes, experiment.GuaranteeAxes), variesInGroup):
+		return TradeOff
+	case a.groups.loadAxis != "" && len(working) > 1:
+		return LoadSweep
+	case allOthersFailed, slices.ContainsFunc(r.Comparisons, improves):
+		return UseBest
+	case slices.ContainsFunc(r.Comparisons, improvesSomeOperation):
+		return TradeOff
+	}
+	return KeepBaseline
+}
+
+// findSaturation advances the baseline to the first load that no other load significantly beats.
+func (a *Analyzer) findSaturation(r *Result, loads []*Samples) {
+	isBetter := func(c Comparison) bool { return c.Verdict == stats.Better }
+	for _, next := range loads[1:] {
+		if slices.ContainsFunc(r.Comparisons, isBetter) {
+			a.setBaseline(r, next)
+		}
+	}
+	r.SortComparisons()
+}
+
+// selectBest recommends the first variant that improves on the baseline, if there is one.
+func (a *Analyzer) selectBest(r *Result) {
+	for _, c := range r.Comparisons {
+		if c.Improves(a.Run.Experiment.Margin) {
+			r.Best = c.Variant
+			return
+		}
+	}
+}
+
+// contenders returns the variants that the best one is not significantly better than. The best has
+// to beat every one of them, so the tests need no correction for multiple comparisons (an
+// intersection-union test).
+func (a *Analyzer) contenders(r *Result) []string {
+	best := a.samples[r.Best]
+	var ids []string
+	for _, c := range r.Comparisons {
+		if c.Variant == r.Best || c.Fails() {
+			continue
+		}
+		other := a.samples[c.Variant]
+		lead := stats.PairedRatio(best.values[r.Metric], other.values[r.Metric], a.Confidence)
+		if isPooled(r.Metric, other) {
+			lead = a.pooledRatios(r.Metric, a.Confidence, other, []*Samples{best})[0]
+		}
+		if lead.Verdict(Direction(r.Metric)) != stats.Better {
+			ids = append(ids, c.Variant)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,224 @@
+// Package runtest builds synthetic runs for the tests of analyses and studies.
+package runtest
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// Throughputs holds the ops/s of each variant in each repetition. NaN stands for an invalid trial.
+type Throughputs map[string][]float64
+
+// Throughputs of six repetitions.
+var (
+	Quiet = []float64{1000, 1002, 998, 1001, 999, 1000}
+	Noisy = []float64{1000, 1300, 800, 1100, 900, 1050}
+)
+
+func Scaled(factor float64, values []float64) []float64 {
+	var products []float64
+	for _, x := range values {
+		products = append(products, factor*x)
+	}
+	return products
+}
+
+// Variant returns a measured variant whose Params come from its name, such as "a=1/b=2".
+func Variant(id, name, baselineID string, echoIDs ...string) results.Variant {
+	v := results.Variant{
+		ID:         id,
+		Name:       name,
+		Role:       results.RoleMeasured,
+		BaselineID: baselineID,
+		EchoIDs:    echoIDs,
+		Params:     map[string]string{},
+	}
+	for setting := range strings.SplitSeq(name, "/") {
+		if key, value, ok := strings.Cut(setting, "="); ok {
+			v.Params[key] = value
+		}
+	}
+	return v
+}
+
+func Baseline(id, name string, echoIDs ...string) results.Variant {
+	v := Variant(id, name, "", echoIDs...)
+	v.Baseline = true
+	return v
+}
+
+func WithRole(role string, v results.Variant) results.Variant {
+	v.Role = role
+	return v
+}
+
+func Trial(variant string, repetition int, opsPerS float64) results.Trial {
+	return results.Trial{
+		Variant:    variant,
+		Repetition: repetition,
+		Kind:       results.TrialMeasured,
+		Outcome:    results.OutcomeOK,
+		Operations: uint64(opsPerS),
+		OpsPerS:    opsPerS,
+	}
+}
+
+// New returns a run of the variants, with throughputs by variant ID.
+func New(variants []results.Variant, byID Throughputs) *results.Run {
+	run := &results.Run{
+		Schema:     results.Schema,
+		Variants:   variants,
+		Experiment: results.ExperimentInfo{Name: "synthetic", Metric: "ops/s", Margin: 0.02, Repetitions: 5},
+	}
+	for _, v := range variants {
+		for _, axis := range slices.Sorted(maps.Keys(v.Params)) {
+			if !slices.Contains(run.Experiment.Axes, axis) {
+				run.Experiment.Axes = append(run.Experiment.Axes, axis)
+			}
+		}
+		for i, opsPerS := range byID[v.ID] {
+			t := Trial(v.ID, i+1, 0)
+			if math.IsNaN(opsPerS) {
+				t.Downgrade(results.OutcomeInvalid, "broken")
+			} else {
+				t = Trial(v.ID, i+1, opsPerS)
+				t.Response = Overall(results.Latency{P50Ns: int64(1e9 / opsPerS), P99Ns: int64(2e9 / opsPerS)})
+			}
+			run.Trials = append(run.Trials, t)
+		}
+	}
+	return run
+}
+
+func Overall(l results.Latency) map[string]results.Latency {
+	return map[string]results.Latency{results.AllOperations: l}
+}
+
+// Of returns a complete run without a baseline, from throughputs by variant name. The variants
+// get the IDs v01, v02 and so on, in the order of their names.
+func Of(byName Throughputs) *results.Run {
+	var variants []results.Variant
+	byID := Throughputs{}
+	for i, name := range slices.Sorted(maps.Keys(byName)) {
+		v := Variant(fmt.Sprintf("v%02d", i+1), name, "")
+		v.Config = map[string]string{"value-size": "256"}
+		variants = append(variants, v)
+		byID[v.ID] = byName[name]
+	}
+	run := New(variants, byID)
+	run.Complete = true
+	return run
+}
+
+// Comparison is like Of, but makes the first variant the baseline of the others.
+func Comparison(byName Throughputs) *results.Run {
+	run := Of(byName)
+	run.Variants[0].Baseline = true
+	for i := 1; i < len(run.Variants); i++ {
+		run.Variants[i].BaselineID = "v01"
+	}
+	return run
+}
+
+// Ranking returns a run with the baseline "v00" and variants that change one setting each. Their
+// names are also their IDs.
+func Ranking(byID Throughputs, names ...string) *results.Run {
+	variants := []results.Variant{Baseline("v00", "")}
+	for _, name := range names {
+		variants = append(variants, Variant(name, name, "v00"))
+	}
+	run := New(variants, byID)
+	run.Experiment.OneAtATime = true
+	return run
+}
+
+// TwoBuilds merges two runs with the same loads into one that compares an old and a new build. It
+// appends "-old" and "-new" to the variant IDs.
+func TwoBuilds(before, after *results.Run) *results.Run {
+	run := &results.Run{Complete: true, Experiment: before.Experiment}
+	run.Experiment.Axes = append([]string{results.ServerBinKey}, run.Experiment.Axes...)
+	run.Experiment.Repetitions = 6
+	add := func(build string, from *results.Run) {
+		for _, v := range from.Variants {
+			v.Params = maps.Clone(v.Params)
+			v.Params[results.ServerBinKey] = build
+			v.Baseline = build == "old"
+			if !v.Baseline {
+				v.BaselineID = v.ID + "-old"
+			}
+			v.ID += "-" + build
+			run.Variants = append(run.Variants, v)
+		}
+		for _, t := range from.Trials {
+			t.Variant += "-" + build
+			run.Trials = append(run.Trials, t)
+		}
+	}
+	add("old", before)
+	add("new", after)
+	return run
+}
+
+// TrialsOf returns the measured trials of a variant, or of all variants if id is empty.
+func TrialsOf(run *results.Run, id string) []*results.Trial {
+	return run.TrialsOf(id, results.TrialMeasured)
+}
+
+// FailVariant makes all trials of a variant fail.
+func FailVariant(run *results.Run, id, problem string) {
+	for _, t := range TrialsOf(run, id) {
+		t.Downgrade(results.OutcomeFailed, problem)
+	}
+}
+
+// SetErrors gives a trial successful operations of about 1 ms each, and some that failed.
+func SetErrors(t *results.Trial, succeeded, failed int) {
+	h := load.NewHistogram()
+	for i := range succeeded {
+		h.Record(time.Millisecond+time.Duration(i), 1)
+	}
+	t.Operations = uint64(succeeded)
+	t.Errors = uint64(failed)
+	l := results.NewLatency(h, t.Errors)
+	t.Response = Overall(l)
+	t.Service = Overall(l)
+}
+
+// Simulations returns how many simulations a test runs per case: the default, or the value of an
+// environment variable if that is larger.
+func Simulations(variable string, byDefault int) int {
+	requested, _ := strconv.Atoi(os.Getenv(variable)) // 0 if it is not set
+	return max(byDefault, requested)
+}
+
+func OneLoad(opsPerS []float64) *results.Run { return Of(Throughputs{"clients=1": opsPerS}) }
+
+func TwoLoads(first, second []float64) *results.Run {
+	return Of(Throughputs{"clients=1": first, "clients=2": second})
+}
+
+// WithSizes compares two variants of equal throughput under a mix of value sizes. The small
+// requests of the second take twice as long.
+func WithSizes(metric string) *results.Run {
+	run := Comparison(Throughputs{"lanes=a": Quiet, "lanes=b": Quiet})
+	run.Experiment.Metric = metric
+	for i := range run.Variants {
+		v := &run.Variants[i]
+		v.Config = map[string]string{"op": "put", "large-value-size": "4MiB", "large-value-ratio": "0.01"}
+		for _, t := range TrialsOf(run, v.ID) {
+			small := int64(1+i)*1e6 + int64(t.Repetition)
+			t.Response["small"] = results.Latency{Count: 990, MeanNs: float64(small), P99Ns: small}
+			t.Response["large"] = results.Latency{Count: 10, MeanNs: 1e8, P99Ns: 1e8}
+		}
+	}
+	return run
+}

@@ -1,0 +1,71 @@
+package compare
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+)
+
+// CheckMeasured implements [study.Study].
+func (Study) CheckMeasured(run *results.Run, summary *analysis.Summary) error {
+	if run.Complete {
+		return checkHasResult(run, summary)
+	}
+	return CheckOperations(run)
+}
+
+// Outcome implements [study.Study]. A comparison succeeds if it has a result, whatever that is.
+func (Study) Outcome(run *results.Run, summary *analysis.Summary) error {
+	return cmp.Or(checkTrials(run), checkHasResult(run, summary))
+}
+
+// CheckOperations returns an error unless some trial of a cluster has an acknowledged operation.
+func CheckOperations(run *results.Run) error {
+	hasOperations := func(t results.Trial) bool { return t.Operations > 0 && !run.IsCeiling(t.Variant) }
+	if !slices.ContainsFunc(run.Trials, hasOperations) {
+		return errors.New("nothing was measured: no completed trial has an acknowledged operation")
+	}
+	return nil
+}
+
+// checkTrials returns an error unless at least one measured trial of a cluster is valid.
+func checkTrials(run *results.Run) error {
+	var operations uint64
+	var firstProblem string
+	outcomes := map[results.Outcome]int{}
+	for _, t := range run.ClusterTrials() {
+		operations += t.Operations
+		outcomes[t.Outcome]++
+		firstProblem = cmp.Or(firstProblem, t.Problem)
+	}
+	switch {
+	case operations == 0:
+		return fmt.Errorf("nothing was measured: %s", cmp.Or(firstProblem, "no operation was acknowledged"))
+	case len(outcomes) == 1 && outcomes[results.OutcomeFailed] > 0:
+		return fmt.Errorf("every trial failed; the first: %s", firstProblem)
+	case outcomes[results.OutcomeOK] == 0:
+		return study.Exitf(study.ExitInvalid, "no trial is valid; the first: %s", firstProblem)
+	}
+	return nil
+}
+
+// checkHasResult returns an error if no variant has a value for the primary metric. That can happen
+// despite valid trials, for example if a variant works at first and then fails permanently.
+func checkHasResult(run *results.Run, summary *analysis.Summary) error {
+	hasData := func(r analysis.Result) bool { return r.Kind != analysis.NoData }
+	if slices.ContainsFunc(summary.Results, hasData) {
+		return nil
+	}
+	failed := run.FailedVariants()
+	for _, v := range run.MeasuredVariants() {
+		if problem, ok := failed[v.ID]; ok {
+			return fmt.Errorf("nothing was measured: %s", problem)
+		}
+	}
+	return study.Exitf(study.ExitInvalid, "no variant has a value for the primary metric")
+}

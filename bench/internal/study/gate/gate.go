@@ -1,0 +1,46 @@
+// Package gate is the study of --max-regression. It tests whether a change, typically a new build,
+// loses more than a limit under any load.
+package gate
+
+import (
+	"errors"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+)
+
+// Study is a regression gate.
+type Study struct {
+	// Study is what the experiment would be without the gate. It provides the result of each load.
+	study.Study
+}
+
+// Summarize implements [study.Study].
+func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
+	g := newEvaluator(a).evaluate()
+	summary := s.Study.Summarize(a)
+	if g != nil {
+		summary.Gate = g.Status
+		summary.Loads = g.Rows
+		summary.Curves = nil
+	}
+	return summary
+}
+
+// Outcome implements [study.Study]. A gate succeeds if it passes.
+func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
+	if err := s.Study.Outcome(run, summary); err != nil || summary.Gate == "" {
+		return err
+	}
+	switch g := Evaluate(run); g.Status {
+	case analysis.GatePassed:
+		return nil
+	case analysis.GateRegression:
+		return study.Exitf(study.ExitMissed, "%s", FormatGate(g))
+	case analysis.GateInconclusive:
+		return study.Exitf(study.ExitInconclusive, "%s", FormatGate(g))
+	default:
+		return errors.New(FormatGate(g))
+	}
+}

@@ -1,0 +1,5 @@
+package slo
+
+const MaxUnusableTrials = maxUnusableTrials
+
+var RepresentativeTrial = representativeTrial

@@ -1,0 +1,39 @@
+// Package study defines what a kind of run is. Each kind is a package below this one, and package all
+// decides which of them a run is. No other package needs to know.
+package study
+
+import (
+	"fmt"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
+)
+
+// Study is one kind of run, such as a ranking of settings or a regression gate. A new study embeds
+// compare.Study, and replaces the methods in which it differs.
+//
+// The methods that take a run depend only on what the run has recorded, so a newer build can evaluate
+// an older run again. They do not modify the run.
+type Study interface {
+	// Summarize analyzes the run of a, which may be incomplete. It may change a.Confidence.
+	Summarize(a *analysis.Analyzer) analysis.Summary
+
+	// CheckMeasured returns an error if a run, which may be incomplete, has nothing to report.
+	CheckMeasured(run *results.Run, summary *analysis.Summary) error
+	// Outcome returns an error unless a run that has ended normally achieved its purpose. The error
+	// comes from [Exitf] if it calls for an exit code other than that of a failure.
+	Outcome(run *results.Run, summary *analysis.Summary) error
+}
+
+// The exit codes of a run that worked, but did not achieve its purpose.
+const (
+	ExitMissed       = 3 // a regression was found, or an SLO was missed
+	ExitInconclusive = 4 // the measurements allow no decision
+	ExitInvalid      = 5 // no trial is valid
+)
+
+// Exitf formats an error that makes the program exit with the given code.
+func Exitf(code int, format string, args ...any) error {
+	return &cli.ExitError{Code: code, Err: fmt.Errorf(format, args...)}
+}
