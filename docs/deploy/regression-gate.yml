@@ -24,6 +24,7 @@ jobs:
       # Exit code 4 means that the result is inconclusive, which does not fail the job.
       - name: Measure
         run: bin/raftbench run quick --vary server-bin=../base/bin/raftkv,bin/raftkv --max-regression 2% --repetitions 50 --out profiles/gate || test $? = 4
+      # The page of the job shows the verdict and the table of changes, also if the gate fails.
       - name: Summary
         if: always()
         run: bin/raftbench report profiles/gate --format markdown >> "$GITHUB_STEP_SUMMARY"

@@ -35,6 +35,7 @@ jobs:
       # Exit code 4 means that the result is inconclusive, which does not fail the job.
       - name: Measure
         run: ./mybench run quick --set target=mystore --set op=put --set clients=16 --vary mystore-bin=../base/mystore,./mystore --max-regression 5% --repetitions 50 --out profiles/gate || test $? = 4
+      # The page of the job shows the verdict and the table of changes, also if the gate fails.
       - name: Summary
         if: always()
         run: ./mybench report profiles/gate --format markdown >> "$GITHUB_STEP_SUMMARY"
