@@ -21,7 +21,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/runner"
 	"raftlab/bench/internal/study/all"
-	"raftlab/bench/internal/tune"
+	"raftlab/bench/internal/study/tune/search"
 	"raftlab/internal/cli"
 )
 
@@ -129,7 +129,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 
 	// If the search failed before it knew anything, the report would add nothing to the error.
 	if runErr != nil && cmd.Context().Err() == nil && len(run.Tuning.Changes) == 0 {
-		if _, ok := errors.AsType[*tune.BudgetError](runErr); ok {
+		if _, ok := errors.AsType[*search.BudgetError](runErr); ok {
 			f.discardRun(dir)
 		}
 		return runErr

@@ -14,7 +14,7 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/tune"
+	"raftlab/bench/internal/study/tune/search"
 )
 
 // TuneOptions configures a search for the best configuration.
@@ -61,7 +61,7 @@ type tuner struct {
 
 // confirmation holds the trials of a stage that measured one configuration beside the starting one.
 type confirmation struct {
-	config       tune.Config
+	config       search.Config
 	start, tuned []results.Trial
 }
 
@@ -82,7 +82,7 @@ func Tune(ctx context.Context, opts Options, tuning TuneOptions) (*results.Run, 
 	machineUsage := startCPUMonitor()
 	result, err := t.search(ctx)
 	err = cmp.Or(ctx.Err(), err)
-	if result.Verdict != tune.Unconfirmed && result.Verdict != "" {
+	if result.Verdict != search.Unconfirmed && result.Verdict != "" {
 		err = nil // an interrupt after the confirmation changes nothing
 	}
 	saveErr := t.recordResult(&result)
@@ -143,17 +143,17 @@ func openLoopMeasurement(rate, quantile float64) time.Duration {
 }
 
 // search determines the warm-up of the target, and spends the rest of the budget on the search.
-func (t *tuner) search(ctx context.Context) (tune.Result, error) {
+func (t *tuner) search(ctx context.Context) (search.Result, error) {
 	if err := t.determineWarmup(ctx); err != nil {
-		return tune.Result{}, err
+		return search.Result{}, err
 	}
 
-	space := tune.Space{
-		Valid: func(config tune.Config) bool { return t.space.Valid(config) },
-		Hints: []tune.Config{t.space.Defaults()},
+	space := search.Space{
+		Valid: func(config search.Config) bool { return t.space.Valid(config) },
+		Hints: []search.Config{t.space.Defaults()},
 	}
 	for _, axis := range t.space.Axes {
-		space.Settings = append(space.Settings, tune.Setting{Name: axis.Key, Values: axis.Values})
+		space.Settings = append(space.Settings, search.Setting{Name: axis.Key, Values: axis.Values})
 	}
 
 	start := &t.Matrix.Variants[0]
@@ -169,14 +169,14 @@ func (t *tuner) search(ctx context.Context) (tune.Result, error) {
 	}
 
 	left := max(time.Until(t.deadline), time.Nanosecond)
-	result, err := tune.Search(ctx, space, tune.Options{
+	result, err := search.Search(ctx, space, search.Options{
 		Budget:          left,
 		Seed:            t.Seed,
 		MaxClusters:     maxClusters,
 		ClusterOverhead: overhead,
 		MinMeasurement:  t.minMeasurement,
 	}, t)
-	if tooShort, ok := errors.AsType[*tune.BudgetError](err); ok {
+	if tooShort, ok := errors.AsType[*search.BudgetError](err); ok {
 		// The user's budget also includes the time before the search.
 		tooShort.Budget = time.Duration(t.record.BudgetS * float64(time.Second))
 		tooShort.Needed = (tooShort.Needed + time.Since(t.run.Started)).Truncate(time.Second) + time.Second
@@ -205,18 +205,18 @@ func (t *tuner) determineWarmup(ctx context.Context) error {
 }
 
 // recordResult adds the result of the search to the run, and writes the experiment that checks it.
-func (t *tuner) recordResult(result *tune.Result) error {
+func (t *tuner) recordResult(result *search.Result) error {
 	record := t.record
 	switch result.Verdict {
-	case tune.Improved:
+	case search.Improved:
 		record.Verdict = results.TuningImproved
-	case tune.NothingBetter:
+	case search.NothingBetter:
 		record.Verdict = results.TuningNothingBetter
-	case tune.Unconfirmed:
+	case search.Unconfirmed:
 	}
 	record.Changes = t.space.Changes(result.Candidate)
 	for i, change := range record.Changes {
-		isSame := func(c tune.Change) bool { return t.space.Axes[c.Setting].Key == change.Name }
+		isSame := func(c search.Change) bool { return t.space.Axes[c.Setting].Key == change.Name }
 		record.Changes[i].Doubtful = slices.ContainsFunc(result.Doubtful, isSame)
 	}
 	for _, setting := range result.Suspects {
@@ -256,7 +256,7 @@ func reciprocal(x float64) float64 {
 
 // recordConfirmation makes the best configuration a variant of the run, and the clusters that
 // confirmed it its trials.
-func (t *tuner) recordConfirmation(best tune.Config) {
+func (t *tuner) recordConfirmation(best search.Config) {
 	var start, tuned []results.Trial
 	for _, c := range t.confirmations {
 		if slices.Equal(c.config, best) {
@@ -299,7 +299,7 @@ func (t *tuner) recordConfirmation(best tune.Config) {
 // applySLO makes the SLO, which the search treats as a penalty, a condition of the result. The penalty
 // is an estimate without an interval, so it cannot confirm a configuration. One that meets the SLO is
 // advised if it is significantly faster, or if the start misses the SLO with a significantly higher latency.
-func (t *tuner) applySLO(best tune.Config, start, tuned []results.Trial) {
+func (t *tuner) applySLO(best search.Config, start, tuned []results.Trial) {
 	record := t.record
 	record.StartMissesSLO = t.sloExcess(start...) > 0
 	excess := t.sloExcess(tuned...)
@@ -324,13 +324,13 @@ func (t *tuner) applySLO(best tune.Config, start, tuned []results.Trial) {
 }
 
 // describeStage returns the progress line that announces a stage.
-func (t *tuner) describeStage(stage *tune.Stage) string {
-	action := map[tune.StageKind]string{
-		tune.Screen:  "screening changes",
-		tune.Mix:     "combining the promising changes",
-		tune.Race:    "racing the best configurations",
-		tune.Prune:   "removing changes that don't help",
-		tune.Confirm: "confirming the result",
+func (t *tuner) describeStage(stage *search.Stage) string {
+	action := map[search.StageKind]string{
+		search.Screen:  "screening changes",
+		search.Mix:     "combining the promising changes",
+		search.Race:    "racing the best configurations",
+		search.Prune:   "removing changes that don't help",
+		search.Confirm: "confirming the result",
 	}[stage.Kind]
 	return fmt.Sprintf("stage %d: %s on %d clusters; %v left", len(t.record.Stages)+1, action, len(stage.Configs),
 		max(0, time.Until(t.deadline)).Round(time.Second))

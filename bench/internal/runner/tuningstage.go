@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/tune"
+	"raftlab/bench/internal/study/tune/search"
 )
 
 const (
@@ -37,7 +37,7 @@ type tuningStage struct {
 
 // newStageRunner returns a runner with a variant for each configuration. They follow the starting
 // configuration, from which they take their warm-up. Its run is not written to the directory.
-func (t *tuner) newStageRunner(configs []tune.Config) *runner {
+func (t *tuner) newStageRunner(configs []search.Config) *runner {
 	opts := t.Options
 	opts.Experiment = new(*t.Experiment)
 	opts.Matrix = &experiment.Matrix{Variants: slices.Clone(t.Matrix.Variants)}
@@ -70,7 +70,7 @@ func (t *tuner) newStageRunner(configs []tune.Config) *runner {
 	return r
 }
 
-func isStart(config tune.Config) bool { return slices.Max(config) == 0 }
+func isStart(config search.Config) bool { return slices.Max(config) == 0 }
 
 // adoptFindings adds to the run what the runner of a stage has found out about the target.
 func (t *tuner) adoptFindings(r *runner) {
@@ -93,8 +93,8 @@ func (t *tuner) adoptFindings(r *runner) {
 	t.idleServerCPU += r.idleServerCPU
 }
 
-// Measure implements tune.Measurer.
-func (t *tuner) Measure(ctx context.Context, stage tune.Stage) (tune.Outcome, error) {
+// Measure implements search.Measurer.
+func (t *tuner) Measure(ctx context.Context, stage search.Stage) (search.Outcome, error) {
 	began := time.Now()
 	t.Notify(t.describeStage(&stage))
 	r := t.newStageRunner(stage.Configs)
@@ -103,16 +103,16 @@ func (t *tuner) Measure(ctx context.Context, stage tune.Stage) (tune.Outcome, er
 	trials, err := r.measureStage(ctx, stage.Kind)
 	t.adoptFindings(r)
 	if err != nil {
-		return tune.Outcome{}, err
+		return search.Outcome{}, err
 	}
 
 	// Whatever the clusters took beyond their measurement is overhead, including slices that ran over.
-	outcome := tune.Outcome{Elapsed: time.Since(began)}
+	outcome := search.Outcome{Elapsed: time.Since(began)}
 	outcome.Overhead = max(0, outcome.Elapsed-time.Duration(len(trials))*r.Experiment.Measure.Duration)
 	for i := range trials {
 		outcome.Measurements = append(outcome.Measurements, t.score(&trials[i]))
 	}
-	if stage.Kind == tune.Confirm {
+	if stage.Kind == search.Confirm {
 		t.confirm(stage.Configs, trials, outcome.Measurements)
 		t.run.Experiment.DurationS = r.Experiment.Measure.Duration.Seconds()
 	}
@@ -132,10 +132,10 @@ func (t *tuner) Measure(ctx context.Context, stage tune.Stage) (tune.Outcome, er
 }
 
 // measureStage measures each variant of a stage once, and returns the trials in the same order.
-func (r *runner) measureStage(ctx context.Context, kind tune.StageKind) ([]results.Trial, error) {
+func (r *runner) measureStage(ctx context.Context, kind search.StageKind) ([]results.Trial, error) {
 	defer r.closeSpares(anySpare)
 	trialKind := results.TrialTuning
-	if kind == tune.Confirm {
+	if kind == search.Confirm {
 		trialKind = results.TrialMeasured
 	}
 	var jobs []job
@@ -191,7 +191,7 @@ func scheduleTuningRound(trials []*interleavedTrial, round int, random *rand.Ran
 
 // score turns a trial into a measurement. A load generator that was late only inflates the latency, so
 // such a trial counts.
-func (t *tuner) score(trial *results.Trial) tune.Measurement {
+func (t *tuner) score(trial *results.Trial) search.Measurement {
 	value, known := t.metric.Value(trial)
 	failed := trial.Failed() + trial.ShortSliceErrors
 	var problem string
@@ -205,11 +205,11 @@ func (t *tuner) score(trial *results.Trial) tune.Measurement {
 	case !known || value <= 0:
 		problem = "it has no value for " + t.metric.Name
 	case !t.metric.HigherIsBetter:
-		return tune.Measurement{Score: -math.Log(value)}
+		return search.Measurement{Score: -math.Log(value)}
 	default:
-		return tune.Measurement{Score: math.Log(value) - sloPenalty*t.sloExcess(*trial)}
+		return search.Measurement{Score: math.Log(value) - sloPenalty*t.sloExcess(*trial)}
 	}
-	return tune.Measurement{Failure: errors.New(problem), Unsafe: len(trial.Violations) > 0}
+	return search.Measurement{Failure: errors.New(problem), Unsafe: len(trial.Violations) > 0}
 }
 
 // sloExcess returns the logarithm of the factor by which the median of the trials exceeds the latency
@@ -233,7 +233,7 @@ func (t *tuner) sloLatencies(trials []results.Trial) []float64 {
 
 // confirm keeps the trials of a confirmation. With an SLO, all clusters of a configuration get the
 // penalty of their median, so that one that meets the SLO is compared by its throughput alone.
-func (t *tuner) confirm(configs []tune.Config, trials []results.Trial, measurements []tune.Measurement) {
+func (t *tuner) confirm(configs []search.Config, trials []results.Trial, measurements []search.Measurement) {
 	var c confirmation
 	for i, config := range configs {
 		if isStart(config) {

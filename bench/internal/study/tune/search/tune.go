@@ -1,7 +1,7 @@
-// Package tune searches for the configuration with the best score, and confirms its gain over the
+// Package search searches for the configuration with the best score, and confirms its gain over the
 // starting point on fresh clusters. It does no I/O and reads no clock: a [Measurer] runs the
 // clusters and reports the time that it spent. docs/tuning-method.md describes the method.
-package tune
+package search
 
 import (
 	"context"
