@@ -20,7 +20,7 @@ func finish(
 	var r *report.Report
 	var saveErr error
 	if run.TrialsCompleted > 0 {
-		if r, saveErr = report.Load(dir, targets); saveErr == nil {
+		if r, saveErr = all.Load(dir, targets); saveErr == nil {
 			saveErr = r.Save()
 		}
 	}

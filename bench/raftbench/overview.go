@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/runner"
 	"raftlab/internal/cli"
 )
@@ -128,7 +129,7 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (plans []*runner.Options, du
 
 // reportOverview saves and prints the report of the overview in dir, unless nothing was measured.
 func (f *runFlags) reportOverview(stdout, stderr io.Writer, dir string) error {
-	overview, err := report.LoadOverview(dir, f.targets)
+	overview, err := report.LoadOverview(dir, loader(all.Load, f.targets))
 	if err != nil || len(overview.Reports()) == 0 {
 		return err
 	}

@@ -98,11 +98,11 @@ func loadReports(name string, targets *driver.Registry) ([]*report.Report, *repo
 		return nil, nil, err
 	}
 	if !results.IsOverview(dir) {
-		r, err := report.Load(dir, targets)
+		r, err := all.Load(dir, targets)
 		return []*report.Report{r}, nil, err
 	}
 
-	overview, err := report.LoadOverview(dir, targets)
+	overview, err := report.LoadOverview(dir, loader(all.Load, targets))
 	if err != nil {
 		return nil, nil, err
 	}

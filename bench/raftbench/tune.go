@@ -134,7 +134,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 		}
 		return runErr
 	}
-	r, err := report.Load(dir, f.targets)
+	r, err := all.Load(dir, f.targets)
 	if err != nil {
 		return errors.Join(runErr, err)
 	}

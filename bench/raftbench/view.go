@@ -13,6 +13,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/study/all"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 	"raftlab/kv/setting"
@@ -53,7 +54,7 @@ func serveReports(ctx context.Context, out io.Writer, addr string, targets *driv
 	_, _ = fmt.Fprintf(out, "runs in %s: http://%s/\n", runsRoot, listener.Addr())
 
 	server := &http.Server{
-		Handler:           process.RejectCrossOrigin(nil, report.NewHandler(runsRoot, targets)),
+		Handler:           process.RejectCrossOrigin(nil, report.NewHandler(runsRoot, loader(all.Load, targets), loader(all.LoadBrief, targets))),
 		ReadHeaderTimeout: 10 * time.Second,
 	}
 	context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -61,4 +62,8 @@ func serveReports(ctx context.Context, out io.Writer, addr string, targets *driv
 		return err
 	}
 	return nil
+}
+
+func loader(load func(string, *driver.Registry) (*report.Report, error), targets *driver.Registry) report.Loader {
+	return func(dir string) (*report.Report, error) { return load(dir, targets) }
 }

@@ -43,7 +43,7 @@ type Result struct {
 	// Attribution names the stage of a write that explains the difference, if it is known.
 	Attribution *Attribution `json:"attribution,omitempty"`
 
-	// Search is the outcome of the rate search. It and the fields below are set if Kind is MaxRate.
+	// Search is the outcome of the rate search. Only that study sets it and the fields below.
 	Search *results.SearchResult `json:"search,omitempty"`
 	// LimitNs is the latency limit of the SLO.
 	LimitNs int64 `json:"limit_ns,omitempty"`
@@ -54,7 +54,7 @@ type Result struct {
 // ResultKind is the type of conclusion that a [Result] draws.
 type ResultKind string
 
-// Kinds of results.
+// Kinds of results. A study can define its own.
 const (
 	NoData        ResultKind = "no-data"      // no variant has a value for the metric
 	Inconclusive  ResultKind = "inconclusive" // the measurements support no recommendation
@@ -63,9 +63,6 @@ const (
 	KeepBaseline  ResultKind = "keep"         // no variant is significantly better than the baseline
 	TradeOff      ResultKind = "trade-off"    // variants differ in guarantees, or favor different operation types
 	LoadSweep     ResultKind = "load-sweep"   // only the load differs, and throughput saturates at Best
-	Ranking       ResultKind = "ranking"      // each variant changes one setting; Comparisons ranks them
-	MaxRate       ResultKind = "max-rate"     // Search has the highest rate that meets the SLO
-	Tuned         ResultKind = "tuned"        // the result of the tune command; see results.Tuning
 )
 
 // MaxDetailedResults is the number of results that a report states one by one. If a run measures
@@ -74,6 +71,12 @@ const MaxDetailedResults = 4
 
 // Conclusive reports whether the measurements were sufficient for a conclusion.
 func (r *Result) Conclusive() bool { return r.Kind != Inconclusive }
+
+// SeeksBest reports whether a result says no more than which variant is the best, so that a [Curve]
+// through the same variants can take its place.
+func (r *Result) SeeksBest() bool {
+	return slices.Contains([]ResultKind{NoData, Inconclusive, SingleVariant, UseBest, KeepBaseline, LoadSweep}, r.Kind)
+}
 
 // SignificantlyBest reports whether Best is significantly better than every other working variant.
 func (r *Result) SignificantlyBest() bool {
@@ -111,6 +114,11 @@ func (r *Result) Unmeasured() []Comparison {
 		}
 	}
 	return unmeasured
+}
+
+// WithoutFailures returns the comparisons of the variants that can handle the load, in a new slice.
+func (r *Result) WithoutFailures() []Comparison {
+	return slices.DeleteFunc(slices.Clone(r.Comparisons), func(c Comparison) bool { return c.Fails() })
 }
 
 // Warning returns the first warning that invalidates one of the comparisons, or nil.

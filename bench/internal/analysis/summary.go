@@ -91,16 +91,6 @@ func Direction(metric string) stats.Direction {
 	return stats.Direction(results.MetricByKey(metric).HigherIsBetter)
 }
 
-// ExperimentKind classifies an experiment by what it varies and what it measures.
+// ExperimentKind classifies an experiment by what it varies and what it measures. The studies define
+// its values.
 type ExperimentKind string
-
-// Kinds of experiments.
-const (
-	ThroughputExperiment ExperimentKind = "throughput" // measures one system under several loads
-	ComparisonExperiment ExperimentKind = "comparison" // chooses the best of several variants
-	RankingExperiment    ExperimentKind = "ranking"    // changes one setting at a time
-	StoresExperiment     ExperimentKind = "stores"     // compares different stores
-	SLOExperiment        ExperimentKind = "slo"        // searches for the highest rate that meets an SLO
-	DowntimeExperiment   ExperimentKind = "downtime"   // measures the downtime after a fault
-	TuningExperiment     ExperimentKind = "tuning"     // searches for the best configuration
-)

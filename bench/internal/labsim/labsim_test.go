@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/study/rank"
+	"raftlab/bench/internal/study/slo"
 	"raftlab/bench/raftbench"
 	"raftlab/internal/cli"
 	"raftlab/internal/timer"
@@ -95,7 +97,7 @@ func TestLab(t *testing.T) {
 			name:   "a ranking",
 			truth:  groundTruth{Effects: map[string]float64{"cache=large": 0.5, "shards=4": -0.6}, Spread: 0.01},
 			args:   "settings --set clients=4 --vary cache=off,small,large --vary shards=1,4",
-			kind:   analysis.Ranking,
+			kind:   rank.ResultKind,
 			advice: "Largest slowdown: shards=4 .* Try cache=large: |Try cache=large: .* Largest slowdown: shards=4 ",
 		},
 		{
@@ -135,7 +137,7 @@ func TestLab(t *testing.T) {
 		{
 			name:   "an SLO",
 			args:   "quick --set op=put --set clients=64 --slo p99<200ms",
-			kind:   analysis.MaxRate,
+			kind:   slo.ResultKind,
 			advice: "Throughput at the SLO p99<200ms: (between )?[789][0-9]",
 		},
 		{
@@ -143,7 +145,7 @@ func TestLab(t *testing.T) {
 			truth: groundTruth{Throughput: 500, PeriodicStall: 250 * time.Millisecond},
 			args:  "quick --set op=put --set clients=16 --slo p99<50ms",
 			code:  3,
-			kind:  analysis.MaxRate,
+			kind:  slo.ResultKind,
 			advice: `The SLO p99<50ms is missed .*% of operations exceeded the limit \(max 2.. ms\), which ` +
 				"suggests that the disk or the machine stalls. Throughput at the SLO p99<[1-3][0-9]+ms: ",
 		},
@@ -151,14 +153,14 @@ func TestLab(t *testing.T) {
 			name:   "an SLO beyond the reach of its clients",
 			truth:  groundTruth{RoundTrip: 50 * time.Millisecond},
 			args:   "quick --set op=put --set clients=4 --slo p99<400ms",
-			kind:   analysis.MaxRate,
+			kind:   slo.ResultKind,
 			advice: "SLO p99<400ms: (between )?[89][0-9].* after the search raised clients from 4 to (16|64)",
 		},
 		{
 			name:   "an SLO that is missed",
 			args:   "quick --set op=put --set clients=64 --slo p50<1ns",
 			code:   3,
-			kind:   analysis.MaxRate,
+			kind:   slo.ResultKind,
 			advice: "The SLO p50<1ns is missed even at the lowest rate of the search: ",
 		},
 		{

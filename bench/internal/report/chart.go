@@ -8,7 +8,6 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc/chart"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -21,24 +20,15 @@ const minChartPoints = 5
 // of the primary metric comes first.
 func (r *Report) leadingCharts() []*chart.Chart {
 	charts := []*chart.Chart{r.percentileChart(), r.histogramChart(), r.saturationChart()}
-	if main := r.mainChart(); main != nil {
+	if main := r.Findings.Chart; main != nil {
 		charts = []*chart.Chart{main, charts[2], charts[0], charts[1]}
 	}
 	return slices.DeleteFunc(charts, func(c *chart.Chart) bool { return c == nil })
 }
 
-// mainChart plots latency against the rate for an SLO search, and the primary metric against the
-// load for a load sweep. It returns nil for other runs, whose table has a dot plot instead.
-func (r *Report) mainChart() *chart.Chart {
-	if r.Run.SLO != nil {
-		return r.searchChart(r.Run.SLO)
-	}
-	return r.loadChart()
-}
-
-// ifReadable returns c, or nil if it has too few markers to say more than a table, or more lines than
+// IfReadable returns c, or nil if it has too few markers to say more than a table, or more lines than
 // there are styles.
-func ifReadable(c *chart.Chart) *chart.Chart {
+func IfReadable(c *chart.Chart) *chart.Chart {
 	markers := slices.DeleteFunc(chart.Points(c.Series), func(p chart.Point) bool { return p.Tooltip == "" })
 	if len(markers) < minChartPoints || len(c.Legend) > chart.MaxSeries {
 		return nil
@@ -46,8 +36,8 @@ func ifReadable(c *chart.Chart) *chart.Chart {
 	return c
 }
 
-// lineChart plots the series that have points, on a y axis that covers all of their error bars.
-func lineChart(title string, x chart.Axis, all []chart.Series, yTitle string, formatY func(float64) string) *chart.Chart {
+// LineChart plots the series that have points, on a y axis that covers all of their error bars.
+func LineChart(title string, x chart.Axis, all []chart.Series, yTitle string, formatY func(float64) string) *chart.Chart {
 	c := &chart.Chart{Title: title, X: x}
 	for _, s := range all {
 		slices.SortStableFunc(s.Points, func(a, b chart.Point) int { return cmp.Compare(a.X, b.X) })
@@ -70,8 +60,8 @@ func lineChart(title string, x chart.Axis, all []chart.Series, yTitle string, fo
 	return c
 }
 
-// loadChart has one line for each result of a load sweep. It returns nil for other experiments.
-func (r *Report) loadChart() *chart.Chart {
+// LoadChart has one line for each result of a load sweep. It returns nil for other experiments.
+func LoadChart(r *Report) *chart.Chart {
 	loadAxis := analysis.LoadAxis(r.Run)
 	if loadAxis == "" || len(r.Summary.Results) == 0 {
 		return nil
@@ -105,7 +95,7 @@ func (r *Report) loadChart() *chart.Chart {
 	slices.SortFunc(ticks, func(a, b chart.Tick) int { return cmp.Compare(a.Value, b.Value) })
 	x := chart.Exact(slices.Min(loads), slices.Max(loads), true, ticks)
 	x.Title = loadAxis
-	c := lineChart(phrase.Capitalize(metric.Quantity)+" by "+loadAxis, x, all, axisTitle(metric), metric.format)
+	c := LineChart(phrase.Capitalize(metric.Quantity)+" by "+loadAxis, x, all, axisTitle(metric), metric.format)
 
 	describe := func(p chart.Point) string {
 		tick := ticks[slices.IndexFunc(ticks, func(t chart.Tick) bool { return t.Value == p.X })]
@@ -115,7 +105,7 @@ func (r *Report) loadChart() *chart.Chart {
 	c.Takeaway = withCondition(c.Series[0].Name, fmt.Sprintf("%s goes from %s to %s.",
 		metric.Quantity, describe(points[0]), describe(points[len(points)-1])))
 	c.AddCaption(errorBarCaption(all))
-	return ifReadable(c)
+	return IfReadable(c)
 }
 
 // axisTitle names a metric on an axis. A rate gets its unit, which the labels of its ticks lack.
@@ -157,40 +147,4 @@ func errorBarCaption(all []chart.Series) string {
 		return ""
 	}
 	return "Error bars: " + intervalHeading(estimates) + "."
-}
-
-// searchChart has a marker for each trial of a rate search, and a line at the SLO's limit.
-func (r *Report) searchChart(slo *results.SLO) *chart.Chart {
-	var all []chart.Series
-	maxRate := 0.0
-	var best *results.Trial // the fastest that met the SLO
-	for _, t := range r.Run.TrialsOf("", results.TrialSearch) {
-		latency := slo.Latency(t.Response)
-		if t.Met == nil || latency <= 0 {
-			continue
-		}
-		all = chart.AddPoint(all, r.FullName(r.Variant(t.Variant)), chart.Point{
-			X:       t.Rate,
-			Y:       stats.Estimate{Center: latency},
-			Tooltip: fmt.Sprintf("%s ops/s: %s", humanize.Count(t.Rate), columnOf(slo.Metric).format(latency)),
-			Hollow:  !*t.Met,
-		})
-		maxRate = max(maxRate, t.Rate)
-		if *t.Met && (best == nil || t.Rate > best.Rate) {
-			best = t
-		}
-	}
-	limit := stats.Estimate{Center: float64(slo.LimitNs)}
-	all = append(all, chart.Series{Style: chart.Limit, Points: []chart.Point{{X: 0, Y: limit}, {X: maxRate, Y: limit}}})
-
-	x := chart.Linear(maxRate).Labeled("offered load (ops/s)", humanize.Count)
-	c := lineChart("Latency by offered load", x, all, "latency", humanize.Latency[float64])
-	c.Takeaway = "No trial met the SLO."
-	if best != nil {
-		c.Takeaway = fmt.Sprintf("The highest load at which a single trial met the SLO was %s ops/s.",
-			humanize.Count(best.Rate))
-	}
-	c.AddCaption(fmt.Sprintf("Each marker is one open-loop trial. It is filled if the trial met the SLO %s, "+
-		"which the dashed line shows.", slo))
-	return ifReadable(c)
 }

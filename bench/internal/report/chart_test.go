@@ -21,8 +21,8 @@ import (
 func TestLoadChart(t *testing.T) {
 	r := topologyReport()
 	r.Run.Experiment.GroupBy = []string{"topology", "target", "calls", "op"}
-	r.reanalyze()
-	c := r.mainChart()
+	Analyze(r)
+	c := r.Findings.Chart
 	require.NotNil(t, c)
 	assert.Equal(t, "clients", c.X.Title)
 	assert.True(t, c.X.IsLog())
@@ -49,12 +49,12 @@ func TestLoadChart(t *testing.T) {
 	for _, v := range r.Run.Variants {
 		v.Params["value-size"] = sizeByClients[v.Params["clients"]]
 	}
-	c = r.mainChart()
+	c = LoadChart(r)
 	require.NotNil(t, c)
 	assert.Equal(t, "value-size", c.X.Title)
 	assert.Len(t, c.Legend, 6)
 
-	assert.Nil(t, chunkSizeReport().mainChart(), "a comparison of settings has no x axis")
+	assert.Nil(t, chunkSizeReport().Findings.Chart, "a comparison of settings has no x axis")
 }
 
 // A comparison of settings gets a dot plot, with the best variant first and one axis per group.
@@ -98,7 +98,7 @@ func TestBestNeedsSignificantLead(t *testing.T) {
 	for _, trial := range r.Run.TrialsOf("v09", results.TrialMeasured) {
 		trial.OpsPerS *= 1.5
 	}
-	r.reanalyze()
+	Analyze(r)
 	assert.Equal(t, 1, strings.Count(renderHTML(t, r), `<tr class="best">`))
 }
 
@@ -129,7 +129,7 @@ func TestSearchOfSixVariants(t *testing.T) {
 	}
 
 	r := newReport(b.run)
-	c := r.mainChart()
+	c := r.Findings.Chart
 	require.NotNil(t, c)
 	assert.Len(t, chart.Points(c.Series[:6]), 18)
 	assert.Len(t, c.Legend, 6)
@@ -144,7 +144,7 @@ func TestErrorBarsAreNotClipped(t *testing.T) {
 			{X: 0, Y: stats.Estimate{Center: 100, Lo: 20, Hi: 110}},
 			{X: 1, Y: stats.Estimate{Center: highest, Lo: highest - 5, Hi: highest + 5}},
 		}}
-		c := lineChart("", chart.Linear(1), []chart.Series{line}, "y", humanize.Count)
+		c := LineChart("", chart.Linear(1), []chart.Series{line}, "y", humanize.Count)
 		assert.LessOrEqual(t, c.Y.At(0), 20.001)
 		assert.GreaterOrEqual(t, c.Y.At(1), highest+5)
 	}

@@ -16,7 +16,7 @@ func timelinesSection(r *Report) doc.Section {
 // latencySection shows the distribution of the latency, its stages, and how it depends on the load.
 func latencySection(r *Report) doc.Section {
 	title := "Latency"
-	if r.mainChart() != nil {
+	if r.Findings.Chart != nil {
 		title = "Load and latency"
 	}
 	charts := figures(r.leadingCharts())

@@ -21,8 +21,8 @@ func (r *Report) passedChecks() []string {
 	}
 	checks = append(checks, r.controlCheck(), r.steadyStateCheck())
 	checks = slices.DeleteFunc(checks, func(check string) bool { return check == "" })
-	if r.Run.Tuning != nil && len(checks) > 0 { // other configurations of the search may have lost writes
-		checks[0] = "Confirmation only. " + checks[0]
+	if len(checks) > 0 {
+		checks[0] = phrase.Join(" ", r.Findings.ChecksScope, checks[0])
 	}
 	return checks
 }

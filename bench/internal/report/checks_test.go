@@ -24,7 +24,7 @@ func TestPassedChecks(t *testing.T) {
 	last := &r.Run.Trials[len(r.Run.Trials)-1]
 	last.VerifiedKeys = 0
 	last.Unverified = "no node responds"
-	r.reanalyze()
+	Analyze(r)
 	for format, output := range renderBoth(t, r) {
 		for _, want := range []string{
 			"Read-back: 8.6k keys sampled (of 10k written), 0 lost.",
@@ -41,7 +41,7 @@ func TestPassedChecks(t *testing.T) {
 		trial.Unverified = "no node responds"
 		trial.Histories.Inconclusive = trial.Histories.Keys
 	}
-	r.reanalyze()
+	Analyze(r)
 	assert.Empty(t, r.passedChecks(), "no key was read back, and every history timed out")
 	assert.Equal(t, "events=none, repetition 1 and 9 more: acknowledged keys could not be read back: no node responds",
 		r.warnings()[0])
@@ -78,7 +78,7 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 		for i, trial := range r.Run.TrialsOf(variant, results.TrialMeasured) {
 			trial.OpsPerS *= []float64{0.6, 1.1, 0.7, 1.2}[i%4]
 		}
-		r.reanalyze()
+		Analyze(r)
 		return r
 	}
 	const passed = "A/A control: equivalent within "
@@ -117,7 +117,7 @@ func TestShareOfReadsThatFoundTheirKey(t *testing.T) {
 		for i := range r.Run.Trials {
 			r.Run.Trials[i].Reads = tt.reads
 		}
-		r.reanalyze()
+		Analyze(r)
 		for format, output := range renderBoth(t, r) {
 			assert.Contains(t, strings.Join(strings.Fields(output), " "), tt.want, format)
 		}

@@ -87,11 +87,12 @@ func columnOf(metric string) *column {
 // followed by its delta.
 func (r *Report) columns() []column {
 	primary := results.MetricThroughput
-	if len(r.Summary.Results) > 0 && r.Run.SLO == nil {
+	if len(r.Summary.Results) > 0 {
 		// Under a mixed load, each result has its own slowest operation type. The deltas come from
 		// those that compare something.
 		primary = r.Summary.Results[max(0, slices.IndexFunc(r.Summary.Results, hasComparisons))].Metric
 	}
+	primary = cmp.Or(r.Findings.Metric, primary)
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""
 
@@ -133,10 +134,10 @@ func (r *Report) columns() []column {
 
 func (c *column) format(value float64) string { return phrase.Value(&c.Metric, value) }
 
-// fewSamplesMark follows a percentile that rests on too few samples. fewSamplesNote explains it.
+// FewSamplesMark follows a percentile that rests on too few samples. FewSamplesNote explains it.
 const (
-	fewSamplesMark = "?"
-	fewSamplesNote = fewSamplesMark + " marks a percentile with too few samples to be reliable."
+	FewSamplesMark = "?"
+	FewSamplesNote = FewSamplesMark + " marks a percentile with too few samples to be reliable."
 )
 
 // cell is the formatted value of one variant in one column.
@@ -150,7 +151,7 @@ type cell struct {
 // plainText returns the cell for a table without styles.
 func (c cell) plainText() string {
 	if c.FewSamples {
-		return c.Text + fewSamplesMark
+		return c.Text + FewSamplesMark
 	}
 	return cmp.Or(c.Text, doc.Missing)
 }
@@ -191,6 +192,13 @@ func (c *column) cell(v *analysis.VariantSummary) cell {
 		}
 	}
 	return out
+}
+
+// Value formats a variant's value of a metric as the tables do. The text is empty if it has none.
+// fewSamples reports that the metric is a percentile that rests on too few samples.
+func Value(v *analysis.VariantSummary, metric string) (text string, fewSamples bool) {
+	c := columnOf(metric)
+	return c.cell(v).Text, c.hasFewSamples(v)
 }
 
 // minSlowerSamples is the number of samples that must exceed a percentile for it to be reliable.

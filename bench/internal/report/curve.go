@@ -19,14 +19,13 @@ import (
 // barWidth is the length of the longest bar of a curve in the terminal, in characters.
 const barWidth = 12
 
-// curveOf returns the curve that compares exactly the variants of a result, or nil.
-func (r *Report) curveOf(result *analysis.Result) *analysis.Curve {
-	// These results say more than which variant is the fastest.
-	if result.Kind == analysis.Ranking || result.Kind == analysis.TradeOff {
+// CurveOf returns the curve that compares exactly the variants of a result, or nil.
+func (r *Report) CurveOf(result *analysis.Result) *analysis.Curve {
+	if !result.SeeksBest() {
 		return nil
 	}
 	for i := range r.Summary.Curves {
-		if c := &r.Summary.Curves[i]; c.Covers(result) && concludeCurve(c) != "" {
+		if c := &r.Summary.Curves[i]; c.Covers(result) && ConcludeCurve(c) != "" {
 			return c
 		}
 	}
@@ -38,9 +37,9 @@ func (r *Report) curveTitle(c *analysis.Curve) string {
 	return phrase.Join(" with ", "By "+c.Setting, phrase.Settings(c.Conditions, r.Run.Experiment.Axes))
 }
 
-// concludeCurve states the plateau of a curve. It returns "" if users do not tune the setting, or if
+// ConcludeCurve states the plateau of a curve. It returns "" if users do not tune the setting, or if
 // no value has a bound.
-func concludeCurve(c *analysis.Curve) string {
+func ConcludeCurve(c *analysis.Curve) string {
 	best := c.Point(c.Best)
 	if best == nil || best.MaxLoss == nil {
 		return ""
@@ -142,9 +141,9 @@ func (r *Report) formatCause(c *analysis.Curve, slope *analysis.Slope) string {
 
 // curveNotes returns the conclusion of a curve, unless the report leads with it, and its causes.
 func (r *Report) curveNotes(c *analysis.Curve) []string {
-	text := concludeCurve(c)
+	text := ConcludeCurve(c)
 	states := func(other doc.Conclusion) bool { return strings.HasSuffix(other.Text, text) }
-	leads := slices.ContainsFunc(r.conclusions(), states)
+	leads := slices.ContainsFunc(r.Conclusions(), states)
 	if text == "" || leads {
 		return r.explainCurve(c)
 	}
@@ -181,9 +180,9 @@ func curveTablesSection(r *Report, maxVariants int) doc.Section {
 		blocks = append(blocks, doc.Section{Blocks: []doc.Block{r.curveTable(&curves[i])}})
 		fewSamples = fewSamples || r.hasFewSamples(&curves[i])
 	}
-	explainsMark := func(t doc.Table) bool { return slices.Contains(t.Notes, fewSamplesNote) }
+	explainsMark := func(t doc.Table) bool { return slices.Contains(t.Notes, FewSamplesNote) }
 	if fewSamples && !slices.ContainsFunc(r.resultTables(maxVariants), explainsMark) {
-		blocks = append(blocks, doc.Paragraph{Text: fewSamplesNote})
+		blocks = append(blocks, doc.Paragraph{Text: FewSamplesNote})
 	}
 	return doc.InBrief(blocks...)
 }

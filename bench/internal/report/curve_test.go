@@ -52,7 +52,7 @@ func TestCurveInAllFormats(t *testing.T) {
 	assert.Regexp(t, "=> "+plateauOfCurveReport, outputs["text"])
 	assert.Regexp(t, `MB/s vs baseline \[95% CI\] p99 leader CPU/MB memory `+
 		`4KiB 6\S+ (██▉|███▏?) -7\d% .* 16KiB .* 256KiB .* equivalent .* 1MiB .* baseline`, outputs["text"])
-	assert.Contains(t, outputs["text"], fewSamplesNote)
+	assert.Contains(t, outputs["text"], FewSamplesNote)
 	assert.NotContains(t, outputs["text"], "variant", "the curve replaces the table of variants")
 	for line := range strings.Lines(renderText(t, r)) {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.TextWidth+1, line)
@@ -95,7 +95,7 @@ func TestFormatPlateau(t *testing.T) {
 	assert.Equal(t, "5%", formatBound(0.041), "a bound is rounded up")
 
 	c.Plateau = &analysis.Plateau{Values: []string{c.Point(c.Best).Value}, MaxLoss: 0.065}
-	assert.Regexp(t, `measured best \(.*\), and is at most 7% worse than any other value`, concludeCurve(&c))
+	assert.Regexp(t, `measured best \(.*\), and is at most 7% worse than any other value`, ConcludeCurve(&c))
 }
 
 // The y axis starts at zero and covers the whole band, and the x axis suits the values.

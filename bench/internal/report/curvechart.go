@@ -16,7 +16,7 @@ import (
 // curveSections returns the curves that have something to draw, and that are side curves or not.
 func (r *Report) curveSections(side bool) []doc.Section {
 	var sections []doc.Section
-	hasLoadChart := r.mainChart() != nil
+	hasLoadChart := r.Findings.Chart != nil
 	for i := range r.Summary.Curves {
 		c := &r.Summary.Curves[i]
 		isInLoadChart := hasLoadChart && c.Setting == analysis.LoadAxis(r.Run)
@@ -36,7 +36,7 @@ func (r *Report) curveSections(side bool) []doc.Section {
 			sections = append(sections, doc.Section{
 				ID:     elementID(r.Run, fmt.Sprint("curve-", i+1)),
 				Title:  r.curveTitle(c),
-				Blocks: slices.Concat(doc.Paragraphs(concludeCurve(c)), doc.Paragraphs(r.explainCurve(c)...), curveCharts(charts)),
+				Blocks: slices.Concat(doc.Paragraphs(ConcludeCurve(c)), doc.Paragraphs(r.explainCurve(c)...), curveCharts(charts)),
 			})
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // variantsSection lists all measured variants on the page, each with its details.
 func variantsSection(r *Report) doc.Section {
-	list := r.measuredVariants(r.mainChart() == nil)
+	list := r.measuredVariants(r.Findings.Chart == nil)
 	if len(list.Groups) == 0 {
 		return doc.Section{}
 	}
@@ -62,7 +62,7 @@ func expandableTable(r *Report, list variantList) doc.ExpandableTable {
 			row := doc.Row{
 				ID:      v.Variant.ID,
 				Name:    v.Name,
-				Remark:  r.annotation(v.VariantSummary),
+				Remark:  annotation(r, v.VariantSummary),
 				Details: variantDetails(r, v.VariantSummary, list.detailColumns),
 			}
 			if group.Plot != nil {
@@ -165,4 +165,15 @@ func legend(r *Report) []doc.Property {
 	add("calls", func(value string) string { return callDescriptions[value] })
 	add("storage", func(value string) string { return storageDescriptions[value] })
 	return legend
+}
+
+// annotation returns the small print below a variant's name on the page.
+func annotation(r *Report, v *analysis.VariantSummary) string {
+	switch {
+	case v.Limit != nil: // it has a column of its own
+		return ""
+	case v.Failed:
+		return "failed"
+	}
+	return r.Findings.Annotations[v.Variant.ID]
 }

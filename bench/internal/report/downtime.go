@@ -3,17 +3,16 @@ package report
 import (
 	"strings"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// formatDowntime formats a downtime. If some operation types of a mixed load were down for a
+// FormatDowntime formats a downtime. If some operation types of a mixed load were down for a
 // shorter time by more than the experiment's margin, it says which types the downtime applies to:
 // "2.7 s for puts (229 ms for gets)". estimate returns the value of a metric by its key.
-func (r *Report) formatDowntime(v *results.Variant, estimate func(metric string) stats.Estimate) string {
+func (r *Report) FormatDowntime(v *results.Variant, estimate func(metric string) stats.Estimate) string {
 	metric := results.MetricByKey(results.MetricDowntime)
 	overall := estimate(metric.Key)
 	var longest, shorter []string
@@ -31,16 +30,4 @@ func (r *Report) formatDowntime(v *results.Variant, estimate func(metric string)
 		return text
 	}
 	return phrase.Join(" for ", text, humanize.List(longest)) + " (" + strings.Join(shorter, ", ") + ")"
-}
-
-// lacksDowntimeByOperation reports whether a variant has a mixed load, but was recorded by a
-// version for which a response to any operation ended the downtime.
-func lacksDowntimeByOperation(v *analysis.VariantSummary) bool {
-	types := v.Variant.OperationTypes()
-	for _, op := range types {
-		if v.Metrics[results.DowntimeMetric(op)].N > 0 {
-			return false
-		}
-	}
-	return len(types) > 1
 }

@@ -22,7 +22,7 @@ func mixedOutageReport(putNs, getNs int64) *Report {
 			trial.DowntimeByOperation = map[string]int64{"put": putNs, "get": getNs}
 		}
 	}
-	r.reanalyze()
+	Analyze(r)
 	return r
 }
 

@@ -70,7 +70,7 @@ func (e Excerpt) IsDisturbed() bool {
 // controls, which [Excerpt.Control] covers.
 func (e Excerpt) Warnings() []string {
 	r := e.r
-	warnings := slices.Concat(r.Run.Violations(), r.failures())
+	warnings := slices.Concat(r.Run.Violations(), r.Findings.Failures)
 	for i := range r.Summary.Warnings {
 		switch w := &r.Summary.Warnings[i]; w.Kind {
 		case analysis.WarnControlDiffers, analysis.WarnControlInconclusive:
@@ -116,7 +116,7 @@ func (e Excerpt) Conclusions() []string {
 	if failures := formatFailures(r.Run); failures != "" {
 		conclusions = append(conclusions, doc.EscapeMarkdown(failures))
 	}
-	if headline := r.headline(); headline != "" {
+	if headline := r.Findings.Headline; headline != "" {
 		return append(conclusions, doc.EscapeMarkdown(headline))
 	}
 	for i := range r.Summary.Results {
@@ -124,8 +124,8 @@ func (e Excerpt) Conclusions() []string {
 		if len(result.Variants) == 1 && len(r.Summary.Results) > 1 { // the table has its value
 			continue
 		}
-		sentences := []string{r.conclude(result)}
-		if curve := r.curveOf(result); curve != nil {
+		sentences := []string{r.Findings.Results[i].Conclusion}
+		if curve := r.CurveOf(result); curve != nil {
 			sentences = append(sentences, r.explainCurve(curve)...)
 		}
 		text := doc.EscapeMarkdown(strings.Join(sentences, " "))

@@ -108,7 +108,7 @@ func TestExcerptShowsEachWarningOnce(t *testing.T) {
 	for _, trial := range r.Run.TrialsOf(control.ID, results.TrialMeasured) {
 		trial.OpsPerS /= 2
 	}
-	r.reanalyze()
+	Analyze(r)
 	require.Contains(t, strings.Join(r.warnings(), "\n"), "A/A")
 
 	e := r.Excerpt()
@@ -132,8 +132,8 @@ func TestStoresHeadlineNamesServers(t *testing.T) {
 			v.Params["grpc-server"] = server
 		}
 	}
-	r.reanalyze()
-	assert.Regexp(t, `raftkv \(grpc-server=grpc-go\) reaches .*: raftkv \(grpc-server=inline\) 2\.\d\dx`, r.headline())
+	Analyze(r)
+	assert.Regexp(t, `raftkv \(grpc-server=grpc-go\) reaches .*: raftkv \(grpc-server=inline\) 2\.\d\dx`, r.Findings.Headline)
 }
 
 func TestEscapeMarkdown(t *testing.T) {

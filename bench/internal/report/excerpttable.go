@@ -42,7 +42,7 @@ func (r *Report) excerptGroups() []excerptGroup {
 		}
 		groups = append(groups, group)
 	}
-	if r.Summary.Kind != analysis.DowntimeExperiment {
+	if r.Run.Experiment.Metric != results.MetricDowntime {
 		return groups
 	}
 
@@ -65,7 +65,7 @@ func (r *Report) newExcerptRow(id string, result *analysis.Result) excerptRow {
 	row := excerptRow{VariantSummary: *r.Variant(id)}
 	row.labels = r.variantLabels(&row.Variant)
 	row.isBaseline = row.Variant.Baseline && len(result.Variants) > 1
-	if curve := r.curveOf(result); curve != nil { // the conclusion quotes the estimates of the curve
+	if curve := r.CurveOf(result); curve != nil { // the conclusion quotes the estimates of the curve
 		row.Metrics = maps.Clone(row.Metrics)
 		maps.Copy(row.Metrics, curve.Point(id).Metrics)
 	}
@@ -108,7 +108,7 @@ func (row *excerptRow) comparisonBy(metric string) *analysis.Comparison {
 func (r *Report) formatChange(c *analysis.Comparison) string {
 	size := phrase.Delta(c.Ratio)
 	bounds := phrase.DeltaBounds(c.Ratio)
-	if r.Summary.Kind == analysis.StoresExperiment && c.Ratio.HasInterval() {
+	if analysis.ComparesStores(r.Run) && c.Ratio.HasInterval() {
 		size = fmt.Sprintf("%.2fx", c.Ratio.Center)
 		bounds = fmt.Sprintf("[%.2fx, %.2fx]", c.Ratio.Lo, c.Ratio.Hi)
 	}
@@ -250,5 +250,5 @@ func (e Excerpt) RankingTable() (string, error) {
 	if len(t.Rows) == 0 {
 		return "", errNoResults
 	}
-	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}) + "\n\n" + doc.EscapeMarkdown(e.r.describeBaseline(&e.r.Summary.Results[0])) + ".", nil
+	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}) + "\n\n" + doc.EscapeMarkdown(DescribeBaseline(e.r, &e.r.Summary.Results[0])) + ".", nil
 }

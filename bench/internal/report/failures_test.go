@@ -19,14 +19,14 @@ func failShare(r *Report, share float64, backedOff bool) string {
 			t.BackedOff = backedOff
 		}
 	}
-	r.reanalyze()
-	return r.conclusions()[0].Text
+	Analyze(r)
+	return r.Conclusions()[0].Text
 }
 
 func TestReportLeadsWithFailures(t *testing.T) {
 	for _, r := range []*Report{throughputReport(), topologyReport(), storesReport(), rankingReport()} {
 		lead := "70% of the operations failed with " + r.Run.MeasuredVariants()[0].Name + "."
-		assert.True(t, strings.HasPrefix(failShare(r, 0.7, false), lead), r.conclusions()[0].Text)
+		assert.True(t, strings.HasPrefix(failShare(r, 0.7, false), lead), r.Conclusions()[0].Text)
 		assert.Equal(t, doc.EscapeMarkdown(lead), r.Excerpt().Conclusions()[0])
 		for format, output := range renderBoth(t, r) {
 			assert.Contains(t, unwrap(output), lead, format)
@@ -47,8 +47,8 @@ func TestReportLeadsWithFailures(t *testing.T) {
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.Errors = trial.Operations
 	}
-	r.reanalyze()
-	assert.NotContains(t, r.conclusions()[0].Text, "failed", "failures during a fault are what downtime measures")
+	Analyze(r)
+	assert.NotContains(t, r.Conclusions()[0].Text, "failed", "failures during a fault are what downtime measures")
 }
 
 func TestExcusedLossesAreReported(t *testing.T) {
@@ -60,12 +60,12 @@ func TestExcusedLossesAreReported(t *testing.T) {
 		trial.LossExcuse = "valkey replicates asynchronously"
 		trial.Histories = &results.HistoryCheck{Keys: 64}
 	}
-	r.reanalyze()
+	Analyze(r)
 	assert.Contains(t, unwrap(renderText(t, r)), "0 lost. A lost write goes unnoticed if its key is written again.")
 
 	r.Run.Trials[0].LostKeys = 37
 	r.Run.Trials[0].Histories.Nonlinearizable = 2
-	r.reanalyze()
+	Analyze(r)
 	for format, output := range renderBoth(t, r) {
 		assert.Regexp(t, `37 of the \d+ keys read back had lost an acknowledged write, and the linearizability check `+
 			"failed for 2 keys; this is not a violation, because valkey replicates asynchronously", unwrap(output), format)

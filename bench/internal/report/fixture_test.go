@@ -16,19 +16,29 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/study/all"
 )
 
 // referenceRun is a real run that is part of the repository.
 const referenceRun = "../../../profiles/reference"
 
-func newReport(run *results.Run) *Report { return &Report{Run: run, Summary: all.Summarize(run)} }
+// Analyze and Load are those of package all, which imports this package. Only an external test file can
+// import it in turn, so studies_test.go sets them.
+var (
+	Analyze func(*Report)
+	Load    func(dir string, targets *driver.Registry) (*Report, error)
+)
 
-// reanalyze updates the summary after a test has changed the run.
-func (r *Report) reanalyze() { r.Summary = all.Summarize(r.Run) }
+func newReport(run *results.Run) *Report {
+	r := &Report{Run: run}
+	Analyze(r)
+	return r
+}
+
+func loadReport(dir string) (*Report, error) { return Load(dir, experiment.NewRegistry()) }
 
 func render(t *testing.T, write func(io.Writer) error) string {
 	t.Helper()

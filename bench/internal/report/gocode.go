@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -50,7 +51,7 @@ func goCode(reports ...*Report) string {
 // the best of several targets, for each of which omitted has a sentence.
 func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) {
 	anyComparison := slices.ContainsFunc(r.Summary.Results, isComparison)
-	for _, result := range r.Summary.Results {
+	for i, result := range r.Summary.Results {
 		if result.Best == "" || anyComparison && !isComparison(result) {
 			continue
 		}
@@ -63,9 +64,11 @@ func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) 
 		if v.Config == nil {
 			continue
 		}
+		finding := r.Findings.finding(i)
+		name := cmp.Or(finding.BestName, describeBest(&result, r.Variant(result.Best).Name))
 		v.ID = ""
-		v.Name = doc.Sanitize(r.describeBest(&result))
-		v.Params = r.comparedSettings(&result)
+		v.Name = doc.Sanitize(phrase.Join(": ", r.FormatConditions(result.Conditions), name))
+		v.Params = comparedSettings(&result, &v, finding.Compared)
 		variants = append(variants, &v)
 	}
 	return variants, omitted
@@ -82,7 +85,7 @@ func (r *Report) favorsRaftkv(result *analysis.Result) bool {
 	switch {
 	case len(targets) == 1, !slices.ContainsFunc(targets, func(target string) bool { return !isRaftkv(target) }):
 		return true
-	case isOther(result.Best), result.Kind == analysis.MaxRate: // rate searches are not compared with each other
+	case isOther(result.Best):
 		return false
 	case !slices.ContainsFunc(result.Variants, isOther):
 		return true
@@ -95,39 +98,31 @@ func (r *Report) favorsRaftkv(result *analysis.Result) bool {
 	return result.Conclusive() && !slices.ContainsFunc(result.Comparisons, isUndefeated)
 }
 
-// comparedSettings returns the best variant's values for the settings that a result compares.
-func (r *Report) comparedSettings(result *analysis.Result) map[string]string {
-	best := &r.Variant(result.Best).Variant
+// comparedSettings returns the best variant's values for the settings that a result compares, which
+// include the unchanged ones.
+func comparedSettings(result *analysis.Result, best *results.Variant, unchanged []string) map[string]string {
 	settings := map[string]string{}
 	for axis, value := range best.Params {
 		if result.Conditions[axis] == "" {
 			settings[axis] = value
 		}
 	}
-	if result.Kind == analysis.Ranking { // each variant has only the setting that it changes
-		for _, c := range result.Comparisons {
-			for name := range r.Variant(c.Variant).Variant.Params {
-				settings[name] = best.Config[name]
-			}
-		}
+	for _, name := range unchanged {
+		settings[name] = best.Config[name]
 	}
 	return settings
 }
 
-func (r *Report) describeBest(result *analysis.Result) string {
-	name := result.Best + " " + r.Variant(result.Best).Name
-	if result.Kind == analysis.Ranking && result.Best == result.Baseline {
-		name = "the defaults"
-	}
+// describeBest follows the name of a result's best variant with any reservations.
+func describeBest(result *analysis.Result, name string) string {
+	name = result.Best + " " + name
 	switch {
 	case !result.Conclusive():
 		name += ", inconclusive"
-	case result.Kind == analysis.Tuned && result.Best == result.Baseline:
-		name = "the starting configuration, over which no gain was confirmed"
 	case result.Kind == analysis.TradeOff:
 		name += ", a trade-off"
 	case len(result.Contenders) > 0:
 		name += ", not significantly better than every other variant"
 	}
-	return phrase.Join(": ", r.FormatConditions(result.Conditions), name)
+	return name
 }

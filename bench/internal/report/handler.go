@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -32,13 +31,13 @@ const maxDetailedRuns = 20
 //
 // It reads the runs anew for each request. They may be untrusted, so the pages load no other
 // resources, and no path can escape root.
-func NewHandler(root string, targets *driver.Registry) http.Handler {
+func NewHandler(root string, load, loadBrief Loader) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, req *http.Request) {
-		serveIndex(w, root, req.FormValue("find"))
+		serveIndex(w, root, req.FormValue("find"), loadBrief)
 	})
 	mux.HandleFunc("GET /runs/{run}/"+HTMLFile, func(w http.ResponseWriter, req *http.Request) {
-		serveReport(w, root, req.PathValue("run"), targets)
+		serveReport(w, root, req.PathValue("run"), load)
 	})
 	mux.HandleFunc("GET /runs/{overview}/{run}/"+HTMLFile, func(w http.ResponseWriter, req *http.Request) {
 		name := req.PathValue("overview")
@@ -46,7 +45,7 @@ func NewHandler(root string, targets *driver.Registry) http.Handler {
 			http.Error(w, http.StatusText(http.StatusNotFound), http.StatusNotFound)
 			return
 		}
-		serveReport(w, filepath.Join(root, name), req.PathValue("run"), targets)
+		serveReport(w, filepath.Join(root, name), req.PathValue("run"), load)
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		header := w.Header()
@@ -79,10 +78,10 @@ func (e *indexEntry) matches(query string) bool {
 	fields := []string{e.Name, e.Error}
 	if e.Report != nil {
 		fields = append(fields, e.workload(), e.Run.Experiment.Name, e.Run.Experiment.Question)
-		for _, c := range e.conclusions() {
+		for _, c := range e.Conclusions() {
 			fields = append(fields, c.String())
 		}
-		fields = append(fields, e.failures()...)
+		fields = append(fields, e.Findings.Failures...)
 	}
 	text := strings.ToLower(strings.Join(fields, " "))
 	for word := range strings.FieldsSeq(strings.ToLower(query)) {
@@ -103,7 +102,7 @@ func (r *Report) workload() string {
 	return phrase.Join(", ", humanize.List(targets), formatProperties(settings))
 }
 
-func serveIndex(w http.ResponseWriter, root, query string) {
+func serveIndex(w http.ResponseWriter, root, query string, load Loader) {
 	dirs, err := results.ListRuns(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -120,7 +119,7 @@ func serveIndex(w http.ResponseWriter, root, query string) {
 			page.Older = append(page.Older, entry.Name)
 			continue
 		}
-		if entry.Report, err = loadRun(dir, false); err != nil {
+		if entry.Report, err = load(dir); err != nil {
 			entry.Error = err.Error()
 		}
 		if entry.matches(query) {
@@ -136,8 +135,8 @@ func isPathElement(name string) bool {
 }
 
 // serveOverview serves the report of an overview, with the runs that have results so far.
-func serveOverview(w http.ResponseWriter, dir string, targets *driver.Registry) {
-	overview, err := LoadOverview(dir, targets)
+func serveOverview(w http.ResponseWriter, dir string, load Loader) {
+	overview, err := LoadOverview(dir, load)
 	if err == nil && len(overview.Reports()) == 0 {
 		err = errors.New("the overview has no results yet")
 	}
@@ -150,17 +149,17 @@ func serveOverview(w http.ResponseWriter, dir string, targets *driver.Registry) 
 
 // serveReport serves the report of a run or an overview. For a run that is in progress, it serves a
 // page that refreshes itself.
-func serveReport(w http.ResponseWriter, root, name string, targets *driver.Registry) {
+func serveReport(w http.ResponseWriter, root, name string, load Loader) {
 	dir := filepath.Join(root, name)
 	if isPathElement(name) && results.IsOverview(dir) {
-		serveOverview(w, dir, targets)
+		serveOverview(w, dir, load)
 		return
 	}
 	if !isPathElement(name) || !isRegularFile(filepath.Join(dir, results.RunFile)) {
 		http.Error(w, http.StatusText(http.StatusNotFound), http.StatusNotFound)
 		return
 	}
-	r, err := Load(dir, targets)
+	r, err := load(dir)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return

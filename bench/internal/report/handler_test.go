@@ -19,7 +19,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 )
 
@@ -27,7 +26,7 @@ import (
 func serve(t *testing.T, root, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
-	NewHandler(root, experiment.NewRegistry()).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
+	NewHandler(root, loadReport, loadReport).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
 	return w
 }
 
@@ -59,7 +58,7 @@ func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.R
 	}
 	require.NoError(t, os.Symlink(filepath.Join(parent, "secret"), filepath.Join(root, "good", "link.txt")))
 
-	server := httptest.NewServer(NewHandler(root, experiment.NewRegistry()))
+	server := httptest.NewServer(NewHandler(root, loadReport, loadReport))
 	t.Cleanup(server.Close)
 	return func(path string) (*http.Response, string) {
 		t.Helper()
@@ -87,7 +86,7 @@ func TestHandler(t *testing.T) {
 		{
 			path: "/",
 			want: []string{
-				r.Run.Experiment.Name, r.Run.Environment.Commit[:7], r.conclusions()[0].Text,
+				r.Run.Experiment.Name, r.Run.Environment.Commit[:7], r.Conclusions()[0].Text,
 				"./runs/good/report.html", `".` + killed + `"`, "This run cannot be read.", "broken",
 			},
 			unwanted: "notes",

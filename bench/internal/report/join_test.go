@@ -19,13 +19,13 @@ func TestJoinRatesAreShown(t *testing.T) {
 			b.run.Trials[i].Join = &results.Join{Keys: 1_500_000, ValueBytes: 384e6, Seconds: 2}
 		}
 		r := &Report{Run: b.run}
-		r.reanalyze()
+		Analyze(r)
 		assert.Regexp(t, `join MB/s join keys/s .* 192 750k `, unwrap(renderText(t, r)), metric)
 		assert.Regexp(t, `(?s)join MB/s.*join keys/s.*192.*750k`, renderHTML(t, r), metric)
 		assert.Contains(t, unwrap(renderJSON(t, r)), `"join-keys/s": { "center": 750000,`, metric)
 
 		b.run.Trials[0].CensoredMetrics = []string{results.MetricCatchUp, results.MetricJoinBytes, results.MetricJoinKeys}
-		r.reanalyze()
+		Analyze(r)
 		for format, text := range renderBoth(t, r) {
 			for _, want := range []string{"at least 2 s", "at most 192", "at most 750k"} {
 				assert.Contains(t, text, want, "%s, %s", metric, format)

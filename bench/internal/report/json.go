@@ -67,7 +67,7 @@ func WriteJSON(w io.Writer, reports []*Report) error {
 
 func (r *Report) jsonDocument() jsonDocument {
 	var conclusions []string
-	for _, c := range r.conclusions() {
+	for _, c := range r.Conclusions() {
 		conclusions = append(conclusions, c.String())
 	}
 	doc := jsonDocument{
@@ -77,23 +77,23 @@ func (r *Report) jsonDocument() jsonDocument {
 		Question:   r.Run.Experiment.Question,
 		Conclusion: strings.Join(conclusions, "\n"),
 		Complete:   r.Run.Complete,
+		Gate:       r.Summary.Gate,
 		Violations: append([]string{}, r.Run.Violations()...),
-		Failures:   append([]string{}, r.failures()...),
+		Failures:   append([]string{}, r.Findings.Failures...),
 		Summary:    r.Summary,
 		Tuning:     r.Run.Tuning,
 		Results:    []jsonResult{},
 		Warnings:   []jsonWarning{},
 	}
-	doc.Gate = r.Summary.Gate
-	for _, result := range r.Summary.Results {
-		entry := jsonResult{Result: result, Conclusion: r.conclude(&result)}
+	for i, result := range r.Summary.Results {
+		entry := jsonResult{Result: result, Conclusion: r.Findings.finding(i).Conclusion}
 		if result.Attribution != nil {
 			entry.Explanation = r.formatAttribution(result.Attribution)
 		}
 		doc.Results = append(doc.Results, entry)
 	}
 	for _, c := range r.Summary.Curves {
-		doc.Curves = append(doc.Curves, jsonCurve{Curve: c, Conclusion: concludeCurve(&c), Explanations: r.explainCurve(&c)})
+		doc.Curves = append(doc.Curves, jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: r.explainCurve(&c)})
 	}
 	for _, w := range r.Summary.Warnings {
 		doc.Warnings = append(doc.Warnings, jsonWarning{Warning: w, Text: r.formatWarning(&w)})

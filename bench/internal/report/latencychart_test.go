@@ -75,7 +75,7 @@ func TestPercentileChart(t *testing.T) {
 	for i := range r.Run.Variants {
 		r.Run.Variants[i].Config["rate"] = "500"
 	}
-	r.reanalyze()
+	Analyze(r)
 	assert.Contains(t, r.percentileChart().Caption, "Open loop at 500 ops/s")
 }
 
@@ -98,7 +98,7 @@ func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 		trial.Response["get"] = trial.Response[results.AllOperations]
 		trial.Histograms["get"] = uniformHistogram(1000, time.Millisecond, 0)
 	}
-	r.reanalyze()
+	Analyze(r)
 	assert.Equal(t, "p99 is 990 µs, and the slowest of the gets took 1 ms.", r.percentileChart().Takeaway)
 }
 
@@ -135,7 +135,7 @@ func TestHistogramsOfOlderRuns(t *testing.T) {
 	assert.Nil(t, r.histogramChart())
 
 	run.RestoreHistograms(referenceRun)
-	r.reanalyze()
+	Analyze(r)
 	for _, v := range r.workingVariants() {
 		require.NotNil(t, v.Latency)
 		assert.Equal(t, v.Samples, v.Latency.Count())
@@ -183,7 +183,9 @@ func TestSaturationChart(t *testing.T) {
 	assert.Contains(t, r.histogramChart().Title, "clients=16", "the histogram is that of the saturated cluster")
 
 	assert.Nil(t, chunkSizeReport().saturationChart(), "the load does not vary")
-	r.Run.SLO = &results.SLO{}
+	for i := range r.Run.Trials {
+		r.Run.Trials[i].Kind = results.TrialSearch
+	}
 	assert.Nil(t, r.saturationChart(), "a search chooses its own rates")
 }
 
@@ -195,7 +197,7 @@ func TestStageChart(t *testing.T) {
 			trial.Service = map[string]results.Latency{"put": {MeanNs: 4e6, MaxNs: 9e6}}
 			trial.Stages.Writes = &results.Breakdown{Count: 1, Stages: []string{"queue", "commit"}, Mean: means}
 		}
-		r.reanalyze()
+		Analyze(r)
 	}
 
 	setStages(0.5e6, 2.5e6)

@@ -23,12 +23,14 @@ func runSections(r *Report, numRuns int) []doc.Section {
 	maxRows := maxTableRows / numRuns
 	return slices.Concat(
 		[]doc.Section{resultSection(r)},
-		r.tuningSections(),
+		r.Findings.Lead,
 		[]doc.Section{
 			timelinesSection(r),
 			curveChartsSection(r),
 			latencySection(r),
-			r.loadsSection(),
+		},
+		r.Findings.Sections,
+		[]doc.Section{
 			tablesSection(r, maxRows),
 			variantsSection(r),
 			operationsSection(r, maxRows),
@@ -85,7 +87,7 @@ func ProgressPage(r *Report) doc.Document {
 		}
 	}
 	if len(tables) > 0 {
-		tables = slices.Insert(tables, 0, doc.Block(failuresNote(r.failures())))
+		tables = slices.Insert(tables, 0, doc.Block(failuresNote(r.Findings.Failures)))
 	}
 	info := &r.Run.Experiment
 	return doc.Document{

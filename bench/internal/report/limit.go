@@ -1,9 +1,7 @@
 package report
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
@@ -39,31 +37,6 @@ func limitCell(v *analysis.VariantSummary) cell {
 	retried := countAppends(results.MetricRetriedAppends, "rejected and retried in chunks")
 	dropped := countAppends(results.MetricDroppedAppends, "dropped as too large")
 	return cell{Text: phrase.Join(", ", retried, dropped), Class: "note"}
-}
-
-// concludeLimits names the variants of a result that stall or reject the values, in one sentence. It
-// returns "" if there are none.
-func (r *Report) concludeLimits(result *analysis.Result) string {
-	var limits []results.Limit
-	names := map[results.Limit][]string{}
-	for _, id := range result.Variants {
-		v := r.Variant(id)
-		if v.Limit == nil {
-			continue
-		}
-		if !slices.Contains(limits, *v.Limit) {
-			limits = append(limits, *v.Limit)
-		}
-		names[*v.Limit] = append(names[*v.Limit], cmp.Or(v.Name, "The baseline"))
-	}
-	if len(limits) == 0 {
-		return ""
-	}
-	var clauses []string
-	for _, limit := range limits {
-		clauses = append(clauses, humanize.ShortList(names[limit], phrase.MaxNamed)+" "+phrase.Limit(&limit, len(names[limit])))
-	}
-	return strings.Join(clauses, "; ") + "."
 }
 
 // chunkingColumns returns the keys of the metrics that explain the primary metric of a run that

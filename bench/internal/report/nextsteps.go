@@ -8,11 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
 )
 
@@ -50,12 +47,8 @@ func viewSteps(reports []*Report) []doc.Command {
 		}
 		steps = append(steps, doc.Command{Purpose: "Open the HTML report", Line: location})
 	}
-	return append(steps, doc.Command{Purpose: "Browse all runs", Line: cli.ShellQuote(first.Run.Command[0]) + " view"})
+	return append(steps, doc.Command{Purpose: "Browse all runs", Line: first.Program() + " view"})
 }
-
-// minSuggestedGateRepetitions is the number of repetitions with which a regression gate can rule out
-// rare slow starts.
-const minSuggestedGateRepetitions = 32
 
 // nextSteps suggests commands to run next. It returns nil if the run did not record its command
 // line.
@@ -64,18 +57,15 @@ func nextSteps(reports ...*Report) []doc.Command {
 	if len(first.Run.Command) == 0 {
 		return nil
 	}
-	program := cli.ShellQuote(first.Run.Command[0])
+	program := first.Program()
 
 	var steps []doc.Command
 	for i, r := range reports {
-		if !slices.ContainsFunc(r.Summary.Results, r.needsMoreRepetitions) {
+		repetitions := r.Findings.Repetitions
+		if repetitions == 0 {
 			continue
 		}
 		name := "Narrow the intervals"
-		repetitions := 3 * max(r.Run.Experiment.Repetitions, stats.MinRepetitions)
-		if r.Run.Experiment.MaxRegression > 0 {
-			repetitions = max(repetitions, minSuggestedGateRepetitions)
-		}
 		if !r.Run.Complete { // nothing suggests that the planned repetitions are too few
 			name = "Repeat the full run"
 			repetitions = r.Run.Experiment.Repetitions
@@ -87,10 +77,9 @@ func nextSteps(reports ...*Report) []doc.Command {
 	}
 
 	if len(reports) == 1 {
-		steps = append(steps, first.tuningSteps(program)...)
+		steps = append(steps, first.Findings.Steps...)
 	}
-	isUnconfirmed := first.Run.Tuning != nil && first.Run.Tuning.Verdict == results.TuningUnconfirmed
-	if len(reports) == 1 && first.Dir != "" && !isUnconfirmed { // its code would be that of the start
+	if len(reports) == 1 && first.Dir != "" && !first.Findings.Provisional {
 		best, _ := first.bestVariants()
 		if code, _ := experiment.GoCode(best...); code != "" {
 			command := program + " report " + cli.ShellQuote(first.Dir) + " --format go"
@@ -100,18 +89,13 @@ func nextSteps(reports ...*Report) []doc.Command {
 	return append(steps, doc.Command{Purpose: "List other experiments", Line: program + " list"})
 }
 
-// needsMoreRepetitions reports whether narrower intervals could change a result.
-func (r *Report) needsMoreRepetitions(result analysis.Result) bool {
-	if result.Kind == analysis.Tuned {
-		return false
+// Program returns the first word of the run's command line, quoted for a shell, or "" if the run did
+// not record it.
+func (r *Report) Program() string {
+	if len(r.Run.Command) == 0 {
+		return ""
 	}
-	if curve := r.curveOf(&result); curve != nil {
-		return curve.Plateau == nil
-	}
-	if !result.Conclusive() {
-		return result.Warning() == nil // more repetitions don't resolve a warning
-	}
-	return result.Kind != analysis.UseBest && result.MaxPossibleGain() > r.Run.Experiment.Margin
+	return cli.ShellQuote(r.Run.Command[0])
 }
 
 // RerunCommand returns the run's command line with the given value for a flag. It drops --out, so

@@ -75,7 +75,7 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 		}
 	}
 	if fewSamples {
-		t.Notes = append(t.Notes, fewSamplesNote)
+		t.Notes = append(t.Notes, FewSamplesNote)
 	}
 	t.Fit(len(t.Columns))
 	if slices.Contains(t.Headings(), "downtime") {

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 )
 
@@ -23,16 +22,19 @@ type Overview struct {
 	Settings *Report
 }
 
+// Loader returns the report of the run in a directory.
+type Loader func(dir string) (*Report, error)
+
 // LoadOverview reads and analyzes the runs of the overview in dir, which may be incomplete. It
 // returns the errors of [Load].
-func LoadOverview(dir string, targets *driver.Registry) (*Overview, error) {
+func LoadOverview(dir string, loadRun Loader) (*Overview, error) {
 	var errs []error
 	load := func(name string) *Report {
 		path := filepath.Join(dir, name)
 		if !isRegularFile(filepath.Join(path, results.RunFile)) {
 			return nil
 		}
-		r, err := Load(path, targets)
+		r, err := loadRun(path)
 		if err != nil || r.Run.TrialsCompleted == 0 {
 			errs = append(errs, err)
 			return nil

@@ -117,7 +117,7 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 	for _, part := range parts {
 		saveRun(t, filepath.Join(dir, part), runs[part])
 	}
-	o, err := LoadOverview(dir, experiment.NewRegistry())
+	o, err := LoadOverview(dir, loadReport)
 	require.NoError(t, err)
 	require.NoError(t, o.Save())
 	return o
@@ -213,7 +213,7 @@ func TestOverviewMergesWarnings(t *testing.T) {
 func TestOverviewFlagsShortProfile(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), results.OverviewSettings)
 	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile.Samples = 250
-	o.Settings.reanalyze()
+	Analyze(o.Settings)
 	assert.Contains(t, render(t, o.WriteText), "(only 250 samples)")
 }
 
@@ -246,7 +246,7 @@ func TestOverviewWithoutProfileOfBaseline(t *testing.T) {
 	require.NotEmpty(t, total)
 
 	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].Variant = "v02"
-	o.Settings.reanalyze()
+	Analyze(o.Settings)
 	total, _ = o.leaderCPU()
 	assert.Empty(t, total)
 }
@@ -256,7 +256,7 @@ func TestInterruptedOverview(t *testing.T) {
 	o.Throughput.Run.Complete = false
 	o.Throughput.Run.Trials = o.Throughput.Run.Trials[1:3]
 	o.Throughput.Run.TrialsCompleted = 2
-	o.Throughput.reanalyze()
+	Analyze(o.Throughput)
 	for _, output := range []string{render(t, o.WriteText), render(t, o.WriteHTML)} {
 		assert.Contains(t, output, "INCOMPLETE: no results for chunk sizes and settings")
 		assert.Contains(t, output, "The results cover 2 of")

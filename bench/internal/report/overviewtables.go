@@ -117,7 +117,7 @@ func (r *Report) featuredVariant() *analysis.VariantSummary {
 		case !v.Worked() || !measured.Baseline:
 		case featured == nil:
 			featured = v
-		case operationOf(measured) == operationOf(&featured.Variant) && clientsOf(v) > clientsOf(featured):
+		case measured.LoadName() == featured.Variant.LoadName() && clientsOf(v) > clientsOf(featured):
 			featured = v
 		}
 	}
@@ -172,7 +172,7 @@ func (r *Report) curvesTable() doc.Table {
 	return t
 }
 
-// concludeCurveBriefly is like concludeCurve, but leaves room for a prefix on the same line.
+// concludeCurveBriefly is like ConcludeCurve, but leaves room for a prefix on the same line.
 func (r *Report) concludeCurveBriefly(c *analysis.Curve) string {
 	best := c.Point(c.Best)
 	if best == nil || best.MaxLoss == nil {
@@ -241,17 +241,17 @@ func (r *Report) settingsTable() doc.Table {
 	t := doc.Table{
 		Title: fmt.Sprintf("%s of %s, %s clients (%s); the defaults reach %s",
 			config["op"], formatValueSize(&baseline.Variant), config["clients"], clientNames[config["calls"]],
-			r.primaryValue(result, result.Baseline)),
+			r.PrimaryValue(result, result.Baseline)),
 		Columns: slices.Concat(
 			doc.TextColumns("setting", "default → tried"),
 			doc.NumberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
 			doc.TextColumns("verdict"),
 		),
-		Notes: []string{r.rankingNote()},
+		Notes: []string{r.Findings.Caveat},
 	}
-	for _, c := range withoutFailures(result.Comparisons) {
-		name := r.changedSetting(&c)
-		before, _ := r.describeChange(&c)
+	for _, c := range result.WithoutFailures() {
+		name := ChangedSetting(r, &c)
+		before, _ := DescribeChange(r, &c)
 		change := before + " → " + r.Variant(c.Variant).Variant.Params[name]
 		delta := doc.Missing
 		if c.Ratio.N > 0 {

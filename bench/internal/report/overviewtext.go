@@ -149,10 +149,10 @@ func (o *Overview) problems() []string {
 	var problems []string
 	for _, r := range o.Reports() {
 		prefix := r.Run.Experiment.Name + ": "
-		for _, failure := range r.failures() {
+		for _, failure := range r.Findings.Failures {
 			problems = append(problems, prefix+failure)
 		}
-		if note := r.incompleteNote(); note != "" {
+		if note := r.Findings.Incomplete; note != "" {
 			problems = append(problems, prefix+"INCOMPLETE: "+note)
 		}
 	}

@@ -155,9 +155,9 @@ func (r *Report) variantLabels(v *results.Variant) []doc.Property {
 		})
 	})
 	switch {
-	case r.Summary.Kind == analysis.StoresExperiment:
+	case analysis.ComparesStores(r.Run):
 		return []doc.Property{{Name: "store", Value: describeStore(v, compared)}}
-	case r.Summary.Kind == analysis.DowntimeExperiment:
+	case r.Run.Experiment.Metric == results.MetricDowntime:
 		return []doc.Property{
 			{Name: "event", Value: describeEvent(v)},
 			{Name: "election timeout", Value: phrase.ElectionTimeout(v)},

@@ -15,20 +15,16 @@ import (
 // is set, it also explains the first conclusion.
 func remarksSection(r *Report, withReason bool) doc.Section {
 	reason := ""
-	if conclusions := r.conclusions(); withReason && len(conclusions) > 0 && len(conclusions[0].Reasons) > 0 {
+	if conclusions := r.Conclusions(); withReason && len(conclusions) > 0 && len(conclusions[0].Reasons) > 0 {
 		reason = conclusions[0].Reasons[0]
 	}
-	return doc.InBrief(doc.Paragraphs(r.rankingNote(), fastPathNote(r), r.pairingNote(), reason, r.changeSinceLastRun())...)
+	return doc.InBrief(doc.Paragraphs(r.Findings.Caveat, fastPathNote(r), r.pairingNote(), reason, r.changeSinceLastRun())...)
 }
 
 // pairingNote explains why a change differs visibly from the ratio of the medians next to it. It
 // returns "" if none does.
 func (r *Report) pairingNote() string {
-	kind := r.Summary.Kind
-	showsNoMedians := kind == analysis.RankingExperiment || kind == analysis.TuningExperiment
-	showsNoChanges := len(r.Summary.Results) <= analysis.MaxDetailedResults &&
-		(kind == analysis.ThroughputExperiment || kind == analysis.DowntimeExperiment)
-	if showsNoMedians || showsNoChanges {
+	if !r.Findings.ShowsPairing {
 		return ""
 	}
 	differs := func(v analysis.VariantSummary) bool {

@@ -1,7 +1,7 @@
 // Package report presents a recorded run as terminal text, Markdown, JSON, Go code, or a
 // self-contained HTML page.
 //
-//	r, err := report.Load("profiles/2026-01-31-quick-1f0c", targets)
+//	r, err := all.Load("profiles/2026-01-31-quick-1f0c", targets)
 //	...
 //	err = report.WriteText(os.Stdout, r)
 //	...
@@ -24,8 +24,8 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/all"
 )
 
 // HTMLFile is the name of the HTML report in a run directory.
@@ -40,38 +40,12 @@ type Report struct {
 	Run *results.Run
 	// Summary is the analysis of Run.
 	Summary analysis.Summary
+	// Findings is what the run's study makes of Summary.
+	Findings Findings
 	// Progress holds name-value pairs that describe a run in progress. It is nil for other runs.
 	Progress [][2]string
 	// Targets describes the run's targets, as far as this program knows them. It may be nil.
 	Targets *driver.Registry
-}
-
-// Load reads and analyzes the run in dir, which may be incomplete or still in progress. It returns
-// the errors of [results.ReadRun].
-func Load(dir string, targets *driver.Registry) (*Report, error) {
-	r, err := loadRun(dir, true)
-	if err == nil {
-		r.Targets = targets
-	}
-	return r, err
-}
-
-// loadRun implements Load. Restoring the histograms of an older run takes seconds, so a caller that
-// shows no charts can skip it.
-func loadRun(dir string, restoreHistograms bool) (*Report, error) {
-	// Read the progress first, so that a run that finishes in between is read in full.
-	progress := results.ReadProgress(dir)
-	run, err := results.ReadRun(dir)
-	if err != nil {
-		return nil, err
-	}
-	if restoreHistograms {
-		run.RestoreHistograms(dir)
-	}
-	if run.Complete {
-		progress = nil
-	}
-	return &Report{Dir: dir, Run: run, Summary: all.Summarize(run), Progress: progress}, nil
 }
 
 // Save writes report.html and results.json to the run directory, replacing each file atomically.
@@ -86,3 +60,8 @@ func (r *Report) Save() error {
 
 // Variant returns the summary of the variant with the given ID, or an empty one if there is none.
 func (r *Report) Variant(id string) *analysis.VariantSummary { return r.Summary.Variant(id) }
+
+// PrimaryValue formats a variant's value for the metric of a result, such as "12.3k ops/s".
+func (r *Report) PrimaryValue(result *analysis.Result, id string) string {
+	return phrase.Metric(result.Metric, r.Variant(id).Metrics[result.Metric])
+}

@@ -72,7 +72,7 @@ func TestGolden(t *testing.T) {
 			page := visibleText(renderHTML(t, r))
 			encoded := renderJSON(t, r)
 			for format, output := range map[string]string{"text": text, "HTML": page, "JSON": encoded} {
-				assert.Contains(t, unwrap(output), r.conclusions()[0].Text, format)
+				assert.Contains(t, unwrap(output), r.Conclusions()[0].Text, format)
 			}
 			for line := range strings.SplitSeq(text, "\n") {
 				assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.TextWidth, line)
@@ -98,7 +98,7 @@ func TestGateSuggestsRepetitions(t *testing.T) {
 	r := chunkSizeReport()
 	r.Run.Experiment.MaxRegression = 0.02
 	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool { return t.Repetition > 2 })
-	r.reanalyze()
+	Analyze(r)
 	assert.Regexp(t, "Narrow the intervals .* --repetitions 32\n", renderText(t, r))
 }
 
@@ -107,7 +107,7 @@ func TestIncompleteRun(t *testing.T) {
 	r := chunkSizeReport()
 	r.Run.Complete = false
 	r.Run.Trials = r.Run.Trials[:8] // less than one repetition, which says nothing about the noise
-	r.reanalyze()
+	Analyze(r)
 	assert.Regexp(t, "Repeat the full run .* --repetitions 4\n", renderText(t, r))
 
 	run := chunkSizeReport().Run
@@ -146,19 +146,6 @@ func TestEmptyRuns(t *testing.T) {
 	}
 }
 
-// A result without conditions of its own gets a label if other results have conditions.
-func TestDefaultConditions(t *testing.T) {
-	r := &Report{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
-	r.Summary.Results = []analysis.Result{
-		{Kind: analysis.NoData},
-		{Kind: analysis.NoData, Measured: 1, Conditions: map[string]string{"attempt-timeout": "200ms"}},
-	}
-	conclusions := r.conclusions()
-	require.Len(t, conclusions, 2)
-	assert.Equal(t, []string{"default settings"}, conclusions[0].Conditions)
-	assert.Equal(t, []string{"attempt-timeout=200ms"}, conclusions[1].Conditions)
-}
-
 // A significant effect comes with its counterpart in other services, and any other with its
 // interval.
 func TestRanking(t *testing.T) {
@@ -179,8 +166,10 @@ func TestRanking(t *testing.T) {
 	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
 
 	r.Run.Variants[0].Config["peer-fast-path"] = "off"
+	Analyze(r)
 	assert.Contains(t, renderText(t, r), "Baseline (peer fast path off): 1k ops/s")
 	r.Run.Variants[0].Config["grpc-server"] = "grpc-go"
+	Analyze(r)
 	assert.Contains(t, renderText(t, r), "Baseline (stock grpc-go server): 1k ops/s")
 }
 
@@ -203,7 +192,7 @@ func TestRankingDoesNotAdviseDefaults(t *testing.T) {
 			b.addVariant(results.RoleCombined, 3000, 1e6, changes...).BaselineID = "v01"
 		}
 		b.addTrials()
-		return newReport(b.run).conclusions()[0].Text
+		return newReport(b.run).Conclusions()[0].Text
 	}
 	assert.Contains(t, rank("grpc-server=inline"), "Keep the default grpc-server=inline: +")
 	assert.Contains(t, rank("stream-workers=3"), "Try stream-workers=3: +")
@@ -229,14 +218,14 @@ func TestRankingNamesGuarantees(t *testing.T) {
 	b.addMeasured(500, 1e6, "timeout=1s").BaselineID = "v01"
 	b.addTrials()
 	assert.Regexp(t, `^Try appendfsync=no: .* Changing appendfsync affects a guarantee`,
-		newReport(b.run).conclusions()[0].Text)
+		newReport(b.run).Conclusions()[0].Text)
 }
 
 // A search that concludes that the SLO is missed does not hide the trials that met it.
 func TestMissedSearchWithMetTrial(t *testing.T) {
 	run := missedSLOReport().Run
 	run.Trials[len(run.Trials)-1].Met = new(true)
-	text := newReport(run).conclusions()[0].Text
+	text := newReport(run).Conclusions()[0].Text
 	assert.Contains(t, text, "It was nevertheless met in 1 of 6 trials, at up to 13k ops/s.")
 }
 
@@ -249,14 +238,14 @@ func TestOpenSearchWithoutSlowOperations(t *testing.T) {
 	}
 	run.Complete = true
 	run.SLO.Rates[0].Outcome = results.SearchInconclusive
-	text := newReport(run).conclusions()[0].Text
+	text := newReport(run).Conclusions()[0].Text
 	assert.Contains(t, text, "0% of operations exceeded the limit")
 	assert.Contains(t, text, "too few operations to confirm it")
 	assert.NotContains(t, text, "stalls")
 	assert.NotContains(t, text, "missed")
 
 	run.SLO.MaxTrials = 3
-	assert.Contains(t, newReport(run).conclusions()[0].Text, "Allow more trials with --repetitions 32.")
+	assert.Contains(t, newReport(run).Conclusions()[0].Text, "Allow more trials with --repetitions 32.")
 }
 
 func TestRankingWithoutEffectsHasNoTable(t *testing.T) {
@@ -264,7 +253,7 @@ func TestRankingWithoutEffectsHasNoTable(t *testing.T) {
 	for i := range r.Run.Trials {
 		r.Run.Trials[i].OpsPerS = 1000 * (1 + 0.01*math.Sin(float64(7*i)))
 	}
-	r.reanalyze()
+	Analyze(r)
 	text := renderText(t, r)
 	assert.Contains(t, text, "Equivalent within 2%: batching=none [")
 	assert.NotContains(t, text, phrase.CILabel)
@@ -278,7 +267,7 @@ func TestJSON(t *testing.T) {
 	for _, trial := range r.Run.TrialsOf("v04", results.TrialMeasured) {
 		trial.Downgrade(results.OutcomeFailed, "too large")
 	}
-	r.reanalyze()
+	Analyze(r)
 	encoded := renderJSON(t, r)
 	assert.Equal(t, 4, strings.Count(encoded, `"ratio":`), "two working variants, each also in the result")
 
@@ -286,7 +275,7 @@ func TestJSON(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(encoded), &got))
 	require.Len(t, got.Results, 1)
 	assert.Equal(t, r.Summary.Results[0], got.Results[0].Result)
-	assert.Equal(t, r.conclusions()[0].Text, got.Results[0].Conclusion)
+	assert.Equal(t, r.Conclusions()[0].Text, got.Results[0].Conclusion)
 	assert.Equal(t, r.Summary.Variants[1].Metrics, got.Variants[1].Metrics)
 	assert.Equal(t, []string{"v01, repetition 1: key 1 is missing"}, got.Violations)
 	assert.Equal(t, []string{"codec=proto failed: too large"}, got.Failures)
@@ -297,7 +286,7 @@ func TestJSONIsReproducible(t *testing.T) {
 	r := topologyReport()
 	first := renderJSON(t, r)
 	for range 5 {
-		r.reanalyze()
+		Analyze(r)
 		require.Equal(t, first, renderJSON(t, r))
 	}
 }
@@ -352,7 +341,7 @@ func TestCensoredDowntime(t *testing.T) {
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.CensoredMetrics = []string{results.MetricDowntime}
 	}
-	r.reanalyze()
+	Analyze(r)
 	for format, output := range renderBoth(t, r) {
 		assert.Contains(t, output, "at least 250 ms", format)
 		assert.NotContains(t, strings.ReplaceAll(output, "at least 250 ms", ""), "250 ms", format)
@@ -372,7 +361,7 @@ func TestFastPathShare(t *testing.T) {
 			trial.Counters = map[string]uint64{"peer_messages": 1000, "peer_messages_fast_path": fast}
 		}
 	}
-	r.reanalyze()
+	Analyze(r)
 	assert.InDelta(t, 0.99, r.Variant("v01").Metrics[results.MetricFastPathFraction].Center, 1e-9)
 	outputs := renderBoth(t, r)
 	assert.Contains(t, outputs["text"], "Raft messages on the peer fast path: from 0% (batching=none) to 99% (default).")

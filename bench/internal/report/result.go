@@ -24,14 +24,14 @@ func resultSection(r *Report) doc.Section {
 }
 
 func briefResult(r *Report) doc.Section {
-	conclusions, moreConclusions := abridge(r.conclusions(), analysis.MaxDetailedResults, "more result")
-	failures, moreFailures := abridge(r.failures(), maxNotes, "more failure")
+	conclusions, moreConclusions := abridge(r.Conclusions(), analysis.MaxDetailedResults, "more result")
+	failures, moreFailures := abridge(r.Findings.Failures, maxNotes, "more failure")
 	return doc.InBrief(
 		doc.Conclusions(conclusions),
 		doc.Paragraph{Text: moreConclusions},
 		failuresNote(failures),
 		doc.Note{Severity: doc.Warning, Text: moreFailures},
-		doc.Note{Severity: doc.Warning, Label: "INCOMPLETE:", Text: r.incompleteNote()},
+		doc.Note{Severity: doc.Warning, Label: "INCOMPLETE:", Text: r.Findings.Incomplete},
 	)
 }
 
@@ -51,7 +51,7 @@ func referToPage(n int, noun string) string {
 
 // fullResult also describes the run, which the brief report does once for all runs.
 func fullResult(r *Report) doc.Section {
-	conclusions := doc.Conclusions(r.conclusions())
+	conclusions := doc.Conclusions(r.Conclusions())
 	var noResult doc.Paragraph
 	if len(conclusions) == 0 {
 		noResult.Text = NoResult
@@ -64,9 +64,9 @@ func fullResult(r *Report) doc.Section {
 		Violations(r.Run),
 		noResult,
 		conclusions,
-		failuresNote(r.failures()),
-		doc.Note{Severity: doc.Warning, Label: "Incomplete run.", Text: r.incompleteNote()},
-		doc.Paragraph{Text: r.rankingNote()},
+		failuresNote(r.Findings.Failures),
+		doc.Note{Severity: doc.Warning, Label: "Incomplete run.", Text: r.Findings.Incomplete},
+		doc.Paragraph{Text: r.Findings.Caveat},
 		doc.Paragraph{Text: formatHeader(r)},
 		doc.Paragraph{Text: strings.Join(environmentNotes(r), " ")},
 		setup(r),

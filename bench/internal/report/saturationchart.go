@@ -59,10 +59,10 @@ func (r *Report) loadLines(setting string) []loadLine {
 }
 
 // saturationChart plots p99 latency against throughput as the offered rate or the number of clients
-// increases. It returns nil unless some variants differ only in one of these. An SLO search has no such
-// chart, because its variants have no throughput of their own, only the rates that it tried.
+// increases. It returns nil unless some variants differ only in one of these. It needs measured trials:
+// those of a search have no throughput of their own, only the rates that were tried.
 func (r *Report) saturationChart() *chart.Chart {
-	if r.Run.SLO != nil {
+	if len(r.Run.TrialsOf("", results.TrialMeasured)) == 0 {
 		return nil
 	}
 	for _, setting := range []string{"rate", "clients"} {

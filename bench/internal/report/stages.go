@@ -108,6 +108,9 @@ func describeStage(stage analysis.Stage) stageInfo {
 	}
 }
 
+// SpentIn completes a sentence that ends in "is spent" with the name of a stage.
+func SpentIn(stage analysis.Stage) string { return describeStage(stage).spent }
+
 // stageColumns returns a column for the mean and one for the p99 of every stage.
 func (r *Report) stageColumns() []column {
 	var stages []stageInfo

@@ -35,7 +35,7 @@ func TestStoresTableNamesItsLoads(t *testing.T) {
 	assert.Regexp(t, `\n +clients=4\n +clients=64 +value-size=1000KiB\n +ops/s +value-size=256B +keys=16\n`,
 		renderText(t, r))
 	assert.Contains(t, renderHTML(t, r), ">clients=4 value-size=1000KiB keys=16</th>")
-	assert.Contains(t, r.headline(), "With 64 clients, value-size=256B and no client-side batching,")
+	assert.Contains(t, r.Findings.Headline, "With 64 clients, value-size=256B and no client-side batching,")
 }
 
 func TestGoCodeOnlyWhereRaftkvIsBest(t *testing.T) {

@@ -4,36 +4,15 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 )
 
-// resultTables returns the tables that suit the experiment: one change under several loads, a
-// ranking of settings, or a comparison of stores. For any other experiment, and for rankings and
-// stores while the run is in progress, it returns a table of up to maxVariants variants.
+// resultTables returns the tables of the study, or else a table of up to maxVariants variants.
 func (r *Report) resultTables(maxVariants int) []doc.Table {
-	if r.Summary.Loads != nil {
-		return []doc.Table{r.loadsTable()}
+	if len(r.Findings.Tables) > 0 || len(r.Summary.Results) == 0 {
+		return r.Findings.Tables
 	}
-	if r.Run.Tuning != nil {
-		return []doc.Table{r.tuningTable()}
-	}
-	inProgress := r.Progress != nil
-	var tables []doc.Table
-	for i := range r.Summary.Results {
-		result := &r.Summary.Results[i]
-		canRank := result.Kind == analysis.Ranking || result.Kind == analysis.Inconclusive
-		if canRank && r.Run.Experiment.OneAtATime && !inProgress {
-			tables = append(tables, r.rankingTable(result))
-		}
-	}
-	if r.Summary.Kind == analysis.StoresExperiment && !inProgress {
-		tables = append(tables, r.storesTable())
-	}
-	if len(tables) == 0 && len(r.Summary.Results) > 0 {
-		tables = append(tables, r.variantsTable(maxVariants))
-	}
-	return tables
+	return []doc.Table{r.variantsTable(maxVariants)}
 }
 
 // moveSettingToHeading shortens a column whose cells all give a value of the same setting, such as

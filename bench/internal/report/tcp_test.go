@@ -30,7 +30,7 @@ func TestTCPReferenceIsShown(t *testing.T) {
 			trial.BytesPerS = trial.OpsPerS * 500e3
 		}
 		r := &Report{Run: b.run}
-		r.reanalyze()
+		Analyze(r)
 
 		text := unwrap(renderText(t, r))
 		assert.Regexp(t, want, text)

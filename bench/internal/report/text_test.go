@@ -36,14 +36,6 @@ func TestFormatValues(t *testing.T) {
 	assert.Equal(t, "rate=0 (closed loop)", phrase.Setting("rate", "0"))
 }
 
-func TestSingleRatioNamesItsMetric(t *testing.T) {
-	r := throughputReport()
-	v := &r.Summary.Variants[0]
-	v.Metrics[results.MetricMemoryRatio] = stats.Estimate{Center: 1.4, N: 4}
-	result := analysis.Result{Kind: analysis.SingleVariant, Metric: results.MetricMemoryRatio, Best: v.Variant.ID}
-	assert.Equal(t, "Measured memory/data: 1.4.", r.conclude(&result))
-}
-
 // A change that differs from the ratio of the medians next to it is explained.
 func TestPairingNote(t *testing.T) {
 	r := chunkSizeReport()
@@ -56,18 +48,18 @@ func TestPairingNote(t *testing.T) {
 func TestTextIsSelfExplanatory(t *testing.T) {
 	r := chunkSizeReport()
 	r.Summary.Curves = nil
-	assert.NotContains(t, renderText(t, r), fewSamplesNote, "there is no room for the p99 column")
+	assert.NotContains(t, renderText(t, r), FewSamplesNote, "there is no room for the p99 column")
 	r.Run.Experiment.Axes = slices.DeleteFunc(r.Run.Experiment.Axes, func(axis string) bool {
 		return axis == "link-bandwidth"
 	})
-	assert.Contains(t, renderText(t, r), fewSamplesNote)
+	assert.Contains(t, renderText(t, r), FewSamplesNote)
 	for i := range r.Run.Trials {
 		r.Run.Trials[i].Operations = 1e6
 	}
 	r.Run.Trials[0].Warn("a leader was elected in the window")
-	r.reanalyze()
+	Analyze(r)
 	text := unwrap(renderText(t, r))
-	assert.NotContains(t, text, fewSamplesNote)
+	assert.NotContains(t, text, FewSamplesNote)
 	assert.Contains(t, text, "chunking=raft/chunk-size=1MiB, repetition 1: a leader was elected")
 	assert.NotContains(t, text, "v01")
 }
@@ -76,7 +68,7 @@ func TestTextHasNoControlCharacters(t *testing.T) {
 	r := chunkSizeReport()
 	r.Run.Experiment.Question = "clear \x1b[2J and \u009b31m \r\n lines"
 	r.Run.Variants[0].Params["chunking"] = "a|b\x07`*<script>"
-	r.reanalyze()
+	Analyze(r)
 	assert.False(t, strings.ContainsAny(renderText(t, r), "\x1b\x07\u009b\r"))
 }
 
@@ -147,7 +139,7 @@ func TestEnvironmentNotes(t *testing.T) {
 	assert.Equal(t, []string{inMemory, "The load generator used up to 28% of the CPU."}, environmentNotes(r))
 
 	r.Run.BackgroundCPU = 0.15
-	r.reanalyze()
+	Analyze(r)
 	r.Run.Variants[0].Config["storage"] = "wal" // the echo server has no storage
 	assert.Equal(t, []string{
 		inMemory,

@@ -42,7 +42,7 @@ func (r *Report) timelineCharts() []*chart.Chart {
 			perSchedule[i] = v
 		}
 	}
-	if len(perSchedule) > 1 || r.Summary.Kind != analysis.DowntimeExperiment {
+	if len(perSchedule) > 1 || r.Run.Experiment.Metric != results.MetricDowntime {
 		variants = perSchedule
 	}
 
@@ -100,7 +100,7 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart.Chart {
 
 	events := slices.Clone(t.Events)
 	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
-	downtime := r.formatDowntime(&v.Variant, func(metric string) stats.Estimate {
+	downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate {
 		return trialEstimate(t, results.MetricByKey(metric))
 	})
 	c := &chart.Chart{
@@ -186,14 +186,14 @@ func (r *Report) timeSeriesCharts(variant string) []*chart.Chart {
 		return nil
 	}
 
-	throughput := lineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
+	throughput := LineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
 	throughput.Rules = events
 	throughput.Takeaway = describeSpread("Throughput", throughputs, func(y float64) string {
 		return humanize.Count(y) + " ops/s"
 	})
 	throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
 
-	latency := lineChart("Latency over time", x, latencies, "latency", humanize.Latency[float64])
+	latency := LineChart("Latency over time", x, latencies, "latency", humanize.Latency[float64])
 	latency.Rules = events
 	latency.Takeaway = describeSpread("p99", tails, humanize.Latency[float64])
 	latency.Legend = []chart.Key{

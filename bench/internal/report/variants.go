@@ -154,13 +154,13 @@ func (r *Report) variantsTable(maxVariants int) doc.Table {
 				len(r.Run.MeasuredVariants())))
 	}
 	if slices.ContainsFunc(t.Headings(), func(heading string) bool { return fewSamples[heading] }) {
-		t.Notes = append(t.Notes, fewSamplesNote)
+		t.Notes = append(t.Notes, FewSamplesNote)
 	}
 	return t
 }
 
 // plainCells returns the row's conditions, name and values. The first value is followed by its
-// range. It adds the name of each column whose value carries the fewSamplesMark to fewSamples.
+// range. It adds the name of each column whose value carries the FewSamplesMark to fewSamples.
 func (row *variantRow) plainCells(axes []string, columns []column, fewSamples map[string]bool) []string {
 	var cells []string
 	for _, axis := range axes {

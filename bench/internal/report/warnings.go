@@ -93,11 +93,3 @@ func (r *Report) driftRemedy(w *analysis.Warning) string {
 	}
 	return fmt.Sprintf("try %s %v", flag, phrase.SuggestedDuration(2*r.Run.Experiment.DurationS))
 }
-
-// incompleteNote says how far an interrupted run got. It returns "" for a complete run.
-func (r *Report) incompleteNote() string {
-	if r.Run.Complete || r.Run.Tuning != nil { // the conclusion of a tuning run says so itself
-		return ""
-	}
-	return fmt.Sprintf("The results cover %d of %d planned trials.", r.Run.TrialsCompleted, r.Run.TrialsPlanned)
-}

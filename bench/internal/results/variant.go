@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -109,3 +110,6 @@ func (s Skipped) String() string {
 	}
 	return strings.Join(settings, " ") + ": " + s.Reason
 }
+
+// LoadName names the variant's operations by their YCSB workload, or else by the op setting.
+func (v *Variant) LoadName() string { return cmp.Or(v.Workload(), v.Config["op"], v.Params["op"]) }

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
 )
 
 // runSet loads the runs of a page, and checks that they belong together.
@@ -23,7 +24,7 @@ func (s *runSet) load(name string) (*report.Report, error) {
 	if i := slices.IndexFunc(s.reports, func(r *report.Report) bool { return r.Dir == dir }); i >= 0 {
 		return s.reports[i], nil
 	}
-	r, err := report.Load(dir, nil)
+	r, err := all.Load(dir, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%w; record it with make results", err)
 	}

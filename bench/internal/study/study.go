@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 )
@@ -18,6 +19,8 @@ import (
 type Study interface {
 	// Summarize analyzes the run of a, which may be incomplete. It may change a.Confidence.
 	Summarize(a *analysis.Analyzer) analysis.Summary
+	// Findings puts the analysis into words. Every field of r but Findings is set.
+	Findings(r *report.Report) report.Findings
 
 	// CheckMeasured returns an error if a run, which may be incomplete, has nothing to report.
 	CheckMeasured(run *results.Run, summary *analysis.Summary) error

@@ -69,3 +69,19 @@ func Incomparable(w *analysis.Warning) string {
 		return name + " was still speeding up when its warm-up ended; use a longer --warmup"
 	}
 }
+
+// Uncertainty says why a result cannot recommend its baseline.
+func Uncertainty(result *analysis.Result, baseline string) string {
+	var unmeasured []string
+	for _, c := range result.Unmeasured() {
+		unmeasured = append(unmeasured, OrBaseline(c.Name))
+	}
+	switch {
+	case len(unmeasured) > 0:
+		return "there are no valid trials of " + humanize.ShortList(unmeasured, MaxNamed)
+	case result.Warning() != nil:
+		return Incomparable(result.Warning())
+	}
+	gain := humanize.Percent(result.MaxPossibleGain())
+	return fmt.Sprintf("a gain of up to %s over %s is not ruled out", gain, baseline)
+}

@@ -7,19 +7,27 @@ import (
 	"raftlab/bench/internal/results"
 )
 
+// Kinds of comparisons.
+const (
+	Throughput analysis.ExperimentKind = "throughput" // measures one system under several loads
+	Comparison analysis.ExperimentKind = "comparison" // chooses the best of several variants
+	Stores     analysis.ExperimentKind = "stores"     // compares different stores
+	Downtime   analysis.ExperimentKind = "downtime"   // measures the downtime after a fault
+)
+
 // Classify returns the kind of an experiment, given its results.
 func Classify(run *results.Run, all []analysis.Result) analysis.ExperimentKind {
 	switch {
 	case run.Experiment.Metric == results.MetricDowntime:
-		return analysis.DowntimeExperiment
+		return Downtime
 	case analysis.Varies(run.MeasuredVariants(), results.ServerBinKey):
-		return analysis.ComparisonExperiment
+		return Comparison
 	case analysis.ComparesStores(run):
-		return analysis.StoresExperiment
+		return Stores
 	case measuresThroughput(run, all):
-		return analysis.ThroughputExperiment
+		return Throughput
 	}
-	return analysis.ComparisonExperiment
+	return Comparison
 }
 
 // measuresThroughput reports whether the primary metric is throughput, and the variants differ only

@@ -3,19 +3,67 @@ package gate
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/compare"
 )
 
-// FormatGate states the outcome of a regression gate. The text begins with PASSED, REGRESSION,
+// minSuggestedRepetitions is the number of repetitions with which a regression gate can rule out
+// rare slow starts.
+const minSuggestedRepetitions = 32
+
+// Findings implements [study.Study].
+func (s Study) Findings(r *report.Report) report.Findings {
+	var f report.Findings
+	if g := Evaluate(r.Run); g == nil {
+		f = s.Study.Findings(r)
+	} else {
+		perLoad := *r
+		perLoad.Summary.Loads = nil // they are the gate's rows
+		f = s.Study.Findings(&perLoad)
+		f.Verdict = formatVerdict(g)
+		f.Failures = nil // the table shows the problem of each row
+		compare.ShowLoads(&f, rowsTable(r, g))
+	}
+	if f.Repetitions > 0 {
+		f.Repetitions = max(f.Repetitions, minSuggestedRepetitions)
+	}
+	return f
+}
+
+// rowsTable is the table of loads with the largest possible loss and the status of each row.
+func rowsTable(r *report.Report, g *Result) doc.Table {
+	explained := ""
+	if row := decisiveRow(g); row != nil && row.Problem != nil {
+		_, explained = phrase.DescribeProblem(row)
+	}
+	t := compare.LoadsTable(r, explained)
+	verdict := len(t.Columns) - 1
+	for i := range g.Rows {
+		switch row := &g.Rows[i]; {
+		case row.Problem != nil:
+		case row.Load == analysis.Geomean && row.Gate == analysis.GatePassed: // an average passes no build
+			t.Rows[i][verdict] = ""
+		default:
+			t.Rows[i][verdict] = string(row.Gate)
+		}
+		t.Rows[i] = slices.Insert(t.Rows[i], verdict, formatMaxLoss(&g.Rows[i]))
+	}
+	t.Columns = slices.Insert(t.Columns, verdict, doc.NumberColumns("max loss")...)
+	return t
+}
+
+// formatVerdict states the outcome of a regression gate. The text begins with PASSED, REGRESSION,
 // INCONCLUSIVE or NOT COMPARED.
-func FormatGate(g *Result) string {
+func formatVerdict(g *Result) string {
 	loss := "a loss of more than " + humanize.Percent(g.MaxRegression)
-	row := DecisiveRow(g)
+	row := decisiveRow(g)
 	switch {
 	case len(g.Violations) > 0:
 		violations := humanize.Plural(len(g.Violations), "consistency violation")
@@ -23,21 +71,21 @@ func FormatGate(g *Result) string {
 	case g.Status == analysis.GateRegression && row == nil:
 		return "REGRESSION: " + phrase.SlowStarts(g.SlowStarts) + "."
 	case g.Status == analysis.GateRegression:
-		return "REGRESSION: " + formatGateRow(row)
+		return "REGRESSION: " + formatRow(row)
 	case g.Status == analysis.GatePassed && g.TooFewStarts:
 		return "PASSED: " + loss + " is ruled out. Ruling out rare slow starts takes more repetitions."
 	case g.Status == analysis.GatePassed:
 		return "PASSED: " + loss + " is ruled out."
 	case g.Status == analysis.GateNotCompared && row != nil:
-		return "NOT COMPARED: " + formatGateRow(row)
+		return "NOT COMPARED: " + formatRow(row)
 	case row != nil:
-		return "INCONCLUSIVE: " + formatGateRow(row)
+		return "INCONCLUSIVE: " + formatRow(row)
 	}
 
 	text := "INCONCLUSIVE: " + loss + " is neither confirmed nor ruled out. "
 	if widest := widestOpenRow(g); widest != nil {
 		subject := phrase.Join(" at ", results.MetricByKey(widest.Metric).Quantity, widest.Load)
-		text += fmt.Sprintf("The %s may be up to %s worse. ", subject, FormatMaxLoss(widest))
+		text += fmt.Sprintf("The %s may be up to %s worse. ", subject, formatMaxLoss(widest))
 	}
 	if g.Incomplete {
 		return text + "Let the run finish."
@@ -45,9 +93,9 @@ func FormatGate(g *Result) string {
 	return text + "Raise --repetitions or use a quieter machine."
 }
 
-// DecisiveRow returns the row that FormatGate cites as the reason for a gate's status, or nil. It
+// decisiveRow returns the row that formatVerdict cites as the reason for a gate's status, or nil. It
 // cites the geometric mean only if no single load is a regression.
-func DecisiveRow(g *Result) *analysis.Comparison {
+func decisiveRow(g *Result) *analysis.Comparison {
 	if len(g.Violations) > 0 || g.Status == analysis.GatePassed {
 		return nil
 	}
@@ -81,15 +129,15 @@ func widestOpenRow(g *Result) *analysis.Comparison {
 	return widest
 }
 
-func formatGateRow(row *analysis.Comparison) string {
+func formatRow(row *analysis.Comparison) string {
 	if row.Problem != nil {
 		return phrase.Join(": ", row.Load, phrase.Problem(row)) + "."
 	}
 	return phrase.Join(": ", row.Load, phrase.Comparison(row)) + "."
 }
 
-// FormatMaxLoss formats the largest loss that a row has not ruled out. A bound is rounded up.
-func FormatMaxLoss(row *analysis.Comparison) string {
+// formatMaxLoss formats the largest loss that a row has not ruled out. A bound is rounded up.
+func formatMaxLoss(row *analysis.Comparison) string {
 	if row.MaxLoss == nil {
 		return doc.Missing
 	}

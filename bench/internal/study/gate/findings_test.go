@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 )
 
@@ -55,6 +56,10 @@ func TestGateProblems(t *testing.T) {
 			{Load: "op=get", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.get},
 			{Load: "op=put", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.put},
 		}}
-		assert.Equal(t, tt.conclusion, FormatGate(g))
+		assert.Equal(t, tt.conclusion, formatVerdict(g))
+
+		table := rowsTable(&report.Report{Summary: analysis.Summary{Loads: g.Rows}}, g)
+		assert.Equal(t, tt.notes, table.Notes, tt.conclusion)
+		assert.Equal(t, tt.getVerdict, table.Rows[0][5], tt.conclusion)
 	}
 }

@@ -37,10 +37,10 @@ func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
 	case analysis.GatePassed:
 		return nil
 	case analysis.GateRegression:
-		return study.Exitf(study.ExitMissed, "%s", FormatGate(g))
+		return study.Exitf(study.ExitMissed, "%s", formatVerdict(g))
 	case analysis.GateInconclusive:
-		return study.Exitf(study.ExitInconclusive, "%s", FormatGate(g))
+		return study.Exitf(study.ExitInconclusive, "%s", formatVerdict(g))
 	default:
-		return errors.New(FormatGate(g))
+		return errors.New(formatVerdict(g))
 	}
 }

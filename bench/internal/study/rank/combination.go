@@ -26,7 +26,7 @@ func UnconfirmedCombinations(run *results.Run) []Combination {
 	a := analysis.New(run)
 	var combinations []Combination
 	for _, r := range a.Results(judge(a)) {
-		if r.Kind != analysis.Ranking || a.Companion(r.Baseline, results.RoleCombined) != nil {
+		if r.Kind != ResultKind || a.Companion(r.Baseline, results.RoleCombined) != nil {
 			continue
 		}
 		if params := improvingSettings(a, &r); len(params) > 1 {

@@ -10,6 +10,13 @@ import (
 	"raftlab/bench/internal/study/compare"
 )
 
+// The kinds of a ranking's summary and results. The comparisons of such a result are in the order of
+// their effects.
+const (
+	Kind       analysis.ExperimentKind = "ranking"
+	ResultKind analysis.ResultKind     = "ranking"
+)
+
 // Study ranks the settings of an experiment.
 type Study struct{ compare.Study }
 
@@ -18,8 +25,8 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	summary := a.SummarizeBy(judge(a))
 	summary.Kind = compare.Classify(a.Run, summary.Results)
 	comparesBuilds := analysis.Varies(a.Run.MeasuredVariants(), results.ServerBinKey)
-	if summary.Kind != analysis.DowntimeExperiment && !comparesBuilds {
-		summary.Kind = analysis.RankingExperiment
+	if summary.Kind != compare.Downtime && !comparesBuilds {
+		summary.Kind = Kind
 	}
 	return summary
 }
@@ -40,7 +47,7 @@ func judge(a *analysis.Analyzer) func(*analysis.Result) {
 // best single setting, unless the combination of all better settings beats it by the margin.
 func rank(a *analysis.Analyzer, r *analysis.Result) {
 	margin := a.Run.Experiment.Margin
-	r.Kind = analysis.Ranking
+	r.Kind = ResultKind
 	r.SortComparisons()
 	hasEffect := func(c analysis.Comparison) bool { return c.Fails() || c.Exceeds(margin) }
 	if !slices.ContainsFunc(r.Comparisons, hasEffect) && r.MayHideGain() {

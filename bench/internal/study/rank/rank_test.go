@@ -130,5 +130,5 @@ func TestNoRankingWithoutWorkingBaseline(t *testing.T) {
 func TestNoRankingWithTwoBaselines(t *testing.T) {
 	run := runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "a=1": runtest.Scaled(0.5, runtest.Quiet), "a=2": runtest.Quiet}, "a=1", "a=2")
 	run.Variants[2].Baseline = true
-	assert.NotEqual(t, analysis.Ranking, studytest.FirstResult(t, run).Kind)
+	assert.NotEqual(t, rank.ResultKind, studytest.FirstResult(t, run).Kind)
 }

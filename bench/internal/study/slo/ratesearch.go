@@ -379,6 +379,6 @@ func countMisses(slo *results.SLO, trials []*results.Trial) missCounts {
 // relativeHalfWidth returns half the width of an interval, relative to its geometric center.
 func relativeHalfWidth(e stats.Estimate) float64 { return math.Sqrt(e.Hi/e.Lo) - 1 }
 
-// IsWide reports whether the interval of a rate is so wide that its bounds should be reported
+// isWide reports whether the interval of a rate is so wide that its bounds should be reported
 // instead of its center.
-func IsWide(rate stats.Estimate) bool { return relativeHalfWidth(rate) > wideInterval }
+func isWide(rate stats.Estimate) bool { return relativeHalfWidth(rate) > wideInterval }

@@ -12,6 +12,12 @@ import (
 	"raftlab/bench/internal/study/compare"
 )
 
+// The kinds of a search's summary and results.
+const (
+	Kind       analysis.ExperimentKind = "slo"
+	ResultKind analysis.ResultKind     = "max-rate"
+)
+
 // Study searches for the highest rate that meets an SLO.
 type Study struct{ compare.Study }
 

@@ -13,13 +13,13 @@ import (
 func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	run := a.Run
 	summary := a.NewSummary(nil)
-	summary.Kind = analysis.SLOExperiment
+	summary.Kind = Kind
 	for _, search := range run.SLO.Rates {
 		v := summary.Variant(search.Variant)
 		v.Name = "" // the conditions of its Result already list all its settings
 		diagnosis := diagnoseSearch(run, &search)
 		summary.Results = append(summary.Results, analysis.Result{
-			Kind:       analysis.MaxRate,
+			Kind:       ResultKind,
 			Conditions: v.Variant.Params,
 			Metric:     run.SLO.Metric,
 			Variants:   []string{search.Variant},

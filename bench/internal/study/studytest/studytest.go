@@ -30,8 +30,10 @@ type WordedResult struct {
 // Describe analyzes a run and returns its results as users read them.
 func Describe(t *testing.T, run *results.Run) Document {
 	t.Helper()
+	r := &report.Report{Run: run}
+	all.Analyze(r)
 	var encoded bytes.Buffer
-	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{{Run: run, Summary: all.Summarize(run)}}))
+	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
 	var doc Document
 	require.NoError(t, json.Unmarshal(encoded.Bytes(), &doc))
 	return doc

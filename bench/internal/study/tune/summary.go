@@ -12,7 +12,7 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	run := a.Run
 	tuning := run.Tuning
 	metric := run.Experiment.Metric
-	result := analysis.Result{Kind: analysis.Tuned, Metric: metric, Baseline: results.StartID, Best: results.StartID}
+	result := analysis.Result{Kind: ResultKind, Metric: metric, Baseline: results.StartID, Best: results.StartID}
 	for _, v := range run.Variants {
 		result.Variants = append(result.Variants, v.ID)
 	}
@@ -32,7 +32,7 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	}
 
 	summary := a.NewSummary([]analysis.Result{result})
-	summary.Kind = analysis.TuningExperiment
+	summary.Kind = Kind
 	if isCompared && tuning.Ratio.HasInterval() {
 		summary.TuningEffects = tuningEffects(run, start, tuned)
 	}

@@ -12,6 +12,12 @@ import (
 	"raftlab/bench/internal/study/compare"
 )
 
+// The kinds of a tuning run's summary and of its only result.
+const (
+	Kind       analysis.ExperimentKind = "tuning"
+	ResultKind analysis.ResultKind     = "tuned"
+)
+
 // Study searches for the best configuration.
 type Study struct{ compare.Study }
 

@@ -1,19 +1,27 @@
-package report
+package slo
 
 import (
 	"fmt"
-	slostudy "raftlab/bench/internal/study/slo"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/compare"
 )
 
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings {
+	f := compare.NewFindings(r, func(result *analysis.Result) string { return concludeSearch(r, result) })
+	f.Metric = results.MetricThroughput // the rate that was found
+	f.Chart = searchChart(r, r.Run.SLO)
+	return f
+}
+
 // concludeSearch states the outcome of the search for the highest rate that meets an SLO.
-func (r *Report) concludeSearch(result *analysis.Result) string {
+func concludeSearch(r *report.Report, result *analysis.Result) string {
 	slo := r.Run.SLO
 	search := result.Search
 	diagnosis := result.Diagnosis
@@ -39,7 +47,7 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 				"Use a quieter or larger machine.", slo, humanize.Plural(search.LateTrials, "trial"))
 			return phrase.Join(" ", text, tail)
 		}
-		text = fmt.Sprintf("Inconclusive for the SLO %s: %s", slo, r.explainOpenSearch(search, diagnosis))
+		text = fmt.Sprintf("Inconclusive for the SLO %s: %s", slo, explainOpenSearch(r, search, diagnosis))
 		if search.Clients > search.InitialClients {
 			text += " " + formatClosedLoop(search)
 		}
@@ -57,7 +65,7 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 
 func concludeRateFound(slo *results.SLO, search *results.SearchResult, v *results.Variant) string {
 	text := formatSLORate(slo, search.Rate)
-	if slostudy.IsWide(search.Rate) {
+	if isWide(search.Rate) {
 		text += " Trials in between disagree; raise --repetitions to narrow the interval."
 	}
 	if types := slo.Operations(v); search.Operation != "" && len(types) > 1 {
@@ -66,13 +74,13 @@ func concludeRateFound(slo *results.SLO, search *results.SearchResult, v *result
 			plurals = append(plurals, results.PluralOperation(op))
 		}
 		list := humanize.List(plurals)
-		text += " " + strings.ToUpper(list[:1]) + list[1:] + " each meet the SLO."
+		text += " " + phrase.Capitalize(list) + " each meet the SLO."
 	}
 	return text
 }
 
 // explainOpenSearch says why a search is inconclusive, and what to do about it.
-func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
+func explainOpenSearch(r *report.Report, search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
 	switch {
 	case search.Rate.N == 0:
 		return "no rate was tested."
@@ -109,7 +117,7 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 // formatSLORate states the highest rate that meets an SLO. For a wide interval it gives only the
 // bounds, because the center would suggest more precision than there is.
 func formatSLORate(slo *results.SLO, rate stats.Estimate) string {
-	if slostudy.IsWide(rate) {
+	if isWide(rate) {
 		return fmt.Sprintf("Throughput at the SLO %s: between %s and %s ops/s (%s).",
 			slo, formatRate(rate.Lo), formatRate(rate.Hi), phrase.CILabel)
 	}
@@ -175,7 +183,7 @@ func formatTailStage(tail *analysis.TailStage) string {
 		return fmt.Sprintf("The p99 fsync latency of this disk is %s.", humanize.Latency(tail.StageNs))
 	}
 	return fmt.Sprintf("At p99, a write takes %s in the cluster, of which %s is spent %s.",
-		humanize.Latency(tail.WriteNs), humanize.Latency(tail.StageNs), describeStage(tail.Stage).spent)
+		humanize.Latency(tail.WriteNs), humanize.Latency(tail.StageNs), report.SpentIn(tail.Stage))
 }
 
 func formatRate(opsPerS float64) string { return humanize.Count(results.RoundRate(opsPerS)) }

@@ -1,22 +1,19 @@
-package report
+package compare
 
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 )
 
 // failures returns one line for each variant that failed or had too many errors, with the reason.
-// A regression gate has none, because its table shows the problem of each row.
-func (r *Report) failures() []string {
-	if r.Summary.Gate != "" {
-		return nil
-	}
-	if r.Run.Tuning != nil {
-		return r.tuningExclusions()
-	}
+func failures(r *report.Report) []string {
 	var lines []string
 	for _, result := range r.Summary.Results {
 		conditions := ""
@@ -48,4 +45,29 @@ func (r *Report) failures() []string {
 		}
 	}
 	return lines
+}
+
+// concludeLimits names the variants of a result that stall or reject the values, in one sentence. It
+// returns "" if there are none.
+func concludeLimits(r *report.Report, result *analysis.Result) string {
+	var limits []results.Limit
+	names := map[results.Limit][]string{}
+	for _, id := range result.Variants {
+		v := r.Variant(id)
+		if v.Limit == nil {
+			continue
+		}
+		if !slices.Contains(limits, *v.Limit) {
+			limits = append(limits, *v.Limit)
+		}
+		names[*v.Limit] = append(names[*v.Limit], cmp.Or(v.Name, "The baseline"))
+	}
+	if len(limits) == 0 {
+		return ""
+	}
+	var clauses []string
+	for _, limit := range limits {
+		clauses = append(clauses, humanize.ShortList(names[limit], phrase.MaxNamed)+" "+phrase.Limit(&limit, len(names[limit])))
+	}
+	return strings.Join(clauses, "; ") + "."
 }

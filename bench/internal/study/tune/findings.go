@@ -1,4 +1,4 @@
-package report
+package tune
 
 import (
 	"fmt"
@@ -10,18 +10,35 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
 )
 
-// concludeTuning states the result of a tuning run.
-func (r *Report) concludeTuning(result *analysis.Result) string {
-	t := r.Run.Tuning
-	if t == nil {
-		return ""
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings {
+	result := &r.Summary.Results[0]
+	finding := report.Finding{Conclusion: conclude(r, result)}
+	if result.Best == result.Baseline {
+		finding.BestName = "the starting configuration, over which no gain was confirmed"
 	}
+	table := confirmationTable(r)
+	return report.Findings{
+		Results:     []report.Finding{finding},
+		Failures:    exclusions(r),
+		Lead:        sections(r, table),
+		Tables:      []doc.Table{table},
+		ChecksScope: "Confirmation only.", // other configurations of the search may have lost writes
+		Steps:       nextSteps(r),
+		Provisional: r.Run.Tuning.Verdict == results.TuningUnconfirmed, // the code would be that of the start
+	}
+}
+
+// conclude states the result of a tuning run.
+func conclude(r *report.Report, result *analysis.Result) string {
+	t := r.Run.Tuning
 	var changes, doubtful []string
 	for _, change := range t.Changes {
 		text := phrase.Setting(change.Name, change.To)
@@ -82,8 +99,8 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 	return text
 }
 
-// tuningExclusions returns a line for each configuration that a tuning run has excluded.
-func (r *Report) tuningExclusions() []string {
+// exclusions returns a line for each configuration that a tuning run has excluded.
+func exclusions(r *report.Report) []string {
 	var lines []string
 	if suspects := r.Run.Tuning.Suspects; len(suspects) > 0 {
 		lines = append(lines, "After a consistency violation, the search stopped changing "+humanize.List(suspects)+
@@ -95,11 +112,11 @@ func (r *Report) tuningExclusions() []string {
 	return lines
 }
 
-// tuningOptions returns the changes of a tuning run as the servers take them, ready to paste. It
+// serverOptions returns the changes of a tuning run as the servers take them, ready to paste. It
 // returns nil unless they are confirmed.
-func (r *Report) tuningOptions() []doc.Property {
+func serverOptions(r *report.Report) []doc.Property {
 	t := r.Run.Tuning
-	if t == nil || t.Verdict != results.TuningImproved {
+	if t.Verdict != results.TuningImproved {
 		return nil
 	}
 	server := r.Variant(results.StartID).Variant.Config["target"]
@@ -124,18 +141,14 @@ func (r *Report) tuningOptions() []doc.Property {
 	return options
 }
 
-// tuningSections returns the options to paste, for the brief report and for the page, which adds the
+// sections returns the options to paste, for the brief report and for the page, which adds the
 // confirmation. It returns nil for other runs.
-func (r *Report) tuningSections() []doc.Section {
-	if r.Run.Tuning == nil {
-		return nil
-	}
+func sections(r *report.Report, confirmation doc.Table) []doc.Section {
 	var options []doc.Block
-	for _, o := range r.tuningOptions() {
+	for _, o := range serverOptions(r) {
 		label := doc.Paragraph{Text: o.Name + ", with all else as it was at the start:"}
 		options = append(options, doc.Section{Blocks: []doc.Block{label, doc.Code(o.Value)}})
 	}
-	confirmation := r.tuningTable()
 	confirmation.Title = ""
 	return []doc.Section{
 		doc.InBrief(options...),
@@ -143,15 +156,15 @@ func (r *Report) tuningSections() []doc.Section {
 	}
 }
 
-// tuningTable shows the confirmation of a tuning run. Its notes say what was searched.
-func (r *Report) tuningTable() doc.Table {
+// confirmationTable shows the confirmation of a tuning run. Its notes say what was searched.
+func confirmationTable(r *report.Report) doc.Table {
 	t := doc.Table{Columns: slices.Concat(doc.TextColumns("metric"), doc.NumberColumns("start", "tuned", "change", phrase.CILabel))}
 	fewSamples := false
 	format := func(metric, variant string, value stats.Estimate) string {
 		text := phrase.Estimate(results.MetricByKey(metric), value)
-		if columnOf(metric).hasFewSamples(r.Variant(variant)) {
+		if _, few := report.Value(r.Variant(variant), metric); few {
 			fewSamples = true
-			text += fewSamplesMark
+			text += report.FewSamplesMark
 		}
 		return text
 	}
@@ -174,14 +187,14 @@ func (r *Report) tuningTable() doc.Table {
 		}
 	}
 	if fewSamples {
-		t.Notes = []string{fewSamplesNote}
+		t.Notes = []string{report.FewSamplesNote}
 	}
-	t.Notes = append(t.Notes, r.tuningNotes()...)
+	t.Notes = append(t.Notes, searchNotes(r)...)
 	return t
 }
 
-// tuningNotes says what a tuning run has searched, and what limits its result.
-func (r *Report) tuningNotes() []string {
+// searchNotes says what a tuning run has searched, and what limits its result.
+func searchNotes(r *report.Report) []string {
 	t := r.Run.Tuning
 	var searched []string
 	for _, s := range t.Searched {
@@ -215,49 +228,21 @@ func (r *Report) tuningNotes() []string {
 	return notes
 }
 
-// tuningSteps returns the commands that follow a tuning run, or the one that follows a ranking.
-func (r *Report) tuningSteps(program string) []doc.Command {
+// nextSteps returns the commands that follow a tuning run.
+func nextSteps(r *report.Report) []doc.Command {
 	t := r.Run.Tuning
 	switch {
-	case t == nil && r.Summary.Kind == analysis.RankingExperiment:
-		return r.stepsFromRanking(program)
-	case t == nil:
-		return nil
 	case t.Verdict != results.TuningImproved && r.Run.Complete:
 		budget := fmt.Sprintf("%.0fm", math.Ceil(3*t.BudgetS/60))
 		return []doc.Command{{Purpose: "Search for longer", Line: r.RerunCommand("--budget", budget)}}
 	case r.Dir == "" || len(t.Changes) == 0:
 		return nil
 	}
-	check := program + " run " + cli.ShellQuote(filepath.Join(r.Dir, results.CheckFile))
+	check := r.Program() + " run " + cli.ShellQuote(filepath.Join(r.Dir, results.CheckFile))
 	steps := []doc.Command{{Purpose: "Check the result", Line: check}}
 	if t.SLO != nil {
 		search := check + " --slo " + cli.ShellQuote(t.SLO.String())
 		steps = append(steps, doc.Command{Purpose: "Check it in an open loop", Line: search})
 	}
 	return steps
-}
-
-// stepsFromRanking returns the command that tunes the workload of the built-in ranking. The workload of
-// another ranking is in its file, which the tune command does not read.
-func (r *Report) stepsFromRanking(program string) []doc.Command {
-	if r.Run.Experiment.Name != results.OverviewSettings {
-		return nil
-	}
-	command := r.Run.Command
-	words := []string{program, "tune"}
-	for i := 1; i < len(command); i++ {
-		if command[i-1] == "--set" {
-			words = append(words, "--set", cli.ShellQuote(command[i]))
-		}
-	}
-	return []doc.Command{{Purpose: "Search combinations", Line: strings.Join(words, " ")}}
-}
-
-// rankingNote says what a ranking cannot show. It returns "" for other runs.
-func (r *Report) rankingNote() string {
-	if r.Summary.Kind != analysis.RankingExperiment {
-		return ""
-	}
-	return `Each setting was changed by itself; the "tune" command searches their combinations.`
 }

@@ -1,0 +1,106 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// Conclusions returns what a report leads with: a verdict, a headline for the whole run, or else the
+// conclusion of each result. Identical conclusions are merged. A large share of failed operations
+// precedes everything but a verdict.
+func (r *Report) Conclusions() []doc.Conclusion {
+	switch f := &r.Findings; {
+	case f.Verdict != "":
+		return []doc.Conclusion{{Text: phrase.Join(" ", f.Verdict, formatFailures(r.Run))}}
+	case f.Headline != "":
+		return leadWithFailures(r.Run, []doc.Conclusion{{Text: f.Headline}})
+	}
+
+	all := r.Summary.Results
+	anyComparison := slices.ContainsFunc(all, isComparison)
+	var merged []doc.Conclusion
+	for n, result := range all {
+		if anyComparison && result.Kind == analysis.SingleVariant { // the table has its value
+			continue
+		}
+		isImpreciseReference := result.Kind == analysis.Inconclusive && len(result.Variants) == 1 && result.Warning() == nil
+		if isImpreciseReference && slices.ContainsFunc(all, hasComparisons) { // the table has its interval
+			continue
+		}
+		text := r.Findings.finding(n).Conclusion
+		i := slices.IndexFunc(merged, func(c doc.Conclusion) bool { return c.Text == text })
+		if i < 0 {
+			i = len(merged)
+			merged = append(merged, doc.Conclusion{Text: text})
+		}
+		c := &merged[i]
+
+		conditions := r.FormatConditions(result.Conditions)
+		if len(all) > 1 {
+			c.Conditions = append(c.Conditions, conditions)
+		}
+		if result.Attribution != nil && r.CurveOf(&result) == nil { // a curve explains its own slopes
+			attribution := r.formatAttribution(result.Attribution)
+			if len(c.Conditions) > 1 { // its numbers hold under only one of them
+				attribution = conditions + ": " + attribution
+			}
+			c.Reasons = append(c.Reasons, attribution)
+		}
+	}
+	if len(merged) == 1 && len(merged[0].Conditions) == len(all) {
+		merged[0].Conditions = nil
+	}
+	return leadWithFailures(r.Run, merged)
+}
+
+// isComparison reports whether a result says more than the value of a single variant.
+func isComparison(result analysis.Result) bool {
+	return result.Kind != analysis.SingleVariant && result.Kind != analysis.NoData
+}
+
+func hasComparisons(result analysis.Result) bool { return len(result.Comparisons) > 0 }
+
+// leadWithFailures starts the first conclusion with the share of failed operations, if that is large.
+func leadWithFailures(run *results.Run, conclusions []doc.Conclusion) []doc.Conclusion {
+	lead := formatFailures(run)
+	switch {
+	case lead == "":
+		return conclusions
+	case len(conclusions) == 1 && len(conclusions[0].Conditions) == 0:
+		conclusions[0].Text = lead + " " + conclusions[0].Text
+		return conclusions
+	}
+	return slices.Insert(conclusions, 0, doc.Conclusion{Text: lead})
+}
+
+// formatFailures states the highest share of failed operations. It returns "" if none is notable.
+func formatFailures(run *results.Run) string {
+	all := analysis.NotableFailures(run)
+	if len(all) == 0 {
+		return ""
+	}
+	worst := slices.MaxFunc(all, func(a, b analysis.Failures) int { return cmp.Compare(a.Share, b.Share) })
+	text := humanize.Percent(worst.Share) + " of the operations failed"
+	variants := run.MeasuredVariants()
+	variant := variants[slices.IndexFunc(variants, func(v *results.Variant) bool { return v.ID == worst.Variant })]
+	if worst.BackedOff && variant.Rate() > 0 { // an open loop drops what is due during a pause
+		text += " or were not sent"
+	}
+	if len(variants) > 1 {
+		text += " with " + variant.Name
+	}
+	if len(all) > 1 {
+		text += fmt.Sprintf(" (the most of %d affected variants)", len(all))
+	}
+	if slices.ContainsFunc(all, func(f analysis.Failures) bool { return f.BackedOff }) {
+		text += ", and the load backed off because the store reported overload or a rate limit"
+	}
+	return text + "."
+}

@@ -1,0 +1,66 @@
+package report
+
+import (
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/doc/chart"
+)
+
+// Findings is what a study makes of a run, in words. It is everything in a report that depends on the
+// kind of the run, so no section has to ask which study ran. Every field is optional.
+type Findings struct {
+	// Verdict says whether the run passed a test. It precedes everything, and replaces all other
+	// conclusions.
+	Verdict string
+	// Headline is one conclusion for the whole run. It replaces those of Results.
+	Headline string
+	// Results has one entry for each of Summary.Results.
+	Results []Finding
+	// Failures has one line for each variant or configuration that was excluded, with the reason.
+	Failures []string
+	// Incomplete says how far an interrupted run got.
+	Incomplete string
+	// Caveat says what the study cannot show.
+	Caveat string
+
+	// Lead follows the conclusions, and Sections precedes the tables. They appear in every format,
+	// unless their Detail restricts them.
+	Lead, Sections []doc.Section
+	// Tables replace the table of variants in the brief report.
+	Tables []doc.Table
+	// Chart is the first chart of the page. It replaces the dot plot in the table of variants.
+	Chart *chart.Chart
+	// Metric is the key of the first column in the table of variants, if it is not that of the results.
+	Metric string
+	// Annotations holds the small print below the name of a variant on the page, by its ID.
+	Annotations map[string]string
+	// ShowsPairing reports that the brief report has both changes and medians, which can seem to
+	// contradict each other.
+	ShowsPairing bool
+	// ChecksScope precedes the passed checks if they cover only a part of the run.
+	ChecksScope string
+
+	// Repetitions is the number of repetitions to suggest, or 0 if more would change no result.
+	Repetitions int
+	// Steps are the commands that continue this study.
+	Steps []doc.Command
+	// Provisional reports that the best variants are not yet worth printing as Go code.
+	Provisional bool
+}
+
+// Finding is what a study makes of one [analysis.Result].
+type Finding struct {
+	// Conclusion states the result: first what to do, then the evidence.
+	Conclusion string
+	// BestName replaces the description of the best variant in Go code.
+	BestName string
+	// Compared names the settings that were compared, but that the best variant leaves unchanged.
+	Compared []string
+}
+
+// finding returns the finding for the result with the given index, or an empty one.
+func (f *Findings) finding(i int) Finding {
+	if i >= len(f.Results) {
+		return Finding{}
+	}
+	return f.Results[i]
+}

@@ -1,0 +1,45 @@
+package all
+
+import (
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+)
+
+// Load reads the run in dir, which may be incomplete or still in progress, and returns its report.
+// targets may be nil. The errors are those of [results.ReadRun].
+func Load(dir string, targets *driver.Registry) (*report.Report, error) {
+	return load(dir, targets, true)
+}
+
+// LoadBrief is like [Load] for a caller that shows no charts. It does not restore the histograms of an
+// older run, which takes seconds.
+func LoadBrief(dir string, targets *driver.Registry) (*report.Report, error) {
+	return load(dir, targets, false)
+}
+
+func load(dir string, targets *driver.Registry, restoreHistograms bool) (*report.Report, error) {
+	// Read the progress first, so that a run that finishes in between is read in full.
+	progress := results.ReadProgress(dir)
+	run, err := results.ReadRun(dir)
+	if err != nil {
+		return nil, err
+	}
+	if restoreHistograms {
+		run.RestoreHistograms(dir)
+	}
+	if run.Complete {
+		progress = nil
+	}
+	r := &report.Report{Dir: dir, Run: run, Targets: targets, Progress: progress}
+	Analyze(r)
+	return r, nil
+}
+
+// Analyze sets the summary and the findings of a report from its other fields.
+func Analyze(r *report.Report) {
+	s := For(r.Run)
+	r.Summary = s.Summarize(analysis.New(r.Run))
+	r.Findings = s.Findings(r)
+}

@@ -1,0 +1,79 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// downtimeHeadline states the downtime of each variant of a result after the same fault.
+func downtimeHeadline(r *report.Report, result *analysis.Result) string {
+	describe := func(v *analysis.VariantSummary, fallbackName string) string {
+		downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
+		return phrase.Join(" with ", downtime, cmp.Or(phrase.WithElectionTimeout(v.Name, &v.Variant), fallbackName))
+	}
+	baseline := r.Variant(result.Baseline)
+	clauses := []string{describe(baseline, "") + formatLeaderless(baseline)}
+	for _, c := range result.Comparisons {
+		if c.Problem == nil {
+			clauses = append(clauses, describe(r.Variant(c.Variant), "the baseline"))
+		}
+	}
+	fault := formatFirstEvent(baseline.Variant.Config["events"])
+	text := fmt.Sprintf("Downtime after %s: %s.", fault, strings.Join(clauses, "; "))
+	if lacksDowntimeByOperation(baseline) {
+		text += " This run did not record operation types separately, so one of them may have been down for longer."
+	}
+	return text
+}
+
+// formatLeaderless returns a clause with the part of the downtime in which there was no leader. It
+// returns "" if the election took longer than the downtime, and so was not a part of it: stale
+// reads need no leader, and clients may find the new leader before the runner's next poll does.
+func formatLeaderless(v *analysis.VariantSummary) string {
+	leaderless := v.Metrics[results.MetricLeaderless]
+	if leaderless.Center == 0 || leaderless.Center > v.Metrics[results.MetricDowntime].Center {
+		return ""
+	}
+	duration := phrase.Estimate(results.MetricByKey(results.MetricLeaderless), leaderless)
+	if leaderless.Censored { // a new leader may never have been elected
+		return ", including " + duration + " without a new leader"
+	}
+	return ", including " + duration + " to elect a new leader"
+}
+
+// formatFirstEvent describes the first event of an events setting: "kill leader at 1s" becomes
+// "the leader was killed".
+func formatFirstEvent(events string) string {
+	event, _, _ := strings.Cut(events, " at ")
+	action, node, _ := strings.Cut(event, " ")
+	participle, ok := map[string]string{"kill": "killed", "pause": "paused", "partition": "partitioned"}[action]
+	if !ok {
+		return fmt.Sprintf("the event %q", event)
+	}
+	switch node {
+	case "leader":
+		return "the leader was " + participle
+	case "follower":
+		return "a follower was " + participle
+	}
+	return "node " + node + " was " + participle
+}
+
+// lacksDowntimeByOperation reports whether a variant has a mixed load, but was recorded by a
+// version for which a response to any operation ended the downtime.
+func lacksDowntimeByOperation(v *analysis.VariantSummary) bool {
+	types := v.Variant.OperationTypes()
+	for _, op := range types {
+		if v.Metrics[results.DowntimeMetric(op)].N > 0 {
+			return false
+		}
+	}
+	return len(types) > 1
+}

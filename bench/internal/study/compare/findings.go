@@ -1,0 +1,86 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/stats"
+)
+
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings {
+	return NewFindings(r, func(result *analysis.Result) string { return Conclude(r, result) })
+}
+
+// NewFindings returns the findings of a comparison, in which conclude states each result. It adds
+// what applies to any result, such as differences between operation types.
+func NewFindings(r *report.Report, conclude func(*analysis.Result) string) report.Findings {
+	run := r.Run
+	f := report.Findings{
+		Headline:     headline(r),
+		Failures:     failures(r),
+		Chart:        report.LoadChart(r),
+		ShowsPairing: showsChanges(&r.Summary),
+	}
+	for i := range r.Summary.Results {
+		result := &r.Summary.Results[i]
+		f.Results = append(f.Results, report.Finding{Conclusion: qualify(r, result, conclude(result))})
+		if needsMoreRepetitions(r, result) {
+			f.Repetitions = 3 * max(run.Experiment.Repetitions, stats.MinRepetitions)
+		}
+	}
+	if !run.Complete {
+		f.Incomplete = fmt.Sprintf("The results cover %d of %d planned trials.", run.TrialsCompleted, run.TrialsPlanned)
+	}
+	switch {
+	case r.Summary.Loads != nil:
+		ShowLoads(&f, LoadsTable(r, ""))
+	case r.Summary.Kind == Stores && r.Progress == nil:
+		f.Tables = []doc.Table{storesTable(r)}
+	}
+	return f
+}
+
+// showsChanges reports whether the brief report states changes. The headlines for throughput and
+// downtime have only absolute values, and the table has changes only if there are many results.
+func showsChanges(summary *analysis.Summary) bool {
+	isAbsolute := summary.Kind == Throughput || summary.Kind == Downtime
+	return !isAbsolute || len(summary.Results) > analysis.MaxDetailedResults
+}
+
+// headline returns one conclusion for a whole run that has several results. It returns "" if the
+// results have to be stated one by one.
+func headline(r *report.Report) string {
+	all := r.Summary.Results
+	concurrent := slices.IndexFunc(all, func(result analysis.Result) bool {
+		return len(result.Comparisons) > 0 && result.Conditions["clients"] != "1"
+	})
+	withFault := slices.IndexFunc(all, func(result analysis.Result) bool {
+		return result.Best != "" && r.Variant(result.Best).Variant.Config["events"] != "none"
+	})
+	switch kind := r.Summary.Kind; {
+	case kind == Throughput:
+		return throughputHeadline(r)
+	case kind == Stores && concurrent >= 0:
+		return storesHeadline(r, &all[concurrent])
+	case kind == Downtime && withFault >= 0:
+		return downtimeHeadline(r, &all[withFault])
+	case len(r.Summary.Loads) > 0:
+		return loadsHeadline(r)
+	}
+	return ""
+}
+
+// needsMoreRepetitions reports whether narrower intervals could change a result.
+func needsMoreRepetitions(r *report.Report, result *analysis.Result) bool {
+	if curve := r.CurveOf(result); curve != nil {
+		return curve.Plateau == nil
+	}
+	if !result.Conclusive() {
+		return result.Warning() == nil // more repetitions don't resolve a warning
+	}
+	return result.Kind != analysis.UseBest && result.MaxPossibleGain() > r.Run.Experiment.Margin
+}

@@ -1,0 +1,36 @@
+package compare
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+func TestSingleRatioNamesItsMetric(t *testing.T) {
+	r := &report.Report{Summary: analysis.Summary{Variants: []analysis.VariantSummary{{
+		Variant: results.Variant{ID: "v01"},
+		Metrics: map[string]stats.Estimate{results.MetricMemoryRatio: {Center: 1.4, N: 4}},
+	}}}}
+	result := analysis.Result{Kind: analysis.SingleVariant, Metric: results.MetricMemoryRatio, Best: "v01"}
+	assert.Equal(t, "Measured memory/data: 1.4.", Conclude(r, &result))
+}
+
+// A result without conditions of its own gets a label if other results have conditions.
+func TestDefaultConditions(t *testing.T) {
+	r := &report.Report{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
+	r.Summary.Results = []analysis.Result{
+		{Kind: analysis.NoData},
+		{Kind: analysis.NoData, Measured: 1, Conditions: map[string]string{"attempt-timeout": "200ms"}},
+	}
+	r.Findings = Study{}.Findings(r)
+	conclusions := r.Conclusions()
+	require.Len(t, conclusions, 2)
+	assert.Equal(t, []string{"default settings"}, conclusions[0].Conditions)
+	assert.Equal(t, []string{"attempt-timeout=200ms"}, conclusions[1].Conditions)
+}

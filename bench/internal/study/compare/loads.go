@@ -1,0 +1,113 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// LoadsTable compares one change with its baseline under each load, and on average. It has a row for
+// each of Summary.Loads, and the verdict is its last column. The detail of a problem is too long for a
+// cell, so it gets a note, unless it is the one that the conclusion has already explained.
+func LoadsTable(r *report.Report, explained string) doc.Table {
+	rows := r.Summary.Loads
+	t := doc.Table{Columns: slices.Concat(
+		doc.TextColumns("load"),
+		doc.NumberColumns(results.MetricByKey(rows[0].Metric).Name, "baseline", "change ["+phrase.CILabel+"]"),
+		doc.TextColumns("verdict"),
+	)}
+	shown := map[string]bool{"": true, explained: true}
+	for i := range rows {
+		row := &rows[i]
+		load := loadLabel(row, &rows[0])
+		value := func(id string) string {
+			text, _ := report.Value(r.Variant(id), row.Metric)
+			return cmp.Or(text, doc.Missing)
+		}
+		verdict, detail := string(row.Verdict), ""
+		if row.Problem != nil {
+			verdict, detail = phrase.DescribeProblem(row)
+		}
+		if !shown[detail] {
+			shown[detail] = true
+			t.Notes = append(t.Notes, load+": "+phrase.Problem(row)+".")
+		}
+		t.AddRow(load, value(row.Variant), value(row.Baseline), formatPreciseDelta(row.Ratio), verdict)
+	}
+	return t
+}
+
+// loadLabel names a row by its load, and by its change and metric if those differ from the first's.
+func loadLabel(row, first *analysis.Comparison) string {
+	label := row.Load
+	if row.Name != first.Name {
+		label = phrase.Join(" ", label, row.Name)
+	}
+	if row.Metric != first.Metric {
+		label = phrase.Join(", ", label, results.MetricByKey(row.Metric).Name)
+	}
+	return cmp.Or(label, "all operations")
+}
+
+// formatPreciseDelta formats a ratio and its interval with one decimal, since the limit of a gate
+// is typically a few percent: "-3.1% [-4.0%, -2.2%]".
+func formatPreciseDelta(ratio stats.Estimate) string {
+	percent := func(x float64) string { return fmt.Sprintf("%+.1f%%", 100*(x-1)) }
+	switch {
+	case ratio.N == 0:
+		return doc.Missing
+	case !ratio.HasInterval():
+		return percent(ratio.Center)
+	}
+	return fmt.Sprintf("%s [%s, %s]", percent(ratio.Center), percent(ratio.Lo), percent(ratio.Hi))
+}
+
+// ShowLoads makes a [LoadsTable] the main table of a report, and gives it a section on the page.
+func ShowLoads(f *report.Findings, t doc.Table) {
+	f.Tables = []doc.Table{t}
+	f.Sections = []doc.Section{{ID: "loads", Title: "Change by load", Detail: doc.Full, Blocks: []doc.Block{t}}}
+}
+
+// loadsHeadline makes a recommendation from the geometric mean over all loads, unless a single load
+// or operation type contradicts it.
+func loadsHeadline(r *report.Report) string {
+	last := len(r.Summary.Loads) - 1
+	loads := r.Summary.Loads[:last]
+	mean := &r.Summary.Loads[last]
+
+	var exceptions []string
+	for _, c := range loads {
+		if c.Verdict != mean.Verdict && c.Ratio.Significant() {
+			exceptions = append(exceptions, phrase.Effect(&c)+" at "+c.Load)
+		}
+		for _, op := range c.ByOperation {
+			if op.Verdict == stats.Worse && op.Exceeds(r.Run.Experiment.Margin) && mean.Verdict != stats.Worse {
+				exceptions = append(exceptions, phrase.Effect(&op)+" at "+c.Load)
+			}
+		}
+	}
+
+	isTradeOff := func(result analysis.Result) bool { return result.Kind == analysis.TradeOff }
+	baseline := r.NameOf(loads[0].Baseline)
+	advice := "Compared with " + baseline
+	switch {
+	case len(exceptions) > 0, slices.ContainsFunc(r.Summary.Results, isTradeOff):
+	case mean.Verdict == stats.Better:
+		advice = fmt.Sprintf("Use %s instead of %s", phrase.OrBaseline(mean.Name), baseline)
+	case mean.Verdict == stats.Worse, mean.Ratio.Equivalent():
+		advice = "Keep " + baseline
+	}
+	text := fmt.Sprintf("%s: on average over %d loads, %s.", advice, len(loads), phrase.Comparison(mean))
+	if len(exceptions) > 0 {
+		text += " Exceptions: " + humanize.ShortList(exceptions, phrase.MaxNamed) + "."
+	}
+	return text
+}

@@ -1,0 +1,77 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// callModes describes the values of the calls setting. What a stock gRPC client achieves comes
+// first. Other stores don't have the setting.
+var callModes = []struct {
+	calls  string
+	suffix string
+}{
+	{calls: ""},
+	{calls: results.CallsUnary, suffix: " with unary RPCs (grpc-go client)"},
+	{calls: results.CallsUnaryRaw, suffix: " with unary RPCs (raw HTTP/2 client)"},
+	{calls: results.CallsBatched, suffix: " with client-side batching"},
+}
+
+// throughputHeadline states the peak throughput of each operation for each call mode, and the
+// single-client latency.
+func throughputHeadline(r *report.Report) string {
+	type workload struct{ calls, op string }
+	peak := map[workload]float64{}
+	var ops []string
+	var singleClient string
+	label := "Peak throughput"
+	if len(analysis.NotableFailures(r.Run)) > 0 { // the store's limits were exceeded, not found
+		label = "Throughput of the successful operations"
+	}
+	separator := ": "
+	for _, variant := range r.Run.MeasuredVariants() {
+		v := r.Variant(variant.ID)
+		if !v.Worked() {
+			if !r.Run.Complete { // the fastest variant may be among the missing ones
+				separator = " so far: "
+			}
+			continue
+		}
+		op := variant.LoadName()
+		if !slices.Contains(ops, op) {
+			ops = append(ops, op)
+		}
+		key := workload{calls: variant.Params["calls"], op: op}
+		peak[key] = max(peak[key], v.Metrics[results.MetricThroughput].Center)
+
+		p50 := v.Metrics[results.MetricP50].Center
+		if singleClient == "" && variant.Params["clients"] == "1" && !analysis.IsFailedLatency(results.MetricP50, p50) {
+			subject := phrase.Join(" ", "Single-client", op, "latency")
+			singleClient = fmt.Sprintf(" %s: %s (p50).", subject, humanize.Latency(p50))
+		}
+	}
+
+	var clauses []string
+	for _, mode := range callModes {
+		var rates []string
+		for _, op := range ops {
+			if rate := peak[workload{calls: mode.calls, op: op}]; rate > 0 {
+				rates = append(rates, phrase.Join(" ", humanize.Count(rate), op))
+			}
+		}
+		if len(rates) > 0 {
+			clauses = append(clauses, humanize.List(rates)+" ops/s"+mode.suffix)
+		}
+	}
+	if len(clauses) == 0 {
+		return ""
+	}
+	return label + separator + strings.Join(clauses, "; ") + "." + singleClient
+}
