@@ -164,7 +164,7 @@ func describeTargets(m *experiment.Matrix) string {
 		return "each target"
 	case d.Name == serviceTarget:
 		return "the service"
-	case !d.ReadyOnStart:
+	case d.OwnSettings:
 		return d.Name
 	}
 	return "raftkv"

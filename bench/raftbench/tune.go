@@ -22,6 +22,7 @@ import (
 	"raftlab/bench/internal/runner"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/tune/search"
+	"raftlab/bench/internal/study/tune/space"
 	"raftlab/internal/cli"
 )
 
@@ -185,7 +186,7 @@ func (f *tuneFlags) plan(cmd *cobra.Command) (*experiment.Experiment, runner.Tun
 	if err := f.useTargets(); err != nil {
 		return nil, tuning, err
 	}
-	e, err := experiment.NewTuning(f.targets)
+	e, err := space.NewExperiment(f.targets)
 	if err != nil {
 		return nil, tuning, err
 	}
@@ -197,7 +198,7 @@ func (f *tuneFlags) plan(cmd *cobra.Command) (*experiment.Experiment, runner.Tun
 	if err := chooseGoal(e, tuning.SLO); err != nil {
 		return nil, tuning, err
 	}
-	if tuning.Space, err = experiment.NewSpace(e, varied, f.keep); err != nil {
+	if tuning.Space, err = space.New(e, varied, f.keep); err != nil {
 		return nil, tuning, err
 	}
 	limited := e.Metric

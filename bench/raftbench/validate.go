@@ -36,7 +36,7 @@ func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
 		hasExternal = hasExternal || v.Settings.Cluster.Topology == cluster.External
 		startsServer = startsServer || v.Settings.StartsServer()
 		hasComparison = hasComparison || v.Role == results.RoleMeasured && v.BaselineID != ""
-		hasRaftkv = hasRaftkv || v.Settings.Driver().RunsNodes && !v.Settings.Driver().CallsInProcess
+		hasRaftkv = hasRaftkv || v.Settings.Driver().CallsNodesOverGRPC()
 	}
 
 	switch {

@@ -58,3 +58,11 @@ func isSimilar(a, b string, editDistance int) bool {
 	// Swapping two letters, the most common typo, counts as two edits.
 	return editDistance <= min(2, shorter/2)
 }
+
+// DidYouMean returns " (did you mean NAME?)" if [Suggest] finds a name, and "" otherwise.
+func DidYouMean(name string, known []string) string {
+	if suggestion := Suggest(name, known); suggestion != "" {
+		return " (did you mean " + suggestion + "?)"
+	}
+	return ""
+}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -20,11 +21,11 @@ import (
 func Direct() *driver.Driver {
 	d := &driver.Driver{
 		Name:         results.TargetDirect,
-		Usage:        "raftkv called in-process, without gRPC",
+		Usage:        "nodes that the load generator calls in process, without gRPC",
 		Capabilities: Raftkv().Capabilities,
 		Backend:      directBackend{},
-		CanStart:     true,
 	}
+	d.Topologies = []string{cluster.InProcess}
 	d.CallsInProcess = true
 	d.SupportsConns = false
 	return d

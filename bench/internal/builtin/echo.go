@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"slices"
 	"strconv"
 
@@ -18,7 +19,11 @@ import (
 	"raftlab/bench/target"
 	"raftlab/internal/dial"
 	"raftlab/internal/h2"
+	"raftlab/kv/setting"
 )
+
+// echoOverhead is the memory that an idle echo server needs.
+const echoOverhead = 64 << 20
 
 // Echo returns the driver of the echo server, which measures the cost of gRPC alone.
 func Echo() *driver.Driver {
@@ -27,10 +32,22 @@ func Echo() *driver.Driver {
 		Usage:        "a gRPC echo server",
 		Capabilities: referenceCapabilities,
 		Backend:      echoBackend{},
-		CanStart:     true,
+		BestConns:    bestEchoConns,
+		ServerMemory: func(inFlight setting.Size) setting.Size { return echoOverhead + 4*inFlight },
 	}
+	d.Topologies = []string{cluster.InProcess, cluster.Processes, cluster.Kubernetes}
+	d.SingleServer = true
+	d.ServesGRPC = true
 	d.SupportsConns = true
 	return d
+}
+
+// bestEchoConns returns the number of connections at which the echo server reaches its highest
+// throughput; with any other number, raftkv could exceed its supposed upper bound. Two connections
+// per core keep all cores busy, but each one needs at least four clients for messages to share
+// system calls.
+func bestEchoConns(clients int) int {
+	return max(driver.MinConns(clients), min(clients/4, 2*runtime.NumCPU()))
 }
 
 type echoBackend struct{}

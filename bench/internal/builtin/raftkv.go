@@ -20,10 +20,17 @@ func Raftkv() *driver.Driver {
 		Name:  results.TargetRaftkv,
 		Usage: "a raftkv cluster",
 		Capabilities: driver.Capabilities{
+			Topologies:         []string{cluster.InProcess, cluster.Processes, cluster.Kubernetes, cluster.External},
+			ServesGRPC:         true,
 			RunsNodes:          true,
 			ReadyOnStart:       true,
 			SteadyOnStart:      true,
 			SuspendWhenIdle:    true,
+			SupportsLinks:      true,
+			SupportsPartitions: true,
+			SupportsJoins:      true,
+			SupportsTransfers:  true,
+			ReportsHeap:        true,
 			SupportsBatching:   true,
 			SupportsConns:      true,
 			SupportsScans:      true,
@@ -31,8 +38,7 @@ func Raftkv() *driver.Driver {
 			ReportsRevisions:   true,
 			PreventsAmnesia:    true,
 		},
-		Backend:  raftkvBackend{},
-		CanStart: true,
+		Backend: raftkvBackend{},
 		DeleteCommand: "raftkv scan PREFIX --endpoints ENDPOINTS | grep -o '^PREFIX[0-9-]*' | " +
 			"xargs -r -P 16 -n 1 raftkv del --endpoints ENDPOINTS",
 	}

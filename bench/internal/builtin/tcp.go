@@ -17,18 +17,25 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
+	"raftlab/kv/setting"
 )
 
 // TCP returns the driver of the plain-TCP reference, which measures the cost of moving the values
 // alone.
 func TCP() *driver.Driver {
-	return &driver.Driver{
+	d := &driver.Driver{
 		Name:         results.TargetTCP,
-		Usage:        "replication over plain TCP",
+		Usage:        "servers that transfer the values over plain TCP and store nothing",
 		Capabilities: referenceCapabilities,
 		Backend:      tcpBackend{},
-		CanStart:     true,
+		ServerMemory: func(inFlight setting.Size) setting.Size {
+			const overhead = 24 << 20
+			return overhead + max(tcpRetainedBytes, tcpMaxUnacked*inFlight)
+		},
 	}
+	d.Topologies = []string{cluster.Processes, cluster.InProcess}
+	d.FixedValueSize = true
+	return d
 }
 
 type tcpBackend struct{}

@@ -19,8 +19,8 @@ import (
 	"raftlab/bench/internal/load"
 )
 
-// manyClients makes a server keep only TCPMaxUnacked buffers per connection.
-const manyClients = TCPRetainedBytes
+// manyClients makes a server keep only tcpMaxUnacked buffers per connection.
+const manyClients = tcpRetainedBytes
 
 func openTCP(t *testing.T, addr string) load.Sender {
 	t.Helper()
@@ -130,7 +130,7 @@ func startTCPLeader(t *testing.T) (put func(context.Context, string) <-chan erro
 }
 
 // One follower completes a majority. The other one gets every value too, and holds the leader up once
-// it lacks TCPMaxUnacked of them, so that no buffer is overwritten before it has been sent.
+// it lacks tcpMaxUnacked of them, so that no buffer is overwritten before it has been sent.
 func TestTCPReplicatesToAllFollowers(t *testing.T) {
 	put, followers := startTCPLeader(t)
 	fast := followers[0]

@@ -26,19 +26,19 @@ const (
 const TCPCommand = "tcp-server"
 
 const (
-	// TCPRetainedBytes is the size of the recent values that a server of the plain-TCP reference keeps,
+	// tcpRetainedBytes is the size of the recent values that a server of the plain-TCP reference keeps,
 	// like raftkv's log. With a single buffer, the values would never leave the CPU's cache.
-	TCPRetainedBytes = 64 << 20
-	// TCPMaxUnacked is the number of values per client that the slowest follower may lack. A server has
+	tcpRetainedBytes = 64 << 20
+	// tcpMaxUnacked is the number of values per client that the slowest follower may lack. A server has
 	// at least that many buffers for each client.
-	TCPMaxUnacked = 2
+	tcpMaxUnacked = 2
 )
 
 // TCPConfig configures one server of the plain-TCP reference.
 type TCPConfig struct {
 	// ValueSize is the size of all values in bytes.
 	ValueSize int
-	// Clients is the number of connections among which the server divides TCPRetainedBytes.
+	// Clients is the number of connections among which the server divides tcpRetainedBytes.
 	Clients int
 	// Followers are the addresses to which the server forwards puts. Only the leader has any.
 	Followers []string
@@ -118,7 +118,7 @@ func serveTCPConn(ctx context.Context, conn net.Conn, cfg TCPConfig) error {
 			return err
 		}
 		context.AfterFunc(ctx, func() { _ = follower.Close() })
-		queue := make(chan *tcpSlot, TCPMaxUnacked)
+		queue := make(chan *tcpSlot, tcpMaxUnacked)
 		s.followers = append(s.followers, queue)
 		forwarders.Go(func() { forwardTCP(follower, queue) })
 	}
@@ -132,8 +132,8 @@ func serveTCPConn(ctx context.Context, conn net.Conn, cfg TCPConfig) error {
 // measured operations take no page faults.
 func newTCPRing(cfg TCPConfig) []tcpSlot {
 	const pageSize = 4096
-	share := TCPRetainedBytes / max(1, cfg.Clients)
-	ring := make([]tcpSlot, max(TCPMaxUnacked, share/max(pageSize, cfg.ValueSize)))
+	share := tcpRetainedBytes / max(1, cfg.Clients)
+	ring := make([]tcpSlot, max(tcpMaxUnacked, share/max(pageSize, cfg.ValueSize)))
 	for i := range ring {
 		request := make([]byte, 1+cfg.ValueSize)
 		for offset := 0; offset < len(request); offset += pageSize {
@@ -166,8 +166,8 @@ func (s *tcpSession) serve() error {
 // put receives a value, forwards it to all followers, and responds when a majority has it.
 func (s *tcpSession) put() error {
 	// This also frees the next slot, which holds that value or an older one.
-	if s.puts >= TCPMaxUnacked {
-		if err := s.slot(s.puts - TCPMaxUnacked).awaitAcks(0); err != nil {
+	if s.puts >= tcpMaxUnacked {
+		if err := s.slot(s.puts - tcpMaxUnacked).awaitAcks(0); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,22 @@
 package driver
 
-// Capabilities says what a target can do and what it promises. The zero value describes a store
-// about which nothing is known.
+// Capabilities says what a target can do and what it promises.
 type Capabilities struct {
 	// The servers.
 
+	// Topologies lists the values of the topology setting that the target supports. The first one
+	// replaces the default, in-process, if that is not among them.
+	Topologies []string
+	// ExternalOnly is true if this program cannot start the servers, but only attach to them.
+	ExternalOnly bool
+	// SingleServer is true if there is one server, whatever the nodes setting says.
+	SingleServer bool
+	// OwnSettings is true if Driver.Settings configures the servers and their clients. Then raftkv's
+	// settings, and the values that built-in experiments choose for them, do not concern the target.
+	OwnSettings bool
+	// ServesGRPC is true if the target is built from raftkv's gRPC server and clients, so that their
+	// settings can apply to it.
+	ServesGRPC bool
 	// RunsNodes is true if the servers are raftkv nodes, so that all node settings apply to them.
 	RunsNodes bool
 	// ReadyOnStart is true if the servers start within moments and handle requests as soon as Start
@@ -15,6 +27,20 @@ type Capabilities struct {
 	SteadyOnStart bool
 	// SuspendWhenIdle is true if the servers are suspended while other variants are measured.
 	SuspendWhenIdle bool
+
+	// Conditions and faults. The nodes of every target can be killed, restarted and paused.
+
+	// SupportsLinks is true if the links between the nodes can delay, throttle and drop messages, as
+	// the link settings and the event slow ask.
+	SupportsLinks bool
+	// SupportsPartitions is true if a node can be partitioned from its peers.
+	SupportsPartitions bool
+	// SupportsJoins is true if a node can be added to the running cluster.
+	SupportsJoins bool
+	// SupportsTransfers is true if the leader can be told to transfer its leadership.
+	SupportsTransfers bool
+	// ReportsHeap is true if the nodes report the size of their live heap.
+	ReportsHeap bool
 
 	// The clients.
 
@@ -27,6 +53,8 @@ type Capabilities struct {
 	SupportsConns bool
 	// SupportsScans is true if the clients can read a range of keys.
 	SupportsScans bool
+	// FixedValueSize is true if all values must have the same size.
+	FixedValueSize bool
 	// SelectsConsistency is true if the read setting determines the consistency of gets.
 	SelectsConsistency bool
 	// ReportsRevisions is true if responses carry the key's revision. Otherwise the client infers
@@ -50,3 +78,6 @@ type Capabilities struct {
 	// KeepsKeys is true if the clients cannot delete keys.
 	KeepsKeys bool
 }
+
+// CallsNodesOverGRPC reports whether the load generator calls raftkv nodes as their users would.
+func (c *Capabilities) CallsNodesOverGRPC() bool { return c.RunsNodes && !c.CallsInProcess }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -144,12 +143,4 @@ func streamNotes(client Client, o Options) []string {
 	return []string{fmt.Sprintf("conns=%d limits clients=%d to %d calls in flight, because the server allows %d "+
 		"concurrent streams per connection: the others wait in raftbench, which counts as latency; use --set conns=%d",
 		conns, o.Clients, conns*limit, limit, needed)}
-}
-
-// EchoConns returns the number of connections at which the echo server reaches its highest
-// throughput; with any other number, raftkv could exceed its supposed upper bound. Two connections
-// per core keep all cores busy, but each one needs at least four clients for messages to share
-// system calls.
-func EchoConns(clients int) int {
-	return max(MinConns(clients), min(clients/4, 2*runtime.NumCPU()))
 }

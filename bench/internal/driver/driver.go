@@ -31,8 +31,6 @@ type Driver struct {
 
 	// Backend does the work of [Driver.Start] and [Driver.NewClient].
 	Backend Backend
-	// CanStart is false if the target can be measured only at --endpoints.
-	CanStart bool
 	// File is the target file that describes the target, or nil.
 	File *targetfile.File
 
@@ -44,6 +42,12 @@ type Driver struct {
 	Consistency     func(settings any) string
 	Check           func(ctx context.Context, c target.Connection, key []byte) error
 
+	// BestConns, if not nil, returns the default number of connections for a number of clients.
+	// Otherwise the default is [MinConns].
+	BestConns func(clients int) int
+	// ServerMemory, if not nil, returns the memory that each server needs when the clients have values
+	// of the given total size in flight. It is nil if the memory also depends on the data.
+	ServerMemory func(inFlight setting.Size) setting.Size
 	// ConnectionNotes, if not nil, connects to a store and returns what its client has to say before
 	// any load, for example that two endpoints claim to lead. It returns nil if it cannot connect.
 	ConnectionNotes func(ctx context.Context, c target.Connection) []string

@@ -19,6 +19,9 @@ func FromSystem(system target.System) *Driver {
 		Name:  system.Name,
 		Usage: system.Usage,
 		Capabilities: Capabilities{
+			Topologies:       []string{cluster.Processes, cluster.External},
+			ExternalOnly:     system.Start == nil,
+			OwnSettings:      true,
 			SuspendWhenIdle:  system.SuspendWhenIdle,
 			SupportsConns:    system.SupportsConns,
 			SupportsScans:    system.SupportsScans,
@@ -36,7 +39,6 @@ func FromSystem(system target.System) *Driver {
 		Consistency:     system.Consistency,
 		Check:           system.Check,
 		ConnectionNotes: backend.connectionNotes,
-		CanStart:        system.Start != nil,
 	}
 }
 

@@ -12,13 +12,13 @@ import (
 func (m *Matrix) isBaseline(s Settings) bool {
 	fields := m.experiment.Baseline
 	baseline := s
-	if len(fields) == 0 || baseline.apply(fields) != nil {
+	if len(fields) == 0 || fields.applyTo(&baseline) != nil {
 		return false
 	}
 	m.resolveFastPath(&baseline)
-	baseline = baseline.effective()
+	baseline = baseline.Effective()
 
-	differs := func(f Field) bool { return s.uses(f.Key) && s.Get(f.Key) != baseline.Get(f.Key) }
+	differs := func(f Field) bool { return s.Uses(f.Key) && s.Get(f.Key) != baseline.Get(f.Key) }
 	return !slices.ContainsFunc(fields, differs)
 }
 
@@ -49,7 +49,7 @@ func (m *Matrix) linkBaselines() error {
 	if len(m.experiment.Overridden) == 0 {
 		return results.Usagef(reason)
 	}
-	m.skip(m.experiment.Baseline.toMap(), "nothing is compared, because "+reason)
+	m.skip(m.experiment.Baseline.Map(), "nothing is compared, because "+reason)
 	return nil
 }
 
@@ -57,7 +57,7 @@ func (m *Matrix) linkBaselines() error {
 // other than the axes that define the baseline.
 func (m *Matrix) isComparable(v, baseline *Variant) bool {
 	return !slices.ContainsFunc(m.Axes, func(key string) bool {
-		affectsBoth := v.Settings.uses(key) && baseline.Settings.uses(key)
+		affectsBoth := v.Settings.Uses(key) && baseline.Settings.Uses(key)
 		return affectsBoth && !m.experiment.Baseline.has(key) && v.Settings.Get(key) != baseline.Settings.Get(key)
 	})
 }

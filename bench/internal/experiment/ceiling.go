@@ -3,8 +3,8 @@ package experiment
 import (
 	"slices"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/node"
 )
 
 // minTCPValueSize is the smallest value size for which plain TCP is a ceiling. It takes a system call
@@ -23,16 +23,19 @@ func (m *Matrix) addCeilings() {
 
 	for i := range len(m.Variants) {
 		s := m.Variants[i].Settings
+		hasLargeValues := s.ValueSize.IsFixed() && s.ValueSize.Max() >= minTCPValueSize && s.LargeValueSize == 0
 		switch {
 		case s.Load.Rate > 0 || s.isExternal():
 			// At a fixed rate, throughput says nothing about the capacity of a server.
-		case !s.movesOneValuePerOperation():
-		case m.experiment.MeasureTCP && s.isComparableWithTCP():
+		case !s.Driver().CallsNodesOverGRPC():
+		case s.HasScans() || s.LoadConfig().RMWRatio > 0:
+			// A ceiling moves one value in one request per operation.
+		case m.experiment.MeasureTCP && hasLargeValues && s.isLocal() && !hasSimulatedLinks(&s.Node):
 			s.Target = results.TargetTCP
 			if j := m.addCeiling(s, results.RoleTCP); j >= 0 {
 				m.Variants[i].TCPID = m.Variants[j].ID
 			}
-		case m.experiment.MeasureEcho && s.callsRaftkv(results.CallsUnaryRaw, results.CallsUnary):
+		case m.experiment.MeasureEcho && s.Client.Calls != results.CallsBatched:
 			// Gets share the echo server of puts, because they exchange the same messages in the
 			// opposite direction.
 			s.Target = results.TargetEcho
@@ -50,24 +53,14 @@ func (m *Matrix) addCeilings() {
 func (m *Matrix) addCeiling(s Settings, role string, omitted ...string) int {
 	c := candidate{settings: s}
 	for _, key := range m.Axes {
-		if !slices.Contains(omitted, key) && s.uses(key) {
+		if !slices.Contains(omitted, key) && s.Uses(key) {
 			c.fields = append(c.fields, Field{Key: key, Value: s.Get(key)})
 		}
 	}
 	return m.add(c, role)
 }
 
-// isComparableWithTCP reports whether the variant moves large values of one size through raftkv, over
-// loopback and without a simulated link.
-func (s *Settings) isComparableWithTCP() bool {
-	hasLargeValues := s.ValueSize.IsFixed() && s.ValueSize.Max() >= minTCPValueSize && s.LargeValueSize == 0
-	return s.Target == results.TargetRaftkv && hasLargeValues && s.isLocal() && !s.hasSimulatedLinks()
-}
-
-// isLocal reports whether raftbench starts the servers on this machine.
-func (s *Settings) isLocal() bool { return s.Cluster.Topology == cluster.Processes || s.InProcess() }
-
 // hasSimulatedLinks reports whether the links between the nodes delay, throttle or drop messages.
-func (s *Settings) hasSimulatedLinks() bool {
-	return s.Node.LinkDelay > 0 || s.Node.LinkJitter > 0 || s.Node.LinkBandwidth > 0 || s.Node.LinkDrop > 0
+func hasSimulatedLinks(cfg *node.Config) bool {
+	return cfg.LinkDelay > 0 || cfg.LinkJitter > 0 || cfg.LinkBandwidth > 0 || cfg.LinkDrop > 0
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/results"
 )
 
 // Margin is the smallest relative difference between variants that matters in practice.
@@ -26,10 +27,10 @@ type Experiment struct {
 	Fixed Fields `yaml:"-"`
 	// Alternatives lists sets of axes. The cross product of each set is measured.
 	Alternatives [][]Axis `yaml:"-"`
-	// OneAtATime reports that the experiment is a ranking: each variant differs from its baseline
-	// by one of the Changes.
+	// OneAtATime reports that the matrix is a star and not a full factorial: each variant differs
+	// from its baseline by one of the Changes.
 	OneAtATime bool `yaml:"-"`
-	// Changes holds the settings that a ranking tries one at a time.
+	// Changes holds the settings that a star design tries one at a time.
 	Changes Fields `yaml:"-"`
 	// Baseline selects, by their settings, the variants with which the others are compared. If it
 	// is empty, nothing is compared.
@@ -99,7 +100,7 @@ type Field struct {
 func (f Field) isDefault(targets *driver.Registry) bool {
 	s := DefaultSettings(targets)
 	defaultValue := s.Get(f.Key)
-	return s.Set(f.Key, f.Value) == nil && s.hasOneForm(f.Key) && s.Get(f.Key) == defaultValue
+	return s.Set(f.Key, f.Value) == nil && s.Get(f.Key) == defaultValue && s.own.agreeOn(f.Key, defaultValue)
 }
 
 // Fields is a list of assignments. If a key occurs more than once, the last value wins.
@@ -107,8 +108,18 @@ type Fields []Field
 
 func (f Fields) has(key string) bool { return slices.ContainsFunc(f, hasKey(key)) }
 
-// toMap returns the values by key.
-func (f Fields) toMap() map[string]string {
+// applyTo assigns each field to s. Errors are of type *results.UsageError.
+func (f Fields) applyTo(s *Settings) error {
+	for _, field := range f {
+		if err := s.Set(field.Key, field.Value); err != nil {
+			return &results.UsageError{Err: err}
+		}
+	}
+	return nil
+}
+
+// Map returns the values by key.
+func (f Fields) Map() map[string]string {
 	values := make(map[string]string)
 	for _, field := range f {
 		values[field.Key] = field.Value

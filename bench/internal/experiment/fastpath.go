@@ -17,7 +17,7 @@ func (m *Matrix) pinFastPath(candidates []candidate) {
 	needsGRPCGo := func(c candidate) bool {
 		s := &c.settings
 		resolvesToOff := s.Node.PeerFastPath == node.FastPathAuto && s.Node.AutoFastPath() == node.FastPathOff
-		return resolvesToOff && s.uses(fastPathKey) && s.infeasibleReason() == ""
+		return resolvesToOff && s.Uses(fastPathKey) && s.infeasibleReason() == ""
 	}
 	m.fastPath = node.FastPathOn
 	if !slices.Contains(m.Axes, fastPathKey) && slices.ContainsFunc(candidates, needsGRPCGo) {
@@ -30,7 +30,7 @@ func (m *Matrix) pinFastPath(candidates []candidate) {
 
 // resolveFastPath replaces peer-fast-path=auto with its meaning in this experiment.
 func (m *Matrix) resolveFastPath(s *Settings) {
-	if s.Node.PeerFastPath == node.FastPathAuto && s.uses(fastPathKey) {
+	if s.Node.PeerFastPath == node.FastPathAuto && s.Uses(fastPathKey) {
 		s.Node.PeerFastPath = m.fastPath
 	}
 }

@@ -13,7 +13,7 @@ import (
 // fastPaths returns the value of peer-fast-path in each variant that has peers.
 func fastPaths(m *Matrix) (values []string) {
 	for _, v := range m.Variants {
-		if v.Settings.uses(fastPathKey) {
+		if v.Settings.Uses(fastPathKey) {
 			values = append(values, v.Config[fastPathKey])
 		}
 	}
@@ -27,7 +27,7 @@ func TestBuiltInExperimentsPinFastPath(t *testing.T) {
 		m := mustExpand(t, mustLoad(t, name))
 		paths := map[string]bool{}
 		for _, v := range m.Variants {
-			if v.Settings.uses(fastPathKey) && !strings.Contains(v.Name, fastPathKey) {
+			if v.Settings.Uses(fastPathKey) && !strings.Contains(v.Name, fastPathKey) {
 				paths[v.Config[fastPathKey]] = true
 			}
 		}
@@ -78,5 +78,5 @@ func TestFastPathFlagIsPassedOnlyIfNeeded(t *testing.T) {
 	flags := func(s Settings) string { return strings.Join(cluster.ServerFlags(s.Node), " ") }
 	assert.Contains(t, flags(m.Variants[0].Settings), "--peer-fast-path=off")
 	assert.NotContains(t, flags(m.Variants[1].Settings), fastPathKey)
-	assert.NotContains(t, flags(DefaultSettings(targets).effective()), fastPathKey)
+	assert.NotContains(t, flags(DefaultSettings(targets).Effective()), fastPathKey)
 }

@@ -1,11 +1,16 @@
 package experiment
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 	"raftlab/transport"
@@ -15,55 +20,88 @@ import (
 // the index and term of the Raft entry, and the header, tags and key of the command.
 const entryOverhead = 116
 
+// Problem says why a cluster with these settings cannot handle their workload, as far as that is
+// known in advance. It returns "" if it can.
+func (s *Settings) Problem() string { return cmp.Or(s.infeasibleReason(), s.oversizedValuesReason()) }
+
 // infeasibleReason says why a cluster with these settings cannot exist or cannot carry out the
 // events. It returns "" if the settings are feasible.
 func (s *Settings) infeasibleReason() string {
-	if reason := s.infeasibleTargetReason(); reason != "" {
-		return reason
+	d := s.Driver()
+	reason := cmp.Or(unsupportedTopologyReason(d, s.Cluster.Topology), s.infeasibleLoadReason())
+	if reason == "" && !d.Stateless {
+		reason = s.Events.infeasibleReason(d, &s.Cluster, s.Node.Storage)
 	}
-	if reason := s.infeasibleOperationsReason(); reason != "" {
-		return reason
+	if reason == "" && s.startsNodes() {
+		reason = invalidNodeReason(s.Node)
 	}
-	if reason := s.infeasibleValuesReason(); reason != "" {
-		return reason
+	return reason
+}
+
+// unsupportedTopologyReason checks that a target supports a topology.
+func unsupportedTopologyReason(d *driver.Driver, topology string) string {
+	if !slices.Contains(d.Topologies, topology) {
+		var choices []string
+		for _, supported := range d.Topologies {
+			choices = append(choices, strings.Replace("topology="+supported, "topology="+cluster.External, "--endpoints", 1))
+		}
+		return fmt.Sprintf("target=%s requires %s, not topology=%s", d.Name, joinOr(choices), topology)
 	}
-	if reason := s.Events.infeasibleReason(s); reason != "" && !s.isStateless() {
-		return reason
-	}
-	if s.startsNodes() {
-		return s.infeasibleNodeReason()
+	if d.ExternalOnly && topology != cluster.External {
+		return fmt.Sprintf("this program cannot start target=%s; start it yourself and pass --endpoints", d.Name)
 	}
 	return ""
 }
 
-// infeasibleTargetReason checks that the target supports the topology and the type of calls.
-func (s *Settings) infeasibleTargetReason() string {
-	topology := s.Cluster.Topology
+// infeasibleLoadReason checks that the operations, keys and values fit together, and that the target
+// supports them.
+func (s *Settings) infeasibleLoadReason() string {
+	d := s.Driver()
+	cfg := s.LoadConfig()
+	hasLargeValues := s.LargeValueSize > 0
 	switch {
-	case s.Target == results.TargetDirect && !s.InProcess():
-		return fmt.Sprintf("target=direct requires topology=in-process, not topology=%s", topology)
-	case s.Target == results.TargetEcho && s.isExternal():
-		return "target=echo has to start its own server, which topology=external does not allow"
-	case s.Target == results.TargetTCP && !s.isLocal():
-		return fmt.Sprintf("target=tcp requires topology=processes or topology=in-process, not topology=%s", topology)
-	case s.Target == results.TargetTCP && s.LargeValueSize > 0:
-		return fmt.Sprintf("target=tcp requires values of one size; remove large-value-size=%s", s.LargeValueSize)
-	case s.Target == results.TargetTCP && !s.ValueSize.IsFixed():
-		return fmt.Sprintf("target=tcp requires values of one size, not value-size=%s", s.ValueSize)
-	case s.isOtherSystem() && topology != cluster.Processes && !s.isExternal():
-		return fmt.Sprintf("target=%s requires topology=processes or --endpoints, not topology=%s", s.Target, topology)
-	case !s.Driver().CanStart && !s.isExternal():
-		return fmt.Sprintf("this program cannot start target=%s; start it yourself and pass --endpoints", s.Target)
-	case s.Target == results.TargetEcho && s.Client.Calls != results.CallsUnaryRaw && s.Client.Calls != results.CallsUnary:
-		return fmt.Sprintf("target=echo requires calls=unary-raw or calls=unary, not calls=%s", s.Client.Calls)
+	case d.FixedValueSize && hasLargeValues:
+		return fmt.Sprintf("target=%s requires values of one size; remove large-value-size=%s", d.Name, s.LargeValueSize)
+	case d.FixedValueSize && !s.ValueSize.IsFixed():
+		return fmt.Sprintf("target=%s requires values of one size, not value-size=%s", d.Name, s.ValueSize)
+	case s.Client.Calls == results.CallsBatched && !d.SupportsBatching && s.Uses("calls"):
+		return fmt.Sprintf("target=%s requires calls=unary-raw or calls=unary, not calls=%s", d.Name, s.Client.Calls)
+
+	case cfg.PutRatio() < 0:
+		return fmt.Sprintf("read-ratio=%v, scan-ratio=%v, insert-ratio=%v and rmw-ratio=%v add up to more than 1; "+
+			"lower one of them", cfg.ReadRatio, cfg.ScanRatio, cfg.InsertRatio, cfg.RMWRatio)
+	case cfg.ScanRatio > 0 && !d.SupportsScans:
+		origin := "scan-ratio=" + s.Get("scan-ratio")
+		if s.HasWorkload() {
+			origin = "workload=" + s.Workload
+		} else if s.Op == "scan" {
+			origin = "op=scan"
+		}
+		return fmt.Sprintf("%s needs scans, which target=%s does not support; docs/workloads.md explains how to add them",
+			origin, d.Name)
+	case hasLargeValues && !cfg.HasOnlyPutsAndGets():
+		return fmt.Sprintf("large-value-size=%s requires a workload of only puts and gets; "+
+			"use a weighted mix instead, such as value-size=256:99+%[1]s:1", s.LargeValueSize)
+
+	case cfg.KeyOrder == load.Hashed && cfg.KeySize < load.MinHashedKeySize:
+		return fmt.Sprintf("key-order=hashed requires at least key-size=%d, not key-size=%s; raise it, "+
+			"or use key-order=ordered", load.MinHashedKeySize, cfg.KeySize)
+	case cfg.InsertRatio > 0 && cfg.KeySize < load.MinInsertKeySize:
+		return fmt.Sprintf("inserts require at least key-size=%d, not key-size=%s", load.MinInsertKeySize, cfg.KeySize)
+
+	case hasLargeValues && s.LargeValueSize <= s.ValueSize.Max():
+		return fmt.Sprintf("large-value-size=%s must be larger than value-size=%s", s.LargeValueSize, s.ValueSize)
+	case hasLargeValues && cfg.Keys < 2:
+		return fmt.Sprintf("large-value-size=%s requires at least keys=2, one for each size, not keys=%d",
+			s.LargeValueSize, cfg.Keys)
 	}
 	return ""
 }
 
-// infeasibleNodeReason checks that a node would accept the settings.
-func (s *Settings) infeasibleNodeReason() string {
+// invalidNodeReason checks that a node would accept its settings.
+func invalidNodeReason(cfg node.Config) string {
 	// The ID and the data directory are placeholders. Each node gets its own when it starts.
-	cfg := s.Node.Effective()
+	cfg = cfg.Effective()
 	cfg.ID = 1
 	if cfg.Storage == node.StorageWAL {
 		cfg.DataDir = "placeholder"
@@ -78,77 +116,67 @@ func (s *Settings) infeasibleNodeReason() string {
 // the messages between nodes.
 func (s *Settings) MaxValueSize() uint64 {
 	maxFrameSize := transport.MaxFrameSize(s.Node.Compression, int(s.Node.MaxMessageSize))
-	overhead := entryOverhead + uint64(s.extraKeySize())
+	overhead := entryOverhead + uint64(s.footprint().extraKeySize())
 	return max(transport.MaxEntrySize(s.Node.Chunking, maxFrameSize), overhead) - overhead
 }
 
 // HasOversizedValues reports whether the workload puts values above MaxValueSize into nodes that
 // are started with these settings.
-func (s *Settings) HasOversizedValues() bool {
-	_, size := s.largestValue()
-	isReadOnly := s.Op == "get" || s.Op == "scan"
-	return s.startsNodes() && s.uses("chunking") && !isReadOnly && uint64(size) > s.MaxValueSize()
-}
+func (s *Settings) HasOversizedValues() bool { return s.oversizedValuesReason() != "" }
 
-// oversizedValuesReason describes the settings of a variant that HasOversizedValues.
+// oversizedValuesReason says why HasOversizedValues is true, or returns "".
 func (s *Settings) oversizedValuesReason() string {
-	key, size := s.largestValue()
+	key, size := s.footprint().largestValue()
+	isReadOnly := s.Op == "get" || s.Op == "scan"
+	if !s.startsNodes() || isReadOnly || uint64(size) <= s.MaxValueSize() || !s.Uses("chunking") {
+		return ""
+	}
 	return fmt.Sprintf("an entry with %s=%s does not fit into max-message-size=%s with chunking=%s",
 		key, size, s.Node.MaxMessageSize, s.Node.Chunking)
 }
 
-// infeasibleReason says why a candidate is skipped, or returns "". Values that are too large are a
-// reason, unless the experiment compares settings that decide whether they fit: then their
-// rejection is one of its results.
-func (m *Matrix) infeasibleReason(c candidate) string {
-	if reason := c.settings.infeasibleReason(); reason != "" {
-		return reason
-	}
-	comparesLimits := !m.experiment.OneAtATime && (c.fields.has("chunking") || c.fields.has("max-message-size"))
-	if c.settings.HasOversizedValues() && !comparesLimits {
-		return c.settings.oversizedValuesReason()
-	}
-	return ""
-}
-
-// infeasibleReason says why the plan cannot be carried out on a cluster with the given settings. It
-// returns "" if it can.
-func (p Plan) infeasibleReason(s *Settings) string {
+// infeasibleReason says why a target cannot carry out the plan on a cluster with the given value of
+// the storage setting. It returns "" if it can.
+func (p Plan) infeasibleReason(d *driver.Driver, cfg *cluster.Config, storage string) string {
 	for _, step := range p {
-		if reason := s.infeasibleStepReason(step); reason != "" {
-			return reason
+		nodeID, _ := strconv.Atoi(step.Node) // 0 for NodeLeader and NodeFollower
+		actions := supportedActions(&d.Capabilities)
+		switch {
+		case cfg.Topology == cluster.External:
+			return "events require nodes that raftbench starts; remove --endpoints"
+		case cfg.Topology == cluster.Kubernetes && slices.Contains([]string{ActionKill, ActionPause, ActionJoin}, step.Action):
+			// Kubernetes would replace a killed pod on its own.
+			return fmt.Sprintf("topology=kubernetes supports only the events %s, %s and %s",
+				ActionPartition, ActionSlow, ActionTransferLeadership)
+		case !slices.Contains(actions, step.Action) && !d.Stateless: // which ignores all events
+			return fmt.Sprintf("target=%s supports only the events %s", d.Name, humanize.List(actions))
+		case step.Action == ActionPause && cfg.Topology != cluster.Processes:
+			return fmt.Sprintf("pausing a node requires topology=processes, not topology=%s", cfg.Topology)
+		case step.Action == ActionKill && d.CallsInProcess:
+			return fmt.Sprintf("killing a node is not possible with target=%s, which keeps calling the nodes that it "+
+				"started with", d.Name)
+		case step.Action == ActionRestart && storage != node.StorageWAL && d.PreventsAmnesia:
+			return "restarting a node requires storage=wal; with storage=memory it would come back without its data"
+		case nodeID > cfg.Nodes:
+			return fmt.Sprintf("event %q refers to node %d, but nodes=%d", step, nodeID, cfg.Nodes)
+		case cfg.Nodes < 2 && (step.Node == NodeFollower || step.Action == ActionTransferLeadership):
+			return fmt.Sprintf("event %q requires a follower, but nodes=%d", step, cfg.Nodes)
 		}
 	}
 	return ""
 }
 
-// infeasibleStepReason checks that the topology and the target support one step of a plan.
-func (s *Settings) infeasibleStepReason(step Step) string {
-	topology := s.Cluster.Topology
-	nodes := s.Cluster.Nodes
-	nodeID, _ := strconv.Atoi(step.Node) // 0 for NodeLeader and NodeFollower
-	isOneOf := func(actions ...string) bool { return slices.Contains(actions, step.Action) }
-
-	switch {
-	case s.isExternal():
-		return "events require nodes that raftbench starts; remove --endpoints"
-	case topology == cluster.Kubernetes && isOneOf(ActionKill, ActionPause, ActionJoin):
-		// Kubernetes would replace a killed pod on its own.
-		return fmt.Sprintf("topology=kubernetes supports only the events %s, %s and %s",
-			ActionPartition, ActionSlow, ActionTransferLeadership)
-	case s.isOtherSystem() && !isOneOf(ActionKill, ActionRestart, ActionPause):
-		return fmt.Sprintf("target=%s supports only the events %s, %s and %s",
-			s.Target, ActionKill, ActionRestart, ActionPause)
-	case step.Action == ActionPause && topology != cluster.Processes:
-		return fmt.Sprintf("pausing a node requires topology=processes, not topology=%s", topology)
-	case step.Action == ActionKill && s.Target == results.TargetDirect:
-		return "killing a node is not possible with target=direct, which keeps calling the nodes that it started with"
-	case step.Action == ActionRestart && s.Node.Storage != node.StorageWAL && !s.isOtherSystem():
-		return "restarting a node requires storage=wal; with storage=memory it would come back without its data"
-	case nodeID > nodes:
-		return fmt.Sprintf("event %q refers to node %d, but nodes=%d", step, nodeID, nodes)
-	case nodes < 2 && (step.Node == NodeFollower || step.Action == ActionTransferLeadership):
-		return fmt.Sprintf("event %q requires a follower, but nodes=%d", step, nodes)
+// supportedActions returns the actions of the events that a target supports.
+func supportedActions(c *driver.Capabilities) []string {
+	actions := []string{ActionKill, ActionRestart, ActionPause}
+	add := func(action string, isSupported bool) {
+		if isSupported {
+			actions = append(actions, action)
+		}
 	}
-	return ""
+	add(ActionPartition, c.SupportsPartitions)
+	add(ActionSlow, c.SupportsLinks)
+	add(ActionTransferLeadership, c.SupportsTransfers)
+	add(ActionJoin, c.SupportsJoins)
+	return actions
 }

@@ -85,7 +85,7 @@ func GoCode(variants ...*results.Variant) (string, error) {
 			continue
 		}
 
-		lines := s.effective().goLines(v.Params)
+		lines := goLines(s.Effective(), v.Params)
 		i := slices.IndexFunc(variables, func(other goVariable) bool { return reflect.DeepEqual(other.Lines, lines) })
 		if i < 0 {
 			i = len(variables)
@@ -112,7 +112,7 @@ func GoCode(variants ...*results.Variant) (string, error) {
 func recordedSettings(v *results.Variant) (s Settings, ok bool, err error) {
 	s = DefaultSettings(NewRegistry())
 	knownTarget := s.Set("target", cmp.Or(v.Config["target"], s.Target)) == nil
-	if !knownTarget || s.isOtherSystem() {
+	if !knownTarget || s.Driver() == nil {
 		return s, false, nil
 	}
 	for key, value := range v.Config {
@@ -132,7 +132,7 @@ var clientSettings = []string{"calls", "read", "conns"}
 
 // goLines returns the value of goVariable.Lines. The Source of each setting names the library
 // options that it corresponds to.
-func (s Settings) goLines(compared map[string]string) map[string][]string {
+func goLines(s Settings, compared map[string]string) map[string][]string {
 	lines := map[string][]string{}
 	raftComments := map[string]string{}
 	for _, field := range s.All() {
@@ -149,7 +149,7 @@ func (s Settings) goLines(compared map[string]string) map[string][]string {
 				raftComments[raftField] = " // " + label
 			case isGRPCOption:
 				addGRPCOption(lines, grpcOption, field.String(), " // "+label)
-			case !s.uses(field.Name), field.String() == "0":
+			case !s.Uses(field.Name), field.String() == "0":
 				// The setting has no effect, or is left to the Go runtime.
 			case source != "", field.IsStrategy, slices.Contains(clientSettings, field.Name):
 				lines["Unmapped"] = append(lines["Unmapped"], label+": "+cmp.Or(source, firstClause(field.Usage)))

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/targetfile"
+	"raftlab/internal/cli"
 )
 
 //go:embed experiments/*.yaml
@@ -45,7 +46,7 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 	}
 	if !strings.ContainsAny(name, "./") {
 		return nil, results.Usagef("unknown experiment %q%s; the built-in experiments are %s",
-			name, didYouMean(name, names), strings.Join(names, ", "))
+			name, cli.DidYouMean(name, names), strings.Join(names, ", "))
 	}
 
 	source, err := os.ReadFile(name) //nolint:gosec // the user chooses the file

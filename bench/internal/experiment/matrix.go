@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/ycsb"
 )
@@ -27,6 +26,7 @@ type Matrix struct {
 
 	workloads     map[string]*ycsb.Workload // by the value of the workload setting
 	experiment    *Experiment
+	design        design
 	indexByConfig map[string]int // index into Variants, to merge identical variants
 	fastPath      string         // what peer-fast-path=auto means in all variants
 }
@@ -47,18 +47,39 @@ type candidate struct {
 	settings Settings // all settings, before they are normalized
 }
 
+// recorded removes what a run must not record from the values of a candidate's settings. Servers that
+// raftbench does not configure with raftkv's settings do not have raftkv's defaults either.
+func (c candidate) recorded(values map[string]string) map[string]string {
+	if s := &c.settings; s.isExternal() || s.Driver().OwnSettings {
+		maps.DeleteFunc(values, func(key, _ string) bool { return !s.Uses(key) })
+	}
+	return values
+}
+
+// NewVariant returns a measured variant outside of any matrix, which has neither an ID nor a name yet.
+// Its settings already include the changes, which distinguish it from a [Matrix.Center].
+func NewVariant(settings Settings, changes Fields) Variant {
+	c := candidate{fields: changes, settings: settings}
+	settings = settings.normalized()
+	return Variant{
+		Variant:   results.Variant{Role: results.RoleMeasured, Params: changes.Map(), Config: c.recorded(settings.Map())},
+		Settings:  settings,
+		requested: c,
+	}
+}
+
 // Expand computes the variants of an experiment. The result depends only on e. Errors are of type
 // *results.UsageError.
 func Expand(e *Experiment) (*Matrix, error) {
-	m := &Matrix{Axes: e.axisKeys(), experiment: e, indexByConfig: map[string]int{}}
+	m := &Matrix{Axes: e.axisKeys(), experiment: e, design: e.design(), indexByConfig: map[string]int{}}
 	m.workloads = map[string]*ycsb.Workload{}
 	candidates, err := m.candidates()
 	if err != nil {
 		return nil, err
 	}
 	for _, c := range candidates {
-		if reason := c.noChunkingReason(candidates[0]); e.OneAtATime && reason != "" {
-			m.skip(c.fields.toMap(), reason)
+		if reason := m.design.redundantReason(&c, &candidates[0]); reason != "" {
+			m.skip(c.fields.Map(), reason)
 			continue
 		}
 		m.add(c, results.RoleMeasured)
@@ -88,46 +109,33 @@ func Expand(e *Experiment) (*Matrix, error) {
 	return m, nil
 }
 
-// candidates returns every combination of each alternative. In a ranking, these are followed by
-// each combination with each of the changes.
+// candidates returns the settings of each combination of the design.
 func (m *Matrix) candidates() ([]candidate, error) {
 	e := m.experiment
 	base := DefaultSettings(e.targets)
-	if err := base.apply(e.Fixed); err != nil {
+	if err := e.Fixed.applyTo(&base); err != nil {
 		return nil, err
 	}
 
-	var combinations []Fields
-	for _, axes := range e.Alternatives {
-		combinations = append(combinations, crossProduct(axes)...)
-	}
-	for _, unchanged := range slices.Clone(combinations) {
-		for _, change := range e.Changes {
-			// When a built-in ranking is run on another system, raftkv's settings are left out.
-			irrelevant := base.isOtherSystem() && !base.uses(change.Key) && !e.IsExplicit(change.Key)
-			if !irrelevant {
-				combinations = append(combinations, append(slices.Clone(unchanged), change))
-			}
-		}
-	}
-
 	var candidates []candidate
-	for _, fields := range combinations {
+	for _, fields := range m.design.combinations(&base) {
 		c := candidate{fields: fields, settings: base}
-		if err := c.settings.apply(fields); err != nil {
+		if err := fields.applyTo(&c.settings); err != nil {
 			return nil, err
 		}
 		if err := c.settings.rejectedValue(); err != nil {
 			return nil, results.Usagef("target=%s: %w", c.settings.Target, err)
 		}
-		if c.settings.isOtherSystem() && !fields.has("topology") && !e.Fixed.has("topology") {
-			c.settings.Cluster.Topology = cluster.Processes
+		topologies := c.settings.Driver().Topologies
+		if !slices.Contains(topologies, c.settings.Cluster.Topology) && !fields.has("topology") && !e.Fixed.has("topology") {
+			c.settings.Cluster.Topology = topologies[0]
 		}
 		if err := m.applyWorkload(&c); err != nil {
 			return nil, err
 		}
 		c.settings.loadTime = e.Measure.Warmup + e.Measure.Duration
-		m.scaleToValueSize(&c)
+		c.scaleToValueSize(e)
+		m.design.size(&c)
 		m.keepKilledLeaderDown(&c)
 		if err := c.settings.Events.validateWindow(e.Measure.Duration); err != nil {
 			return nil, &results.UsageError{Err: err}
@@ -147,7 +155,7 @@ func (m *Matrix) keepKilledLeaderDown(c *candidate) {
 	plan := c.settings.Events
 	killsLeader := slices.ContainsFunc(plan, func(s Step) bool { return s.Action == ActionKill && s.Node == NodeLeader })
 	hasSuccessor := c.settings.Cluster.Nodes > 1
-	if killsLeader && hasSuccessor && c.settings.isOtherSystem() && !m.experiment.IsExplicit("events") {
+	if killsLeader && hasSuccessor && c.settings.Driver().OwnSettings && !m.experiment.IsExplicit("events") {
 		c.settings.Events = slices.DeleteFunc(slices.Clone(plan), func(s Step) bool { return s.Action == ActionRestart })
 	}
 }
@@ -165,32 +173,22 @@ func (m *Matrix) validate(candidates []candidate) error {
 
 	if !m.HasEvents() {
 		for _, c := range candidates {
-			if reason := c.settings.Events.infeasibleReason(&c.settings); reason != "" {
+			s := &c.settings
+			if reason := s.Events.infeasibleReason(s.Driver(), &s.Cluster, s.Node.Storage); reason != "" {
 				return results.Usagef("no event is feasible: %s", reason)
 			}
 		}
 	}
-
-	e := m.experiment
-	first := &m.Variants[0].Settings
-	nothingToRank := e.OneAtATime && first.isOtherSystem() && len(m.Variants) == 1
-	switch {
-	case nothingToRank && first.isExternal():
-		return results.Usagef("experiment %s has to start servers with different settings; remove --endpoints", e.Name)
-	case nothingToRank:
-		return results.Usagef("experiment %s compares settings of raftkv, which target=%s does not have; "+
-			"use --vary to compare its own settings", e.Name, first.Target)
-	}
-	return nil
+	return m.design.validate(m.Variants)
 }
 
 // add turns a candidate into a variant and returns its index. If an identical variant exists, it
 // returns the index of that one. If the candidate is infeasible, it is skipped and add returns -1.
 func (m *Matrix) add(c candidate, role string) int {
-	if reason := m.infeasibleReason(c); reason != "" {
+	if reason := m.design.infeasibleReason(&c); reason != "" {
 		// Users of another system should not be told about raftkv's settings.
 		relevant := slices.DeleteFunc(slices.Clone(c.fields), func(f Field) bool { return c.settings.isRaftkvOnly(f.Key) })
-		m.skip(relevant.toMap(), reason)
+		m.skip(relevant.Map(), reason)
 		return -1
 	}
 
@@ -208,15 +206,10 @@ func (m *Matrix) add(c candidate, role string) int {
 	index := len(m.Variants)
 	m.indexByConfig[fingerprint] = index
 
-	if settings.isExternal() || settings.isOtherSystem() {
-		// These servers have their own configuration, so recording raftkv's defaults would be wrong.
-		maps.DeleteFunc(config, func(key, _ string) bool { return !c.settings.uses(key) })
-	}
-
 	params := make(map[string]string)
 	var nameParts []string
 	for _, key := range m.Axes {
-		if c.fields.has(key) && c.settings.uses(key) {
+		if c.fields.has(key) && c.settings.Uses(key) {
 			params[key] = settings.Get(key)
 			nameParts = append(nameParts, key+"="+params[key])
 		}
@@ -229,7 +222,7 @@ func (m *Matrix) add(c candidate, role string) int {
 			Role:     role,
 			Baseline: role == results.RoleMeasured && m.isBaseline(settings),
 			Params:   params,
-			Config:   config,
+			Config:   c.recorded(config),
 		},
 		Settings:  settings,
 		requested: c,
@@ -246,7 +239,7 @@ func (m *Matrix) AddCombined(baseline int, params map[string]string) (*Variant, 
 	}
 	base := m.Variants[baseline]
 	c := candidate{fields: slices.Concat(base.requested.fields, changes), settings: base.requested.settings}
-	if err := c.settings.apply(changes); err != nil {
+	if err := changes.applyTo(&c.settings); err != nil {
 		return nil, err
 	}
 
@@ -261,6 +254,21 @@ func (m *Matrix) AddCombined(baseline int, params map[string]string) (*Variant, 
 // HasEvents reports whether any variant injects faults or other events.
 func (m *Matrix) HasEvents() bool {
 	return slices.ContainsFunc(m.Variants, func(v Variant) bool { return len(v.Settings.Events) > 0 })
+}
+
+// GuaranteeAxes returns the axes that affect a guarantee of some variant's target.
+func (m *Matrix) GuaranteeAxes() []string {
+	var axes []string
+	for _, key := range m.Axes {
+		affectsGuarantee := func(v Variant) bool {
+			field, _ := v.Settings.lookup(key)
+			return field.AffectsGuarantee
+		}
+		if slices.ContainsFunc(m.Variants, affectsGuarantee) {
+			axes = append(axes, key)
+		}
+	}
+	return axes
 }
 
 // skip adds an entry to m.Skipped, unless it is already there.

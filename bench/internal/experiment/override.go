@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -34,17 +35,14 @@ func (e *Experiment) Set(key, value string) error {
 	if key != "target" {
 		return nil
 	}
-	e.removeNamesakes(value)
-	if e.OneAtATime {
-		return e.addSystemChanges(value)
-	}
-	return nil
+	d := e.targets.Lookup(value)
+	e.removeNamesakes(d)
+	return e.design().adaptTo(d)
 }
 
-// removeNamesakes removes what a built-in experiment fixes or ranks for raftkv's nodes, if a target
+// removeNamesakes removes what a built-in experiment fixes or changes for raftkv's nodes, if a target
 // file has an unrelated setting of the same name.
-func (e *Experiment) removeNamesakes(target string) {
-	d := e.targets.Lookup(target)
+func (e *Experiment) removeNamesakes(d *driver.Driver) {
 	if d.File == nil {
 		return
 	}
@@ -60,23 +58,6 @@ func (e *Experiment) removeNamesakes(target string) {
 	}
 }
 
-// addSystemChanges adds the candidate values that a system declares for its settings to a ranking.
-func (e *Experiment) addSystemChanges(name string) error {
-	system := e.targets.Lookup(name)
-	if system.Settings == nil {
-		return nil
-	}
-	for _, field := range setting.List(system.Settings) {
-		if len(field.Candidates) == 0 || e.Fixed.has(field.Name) && e.IsExplicit(field.Name) {
-			continue
-		}
-		if err := e.addChanges(field.Name, field.Candidates); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // SetVary implements --vary: it makes a setting an axis with the given values, which replace any
 // that it had. It rewrites values in canonical form. Errors are of type *results.UsageError.
 //
@@ -84,7 +65,7 @@ func (e *Experiment) addSystemChanges(name string) error {
 // settings are varied, their first values form a single baseline. The exception is server-bin:
 // builds are compared with each other under every combination of the other settings.
 //
-// In a ranking, the values are added to the changes that are tried one at a time. For a setting of
+// In a star design, the values are added to the changes that are tried one at a time. For a setting of
 // raftkv, all of them are compared with its default.
 func (e *Experiment) SetVary(key string, values []string) error {
 	if key == "target" {
@@ -99,32 +80,27 @@ func (e *Experiment) SetVary(key string, values []string) error {
 		return results.Usagef("--vary: %w", err)
 	}
 	copy(values, axis.Values)
+	return e.design().vary(axis)
+}
 
-	first := Field{Key: key, Value: values[0]}
+// repeatsComparison reports whether the existing comparison is to be repeated for each value of a
+// setting, instead of the values being compared with each other.
+func (e *Experiment) repeatsComparison(key string) bool {
+	return e.Baseline.has(results.ServerBinKey) || results.IsWorkloadSetting(key) || slices.Contains(e.GroupBy, key)
+}
+
+// crossWith implements SetVary for a setting whose values are crossed with all other variants.
+func (e *Experiment) crossWith(axis Axis) {
+	key := axis.Key
+	first := Field{Key: key, Value: axis.Values[0]}
 	notOverridden := func(f Field) bool { return !slices.Contains(e.Overridden, f.Key) }
-	baselineIndex := slices.IndexFunc(e.Baseline, hasKey(key))
-	switch {
-	case baselineIndex >= 0 && e.OneAtATime:
-		e.Overridden = append(e.Overridden, key)
-		e.Changes = slices.DeleteFunc(e.Changes, hasKey(key))
-		return e.addChanges(key, values)
+	switch i := slices.IndexFunc(e.Baseline, hasKey(key)); {
+	case i >= 0:
+		e.Baseline[i] = first
 
-	case baselineIndex >= 0:
-		e.Baseline[baselineIndex] = first
+	case e.repeatsComparison(key):
 
-	case e.Baseline.has(results.ServerBinKey), results.IsWorkloadSetting(key), slices.Contains(e.GroupBy, key):
-		// The existing comparison is repeated for each value.
-
-	case e.OneAtATime && key != results.ServerBinKey:
-		e.Overridden = append(e.Overridden, key)
-		if defaults := DefaultSettings(e.targets); len(defaults.systemsWith(key)) > 0 {
-			// The setting of another system may have no default, so use the first value instead.
-			e.Fixed = append(e.Fixed, first)
-			values = values[1:]
-		}
-		return e.addChanges(key, values)
-
-	case len(values) == 1:
+	case len(axis.Values) == 1:
 		// There is nothing to compare.
 
 	case key == results.ServerBinKey:
@@ -139,7 +115,6 @@ func (e *Experiment) SetVary(key string, values []string) error {
 
 	e.Overridden = append(e.Overridden, key)
 	e.setAxis(axis)
-	return nil
 }
 
 // setAxis replaces the values of an axis wherever it occurs. If it occurs nowhere, setAxis adds it
@@ -163,21 +138,6 @@ func (e *Experiment) setAxis(axis Axis) {
 	}
 }
 
-// addChanges adds values of a setting to the changes that a ranking tries one at a time, and makes
-// the unchanged value part of the baseline. Errors are of type *results.UsageError.
-func (e *Experiment) addChanges(key string, values []string) error {
-	for _, value := range values {
-		e.Changes = append(e.Changes, Field{Key: key, Value: value})
-	}
-	if e.Baseline.has(key) {
-		return nil
-	}
-	unchanged := DefaultSettings(e.targets)
-	err := unchanged.apply(e.Fixed)
-	e.Baseline = append(e.Baseline, Field{Key: key, Value: unchanged.Get(key)})
-	return err
-}
-
 // removeSetting removes a setting from the fixed settings, the changes and the axes.
 func (e *Experiment) removeSetting(key string) {
 	e.Fixed = slices.DeleteFunc(e.Fixed, hasKey(key))
@@ -195,14 +155,13 @@ func (e *Experiment) SetExternal() error {
 		return err
 	}
 	s := DefaultSettings(e.targets)
-	if err := s.apply(e.Fixed); err != nil {
+	if err := e.Fixed.applyTo(&s); err != nil {
 		return err
 	}
 	e.Baseline = slices.DeleteFunc(e.Baseline, func(f Field) bool {
-		// These targets exist only if raftbench starts them.
-		localTargets := []string{results.TargetDirect, results.TargetEcho, results.TargetTCP}
-		isLocalTarget := f.Key == "target" && slices.Contains(localTargets, f.Value)
-		return isLocalTarget || e.Fixed.has(f.Key) || !s.uses(f.Key)
+		d := e.targets.Lookup(f.Value)
+		isLocalTarget := f.Key == "target" && d != nil && !slices.Contains(d.Topologies, cluster.External)
+		return isLocalTarget || e.Fixed.has(f.Key) || !s.Uses(f.Key)
 	})
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
 
@@ -132,7 +133,7 @@ func checkKeys(source []byte) error {
 		key := pair[0]
 		if key.Tag != "!!merge" && !slices.Contains(documentKeys, key.Value) {
 			return fmt.Errorf("line %d: unknown key %q%s; the valid keys are %s",
-				key.Line, key.Value, didYouMean(key.Value, documentKeys), strings.Join(documentKeys, ", "))
+				key.Line, key.Value, cli.DidYouMean(key.Value, documentKeys), strings.Join(documentKeys, ", "))
 		}
 	}
 	return nil
@@ -187,7 +188,7 @@ func (d *document) resolve() error {
 		e.Alternatives = append(e.Alternatives, slices.Concat(d.Vary, included).axes())
 	}
 	for _, axis := range d.Each {
-		if err := e.addChanges(axis.Key, axis.Values); err != nil {
+		if err := (star{e}).addChanges(axis.Key, axis.Values); err != nil {
 			return err
 		}
 	}
@@ -195,12 +196,12 @@ func (d *document) resolve() error {
 	axes := e.axisKeys()
 	for _, key := range e.GroupBy {
 		if !slices.Contains(axes, key) {
-			return fmt.Errorf("cannot group by %q, which does not vary%s", key, didYouMean(key, axes))
+			return fmt.Errorf("cannot group by %q, which does not vary%s", key, cli.DidYouMean(key, axes))
 		}
 	}
 	for _, key := range e.Subject {
 		if !slices.Contains(axes, key) && !e.Fixed.has(key) {
-			return fmt.Errorf("subject %q is not a setting that the experiment fixes or varies%s", key, didYouMean(key, axes))
+			return fmt.Errorf("subject %q is not a setting that the experiment fixes or varies%s", key, cli.DidYouMean(key, axes))
 		}
 	}
 	return nil
@@ -299,7 +300,7 @@ func (m *Measure) set(name string, values []string) error {
 			known = append(known, field.Name)
 		}
 		return fmt.Errorf(`unknown key %q under "measure"%s; the valid keys are %s`,
-			name, didYouMean(name, known), strings.Join(known, ", "))
+			name, cli.DidYouMean(name, known), strings.Join(known, ", "))
 	}
 	if len(values) > 1 {
 		return fmt.Errorf("%s must have a single value", name)

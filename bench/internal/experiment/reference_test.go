@@ -94,7 +94,7 @@ func formatReference(t *testing.T) string {
 			for _, s := range setting.List(config) {
 				if s.IsIdentity == section.isIdentity {
 					require.NotEmpty(t, s.Usage, "setting %s has no description", s.Name)
-					b.WriteString(formatReferenceRow(new(DefaultSettings(targets)).withTargets(s), tagOf(config, s.Name)))
+					b.WriteString(formatReferenceRow(withTargets(s, targets), tagOf(config, s.Name)))
 				}
 			}
 		}

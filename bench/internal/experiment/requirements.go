@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -31,18 +32,18 @@ type requirement struct {
 	description string
 }
 
-// uses reports whether a setting has an effect, given the other settings as they are before unset
+// Uses reports whether a setting has an effect, given the other settings as they are before unset
 // ones are derived. A setting without effect neither appears in a variant's name nor distinguishes
 // it from other variants.
-func (s *Settings) uses(key string) bool { return s.unmetRequirement(key) == "" }
+func (s *Settings) Uses(key string) bool { return s.UnmetRequirement(key) == "" }
 
 // isRaftkvOnly reports whether a setting has no effect because the target is not raftkv.
-func (s *Settings) isRaftkvOnly(key string) bool { return s.unmetRequirement(key) == needsRaftkv }
+func (s *Settings) isRaftkvOnly(key string) bool { return s.UnmetRequirement(key) == needsRaftkv }
 
-// unmetRequirement returns what a setting would need in order to have an effect, such as
+// UnmetRequirement returns what a setting would need in order to have an effect, such as
 // "storage=wal". It returns "" if the setting does have an effect.
-func (s *Settings) unmetRequirement(key string) string {
-	systems := s.systemsWith(key)
+func (s *Settings) UnmetRequirement(key string) string {
+	systems := s.own.targetsWith(key)
 	if slices.Contains(systems, s.Target) {
 		field, _ := setting.Lookup(s.SystemSettings(), key)
 		isServerOption := field.Source != ""
@@ -54,17 +55,11 @@ func (s *Settings) unmetRequirement(key string) string {
 
 	_, isNodeSetting := setting.Lookup(&s.Node, key)
 	_, isClientSetting := setting.Lookup(&s.Client, key)
-	if s.isOtherSystem() {
-		configuresRaftkv := isNodeSetting || isClientSetting || key == "tls" || key == results.ServerBinKey
-		switch {
-		case key == "conns" && s.Driver().SupportsConns:
-			return ""
-		case configuresRaftkv && key != "storage": // every system has a storage setting
+	if !s.Driver().ServesGRPC && !supportsRaftkvSetting(s.Driver(), key) {
+		configuresProcesses := key == "tls" || key == results.ServerBinKey
+		if isNodeSetting || isClientSetting || configuresProcesses && s.Driver().OwnSettings {
 			return needsRaftkv
 		}
-	}
-	if s.Target == results.TargetTCP && (isNodeSetting || isClientSetting) {
-		return needsRaftkv
 	}
 	if len(systems) > 0 && !isNodeSetting && !isClientSetting {
 		return "target=" + strings.Join(systems, " or target=")
@@ -80,7 +75,7 @@ func (s *Settings) unmetRequirement(key string) string {
 	case required.met:
 		field, _ := s.lookup(key)
 		return field.UnmetRequirement(s.lookup)
-	case isNodeSetting && s.isOtherSystem():
+	case isNodeSetting && s.isExternal() && s.Driver().OwnSettings:
 		return needsManagedServers
 	case isNodeSetting && s.isExternal():
 		return needsManagedNodes
@@ -88,22 +83,31 @@ func (s *Settings) unmetRequirement(key string) string {
 	return required.description
 }
 
+// linkSettings configure the simulated links between the nodes.
+var linkSettings = []string{"link-delay", "link-jitter", "link-bandwidth", "link-drop", "link-seed"}
+
+// supportsRaftkvSetting reports whether a target that is not built from raftkv's code honors one of
+// the settings of raftkv's nodes or clients.
+func supportsRaftkvSetting(d *driver.Driver, key string) bool {
+	return key == "conns" && d.SupportsConns ||
+		key == "storage" && !d.Stateless ||
+		slices.Contains(linkSettings, key) && d.SupportsLinks
+}
+
 // requirements returns the conditions that cannot be expressed in a setting's struct tag. A node
 // setting that is not listed affects every raftkv node that raftbench starts, and any other setting
 // that is not listed affects every variant.
 func (s *Settings) requirements() []requirement {
 	cfg := &s.Node
+	d := s.Driver()
 	var (
-		isEcho   = s.Target == results.TargetEcho
-		isDirect = s.Target == results.TargetDirect
-
 		startsServers  = !s.isExternal()
-		startsCluster  = startsServers && !isEcho
+		startsCluster  = startsServers && !d.SingleServer
 		startsNodes    = s.startsNodes()
-		hasClientGRPC  = startsServers && !isDirect
-		startsBinaries = s.Cluster.Topology == cluster.Processes && !s.isStateless()
+		hasClientGRPC  = startsServers && !d.CallsInProcess
+		startsBinaries = s.Cluster.Topology == cluster.Processes && !d.Stateless
 
-		hasFollowers = startsCluster && (s.Cluster.Nodes > 1 || startsNodes && s.Events.HasAction(ActionJoin))
+		hasFollowers = startsCluster && (s.Cluster.Nodes > 1 || d.SupportsJoins && s.Events.HasAction(ActionJoin))
 		hasPeerGRPC  = startsNodes && hasFollowers
 
 		// A packed entry is limited by the message size, even if there is no follower to send it to.
@@ -124,24 +128,24 @@ func (s *Settings) requirements() []requirement {
 	}
 	return []requirement{
 		require(startsCluster, "a cluster that raftbench starts", "nodes"),
-		require(!isDirect, needsClientGRPC, "conns"),
-		require(!s.isStateless(), "a target that stores data", "events"),
+		require(d.SupportsConns, needsClientGRPC, "conns"),
+		require(!d.Stateless, "a target that stores data", "events"),
 		require(startsBinaries, "raftkv nodes with topology=processes", "server-bin"),
 
 		require(startsServers, needsManagedServers, "memory-limit", "gomaxprocs"),
 		require(hasClientGRPC, needsClientGRPC, "max-request-size", "stream-workers"),
-		require(startsNodes && !isDirect, "gRPC calls from clients to raftkv", "grpc-server"),
+		require(startsNodes && !d.CallsInProcess, "gRPC calls from clients to raftkv", "grpc-server"),
 		require(hasPeerGRPC || hasClientGRPC, "gRPC between nodes or from clients", "grpc-window", "grpc-write-buffer"),
 		require(startsNodes, needsManagedNodes, "tls"),
 		require(hasFollowers || packsEntries, "followers or packing=packed", "append-size"),
 		require(hasFollowers, needsFollowers, "inflight-messages"),
-		require(startsNodes || startsServers && s.isOtherSystem(), needsManagedNodes, "storage"),
-		require(hasPeerGRPC, needsFollowers, "link-delay", "link-jitter", "link-bandwidth", "link-drop", "link-seed"),
+		require(startsServers && !d.Stateless, needsManagedNodes, "storage"),
+		require(hasFollowers && d.SupportsLinks, needsFollowers, linkSettings...),
 		require(hasPeerGRPC, needsPeerGRPC, "peer-transport", "lanes", "codec", "compression", "peer-fast-path"),
 		require(hasMessageLimits, needsPeerGRPC, "chunking", "max-message-size"),
 		require(splitsMessages || sendsSnapshots, "gRPC between nodes and chunking=raft or chunking=fragment", "chunk-size"),
 		require(sendsSnapshots, `an event that makes a follower fall behind, such as "join at 1s"`, "snapshot-rate"),
-		require(startsNodes && s.hasScansOfSeveralPages(), needsLongScans, "scan-pin-time"),
+		require(startsNodes && s.footprint().hasScansOfSeveralPages(), needsLongScans, "scan-pin-time"),
 		require(s.HasScans(), needsScans, "scan-length", "scan-length-distribution"),
 		require(s.Op != "insert", "operations on existing keys", "key-distribution"),
 	}

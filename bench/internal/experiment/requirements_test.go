@@ -26,7 +26,7 @@ func settingsWith(t *testing.T, assignments ...string) *Settings {
 func usedSettings(t *testing.T, assignments, keys string) string {
 	t.Helper()
 	s := settingsWith(t, strings.Split(assignments, ",")...)
-	return strings.Join(slices.DeleteFunc(strings.Fields(keys), func(key string) bool { return !s.uses(key) }), " ")
+	return strings.Join(slices.DeleteFunc(strings.Fields(keys), func(key string) bool { return !s.Uses(key) }), " ")
 }
 
 func TestUsesByTargetAndTopology(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
@@ -22,7 +23,7 @@ import (
 // them. Those declared here concern several packages, or the run as a whole.
 type Settings struct {
 	// Target is the name of the system under test.
-	Target string `setting:"target" usage:"system under test. raftkv: a raftkv cluster; direct: nodes that the load generator calls in process, without gRPC; echo: a gRPC echo server; tcp: servers that transfer the values over plain TCP and store nothing"`
+	Target string `setting:"target" usage:"system under test"`
 	// Workload is results.NoWorkload, the name of a YCSB workload, or the path of a property file. It
 	// takes effect in Expand, which assigns the settings that it stands for.
 	Workload string `setting:"workload" usage:"YCSB workload that sets the operations, keys and values: ycsb-a to ycsb-f, the path of a YCSB property file, or none"`
@@ -50,24 +51,14 @@ type Settings struct {
 	loadTime time.Duration
 	// targets holds the drivers from which Target selects.
 	targets *driver.Registry
-	// systems holds the settings struct of each registered system, by name. Copies of a Settings
-	// value share the map and the structs, so Set copies them before it writes.
-	systems map[string]any
-	// rejections records the values that only some of the targets with a setting have accepted.
-	rejections []rejection
-}
-
-// rejection is the error with which one of several targets has rejected a value of a setting.
-type rejection struct {
-	key    string
-	system string // empty for the built-in targets
-	err    error
+	// own holds the values of the settings that targets declare themselves.
+	own ownSettings
 }
 
 // DefaultSettings returns the settings of an experiment that sets nothing. They include the
 // settings of all targets that are in the registry at the time of the call.
 func DefaultSettings(targets *driver.Registry) Settings {
-	s := Settings{
+	return Settings{
 		Target:          results.TargetRaftkv,
 		Workload:        results.NoWorkload,
 		Op:              "put",
@@ -89,15 +80,23 @@ func DefaultSettings(targets *driver.Registry) Settings {
 		Cluster: cluster.Config{Topology: cluster.InProcess, Nodes: 3, TLS: cluster.TLSOff},
 		Node:    node.DefaultConfig(),
 		targets: targets,
-		systems: map[string]any{},
+		own:     defaultOwnSettings(targets),
 	}
-	for _, d := range targets.All() {
-		if d.Settings != nil {
-			s.systems[d.Name] = d.Settings
-		}
-	}
-	return s
 }
+
+// Defaults returns the default settings for the target of s.
+func (s *Settings) Defaults() Settings {
+	defaults := DefaultSettings(s.targets)
+	defaults.Target = s.Target
+	return defaults
+}
+
+// Driver returns the driver of the target. It is not nil for the settings of a variant.
+func (s *Settings) Driver() *driver.Driver { return s.targets.Lookup(s.Target) }
+
+// SystemSettings returns a pointer to the values of the target's own settings, or nil if it has
+// none. The caller must not modify them.
+func (s *Settings) SystemSettings() any { return s.own.byTarget[s.Target] }
 
 // structs returns pointers to all structs that declare settings. If several declare the same name,
 // the first one takes precedence, which is why the target's own struct precedes raftkv's.
@@ -107,8 +106,8 @@ func (s *Settings) structs() []any {
 		structs = append(structs, own)
 	}
 	structs = append(structs, &s.Client, &s.Cluster, &s.Node)
-	for _, name := range slices.Sorted(maps.Keys(s.systems)) {
-		structs = append(structs, s.systems[name])
+	for _, name := range slices.Sorted(maps.Keys(s.own.byTarget)) {
+		structs = append(structs, s.own.byTarget[name])
 	}
 	return structs
 }
@@ -123,10 +122,10 @@ func (s *Settings) All() []setting.Setting {
 				continue
 			}
 			seen[field.Name] = true
-			if systems := s.systemsWith(field.Name); len(systems) > 0 && config != any(&s.Node) {
+			if systems := s.own.targetsWith(field.Name); len(systems) > 0 && config != any(&s.Node) {
 				field.Usage = strings.Join(systems, ", ") + ": " + field.Usage
 			}
-			all = append(all, s.withTargets(field))
+			all = append(all, withTargets(field, s.targets))
 		}
 	}
 	return all
@@ -136,37 +135,48 @@ func (s *Settings) All() []setting.Setting {
 func (s *Settings) lookup(key string) (setting.Setting, bool) {
 	for _, config := range s.structs() {
 		if field, ok := setting.Lookup(config, key); ok {
-			return s.withTargets(field), !field.IsIdentity
+			return withTargets(field, s.targets), !field.IsIdentity
 		}
 	}
 	return setting.Setting{}, false
 }
 
-// Set parses a value and assigns it to the named setting. It does so for every system that has the
+// Lookup returns the setting with the given name, bound to its field of s. The error for an unknown
+// name suggests similar ones.
+func (s *Settings) Lookup(key string) (setting.Setting, error) {
+	field, ok := s.lookup(key)
+	if !ok {
+		return field, unknownSettingError(key, s.All())
+	}
+	return field, nil
+}
+
+// Set parses a value and assigns it to the named setting. It does so for every target that has the
 // setting, because the target may be chosen later. For the same reason it fails only if all of them
 // reject the value; see rejectedValue.
 func (s *Settings) Set(key, value string) error {
-	if _, ok := s.lookup(key); !ok {
-		return s.unknownSettingError(key)
+	if _, err := s.Lookup(key); err != nil {
+		return err
 	}
+	_, isNodeSetting := setting.Lookup(&s.Node, key)
 	var rejections []rejection
 	accepted := false
-	assign := func(system string, config any) {
+	assign := func(owner string, config any) {
 		field, ok := setting.Lookup(config, key)
 		if !ok {
 			return
 		}
 		previous := field.String()
-		if err := s.setField(s.withTargets(field), value); err != nil {
-			rejections = append(rejections, rejection{key: key, system: system, err: err})
+		// A node's settings are validated together, after the unset ones have been derived.
+		if err := setField(withTargets(field, s.targets), value, !isNodeSetting); err != nil {
+			rejections = append(rejections, rejection{key: key, owner: owner, err: err})
 			_ = field.Set(previous) // every setting can parse what it prints
 			return
 		}
 		accepted = true
 	}
-	for _, name := range s.systemsWith(key) {
-		s.unshareSystem(name)
-		assign(name, s.systems[name])
+	for _, name := range s.own.targetsWith(key) {
+		assign(name, s.own.unshare(name))
 	}
 	for _, config := range []any{s, &s.Load, &s.Client, &s.Cluster, &s.Node} {
 		assign("", config)
@@ -174,63 +184,48 @@ func (s *Settings) Set(key, value string) error {
 	if !accepted {
 		return rejections[0].err
 	}
-
-	hasKey := func(r rejection) bool { return r.key == key }
-	s.rejections = append(slices.DeleteFunc(slices.Clone(s.rejections), hasKey), rejections...)
+	s.own.setRejections(key, rejections)
 	return nil
+}
+
+// With returns a copy of s with some changes. It fails unless the target accepts all of its values.
+func (s Settings) With(changes ...Field) (Settings, error) {
+	if err := Fields(changes).applyTo(&s); err != nil {
+		return s, err
+	}
+	return s, s.rejectedValue()
 }
 
 // rejectedValue returns the error with which the target has rejected a value that another target
 // with a setting of the same name has accepted, or nil.
 func (s *Settings) rejectedValue() error {
-	for _, r := range s.rejections {
-		isOwn := r.system == s.Target || r.system == "" && !s.isOtherSystem()
-		if isOwn && s.uses(r.key) {
+	for _, r := range s.own.rejections {
+		isOwn := r.owner == s.Target || r.owner == "" && !s.Driver().OwnSettings
+		if isOwn && s.Uses(r.key) {
 			return r.err
 		}
 	}
 	return nil
 }
 
-// hasOneForm reports whether all targets with a setting have accepted its value and print it alike.
-func (s *Settings) hasOneForm(key string) bool {
-	differs := func(name string) bool {
-		field, _ := setting.Lookup(s.systems[name], key)
-		return field.String() != s.Get(key)
-	}
-	return len(s.rejections) == 0 && !slices.ContainsFunc(s.systemsWith(key), differs)
-}
-
-// setField assigns a value to one field and validates it.
-func (s *Settings) setField(field setting.Setting, value string) error {
+// setField assigns a value to one field, and checks its limits if validate is set.
+func setField(field setting.Setting, value string, validate bool) error {
 	if field.AllowsAuto && value == "auto" {
 		value = "0"
 	}
 	err := field.Set(value)
-
-	// A node's settings are validated together, after the unset ones have been derived.
-	if _, isNodeSetting := setting.Lookup(&s.Node, field.Name); err == nil && !isNodeSetting {
+	if err == nil && validate {
 		err = field.Validate()
 	}
 	if err == nil {
 		return nil
 	}
 
-	hint := didYouMean(value, field.Values)
+	hint := cli.DidYouMean(value, field.Values)
 	if field.Name == "target" {
 		hint += "; it may also be the path of a target file, as docs/stores.md explains"
 	}
 	return fmt.Errorf("%w%s", err, hint)
-}
-
-// apply calls Set for each field. Errors are of type *results.UsageError.
-func (s *Settings) apply(fields Fields) error {
-	for _, f := range fields {
-		if err := s.Set(f.Key, f.Value); err != nil {
-			return &results.UsageError{Err: err}
-		}
-	}
-	return nil
 }
 
 // Get returns the value of a setting in the format that Set accepts, or "" if there is no such
@@ -262,7 +257,7 @@ func canonical(targets *driver.Registry, key, value string) (string, error) {
 		return "", err
 	}
 	switch {
-	case value == "auto", !s.hasOneForm(key):
+	case value == "auto", !s.own.agreeOn(key, s.Get(key)):
 		return value, nil
 	case (key == results.ServerBinKey || key == "workload") && value == "":
 		return "", errors.New(key + " must not be empty")
@@ -274,18 +269,20 @@ func canonical(targets *driver.Registry, key, value string) (string, error) {
 	return s.Get(key), nil
 }
 
-// effective returns a copy of s in which unset values have been derived from the others.
-func (s Settings) effective() Settings {
+// Effective returns a copy of s in which unset values have been derived from the others.
+func (s Settings) Effective() Settings {
 	s.Node = s.Node.Effective()
-	if d := s.Driver(); d.Consistency != nil {
+	d := s.Driver()
+	if d.Consistency != nil {
 		s.Client.Read = d.Consistency(s.SystemSettings())
 	}
 
 	minConns := 1
+	isBatched := d.SupportsBatching && s.Client.Calls == results.CallsBatched
 	switch {
-	case s.Target == results.TargetEcho && s.Client.Conns == 0:
-		minConns = driver.EchoConns(s.Load.Clients)
-	case s.uses("conns") && !s.callsRaftkv(results.CallsBatched):
+	case d.BestConns != nil && s.Client.Conns == 0:
+		minConns = d.BestConns(s.Load.Clients)
+	case s.Uses("conns") && !isBatched:
 		minConns = driver.MinConns(s.Load.Clients)
 	}
 	maxConns := max(s.Load.Clients, 1)
@@ -293,13 +290,13 @@ func (s Settings) effective() Settings {
 	return s
 }
 
-// normalized is like effective, but first resets the settings that have no effect to their
+// normalized is like Effective, but first resets the settings that have no effect to their
 // defaults. Variants that behave identically therefore have identical normalized settings.
 func (s Settings) normalized() Settings {
 	result := s
 	defaults := DefaultSettings(s.targets)
 	for _, field := range s.All() {
-		if s.uses(field.Name) {
+		if s.Uses(field.Name) {
 			continue
 		}
 		if err := result.Set(field.Name, defaults.Get(field.Name)); err != nil {
@@ -307,35 +304,23 @@ func (s Settings) normalized() Settings {
 			panic(fmt.Sprintf("setting %s rejects its own default: %v", field.Name, err))
 		}
 	}
-	return result.effective()
+	return result.Effective()
 }
 
 // InProcess reports whether the nodes run inside this process.
 func (s *Settings) InProcess() bool { return s.Cluster.Topology == cluster.InProcess }
 
 // StartsServer reports whether the variant starts raftkv binaries.
-func (s *Settings) StartsServer() bool { return s.uses(results.ServerBinKey) }
+func (s *Settings) StartsServer() bool { return s.Uses(results.ServerBinKey) }
 
 // isExternal reports whether the servers were started by someone other than raftbench.
 func (s *Settings) isExternal() bool { return s.Cluster.Topology == cluster.External }
 
-// isOtherSystem reports whether the target is a registered system rather than a built-in one.
-func (s *Settings) isOtherSystem() bool { return !s.Driver().ReadyOnStart }
-
-// isStateless reports whether the target is one of the built-in ones that store nothing.
-func (s *Settings) isStateless() bool {
-	return s.Target == results.TargetEcho || s.Target == results.TargetTCP
-}
+// isLocal reports whether raftbench starts the servers on this machine.
+func (s *Settings) isLocal() bool { return s.Cluster.Topology == cluster.Processes || s.InProcess() }
 
 // startsNodes reports whether raftbench starts raftkv nodes, in any topology.
-func (s *Settings) startsNodes() bool {
-	return !s.isExternal() && (s.Target == results.TargetRaftkv || s.Target == results.TargetDirect)
-}
-
-// callsRaftkv reports whether the target is raftkv and the calls setting is one of modes.
-func (s *Settings) callsRaftkv(modes ...string) bool {
-	return s.Target == results.TargetRaftkv && slices.Contains(modes, s.Client.Calls)
-}
+func (s *Settings) startsNodes() bool { return !s.isExternal() && s.Driver().RunsNodes }
 
 // FormatNumber formats a number without an exponent, as the value of a setting.
 func FormatNumber(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }

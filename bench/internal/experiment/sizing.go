@@ -1,13 +1,12 @@
 package experiment
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/builtin"
-	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
 
@@ -18,7 +17,7 @@ const (
 	// maxBytesInFlight limits the bytes of values that all clients have in flight. More would only
 	// wait in queues.
 	maxBytesInFlight = 8 << 20
-	// minLogRetention is the smallest log that a node keeps in a ranking.
+	// minLogRetention is the smallest log that a node keeps in a star design.
 	minLogRetention = 16 << 20
 	// maxPacedPreload limits the time that writing each key once takes if a rate paces that.
 	maxPacedPreload = 30 * time.Second
@@ -30,33 +29,33 @@ const (
 	maxSearchBytesInFlight = 64 << 20
 )
 
-// scaleToValueSize adapts the settings that the user did not choose to the size of the values:
-// larger values call for fewer clients and fewer keys. In a ranking, where many clusters run at the
-// same time, it also limits the log retention to what the workload needs.
-func (m *Matrix) scaleToValueSize(c *candidate) {
-	e := m.experiment
-	workload := &c.settings.Load
-	valueSize := max(1, c.settings.MeanValueSize())
-	sizeSettings := []string{"workload", "value-size", "large-value-size", "large-value-ratio"}
-	explicitSize := slices.ContainsFunc(sizeSettings, e.IsExplicit)
-	scalesWithValues := func(key string) bool { return explicitSize && !e.IsExplicit(key) }
-	unsetInRanking := func(key string) bool {
-		return e.OneAtATime && !e.IsExplicit(key) && !c.fields.has(key) && !e.Fixed.has(key)
+// scaleToValueSize adapts the settings that the user did not choose to a size of the values that the
+// user did choose: larger values call for fewer clients and fewer keys.
+func (c *candidate) scaleToValueSize(e *Experiment) {
+	if !slices.ContainsFunc([]string{"workload", "value-size", "large-value-size", "large-value-ratio"}, e.IsExplicit) {
+		return
 	}
+	s := &c.settings
+	if !e.IsExplicit("clients") {
+		s.Load.Clients = min(s.Load.Clients, max(2, maxBytesInFlight/max(1, s.MeanValueSize())))
+	}
+	if !e.IsExplicit("keys") {
+		c.limitKeys()
+	}
+}
 
-	if scalesWithValues("clients") {
-		workload.Clients = min(workload.Clients, max(2, maxBytesInFlight/valueSize))
+// limitKeys lowers the number of keys to what fits into maxDataSize, unless a YCSB workload has
+// chosen it.
+func (c *candidate) limitKeys() {
+	s := &c.settings
+	if s.HasWorkload() {
+		return
 	}
-	if !c.settings.HasWorkload() && (scalesWithValues("keys") || unsetInRanking("keys")) {
-		minKeys := workload.Clients
-		if c.settings.LargeValueSize > 0 {
-			minKeys = max(minKeys, 2) // one for each size
-		}
-		workload.Keys = min(workload.Keys, max(maxDataSize/valueSize, minKeys))
+	minKeys := s.Load.Clients
+	if s.LargeValueSize > 0 {
+		minKeys = max(minKeys, 2) // one for each size
 	}
-	if unsetInRanking("log-retention") {
-		c.settings.Node.LogRetention = max(minLogRetention, 4*c.settings.bytesInFlight())
-	}
+	s.Load.Keys = min(s.Load.Keys, max(maxDataSize/max(1, s.MeanValueSize()), minKeys))
 }
 
 // scaleToRate lowers the default number of keys at --endpoints, where a rate that the user has set
@@ -115,38 +114,28 @@ func (v *Variant) SetClients(clients int) {
 // HasFixedConns reports whether the user or the experiment has set the number of connections.
 func (v *Variant) HasFixedConns() bool { return v.requested.settings.Client.Conns > 0 }
 
-// nodeMemory estimates the memory that a node needs for the process itself, its data, its log and
-// the copies of the values in flight.
-func (s *Settings) nodeMemory() setting.Size {
-	const (
-		processOverhead = 80 << 20
-		keyOverhead     = 200
-	)
-	data := s.dataSize() + setting.Size(s.finalKeys())*(keyOverhead+s.extraKeySize())
-	return processOverhead + data + s.Node.LogRetention + 4*s.bytesInFlight()
-}
-
 // StableMemoryLimit returns the memory limit of a node at which results vary the least. With a
 // lower limit the garbage collector runs constantly, and with a much higher one the node keeps
 // faulting in new pages.
-func (s *Settings) StableMemoryLimit() setting.Size { return s.nodeMemory() + 8*s.bytesInFlight() }
+func (s *Settings) StableMemoryLimit() setting.Size {
+	f := s.footprint()
+	return f.nodeMemory(s.Node.LogRetention) + 8*f.bytesInFlight()
+}
 
 // LocalNodes returns the number of servers that a variant starts on this machine, and the memory
-// that each of them needs. It returns zeros for other systems, whose needs are unknown.
+// that each of them needs. It returns zeros if their needs are unknown.
 func (s *Settings) LocalNodes() (nodes int, memory setting.Size) {
-	const (
-		echoOverhead = 64 << 20
-		tcpOverhead  = 24 << 20
-	)
-	switch {
-	case !s.isLocal() || s.isOtherSystem():
-		return 0, 0
-	case s.Target == results.TargetEcho:
-		return 1, echoOverhead + 4*s.bytesInFlight()
-	case s.Target == results.TargetTCP:
-		return s.Cluster.Nodes, tcpOverhead + max(builtin.TCPRetainedBytes, builtin.TCPMaxUnacked*s.bytesInFlight())
-	case s.Node.MemoryLimit > 0:
-		return s.Cluster.Nodes, s.Node.MemoryLimit
+	d := s.Driver()
+	nodes = s.Cluster.Nodes
+	if d.SingleServer {
+		nodes = 1
 	}
-	return s.Cluster.Nodes, s.nodeMemory()
+	switch {
+	case !s.isLocal():
+	case d.ServerMemory != nil:
+		return nodes, d.ServerMemory(s.footprint().bytesInFlight())
+	case d.RunsNodes:
+		return nodes, cmp.Or(s.Node.MemoryLimit, s.footprint().nodeMemory(s.Node.LogRetention))
+	}
+	return 0, 0
 }

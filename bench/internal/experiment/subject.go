@@ -16,8 +16,9 @@ import (
 var conditionSettings = []string{"link-delay", "link-jitter", "link-bandwidth", "link-drop", "tls", "events"}
 
 // hasCondition reports whether key is one of the conditionSettings, and is turned on.
-func (s *Settings) hasCondition(key string) bool {
-	return slices.Contains(conditionSettings, key) && !Field{Key: key, Value: s.Get(key)}.isDefault(s.targets)
+func (c candidate) hasCondition(key string) bool {
+	field := Field{Key: key, Value: c.settings.Get(key)}
+	return slices.Contains(conditionSettings, key) && !field.isDefault(c.settings.targets)
 }
 
 // targetCandidates holds the candidates of one target.
@@ -40,7 +41,7 @@ func (m *Matrix) groupByTarget(candidates []candidate) []targetCandidates {
 		}
 		t := &targets[i]
 		t.all = append(t.all, c)
-		switch reason := m.infeasibleReason(c); {
+		switch reason := m.design.infeasibleReason(&c); {
 		case reason == "":
 			t.feasible = append(t.feasible, c)
 		case t.skipReason == "":
@@ -52,7 +53,7 @@ func (m *Matrix) groupByTarget(candidates []candidate) []targetCandidates {
 
 // uses reports whether a setting has an effect on any feasible candidate.
 func (t *targetCandidates) uses(key string) bool {
-	return slices.ContainsFunc(t.feasible, func(c candidate) bool { return c.settings.uses(key) })
+	return slices.ContainsFunc(t.feasible, func(c candidate) bool { return c.settings.Uses(key) })
 }
 
 // checkFeasibleTargets returns a *results.UsageError if the user compares several targets, and one
@@ -93,7 +94,7 @@ func (m *Matrix) checkTargets(targets []targetCandidates) error {
 // lostSubjectReason says why the target's variants show nothing about the experiment's subject. It
 // returns "" if they do for at least one of its settings.
 func (t *targetCandidates) lostSubjectReason(e *Experiment) string {
-	if e.Metric == results.MetricMemoryRatio && t.feasible[0].settings.isOtherSystem() {
+	if d := t.feasible[0].settings.Driver(); e.Metric == results.MetricMemoryRatio && !d.ReportsHeap && !d.Stateless {
 		return "metric memory/data requires servers that report their live heap"
 	}
 	isPresent := func(key string) bool { return t.absenceReason(key) == "" }
@@ -113,10 +114,10 @@ func (t *targetCandidates) absenceReason(key string) string {
 		return len(distinct)
 	}
 	s := &t.feasible[0].settings
-	isOn := func(c candidate) bool { return c.settings.hasCondition(key) }
+	isOn := func(c candidate) bool { return c.hasCondition(key) }
 	switch {
 	case !t.uses(key):
-		return fmt.Sprintf("%s has no effect without %s", key, s.unmetRequirement(key))
+		return fmt.Sprintf("%s has no effect without %s", key, s.UnmetRequirement(key))
 	case key == "topology" && s.isExternal():
 		return "--endpoints leaves no topology to compare"
 	case values(t.all) > 1 && values(t.feasible) == 1:
@@ -136,8 +137,8 @@ func checkCondition(targets []targetCandidates, key string) error {
 	}
 	for _, t := range targets {
 		for _, c := range t.feasible {
-			if c.settings.uses(key) && c.settings.hasCondition(key) {
-				defaults := DefaultSettings(c.settings.targets)
+			if c.settings.Uses(key) && c.hasCondition(key) {
+				defaults := c.settings.Defaults()
 				return results.Usagef("%s=%s applies to target=%s but not to target=%s, so the two cannot be compared; "+
 					"use --set %[1]s=%[5]s, or measure one target at a time",
 					key, c.settings.Get(key), t.name, targets[lacking].name, defaults.Get(key))
@@ -156,7 +157,7 @@ func (m *Matrix) noteUnevenSettings(targets []targetCandidates) {
 			continue
 		}
 		for _, t := range targets {
-			if !t.uses(f.Key) && !t.feasible[0].settings.implies(f) {
+			if !t.uses(f.Key) && !implies(t.feasible[0].settings.Driver(), f) {
 				m.skip(map[string]string{f.Key: f.Value}, "no effect on target="+t.name)
 			}
 		}

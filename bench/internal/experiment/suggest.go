@@ -7,16 +7,8 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
+	"raftlab/kv/setting"
 )
-
-// didYouMean returns " (did you mean NAME?)" if one of the known names is close to name, and ""
-// otherwise.
-func didYouMean(name string, known []string) string {
-	if suggestion := cli.Suggest(name, known); suggestion != "" {
-		return fmt.Sprintf(" (did you mean %s?)", suggestion)
-	}
-	return ""
-}
 
 // ParseMetric is like results.ParseMetric, but its error suggests a similar name if there is one.
 func ParseMetric(name string) (key string, err error) {
@@ -30,17 +22,17 @@ func ParseMetric(name string) (key string, err error) {
 			known = append(known, m.Name, m.Key)
 		}
 	}
-	return "", fmt.Errorf("%w%s", err, didYouMean(name, known))
+	return "", fmt.Errorf("%w%s", err, cli.DidYouMean(name, known))
 }
 
 // unknownSettingError returns the error for a name that is not a setting. It suggests the setting
 // of which name looks like a typo, or else those that share a word with it, as log-retention does
 // with log-limit. As a last resort it lists all settings.
-func (s *Settings) unknownSettingError(name string) error {
+func unknownSettingError(name string, all []setting.Setting) error {
 	var known, related []string
 	words := strings.Split(name, "-")
 	isWordOfName := func(word string) bool { return slices.Contains(words, word) }
-	for _, field := range s.All() {
+	for _, field := range all {
 		known = append(known, field.Name)
 		if slices.ContainsFunc(strings.Split(field.Name, "-"), isWordOfName) {
 			related = append(related, field.Name)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -14,14 +15,14 @@ import (
 // *results.UsageError if the user chose such a setting, and lists it as skipped otherwise.
 func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	// Infeasible candidates have already been skipped for a reason of their own.
-	isInfeasible := func(c candidate) bool { return m.infeasibleReason(c) != "" }
+	isInfeasible := func(c candidate) bool { return m.design.infeasibleReason(&c) != "" }
 	candidates = slices.DeleteFunc(slices.Clone(candidates), isInfeasible)
 	if len(candidates) == 0 {
 		return nil
 	}
 
 	for _, f := range m.experiment.Fixed {
-		if f.isDefault(m.experiment.targets) || candidates[0].settings.implies(f) {
+		if f.isDefault(m.experiment.targets) || implies(candidates[0].settings.Driver(), f) {
 			continue
 		}
 		if err := m.checkUsed(candidates, "--set", f.Key, f.Value); err != nil {
@@ -42,14 +43,14 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 
 // implies reports whether the target behaves as a field asks, although it lacks the setting: the
 // clients of other systems make unary calls in any case.
-func (s *Settings) implies(f Field) bool {
-	return f.Key == "calls" && f.Value == results.CallsUnary && s.isOtherSystem()
+func implies(d *driver.Driver, f Field) bool {
+	return f.Key == "calls" && f.Value == results.CallsUnary && d.OwnSettings
 }
 
 // checkUsed checks one setting for checkUnusedSettings. flag is the flag to blame if the setting
 // was overridden on the command line.
 func (m *Matrix) checkUsed(candidates []candidate, flag, key, value string) error {
-	if slices.ContainsFunc(candidates, func(c candidate) bool { return c.settings.uses(key) }) {
+	if slices.ContainsFunc(candidates, func(c candidate) bool { return c.settings.Uses(key) }) {
 		return nil
 	}
 
@@ -69,11 +70,11 @@ func (m *Matrix) checkUsed(candidates []candidate, flag, key, value string) erro
 		return results.Usagef(`%s %s=%s applies only to raftkv; "show --fields" lists the settings of target=%s`,
 			origin, key, value, s.Target)
 	case isMistake:
-		return results.Usagef("%s %s=%s has no effect without %s", origin, key, value, s.unmetRequirement(key))
-	case s.isOtherSystem() && !e.IsExplicit(key) && !slices.Contains(conditionSettings, key):
+		return results.Usagef("%s %s=%s has no effect without %s", origin, key, value, s.UnmetRequirement(key))
+	case s.Driver().OwnSettings && !e.IsExplicit(key) && !slices.Contains(conditionSettings, key):
 		// A built-in experiment sets this for raftkv, which is of no interest to this user.
 	default:
-		m.skip(map[string]string{key: value}, "no effect without "+s.unmetRequirement(key))
+		m.skip(map[string]string{key: value}, "no effect without "+s.UnmetRequirement(key))
 	}
 	return nil
 }
@@ -91,21 +92,22 @@ func axisValues(candidates []candidate, key string) []string {
 	return values
 }
 
-// noChunkingReason returns a reason to skip a candidate that changes a chunking setting although
-// its messages are too small to be split, with or without the change. Otherwise it returns "".
-func (c candidate) noChunkingReason(unchanged candidate) string {
-	if !slices.ContainsFunc([]string{"chunking", "chunk-size", "max-message-size"}, c.fields.has) {
+// NoChunkingReason says why changes of the chunking settings have no effect, if the messages are too
+// small to be split both before and after the changes. Otherwise it returns "".
+func NoChunkingReason(changes Fields, before, after *Settings) string {
+	if !slices.ContainsFunc([]string{"chunking", "chunk-size", "max-message-size"}, changes.has) {
 		return ""
 	}
 
 	splitAbove := setting.Size(math.MaxInt64)
-	for _, s := range []Settings{c.settings, unchanged.settings} {
+	for _, s := range []*Settings{before, after} {
 		cfg := s.Node.Effective()
 		splitAbove = min(splitAbove, cfg.ChunkSize, cfg.MaxMessageSize)
 	}
-	clients := c.settings.Load.Clients
-	_, valueSize := c.settings.largestValue()
-	maxMessageSize := setting.Size(clients) * (valueSize + entryOverhead + c.settings.extraKeySize())
+	clients := after.Load.Clients
+	f := after.footprint()
+	_, valueSize := f.largestValue()
+	maxMessageSize := setting.Size(clients) * (valueSize + entryOverhead + f.extraKeySize())
 	if maxMessageSize > splitAbove {
 		return ""
 	}

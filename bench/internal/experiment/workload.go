@@ -23,40 +23,41 @@ func (s *Settings) LoadConfig() load.Config {
 		cfg.ValueSizes = s.ValueSize
 	}
 
-	ratios := map[string]*float64{
-		"get": &cfg.ReadRatio, "scan": &cfg.ScanRatio, "insert": &cfg.InsertRatio, "rmw": &cfg.RMWRatio,
-	}
-	for op, ratio := range ratios {
+	ratio := func(op string, mixed float64) float64 {
 		switch s.Op {
 		case "mixed":
+			return mixed
 		case op:
-			*ratio = 1
-		default:
-			*ratio = 0
+			return 1
 		}
+		return 0
 	}
+	cfg.ReadRatio = ratio("get", cfg.ReadRatio)
+	cfg.ScanRatio = ratio("scan", cfg.ScanRatio)
+	cfg.InsertRatio = ratio("insert", cfg.InsertRatio)
+	cfg.RMWRatio = ratio("rmw", cfg.RMWRatio)
 	return cfg
 }
 
-// hasOperations reports whether op is the given one, or is mixed with a positive ratio for it.
-func (s *Settings) hasOperations(op string, ratio float64) bool {
-	return s.Op == op || s.Op == "mixed" && ratio > 0
+// LargeValues describes the large values of the workload. It is zero without large-value-size.
+func (s *Settings) LargeValues() load.LargeValues {
+	if s.LargeValueSize == 0 {
+		return load.LargeValues{}
+	}
+	return load.LargeValues{Size: int(s.LargeValueSize), Ratio: s.LargeValueRatio}
 }
 
+// MeanValueSize returns the mean size in bytes of the values of all operations.
+func (s *Settings) MeanValueSize() int { return s.footprint().meanValueSize() }
+
 // HasScans reports whether the workload includes scans.
-func (s *Settings) HasScans() bool { return s.hasOperations("scan", s.Load.ScanRatio) }
+func (s *Settings) HasScans() bool { return s.LoadConfig().ScanRatio > 0 }
 
 // HasInserts reports whether the workload includes inserts, so that its data set keeps growing.
-func (s *Settings) HasInserts() bool { return s.hasOperations("insert", s.Load.InsertRatio) }
+func (s *Settings) HasInserts() bool { return s.LoadConfig().InsertRatio > 0 }
 
 // HasReads reports whether the workload includes gets, scans or read-modify-writes.
 func (s *Settings) HasReads() bool { return new(s.LoadConfig()).Reads() }
-
-// movesOneValuePerOperation reports whether each operation is one request that writes or reads one
-// value. Only then is an echo server or plain TCP a ceiling for it.
-func (s *Settings) movesOneValuePerOperation() bool {
-	return !s.HasScans() && !s.hasOperations("rmw", s.Load.RMWRatio)
-}
 
 // operationSettings are the settings that select the mix of operations.
 var operationSettings = []string{"op", "read-ratio", "scan-ratio", "insert-ratio", "rmw-ratio"}
@@ -100,7 +101,7 @@ func (m *Matrix) applyWorkload(c *candidate) error {
 		case isExplicit:
 			overridden = append(overridden, fmt.Sprintf("%s=%s replaces %s", key, s.Get(key), value))
 		default:
-			if err := s.apply(Fields{{Key: key, Value: value}}); err != nil {
+			if err := (Fields{{Key: key, Value: value}}).applyTo(s); err != nil {
 				return err
 			}
 		}
@@ -128,38 +129,4 @@ func (m *Matrix) note(text string) {
 	if !slices.Contains(m.Notes, text) {
 		m.Notes = append(m.Notes, text)
 	}
-}
-
-// infeasibleOperationsReason checks that the operations fit together, and that the keys and the target
-// support them.
-func (s *Settings) infeasibleOperationsReason() string {
-	cfg := s.LoadConfig()
-	switch {
-	case cfg.PutRatio() < 0:
-		return fmt.Sprintf("read-ratio=%v, scan-ratio=%v, insert-ratio=%v and rmw-ratio=%v add up to more than 1; "+
-			"lower one of them", cfg.ReadRatio, cfg.ScanRatio, cfg.InsertRatio, cfg.RMWRatio)
-	case cfg.ScanRatio > 0 && !s.Driver().SupportsScans:
-		return fmt.Sprintf("%s needs scans, which target=%s does not support; docs/workloads.md explains how to add them",
-			s.scanSetting(), s.Target)
-	case cfg.Large.Size > 0 && !cfg.HasOnlyPutsAndGets():
-		return fmt.Sprintf("large-value-size=%s requires a workload of only puts and gets; "+
-			"use a weighted mix instead, such as value-size=256:99+%[1]s:1", s.LargeValueSize)
-	case cfg.KeyOrder == load.Hashed && cfg.KeySize < load.MinHashedKeySize:
-		return fmt.Sprintf("key-order=hashed requires at least key-size=%d, not key-size=%s; raise it, "+
-			"or use key-order=ordered", load.MinHashedKeySize, cfg.KeySize)
-	case cfg.InsertRatio > 0 && cfg.KeySize < load.MinInsertKeySize:
-		return fmt.Sprintf("inserts require at least key-size=%d, not key-size=%s", load.MinInsertKeySize, cfg.KeySize)
-	}
-	return ""
-}
-
-// scanSetting returns the setting that asks for scans, as name=value.
-func (s *Settings) scanSetting() string {
-	switch {
-	case s.HasWorkload():
-		return "workload=" + s.Workload
-	case s.Op == "scan":
-		return "op=scan"
-	}
-	return "scan-ratio=" + s.Get("scan-ratio")
 }

@@ -157,7 +157,7 @@ func legend(r *Report) []doc.Property {
 		}
 	}
 	add("target", func(value string) string {
-		if system := r.Targets.Lookup(value); system != nil && !system.ReadyOnStart {
+		if system := r.Targets.Lookup(value); system != nil && system.OwnSettings {
 			return system.Usage
 		}
 		return ""

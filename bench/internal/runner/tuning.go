@@ -15,12 +15,13 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/tune/search"
+	"raftlab/bench/internal/study/tune/space"
 )
 
 // TuneOptions configures a search for the best configuration.
 type TuneOptions struct {
 	// Space is the set of configurations to search.
-	Space *experiment.Space
+	Space *space.Space
 	// Budget is the time that the whole run should take.
 	Budget time.Duration
 	// SLO, if not nil, is a limit on the latency in a closed loop that a configuration must meet.
@@ -48,7 +49,7 @@ const (
 type tuner struct {
 	*runner
 
-	space          *experiment.Space
+	space          *space.Space
 	record         *results.Tuning
 	metric         *results.Metric
 	deadline       time.Time

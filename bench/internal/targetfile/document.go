@@ -161,7 +161,7 @@ func checkKeys(mapping *yaml.Node, types map[string]reflect.Type, what string) e
 		if !ok {
 			known := slices.Sorted(maps.Keys(types))
 			return fmt.Errorf("line %d: unknown key %q in %s%s; the valid keys are %s",
-				key.Line, key.Value, what, didYouMean(key.Value, known), strings.Join(known, ", "))
+				key.Line, key.Value, what, cli.DidYouMean(key.Value, known), strings.Join(known, ", "))
 		}
 		if err := checkShape(pair[1], t, key.Value); err != nil {
 			return err
@@ -182,13 +182,4 @@ func keysOf(t reflect.Type) map[string]reflect.Type {
 		}
 	}
 	return types
-}
-
-// didYouMean returns " (did you mean NAME?)" if one of the known names is close to name, and ""
-// otherwise.
-func didYouMean(name string, known []string) string {
-	if suggestion := cli.Suggest(name, known); suggestion != "" {
-		return fmt.Sprintf(" (did you mean %s?)", suggestion)
-	}
-	return ""
 }

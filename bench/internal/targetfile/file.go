@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/service"
 	"raftlab/bench/target"
+	"raftlab/internal/cli"
 )
 
 //go:embed targets/*.yaml
@@ -164,7 +165,7 @@ func (f *File) CheckSettings(reserved []string) error {
 		}
 		for _, name := range d.neededSettings() {
 			if !slices.Contains(known, name) {
-				return f.usageError(d.Needs.Errorf("%s needs the unknown setting %q%s", d.name, name, didYouMean(name, known)))
+				return f.usageError(d.Needs.Errorf("%s needs the unknown setting %q%s", d.name, name, cli.DidYouMean(name, known)))
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/service"
+	"raftlab/internal/cli"
 )
 
 // texts returns all texts of the configuration that may contain placeholders, in the order of the
@@ -84,7 +85,7 @@ func (f *File) checkPlaceholders() error {
 				return at.Errorf("${%s} must not be part of its own definition", name)
 			case !isNodePlaceholder(name) && !slices.Contains(known, name) && !variablePattern.MatchString(name):
 				return at.Errorf("unknown placeholder ${%s}%s; write $${%[1]s} to leave it to the shell",
-					name, didYouMean(name, known))
+					name, cli.DidYouMean(name, known))
 			}
 		}
 	}

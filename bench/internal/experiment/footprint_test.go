@@ -36,7 +36,7 @@ func TestSizingWithLargeValues(t *testing.T) {
 	}
 	// By default, the data set shrinks to about maxDataSize, but the clients remain.
 	scaled := settingsOf("large-value-size: 4MiB")
-	assert.InEpsilon(t, maxDataSize, float64(scaled.dataSize()), 0.1)
+	assert.InEpsilon(t, maxDataSize, float64(scaled.footprint().dataSize()), 0.1)
 	assert.Equal(t, DefaultSettings(targets).Load.Clients, scaled.Load.Clients)
 
 	// 100 of 10,000 keys are large, but few of the 1,000 clients have a large value at any time.

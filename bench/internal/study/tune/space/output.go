@@ -1,4 +1,4 @@
-package experiment
+package space
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/targetfile"
@@ -25,26 +26,13 @@ func (s *Space) Name(config []int) string {
 }
 
 // Variant returns a configuration as a variant whose baseline is the starting configuration.
-func (s *Space) Variant(config []int, id string) Variant {
-	c := candidate{fields: s.fields(config), settings: s.settings(config)}
-	settings := c.settings.normalized()
-	recorded := settings.Map()
-	if settings.isOtherSystem() { // recording raftkv's defaults would be wrong
-		maps.DeleteFunc(recorded, func(key, _ string) bool { return !c.settings.uses(key) })
-	}
-	return Variant{
-		Variant: results.Variant{
-			ID:         id,
-			Name:       cmp.Or(s.Name(config), "starting configuration"),
-			Role:       results.RoleMeasured,
-			Params:     c.fields.toMap(),
-			Config:     recorded,
-			Server:     s.Matrix.Variants[0].Server,
-			BaselineID: results.StartID,
-		},
-		Settings:  settings,
-		requested: c,
-	}
+func (s *Space) Variant(config []int, id string) experiment.Variant {
+	v := experiment.NewVariant(s.settings(config), s.fields(config))
+	v.ID = id
+	v.Name = cmp.Or(s.Name(config), "starting configuration")
+	v.Server = s.Matrix.Variants[0].Server
+	v.BaselineID = results.StartID
+	return v
 }
 
 var environmentVariablePattern = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`)
@@ -54,11 +42,11 @@ func (s *Space) Changes(config []int) []results.SettingChange {
 	settings := s.settings(config)
 	changes := []results.SettingChange{}
 	for _, f := range s.fields(config) {
-		field, _ := settings.lookup(f.Key)
+		field, _ := settings.Lookup(f.Key)
 		option := cmp.Or(field.Source, f.Key)
 		value := f.Value
 		switch {
-		case !settings.isOtherSystem():
+		case !settings.Driver().OwnSettings:
 			option = "--" + f.Key
 		case settings.Driver().File != nil:
 			value = targetfile.ServerValue(field)
@@ -100,15 +88,15 @@ type checkDocument struct {
 // WriteCheck writes an experiment file that compares a configuration with the starting one, under the
 // same workload. A --vary for each change would measure all their combinations instead.
 func (s *Space) WriteCheck(w io.Writer, config []int) error {
-	e := s.Matrix.experiment
-	before := s.start.effective()
-	after := s.settings(config).effective()
+	e := s.source
+	before := s.start.Effective()
+	after := s.settings(config).Effective()
 
-	fixed := e.Fixed.toMap()
-	// See scaleToValueSize. It derives the same keys for the file, where they must not be spelled out
-	// unless the user did, because they would then be preloaded.
+	fixed := e.Fixed.Map()
+	// These are sized for a star design. Expand derives the same keys for the file, where they must not
+	// be spelled out unless the user did, because they would then be preloaded.
 	for _, key := range []string{"clients", "log-retention"} {
-		if s.start.uses(key) {
+		if s.start.Uses(key) {
 			fixed[key] = s.start.Get(key)
 		}
 	}

@@ -1,12 +1,14 @@
-package experiment
+// Package space defines the configurations among which the tune command searches: which settings of
+// a target may change, to which values, and which combinations are valid.
+package space
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -14,17 +16,17 @@ import (
 // rankingName is the built-in ranking, from which tuning takes its workload and raftkv's candidates.
 const rankingName = "settings"
 
-// NewTuning returns the experiment from which the tune command starts: the workload of the built-in
+// NewExperiment returns the experiment from which the tune command starts: the workload of the built-in
 // ranking, on servers with their default settings.
-func NewTuning(targets *driver.Registry) (*Experiment, error) {
-	e, err := Load(rankingName, targets)
+func NewExperiment(targets *driver.Registry) (*experiment.Experiment, error) {
+	e, err := experiment.Load(rankingName, targets)
 	if err != nil {
 		return nil, err
 	}
 	e.Name = "tune"
 	e.Question = "Which configuration is best for this workload?"
 	e.Source = ""
-	e.Fixed = slices.DeleteFunc(e.Fixed, func(f Field) bool { return isNodeSetting(f.Key) })
+	e.Fixed = slices.DeleteFunc(e.Fixed, func(f experiment.Field) bool { return isNodeSetting(f.Key) })
 	e.OneAtATime = false
 	e.Changes = nil
 	e.Baseline = nil
@@ -33,7 +35,7 @@ func NewTuning(targets *driver.Registry) (*Experiment, error) {
 }
 
 func isNodeSetting(key string) bool {
-	_, ok := setting.Lookup(&new(Settings).Node, key)
+	_, ok := setting.Lookup(&new(experiment.Settings).Node, key)
 	return ok
 }
 
@@ -41,21 +43,22 @@ func isNodeSetting(key string) bool {
 // an index into the values of each axis, so that the starting configuration is all zeros.
 type Space struct {
 	// Axes are the settings that may change. The first value of each is the starting value.
-	Axes []Axis
+	Axes []experiment.Axis
 	// Guarantees are the names of the target's settings that affect a guarantee, and so never change.
 	Guarantees []string
 	// Matrix has the starting configuration as its only variant.
-	Matrix *Matrix
+	Matrix *experiment.Matrix
 
-	start Settings // before unset values are derived, so that these follow each configuration
+	source *experiment.Experiment
+	start  experiment.Settings // before unset values are derived, so that these follow each configuration
 }
 
-// NewSpace returns the space around the fixed settings of an experiment from [NewTuning], and makes
+// New returns the space around the fixed settings of an experiment from [NewExperiment], and makes
 // the experiment a ranking, whose clusters are sized to run side by side. vary replaces the candidate
 // values of some settings, and keep names settings that must not change. Errors are of type
 // *results.UsageError.
-func NewSpace(e *Experiment, vary []Axis, keep []string) (*Space, error) {
-	s := &Space{}
+func New(e *experiment.Experiment, vary []experiment.Axis, keep []string) (*Space, error) {
+	s := &Space{source: e}
 	if err := s.setStart(e); err != nil {
 		return nil, err
 	}
@@ -67,17 +70,17 @@ func NewSpace(e *Experiment, vary []Axis, keep []string) (*Space, error) {
 		if err := s.checkServerSetting(key); err != nil {
 			return nil, results.Usagef("--keep %s: %w", key, err)
 		}
-		axes = slices.DeleteFunc(axes, func(a Axis) bool { return a.Key == key })
+		axes = slices.DeleteFunc(axes, func(a experiment.Axis) bool { return a.Key == key })
 	}
 
-	var varied []Axis
+	var varied []experiment.Axis
 	for _, requested := range vary {
 		axis, err := s.variedAxis(requested, keep)
 		if err != nil {
 			return nil, results.Usagef("--vary %s: %w", requested.Key, err)
 		}
 		varied = append(varied, axis)
-		axes = slices.DeleteFunc(axes, func(a Axis) bool { return a.Key == axis.Key })
+		axes = slices.DeleteFunc(axes, func(a experiment.Axis) bool { return a.Key == axis.Key })
 	}
 	s.Axes = slices.Concat(varied, axes)
 	if err := s.checkUsable(len(varied)); err != nil {
@@ -92,34 +95,29 @@ func NewSpace(e *Experiment, vary []Axis, keep []string) (*Space, error) {
 }
 
 // setStart expands the experiment into the starting configuration.
-func (s *Space) setStart(e *Experiment) error {
-	m, err := Expand(e)
+func (s *Space) setStart(e *experiment.Experiment) error {
+	m, err := experiment.Expand(e)
 	if err != nil {
 		return err
 	}
-	c := m.Variants[0].requested
-	switch {
-	case c.settings.Target != results.TargetRaftkv && !c.settings.isOtherSystem():
-		return results.Usagef("target=%s is not a store; tune raftkv, a target file or a registered system",
-			c.settings.Target)
-	case c.settings.Cluster.Topology != cluster.Processes:
-		return results.Usagef("tune requires topology=processes, not topology=%s", c.settings.Cluster.Topology)
-	case len(c.settings.Events) > 0:
-		return results.Usagef("tune measures a healthy cluster; remove events=%q", c.settings.Events)
+	s.start = m.Center()
+	switch d := s.start.Driver(); {
+	case d.Stateless || d.CallsInProcess:
+		return results.Usagef("target=%s is not a store; tune raftkv, a target file or a registered system", d.Name)
+	case s.start.Cluster.Topology != cluster.Processes:
+		return results.Usagef("tune requires topology=processes, not topology=%s", s.start.Cluster.Topology)
+	case len(s.start.Events) > 0:
+		return results.Usagef("tune measures a healthy cluster; remove events=%q", s.start.Events)
 	}
 
 	e.OneAtATime = true
-	m.scaleToValueSize(&c)
-	// Expand has resolved peer-fast-path=auto, but a node with other settings may decide otherwise.
-	c.settings.Node.PeerFastPath = cmp.Or(e.Fixed.toMap()[fastPathKey], DefaultSettings(e.targets).Node.PeerFastPath)
-	s.start = c.settings
 	s.Matrix = m
-	m.Variants = []Variant{s.Variant(nil, results.StartID)}
+	m.Variants = []experiment.Variant{s.Variant(nil, results.StartID)}
 	m.Variants[0].Baseline = true
 	m.Variants[0].BaselineID = ""
 
 	for _, field := range s.start.All() {
-		if field.AffectsGuarantee && s.start.uses(field.Name) {
+		if field.AffectsGuarantee && s.start.Uses(field.Name) {
 			s.Guarantees = append(s.Guarantees, field.Name)
 		}
 	}
@@ -128,9 +126,9 @@ func (s *Space) setStart(e *Experiment) error {
 
 // serverSettings returns the settings of the target's servers, as opposed to those of the workload,
 // the simulated network and the load generator.
-func serverSettings(s *Settings) []setting.Setting {
+func serverSettings(s *experiment.Settings) []setting.Setting {
 	config := any(&s.Node)
-	if s.isOtherSystem() {
+	if s.Driver().OwnSettings {
 		if config = s.SystemSettings(); config == nil {
 			return nil
 		}
@@ -142,11 +140,11 @@ func serverSettings(s *Settings) []setting.Setting {
 
 // checkServerSetting returns an error unless the target's servers have a setting.
 func (s *Space) checkServerSetting(key string) error {
-	field, ok := s.start.lookup(key)
+	field, err := s.start.Lookup(key)
 	isOwn := slices.ContainsFunc(serverSettings(&s.start), func(f setting.Setting) bool { return f.Name == key })
 	switch {
-	case !ok:
-		return s.start.unknownSettingError(key)
+	case err != nil:
+		return err
 	case !isOwn && !field.AffectsGuarantee:
 		return fmt.Errorf("tune changes only the settings of the servers of target=%s; fix others with --set",
 			s.start.Target)
@@ -155,15 +153,15 @@ func (s *Space) checkServerSetting(key string) error {
 }
 
 // builtInAxes returns the values that rankings try for the target, together with its defaults.
-func (s *Space) builtInAxes() ([]Axis, error) {
-	ranking, err := Load(rankingName, s.start.targets)
+func (s *Space) builtInAxes() ([]experiment.Axis, error) {
+	ranking, err := experiment.Load(rankingName, experiment.NewRegistry())
 	if err != nil {
 		return nil, err
 	}
-	var axes []Axis
+	var axes []experiment.Axis
 	for _, field := range serverSettings(&s.start) {
 		values := field.Candidates
-		if !s.start.isOtherSystem() {
+		if !s.start.Driver().OwnSettings {
 			for _, f := range slices.Concat(ranking.Fixed, ranking.Changes) {
 				if f.Key == field.Name {
 					values = append(values, f.Value)
@@ -171,7 +169,7 @@ func (s *Space) builtInAxes() ([]Axis, error) {
 			}
 		}
 		// Another store's setting without candidates may be a path, or a limit that the workload needs.
-		mayRevert := !s.start.isOtherSystem() && s.Matrix.experiment.IsExplicit(field.Name)
+		mayRevert := !s.start.Driver().OwnSettings && s.source.IsExplicit(field.Name)
 		if field.AffectsGuarantee || len(values) == 0 && !mayRevert {
 			continue
 		}
@@ -187,25 +185,24 @@ func (s *Space) builtInAxes() ([]Axis, error) {
 // defaultValue returns the target's default for a setting. A default that is derived from the other
 // defaults is spelled out.
 func (s *Space) defaultValue(key string) string {
-	defaults := DefaultSettings(s.start.targets)
-	defaults.Target = s.start.Target
-	if field, _ := defaults.lookup(key); field.AllowsAuto && s.start.Get(key) != field.String() {
-		defaults = defaults.effective()
+	defaults := s.start.Defaults()
+	if field, _ := defaults.Lookup(key); field.AllowsAuto && s.start.Get(key) != field.String() {
+		defaults = defaults.Effective()
 	}
 	return defaults.Get(key)
 }
 
 // variedAxis validates the values that the user asked for.
-func (s *Space) variedAxis(requested Axis, keep []string) (Axis, error) {
+func (s *Space) variedAxis(requested experiment.Axis, keep []string) (experiment.Axis, error) {
 	if err := s.checkServerSetting(requested.Key); err != nil {
-		return Axis{}, err
+		return experiment.Axis{}, err
 	}
-	switch field, _ := s.start.lookup(requested.Key); {
+	switch field, _ := s.start.Lookup(requested.Key); {
 	case field.AffectsGuarantee:
-		return Axis{}, fmt.Errorf(`%s affects a guarantee, which tune never trades for speed; compare its values `+
+		return experiment.Axis{}, fmt.Errorf(`%s affects a guarantee, which tune never trades for speed; compare its values `+
 			`with "run --vary", and choose one with --set`, field.Name)
 	case slices.Contains(keep, field.Name):
-		return Axis{}, fmt.Errorf("it conflicts with --keep %s; remove one of them", field.Name)
+		return experiment.Axis{}, fmt.Errorf("it conflicts with --keep %s; remove one of them", field.Name)
 	}
 	axis, err := s.newAxis(requested.Key, requested.Values)
 	if err == nil && len(axis.Values) == 1 {
@@ -215,14 +212,11 @@ func (s *Space) variedAxis(requested Axis, keep []string) (Axis, error) {
 }
 
 // newAxis returns an axis with the starting value and the other distinct values, in canonical form.
-func (s *Space) newAxis(key string, values []string) (Axis, error) {
-	axis := Axis{Key: key, Values: []string{s.start.Get(key)}}
+func (s *Space) newAxis(key string, values []string) (experiment.Axis, error) {
+	axis := experiment.Axis{Key: key, Values: []string{s.start.Get(key)}}
 	for _, value := range values {
-		changed := s.start
-		if err := changed.Set(key, value); err != nil {
-			return axis, err
-		}
-		if err := changed.rejectedValue(); err != nil {
+		changed, err := s.start.With(experiment.Field{Key: key, Value: value})
+		if err != nil {
 			return axis, err
 		}
 		if value = changed.Get(key); !slices.Contains(axis.Values, value) {
@@ -258,7 +252,7 @@ func (s *Space) dropUnusable(n int) {
 	bases := [][]int{make([]int, len(s.Axes)), s.Defaults()}
 	usable := slices.Clone(s.Axes[:n])
 	for i := n; i < len(s.Axes); i++ {
-		axis := Axis{Key: s.Axes[i].Key}
+		axis := experiment.Axis{Key: s.Axes[i].Key}
 		for value, text := range s.Axes[i].Values {
 			if value == 0 || s.isUsable(bases, i, value) {
 				axis.Values = append(axis.Values, text)
@@ -305,11 +299,8 @@ func (s *Space) Valid(config []int) bool { return s.problem(config) == "" }
 // problem says why a configuration is not valid, or returns "".
 func (s *Space) problem(config []int) string {
 	settings := s.settings(config)
-	if reason := settings.infeasibleReason(); reason != "" {
+	if reason := settings.Problem(); reason != "" {
 		return reason
-	}
-	if settings.HasOversizedValues() {
-		return settings.oversizedValuesReason()
 	}
 	for i, value := range config {
 		if value == 0 {
@@ -323,36 +314,34 @@ func (s *Space) problem(config []int) string {
 }
 
 // noEffectReason says why it would make no difference if an axis had its starting value, or returns "".
-func (s *Space) noEffectReason(settings Settings, axis int) string {
-	start := Field{Key: s.Axes[axis].Key, Value: s.Axes[axis].Values[0]}
-	if needed := settings.unmetRequirement(start.Key); needed != "" {
+func (s *Space) noEffectReason(settings experiment.Settings, axis int) string {
+	start := experiment.Field{Key: s.Axes[axis].Key, Value: s.Axes[axis].Values[0]}
+	if needed := settings.UnmetRequirement(start.Key); needed != "" {
 		return "it has no effect without " + needed
 	}
-	if settings.isOtherSystem() {
+	if settings.Driver().OwnSettings {
 		return ""
 	}
-	reverted := settings
-	_ = reverted.Set(start.Key, start.Value) // every setting can parse what it prints
+	reverted, _ := settings.With(start) // every setting can parse what it prints
 	if settings.Node.Effective() == reverted.Node.Effective() {
 		return "it means the same as " + start.Key + "=" + start.Value
 	}
-	return candidate{fields: Fields{start}, settings: settings}.noChunkingReason(candidate{settings: reverted})
+	return experiment.NoChunkingReason(experiment.Fields{start}, &reverted, &settings)
 }
 
 // fields returns the changes of a configuration.
-func (s *Space) fields(config []int) Fields {
-	var fields Fields
+func (s *Space) fields(config []int) experiment.Fields {
+	var fields experiment.Fields
 	for i, value := range config {
 		if value > 0 {
-			fields = append(fields, Field{Key: s.Axes[i].Key, Value: s.Axes[i].Values[value]})
+			fields = append(fields, experiment.Field{Key: s.Axes[i].Key, Value: s.Axes[i].Values[value]})
 		}
 	}
 	return fields
 }
 
 // settings returns the settings of a configuration, before unset values are derived.
-func (s *Space) settings(config []int) Settings {
-	settings := s.start
-	_ = settings.apply(s.fields(config)) // newAxis has validated each value
+func (s *Space) settings(config []int) experiment.Settings {
+	settings, _ := s.start.With(s.fields(config)...) // newAxis has validated each value
 	return settings
 }

@@ -1,7 +1,9 @@
-package experiment
+package space
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -10,20 +12,21 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 )
 
 const poorStart = "batching=none peer-transport=unary chunk-size=4KiB grpc-window=64KiB"
 
-func newTestSpace(t *testing.T, set string, vary ...Axis) (*Space, error) {
+func newTestSpace(t *testing.T, set string, vary ...experiment.Axis) (*Space, error) {
 	t.Helper()
-	e, err := NewTuning(targets)
+	e, err := NewExperiment(experiment.NewRegistry())
 	require.NoError(t, err)
 	for assignment := range strings.FieldsSeq(set) {
 		key, value, _ := strings.Cut(assignment, "=")
 		require.NoError(t, e.Set(key, value))
 	}
-	return NewSpace(e, vary, nil)
+	return New(e, vary, nil)
 }
 
 func TestRaftkvGuarantees(t *testing.T) {
@@ -38,11 +41,11 @@ func TestRaftkvGuarantees(t *testing.T) {
 func TestSpaceHasOnlyServerSettings(t *testing.T) {
 	s, err := newTestSpace(t, "link-delay=1ms conns=2 clients=8 batch-count=1")
 	require.NoError(t, err)
-	assert.Contains(t, s.Axes, Axis{Key: "batch-count", Values: []string{"1", "4096"}})
-	assert.Contains(t, s.Axes, Axis{Key: "grpc-server", Values: []string{"inline", "grpc-go"}})
-	assert.Contains(t, s.Axes, Axis{Key: "peer-fast-path", Values: []string{"auto", "off"}}, "on means the same as auto")
+	assert.Contains(t, s.Axes, experiment.Axis{Key: "batch-count", Values: []string{"1", "4096"}})
+	assert.Contains(t, s.Axes, experiment.Axis{Key: "grpc-server", Values: []string{"inline", "grpc-go"}})
+	assert.Contains(t, s.Axes, experiment.Axis{Key: "peer-fast-path", Values: []string{"auto", "off"}}, "on means the same as auto")
 	for _, key := range []string{"link-delay", "conns", "clients", "tick", "chunk-size"} {
-		assert.False(t, slices.ContainsFunc(s.Axes, func(a Axis) bool { return a.Key == key }), key)
+		assert.False(t, slices.ContainsFunc(s.Axes, func(a experiment.Axis) bool { return a.Key == key }), key)
 	}
 }
 
@@ -67,10 +70,10 @@ func TestWriteCheck(t *testing.T) {
 		require.NoError(t, err)
 		var file bytes.Buffer
 		require.NoError(t, s.WriteCheck(&file, s.Defaults()))
-		e, err := Parse(file.Bytes(), results.CheckFile, targets)
+		e, err := experiment.Parse(file.Bytes(), results.CheckFile, experiment.NewRegistry())
 		require.NoError(t, err, file.String())
 		e.SkipAA = true
-		m, err := Expand(e)
+		m, err := experiment.Expand(e)
 		require.NoError(t, err, file.String())
 
 		require.Len(t, m.Variants, 2, file.String())
@@ -84,20 +87,22 @@ func TestWriteCheck(t *testing.T) {
 func TestCheckKeepsTheChosenDurations(t *testing.T) {
 	s, err := newTestSpace(t, poorStart)
 	require.NoError(t, err)
-	s.Matrix.experiment.Measure = Measure{Warmup: time.Minute, FixedWarmup: true, Duration: time.Hour, FixedDuration: true}
+	s.source.Measure = experiment.Measure{
+		Warmup: time.Minute, FixedWarmup: true, Duration: time.Hour, FixedDuration: true,
+	}
 	var file bytes.Buffer
 	require.NoError(t, s.WriteCheck(&file, s.Defaults()))
-	e, err := Parse(file.Bytes(), results.CheckFile, targets)
+	e, err := experiment.Parse(file.Bytes(), results.CheckFile, experiment.NewRegistry())
 	require.NoError(t, err)
 	assert.Equal(t, time.Minute, e.Measure.Warmup)
 	assert.Equal(t, time.Hour, e.Measure.Duration)
 }
 
 func TestSpaceErrors(t *testing.T) {
-	_, err := newTestSpace(t, "", Axis{Key: "linger", Values: []string{"5ms"}})
+	_, err := newTestSpace(t, "", experiment.Axis{Key: "linger", Values: []string{"5ms"}})
 	require.ErrorContains(t, err, "--vary linger=5ms: it has no effect without batching=linger")
-	_, err = newTestSpace(t, "", Axis{Key: "linger", Values: []string{"5ms"}},
-		Axis{Key: "batching", Values: []string{"linger"}})
+	_, err = newTestSpace(t, "", experiment.Axis{Key: "linger", Values: []string{"5ms"}},
+		experiment.Axis{Key: "batching", Values: []string{"linger"}})
 	require.NoError(t, err)
 
 	_, err = newTestSpace(t, "topology=in-process")
@@ -107,7 +112,17 @@ func TestSpaceErrors(t *testing.T) {
 }
 
 func TestSpaceOfTargetFile(t *testing.T) {
-	path := writeTargetFile(t, storeFile+"  CACHE_BYTES: {type: size, default: 1KiB, try: [1MiB]}\n")
+	path := filepath.Join(t.TempDir(), "store.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(`put: PUT /${key}
+get: GET /${key}
+start:
+  command: server ${port} ${flags}
+settings:
+  --compression: {default: lz4, try: [snappy], values: [lz4, snappy]}
+  --tick: [7]
+  --fsync: {default: true, guarantee: true}
+  CACHE_BYTES: {type: size, default: 1KiB, try: [1MiB]}
+`), 0o600))
 	s, err := newTestSpace(t, "target="+path)
 	require.NoError(t, err)
 	assert.ElementsMatch(t, []string{"fsync", "storage"}, s.Guarantees)
@@ -118,8 +133,10 @@ func TestSpaceOfTargetFile(t *testing.T) {
 
 	var file bytes.Buffer
 	require.NoError(t, s.WriteCheck(&file, []int{1, 1}))
-	e, err := Parse(file.Bytes(), "elsewhere/"+results.CheckFile, targets)
+	e, err := experiment.Parse(file.Bytes(), "elsewhere/"+results.CheckFile, experiment.NewRegistry())
 	require.NoError(t, err, file.String())
-	assert.Equal(t, []string{"cache-bytes=1KiB/compression=lz4", "cache-bytes=1MiB/compression=snappy"},
-		variantNames(t, e))
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	assert.Equal(t, "cache-bytes=1KiB/compression=lz4", m.Variants[0].Name)
+	assert.Equal(t, "cache-bytes=1MiB/compression=snappy", m.Variants[1].Name)
 }

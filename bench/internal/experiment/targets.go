@@ -1,0 +1,113 @@
+package experiment
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/targetfile"
+	"raftlab/kv/setting"
+)
+
+// clusterSettings are the settings of package cluster and package node that apply to every system.
+var clusterSettings = []string{"nodes", "storage", "topology"}
+
+// NewRegistry returns a registry with the built-in targets, to which others can be added.
+func NewRegistry() *driver.Registry {
+	// These settings apply to every target, so that none can declare them.
+	var reserved []string
+	var s Settings
+	for _, field := range slices.Concat(setting.List(&s), setting.List(&s.Load)) {
+		reserved = append(reserved, field.Name)
+	}
+	return driver.NewRegistry(slices.Concat(reserved, clusterSettings), builtin.Drivers()...)
+}
+
+// withTargets fills in the allowed values and the help text of the target setting. It returns other
+// settings unchanged.
+func withTargets(field setting.Setting, targets *driver.Registry) setting.Setting {
+	if field.Name != "target" {
+		return field
+	}
+	var descriptions []string
+	for _, d := range targets.All() {
+		field.Values = append(field.Values, d.Name)
+		descriptions = append(descriptions, d.Name+": "+d.Usage)
+	}
+	for _, name := range targetfile.Names() {
+		if !slices.Contains(field.Values, name) {
+			field.Values = append(field.Values, name)
+		}
+	}
+	field.Usage += ". " + strings.Join(descriptions, "; ") + `. The value can also be the path of a target file. ` +
+		`Use "show NAME --fields" to list the settings of another store`
+	return field
+}
+
+// ownSettings holds the values of the settings that targets declare themselves. Its copies share
+// their memory, so its methods replace what they change.
+type ownSettings struct {
+	// byTarget has a pointer to a struct of the type of Driver.Settings for each target that has one.
+	byTarget map[string]any
+	// rejections records the values that only some of the targets with a setting have accepted.
+	rejections []rejection
+}
+
+// rejection is the error with which one of several targets has rejected a value of a setting.
+type rejection struct {
+	key   string
+	owner string // the target that declares the setting, or "" for the fields of Settings
+	err   error
+}
+
+func defaultOwnSettings(targets *driver.Registry) ownSettings {
+	own := ownSettings{byTarget: map[string]any{}}
+	for _, d := range targets.All() {
+		if d.Settings != nil {
+			own.byTarget[d.Name] = d.Settings
+		}
+	}
+	return own
+}
+
+// targetsWith returns the sorted names of the targets that declare a setting.
+func (o *ownSettings) targetsWith(key string) []string {
+	var names []string
+	for name, config := range o.byTarget {
+		if _, ok := setting.Lookup(config, key); ok {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// unshare returns a target's struct after replacing it with a private copy, so that modifying it
+// does not affect other variants.
+func (o *ownSettings) unshare(target string) any {
+	shared := reflect.ValueOf(o.byTarget[target]).Elem()
+	private := reflect.New(shared.Type())
+	private.Elem().Set(shared)
+
+	o.byTarget = maps.Clone(o.byTarget)
+	o.byTarget[target] = private.Interface()
+	return o.byTarget[target]
+}
+
+// setRejections replaces the rejections of one setting.
+func (o *ownSettings) setRejections(key string, rejections []rejection) {
+	hasKey := func(r rejection) bool { return r.key == key }
+	o.rejections = append(slices.DeleteFunc(slices.Clone(o.rejections), hasKey), rejections...)
+}
+
+// agreeOn reports whether all targets with a setting have accepted its value, and print it as text.
+func (o *ownSettings) agreeOn(key, text string) bool {
+	differs := func(target string) bool {
+		field, _ := setting.Lookup(o.byTarget[target], key)
+		return field.String() != text
+	}
+	return len(o.rejections) == 0 && !slices.ContainsFunc(o.targetsWith(key), differs)
+}
