@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 // A report says how throughput changed since the last run of another build on the same machine. If
@@ -55,10 +56,10 @@ func TestChangeSinceLastRun(t *testing.T) {
 			earlier := topologyReport().Run
 			earlier.Started = earlier.Started.Add(-24 * time.Hour)
 			tt.changeEarlier(earlier)
-			saveRun(t, filepath.Join(root, "first"), earlier)
+			runtest.Save(t, filepath.Join(root, "first"), earlier)
 			later := topologyReport().Run
 			later.Environment.ServerInfo = "0123456789ab go1.26.8"
-			saveRun(t, filepath.Join(root, "second"), later)
+			runtest.Save(t, filepath.Join(root, "second"), later)
 
 			r, err := Load(filepath.Join(root, "second"), experiment.NewRegistry())
 			require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
 )
 
@@ -105,30 +106,30 @@ func TestBestNeedsSignificantLead(t *testing.T) {
 // A search over six variants shows each rate, the latency measured at it, and a chart with the
 // limit.
 func TestSearchOfSixVariants(t *testing.T) {
-	b := newRunBuilder(5, results.ExperimentInfo{
+	b := runtest.NewBuilder(5, results.ExperimentInfo{
 		Name: "search", Question: "Which rate?", Axes: []string{"clients"}, Metric: results.MetricP99, Repetitions: 3, DurationS: 1,
 	})
-	b.run.SLO = &results.SLO{Metric: results.MetricP99, LimitNs: 10e6}
+	b.Run.SLO = &results.SLO{Metric: results.MetricP99, LimitNs: 10e6}
 	for i := range 6 {
-		v := b.addMeasured(1000, 1e6, fmt.Sprintf("clients=%d", i+1))
-		b.run.SLO.Rates = append(b.run.SLO.Rates, results.SearchResult{
+		v := b.AddMeasured(1000, 1e6, fmt.Sprintf("clients=%d", i+1))
+		b.Run.SLO.Rates = append(b.Run.SLO.Rates, results.SearchResult{
 			Variant:           v.ID,
 			Outcome:           results.SearchFound,
 			Rate:              stats.Estimate{Center: 2500, Lo: 2400, Hi: 2600, N: 3},
 			ClosedLoopOpsPerS: 4e3,
 		})
 	}
-	b.addTrials()
-	b.run.Trials = b.run.Trials[:18] // three per variant
-	for i := range b.run.Trials {
-		trial := &b.run.Trials[i]
+	b.AddTrials()
+	b.Run.Trials = b.Run.Trials[:18] // three per variant
+	for i := range b.Run.Trials {
+		trial := &b.Run.Trials[i]
 		trial.Kind = results.TrialSearch
 		trial.Rate = 1e3 * float64(trial.Repetition)
 		trial.Met = new(trial.Repetition < 3)
 		trial.Response[results.AllOperations] = results.Latency{Count: 1000, P99Ns: int64(trial.Repetition) * 4e6}
 	}
 
-	r := newReport(b.run)
+	r := newReport(b.Run)
 	c := r.Findings.Chart
 	require.NotNil(t, c)
 	assert.Len(t, chart.Points(c.Series[:6]), 18)

@@ -13,31 +13,8 @@ import (
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
-
-// curveReport compares chunk sizes, which are not in order, and the given other variants.
-func curveReport(others ...string) *Report {
-	b := newRunBuilder(3, results.ExperimentInfo{
-		Name:        "curve",
-		Axes:        []string{"chunking", "chunk-size"},
-		Metric:      "ops/s",
-		Margin:      0.05,
-		Repetitions: 8,
-		DurationS:   2,
-	})
-	b.addMeasured(60, 30e6, "chunk-size=1MiB").Baseline = true
-	b.addMeasured(15, 120e6, "chunk-size=4KiB").BaselineID = "v01"
-	b.addMeasured(60, 30e6, "chunk-size=256KiB").BaselineID = "v01"
-	b.addMeasured(45, 40e6, "chunk-size=16KiB").BaselineID = "v01"
-	for _, setting := range others {
-		b.addMeasured(30, 60e6, setting).BaselineID = "v01"
-	}
-	for _, v := range b.run.Variants {
-		v.Config["value-size"] = "4MiB"
-	}
-	b.addTrials()
-	return newReport(b.run)
-}
 
 const plateauOfCurveReport = `chunk-size=256KiB to 1MiB are within \d% of the best throughput \(2\d\d MB/s\)\.`
 
@@ -75,12 +52,12 @@ func TestCurveBesideOtherVariants(t *testing.T) {
 // A curve over the load takes the place of the table only if the run compares nothing else.
 func TestCurveOverTheLoad(t *testing.T) {
 	loadReport := func(settings ...string) string {
-		b := newRunBuilder(4, results.ExperimentInfo{Axes: []string{"op", "clients"}, Repetitions: 4, DurationS: 1})
+		b := runtest.NewBuilder(4, results.ExperimentInfo{Axes: []string{"op", "clients"}, Repetitions: 4, DurationS: 1})
 		for _, s := range settings {
-			b.addMeasured(1000, 1e6, strings.Fields(s)...)
+			b.AddMeasured(1000, 1e6, strings.Fields(s)...)
 		}
-		b.addTrials()
-		return unwrap(renderText(t, newReport(b.run)))
+		b.AddTrials()
+		return unwrap(renderText(t, newReport(b.Run)))
 	}
 	sweep := []string{"op=put clients=1", "op=put clients=4", "op=put clients=16"}
 	assert.Contains(t, loadReport(sweep...), "By clients with op=put clients ops/s 95% CI p99 leader CPU memory 1 ")

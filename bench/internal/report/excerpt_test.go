@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 func excerptTable(t *testing.T, r *Report, metrics ...string) string {
@@ -88,17 +89,17 @@ func TestExcerptTables(t *testing.T) {
 }
 
 func TestExcerptNamesEachPartOfTheStack(t *testing.T) {
-	b := newRunBuilder(1, results.ExperimentInfo{
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
 		Axes:        []string{"calls", "grpc-server", "peer-fast-path"},
 		Repetitions: 4,
 		DurationS:   1,
 	})
-	b.addMeasured(1e4, 1e6, "calls=unary", "grpc-server=grpc-go", "peer-fast-path=off").Baseline = true
-	b.addMeasured(3e4, 1e6, "calls=unary-raw", "grpc-server=inline", "peer-fast-path=on").BaselineID = "v01"
-	b.addTrials()
+	b.AddMeasured(1e4, 1e6, "calls=unary", "grpc-server=grpc-go", "peer-fast-path=off").Baseline = true
+	b.AddMeasured(3e4, 1e6, "calls=unary-raw", "grpc-server=inline", "peer-fast-path=on").BaselineID = "v01"
+	b.AddTrials()
 	assert.Regexp(t, `^\| client \| server \| between nodes \| .*\n.*\n`+
 		`\| grpc-go \| grpc-go \| grpc-go \| .* baseline \|\n`+
-		`\| raw HTTP/2 \| inline \| fast path \| `, excerptTable(t, newReport(b.run), "ops/s"))
+		`\| raw HTTP/2 \| inline \| fast path \| `, excerptTable(t, newReport(b.Run), "ops/s"))
 }
 
 func TestExcerptShowsEachWarningOnce(t *testing.T) {

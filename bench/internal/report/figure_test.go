@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 // parsedFigure is a figure as a browser reads it.
@@ -36,7 +37,7 @@ func parseFigure(t *testing.T, draw func(w io.Writer, title, subtitle string) er
 
 // linksReport has a curve for each of two transports on each of two links. Larger chunks are faster.
 func linksReport() *Report {
-	b := newRunBuilder(1, results.ExperimentInfo{
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
 		Axes:        []string{"peer-transport", "link-delay", "chunk-size"},
 		GroupBy:     []string{"peer-transport", "link-delay"},
 		Metric:      "ops/s",
@@ -45,15 +46,15 @@ func linksReport() *Report {
 	})
 	for _, transport := range []string{"peer-transport=stream", "peer-transport=unary"} {
 		for _, link := range []string{"link-delay=0s", "link-delay=1ms"} {
-			baseline := b.addMeasured(400, 1e6, transport, link, "chunk-size=1MiB")
+			baseline := b.AddMeasured(400, 1e6, transport, link, "chunk-size=1MiB")
 			baseline.Baseline = true
 			id := baseline.ID
-			b.addMeasured(100, 1e6, transport, link, "chunk-size=4KiB").BaselineID = id
-			b.addMeasured(200, 1e6, transport, link, "chunk-size=64KiB").BaselineID = id
+			b.AddMeasured(100, 1e6, transport, link, "chunk-size=4KiB").BaselineID = id
+			b.AddMeasured(200, 1e6, transport, link, "chunk-size=64KiB").BaselineID = id
 		}
 	}
-	b.addTrials()
-	return newReport(b.run)
+	b.AddTrials()
+	return newReport(b.Run)
 }
 
 func TestWriteCurvesSVG(t *testing.T) {

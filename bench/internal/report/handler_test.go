@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 // serve requests a path from a handler for root.
@@ -116,7 +117,7 @@ func TestHandler(t *testing.T) {
 func TestIndexSearch(t *testing.T) {
 	root := t.TempDir()
 	for _, r := range []*Report{throughputReport(), chunkSizeReport()} {
-		saveRun(t, filepath.Join(root, r.Run.Experiment.Name), r.Run)
+		runtest.Save(t, filepath.Join(root, r.Run.Experiment.Name), r.Run)
 	}
 	heading := regexp.MustCompile(`<h2><a href="[^"]*">([^<]*)</a>\s+<small class="soft">raftkv, value-size=`)
 	for query, want := range map[string][]string{
@@ -136,7 +137,7 @@ func TestIndexSearch(t *testing.T) {
 
 func TestIndexShowsFailures(t *testing.T) {
 	root := t.TempDir()
-	saveRun(t, filepath.Join(root, "run"), chunkSizeReport().Run)
+	runtest.Save(t, filepath.Join(root, "run"), chunkSizeReport().Run)
 	page := serve(t, root, "/?find=RESOURCE_EXHAUSTED").Body.String()
 	assert.Contains(t, page, "chunking=none failed: no operation was acknowledged")
 }

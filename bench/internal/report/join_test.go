@@ -6,25 +6,26 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 // The rates of a join are in every format, whether or not the catch-up time is the primary metric.
 func TestJoinRatesAreShown(t *testing.T) {
 	for _, metric := range []string{results.MetricP99, results.MetricCatchUp} {
-		b := newRunBuilder(1, results.ExperimentInfo{Name: "join", Metric: metric, Repetitions: 4, DurationS: 5})
-		b.addMeasured(200, 1e6, "events=join at 1s")
-		b.addTrials()
-		for i := range b.run.Trials {
-			b.run.Trials[i].CatchUpS = 2
-			b.run.Trials[i].Join = &results.Join{Keys: 1_500_000, ValueBytes: 384e6, Seconds: 2}
+		b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "join", Metric: metric, Repetitions: 4, DurationS: 5})
+		b.AddMeasured(200, 1e6, "events=join at 1s")
+		b.AddTrials()
+		for i := range b.Run.Trials {
+			b.Run.Trials[i].CatchUpS = 2
+			b.Run.Trials[i].Join = &results.Join{Keys: 1_500_000, ValueBytes: 384e6, Seconds: 2}
 		}
-		r := &Report{Run: b.run}
+		r := &Report{Run: b.Run}
 		Analyze(r)
 		assert.Regexp(t, `join MB/s join keys/s .* 192 750k `, unwrap(renderText(t, r)), metric)
 		assert.Regexp(t, `(?s)join MB/s.*join keys/s.*192.*750k`, renderHTML(t, r), metric)
 		assert.Contains(t, unwrap(renderJSON(t, r)), `"join-keys/s": { "center": 750000,`, metric)
 
-		b.run.Trials[0].CensoredMetrics = []string{results.MetricCatchUp, results.MetricJoinBytes, results.MetricJoinKeys}
+		b.Run.Trials[0].CensoredMetrics = []string{results.MetricCatchUp, results.MetricJoinBytes, results.MetricJoinKeys}
 		Analyze(r)
 		for format, text := range renderBoth(t, r) {
 			for _, want := range []string{"at least 2 s", "at most 192", "at most 750k"} {

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
 )
 
@@ -31,22 +32,22 @@ func uniformHistogram(n int, longest time.Duration, failed uint64) *results.Hist
 // uniformReport has one variant for each of the given latencies, of which the first is the baseline.
 // Each of its four trials has 2,500 latencies that are spread evenly up to that one.
 func uniformReport(longest ...time.Duration) *Report {
-	b := newRunBuilder(1, results.ExperimentInfo{Name: "uniform", Axes: []string{"codec"}, Repetitions: 4, DurationS: 1})
+	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "uniform", Axes: []string{"codec"}, Repetitions: 4, DurationS: 1})
 	for i, latency := range longest {
-		v := b.addMeasured(1e9/latency.Seconds()/1e8, float64(latency)/2, fmt.Sprint("codec=c", i))
+		v := b.AddMeasured(1e9/latency.Seconds()/1e8, float64(latency)/2, fmt.Sprint("codec=c", i))
 		v.Baseline = i == 0
 		if i > 0 {
 			v.BaselineID = "v01"
 		}
 	}
-	b.addTrials()
-	for i, v := range b.run.Variants {
+	b.AddTrials()
+	for i, v := range b.Run.Variants {
 		h := uniformHistogram(2500, longest[i], 0)
-		for _, t := range b.run.TrialsOf(v.ID, results.TrialMeasured) {
+		for _, t := range b.Run.TrialsOf(v.ID, results.TrialMeasured) {
 			t.Histograms[results.AllOperations] = h
 		}
 	}
-	return newReport(b.run)
+	return newReport(b.Run)
 }
 
 func legendTexts(legend []chart.Key) []string {
@@ -162,12 +163,12 @@ func TestHistogramsOfDamagedLogs(t *testing.T) {
 }
 
 func TestSaturationChart(t *testing.T) {
-	b := newRunBuilder(1, results.ExperimentInfo{Name: "load", Axes: []string{"clients"}, Repetitions: 4, DurationS: 1})
-	b.addMeasured(41e3, 3e6, "clients=256")
-	b.addMeasured(4e3, 2e5, "clients=1")
-	b.addMeasured(40e3, 1e6, "clients=16")
-	b.addTrials()
-	r := newReport(b.run)
+	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "load", Axes: []string{"clients"}, Repetitions: 4, DurationS: 1})
+	b.AddMeasured(41e3, 3e6, "clients=256")
+	b.AddMeasured(4e3, 2e5, "clients=1")
+	b.AddMeasured(40e3, 1e6, "clients=16")
+	b.AddTrials()
+	r := newReport(b.Run)
 	r.Variant("v01").Metrics[results.MetricThroughput] = stats.Estimate{Center: 41e3, Lo: 30e3, Hi: 75e3, N: 4}
 
 	c := r.saturationChart()

@@ -5,7 +5,6 @@ import (
 	"html"
 	"math"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -19,8 +18,10 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
 )
 
@@ -33,7 +34,7 @@ func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]s
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 
-	b := newRunBuilder(3, results.ExperimentInfo{
+	b := runtest.NewBuilder(3, results.ExperimentInfo{
 		Name:        e.Name,
 		Question:    e.Question,
 		Axes:        m.Axes,
@@ -45,16 +46,16 @@ func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]s
 		DurationS:   1,
 	})
 	for _, v := range m.Variants {
-		b.run.Variants = append(b.run.Variants, v.Variant)
-		b.opsPerS[v.ID] = opsPerS(v.Config)
-		b.p50Ns[v.ID] = 0.9e9 * float64(v.Settings.Load.Clients) / b.opsPerS[v.ID]
+		b.Run.Variants = append(b.Run.Variants, v.Variant)
+		b.OpsPerS[v.ID] = opsPerS(v.Config)
+		b.P50Ns[v.ID] = 0.9e9 * float64(v.Settings.Load.Clients) / b.OpsPerS[v.ID]
 	}
-	b.addTrials()
-	for i := range b.run.Trials {
-		trial := &b.run.Trials[i]
+	b.AddTrials()
+	for i := range b.Run.Trials {
+		trial := &b.Run.Trials[i]
 		trial.AckedKeys = 1000
 		trial.VerifiedKeys = 1000
-		median := time.Duration(b.p50Ns[trial.Variant])
+		median := time.Duration(b.P50Ns[trial.Variant])
 		if trial.Kind == results.TrialProfile && trial.Variant == "v01" {
 			trial.Profiles = []string{"pprof/v01-baseline/leader/cpu.pb.gz"}
 			trial.LeaderProfile = &results.CPUProfile{
@@ -68,7 +69,7 @@ func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]s
 		}
 		trial.Histograms = map[string]*results.Histogram{results.AllOperations: logNormalHistogram(median, 0.5)}
 	}
-	return b.run
+	return b.Run
 }
 
 // logNormalHistogram returns 2,000 evenly spaced quantiles of a log-normal distribution.
@@ -115,7 +116,7 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
 	require.NoError(t, results.CreateOverviewDir(dir))
 	for _, part := range parts {
-		saveRun(t, filepath.Join(dir, part), runs[part])
+		runtest.Save(t, filepath.Join(dir, part), runs[part])
 	}
 	o, err := LoadOverview(dir, loadReport)
 	require.NoError(t, err)
@@ -134,7 +135,7 @@ func assertFitsOnScreen(t *testing.T, text string) {
 }
 
 func TestOverviewText(t *testing.T) {
-	golden, err := filepath.Abs(filepath.Join("testdata", "overview.txt"))
+	path, err := filepath.Abs(filepath.Join("testdata", "overview.txt"))
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())
 	o := saveOverview(t, "profiles", allParts...)
@@ -143,12 +144,7 @@ func TestOverviewText(t *testing.T) {
 	require.NoError(t, results.LinkLatest(o.Dir))
 	text := render(t, o.WriteText)
 	assertFitsOnScreen(t, text)
-	if *rewrite {
-		require.NoError(t, os.WriteFile(golden, []byte(text), 0o600))
-	}
-	want, err := os.ReadFile(golden)
-	require.NoError(t, err)
-	assert.Equal(t, string(want), text, "if the change is intended, run with -rewrite")
+	golden.Check(t, path, text)
 }
 
 // The page leads with the key results, and has each kind of chart and the profiles.

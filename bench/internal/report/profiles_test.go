@@ -7,15 +7,16 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 // profiledReport returns a report whose leaders take 10 µs and 40 µs per operation. The difference is
 // in system calls, although the slower variant has fewer samples in every layer.
 func profiledReport(change func(baseline, variant *results.Trial)) *Report {
-	b := newRunBuilder(1, results.ExperimentInfo{Name: "x", Axes: []string{"batching"}, Repetitions: 4, DurationS: 1})
-	b.addMeasured(100e3, 1e6, "batching=greedy").Baseline = true
-	b.addMeasured(10e3, 1e6, "batching=none").BaselineID = "v01"
-	b.addTrials()
+	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "x", Axes: []string{"batching"}, Repetitions: 4, DurationS: 1})
+	b.AddMeasured(100e3, 1e6, "batching=greedy").Baseline = true
+	b.AddMeasured(10e3, 1e6, "batching=none").BaselineID = "v01"
+	b.AddTrials()
 
 	setProfile := func(t *results.Trial, dir string, opsPerS float64, syscalls, raft int64) {
 		t.OpsPerS = opsPerS
@@ -34,13 +35,13 @@ func profiledReport(change func(baseline, variant *results.Trial)) *Report {
 			},
 		}
 	}
-	trials := b.run.TrialsOf("", results.TrialProfile)
+	trials := b.Run.TrialsOf("", results.TrialProfile)
 	setProfile(trials[0], "pprof/v01-batching=greedy", 100e3, 600, 400)
 	setProfile(trials[1], "pprof/v02-batching=none", 10e3, 359, 41)
 	if change != nil {
 		change(trials[0], trials[1])
 	}
-	r := newReport(b.run)
+	r := newReport(b.Run)
 	r.Dir = "my run"
 	return r
 }

@@ -2,7 +2,6 @@ package report
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"html"
 	"io"
@@ -16,18 +15,17 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
-
-var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 var (
 	hiddenElement = regexp.MustCompile(`(?s)<(style|svg|details|head)\b.*?</(style|svg|details|head)>`)
@@ -80,15 +78,7 @@ func TestGolden(t *testing.T) {
 
 			encoded, _, _ = strings.Cut(encoded, ` "variants": [`) // the text already shows their metrics
 			got := text + "\n--- page\n" + page + "\n--- JSON\n" + encoded
-			path := filepath.Join("testdata", name+".txt")
-			if *rewrite {
-				require.NoError(t, os.WriteFile(path, []byte(got), 0o600))
-			}
-			want, err := os.ReadFile(path)
-			require.NoError(t, err)
-			if diff := cmp.Diff(string(want), got); diff != "" {
-				t.Errorf("the output differs from %s; if that is intended, run with -rewrite (-want +got):\n%s", path, diff)
-			}
+			golden.Check(t, filepath.Join("testdata", name+".txt"), got)
 		})
 	}
 }
@@ -115,7 +105,7 @@ func TestIncompleteRun(t *testing.T) {
 	run.Trials = run.Trials[:30]
 	run.TrialsCompleted = 30
 	dir := filepath.Join(t.TempDir(), "run #1") // needs quoting in a shell
-	saveRun(t, dir, run)
+	runtest.Save(t, dir, run)
 	r, err := Load(dir, experiment.NewRegistry())
 	require.NoError(t, err)
 
@@ -176,7 +166,7 @@ func TestRanking(t *testing.T) {
 // A baseline may turn a default off. Turning it on again is no advice.
 func TestRankingDoesNotAdviseDefaults(t *testing.T) {
 	rank := func(changes ...string) string {
-		b := newRunBuilder(1, results.ExperimentInfo{
+		b := runtest.NewBuilder(1, results.ExperimentInfo{
 			Axes:        []string{"grpc-server", "peer-fast-path", "stream-workers"},
 			OneAtATime:  true,
 			Metric:      "ops/s",
@@ -184,15 +174,15 @@ func TestRankingDoesNotAdviseDefaults(t *testing.T) {
 			Repetitions: 8,
 			DurationS:   1,
 		})
-		b.addMeasured(1000, 1e6).Baseline = true
+		b.AddMeasured(1000, 1e6).Baseline = true
 		for i, change := range changes {
-			b.addMeasured(1900-400*float64(i), 1e6, change).BaselineID = "v01"
+			b.AddMeasured(1900-400*float64(i), 1e6, change).BaselineID = "v01"
 		}
 		if len(changes) > 1 {
-			b.addVariant(results.RoleCombined, 3000, 1e6, changes...).BaselineID = "v01"
+			b.AddVariant(results.RoleCombined, 3000, 1e6, changes...).BaselineID = "v01"
 		}
-		b.addTrials()
-		return newReport(b.run).Conclusions()[0].Text
+		b.AddTrials()
+		return newReport(b.Run).Conclusions()[0].Text
 	}
 	assert.Contains(t, rank("grpc-server=inline"), "Keep the default grpc-server=inline: +")
 	assert.Contains(t, rank("stream-workers=3"), "Try stream-workers=3: +")
@@ -203,7 +193,7 @@ func TestRankingDoesNotAdviseDefaults(t *testing.T) {
 }
 
 func TestRankingNamesGuarantees(t *testing.T) {
-	b := newRunBuilder(1, results.ExperimentInfo{
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
 		Axes:          []string{"appendfsync", "io-threads", "timeout"},
 		GuaranteeAxes: []string{"appendfsync", "timeout"},
 		OneAtATime:    true,
@@ -212,13 +202,13 @@ func TestRankingNamesGuarantees(t *testing.T) {
 		Repetitions:   8,
 		DurationS:     1,
 	})
-	b.addMeasured(1000, 1e6).Baseline = true
-	b.addMeasured(3000, 1e6, "appendfsync=no").BaselineID = "v01"
-	b.addMeasured(2000, 1e6, "io-threads=2").BaselineID = "v01"
-	b.addMeasured(500, 1e6, "timeout=1s").BaselineID = "v01"
-	b.addTrials()
+	b.AddMeasured(1000, 1e6).Baseline = true
+	b.AddMeasured(3000, 1e6, "appendfsync=no").BaselineID = "v01"
+	b.AddMeasured(2000, 1e6, "io-threads=2").BaselineID = "v01"
+	b.AddMeasured(500, 1e6, "timeout=1s").BaselineID = "v01"
+	b.AddTrials()
 	assert.Regexp(t, `^Try appendfsync=no: .* Changing appendfsync affects a guarantee`,
-		newReport(b.run).Conclusions()[0].Text)
+		newReport(b.Run).Conclusions()[0].Text)
 }
 
 // A search that concludes that the SLO is missed does not hide the trials that met it.

@@ -7,11 +7,12 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
 // twoTargetsReport compares two targets under one load for each ratio of the second to the first.
 func twoTargetsReport(first, second string, repetitions int, ratios ...float64) *Report {
-	b := newRunBuilder(1, results.ExperimentInfo{
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
 		Name:        "two",
 		Axes:        []string{"target", "clients", "value-size", "keys"},
 		Metric:      "ops/s",
@@ -21,13 +22,13 @@ func twoTargetsReport(first, second string, repetitions int, ratios ...float64) 
 	})
 	loads := []string{"clients=64 value-size=256", "clients=4 value-size=1000KiB keys=16"}
 	for i, ratio := range ratios {
-		baseline := b.addMeasured(1000, 1e6, strings.Fields("target="+first+" "+loads[i])...)
+		baseline := b.AddMeasured(1000, 1e6, strings.Fields("target="+first+" "+loads[i])...)
 		baseline.Baseline = true
 		id := baseline.ID
-		b.addMeasured(1000*ratio, 1e6, strings.Fields("target="+second+" "+loads[i])...).BaselineID = id
+		b.AddMeasured(1000*ratio, 1e6, strings.Fields("target="+second+" "+loads[i])...).BaselineID = id
 	}
-	b.addTrials()
-	return newReport(b.run)
+	b.AddTrials()
+	return newReport(b.Run)
 }
 
 func TestStoresTableNamesItsLoads(t *testing.T) {
