@@ -14,6 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"raftlab/bench/internal/placeholder"
 )
 
 // usualFields lists, for each argument, its placeholder and the fields that receive it if a call has
@@ -33,7 +35,7 @@ var usualFields = map[source]struct {
 var rangeStartFields = []protoreflect.Name{"start", "start_key"}
 
 // stringOrPlaceholder matches a JSON string, or a placeholder outside of one.
-var stringOrPlaceholder = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|` + placeholderPattern.String())
+var stringOrPlaceholder = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|` + placeholder.Pattern)
 
 // request returns the template of a gRPC request that is given as JSON, which may be empty.
 func (c *compiler) request(message protoreflect.MessageDescriptor, body string) (template, error) {

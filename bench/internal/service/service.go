@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"raftlab/bench/internal/placeholder"
 	"raftlab/bench/target"
 )
 
@@ -62,14 +63,8 @@ func New(d *Description, o Options) (*Service, error) {
 
 // Uses reports whether the client side contains the placeholder with the given name.
 func (s *Service) Uses(name string) bool {
-	for _, text := range texts(reflect.ValueOf(s.description).Elem()) {
-		for _, match := range placeholderPattern.FindAllStringSubmatch(text.Value, -1) {
-			if match[1] == name {
-				return true
-			}
-		}
-	}
-	return false
+	hasName := func(text Text) bool { return slices.Contains(placeholder.Names(text.Value), name) }
+	return slices.ContainsFunc(texts(reflect.ValueOf(s.description).Elem()), hasName)
 }
 
 // texts returns all values of type Text within v.

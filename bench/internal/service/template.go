@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"raftlab/bench/internal/placeholder"
 )
 
 // arguments are what differs between the operations that use the same call.
@@ -145,15 +147,20 @@ type piece struct {
 // parseTemplate splits text, in which all other placeholders have been replaced, at its holes.
 func parseTemplate(text string) template {
 	var t template
-	start := 0
-	for _, match := range placeholderPattern.FindAllStringSubmatchIndex(text, -1) {
-		if h, ok := holes[text[match[2]:match[3]]]; ok {
-			t = append(t, piece{text: text[start:match[0]], hole: h})
-			start = match[1]
+	var constant string
+	for text != "" {
+		before, p, after, _ := placeholder.Cut(text)
+		constant += before
+		if h, isHole := holes[p.Name]; isHole {
+			t = append(t, piece{text: constant, hole: h})
+			constant = ""
+		} else {
+			constant += p.Text
 		}
+		text = after
 	}
-	if start < len(text) || t == nil {
-		t = append(t, piece{text: text[start:]})
+	if constant != "" || t == nil {
+		t = append(t, piece{text: constant})
 	}
 	return t
 }

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"raftlab/bench/internal/placeholder"
 )
 
 // validator checks a description and compiles its regular expressions. It keeps the first error.
@@ -231,16 +233,15 @@ func (v *validator) quotingHint() string {
 // holes in text.
 func (v *validator) placeholders(name string, text Text, sources []source, local ...string) map[source]bool {
 	used := map[source]bool{}
-	for _, match := range placeholderPattern.FindAllStringSubmatch(text.Value, -1) {
-		placeholder := match[1]
-		h, isHole := holes[placeholder]
-		isDeclared := v.options.Declared != nil && v.options.Declared(placeholder)
+	for _, found := range placeholder.Names(text.Value) {
+		h, isHole := holes[found]
+		isDeclared := v.options.Declared != nil && v.options.Declared(found)
 		switch {
 		case isHole && slices.Contains(sources, h.source):
 			used[h.source] = true
-		case !isHole && (isDeclared || isVariable(placeholder) || slices.Contains(local, placeholder)):
+		case !isHole && (isDeclared || placeholder.IsVariable(found) || slices.Contains(local, found)):
 		default:
-			v.fail(text, "%s has the unknown placeholder ${%s}; it can use %s", name, placeholder,
+			v.fail(text, "%s has the unknown placeholder ${%s}; it can use %s", name, found,
 				describePlaceholders(sources, local))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/placeholder"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/kv/setting"
@@ -41,9 +42,9 @@ func (f *File) chosenBin(settings any) string {
 // variable that the key start refers to is not set. settings has the type of System.Settings.
 func (f *File) CheckStart(settings any) error {
 	for _, text := range f.doc.Start.texts() {
-		for _, name := range placeholdersIn(text) {
-			if _, isSet := os.LookupEnv(name); !isSet && variablePattern.MatchString(name) {
-				return f.usageError(f.locate(text, "${"+name+"}").Errorf("the environment variable %s is not set; "+
+		for _, name := range placeholder.NamesForShell(text.Value) {
+			if _, isSet := os.LookupEnv(name); !isSet && placeholder.IsVariable(name) {
+				return f.usageError(f.locate(text, placeholder.Of(name)).Errorf("the environment variable %s is not set; "+
 					"set it, or write $%[1]s for a variable of the shell", name))
 			}
 		}

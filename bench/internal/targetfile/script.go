@@ -9,6 +9,7 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
+	"raftlab/bench/internal/placeholder"
 	"raftlab/internal/cli"
 )
 
@@ -43,13 +44,13 @@ type script struct {
 }
 
 type scriptValue struct {
-	placeholder string
-	text        string
+	name string // of the placeholder
+	text string
 }
 
 // refer adds a value, and returns the text that stands for it in s.text.
-func (s *script) refer(placeholder, value string) string {
-	s.values = append(s.values, scriptValue{placeholder: placeholder, text: value})
+func (s *script) refer(name, value string) string {
+	s.values = append(s.values, scriptValue{name: name, text: value})
 	return fmt.Sprintf("${%s%d}", variablePrefix, len(s.values)-1)
 }
 
@@ -79,11 +80,11 @@ func (s *script) render() (string, error) {
 	var replacements []string
 	for i, value := range s.values {
 		variable := variablePrefix + strconv.Itoa(i)
-		quoted, err := value.quoteReference("${"+variable+"}", quotings[i])
+		quoted, err := value.quoteReference(placeholder.Of(variable), quotings[i])
 		if err != nil {
 			return "", err
 		}
-		replacements = append(replacements, "${"+variable+"}", quoted)
+		replacements = append(replacements, placeholder.Of(variable), quoted)
 		assignments.WriteString(variable + "=" + cli.ShellQuote(value.text) + "; ")
 	}
 
@@ -106,7 +107,7 @@ func (s *script) findQuotings(root syntax.Node, outer quoting, quotings []quotin
 		switch node := node.(type) {
 		case *syntax.ParamExp:
 			if node.Param != nil {
-				set("${"+node.Param.Value+"}", outer)
+				set(placeholder.Of(node.Param.Value), outer)
 			}
 		case *syntax.SglQuoted:
 			set(node.Value, quotingSingle)
@@ -144,13 +145,13 @@ func (v scriptValue) quoteReference(reference string, q quoting) (string, error)
 		return reference, nil
 	case quotingArithmetic: // the shell would evaluate anything else as an expression
 		if _, err := strconv.ParseInt(v.text, 10, 64); err != nil {
-			return "", fmt.Errorf("${%s} is part of an arithmetic expression, so its value must be an integer", v.placeholder)
+			return "", fmt.Errorf("${%s} is part of an arithmetic expression, so its value must be an integer", v.name)
 		}
 		return reference, nil
 	default:
 		if cli.ShellQuote(v.text) != v.text {
 			return "", fmt.Errorf("the value of ${%s} needs quotes, so it cannot follow a backslash or be in a "+
-				"here-document with a quoted delimiter: remove the backslash or the delimiter's quotes", v.placeholder)
+				"here-document with a quoted delimiter: remove the backslash or the delimiter's quotes", v.name)
 		}
 		return v.text, nil
 	}
@@ -168,6 +169,6 @@ func (s *script) finalServerCommand(file *syntax.File) (offset uint, ok bool) {
 	}
 	start := call.Args[0].Pos().Offset()
 	program := s.text[start:call.Args[0].End().Offset()]
-	isBin := func(i int) bool { return s.values[i].placeholder == "bin" }
+	isBin := func(i int) bool { return s.values[i].name == "bin" }
 	return start, slices.ContainsFunc(s.references(program), isBin)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/placeholder"
 	"raftlab/bench/internal/service"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
@@ -38,11 +39,11 @@ exec 4<&-; trap - HUP
 // standard error, the end of which explains a failure.
 func (n *node) script(text service.Text) (string, error) {
 	s := script{isServer: text == n.config.Command}
-	s.text = replacePlaceholders(text.Value, func(name string) string {
+	s.text = placeholder.ReplaceForShell(text.Value, func(name string) string {
 		if name == "peers" { // one word, whatever its entries contain
 			return s.refer(name, n.lookup(name))
 		}
-		return n.substitute("${"+name+"}", s.refer)
+		return n.substitute(placeholder.Of(name), s.refer)
 	})
 	body, err := s.render()
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/placeholder"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/secret"
 	"raftlab/bench/internal/service"
@@ -104,7 +105,7 @@ func (f *File) deploy(ctx context.Context, c target.Cluster) (*target.Servers, e
 // membershipNotes warns if the nodes can't know of each other, so that nothing is replicated.
 func (d *deployment) membershipNotes() []string {
 	refersToOthers := func(text service.Text) bool {
-		return slices.ContainsFunc(placeholdersIn(text), func(name string) bool {
+		return slices.ContainsFunc(placeholder.NamesForShell(text.Value), func(name string) bool {
 			return name == "peers" || strings.HasPrefix(name, firstPrefix)
 		})
 	}
@@ -117,7 +118,7 @@ func (d *deployment) membershipNotes() []string {
 
 // createNodes gives each node its directory and its ports.
 func (d *deployment) createNodes() error {
-	placeholders := append(d.config.placeholders(), placeholdersIn(d.file.doc.Status.Port)...)
+	placeholders := append(d.config.placeholders(), placeholder.NamesForShell(d.file.doc.Status.Port.Value)...)
 	for id := 1; id <= d.Nodes; id++ {
 		if err := os.Mkdir(d.nodeDir(id), 0o700); err != nil {
 			return err
@@ -256,7 +257,7 @@ func (n *node) try(ctx context.Context, step setupStep) (err error) {
 		return errors.New(err.Error())
 	}
 
-	until := replacePlaceholders(step.Until.Value, func(name string) string { return regexp.QuoteMeta(n.lookup(name)) })
+	until := placeholder.ReplaceForShell(step.Until.Value, func(name string) string { return regexp.QuoteMeta(n.lookup(name)) })
 	if matches, _ := regexp.MatchString(until, output); !matches { // Load has validated the expression
 		expected := n.file.redactor().Redact(n.expand(step.Until))
 		return fmt.Errorf("%s does not match %q", n.abbreviate(output), expected)
@@ -271,7 +272,7 @@ func (n *node) prepareCall(call service.Text) (service.Text, map[string]string) 
 	call.Value = n.substitute(call.Value, func(name, value string) string {
 		name = fmt.Sprint(name, ".", len(values))
 		values[name] = value
-		return "${" + name + "}"
+		return placeholder.Of(name)
 	})
 	return call, values
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/placeholder"
 	"raftlab/bench/internal/service"
 	"raftlab/internal/cli"
 )
@@ -36,7 +37,7 @@ func (c *startConfig) texts() []service.Text {
 func (c *startConfig) placeholders() []string {
 	var names []string
 	for _, text := range c.texts() {
-		for _, name := range placeholdersIn(text) {
+		for _, name := range placeholder.NamesForShell(text.Value) {
 			names = append(names, strings.TrimPrefix(name, firstPrefix))
 		}
 	}
@@ -47,7 +48,7 @@ func (c *startConfig) placeholders() []string {
 func (c *startConfig) variableValues() []string {
 	var values []string
 	for _, name := range c.placeholders() {
-		if variablePattern.MatchString(name) {
+		if placeholder.IsVariable(name) {
 			values = append(values, os.Getenv(name))
 		}
 	}
@@ -74,8 +75,8 @@ func (f *File) checkPlaceholders() error {
 	c := f.doc.Start
 	known := slices.Concat(nodePlaceholders, f.settingNames())
 	for _, text := range c.texts() {
-		for _, name := range placeholdersIn(text) {
-			at := f.locate(text, "${"+name+"}")
+		for _, name := range placeholder.NamesForShell(text.Value) {
+			at := f.locate(text, placeholder.Of(name))
 			bare := strings.TrimPrefix(name, firstPrefix)
 			isStorage := text == c.Storage.Memory || text == c.Storage.WAL
 			switch {
@@ -83,7 +84,7 @@ func (f *File) checkPlaceholders() error {
 				return at.Errorf("${%s} requires the key %q in start", name, strings.TrimSuffix(bare, "s"))
 			case (bare == "peers" || bare == "storage") && text == c.Peer, bare == "storage" && isStorage:
 				return at.Errorf("${%s} must not be part of its own definition", name)
-			case !isNodePlaceholder(name) && !slices.Contains(known, name) && !variablePattern.MatchString(name):
+			case !isNodePlaceholder(name) && !slices.Contains(known, name) && !placeholder.IsVariable(name):
 				return at.Errorf("unknown placeholder ${%s}%s; write $${%[1]s} to leave it to the shell",
 					name, cli.DidYouMean(name, known))
 			}
@@ -149,7 +150,7 @@ func (c *startConfig) checkSetup() error {
 		case !step.Port.IsZero() && step.Call.IsZero():
 			return step.Port.Errorf(`port has no effect without "call"`)
 		}
-		sample := replacePlaceholders(step.Until.Value, func(string) string { return "1" })
+		sample := placeholder.ReplaceForShell(step.Until.Value, func(string) string { return "1" })
 		if _, err := regexp.Compile(sample); err != nil {
 			return step.Until.Errorf("until: %w", err)
 		}
@@ -165,7 +166,7 @@ func (c *startConfig) checkScripts() error {
 	}
 	for _, text := range scripts {
 		var s script
-		s.text = replacePlaceholders(text.Value, func(name string) string { return s.refer(name, "1") })
+		s.text = placeholder.ReplaceForShell(text.Value, func(name string) string { return s.refer(name, "1") })
 		if _, err := s.render(); err != nil {
 			return text.Errorf("%w", err)
 		}
@@ -181,7 +182,7 @@ func (c flagCheck) validate() error {
 	switch {
 	case err != nil:
 		return c.Unknown.Errorf("unknown: %w", err)
-	case !slices.Contains(placeholdersIn(c.Run), "flags"):
+	case !slices.Contains(placeholder.NamesForShell(c.Run.Value), "flags"):
 		return cmp.Or(c.Run, c.Unknown).Errorf(`flag-check requires the key "run", with ${flags}`)
 	case unknown.NumSubexp() != 1:
 		return cmp.Or(c.Unknown, c.Run).Errorf(`flag-check requires the key "unknown", ` +

@@ -2,18 +2,15 @@ package targetfile
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"raftlab/bench/internal/placeholder"
 	"raftlab/bench/internal/service"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
-
-// placeholderPattern matches ${NAME}, and $${NAME}, which stands for that text itself.
-var placeholderPattern = regexp.MustCompile(`\$?\$\{([\w.-]+)\}`)
 
 // nodePlaceholders are the placeholders under the key start, other than settings, environment
 // variables, ${port.NAME} and ${first.NAME}.
@@ -32,17 +29,6 @@ func isNodePlaceholder(name string) bool {
 }
 
 func isPort(name string) bool { return name == "port" || strings.HasPrefix(name, portPrefix) }
-
-// placeholdersIn returns the names of the placeholders in a text.
-func placeholdersIn(text service.Text) []string {
-	var names []string
-	for _, match := range placeholderPattern.FindAllStringSubmatch(text.Value, -1) {
-		if !strings.HasPrefix(match[0], "$$") {
-			names = append(names, match[1])
-		}
-	}
-	return names
-}
 
 // node is one node of a deployment. It provides the values of placeholders.
 type node struct {
@@ -91,7 +77,9 @@ func (n *node) lookup(name string) string {
 }
 
 // expand replaces the placeholders in a text.
-func (n *node) expand(text service.Text) string { return replacePlaceholders(text.Value, n.lookup) }
+func (n *node) expand(text service.Text) string {
+	return placeholder.ReplaceForShell(text.Value, n.lookup)
+}
 
 // embedFunc returns the text that stands for the value of a placeholder.
 type embedFunc func(name, value string) string
@@ -102,7 +90,7 @@ func verbatim(_, value string) string { return value }
 // script. ${peers} and ${storage} stand for text of the file, and so may contribute to the syntax.
 // All values go through embed, including those within these two and each word of ${flags}.
 func (n *node) substitute(text string, embed embedFunc) string {
-	return replacePlaceholders(text, func(name string) string {
+	return placeholder.ReplaceForShell(text, func(name string) string {
 		switch name {
 		case "flags":
 			return n.flagWords(embed)
@@ -125,18 +113,9 @@ func (d *deployment) peers(embed embedFunc) string {
 	return strings.Join(peers, ",")
 }
 
-func replacePlaceholders(text string, lookup func(name string) string) string {
-	return placeholderPattern.ReplaceAllStringFunc(text, func(match string) string {
-		if strings.HasPrefix(match, "$$") {
-			return match[1:]
-		}
-		return lookup(match[len("${") : len(match)-len("}")])
-	})
-}
-
 // isDeclaredForClient implements service.Options.Declared.
 func (f *File) isDeclaredForClient(name string) bool {
-	isStatusPort := isPort(name) && f.doc.Start != nil && slices.Contains(placeholdersIn(f.doc.Status.Port), name)
+	isStatusPort := isPort(name) && f.doc.Start != nil && slices.Contains(placeholder.NamesForShell(f.doc.Status.Port.Value), name)
 	return isStatusPort || slices.Contains(f.settingNames(), name)
 }
 

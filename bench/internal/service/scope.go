@@ -5,18 +5,11 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"regexp"
 	"strings"
 
+	"raftlab/bench/internal/placeholder"
 	"raftlab/bench/internal/secret"
 )
-
-// placeholderPattern matches ${name} and ${name:-default}. Its groups are the name and the default
-// with its prefix.
-var placeholderPattern = regexp.MustCompile(`\$\{([\w.-]+)(:-[^}]*)?\}`)
-
-// isVariable reports whether a placeholder's name is that of an environment variable.
-func isVariable(name string) bool { return name == strings.ToUpper(name) }
 
 // scope resolves the placeholders that are the same for all operations of a client.
 type scope struct {
@@ -53,23 +46,20 @@ func (s scope) lookup(name string) (string, bool) {
 // expand replaces all placeholders except the holes, which each operation fills in. If escape is
 // not nil, it is applied to each replacement.
 func (s scope) expand(text string, escape func(string) string) (expanded string, err error) {
-	expanded = placeholderPattern.ReplaceAllStringFunc(text, func(placeholder string) string {
-		match := placeholderPattern.FindStringSubmatch(placeholder)
-		name := match[1]
-		if _, isHole := holes[name]; isHole {
-			return placeholder
+	expanded = placeholder.Replace(text, func(p placeholder.Placeholder) string {
+		if _, isHole := holes[p.Name]; isHole {
+			return p.Text
 		}
-		value, ok := s.lookup(name)
-		fallback, hasFallback := strings.CutPrefix(match[2], ":-")
+		value, ok := s.lookup(p.Name)
 		switch {
-		case value == "" && hasFallback:
-			value = fallback
-		case !ok && isVariable(name):
-			err = fmt.Errorf("the environment variable %s is not set", name)
+		case value == "" && p.HasDefault:
+			value = p.Default
+		case !ok && placeholder.IsVariable(p.Name):
+			err = fmt.Errorf("the environment variable %s is not set", p.Name)
 		case !ok:
-			err = fmt.Errorf("%s has no value", placeholder)
+			err = fmt.Errorf("%s has no value", p.Text)
 		case hasHoles(value): // each operation would fill them in
-			err = fmt.Errorf("the value of %s must not contain a placeholder such as ${key}", placeholder)
+			err = fmt.Errorf("the value of %s must not contain a placeholder such as ${key}", p.Text)
 		}
 		if escape != nil {
 			return escape(value)
