@@ -2,8 +2,6 @@ package analysis_test
 
 import (
 	"maps"
-	"math"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -13,21 +11,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/study/studytest"
 )
-
-// curveRun returns a comparison of variants with the given mean throughputs. The machine drifts
-// between its six repetitions, and each trial has the given relative noise.
-func curveRun(seed uint64, noise float64, opsPerS map[string]float64) *results.Run {
-	random := rand.New(rand.NewPCG(seed, 1))
-	byName := runtest.Throughputs{}
-	for _, name := range slices.Sorted(maps.Keys(opsPerS)) {
-		for _, speed := range runtest.Noisy {
-			byName[name] = append(byName[name], opsPerS[name]*speed/1000*math.Exp(noise*random.NormFloat64()))
-		}
-	}
-	return runtest.Comparison(byName)
-}
 
 func onlyCurve(t *testing.T, run *results.Run) analysis.Curve {
 	t.Helper()
@@ -87,9 +71,6 @@ func TestEachCombinationOfOtherSettingsHasItsCurve(t *testing.T) {
 	require.Len(t, curves, 2)
 	assert.Equal(t, map[string]string{"batching": "linger", "lanes": "split"}, curves[1].Conditions)
 	assert.Equal(t, []string{"1ms", "2ms", "4ms"}, valuesOf(curves[1]))
-
-	run.Experiment.MaxRegression = 0.02
-	assert.Empty(t, analysis.Summarize(run).Curves, "a gate has no curves")
 }
 
 // The default value counts as a point of a ranking's curve, but not toward the three that it takes.
@@ -116,7 +97,7 @@ func TestPlateau(t *testing.T) {
 		"chunk-size=4KiB": 700, "chunk-size=64KiB": 970, "chunk-size=1MiB": 1000, "chunk-size=4MiB": 800,
 	}
 	for _, metric := range []string{"ops/s", "p99-latency-ns"} {
-		run := curveRun(1, 0.01, speeds)
+		run := runtest.Curve(1, 0.01, speeds)
 		run.Experiment.Metric = metric
 		c := onlyCurve(t, run)
 		require.NotNil(t, c.Plateau, metric)
@@ -128,15 +109,15 @@ func TestPlateau(t *testing.T) {
 		assert.Equal(t, "4MiB", c.Point(c.Slopes[1].Comparison.Variant).Value, metric)
 	}
 
-	run := curveRun(1, 0.01, speeds)
+	run := runtest.Curve(1, 0.01, speeds)
 	runtest.FailVariant(run, "v01", "out of memory") // chunk-size=1MiB
-	assert.Contains(t, studytest.FirstResult(t, run).Conclusion, "chunk-size=64KiB has the best throughput")
+	c := onlyCurve(t, run)
+	assert.Equal(t, "64KiB", c.Point(c.Best).Value)
 
-	wide := curveRun(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000})
+	wide := runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000})
 	assert.Nil(t, onlyCurve(t, wide).Plateau)
-	assert.Regexp(t, `^Inconclusive: tick=\dms measured best`, studytest.FirstResult(t, wide).Conclusion)
 
-	load := onlyCurve(t, curveRun(1, 0.01, map[string]float64{"clients=1": 10, "clients=4": 40, "clients=16": 41}))
+	load := onlyCurve(t, runtest.Curve(1, 0.01, map[string]float64{"clients=1": 10, "clients=4": 40, "clients=16": 41}))
 	assert.Empty(t, load.Best, "the load is not tuned")
 }
 
@@ -147,7 +128,7 @@ func TestMaxLossCoverage(t *testing.T) {
 	missed := 0
 	for seed := range uint64(runs) {
 		isTooLow := func(p analysis.CurvePoint) bool { return *p.MaxLoss < 1-speeds["tick="+p.Value]/1000 }
-		if slices.ContainsFunc(onlyCurve(t, curveRun(seed, 0.03, speeds)).Points, isTooLow) {
+		if slices.ContainsFunc(onlyCurve(t, runtest.Curve(seed, 0.03, speeds)).Points, isTooLow) {
 			missed++
 		}
 	}
@@ -198,7 +179,7 @@ func TestCausesOfSlopes(t *testing.T) {
 		"linger":                 {config: linger, worst: writes{queue: 2.8e6}, want: analysis.CauseLinger},
 		"linger, short wait":     {config: linger, worst: writes{queue: 2e5}, want: analysis.CauseStage},
 	} {
-		run := curveRun(1, 0.01, map[string]float64{"linger=1ms": 1000, "linger=2ms": 500, "linger=4ms": 250})
+		run := runtest.Curve(1, 0.01, map[string]float64{"linger=1ms": 1000, "linger=2ms": 500, "linger=4ms": 250})
 		for i := range run.Variants {
 			v := &run.Variants[i]
 			v.Config["nodes"] = "3"

@@ -13,7 +13,6 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/study/studytest"
 )
 
 // A variant has not failed because of one failed trial, or of several that are not consecutive.
@@ -47,7 +46,7 @@ func TestOneFailedTrial(t *testing.T) {
 	assert.Equal(t, len(runtest.Quiet)-1, v.Metrics["ops/s"].N)
 	assert.Equal(t, 1000.0, v.Metrics["ops/s"].Center)
 	assert.Equal(t, []*results.Trial{bad}, run.InvalidTrials())
-	assert.Regexp(t, "^excluded 1 of 12 trials as invalid", studytest.Describe(t, run).Warnings[0].Text)
+	assert.Equal(t, []analysis.WarningKind{analysis.WarnInvalidTrials}, warningKinds(run))
 
 	// After the run gives up on a variant, the variant keeps its earlier results.
 	const problem = "no operation was acknowledged"
@@ -93,7 +92,9 @@ func TestErrorRateExcludesVariant(t *testing.T) {
 	for _, trial := range runtest.TrialsOf(run, "v02") {
 		trial.Errors = trial.Operations / 30
 	}
-	doc := studytest.Describe(t, run)
-	assert.Equal(t, "Keep a=1: no other variant handles this load.", doc.Conclusion)
-	assert.Equal(t, []string{"a=2 is excluded: 3.21% of operations failed"}, doc.Failures)
+	result := firstResult(run)
+	assert.Equal(t, analysis.KeepBaseline, result.Kind)
+	require.True(t, result.Comparisons[0].Fails())
+	assert.Equal(t, analysis.ProblemErrorRate, result.Comparisons[0].Problem.Kind)
+	assert.InDelta(t, 0.032, result.Comparisons[0].Problem.ErrorRate, 0.001)
 }

@@ -5,60 +5,20 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"gonum.org/v1/gonum/floats"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/study/studytest"
 )
-
-// breakdown is the mean time of a write in each stage, in nanoseconds.
-type breakdown [5]float64
-
-// Indexes into a breakdown.
-const (
-	queue = iota
-	commit
-	apply
-	respond
-	outside
-)
-
-// setStages gives the first trials of a variant one breakdown each. The p99 is ten times the mean.
-func setStages(run *results.Run, id string, breakdowns ...breakdown) {
-	for i, b := range breakdowns {
-		t := runtest.TrialsOf(run, id)[i]
-		inside := b[:outside]
-		t.Stages = &results.Stages{
-			Writes: &results.Breakdown{
-				Count:  80000,
-				Stages: []string{"queue", "commit", "apply", "respond"},
-				Mean:   inside,
-				P50:    inside,
-				P99:    runtest.Scaled(10, inside),
-			},
-			OnLeader: map[string]results.Distribution{
-				analysis.StepLeaderAppend.Name(): {Count: 10, Mean: b[commit] / 10, P50: 1, P99: 2},
-			},
-			OnFollowers: map[string]results.Distribution{
-				analysis.StepFollowerAppend.Name(): {Count: 10, Mean: 0.6 * b[commit], P50: 3, P99: 4},
-			},
-		}
-		total := floats.Sum(b[:])
-		t.Service = map[string]results.Latency{
-			"put": {MeanNs: total, P50Ns: int64(total), P99Ns: int64(10 * total), MaxNs: int64(20 * total)},
-		}
-	}
-}
 
 func TestStageMetrics(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:5])
-	setStages(run, "v01",
-		breakdown{10e3, 1000e3, 50e3, 5e3, 300e3},
-		breakdown{12e3, 1100e3, 50e3, 5e3, 310e3},
-		breakdown{11e3, 900e3, 50e3, 5e3, 290e3},
-		breakdown{11e3, 1000e3, 50e3, 5e3, 300e3},
+	runtest.SetStages(run, "v01",
+		runtest.Breakdown{10e3, 1000e3, 50e3, 5e3, 300e3},
+		runtest.Breakdown{12e3, 1100e3, 50e3, 5e3, 310e3},
+		runtest.Breakdown{11e3, 900e3, 50e3, 5e3, 290e3},
+		runtest.Breakdown{11e3, 1000e3, 50e3, 5e3, 300e3},
 	)
 	run.Trials[4].Stages = &results.Stages{InvalidReason: "the leader changed"}
 
@@ -89,13 +49,13 @@ func TestStageMetrics(t *testing.T) {
 // If stages overlap, the remainder is negative. It is then not reported as a duration.
 func TestNoNegativeStage(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:1])
-	setStages(run, "v01", breakdown{10e3, 1000e3, 50e3, 5e3, -300e3})
+	runtest.SetStages(run, "v01", runtest.Breakdown{10e3, 1000e3, 50e3, 5e3, -300e3})
 	assert.NotContains(t, analysis.Summarize(run).Variants[0].Metrics, analysis.StageOutsideRaft.MeanKey())
 }
 
 // A result names the stage that loses the most time, but only if the loss is significant.
 func TestAttribution(t *testing.T) {
-	fast := []breakdown{
+	fast := []runtest.Breakdown{
 		{10e3, 500e3, 50e3, 5e3, 300e3},
 		{10e3, 510e3, 50e3, 5e3, 310e3},
 		{10e3, 490e3, 50e3, 5e3, 290e3},
@@ -103,39 +63,46 @@ func TestAttribution(t *testing.T) {
 		{10e3, 500e3, 50e3, 5e3, 300e3},
 	}
 	// slower adds the delays to one stage, cycling through them over the repetitions.
-	slower := func(breakdowns []breakdown, stage int, delays ...float64) []breakdown {
+	slower := func(breakdowns []runtest.Breakdown, stage int, delays ...float64) []runtest.Breakdown {
 		breakdowns = slices.Clone(breakdowns)
 		for i := range breakdowns {
 			breakdowns[i][stage] += delays[i%len(delays)]
 		}
 		return breakdowns
 	}
-	spread := slower(fast, commit, 200e3)
-	for _, stage := range []int{queue, apply, respond} {
+	spread := slower(fast, runtest.InCommit, 200e3)
+	for _, stage := range []int{runtest.InQueue, runtest.InApply, runtest.InRespond} {
 		spread = slower(spread, stage, 100e3)
 	}
 
 	for _, tt := range []struct {
 		name string
-		slow []breakdown
-		want string // empty if there must be no attribution
+		slow []runtest.Breakdown
+		want analysis.Attribution // without the variants and the interval; zero if there must be none
 	}{
 		{
 			name: "commit",
-			slow: slower(fast, commit, 900e3, 1000e3, 1100e3),
-			want: "A write takes 980 µs longer with chunking=raft than with chunking=fragment (95% CI [876 µs, 1.08 ms]). " +
-				"Most of that is spent in replication, mainly appending to the followers' logs.",
+			slow: slower(fast, runtest.InCommit, 900e3, 1000e3, 1100e3),
+			want: analysis.Attribution{Stage: analysis.StageCommit, Step: analysis.StepFollowerAppend, Fraction: 1},
 		},
-		{name: "less than half", slow: spread, want: "40% of that is spent in replication"},
+		{
+			name: "less than half",
+			slow: spread,
+			want: analysis.Attribution{Stage: analysis.StageCommit, Step: analysis.StepFollowerAppend, Fraction: 0.4},
+		},
 		{
 			name: "queue",
-			slow: slower(fast, queue, 400e3, 410e3),
-			want: "(95% CI [397 µs, 411 µs]). Most of that is spent in the proposal queue.",
+			slow: slower(fast, runtest.InQueue, 400e3, 410e3),
+			want: analysis.Attribution{Stage: analysis.StageQueue, Fraction: 1},
 		},
-		{name: "outside", slow: slower(fast, outside, 400e3, 410e3), want: "Most of that is spent outside Raft"},
-		{name: "noise", slow: slower(fast, commit, 900e3, -900e3, 300e3, -200e3)},
+		{
+			name: "outside",
+			slow: slower(fast, runtest.Outside, 400e3, 410e3),
+			want: analysis.Attribution{Stage: analysis.StageOutsideRaft, Fraction: 1},
+		},
+		{name: "noise", slow: slower(fast, runtest.InCommit, 900e3, -900e3, 300e3, -200e3)},
 		{name: "no difference", slow: fast},
-		{name: "too few repetitions", slow: slower(fast, commit, 900e3)[:3]},
+		{name: "too few repetitions", slow: slower(fast, runtest.InCommit, 900e3)[:3]},
 		{name: "no stages"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -143,11 +110,17 @@ func TestAttribution(t *testing.T) {
 				[]results.Variant{runtest.Baseline("v01", "chunking=raft"), runtest.Variant("v02", "chunking=fragment", "v01")},
 				runtest.Throughputs{"v01": {100, 101, 99, 100, 100}, "v02": {200, 203, 198, 200, 201}},
 			)
-			setStages(run, "v01", tt.slow...)
-			setStages(run, "v02", fast...)
-			result := studytest.FirstResult(t, run)
-			assert.Equal(t, tt.want == "", result.Attribution == nil)
-			assert.Contains(t, result.Explanation, tt.want)
+			runtest.SetStages(run, "v01", tt.slow...)
+			runtest.SetStages(run, "v02", fast...)
+			got := firstResult(run).Attribution
+			if tt.want.Stage == "" {
+				assert.Nil(t, got)
+				return
+			}
+			require.NotNil(t, got)
+			assert.Equal(t, []string{"v01", "v02"}, []string{got.Slower, got.Faster})
+			assert.Equal(t, []analysis.Stage{tt.want.Stage, tt.want.Step}, []analysis.Stage{got.Stage, got.Step})
+			assert.InDelta(t, tt.want.Fraction, got.Fraction, 1e-6)
 		})
 	}
 }
@@ -155,9 +128,9 @@ func TestAttribution(t *testing.T) {
 // With noisy repetitions, a plain t-interval would extend below zero and beyond the slowest write.
 func TestStageIntervalsAreClamped(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:4])
-	fast := breakdown{1e3, 1e3, 1, 1, 1}
-	slow := breakdown{1e3, 900e3, 1, 1, 1}
-	setStages(run, "v01", fast, fast, slow, slow)
+	fast := runtest.Breakdown{1e3, 1e3, 1, 1, 1}
+	slow := runtest.Breakdown{1e3, 900e3, 1, 1, 1}
+	runtest.SetStages(run, "v01", fast, fast, slow, slow)
 	for _, trial := range runtest.TrialsOf(run, "") {
 		trial.Stages.Writes.P99 = trial.Stages.Writes.Mean
 		trial.Service["put"] = results.Latency{MaxNs: 1e6}
@@ -171,7 +144,7 @@ func TestStageIntervalsAreClamped(t *testing.T) {
 func TestNoStageOutlastsSlowestWrite(t *testing.T) {
 	const step = analysis.StepFollowerQueue
 	run := runtest.OneLoad(runtest.Quiet[:4])
-	setStages(run, "v01", slices.Repeat([]breakdown{{1e6, 10e6, 1e6, 1e6, 1e6}}, 4)...)
+	runtest.SetStages(run, "v01", slices.Repeat([]runtest.Breakdown{{1e6, 10e6, 1e6, 1e6, 1e6}}, 4)...)
 	for _, trial := range runtest.TrialsOf(run, "") {
 		trial.Stages.OnFollowers[step.Name()] = results.Distribution{Count: 10, Mean: 1e6, P99: 290e6}
 	}
@@ -196,6 +169,6 @@ func TestUnaccountedTime(t *testing.T) {
 		trial.Stages = &results.Stages{Writes: writes}
 		trial.Service = map[string]results.Latency{"put": {MeanNs: 1e9 / trial.OpsPerS, MaxNs: 1e9}}
 	}
-	assert.Contains(t, studytest.FirstResult(t, run).Explanation, "Most of that is spent outside the stages that the store reports.")
+	assert.Equal(t, analysis.StageUnaccounted, firstResult(run).Attribution.Stage)
 	assert.NotContains(t, analysis.Summarize(run).Variants[0].Metrics, analysis.StageOutsideRaft.MeanKey())
 }

@@ -6,13 +6,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/study/studytest"
 )
 
 func TestSummarize(t *testing.T) {
@@ -56,14 +54,11 @@ func TestSummarize(t *testing.T) {
 
 	assert.Equal(t, stats.Equivalent, variants[5].Verdict, "the A/A control")
 
-	doc := studytest.Describe(t, run)
-	require.Len(t, doc.Results, 1)
-	assert.Equal(t, "v03", doc.Results[0].Best)
-	assert.Equal(t, 0.95, doc.Results[0].Confidence)
-	assert.Equal(t, "Use chunking=bounded: 201 ops/s, 2.0x vs. chunking=raft (95% CI [2.0x, 2.0x]), "+
-		"but not significantly better than chunking=fragment. Also better than the baseline: chunking=fragment (2.0x).",
-		doc.Conclusion)
-	assert.Equal(t, []string{"chunking=none failed: message too large"}, doc.Failures)
+	result := firstResult(run)
+	assert.Equal(t, analysis.UseBest, result.Kind)
+	assert.Equal(t, "v03", result.Best)
+	assert.Equal(t, []string{"v02"}, result.Contenders)
+	assert.Equal(t, 0.95, result.Confidence)
 }
 
 // In an open loop the primary metric is p99 latency, unless the experiment names another.

@@ -22,8 +22,13 @@ type Throughputs map[string][]float64
 var (
 	Quiet = []float64{1000, 1002, 998, 1001, 999, 1000}
 	Noisy = []float64{1000, 1300, 800, 1100, 900, 1050}
+
+	// Relative to Quiet, the intervals of these are [-14%, +16%] and [-27%, +5%].
+	MayGain = []float64{1130, 870, 1130, 870, 1130, 870}
+	MayLose = []float64{1000, 760, 1000, 760, 1000, 760}
 )
 
+// Scaled returns the values multiplied by a factor.
 func Scaled(factor float64, values []float64) []float64 {
 	var products []float64
 	for _, x := range values {
@@ -50,17 +55,20 @@ func Variant(id, name, baselineID string, echoIDs ...string) results.Variant {
 	return v
 }
 
+// Baseline is like Variant for a baseline.
 func Baseline(id, name string, echoIDs ...string) results.Variant {
 	v := Variant(id, name, "", echoIDs...)
 	v.Baseline = true
 	return v
 }
 
+// WithRole returns the variant with another role.
 func WithRole(role string, v results.Variant) results.Variant {
 	v.Role = role
 	return v
 }
 
+// Trial returns a valid measured trial of one second.
 func Trial(variant string, repetition int, opsPerS float64) results.Trial {
 	return results.Trial{
 		Variant:    variant,
@@ -99,6 +107,7 @@ func New(variants []results.Variant, byID Throughputs) *results.Run {
 	return run
 }
 
+// Overall returns the latencies of a load that has only one operation type.
 func Overall(l results.Latency) map[string]results.Latency {
 	return map[string]results.Latency{results.AllOperations: l}
 }
@@ -173,11 +182,9 @@ func TrialsOf(run *results.Run, id string) []*results.Trial {
 	return run.TrialsOf(id, results.TrialMeasured)
 }
 
-// FailVariant makes all trials of a variant fail.
-func FailVariant(run *results.Run, id, problem string) {
-	for _, t := range TrialsOf(run, id) {
-		t.Downgrade(results.OutcomeFailed, problem)
-	}
+// FailVariant makes all trials of a variant fail, and returns the run.
+func FailVariant(run *results.Run, id, problem string) *results.Run {
+	return EditTrials(run, id, func(t *results.Trial) { t.Downgrade(results.OutcomeFailed, problem) })
 }
 
 // SetErrors gives a trial successful operations of about 1 ms each, and some that failed.
@@ -200,25 +207,25 @@ func Simulations(variable string, byDefault int) int {
 	return max(byDefault, requested)
 }
 
+// OneLoad returns a run of a single variant.
 func OneLoad(opsPerS []float64) *results.Run { return Of(Throughputs{"clients=1": opsPerS}) }
 
+// TwoLoads returns a run of two variants that differ in the number of clients.
 func TwoLoads(first, second []float64) *results.Run {
 	return Of(Throughputs{"clients=1": first, "clients=2": second})
 }
 
-// WithSizes compares two variants of equal throughput under a mix of value sizes. The small
-// requests of the second take twice as long.
-func WithSizes(metric string) *results.Run {
-	run := Comparison(Throughputs{"lanes=a": Quiet, "lanes=b": Quiet})
-	run.Experiment.Metric = metric
-	for i := range run.Variants {
-		v := &run.Variants[i]
-		v.Config = map[string]string{"op": "put", "large-value-size": "4MiB", "large-value-ratio": "0.01"}
-		for _, t := range TrialsOf(run, v.ID) {
-			small := int64(1+i)*1e6 + int64(t.Repetition)
-			t.Response["small"] = results.Latency{Count: 990, MeanNs: float64(small), P99Ns: small}
-			t.Response["large"] = results.Latency{Count: 10, MeanNs: 1e8, P99Ns: 1e8}
-		}
+// EditTrials calls edit for the measured trials of a variant, or of all variants if id is empty. It
+// returns the run.
+func EditTrials(run *results.Run, id string, edit func(*results.Trial)) *results.Run {
+	for _, t := range TrialsOf(run, id) {
+		edit(t)
 	}
+	return run
+}
+
+// WithMetric sets the primary metric of a run, and returns the run.
+func WithMetric(metric string, run *results.Run) *results.Run {
+	run.Experiment.Metric = metric
 	return run
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -15,8 +16,8 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/gate"
-	"raftlab/bench/internal/study/studytest"
 )
 
 func TestEvaluateGate(t *testing.T) {
@@ -191,25 +192,10 @@ func TestGateSlowStarts(t *testing.T) {
 
 // Lower bounds yield no ratio and pass no gate. They fail one only if the bound is a regression.
 func TestCensoredMetricsAreNotCompared(t *testing.T) {
-	type downtime struct {
-		seconds  int64
-		censored bool
-	}
-	exactly := func(seconds int64) downtime { return downtime{seconds: seconds} }
-	atLeast := func(seconds int64) downtime { return downtime{seconds: seconds, censored: true} }
-	runWith := func(d downtime) *results.Run {
-		run := runtest.OneLoad(slices.Repeat([]float64{1000}, 40))
-		run.Experiment.Metric = results.MetricDowntime
-		for _, trial := range runtest.TrialsOf(run, "") {
-			trial.DowntimeNs = d.seconds*1e9 + int64(trial.Repetition)
-			if d.censored {
-				trial.CensoredMetrics = []string{results.MetricDowntime}
-			}
-		}
-		return run
-	}
+	exactly := func(seconds int) *results.Run { return runtest.Downtime(time.Duration(seconds)*time.Second, false) }
+	atLeast := func(seconds int) *results.Run { return runtest.Downtime(time.Duration(seconds)*time.Second, true) }
 	for name, tt := range map[string]struct {
-		before, after downtime
+		before, after *results.Run
 		want          analysis.GateStatus
 	}{
 		"equal bounds":                  {before: atLeast(33), after: atLeast(33), want: analysis.GateInconclusive},
@@ -217,15 +203,15 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 		"a bound that is already worse": {before: exactly(1), after: atLeast(33), want: analysis.GateRegression},
 		"worse than a bound":            {before: atLeast(5), after: exactly(20), want: analysis.GateInconclusive},
 	} {
-		run := runtest.TwoBuilds(runWith(tt.before), runWith(tt.after))
-		result := studytest.FirstResult(t, run)
+		run := runtest.TwoBuilds(tt.before, tt.after)
+		result := analysis.Summarize(run).Results[0]
 		assert.Equal(t, analysis.Inconclusive, result.Kind, name)
-		assert.Contains(t, result.Conclusion, "at least", name)
+		assert.Equal(t, analysis.WarnCensored, result.Warning().Kind, name)
 		assert.Zero(t, result.Comparisons[0].Ratio, name)
 
 		g := evaluate(run, 0.05)
 		assert.Equal(t, tt.want, g.Status, name)
-		assert.Contains(t, studytest.Describe(t, run).Conclusion, "at least", name)
+		assert.Equal(t, analysis.ProblemNotComparable, g.Rows[0].Problem.Kind, name)
 		assert.False(t, g.NeedsRepetitions(), name)
 	}
 }
@@ -307,4 +293,11 @@ func TestGateChecksEachSizeClass(t *testing.T) {
 		"small-mean-latency-ns":  analysis.GateRegression,
 		"large-mean-latency-ns":  analysis.GatePassed,
 	}, statuses)
+}
+
+func TestGateHasNoCurves(t *testing.T) {
+	run := runtest.Curve(1, 0.01, map[string]float64{"tick=1ms": 500, "tick=2ms": 1000, "tick=4ms": 700})
+	assert.Len(t, all.Summarize(run).Curves, 1)
+	run.Experiment.MaxRegression = 0.02
+	assert.Empty(t, all.Summarize(run).Curves)
 }

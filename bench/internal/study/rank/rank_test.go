@@ -8,9 +8,16 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/rank"
-	"raftlab/bench/internal/study/studytest"
 )
+
+func firstResult(run *results.Run) *analysis.Result { return &all.Summarize(run).Results[0] }
+
+// twoChanges ranks the settings a=1 and b=1.
+func twoChanges(a, b []float64) *results.Run {
+	return runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "a=1": a, "b=1": b}, "a=1", "b=1")
+}
 
 // A ranking puts failures first, then significant gains and losses by size, then the other
 // settings from the narrowest interval to the widest.
@@ -28,9 +35,9 @@ func TestRanking(t *testing.T) {
 		"codec=proto", "lanes=shared", "gomaxprocs=1", "batching=none", "peer-transport=unary", "chunking=none")
 	runtest.FailVariant(run, "chunking=none", "too large")
 
-	doc := studytest.Describe(t, run)
+	result := firstResult(run)
 	var order []string
-	for _, c := range doc.Results[0].Comparisons {
+	for _, c := range result.Comparisons {
 		order = append(order, c.Name+" "+string(c.Verdict))
 	}
 	assert.Equal(t, []string{
@@ -41,80 +48,73 @@ func TestRanking(t *testing.T) {
 		"lanes=shared equivalent",
 		"codec=proto inconclusive",
 	}, order)
-	assert.Equal(t, "Largest slowdowns: peer-transport=unary (-80%), batching=none (-30%). "+
-		"If nodes share cores, try gomaxprocs=1: +10% throughput (95% CI [+10%, +10%]).", doc.Conclusion)
-	assert.Equal(t, []string{"chunking=none failed: too large"}, doc.Failures)
-	assert.Equal(t, 0.95, doc.Results[0].Confidence)
+	assert.Equal(t, "gomaxprocs=1", result.Best)
+	assert.Equal(t, 0.95, result.Confidence)
 
-	withoutGain := runtest.Ranking(byID, "batching=none", "lanes=shared", "peer-transport=unary")
-	assert.Equal(t, "Largest slowdowns: peer-transport=unary (-80%), batching=none (-30%). Keep the defaults.",
-		studytest.FirstResult(t, withoutGain).Conclusion)
+	assert.Equal(t, "v00", firstResult(runtest.Ranking(byID, "batching=none", "lanes=shared")).Best)
 }
 
 func TestRankingIgnoresEffectsBelowMargin(t *testing.T) {
-	run := runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "packing=entry": runtest.Scaled(0.97, runtest.Quiet)}, "packing=entry")
+	run := runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "packing=entry": runtest.Scaled(1.03, runtest.Quiet)}, "packing=entry")
 	run.Experiment.Margin = 0.05
-	result := studytest.FirstResult(t, run)
+	result := firstResult(run)
 	assert.True(t, result.Comparisons[0].Ratio.Significant())
-	assert.Equal(t, "Keep the defaults: every setting is equivalent within 3%.", result.Conclusion)
+	assert.Equal(t, "v00", result.Best)
 }
 
-func TestNoisyRankingIsInconclusive(t *testing.T) {
-	run := runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "a=1": {2000, 500, 1500, 700, 900, 1000}}, "a=1")
-	assert.Equal(t, analysis.Inconclusive, studytest.FirstResult(t, run).Kind)
+// A ranking is inconclusive if it has found no effect, but may have missed a gain.
+func TestInconclusiveRanking(t *testing.T) {
+	half := runtest.Scaled(0.5, runtest.Quiet)
+	assert.Equal(t, analysis.Inconclusive, firstResult(twoChanges(runtest.Quiet, runtest.MayGain)).Kind)
+	assert.Equal(t, analysis.Inconclusive, firstResult(twoChanges(runtest.Quiet, nil)).Kind)
+	assert.Equal(t, rank.ResultKind, firstResult(twoChanges(runtest.Quiet, runtest.MayLose)).Kind)
+	assert.Equal(t, rank.ResultKind, firstResult(twoChanges(half, runtest.MayGain)).Kind)
 }
 
-// Settings that each help are recommended together only if the combination was measured to be
-// better. Two settings that gain 25% each can lose 33% together.
-func TestCombination(t *testing.T) {
-	byID := runtest.Throughputs{
+// withCombination returns a ranking in which g=1 and h=2 help. Their combination has the given throughput
+// relative to the baseline, or is not measured if that is 0.
+func withCombination(combined float64) *results.Run {
+	run := runtest.Ranking(runtest.Throughputs{
 		"v00": runtest.Quiet,
 		"g=1": runtest.Scaled(1.25, runtest.Quiet),
 		"h=1": runtest.Scaled(1.2, runtest.Quiet),
 		"h=2": runtest.Scaled(1.3, runtest.Quiet),
 		"i=1": runtest.Scaled(0.5, runtest.Quiet),
 		"j=1": runtest.Quiet,
+	}, "g=1", "h=1", "h=2", "i=1", "j=1")
+	run.Experiment.Margin = 0.05
+	if combined == 0 {
+		return run
 	}
-	assert.Empty(t, rank.UnconfirmedCombinations(runtest.Ranking(byID, "g=1", "i=1", "j=1")), "only one setting helps")
+	run.Variants = append(run.Variants, runtest.WithRole(results.RoleCombined, runtest.Variant("v99", "g=1/h=2", "v00")))
+	for i, opsPerS := range runtest.Scaled(2, runtest.Quiet) { // the machine is now twice as fast
+		repetition := len(runtest.Quiet) + i + 1
+		run.Trials = append(run.Trials,
+			runtest.Trial("v00", repetition, opsPerS), runtest.Trial("v99", repetition, opsPerS*combined))
+	}
+	return run
+}
 
-	const (
-		slowdown = "Largest slowdown: i=1 (-50%). "
-		tryBest  = slowdown + "Try h=2: +30% throughput (95% CI [+30%, +30%]). "
-	)
-	for _, tt := range []struct {
-		combined float64 // throughput relative to the baseline; 0 if it was not measured
-		best     string
-		want     string
-	}{
-		{combined: 0, best: "h=2", want: tryBest + "2 other settings also helped, but the combination was not measured."},
-		{combined: 1.6, best: "v99", want: slowdown + "Try the combination g=1 h=2: +60% throughput"},
-		{combined: 1.31, best: "h=2", want: tryBest + "The combination g=1 h=2 is not clearly better: +31% throughput"},
-		{combined: 0.67, best: "h=2", want: tryBest + "The combination g=1 h=2 is worse than that: -33% throughput"},
-		{combined: 1.1, best: "h=2", want: tryBest + "The combination g=1 h=2 is worse than that: +10% throughput"},
-	} {
-		run := runtest.Ranking(byID, "g=1", "h=1", "h=2", "i=1", "j=1")
-		run.Experiment.Margin = 0.05
-		unconfirmed := []rank.Combination{{Baseline: "v00", Params: map[string]string{"g": "1", "h": "2"}}}
-		if tt.combined > 0 { // in additional repetitions, during which the machine is twice as fast
-			unconfirmed = nil
-			run.Variants = append(run.Variants, runtest.WithRole(results.RoleCombined, runtest.Variant("v99", "g=1/h=2", "v00")))
-			for i, opsPerS := range runtest.Scaled(2, runtest.Quiet) {
-				repetition := len(runtest.Quiet) + i + 1
-				run.Trials = append(run.Trials,
-					runtest.Trial("v00", repetition, opsPerS), runtest.Trial("v99", repetition, opsPerS*tt.combined))
-			}
-		}
-		assert.Equal(t, unconfirmed, rank.UnconfirmedCombinations(run))
-		result := studytest.FirstResult(t, run)
-		assert.Contains(t, result.Conclusion, tt.want)
-		assert.Equal(t, tt.best, result.Best)
+// Settings that each help are recommended together only if the combination was measured to be
+// better. Two settings that gain 25% each can lose 33% together.
+func TestCombination(t *testing.T) {
+	for combined, best := range map[float64]string{0: "h=2", 1.6: "v99", 1.31: "h=2", 1.1: "h=2", 0.67: "h=2"} {
+		assert.Equal(t, best, firstResult(withCombination(combined)).Best, combined)
 	}
+}
+
+func TestUnconfirmedCombinations(t *testing.T) {
+	want := []rank.Combination{{Baseline: "v00", Params: map[string]string{"g": "1", "h": "2"}}}
+	assert.Equal(t, want, rank.UnconfirmedCombinations(withCombination(0)))
+	assert.Empty(t, rank.UnconfirmedCombinations(withCombination(1.1)), "it has been measured")
+	assert.Empty(t, rank.UnconfirmedCombinations(twoChanges(runtest.Scaled(1.25, runtest.Quiet), runtest.Quiet)),
+		"only one setting helps")
 }
 
 // A result rests on the smallest number of repetitions that any of its variants has.
 func TestRepetitionsOfResult(t *testing.T) {
 	run := runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "a=1": runtest.Scaled(1.2, runtest.Quiet[:3]), "a=2": runtest.Quiet}, "a=1", "a=2")
-	result := studytest.FirstResult(t, run)
+	result := firstResult(run)
 	assert.Equal(t, 3, result.Repetitions)
 	assert.Equal(t, analysis.Inconclusive, result.Kind)
 }
@@ -122,13 +122,12 @@ func TestRepetitionsOfResult(t *testing.T) {
 func TestNoRankingWithoutWorkingBaseline(t *testing.T) {
 	run := runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "a=1": runtest.Quiet, "a=2": runtest.Quiet}, "a=1", "a=2")
 	runtest.FailVariant(run, "v00", "too large")
-	doc := studytest.Describe(t, run)
-	assert.Equal(t, "Use a=1: a=2 is equivalent within 1% (95% CI [0%, 0%]).", doc.Conclusion)
-	assert.Equal(t, []string{"The baseline failed: too large"}, doc.Failures)
+	assert.Equal(t, analysis.KeepBaseline, firstResult(run).Kind)
+	assert.Equal(t, "a=1", firstResult(run).Best)
 }
 
 func TestNoRankingWithTwoBaselines(t *testing.T) {
 	run := runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "a=1": runtest.Scaled(0.5, runtest.Quiet), "a=2": runtest.Quiet}, "a=1", "a=2")
 	run.Variants[2].Baseline = true
-	assert.NotEqual(t, rank.ResultKind, studytest.FirstResult(t, run).Kind)
+	assert.NotEqual(t, rank.ResultKind, firstResult(run).Kind)
 }

@@ -13,10 +13,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/slo"
-	"raftlab/bench/internal/study/studytest"
 )
 
 // searchQueue runs a whole rate search against the server. If generatorLags is set, every open-loop
@@ -183,20 +184,17 @@ func stepCurve(rate float64, _ time.Duration) float64 {
 func TestRateSearchTriesLowRates(t *testing.T) {
 	for _, tt := range []struct {
 		curve func(rate float64, limit time.Duration) float64
-		want  string
+		want  results.SearchOutcome
 	}{
-		{curve: gradualCurve, want: `^Throughput at the SLO p99<10ms: [56]\.`},
-		{
-			curve: stepCurve,
-			want:  `^Inconclusive .*: it was met in \d+ of 32 trials, at up to 5.* The upper bound is .* --duration 24s\.$`,
-		},
+		{curve: gradualCurve, want: results.SearchFound},
+		{curve: stepCurve, want: results.SearchInconclusive},
 	} {
 		run, rates := searchCurve(t, tt.curve, nil)
 		require.Greater(t, rates[0], 2.0*curveRate)
 		assert.Less(t, slices.Min(rates), float64(curveRate))
 		rate := run.SLO.Rates[0].Rate
 		assert.IsIncreasing(t, []float64{rate.Lo, curveRate, rate.Hi})
-		assert.Regexp(t, tt.want, studytest.Describe(t, run).Conclusion)
+		assert.Equal(t, tt.want, run.SLO.Rates[0].Outcome)
 	}
 }
 
@@ -228,8 +226,9 @@ func TestRateSearchWithDisturbedMachine(t *testing.T) {
 		return gradualCurve(rate, limit)
 	}, func(*results.Trial) { trials++ })
 	assert.Equal(t, results.SearchInconclusive, run.SLO.Rates[0].Outcome)
-	assert.Regexp(t, `the trials disagree\. The SLO was met in \d+ of 32 trials, .* the machine stalls\.`,
-		studytest.Describe(t, run).Conclusion)
+	diagnosis := diagnose(run)
+	assert.Positive(t, diagnosis.MetTrials)
+	assert.Greater(t, diagnosis.LowRates.OverLimit, run.SLO.ErrorBudget())
 }
 
 // Whatever the estimate is, a search reports no rate unless a trial has met the SLO.
@@ -248,14 +247,14 @@ func TestRateSearchWithLag(t *testing.T) {
 	for _, tt := range []struct {
 		curve   func(rate float64, limit time.Duration) float64
 		outcome results.Outcome
-		want    string
+		want    results.SearchOutcome
 	}{
-		{curve: gradualCurve, outcome: results.OutcomeOK, want: `^Throughput .* the servers alone may sustain more\.$`},
-		{curve: gradualCurve, outcome: results.OutcomeLate, want: `^Inconclusive .* the load generator fell behind`},
+		{curve: gradualCurve, outcome: results.OutcomeOK, want: results.SearchFound},
+		{curve: gradualCurve, outcome: results.OutcomeLate, want: results.SearchInconclusive},
 		{
 			curve:   func(float64, time.Duration) float64 { return 0.07 },
 			outcome: results.OutcomeOK,
-			want:    `^Inconclusive .* the load generator fell behind`,
+			want:    results.SearchInconclusive,
 		},
 	} {
 		run, _ := searchCurve(t, tt.curve, func(t *results.Trial) {
@@ -265,57 +264,42 @@ func TestRateSearchWithLag(t *testing.T) {
 				t.Service = runtest.Overall(results.Latency{P99Ns: int64(time.Millisecond)})
 			}
 		})
-		assert.Regexp(t, tt.want, studytest.Describe(t, run).Conclusion)
+		assert.Equal(t, tt.want, run.SLO.Rates[0].Outcome)
+		assert.Positive(t, run.SLO.Rates[0].LateTrials)
+		assert.True(t, diagnose(run).GeneratorLimited)
 	}
 }
 
-// Each outcome of a search has a conclusion that gives the evidence.
-func TestRateSearchConclusions(t *testing.T) {
-	for _, tt := range []struct {
-		server        runtest.Queue
-		limit         time.Duration
-		generatorLags bool
-		outcome       results.SearchOutcome
-		want          string
-	}{
-		{
-			limit:   time.Millisecond,
-			outcome: results.SearchMissed,
-			want: `^The SLO p99<1ms is missed even at the lowest rate of the search: ` +
-				`at 2.* ops/s, [5-7].% of operations exceeded the limit \(max `,
-		},
-		{
-			server:  runtest.Queue{StallsPerS: 1, MinStall: 20 * time.Millisecond},
-			limit:   20 * time.Millisecond,
-			outcome: results.SearchMissed,
-			want:    `\(max .* ms\), which suggests that the disk or the machine stalls\..* Throughput at the SLO p99<[1-9]00ms`,
-		},
-		{
-			server:  runtest.Queue{StallsPerS: 0.13, MinStall: 50 * time.Millisecond},
-			limit:   50 * time.Millisecond,
-			outcome: results.SearchInconclusive,
-			want:    `^Inconclusive for the SLO p99<50ms: .* Run longer trials with --duration 24s\.$`,
-		},
-		{
-			limit:   time.Minute,
-			outcome: results.SearchFound,
-			want:    `^Throughput at the SLO p99<1m0s: 4.. ops/s .* Closed-loop throughput: `,
-		},
-		{
-			limit:         50 * time.Millisecond,
-			generatorLags: true,
-			outcome:       results.SearchInconclusive,
-			want:          `^Inconclusive for the SLO p99<50ms: the load generator fell behind in `,
-		},
-	} {
-		run := searchQueue(t, &tt.server, tt.limit, 1, tt.generatorLags)
-		assert.Equal(t, tt.outcome, run.SLO.Rates[0].Outcome, "p99<%v: %+v", tt.limit, run.SLO.Rates)
-		assert.Regexp(t, tt.want, studytest.Describe(t, run).Conclusion)
-		if tt.outcome == results.SearchInconclusive && !tt.generatorLags {
-			run.Complete = false
-			assert.Regexp(t, `^Inconclusive .* Let the search finish\.$`, studytest.Describe(t, run).Conclusion)
-		}
+func diagnose(run *results.Run) *analysis.SearchDiagnosis {
+	return all.Summarize(run).Results[0].Diagnosis
+}
+
+func TestRateSearchOutcomes(t *testing.T) {
+	search := func(server runtest.Queue, limit time.Duration, generatorLags bool) (results.SearchResult, *results.Run) {
+		run := searchQueue(t, &server, limit, 1, generatorLags)
+		return run.SLO.Rates[0], run
 	}
+
+	result, run := search(runtest.Queue{}, time.Millisecond, false)
+	assert.Equal(t, results.SearchMissed, result.Outcome, "too slow")
+	assert.InDelta(t, 0.65, diagnose(run).LowRates.OverLimit, 0.15)
+
+	result, run = search(runtest.Queue{StallsPerS: 1, MinStall: 20 * time.Millisecond}, 20*time.Millisecond, false)
+	assert.Equal(t, results.SearchMissed, result.Outcome, "frequent stalls")
+	assert.Less(t, diagnose(run).LowRates.OverLimit, 0.2)
+	require.NotNil(t, result.Relaxed)
+	assert.GreaterOrEqual(t, time.Duration(result.Relaxed.LimitNs), 100*time.Millisecond)
+
+	result, _ = search(runtest.Queue{StallsPerS: 0.13, MinStall: 50 * time.Millisecond}, 50*time.Millisecond, false)
+	assert.Equal(t, results.SearchInconclusive, result.Outcome, "stalls that use up the error budget")
+
+	result, _ = search(runtest.Queue{}, time.Minute, false)
+	assert.Equal(t, results.SearchFound, result.Outcome, "only the capacity limits the rate")
+	assert.InDelta(t, 450, result.Rate.Center, 50)
+
+	result, run = search(runtest.Queue{}, 50*time.Millisecond, true)
+	assert.Equal(t, results.SearchInconclusive, result.Outcome, "the load generator lags")
+	assert.True(t, diagnose(run).GeneratorLimited)
 }
 
 // A search gives up on a variant that does not start or completes no operations.
@@ -332,8 +316,8 @@ func TestRateSearchGivesUp(t *testing.T) {
 	_, ok := search.Next()
 	assert.False(t, ok)
 
-	run.SLO.Rates = []results.SearchResult{search.Result()}
-	assert.Equal(t, "No rate could be tested against the SLO p99<10ms: message too large.", studytest.Describe(t, run).Conclusion)
+	assert.Equal(t, results.SearchFailed, search.Result().Outcome)
+	assert.Equal(t, "message too large", search.Result().Problem)
 }
 
 func TestSLOMet(t *testing.T) {

@@ -1,48 +1,63 @@
+// Package studytest helps to test what studies and reports say.
 package studytest
 
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 )
 
-// Document is the content of results.json.
-type Document struct {
-	Conclusion string
-	Failures   []string
-	Results    []WordedResult
-	Warnings   []struct{ Text string }
-}
-
-type WordedResult struct {
-	analysis.Result
-	Conclusion  string
-	Explanation string
-}
-
-// Describe analyzes a run and returns its results as users read them.
-func Describe(t *testing.T, run *results.Run) Document {
+// Wording returns the sentences of a run's results.json, one per line: the conclusions, the further
+// conclusions and explanations of single results, the failures and the warnings.
+func Wording(t *testing.T, run *results.Run) string {
 	t.Helper()
 	r := &report.Report{Run: run}
 	all.Analyze(r)
 	var encoded bytes.Buffer
 	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
-	var doc Document
-	require.NoError(t, json.Unmarshal(encoded.Bytes(), &doc))
-	return doc
+	var decoded struct {
+		Conclusion string
+		Failures   []string
+		Results    []struct{ Conclusion, Explanation string }
+		Warnings   []struct{ Text string }
+	}
+	require.NoError(t, json.Unmarshal(encoded.Bytes(), &decoded))
+
+	text := decoded.Conclusion + "\n"
+	add := func(label, sentence string) {
+		if !strings.Contains(text, sentence) {
+			text += label + ": " + sentence + "\n"
+		}
+	}
+	for _, result := range decoded.Results {
+		add("result", result.Conclusion)
+		add("explanation", result.Explanation)
+	}
+	for _, failure := range decoded.Failures {
+		add("failure", failure)
+	}
+	for _, warning := range decoded.Warnings {
+		add("warning", warning.Text)
+	}
+	return text
 }
 
-// FirstResult returns the first result of a run, with its conclusion.
-func FirstResult(t *testing.T, run *results.Run) WordedResult {
+// CheckWording compares the [Wording] of some named runs with testdata/wording.txt.
+func CheckWording(t *testing.T, runs map[string]*results.Run) {
 	t.Helper()
-	doc := Describe(t, run)
-	require.NotEmpty(t, doc.Results)
-	return doc.Results[0]
+	var got strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(runs)) {
+		got.WriteString("-- " + name + " --\n" + Wording(t, runs[name]))
+	}
+	golden.Check(t, "testdata/wording.txt", got.String())
 }

@@ -1,0 +1,96 @@
+package compare_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/studytest"
+)
+
+// Every built-in experiment asks a question, gets results with a confidence level, and has an A/A
+// control if it compares anything.
+func TestBuiltinExperiments(t *testing.T) {
+	for i, name := range experiment.Names() {
+		t.Run(name, func(t *testing.T) {
+			e := studytest.LoadExperiment(t, name)
+			assert.Regexp(t, `\?$`, e.Question)
+			run := studytest.Simulate(t, e, uint64(i))
+			summary := all.Summarize(run)
+			assert.NotEmpty(t, summary.Results)
+			for _, result := range summary.Results {
+				if result.Measured > 1 {
+					assert.NotZero(t, result.Confidence, result.Conditions)
+				}
+			}
+			// XXX
+			isCompared := func(v *results.Variant) bool { return v.BaselineID != "" }
+			isControl := func(v results.Variant) bool { return v.Role == results.RoleAA }
+			if slices.ContainsFunc(run.MeasuredVariants(), isCompared) {
+				assert.True(t, slices.ContainsFunc(run.Variants, isControl), "no A/A control")
+			}
+		})
+	}
+}
+
+func TestResultFitsTheExperiment(t *testing.T) {
+	inMemory := studytest.LoadExperiment(t, "storage")
+	require.NoError(t, inMemory.Set("storage", "memory"))
+	for e, want := range map[*experiment.Experiment][]analysis.ResultKind{
+		studytest.LoadExperiment(t, "value-size"): {analysis.LoadSweep},
+		// Being slower is no reason to turn off TLS.
+		studytest.LoadExperiment(t, "tls"): {analysis.TradeOff, analysis.TradeOff, analysis.TradeOff},
+		// There is nothing to choose from.
+		inMemory: {analysis.SingleVariant, analysis.SingleVariant, analysis.SingleVariant},
+	} {
+		var kinds []analysis.ResultKind
+		for _, result := range all.Summarize(studytest.Simulate(t, e, 3)).Results {
+			kinds = append(kinds, result.Kind)
+		}
+		assert.Equal(t, want, kinds, e.Name)
+	}
+}
+
+// If an experiment compares two builds, all results are about the builds, whatever else it varies.
+func TestBuildsAreComparedWithEachOther(t *testing.T) {
+	speedOfCalls := map[string]float64{"batched": 4, "unary-raw": 2, "unary": 1}
+	speedOfBuild := map[string]float64{"old": 1, "new": 0.8}
+	for _, name := range []string{"quick", "small-values", "chunk-size", "concurrency"} {
+		e := studytest.LoadExperiment(t, name)
+		require.NoError(t, e.SetVary("batching", []string{"greedy", "none"}))
+		require.NoError(t, e.SetVary("server-bin", []string{"old", "new"}))
+		run := studytest.Simulate(t, e, 1)
+		for _, v := range run.Variants {
+			for _, trial := range runtest.TrialsOf(run, v.ID) {
+				trial.OpsPerS = 1000 * speedOfCalls[v.Config["calls"]] * speedOfBuild[v.Config["server-bin"]]
+				trial.BytesPerS = 256 * trial.OpsPerS
+			}
+		}
+		for _, result := range all.Summarize(run).Results {
+			assert.Equal(t, analysis.KeepBaseline, result.Kind, "%s: %v", name, result.Conditions)
+			require.Len(t, result.Comparisons, 1)
+			assert.Equal(t, "server-bin=new", result.Comparisons[0].Name)
+			assert.InDelta(t, 0.8, result.Comparisons[0].Ratio.Center, 1e-9)
+		}
+	}
+}
+
+// An interrupted run may be missing the load with the highest throughput.
+func TestPeakThroughputOfInterruptedRun(t *testing.T) {
+	run := studytest.Simulate(t, studytest.LoadExperiment(t, "quick"), 1)
+	assert.NotContains(t, studytest.Wording(t, run), "so far")
+
+	first := run.MeasuredVariants()[0].ID
+	run.Trials = slices.DeleteFunc(run.Trials, func(trial results.Trial) bool { return trial.Variant != first })
+	assert.Regexp(t, `^Peak throughput so far: [\d.]+k put ops/s`, studytest.Wording(t, run))
+
+	run.Complete = true
+	assert.NotContains(t, studytest.Wording(t, run), "so far")
+}

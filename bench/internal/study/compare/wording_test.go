@@ -1,0 +1,104 @@
+package compare_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/studytest"
+)
+
+// pair compares a variant with a baseline.
+func pair(baseline, variant []float64) *results.Run {
+	return runtest.Comparison(runtest.Throughputs{"codec=a": baseline, "codec=b": variant})
+}
+
+func builtin(t *testing.T, name string) *results.Run {
+	t.Helper()
+	return studytest.Simulate(t, studytest.LoadExperiment(t, name), 3)
+}
+
+func TestWording(t *testing.T) {
+	twice := runtest.Scaled(2, runtest.Quiet)
+	half := runtest.Scaled(0.5, runtest.Quiet)
+	runs := map[string]*results.Run{
+		"use": pair(runtest.Quiet, twice),
+		"use, with a contender and a failure": runtest.FailVariant(runtest.Comparison(runtest.Throughputs{
+			"a=w": runtest.Quiet, "a=x": twice, "a=y": twice, "a=z": runtest.Quiet,
+		}), "v04", "message too large"),
+		"use the only one that works": runtest.FailVariant(pair(runtest.Quiet, runtest.Quiet), "v01", "broken"),
+		"keep":                        pair(runtest.Quiet, half),
+		"keep, without equivalence":   pair(runtest.Quiet, runtest.MayLose),
+		"keep, because of errors": runtest.EditTrials(pair(runtest.Quiet, twice), "v02", func(t *results.Trial) {
+			t.Errors = t.Operations / 30
+		}),
+		"keep, because of timeouts": runtest.Timeouts([]float64{0.02, 0.03, 0.02, 0.03}),
+		"trade-off":                 builtin(t, "tls"),
+		"names with spaces":         builtin(t, "snapshot"),
+		"single variant":            runtest.Of(runtest.Throughputs{"value-size=1": runtest.Quiet}),
+
+		"inconclusive: wide intervals":             pair(runtest.Quiet, runtest.MayGain),
+		"inconclusive: too few repetitions":        pair(runtest.Quiet[:3], twice[:3]),
+		"inconclusive: a variant was not measured": pair(runtest.Quiet, nil),
+		"inconclusive: a lower bound":              runtest.TwoBuilds(runtest.Downtime(time.Second, false), runtest.Downtime(time.Minute, true)),
+		"inconclusive: only one size class differs": runtest.EditTrials(runtest.WithSizes(results.MetricP99), "v02",
+			func(t *results.Trial) {
+				t.Response["large"] = results.Latency{Count: 10, P99Ns: int64(1e5 * runtest.Noisy[t.Repetition-1])}
+			}),
+		"no data: no values": runtest.WithMetric(results.MetricDowntime, pair(runtest.Quiet, runtest.Quiet)),
+		"no data: too many errors": runtest.EditTrials(runtest.Timeouts([]float64{0.05, 0.05, 0.05, 0.05}), "v01",
+			func(t *results.Trial) { runtest.SetErrors(t, 1000, 100) }),
+
+		"load sweep: still rising": builtin(t, "value-size"),
+		"load sweep: latency":      runtest.WithMetric(results.MetricP99, runtest.TwoLoads(runtest.Quiet, half)),
+		"loads":                    runtest.SixLoads(nil),
+		"loads: the average must not hide a loss": runtest.SixLoads(runtest.Scaled(0.8, runtest.Quiet)),
+		"loads: slower on average": runtest.EditTrials(runtest.SixLoads(nil), "", func(t *results.Trial) {
+			t.OpsPerS = 1e6 / t.OpsPerS
+		}),
+		"curve":             runtest.Curve(1, 0.01, map[string]float64{"tick=1ms": 500, "tick=2ms": 1000, "tick=4ms": 700}),
+		"curve: no plateau": runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000}),
+
+		"warnings": runtest.Doubtful(),
+		"warnings: lag": runtest.EditTrials(pair(runtest.Quiet, runtest.Quiet), "v01", func(t *results.Trial) {
+			t.LagFraction = 0.06 * float64(t.Repetition)
+		}),
+		"warnings: drift":           runtest.Drifting(map[string]float64{"v01": 0.5, "v02": 0.5}, "0"),
+		"warnings: opposite drifts": runtest.Drifting(map[string]float64{"v01": 0.6, "v02": -0.4}, "0"),
+	}
+
+	for name, slow := range map[string]runtest.Breakdown{
+		"commit":         {10e3, 1500e3, 50e3, 5e3, 300e3},
+		"less than half": {110e3, 700e3, 150e3, 105e3, 300e3},
+		"queue":          {410e3, 500e3, 50e3, 5e3, 300e3},
+		"outside":        {10e3, 500e3, 50e3, 5e3, 700e3},
+	} {
+		run := pair(runtest.Quiet, twice)
+		runtest.SetStages(run, "v01", slices.Repeat([]runtest.Breakdown{slow}, 6)...)
+		runtest.SetStages(run, "v02", slices.Repeat([]runtest.Breakdown{{10e3, 500e3, 50e3, 5e3, 300e3}}, 6)...)
+		runs["stages: "+name] = run
+	}
+	runs["stages: another store"] = runtest.EditTrials(pair(runtest.Quiet, half), "", func(t *results.Trial) {
+		t.Stages = &results.Stages{Writes: &results.Breakdown{Stages: []string{"WAL fsync"}, Mean: []float64{500e3}}}
+		t.Service = map[string]results.Latency{"put": {MeanNs: 1e9 / t.OpsPerS, MaxNs: 1e9}}
+	})
+
+	// The election counts as part of the downtime only if it fits into it, and a new leader is claimed
+	// only if one was elected.
+	afterKill := func(election time.Duration, censored ...string) *results.Run {
+		run := runtest.Downtime(time.Second, false)
+		run.Variants[0].Config["events"] = "kill leader at 1s"
+		return runtest.EditTrials(run, "", func(t *results.Trial) {
+			t.LeaderlessNs = int64(election)
+			t.CensoredMetrics = censored
+		})
+	}
+	runs["downtime: no election"] = afterKill(0)
+	runs["downtime: an election"] = afterKill(900 * time.Millisecond)
+	runs["downtime: a longer election"] = afterKill(1100 * time.Millisecond)
+	runs["downtime: no new leader"] = afterKill(900*time.Millisecond, results.MetricLeaderless)
+
+	studytest.CheckWording(t, runs)
+}
