@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -41,10 +42,14 @@ func newGrouping(run *results.Run) *grouping {
 // ComparesStores reports whether a run measures different stores. The direct, echo and tcp targets
 // don't count, since they are only parts of raftkv.
 func ComparesStores(run *results.Run) bool {
-	stores := slices.DeleteFunc(run.MeasuredVariants(), func(v *results.Variant) bool {
-		return slices.Contains([]string{results.TargetDirect, results.TargetEcho, results.TargetTCP}, v.Params["target"])
-	})
-	return Varies(stores, "target")
+	stores := map[string]bool{}
+	for _, v := range run.MeasuredVariants() {
+		target := cmp.Or(settingOf(v, "target"), results.TargetRaftkv)
+		if !slices.Contains([]string{results.TargetDirect, results.TargetEcho, results.TargetTCP}, target) {
+			stores[target] = true
+		}
+	}
+	return len(stores) > 1
 }
 
 // LoadAxis returns "value-size" or "clients" if the experiment is a sweep over that setting and

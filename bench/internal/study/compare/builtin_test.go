@@ -30,7 +30,7 @@ func TestBuiltinExperiments(t *testing.T) {
 					assert.NotZero(t, result.Confidence, result.Conditions)
 				}
 			}
-			// XXX
+			assert.NotRegexp(t, `  | [:.,;]`, studytest.Wording(t, run), "a name is missing")
 			isCompared := func(v *results.Variant) bool { return v.BaselineID != "" }
 			isControl := func(v results.Variant) bool { return v.Role == results.RoleAA }
 			if slices.ContainsFunc(run.MeasuredVariants(), isCompared) {
