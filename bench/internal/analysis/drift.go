@@ -67,15 +67,12 @@ func checkDrift(run *results.Run) []Warning {
 	if drift := Drift(run); isLarge(drift) {
 		return []Warning{{Kind: WarnDrift, Estimate: drift}}
 	}
-	var warnings []Warning
 	variants := run.MeasuredVariants()
 	level := stats.PerComparisonConfidence(confidence, len(variants))
-	for _, v := range variants {
-		if drift := variantDrift(run, v.ID, level); isLarge(drift) {
-			warnings = append(warnings, Warning{Kind: WarnDrift, Variants: []string{v.ID}, Name: v.Name, Estimate: drift})
-		}
-	}
-	return warnings
+	return checkEach(run, variants, func(run *results.Run, v *results.Variant) (Warning, bool) {
+		drift := variantDrift(run, v.ID, level)
+		return Warning{Kind: WarnDrift, Estimate: drift}, isLarge(drift)
+	})
 }
 
 // addHalves records the speed in each half of a trial, unless events were meant to change it.

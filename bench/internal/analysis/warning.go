@@ -77,13 +77,17 @@ const (
 
 // collectWarnings returns the warnings of a run, the most serious first.
 func collectWarnings(run *results.Run, variants []VariantSummary) []Warning {
+	var everyVariant []*results.Variant // a loss matters even in an A/A control
+	for i := range run.Variants {
+		everyVariant = append(everyVariant, &run.Variants[i])
+	}
 	warnings := slices.Concat(
-		checkLosses(run),
-		checkWarmups(run),
+		checkEach(run, everyVariant, checkLosses),
+		checkEach(run, run.MeasuredVariants(), checkWarmup),
 		checkCoordinatedOmission(run),
 		checkInvalidTrials(run),
 		checkLag(run),
-		checkMisses(run),
+		checkEach(run, run.MeasuredVariants(), checkMisses),
 		checkTrials(run),
 		checkReferences(variants),
 		checkDrift(run),
@@ -94,15 +98,25 @@ func collectWarnings(run *results.Run, variants []VariantSummary) []Warning {
 	return warnings
 }
 
-// checkWarmups warns about each variant that was measured before it reached a steady state.
-func checkWarmups(run *results.Run) []Warning {
+// variantCheck returns a warning about a variant, and whether it applies.
+type variantCheck func(*results.Run, *results.Variant) (Warning, bool)
+
+// checkEach returns the warnings that apply, each with the ID and the name of its variant.
+func checkEach(run *results.Run, variants []*results.Variant, check variantCheck) []Warning {
 	var warnings []Warning
-	for _, v := range run.MeasuredVariants() {
-		if v.WarmupIncomplete {
-			warnings = append(warnings, Warning{Kind: WarnWarmupIncomplete, Variants: []string{v.ID}, Name: v.Name})
+	for _, v := range variants {
+		if w, applies := check(run, v); applies {
+			w.Variants = []string{v.ID}
+			w.Name = v.Name
+			warnings = append(warnings, w)
 		}
 	}
 	return warnings
+}
+
+// checkWarmup warns if a variant was measured before it reached a steady state.
+func checkWarmup(_ *results.Run, v *results.Variant) (Warning, bool) {
+	return Warning{Kind: WarnWarmupIncomplete}, v.WarmupIncomplete
 }
 
 // checkCoordinatedOmission warns if the primary metric is a latency percentile and some variant has
