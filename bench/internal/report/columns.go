@@ -14,8 +14,7 @@ import (
 // column shows one metric of each variant, both in the terminal and on the page.
 type column struct {
 	results.Metric
-	section   string // of a variant's details; empty for a column of the main table
-	showRange bool   // whether the value is followed by its interval
+	section string // of a variant's details; empty for a column of the main table
 }
 
 // Sections of a variant's details on the page.
@@ -27,31 +26,8 @@ const (
 	sectionResources  = "Resource usage"
 )
 
-// detailSections assigns the less important metrics to a section of the details. The main table
-// has all others, and the primary metric.
-var detailSections = map[string]string{
-	results.MetricBytesPerSecond:   sectionMore,
-	"p90-latency-ns":               sectionMore,
-	"p99.9-latency-ns":             sectionMore,
-	"max-latency-ns":               sectionMore,
-	results.MetricFailedOps:        sectionMore,
-	results.MetricFoundFraction:    sectionMore,
-	results.MetricKeysPerScan:      sectionMore,
-	results.MetricFastPathFraction: sectionMore,
-	results.MetricChunksPerAppend:  sectionMore,
-	results.MetricRetriedAppends:   sectionMore,
-	results.MetricDroppedAppends:   sectionMore,
-	results.MetricCatchUpMessages:  sectionMore,
-	results.MetricCatchUpResent:    sectionMore,
-	results.MetricMemoryRatio:      sectionResources,
-	results.MetricCPUPerOp:         sectionResources,
-	results.MetricLeaderCPUPerMB:   sectionResources,
-	results.MetricWireBytes:        sectionResources,
-	"fsyncs/op":                    sectionResources,
-	results.MetricPeakMemory:       sectionResources,
-	"B/op":                         sectionResources,
-	"allocs/op":                    sectionResources,
-}
+// detailSections has the section for each placement of a metric, except for the main table.
+var detailSections = map[results.Placement]string{results.InDetails: sectionMore, results.InResources: sectionResources}
 
 // deltaKey is the key of the "vs baseline" column, which shows a comparison and not a metric.
 const deltaKey = "delta"
@@ -60,10 +36,9 @@ const deltaKey = "delta"
 var metricColumns = newMetricColumns()
 
 func newMetricColumns() []column {
-	withoutRange := []string{results.MetricP50, results.MetricLeaderCPU, results.MetricEchoFraction, results.MetricTCPFraction}
 	var columns []column
 	for _, m := range results.Metrics {
-		c := column{Metric: m, section: detailSections[m.Key], showRange: !slices.Contains(withoutRange, m.Key)}
+		c := column{Metric: m, section: detailSections[m.Placement]}
 		if m.Operation() != results.AllOperations {
 			c.section = sectionOperations
 		}
@@ -178,7 +153,7 @@ func (c *column) cell(v *analysis.VariantSummary) cell {
 	if e := v.Metrics[c.Key]; e.N > 0 || e.Center != 0 {
 		out.Text = phrase.Estimate(&c.Metric, e)
 		out.FewSamples = c.hasFewSamples(v)
-		if c.showRange {
+		if !c.HideInterval {
 			out.Range = phrase.Range(e, c.format)
 		}
 	}

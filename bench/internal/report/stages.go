@@ -123,8 +123,8 @@ func (r *Report) stageColumns() []column {
 		p99 := mean
 		p99.Key = s.stage.P99Key()
 		columns = append(columns,
-			column{Metric: mean, section: sectionStageMeans, showRange: true},
-			column{Metric: p99, section: sectionStageTails, showRange: true},
+			column{Metric: mean, section: sectionStageMeans},
+			column{Metric: p99, section: sectionStageTails},
 		)
 	}
 	return columns

@@ -48,11 +48,10 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 	}
 
 	b.WriteString("Unit ops/s better=higher\n")
-	if slices.ContainsFunc(run.Trials, func(t Trial) bool { return t.Join != nil }) {
-		fmt.Fprintf(b, "Unit %s better=higher\nUnit %s better=higher\n", MetricJoinBytes, MetricJoinKeys)
-	}
-	for _, m := range readMetrics {
-		if slices.ContainsFunc(run.Trials, func(t Trial) bool { _, known := m.Value(&t); return known }) {
+	for _, m := range Metrics {
+		isKnown := func(t Trial) bool { _, known := m.Value(&t); return known }
+		isOptional := m.Key != MetricThroughput && m.Key != MetricBytesPerSecond && m.Operation() == AllOperations
+		if m.HigherIsBetter && isOptional && slices.ContainsFunc(run.Trials, isKnown) {
 			fmt.Fprintf(b, "Unit %s better=higher\n", m.Key)
 		}
 	}

@@ -26,11 +26,25 @@ type Metric struct {
 	// Quantile is the quantile of a latency percentile, with 1 for the maximum. It is 0 for other
 	// metrics.
 	Quantile float64
+	// Placement says where a report shows the metric, unless it is the primary one.
+	Placement Placement
+	// HideInterval omits the confidence interval from tables, to make room for other columns.
+	HideInterval bool
 	// Value returns the value of the metric in a trial, and whether that value is known.
 	Value func(*Trial) (float64, bool)
 
 	operation string // see Operation
 }
+
+// Placement is a place for metrics in a report.
+type Placement int
+
+// The placements of metrics. Those of single operation types have a place of their own.
+const (
+	InDetails   Placement = iota // among the details of a variant
+	InResources                  // among the details, as resource usage
+	InMainTable                  // as a column of the table of variants
+)
 
 // Unit is the unit of a metric's values.
 type Unit int
@@ -82,6 +96,9 @@ const CounterWireBytes = "wire_bytes_sent"
 
 // Metrics lists all metrics in the order of table columns. The metrics of individual operation
 // types come last.
+//
+// A metric needs no other code: the analysis, results.txt, the JSON and the tables of a report all
+// cover every metric in this list for which Value returns something.
 var Metrics = slices.Concat(overallMetrics, readMetrics, chunkingMetrics, operationMetrics())
 
 // overallMetrics cover all operations of a trial.
@@ -94,6 +111,7 @@ var overallMetrics = []Metric{
 		Unit:           UnitCount,
 		HigherIsBetter: true,
 		CanBePrimary:   true,
+		Placement:      InMainTable,
 		Value:          func(t *Trial) (float64, bool) { return t.OpsPerS, true },
 	},
 	{
@@ -107,11 +125,11 @@ var overallMetrics = []Metric{
 		CanBePrimary:   true,
 		Value:          func(t *Trial) (float64, bool) { return t.BytesPerS, true },
 	},
-	percentileMetric("p50", "median latency", 0.5),
-	percentileMetric("p90", "90th percentile latency", 0.9),
-	percentileMetric("p99", "99th percentile latency", 0.99),
-	percentileMetric("p99.9", "99.9th percentile latency", 0.999),
-	percentileMetric("max", "maximum latency", 1),
+	percentileMetric("p50", "median latency", 0.5, InMainTable),
+	percentileMetric("p90", "90th percentile latency", 0.9, InDetails),
+	percentileMetric("p99", "99th percentile latency", 0.99, InMainTable),
+	percentileMetric("p99.9", "99.9th percentile latency", 0.999, InDetails),
+	percentileMetric("max", "maximum latency", 1, InDetails),
 	{
 		Key:          MetricCatchUp,
 		Name:         "catch-up",
@@ -119,6 +137,7 @@ var overallMetrics = []Metric{
 		Quantity:     "catch-up time",
 		Unit:         UnitSeconds,
 		CanBePrimary: true,
+		Placement:    InMainTable,
 		Value:        func(t *Trial) (float64, bool) { return t.CatchUpS, t.CatchUpS > 0 },
 	},
 	{
@@ -127,6 +146,7 @@ var overallMetrics = []Metric{
 		Title:          "megabytes of values in the store, divided by the catch-up time of a joining node",
 		Unit:           UnitBytesPerSecond,
 		HigherIsBetter: true,
+		Placement:      InMainTable,
 		Value:          joinRate((*Join).BytesPerS),
 	},
 	{
@@ -135,6 +155,7 @@ var overallMetrics = []Metric{
 		Title:          "keys in the store, divided by the catch-up time of a joining node",
 		Unit:           UnitCount,
 		HigherIsBetter: true,
+		Placement:      InMainTable,
 		Value:          joinRate((*Join).KeysPerS),
 	},
 	{
@@ -144,14 +165,16 @@ var overallMetrics = []Metric{
 		Quantity:     "downtime",
 		Unit:         UnitNanoseconds,
 		CanBePrimary: true,
+		Placement:    InMainTable,
 		Value:        func(t *Trial) (float64, bool) { return float64(t.DowntimeNs), t.DowntimeNs > 0 },
 	},
 	{
-		Key:   MetricLeaderless,
-		Name:  "leaderless",
-		Title: "time until a new leader was elected",
-		Unit:  UnitNanoseconds,
-		Value: func(t *Trial) (float64, bool) { return float64(t.LeaderlessNs), t.LeaderlessNs > 0 },
+		Key:       MetricLeaderless,
+		Name:      "leaderless",
+		Title:     "time until a new leader was elected",
+		Unit:      UnitNanoseconds,
+		Placement: InMainTable,
+		Value:     func(t *Trial) (float64, bool) { return float64(t.LeaderlessNs), t.LeaderlessNs > 0 },
 	},
 	{
 		Key:          MetricMemoryRatio,
@@ -160,6 +183,7 @@ var overallMetrics = []Metric{
 		Quantity:     "memory",
 		Unit:         UnitRatio,
 		CanBePrimary: true,
+		Placement:    InResources,
 		Value:        memoryRatio,
 	},
 	{
@@ -175,6 +199,8 @@ var overallMetrics = []Metric{
 		Title:          "throughput relative to a grpc-go echo server with the same workload",
 		Unit:           UnitFraction,
 		HigherIsBetter: true,
+		Placement:      InMainTable,
+		HideInterval:   true,
 		// This relates two variants, so it cannot be computed from a single trial.
 		Value: func(*Trial) (float64, bool) { return 0, false },
 	},
@@ -184,38 +210,45 @@ var overallMetrics = []Metric{
 		Title:          "throughput relative to servers that only move the same values over plain TCP",
 		Unit:           UnitFraction,
 		HigherIsBetter: true,
+		Placement:      InMainTable,
+		HideInterval:   true,
 		Value:          func(*Trial) (float64, bool) { return 0, false }, // like MetricEchoFraction
 	},
 	{
-		Key:      MetricLeaderCPU,
-		Name:     "leader CPU",
-		Title:    "CPU time of the leader per operation",
-		Quantity: "leader CPU",
-		Unit:     UnitNanoseconds,
-		Value:    leaderCPUPerOp,
+		Key:          MetricLeaderCPU,
+		Name:         "leader CPU",
+		Title:        "CPU time of the leader per operation",
+		Quantity:     "leader CPU",
+		Unit:         UnitNanoseconds,
+		Placement:    InMainTable,
+		HideInterval: true,
+		Value:        leaderCPUPerOp,
 	},
 	{
-		Key:      MetricLeaderCPUPerMB,
-		Name:     "leader CPU/MB",
-		Title:    "CPU time of the leader per megabyte of values",
-		Quantity: "leader CPU",
-		Unit:     UnitNanoseconds,
-		Value:    leaderCPUPerMB,
+		Key:       MetricLeaderCPUPerMB,
+		Name:      "leader CPU/MB",
+		Title:     "CPU time of the leader per megabyte of values",
+		Quantity:  "leader CPU",
+		Unit:      UnitNanoseconds,
+		Placement: InResources,
+		Value:     leaderCPUPerMB,
 	},
 	{
-		Key:      MetricCPUPerOp,
-		Name:     "CPU, all processes",
-		Title:    "CPU time per operation",
-		Quantity: "CPU",
-		Unit:     UnitNanoseconds,
-		Value:    cpuPerOp,
+		Key:       MetricCPUPerOp,
+		Name:      "CPU, all processes",
+		Title:     "CPU time per operation",
+		Quantity:  "CPU",
+		Unit:      UnitNanoseconds,
+		Placement: InResources,
+		Value:     cpuPerOp,
 	},
 	{
-		Key:   MetricWireBytes,
-		Name:  "wire-B/op",
-		Title: "bytes sent between nodes per operation, after compression",
-		Unit:  UnitBytes,
-		Value: counterPerOp(CounterWireBytes),
+		Key:       MetricWireBytes,
+		Name:      "wire-B/op",
+		Title:     "bytes sent between nodes per operation, after compression",
+		Unit:      UnitBytes,
+		Placement: InResources,
+		Value:     counterPerOp(CounterWireBytes),
 	},
 	{
 		Key:            MetricFastPathFraction,
@@ -226,38 +259,42 @@ var overallMetrics = []Metric{
 		Value:          fastPathFraction,
 	},
 	{
-		Key:   "fsyncs/op",
-		Name:  "fsyncs/op",
-		Title: "WAL fsyncs per operation, summed over all nodes",
-		Unit:  UnitCount,
-		Value: counterPerOp("wal_fsyncs"),
+		Key:       "fsyncs/op",
+		Name:      "fsyncs/op",
+		Title:     "WAL fsyncs per operation, summed over all nodes",
+		Unit:      UnitCount,
+		Placement: InResources,
+		Value:     counterPerOp("wal_fsyncs"),
 	},
 	{
-		Key:      MetricPeakMemory,
-		Name:     "memory",
-		Title:    "peak RSS of a node, or PSS if it has several processes",
-		Quantity: "memory",
-		Unit:     UnitBytes,
-		Value:    peakRSS,
+		Key:       MetricPeakMemory,
+		Name:      "memory",
+		Title:     "peak RSS of a node, or PSS if it has several processes",
+		Quantity:  "memory",
+		Unit:      UnitBytes,
+		Placement: InResources,
+		Value:     peakRSS,
 	},
 	{
-		Key:   "B/op",
-		Name:  "B/op",
-		Title: "bytes allocated per operation by the nodes and the load generator",
-		Unit:  UnitBytes,
-		Value: usagePerOp(func(p Process) uint64 { return p.AllocBytes }),
+		Key:       "B/op",
+		Name:      "B/op",
+		Title:     "bytes allocated per operation by the nodes and the load generator",
+		Unit:      UnitBytes,
+		Placement: InResources,
+		Value:     usagePerOp(func(p Process) uint64 { return p.AllocBytes }),
 	},
 	{
-		Key:   "allocs/op",
-		Name:  "allocs/op",
-		Title: "allocations per operation by the nodes and the load generator",
-		Unit:  UnitCount,
-		Value: usagePerOp(func(p Process) uint64 { return p.AllocCount }),
+		Key:       "allocs/op",
+		Name:      "allocs/op",
+		Title:     "allocations per operation by the nodes and the load generator",
+		Unit:      UnitCount,
+		Placement: InResources,
+		Value:     usagePerOp(func(p Process) uint64 { return p.AllocCount }),
 	},
 }
 
 // percentileMetric returns a percentile of the response time of all operations.
-func percentileMetric(name, title string, quantile float64) Metric {
+func percentileMetric(name, title string, quantile float64, placement Placement) Metric {
 	return Metric{
 		Key:          name + latencySuffix,
 		Name:         name,
@@ -266,6 +303,8 @@ func percentileMetric(name, title string, quantile float64) Metric {
 		Unit:         UnitNanoseconds,
 		CanBePrimary: true,
 		Quantile:     quantile,
+		Placement:    placement,
+		HideInterval: quantile == 0.5,
 		Value: func(t *Trial) (float64, bool) {
 			return float64(t.Response[AllOperations].atQuantile(quantile)), true
 		},
