@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
@@ -43,7 +42,11 @@ func unsupportedTopologyReason(d *driver.Driver, topology string) string {
 	if !slices.Contains(d.Topologies, topology) {
 		var choices []string
 		for _, supported := range d.Topologies {
-			choices = append(choices, strings.Replace("topology="+supported, "topology="+cluster.External, "--endpoints", 1))
+			choice := "topology=" + supported
+			if supported == cluster.External {
+				choice = "--endpoints"
+			}
+			choices = append(choices, choice)
 		}
 		return fmt.Sprintf("target=%s requires %s, not topology=%s", d.Name, joinOr(choices), topology)
 	}
@@ -138,13 +141,14 @@ func (s *Settings) oversizedValuesReason() string {
 // infeasibleReason says why a target cannot carry out the plan on a cluster with the given value of
 // the storage setting. It returns "" if it can.
 func (p Plan) infeasibleReason(d *driver.Driver, cfg *cluster.Config, storage string) string {
+	actions := supportedActions(&d.Capabilities)
 	for _, step := range p {
 		nodeID, _ := strconv.Atoi(step.Node) // 0 for NodeLeader and NodeFollower
-		actions := supportedActions(&d.Capabilities)
+		needsProcess := slices.Contains([]string{ActionKill, ActionPause, ActionJoin}, step.Action)
 		switch {
 		case cfg.Topology == cluster.External:
 			return "events require nodes that raftbench starts; remove --endpoints"
-		case cfg.Topology == cluster.Kubernetes && slices.Contains([]string{ActionKill, ActionPause, ActionJoin}, step.Action):
+		case cfg.Topology == cluster.Kubernetes && needsProcess:
 			// Kubernetes would replace a killed pod on its own.
 			return fmt.Sprintf("topology=kubernetes supports only the events %s, %s and %s",
 				ActionPartition, ActionSlow, ActionTransferLeadership)

@@ -65,8 +65,8 @@ func (e *Experiment) removeNamesakes(d *driver.Driver) {
 // settings are varied, their first values form a single baseline. The exception is server-bin:
 // builds are compared with each other under every combination of the other settings.
 //
-// In a star design, the values are added to the changes that are tried one at a time. For a setting of
-// raftkv, all of them are compared with its default.
+// In a star design, the values are added to the changes that are tried one at a time. For a
+// setting of raftkv, all of them are compared with its default.
 func (e *Experiment) SetVary(key string, values []string) error {
 	if key == "target" {
 		for _, value := range values {
@@ -99,6 +99,7 @@ func (e *Experiment) crossWith(axis Axis) {
 		e.Baseline[i] = first
 
 	case e.repeatsComparison(key):
+		// The baseline stays as it is.
 
 	case len(axis.Values) == 1:
 		// There is nothing to compare.

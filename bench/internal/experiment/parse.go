@@ -201,7 +201,8 @@ func (d *document) resolve() error {
 	}
 	for _, key := range e.Subject {
 		if !slices.Contains(axes, key) && !e.Fixed.has(key) {
-			return fmt.Errorf("subject %q is not a setting that the experiment fixes or varies%s", key, cli.DidYouMean(key, axes))
+			return fmt.Errorf("subject %q is not a setting that the experiment fixes or varies%s",
+				key, cli.DidYouMean(key, axes))
 		}
 	}
 	return nil

@@ -56,7 +56,8 @@ type Settings struct {
 }
 
 // DefaultSettings returns the settings of an experiment that sets nothing. They include the
-// settings of all targets that are in the registry at the time of the call.
+// settings of all targets that are in the registry at the time of the call. With a nil
+// registry, the settings have no driver and are good only for their names, values and help texts.
 func DefaultSettings(targets *driver.Registry) Settings {
 	return Settings{
 		Target:          results.TargetRaftkv,

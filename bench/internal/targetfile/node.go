@@ -115,7 +115,8 @@ func (d *deployment) peers(embed embedFunc) string {
 
 // isDeclaredForClient implements service.Options.Declared.
 func (f *File) isDeclaredForClient(name string) bool {
-	isStatusPort := isPort(name) && f.doc.Start != nil && slices.Contains(placeholder.NamesForShell(f.doc.Status.Port.Value), name)
+	inStatusPort := slices.Contains(placeholder.NamesForShell(f.doc.Status.Port.Value), name)
+	isStatusPort := isPort(name) && f.doc.Start != nil && inStatusPort
 	return isStatusPort || slices.Contains(f.settingNames(), name)
 }
 

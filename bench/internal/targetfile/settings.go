@@ -118,7 +118,8 @@ func (d *declaration) resolve() error {
 	typeName := cmp.Or(d.Type.Value, d.inferType())
 	if d.goType = settingTypes[typeName]; d.goType == nil {
 		known := slices.Sorted(maps.Keys(settingTypes))
-		return d.Type.Errorf("type %q is not one of %s%s", typeName, strings.Join(known, ", "), cli.DidYouMean(typeName, known))
+		return d.Type.Errorf("type %q is not one of %s%s",
+			typeName, strings.Join(known, ", "), cli.DidYouMean(typeName, known))
 	}
 	if limit := cmp.Or(d.Min, d.Max); !limit.IsZero() && (typeName == "string" || typeName == "bool") {
 		return limit.Errorf("min and max have no effect on %s, whose type is %s", d.name, typeName)

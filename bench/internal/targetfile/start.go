@@ -257,7 +257,8 @@ func (n *node) try(ctx context.Context, step setupStep) (err error) {
 		return errors.New(err.Error())
 	}
 
-	until := placeholder.ReplaceForShell(step.Until.Value, func(name string) string { return regexp.QuoteMeta(n.lookup(name)) })
+	quoted := func(name string) string { return regexp.QuoteMeta(n.lookup(name)) }
+	until := placeholder.ReplaceForShell(step.Until.Value, quoted)
 	if matches, _ := regexp.MatchString(until, output); !matches { // Load has validated the expression
 		expected := n.file.redactor().Redact(n.expand(step.Until))
 		return fmt.Errorf("%s does not match %q", n.abbreviate(output), expected)
