@@ -13,9 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/runner"
 	"raftlab/internal/cli"
 )
@@ -129,15 +128,15 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (plans []*runner.Options, du
 
 // reportOverview saves and prints the report of the overview in dir, unless nothing was measured.
 func (f *runFlags) reportOverview(stdout, stderr io.Writer, dir string) error {
-	overview, err := report.LoadOverview(dir, loader(all.Load, f.targets))
-	if err != nil || len(overview.Reports()) == 0 {
+	o, err := overview.Load(dir, f.targets)
+	if err != nil || len(o.Reports()) == 0 {
 		return err
 	}
-	saveErr := overview.Save()
+	saveErr := o.Save()
 	f.linkLatest(stderr, dir)
 
 	// A closed stdout is not a failure, because the directory also holds the report.
-	if err := overview.WriteText(stdout); !errors.Is(err, syscall.EPIPE) {
+	if err := o.Digest().WriteText(stdout); !errors.Is(err, syscall.EPIPE) {
 		return errors.Join(saveErr, err)
 	}
 	return saveErr

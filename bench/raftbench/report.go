@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
@@ -25,10 +26,10 @@ var reportWriters = map[string]func(io.Writer, []*report.Report) error{
 }
 
 // overviewWriters has the formats in which an overview is more than the sequence of its runs.
-var overviewWriters = map[string]func(*report.Overview, io.Writer) error{
-	"text":     (*report.Overview).WriteText,
-	"html":     (*report.Overview).WriteHTML,
-	"markdown": (*report.Overview).WriteMarkdown,
+var overviewWriters = map[string]func(*overview.Overview, io.Writer) error{
+	"text":     func(o *overview.Overview, w io.Writer) error { return o.Digest().WriteText(w) },
+	"html":     func(o *overview.Overview, w io.Writer) error { return o.Page().WriteHTML(w) },
+	"markdown": func(o *overview.Overview, w io.Writer) error { return o.Digest().WriteMarkdown(w) },
 }
 
 func newReportCommand(targets *driver.Registry) *cobra.Command {
@@ -69,14 +70,14 @@ func printReports(out io.Writer, format string, names []string, targets *driver.
 	}
 
 	var reports []*report.Report
-	var overview *report.Overview
+	var joint *overview.Overview
 	for _, name := range names {
 		found, foundOverview, err := loadReports(name, targets)
 		if err != nil {
 			return err
 		}
 		reports = append(reports, found...)
-		overview = foundOverview
+		joint = foundOverview
 	}
 
 	var emptyErr error
@@ -85,14 +86,14 @@ func printReports(out io.Writer, format string, names []string, targets *driver.
 			emptyErr = errors.Join(emptyErr, fmt.Errorf("run %s: %w", r.Dir, err))
 		}
 	}
-	if writeOverview, ok := overviewWriters[format]; ok && overview != nil && len(names) == 1 {
-		return cmp.Or(writeOverview(overview, out), emptyErr)
+	if writeOverview, ok := overviewWriters[format]; ok && joint != nil && len(names) == 1 {
+		return cmp.Or(writeOverview(joint, out), emptyErr)
 	}
 	return cmp.Or(write(out, reports), emptyErr)
 }
 
 // loadReports loads the named run or, if the name is that of an overview, the overview and its runs.
-func loadReports(name string, targets *driver.Registry) ([]*report.Report, *report.Overview, error) {
+func loadReports(name string, targets *driver.Registry) ([]*report.Report, *overview.Overview, error) {
 	dir, err := results.FindRun(runsRoot, name)
 	if err != nil {
 		return nil, nil, err
@@ -102,12 +103,12 @@ func loadReports(name string, targets *driver.Registry) ([]*report.Report, *repo
 		return []*report.Report{r}, nil, err
 	}
 
-	overview, err := report.LoadOverview(dir, loader(all.Load, targets))
+	o, err := overview.Load(dir, targets)
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(overview.Reports()) == 0 {
+	if len(o.Reports()) == 0 {
 		return nil, nil, fmt.Errorf("overview %s: nothing was measured", dir)
 	}
-	return overview.Reports(), overview, nil
+	return o.Reports(), o, nil
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/view"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 	"raftlab/kv/setting"
@@ -54,7 +53,7 @@ func serveReports(ctx context.Context, out io.Writer, addr string, targets *driv
 	_, _ = fmt.Fprintf(out, "runs in %s: http://%s/\n", runsRoot, listener.Addr())
 
 	server := &http.Server{
-		Handler:           process.RejectCrossOrigin(nil, report.NewHandler(runsRoot, loader(all.Load, targets), loader(all.LoadBrief, targets))),
+		Handler:           process.RejectCrossOrigin(nil, view.NewHandler(runsRoot, targets)),
 		ReadHeaderTimeout: 10 * time.Second,
 	}
 	context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -62,8 +61,4 @@ func serveReports(ctx context.Context, out io.Writer, addr string, targets *driv
 		return err
 	}
 	return nil
-}
-
-func loader(load func(string, *driver.Registry) (*report.Report, error), targets *driver.Registry) report.Loader {
-	return func(dir string) (*report.Report, error) { return load(dir, targets) }
 }

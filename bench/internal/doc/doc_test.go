@@ -1,10 +1,8 @@
 package doc
 
 import (
-	"flag"
 	"html/template"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -12,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-)
 
-var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
+	"raftlab/bench/internal/golden"
+)
 
 // fakeFigure is a chart that consists of its title.
 type fakeFigure string
@@ -71,6 +69,7 @@ func everyBlock(s func(string) string) Document {
 					{Name: s("governor")},
 				}}}},
 				Fold{Title: s("Definition"), Blocks: []Block{Code(s("name: quick") + "\n  " + s("clients: 1"))}},
+				Search{Parameter: s("find"), Query: s("put"), Example: s("etcd")},
 				Commands{Title: s("Next"), Items: []Command{{Purpose: s("List"), Line: s("raftbench list")}}},
 			}},
 		},
@@ -93,13 +92,7 @@ func renderAll(t *testing.T, d Document) map[string]string {
 
 func TestEveryBlockInEveryFormat(t *testing.T) {
 	for format, got := range renderAll(t, everyBlock(func(s string) string { return s })) {
-		path := filepath.Join("testdata", "blocks."+format+".golden")
-		if *rewrite {
-			require.NoError(t, os.WriteFile(path, []byte(got), 0o600))
-		}
-		want, err := os.ReadFile(path)
-		require.NoError(t, err)
-		assert.Equal(t, string(want), got, "if the change is intended, run with -rewrite")
+		golden.Check(t, filepath.Join("testdata", "blocks."+format+".golden"), got)
 	}
 }
 

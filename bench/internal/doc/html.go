@@ -14,20 +14,20 @@ const unavailable = "unavailable"
 //go:embed page.gohtml
 var pageTemplates string
 
-// Stylesheet is the CSS of every page.
+// stylesheet is the CSS of every page.
 //
 //go:embed style.css
-var Stylesheet string
+var stylesheet string
 
 // templates has the template "page", and one for each type of block, under the name of that type.
 var templates = template.New("page")
 
-func init() { //nolint:gochecknoinits // the templates and HTML refer to each other
+func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to each other
 	template.Must(templates.Funcs(template.FuncMap{
-		"one":         HTML,
-		"all":         func(blocks []Block) (template.HTML, error) { return HTML(blocks...) },
+		"one":         blocksHTML,
+		"all":         func(blocks []Block) (template.HTML, error) { return blocksHTML(blocks...) },
 		"shown":       func(blocks []Block) []Block { return shown(blocks, Full) },
-		"stylesheet":  func() template.CSS { return template.CSS(Stylesheet) }, //nolint:gosec // embedded
+		"stylesheet":  func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
 		"splitAtLink": splitAtLink,
 		"isAlert":     func(n Note) bool { return n.Severity == Alert },
 		"isBanner":    func(n Note) bool { return n.Severity >= Warning },
@@ -39,8 +39,8 @@ func init() { //nolint:gochecknoinits // the templates and HTML refer to each ot
 // fails, part of the page may have been written.
 func (d Document) WriteHTML(w io.Writer) error { return templates.Execute(w, d) }
 
-// HTML renders the full form of some blocks, for use within a page.
-func HTML(blocks ...Block) (template.HTML, error) {
+// blocksHTML renders the full form of some blocks, for use within a page.
+func blocksHTML(blocks ...Block) (template.HTML, error) {
 	var out strings.Builder
 	for _, b := range shown(blocks, Full) {
 		if err := templates.ExecuteTemplate(&out, reflect.TypeOf(b).Name(), b); err != nil {

@@ -10,9 +10,9 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// changeSinceLastRun states how throughput changed since the last comparable run. It returns "" if
+// ChangeSinceLastRun states how throughput changed since the last comparable run. It returns "" if
 // there is no such run, or if this run compares builds and so has a baseline of its own.
-func (r *Report) changeSinceLastRun() string {
+func ChangeSinceLastRun(r *Report) string {
 	comparesBuilds := slices.Contains(r.Run.Experiment.Axes, results.ServerBinKey)
 	if r.Dir == "" || !r.Run.Complete || r.Run.Noisy() || comparesBuilds {
 		return ""
@@ -27,7 +27,7 @@ func (r *Report) changeSinceLastRun() string {
 	}
 
 	text := fmt.Sprintf("Since %s (commit %s): %s throughput relative to the echo server",
-		earlier.Started.UTC().Format(timeLayout), shortCommit(earlier.Environment), phrase.PercentChange(mean))
+		phrase.Time(earlier.Started), ShortCommit(earlier.Environment), phrase.PercentChange(mean))
 	if math.Abs(mean-1) <= analysis.RunToRunNoise {
 		text += ", which is within run-to-run noise"
 	}

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"html"
 	"path/filepath"
 	"testing"
 	"time"
@@ -64,16 +63,15 @@ func TestChangeSinceLastRun(t *testing.T) {
 			r, err := Load(filepath.Join(root, "second"), experiment.NewRegistry())
 			require.NoError(t, err)
 			if tt.want == "" {
-				assert.Empty(t, r.changeSinceLastRun())
+				assert.Empty(t, ChangeSinceLastRun(r))
 				return
 			}
 			for format, output := range renderBoth(t, r) {
 				assert.Contains(t, output, tt.want, format)
 			}
-			assert.Contains(t, html.UnescapeString(serve(t, root, "/").Body.String()), tt.want, "the index")
 
 			r.Run.Experiment.Axes = append(r.Run.Experiment.Axes, results.ServerBinKey)
-			assert.Empty(t, r.changeSinceLastRun(), "the run compares builds itself")
+			assert.Empty(t, ChangeSinceLastRun(r), "the run compares builds itself")
 		})
 	}
 }

@@ -99,12 +99,12 @@ func LoadChart(r *Report) *chart.Chart {
 
 	describe := func(p chart.Point) string {
 		tick := ticks[slices.IndexFunc(ticks, func(t chart.Tick) bool { return t.Value == p.X })]
-		return formatWithUnit(metric, p.Y) + " at " + phrase.Setting(loadAxis, tick.Label)
+		return phrase.WithUnit(&metric.Metric, p.Y) + " at " + phrase.Setting(loadAxis, tick.Label)
 	}
 	points := c.Series[0].Points
 	c.Takeaway = withCondition(c.Series[0].Name, fmt.Sprintf("%s goes from %s to %s.",
 		metric.Quantity, describe(points[0]), describe(points[len(points)-1])))
-	c.AddCaption(errorBarCaption(all))
+	c.AddCaption(ErrorBarCaption(all))
 	return IfReadable(c)
 }
 
@@ -119,14 +119,6 @@ func axisTitle(metric *column) string {
 	return metric.Name
 }
 
-// formatWithUnit formats the center of an estimate for a sentence that already names its metric.
-func formatWithUnit(metric *column, e stats.Estimate) string {
-	if phrase.IsRate(&metric.Metric) {
-		return phrase.Estimate(&metric.Metric, e) + " " + metric.Name
-	}
-	return phrase.Estimate(&metric.Metric, e)
-}
-
 // withCondition starts a sentence with the settings under which it holds, if there are any.
 func withCondition(settings, sentence string) string {
 	if settings == "" {
@@ -135,8 +127,8 @@ func withCondition(settings, sentence string) string {
 	return "With " + settings + ", " + sentence
 }
 
-// errorBarCaption says what the error bars of a chart are. It returns "" if there are none.
-func errorBarCaption(all []chart.Series) string {
+// ErrorBarCaption says what the error bars of a chart are. It returns "" if there are none.
+func ErrorBarCaption(all []chart.Series) string {
 	var estimates []stats.Estimate
 	for _, p := range chart.Points(all) {
 		if p.Y.Hi > p.Y.Lo {
@@ -146,5 +138,5 @@ func errorBarCaption(all []chart.Series) string {
 	if len(estimates) == 0 {
 		return ""
 	}
-	return "Error bars: " + intervalHeading(estimates) + "."
+	return "Error bars: " + phrase.IntervalHeading(estimates) + "."
 }

@@ -23,12 +23,7 @@ func latencySection(r *Report) doc.Section {
 	if stages := r.stageChart(); stages != nil {
 		charts = append(charts, stages)
 	}
-	return doc.Section{ID: "latency", Title: title, Detail: doc.Full, Blocks: []doc.Block{charts}}
-}
-
-// curveChartsSection has a section for each curve that the run is about.
-func curveChartsSection(r *Report) doc.Section {
-	return doc.InFull(doc.Blocks(r.curveSections(false))...)
+	return doc.Section{ID: LatencyID, Title: title, Detail: doc.Full, Blocks: []doc.Block{charts}}
 }
 
 // curveCharts shows the charts of a curve's most important metrics, and the others on demand.

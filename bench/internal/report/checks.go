@@ -17,7 +17,7 @@ func (r *Report) passedChecks() []string {
 	isLoss := func(w analysis.Warning) bool { return w.Kind == analysis.WarnLostWrites }
 	// Nothing may seem to contradict a violation or a loss.
 	if len(r.Run.Violations()) == 0 && !slices.ContainsFunc(r.Summary.Warnings, isLoss) {
-		checks = append(checks, r.readsCheck(), readBackCheck(r.Run.Trials), r.linearizabilityCheck())
+		checks = append(checks, r.readsCheck(), ReadBackCheck(r.Run.Trials), r.linearizabilityCheck())
 	}
 	checks = append(checks, r.controlCheck(), r.steadyStateCheck())
 	checks = slices.DeleteFunc(checks, func(check string) bool { return check == "" })
@@ -49,7 +49,7 @@ func formatFoundShare(fraction float64) string {
 	return fmt.Sprintf("%g%%", math.Floor(1000*fraction)/10)
 }
 
-func readBackCheck(trials []results.Trial) string {
+func ReadBackCheck(trials []results.Trial) string {
 	var acknowledged, verified int
 	var exception, caveat string
 	for _, t := range trials {

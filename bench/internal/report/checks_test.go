@@ -95,11 +95,11 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 // A cluster that has stalled can't be read back, so the check must not claim all keys.
 func TestReadBackNamesStalledClusters(t *testing.T) {
 	r := &Report{Run: &results.Run{Trials: []results.Trial{{AckedKeys: 5, VerifiedKeys: 5}}}}
-	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost.", readBackCheck(r.Run.Trials))
+	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost.", ReadBackCheck(r.Run.Trials))
 
 	r.Run.Trials = append(r.Run.Trials, results.Trial{Limit: &results.Limit{Kind: results.LimitStalls}})
 	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost. Stalled clusters were not read back.",
-		readBackCheck(r.Run.Trials))
+		ReadBackCheck(r.Run.Trials))
 }
 
 func TestShareOfReadsThatFoundTheirKey(t *testing.T) {

@@ -58,22 +58,27 @@ func columnOf(metric string) *column {
 	return &metricColumns[max(0, i)]
 }
 
-// columns returns the columns for which some variant has a value. The primary metric comes first,
-// followed by its delta.
-func (r *Report) columns() []column {
+// PrimaryMetric returns the key of the metric that a report shows first.
+func PrimaryMetric(r *Report) string {
 	primary := results.MetricThroughput
 	if len(r.Summary.Results) > 0 {
 		// Under a mixed load, each result has its own slowest operation type. The deltas come from
 		// those that compare something.
 		primary = r.Summary.Results[max(0, slices.IndexFunc(r.Summary.Results, hasComparisons))].Metric
 	}
-	primary = cmp.Or(r.Findings.Metric, primary)
+	return cmp.Or(r.Findings.Metric, primary)
+}
+
+// columns returns the columns for which some variant has a value. The primary metric comes first,
+// followed by its delta.
+func (r *Report) columns() []column {
+	primary := PrimaryMetric(r)
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""
 
 	chunking := r.chunkingColumns(primary)
 	hasLimits := slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {
-		return limitCell(&v).Text != ""
+		return LimitCell(&v).Text != ""
 	})
 	for _, c := range slices.Concat(metricColumns, r.stageColumns(), []column{limitColumn}) {
 		hasValue := func(v analysis.VariantSummary) bool { return c.cell(&v).Text != "" }
@@ -115,16 +120,16 @@ const (
 	FewSamplesNote = FewSamplesMark + " marks a percentile with too few samples to be reliable."
 )
 
-// cell is the formatted value of one variant in one column.
-type cell struct {
+// Cell is the formatted value of one variant in one column.
+type Cell struct {
 	Text       string // empty if the variant has no value
 	Range      string // the bounds of the interval, if the column shows them
 	FewSamples bool   // whether the value is a percentile that rests on too few samples
 	Class      string // CSS class
 }
 
-// plainText returns the cell for a table without styles.
-func (c cell) plainText() string {
+// PlainText returns the cell for a table without styles.
+func (c Cell) PlainText() string {
 	if c.FewSamples {
 		return c.Text + FewSamplesMark
 	}
@@ -132,7 +137,7 @@ func (c cell) plainText() string {
 }
 
 // styled returns the cell for a page.
-func (c cell) styled() doc.Cell {
+func (c Cell) styled() doc.Cell {
 	tone, isProse := strings.CutSuffix(c.Class, "note")
 	out := doc.Cell{Text: c.Text, Range: c.Range, Tone: doc.Tone(strings.TrimSpace(tone)), Prose: isProse}
 	if c.FewSamples {
@@ -141,15 +146,18 @@ func (c cell) styled() doc.Cell {
 	return out
 }
 
+// MetricCell formats a variant's value of the metric with the given key, as the table of variants does.
+func MetricCell(v *analysis.VariantSummary, metric string) Cell { return columnOf(metric).cell(v) }
+
 // cell formats a variant's value for the column.
-func (c *column) cell(v *analysis.VariantSummary) cell {
+func (c *column) cell(v *analysis.VariantSummary) Cell {
 	switch c.Key {
 	case deltaKey:
 		return deltaCell(v)
 	case limitKey:
-		return limitCell(v)
+		return LimitCell(v)
 	}
-	var out cell
+	var out Cell
 	if e := v.Metrics[c.Key]; e.N > 0 || e.Center != 0 {
 		out.Text = phrase.Estimate(&c.Metric, e)
 		out.FewSamples = c.hasFewSamples(v)
@@ -169,13 +177,6 @@ func (c *column) cell(v *analysis.VariantSummary) cell {
 	return out
 }
 
-// Value formats a variant's value of a metric as the tables do. The text is empty if it has none.
-// fewSamples reports that the metric is a percentile that rests on too few samples.
-func Value(v *analysis.VariantSummary, metric string) (text string, fewSamples bool) {
-	c := columnOf(metric)
-	return c.cell(v).Text, c.hasFewSamples(v)
-}
-
 // minSlowerSamples is the number of samples that must exceed a percentile for it to be reliable.
 const minSlowerSamples = 10
 
@@ -193,13 +194,13 @@ func (c *column) hasFewSamples(v *analysis.VariantSummary) bool {
 }
 
 // deltaCell shows a significant change by its size, and any other by its verdict.
-func deltaCell(v *analysis.VariantSummary) cell {
+func deltaCell(v *analysis.VariantSummary) Cell {
 	if v.Verdict == "" || v.Failed {
-		return cell{}
+		return Cell{}
 	}
 	text := string(v.Verdict)
 	if v.Ratio.Significant() {
 		text = phrase.Delta(v.Ratio)
 	}
-	return cell{Text: text, Range: phrase.DeltaBounds(v.Ratio), Class: string(v.Verdict)}
+	return Cell{Text: text, Range: phrase.DeltaBounds(v.Ratio), Class: string(v.Verdict)}
 }

@@ -16,8 +16,8 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// barWidth is the length of the longest bar of a curve in the terminal, in characters.
-const barWidth = 12
+// BarWidth is the length of the longest bar of a curve in the terminal, in characters.
+const BarWidth = 12
 
 // CurveOf returns the curve that compares exactly the variants of a result, or nil.
 func (r *Report) CurveOf(result *analysis.Result) *analysis.Curve {
@@ -83,8 +83,8 @@ func formatCurveValues(c *analysis.Curve, values []string) string {
 	return humanize.List(append([]string{phrase.Setting(c.Setting, values[0])}, values[1:]...))
 }
 
-// explainCurve returns one sentence for each slope of a curve, and one for a saturated link.
-func (r *Report) explainCurve(c *analysis.Curve) []string {
+// ExplainCurve returns one sentence for each slope of a curve, and one for a saturated link.
+func ExplainCurve(r *Report, c *analysis.Curve) []string {
 	var sentences []string
 	for i := range c.Slopes {
 		slope := &c.Slopes[i]
@@ -145,9 +145,9 @@ func (r *Report) curveNotes(c *analysis.Curve) []string {
 	states := func(other doc.Conclusion) bool { return strings.HasSuffix(other.Text, text) }
 	leads := slices.ContainsFunc(r.Conclusions(), states)
 	if text == "" || leads {
-		return r.explainCurve(c)
+		return ExplainCurve(r, c)
 	}
-	return append([]string{text}, r.explainCurve(c)...)
+	return append([]string{text}, ExplainCurve(r, c)...)
 }
 
 // isSideCurve reports whether a curve runs over a condition, such as the load, in a run that
@@ -159,8 +159,8 @@ func (r *Report) isSideCurve(c *analysis.Curve) bool {
 	return c.Best == "" && slices.ContainsFunc(r.Summary.Results, isUncovered)
 }
 
-// terminalCurves returns the curves that the terminal shows, or none if they are too many.
-func (r *Report) terminalCurves() []analysis.Curve {
+// BriefCurves returns the curves that the terminal shows, or none if they are too many.
+func BriefCurves(r *Report) []analysis.Curve {
 	curves := slices.DeleteFunc(slices.Clone(r.Summary.Curves), func(c analysis.Curve) bool { return r.isSideCurve(&c) })
 	if len(curves) > analysis.MaxDetailedResults {
 		return nil
@@ -171,7 +171,7 @@ func (r *Report) terminalCurves() []analysis.Curve {
 // curveTablesSection has a table for each curve that the brief report shows.
 func curveTablesSection(r *Report, maxVariants int) doc.Section {
 	var blocks []doc.Block
-	curves := r.terminalCurves()
+	curves := BriefCurves(r)
 	if omitted := len(r.Summary.Curves) - len(curves); omitted > 0 {
 		blocks = doc.Paragraphs(referToPage(omitted, "curve"))
 	}
@@ -204,7 +204,7 @@ func (r *Report) hasFewSamplesOf(c *analysis.Curve, metric string) bool {
 // curve shows it. If its result also has variants that no curve shows, the table keeps the baseline
 // and the best of each curve to compare them with.
 func (r *Report) isLeftToCurves(id string) bool {
-	curves := r.terminalCurves()
+	curves := BriefCurves(r)
 	isOffCurves := func(id string) bool {
 		return !slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Point(id) != nil })
 	}
@@ -220,7 +220,7 @@ func (r *Report) isLeftToCurves(id string) bool {
 func (r *Report) curveTable(c *analysis.Curve) doc.Table {
 	primary := columnOf(c.Metrics[0])
 	// A curve whose points are compared with a baseline shows these intervals instead of its band.
-	baseline := r.curveBaseline(c)
+	baseline := CurveBaseline(r, c)
 	heading := bandHeading(c, primary.Key)
 	if baseline != "" {
 		heading = "vs baseline [" + phrase.CILabel + "]"
@@ -240,7 +240,7 @@ func (r *Report) curveTable(c *analysis.Curve) doc.Table {
 
 	longest := 0.0
 	for _, p := range c.Points {
-		longest = max(longest, plottedValue(&p, primary.Key))
+		longest = max(longest, PlottedValue(&p, primary.Key))
 	}
 	for _, p := range c.Points {
 		// The cells show the curve's estimates, and are marked like those of the variant.
@@ -258,10 +258,10 @@ func (r *Report) curveTable(c *analysis.Curve) doc.Table {
 		case baseline != "":
 			interval = phrase.Join(" ", delta.Text, delta.Range)
 		}
-		bar := doc.Bar(plottedValue(&p, primary.Key), longest, barWidth)
-		row := []string{phrase.SettingValue(c.Setting, p.Value), value.plainText(), bar, cmp.Or(interval, doc.Missing)}
+		bar := doc.Bar(PlottedValue(&p, primary.Key), longest, BarWidth)
+		row := []string{phrase.SettingValue(c.Setting, p.Value), value.PlainText(), bar, cmp.Or(interval, doc.Missing)}
 		for _, metric := range slices.Concat(c.Metrics[1:], ceilings) {
-			row = append(row, columnOf(metric).cell(&v).plainText())
+			row = append(row, columnOf(metric).cell(&v).PlainText())
 		}
 		t.AddRow(row...)
 	}
@@ -269,9 +269,9 @@ func (r *Report) curveTable(c *analysis.Curve) doc.Table {
 	return t
 }
 
-// curveBaseline returns the ID of the variant with which all other points of a curve are compared,
+// CurveBaseline returns the ID of the variant with which all other points of a curve are compared,
 // or "" if there is none.
-func (r *Report) curveBaseline(c *analysis.Curve) string {
+func CurveBaseline(r *Report, c *analysis.Curve) string {
 	baseline := ""
 	for _, p := range c.Points {
 		id := cmp.Or(r.Variant(p.Variant).Baseline, p.Variant)
@@ -289,13 +289,41 @@ func bandHeading(c *analysis.Curve, metric string) string {
 	for _, p := range c.Points {
 		estimates = append(estimates, p.Metrics[metric])
 	}
-	return intervalHeading(estimates)
+	return phrase.IntervalHeading(estimates)
 }
 
-// plottedValue returns a point's value of a metric, or 0 if it has none that could be drawn.
-func plottedValue(p *analysis.CurvePoint, metric string) float64 {
+// PlottedValue returns a point's value of a metric, or 0 if it has none that could be drawn.
+func PlottedValue(p *analysis.CurvePoint, metric string) float64 {
 	if value := p.Metrics[metric].Center; !analysis.IsFailedLatency(metric, value) {
 		return value
 	}
 	return 0
+}
+
+// ConcludeCurveBriefly is like ConcludeCurve, but leaves room for a prefix on the same line.
+func ConcludeCurveBriefly(r *Report, c *analysis.Curve) string {
+	best := c.Point(c.Best)
+	if best == nil || best.MaxLoss == nil {
+		return ""
+	}
+	var slower []string // than the baseline
+	for _, p := range c.Points {
+		if r.Variant(p.Variant).Verdict == stats.Worse {
+			slower = append(slower, p.Value)
+		}
+	}
+
+	switch {
+	case c.Plateau == nil && len(slower) > 0:
+		return fmt.Sprintf("avoid %s; the other sizes are inconclusive.", formatCurveValues(c, slower))
+	case c.Plateau == nil:
+		return fmt.Sprintf("inconclusive; %s measured best, but another size could be %s better.",
+			best.Value, formatBound(1/(1-*best.MaxLoss)-1))
+	case slices.ContainsFunc(c.Slopes, func(s analysis.Slope) bool { return s.Cause == analysis.CauseRoundTrips }):
+		return fmt.Sprintf("each chunk costs a round trip, so use %s.", formatPlateau(c))
+	case c.Plateau.MaxLoss == 0:
+		return fmt.Sprintf("use %s, the fastest.", formatPlateau(c))
+	}
+	return fmt.Sprintf("use %s (at most %s slower than the best).", formatPlateau(c),
+		formatBound(c.Plateau.MaxLoss))
 }

@@ -109,7 +109,7 @@ func TestCurveChart(t *testing.T) {
 // Curves over the load must not push the comparison of topologies off the top of the page.
 func TestPageCollapsesSideCurves(t *testing.T) {
 	page := renderHTML(t, topologyReport())
-	assert.Regexp(t, `(?s)id="variants".*<summary>Curves \(\d\)</summary>\s*<section [^>]+-curve-1">`, page)
+	assert.Regexp(t, `(?s)id="variants".*<summary>Curves \(\d\)</summary>\s*<section [^>]+"curve-1">`, page)
 	assert.NotContains(t, renderHTML(t, curveReport()), "<summary>Curves")
 }
 

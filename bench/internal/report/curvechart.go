@@ -34,9 +34,10 @@ func (r *Report) curveSections(side bool) []doc.Section {
 		}
 		if len(charts) > 0 {
 			sections = append(sections, doc.Section{
-				ID:     elementID(r.Run, fmt.Sprint("curve-", i+1)),
+				ID:     CurveID(i),
+				Detail: doc.Full,
 				Title:  r.curveTitle(c),
-				Blocks: slices.Concat(doc.Paragraphs(ConcludeCurve(c)), doc.Paragraphs(r.explainCurve(c)...), curveCharts(charts)),
+				Blocks: slices.Concat(doc.Paragraphs(ConcludeCurve(c)), doc.Paragraphs(ExplainCurve(r, c)...), curveCharts(charts)),
 			})
 		}
 	}
@@ -48,7 +49,7 @@ func (r *Report) curveSections(side bool) []doc.Section {
 func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
 	line := chart.Series{Name: metric.Title, Style: chart.Color(0), Band: true}
 	for _, p := range c.Points {
-		if plottedValue(&p, metric.Key) <= 0 {
+		if PlottedValue(&p, metric.Key) <= 0 {
 			continue
 		}
 		e := p.Metrics[metric.Key]
@@ -75,7 +76,7 @@ func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
 	out := &chart.Chart{
 		Title:    phrase.Capitalize(metric.Title),
 		Takeaway: describeExtremes(c, metric),
-		X:        curveAxis(c),
+		X:        CurveAxis(c),
 		Y:        y.Labeled(axisTitle(metric), metric.format),
 		Series:   []chart.Series{line},
 	}
@@ -85,7 +86,7 @@ func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
 			{Text: "other values", Sample: chart.HollowLine, Style: line.Style},
 		}
 	}
-	if errorBarCaption(out.Series) != "" {
+	if ErrorBarCaption(out.Series) != "" {
 		out.Legend = append(out.Legend, chart.Key{Text: bandHeading(c, metric.Key), Sample: chart.Band, Style: line.Style})
 	}
 	return out
@@ -94,19 +95,19 @@ func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
 // describeExtremes says where one metric of a curve is lowest and highest.
 func describeExtremes(c *analysis.Curve, metric *column) string {
 	points := slices.DeleteFunc(slices.Clone(c.Points), func(p analysis.CurvePoint) bool {
-		return plottedValue(&p, metric.Key) <= 0
+		return PlottedValue(&p, metric.Key) <= 0
 	})
 	slices.SortStableFunc(points, func(a, b analysis.CurvePoint) int {
 		return cmp.Compare(a.Metrics[metric.Key].Center, b.Metrics[metric.Key].Center)
 	})
 	lowest := points[0]
 	highest := points[len(points)-1]
-	value := formatWithUnit(metric, lowest.Metrics[metric.Key])
-	if value == formatWithUnit(metric, highest.Metrics[metric.Key]) {
+	value := phrase.WithUnit(&metric.Metric, lowest.Metrics[metric.Key])
+	if value == phrase.WithUnit(&metric.Metric, highest.Metrics[metric.Key]) {
 		return fmt.Sprintf("%s is %s at every value of %s.", phrase.Capitalize(metric.Quantity), value, c.Setting)
 	}
 	describe := func(p analysis.CurvePoint) string {
-		return formatWithUnit(metric, p.Metrics[metric.Key]) + " at " + phrase.Setting(c.Setting, p.Value)
+		return phrase.WithUnit(&metric.Metric, p.Metrics[metric.Key]) + " at " + phrase.Setting(c.Setting, p.Value)
 	}
 	text := fmt.Sprintf("%s ranges from %s to %s", phrase.Capitalize(metric.Quantity), describe(lowest), describe(highest))
 	if low := lowest.Metrics[metric.Key]; low.Hi > low.Lo && low.Hi >= highest.Metrics[metric.Key].Lo {
@@ -115,10 +116,10 @@ func describeExtremes(c *analysis.Curve, metric *column) string {
 	return text + "."
 }
 
-// curveAxis returns the x axis of a curve. It is logarithmic if the values grow by
+// CurveAxis returns the x axis of a curve. It is logarithmic if the values grow by
 // factors, that is, if the middle one is closer to the geometric mean of the ends than to their
 // arithmetic mean.
-func curveAxis(c *analysis.Curve) chart.Axis {
+func CurveAxis(c *analysis.Curve) chart.Axis {
 	lo := c.Points[0].X
 	hi := c.Points[len(c.Points)-1].X
 	middle := (c.Points[(len(c.Points)-1)/2].X + c.Points[len(c.Points)/2].X) / 2

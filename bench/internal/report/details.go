@@ -26,7 +26,7 @@ func variantsSection(r *Report) doc.Section {
 	return doc.Section{ID: "variants", Title: "Variants", Detail: doc.Full, Blocks: []doc.Block{
 		expandableTable(r, list),
 		doc.Paragraph{Text: help, Tone: doc.Soft},
-		doc.Properties{Layout: doc.Legend, Items: legend(r)},
+		doc.Properties{Layout: doc.Legend, Items: Legend(r)},
 		doc.Fold{Title: fmt.Sprintf("Curves (%d)", len(sideCurves)), Blocks: doc.Blocks(sideCurves)},
 	}}
 }
@@ -145,8 +145,8 @@ var (
 	}
 )
 
-// legend explains the values of target, calls and storage, for those that the run varies.
-func legend(r *Report) []doc.Property {
+// Legend explains the values of target, calls and storage, for those that the run varies.
+func Legend(r *Report) []doc.Property {
 	var legend []doc.Property
 	add := func(axis string, describe func(value string) string) {
 		values := r.ValuesOf(axis)

@@ -40,7 +40,7 @@ func formatHeader(reports ...*Report) string {
 	if total > 0 {
 		duration = humanize.Seconds(total.Round(time.Second).Seconds())
 	}
-	return phrase.Join(" · ", formatBuild(env), processes+" on "+hardware, duration)
+	return phrase.Join(" · ", FormatBuild(env), processes+" on "+hardware, duration)
 }
 
 func isExternal(v *results.Variant) bool { return v.Config["topology"] == cluster.External }
@@ -56,13 +56,13 @@ func measuredBuild(env results.Environment) process.Build {
 	return process.Build{Version: env.Version, Commit: cmp.Or(env.Commit, "unknown"), Dirty: env.Dirty}
 }
 
-// formatBuild names the measured build, as in "raftlab 0.1.0 (45fe45a467fc)".
-func formatBuild(env results.Environment) string {
+// FormatBuild names the measured build, as in "raftlab 0.1.0 (45fe45a467fc)".
+func FormatBuild(env results.Environment) string {
 	return phrase.Join(" ", "raftlab", measuredBuild(env).Label())
 }
 
-// shortCommit returns the abbreviated commit of the measured build.
-func shortCommit(env results.Environment) string { return measuredBuild(env).Revision() }
+// ShortCommit returns the abbreviated commit of the measured build.
+func ShortCommit(env results.Environment) string { return measuredBuild(env).Revision() }
 
 // environment identifies the run, and describes the machine and the build in full.
 func environment(r *Report) []doc.Property {
@@ -74,11 +74,11 @@ func environment(r *Report) []doc.Property {
 		value := fmt.Sprintf("%s (SHA-256 %s)", cmp.Or(file.Path, "built in"), file.SHA256)
 		run = append(run, doc.Property{Name: "file of target=" + file.Target, Value: value})
 	}
-	return append(run, machine(r.Run.Environment)...)
+	return append(run, Machine(r.Run.Environment)...)
 }
 
-// machine describes the machine and the build in full.
-func machine(env results.Environment) []doc.Property {
+// Machine describes the machine and the build in full.
+func Machine(env results.Environment) []doc.Property {
 	race := "off"
 	if env.Race {
 		race = "on, so the results are not representative"
@@ -101,8 +101,8 @@ func machine(env results.Environment) []doc.Property {
 // environmentNotes returns a sentence for each condition that a reader must know to interpret the
 // absolute numbers: durability, CPU contention, and server uptime.
 func environmentNotes(reports ...*Report) []string {
-	cpu, _ := cpuNote(reports)
-	notes := slices.Concat([]string{storageNote(reports)}, serverNotes(reports), []string{cpu, uptimeNote(reports)})
+	cpu, _ := CPUNote(reports)
+	notes := slices.Concat([]string{StorageNote(reports)}, serverNotes(reports), []string{cpu, uptimeNote(reports)})
 	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
 }
 
@@ -119,9 +119,9 @@ func serverNotes(reports []*Report) []string {
 	return notes
 }
 
-// storageNote says whether writes wait for the disk. It returns "" if that differs between the
+// StorageNote says whether writes wait for the disk. It returns "" if that differs between the
 // variants, whose names then show it.
-func storageNote(reports []*Report) string {
+func StorageNote(reports []*Report) string {
 	var notes []string
 	for _, r := range reports {
 		for _, v := range r.Run.MeasuredVariants() {
@@ -147,9 +147,9 @@ func describeStorage(v *results.Variant) string {
 	return "The WAL is on disk, and writes wait for fsync."
 }
 
-// cpuNote gives the load generator's largest share of the CPU, and says if the runs were CPU-bound.
+// CPUNote gives the load generator's largest share of the CPU, and says if the runs were CPU-bound.
 // It returns "" if the share is unknown, as when the generator shares a process with the nodes.
-func cpuNote(reports []*Report) (note string, isCPUBound bool) {
+func CPUNote(reports []*Report) (note string, isCPUBound bool) {
 	const saturation = 0.9
 	var generator, generatorWhenSaturated, background float64 // fractions of all cores
 	for _, r := range reports {
@@ -205,6 +205,3 @@ func uptimeNote(reports []*Report) string {
 	}
 	return "Server uptime was " + uptime + " when trials ended, so rarer periodic work is not captured."
 }
-
-// timeLayout is the format of all timestamps.
-const timeLayout = "2006-01-02 15:04 UTC"

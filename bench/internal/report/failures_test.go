@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/results"
 )
 
@@ -27,7 +26,6 @@ func TestReportLeadsWithFailures(t *testing.T) {
 	for _, r := range []*Report{throughputReport(), topologyReport(), storesReport(), rankingReport()} {
 		lead := "70% of the operations failed with " + r.Run.MeasuredVariants()[0].Name + "."
 		assert.True(t, strings.HasPrefix(failShare(r, 0.7, false), lead), r.Conclusions()[0].Text)
-		assert.Equal(t, doc.EscapeMarkdown(lead), r.Excerpt().Conclusions()[0])
 		for format, output := range renderBoth(t, r) {
 			assert.Contains(t, unwrap(output), lead, format)
 			assert.NotContains(t, output, "Peak throughput", format)

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -166,7 +167,7 @@ func openInBrowser(t *testing.T, page, windowSize string) string {
 	}
 
 	file := filepath.Join(t.TempDir(), HTMLFile)
-	writeFile(t, file, page)
+	require.NoError(t, os.WriteFile(file, []byte(page), 0o600))
 	cmd := exec.CommandContext(t.Context(), browser,
 		"--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--enable-logging=stderr",

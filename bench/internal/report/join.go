@@ -30,7 +30,7 @@ func joinTable(r *Report, maxVariants int) doc.Table {
 			}
 			cells := []string{row.Name}
 			for _, metric := range metrics {
-				cells = append(cells, columnOf(metric).cell(row.VariantSummary).plainText())
+				cells = append(cells, columnOf(metric).cell(row.VariantSummary).PlainText())
 			}
 			t.AddRow(cells...)
 			variants++

@@ -93,7 +93,7 @@ func (r *Report) jsonDocument() jsonDocument {
 		doc.Results = append(doc.Results, entry)
 	}
 	for _, c := range r.Summary.Curves {
-		doc.Curves = append(doc.Curves, jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: r.explainCurve(&c)})
+		doc.Curves = append(doc.Curves, jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: ExplainCurve(r, &c)})
 	}
 	for _, w := range r.Summary.Warnings {
 		doc.Warnings = append(doc.Warnings, jsonWarning{Warning: w, Text: r.formatWarning(&w)})

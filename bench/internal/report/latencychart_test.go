@@ -137,7 +137,7 @@ func TestHistogramsOfOlderRuns(t *testing.T) {
 
 	run.RestoreHistograms(referenceRun)
 	Analyze(r)
-	for _, v := range r.workingVariants() {
+	for _, v := range WorkingVariants(r) {
 		require.NotNil(t, v.Latency)
 		assert.Equal(t, v.Samples, v.Latency.Count())
 	}
@@ -249,7 +249,6 @@ func TestChartsFollowTheRules(t *testing.T) {
 		charts := slices.Concat(r.timelineCharts(), r.leadingCharts(), r.timeSeriesCharts("v01"))
 		for _, section := range slices.Concat(r.curveSections(false), r.curveSections(true)) {
 			charts = append(charts, chartsOf(section.Blocks)...)
-			assert.Contains(t, section.ID, r.Run.ID, "several runs can share a page")
 		}
 		for _, c := range charts {
 			name := r.Run.Experiment.Name + ": " + c.Title

@@ -3,11 +3,9 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 
 	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/results"
 )
 
 // Limits of the brief report. The page has everything.
@@ -15,6 +13,18 @@ const (
 	maxTableRows = 30 // over all runs
 	maxNotes     = 4  // failures per run; warnings, and violations, over all runs
 )
+
+// The IDs of the sections that other documents select from [Sections]. See also [CurveID].
+const (
+	LatencyID  = "latency"
+	ProfilesID = "profiles"
+)
+
+// CurveID returns the ID of the section with the charts of Summary.Curves[i].
+func CurveID(i int) string { return fmt.Sprint("curve-", i+1) }
+
+// Sections returns the sections about a run, from which other documents can select.
+func Sections(r *Report) []doc.Section { return runSections(r, 1) }
 
 // runSections lists the sections about one of numRuns runs, in the order of every format. Each
 // function decides through doc.Detail where its section appears, and returns an empty one if it has
@@ -24,11 +34,9 @@ func runSections(r *Report, numRuns int) []doc.Section {
 	return slices.Concat(
 		[]doc.Section{resultSection(r)},
 		r.Findings.Lead,
-		[]doc.Section{
-			timelinesSection(r),
-			curveChartsSection(r),
-			latencySection(r),
-		},
+		[]doc.Section{timelinesSection(r)},
+		r.curveSections(false),
+		[]doc.Section{latencySection(r)},
 		r.Findings.Sections,
 		[]doc.Section{
 			tablesSection(r, maxRows),
@@ -54,7 +62,7 @@ func Page(r *Report) doc.Document {
 		Name:     info.Name + " · raftlab",
 		Preface:  []doc.Block{doc.Paragraph{Text: "raftlab · " + info.Name, Tone: doc.Soft}},
 		Title:    info.Question,
-		Sections: append(runSections(r, 1), jointSections(r)...),
+		Sections: append(Sections(r), jointSections(r)...),
 	}
 }
 
@@ -116,6 +124,3 @@ func Progress(r *Report) doc.Properties {
 	}
 	return list
 }
-
-// elementID returns an ID for an element that is unique even if several runs share a page.
-func elementID(run *results.Run, name string) string { return url.PathEscape(run.ID) + "-" + name }

@@ -12,17 +12,20 @@ import (
 // limitKey is the key of the column that says in words what happened at the message-size limit.
 const limitKey = "limit"
 
+// LimitHeading is the heading above the texts of [LimitCell].
+const LimitHeading = "at the limit"
+
 var limitColumn = column{Metric: results.Metric{
 	Key:   limitKey,
-	Name:  "at the limit",
+	Name:  LimitHeading,
 	Title: "what happened to the appends or values that exceeded max-message-size",
 }}
 
-// limitCell describes what happened to a variant at the message-size limit. It is empty if no
+// LimitCell describes what happened to a variant at the message-size limit. It is empty if no
 // message exceeded the limit.
-func limitCell(v *analysis.VariantSummary) cell {
+func LimitCell(v *analysis.VariantSummary) Cell {
 	if v.Limit != nil {
-		return cell{Text: phrase.Limit(v.Limit, 1), Class: "bad note"}
+		return Cell{Text: phrase.Limit(v.Limit, 1), Class: "bad note"}
 	}
 	countAppends := func(metric, fate string) string {
 		switch n := v.Metrics[metric].Center; n {
@@ -36,7 +39,7 @@ func limitCell(v *analysis.VariantSummary) cell {
 	}
 	retried := countAppends(results.MetricRetriedAppends, "rejected and retried in chunks")
 	dropped := countAppends(results.MetricDroppedAppends, "dropped as too large")
-	return cell{Text: phrase.Join(", ", retried, dropped), Class: "note"}
+	return Cell{Text: phrase.Join(", ", retried, dropped), Class: "note"}
 }
 
 // chunkingColumns returns the keys of the metrics that explain the primary metric of a run that

@@ -101,11 +101,11 @@ func (r *Report) Program() string {
 // RerunCommand returns the run's command line with the given value for a flag. It drops --out, so
 // that the command writes to a new directory.
 func (r *Report) RerunCommand(flag, value string) string {
-	return strings.Join(append(r.commandWithout("--out", flag), flag, value), " ")
+	return strings.Join(append(CommandWithout(r, "--out", flag), flag, value), " ")
 }
 
-// commandWithout returns the quoted words of the run's command, less some flags and their values.
-func (r *Report) commandWithout(dropped ...string) []string {
+// CommandWithout returns the quoted words of the run's command, less some flags and their values.
+func CommandWithout(r *Report, dropped ...string) []string {
 	var words []string
 	for i, arg := range r.Run.Command {
 		name, _, _ := strings.Cut(arg, "=")

@@ -61,13 +61,13 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 		for _, op := range v.Variant.OperationTypes() {
 			throughput := columnOf(op + "-" + results.MetricThroughput).cell(v)
 			downtime := columnOf(results.DowntimeMetric(op)).cell(v)
-			row := []string{op, downtime.plainText(), throughput.plainText(), phrase.Count(v.Operations[op].Errors)}
+			row := []string{op, downtime.PlainText(), throughput.PlainText(), phrase.Count(v.Operations[op].Errors)}
 			for _, percentile := range percentiles {
 				latency := columnOf(op + "-" + percentile + "-latency-ns").cell(v)
 				fewSamples = fewSamples || latency.FewSamples
-				row = append(row, latency.plainText())
+				row = append(row, latency.PlainText())
 			}
-			var delta cell
+			var delta Cell
 			if c := v.ComparisonOf(op); c != nil && c.Ratio.HasInterval() {
 				delta = deltaCell(&analysis.VariantSummary{Comparison: *c})
 			}

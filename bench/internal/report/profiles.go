@@ -19,8 +19,8 @@ import (
 	"raftlab/internal/cli"
 )
 
-// pprofViewer is the command that opens profiles in a browser.
-const pprofViewer = "go tool pprof -http=:"
+// PprofViewer is the command that opens profiles in a browser.
+const PprofViewer = "go tool pprof -http=:"
 
 var layerNames = map[results.Layer]string{
 	results.LayerSyscalls:    "system calls",
@@ -47,7 +47,7 @@ func profilesSection(r *Report) doc.Section {
 		return doc.Section{}
 	}
 	section := doc.Section{
-		ID:     "run-" + r.Run.ID + "-profiles",
+		ID:     ProfilesID,
 		Title:  "Where the leader's CPU time goes",
 		Detail: doc.Full,
 		Blocks: []doc.Block{doc.Note{Severity: doc.Warning, Items: profileWarnings(r)}},
@@ -319,7 +319,7 @@ func pprofCommand(r *Report, variant string) string {
 	if len(paths) == 0 {
 		return ""
 	}
-	return pprofViewer + " " + strings.Join(paths, " ")
+	return PprofViewer + " " + strings.Join(paths, " ")
 }
 
 // diffCommand returns a command that shows the difference in CPU time per unit of work between the
@@ -333,7 +333,7 @@ func diffCommand(runDir string, p *analysis.Profiles) string {
 	if baseline == "" || variant == "" {
 		return ""
 	}
-	return pprofViewer + " -diff_base " + cli.ShellQuote(baseline) + " " + cli.ShellQuote(variant)
+	return PprofViewer + " -diff_base " + cli.ShellQuote(baseline) + " " + cli.ShellQuote(variant)
 }
 
 // profileSteps returns, for each run, the command that opens the CPU profile of its baseline's leader.
@@ -352,8 +352,8 @@ func profileSteps(reports []*Report) []doc.Command {
 			name += fmt.Sprintf(" (only %d samples)", leader.Samples)
 		}
 		file := filepath.Join(dir, results.CPUProfileFile)
-		line := pprofViewer + " " + cli.ShellQuote(file)
-		steps = append(steps, doc.Command{Purpose: name, Line: line, BreakAfter: pprofViewer})
+		line := PprofViewer + " " + cli.ShellQuote(file)
+		steps = append(steps, doc.Command{Purpose: name, Line: line, BreakAfter: PprofViewer})
 	}
 	return steps
 }

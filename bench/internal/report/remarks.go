@@ -18,7 +18,7 @@ func remarksSection(r *Report, withReason bool) doc.Section {
 	if conclusions := r.Conclusions(); withReason && len(conclusions) > 0 && len(conclusions[0].Reasons) > 0 {
 		reason = conclusions[0].Reasons[0]
 	}
-	return doc.InBrief(doc.Paragraphs(r.Findings.Caveat, fastPathNote(r), r.pairingNote(), reason, r.changeSinceLastRun())...)
+	return doc.InBrief(doc.Paragraphs(r.Findings.Caveat, fastPathNote(r), r.pairingNote(), reason, ChangeSinceLastRun(r))...)
 }
 
 // pairingNote explains why a change differs visibly from the ratio of the medians next to it. It

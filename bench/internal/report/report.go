@@ -3,11 +3,9 @@
 //
 //	r, err := all.Load("profiles/2026-01-31-quick-1f0c", targets)
 //	...
-//	err = report.WriteText(os.Stdout, r)
+//	err = report.Digest(r).WriteText(os.Stdout)
 //	...
 //	err = r.Save() // writes report.html and results.json to the run directory
-//
-// [NewHandler] serves the reports of all runs in a directory over HTTP.
 //
 // Package analysis computes the results, and this package words and formats them. All formats share
 // the same sentences and tables. Settings are written as name=value, and changes as benchstat
@@ -23,6 +21,7 @@ import (
 	"path/filepath"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -50,11 +49,14 @@ type Report struct {
 
 // Save writes report.html and results.json to the run directory, replacing each file atomically.
 // It attempts both files even if one fails.
-func (r *Report) Save() error {
-	writeJSON := func(w io.Writer) error { return WriteJSON(w, []*Report{r}) }
+func (r *Report) Save() error { return Save(r.Dir, Page(r), []*Report{r}) }
+
+// Save is like [Report.Save] for a page about several runs.
+func Save(dir string, page doc.Document, reports []*Report) error {
+	writeJSON := func(w io.Writer) error { return WriteJSON(w, reports) }
 	return errors.Join(
-		results.WriteFile(filepath.Join(r.Dir, HTMLFile), Page(r).WriteHTML),
-		results.WriteFile(filepath.Join(r.Dir, jsonFile), writeJSON),
+		results.WriteFile(filepath.Join(dir, HTMLFile), page.WriteHTML),
+		results.WriteFile(filepath.Join(dir, jsonFile), writeJSON),
 	)
 }
 

@@ -56,7 +56,7 @@ func fullResult(r *Report) doc.Section {
 	if len(conclusions) == 0 {
 		noResult.Text = NoResult
 	}
-	if change := r.changeSinceLastRun(); change != "" {
+	if change := ChangeSinceLastRun(r); change != "" {
 		since := doc.Conclusion{Conditions: []string{"since the last run"}, Text: change}
 		conclusions = append(slices.Clip(conclusions), since)
 	}
@@ -64,13 +64,18 @@ func fullResult(r *Report) doc.Section {
 		Violations(r.Run),
 		noResult,
 		conclusions,
-		failuresNote(r.Findings.Failures),
-		doc.Note{Severity: doc.Warning, Label: "Incomplete run.", Text: r.Findings.Incomplete},
+		Shortfalls(r),
 		doc.Paragraph{Text: r.Findings.Caveat},
 		doc.Paragraph{Text: formatHeader(r)},
 		doc.Paragraph{Text: strings.Join(environmentNotes(r), " ")},
 		setup(r),
 	)
+}
+
+// Shortfalls says on a page which variants failed, and whether the run was interrupted.
+func Shortfalls(r *Report) doc.Section {
+	incomplete := doc.Note{Severity: doc.Warning, Label: "Incomplete run.", Text: r.Findings.Incomplete}
+	return doc.InFull(failuresNote(r.Findings.Failures), incomplete)
 }
 
 // NoResult stands in for the conclusions of a run that has none.
@@ -96,7 +101,7 @@ func failuresNote(failures []string) doc.Note {
 
 // setup describes the load, the cluster and the schedule of the run.
 func setup(r *Report) doc.Properties {
-	properties := r.fixedSettings()
+	properties := FixedSettings(r)
 	for i, p := range properties {
 		properties[i].Value = phrase.SettingValue(p.Name, p.Value)
 	}
@@ -115,6 +120,6 @@ func setup(r *Report) doc.Properties {
 		variants, humanize.Plural(info.Repetitions, "repetition"), humanize.Seconds(info.DurationS))
 	return doc.Properties{Layout: doc.Inline, Items: append(properties,
 		doc.Property{Name: "trials", Value: trials},
-		doc.Property{Name: "started", Value: r.Run.Started.UTC().Format(timeLayout)},
+		doc.Property{Name: "started", Value: phrase.Time(r.Run.Started)},
 	)}
 }

@@ -39,7 +39,7 @@ func (r *Report) loadLines(setting string) []loadLine {
 	others := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return axis == setting })
 	load := func(v *analysis.VariantSummary) float64 { return analysis.LoadValue(v.Variant.Config[setting]) }
 	var lines []loadLine
-	for _, v := range r.workingVariants() {
+	for _, v := range WorkingVariants(r) {
 		if p99 := v.Metrics[results.MetricP99].Center; load(v) <= 0 || p99 <= 0 || analysis.IsFailedLatency(results.MetricP99, p99) {
 			continue
 		}
@@ -132,7 +132,7 @@ func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart.Char
 
 	meaning := map[string]string{"clients": "the number of clients", "rate": "the offered rate in ops/s"}[setting]
 	c.AddCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
-	c.AddCaption(errorBarCaption(all))
+	c.AddCaption(ErrorBarCaption(all))
 	if omitted := len(allLines) - len(lines); omitted > 0 {
 		c.AddCaption(fmt.Sprintf("The chart has %d of %d lines.", len(lines), len(allLines)))
 	}
@@ -182,8 +182,8 @@ func describeSaturation(l loadLine, setting string, throughput *column) string {
 		from = l.variants[0]
 	}
 	change := func(metric *column) string {
-		return "from " + formatWithUnit(metric, from.Metrics[metric.Key]) + " to " +
-			formatWithUnit(metric, last.Metrics[metric.Key])
+		return "from " + phrase.WithUnit(&metric.Metric, from.Metrics[metric.Key]) + " to " +
+			phrase.WithUnit(&metric.Metric, last.Metrics[metric.Key])
 	}
 	return withCondition(l.name, fmt.Sprintf("going from %s to %s takes throughput %s and p99 %s.",
 		phrase.Setting(setting, from.Variant.Config[setting]), last.Variant.Config[setting],

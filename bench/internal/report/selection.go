@@ -24,8 +24,8 @@ type selection struct {
 	note       string                     // says how the variants were chosen, unless they are all
 }
 
-// workingVariants returns the measured variants that have valid trials.
-func (r *Report) workingVariants() []*analysis.VariantSummary {
+// WorkingVariants returns the measured variants that have valid trials.
+func WorkingVariants(r *Report) []*analysis.VariantSummary {
 	var variants []*analysis.VariantSummary
 	for _, v := range r.Run.MeasuredVariants() {
 		if summary := r.Variant(v.ID); summary.Worked() {
@@ -49,7 +49,7 @@ func (r *Report) resultOf(v *analysis.VariantSummary) *analysis.Result {
 // are more, it prefers those that ran under the conditions of the baseline, and among these the
 // baseline, the best, and then those whose latency differs most. It returns nil if there are none.
 func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *selection {
-	all := slices.DeleteFunc(r.workingVariants(), func(v *analysis.VariantSummary) bool { return !hasData(v) })
+	all := slices.DeleteFunc(WorkingVariants(r), func(v *analysis.VariantSummary) bool { return !hasData(v) })
 	if len(all) == 0 {
 		return nil
 	}

@@ -95,9 +95,9 @@ func (r *Report) ValuesOf(name string) []string {
 	return values
 }
 
-// fixedSettings returns the contextSettings that all variants share, except for those that are off
+// FixedSettings returns the contextSettings that all variants share, except for those that are off
 // or unremarkable.
-func (r *Report) fixedSettings() []doc.Property {
+func FixedSettings(r *Report) []doc.Property {
 	var fixed []doc.Property
 	for _, name := range contextSettings {
 		if name == "large-value-ratio" && slices.Equal(r.ValuesOf("large-value-size"), []string{"0"}) {

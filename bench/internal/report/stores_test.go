@@ -58,3 +58,15 @@ func TestGoCodeOnlyWhereRaftkvIsBest(t *testing.T) {
 		assert.Equal(t, c.hasOmission, strings.Contains(code, omission), "%s:\n%s", name, code)
 	}
 }
+
+func TestStoresHeadlineNamesServers(t *testing.T) {
+	r := storesReport()
+	servers := map[string]string{results.CallsUnaryRaw: "grpc-go", results.CallsBatched: "inline"}
+	for _, v := range r.Run.Variants {
+		if server := servers[v.Params["calls"]]; server != "" {
+			v.Params["grpc-server"] = server
+		}
+	}
+	Analyze(r)
+	assert.Regexp(t, `raftkv \(grpc-server=grpc-go\) reaches .*: raftkv \(grpc-server=inline\) 2\.\d\dx`, r.Findings.Headline)
+}

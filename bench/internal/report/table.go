@@ -38,7 +38,7 @@ func moveSettingToHeading(t *doc.Table, column int) {
 // tablesSection has the main tables of the brief report, below the settings that all variants share.
 func tablesSection(r *Report, maxVariants int) doc.Section {
 	return doc.Section{ID: "tables", Detail: doc.Brief, Blocks: slices.Concat(
-		doc.Paragraphs(formatProperties(r.fixedSettings())),
+		doc.Paragraphs(formatProperties(FixedSettings(r))),
 		doc.Blocks(r.resultTables(maxVariants)),
 		[]doc.Block{joinTable(r, maxVariants)},
 	)}

@@ -26,9 +26,9 @@ func tcpSection(r *Report) doc.Section {
 		for _, metric := range metrics {
 			value := columnOf(metric).cell(v)
 			if value.FewSamples {
-				value = cell{}
+				value = Cell{}
 			}
-			row = append(row, value.plainText())
+			row = append(row, value.PlainText())
 		}
 		t.AddRow(row...)
 	}

@@ -117,7 +117,7 @@ func TestShortCommit(t *testing.T) {
 		"89abcdef-dirty go1.26, etcd 3.6.5": "89abcdef-dirty",
 		"unknown go1.26":                    "unknown",
 	} {
-		assert.Equal(t, want, shortCommit(results.Environment{Commit: "0123456", ServerInfo: serverInfo}), serverInfo)
+		assert.Equal(t, want, ShortCommit(results.Environment{Commit: "0123456", ServerInfo: serverInfo}), serverInfo)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestFormatBuild(t *testing.T) {
 		"raftlab 1.2.3":           {Version: "1.2.3", Commit: "unknown"}, // a user's own program
 		"raftlab 0123456":         {Commit: "0123456"},                   // a run that recorded no version
 	} {
-		assert.Equal(t, want, formatBuild(env))
+		assert.Equal(t, want, FormatBuild(env))
 	}
 }
 
@@ -153,11 +153,11 @@ func TestEnvironmentNotes(t *testing.T) {
 	for _, v := range r.Run.MeasuredVariants() {
 		v.Config["rate"] = "500"
 	}
-	_, isCPUBound := cpuNote([]*Report{r})
+	_, isCPUBound := CPUNote([]*Report{r})
 	assert.False(t, isCPUBound, "in an open loop, the rate sets the throughput")
 
 	maps.Copy(r.Run.MeasuredVariants()[0].Config, map[string]string{"storage": "wal", "sync": "never"})
-	assert.Empty(t, storageNote([]*Report{r}), "the variants differ in storage")
+	assert.Empty(t, StorageNote([]*Report{r}), "the variants differ in storage")
 }
 
 // A latency means little without the rate at which it was measured.

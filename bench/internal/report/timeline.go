@@ -27,7 +27,7 @@ const (
 // the variants with the same schedule it shows the baseline, or else the first. If the run compares
 // the downtime of several variants under a single schedule, each of them gets a timeline.
 func (r *Report) timelineCharts() []*chart.Chart {
-	variants := slices.DeleteFunc(r.workingVariants(), func(v *analysis.VariantSummary) bool {
+	variants := slices.DeleteFunc(WorkingVariants(r), func(v *analysis.VariantSummary) bool {
 		return r.typicalTrial(v) == nil
 	})
 	var perSchedule []*analysis.VariantSummary

@@ -168,9 +168,9 @@ func (row *variantRow) plainCells(axes []string, columns []column, fewSamples ma
 	}
 	cells = append(cells, row.Name)
 	for i := range columns {
-		var value cell
+		var value Cell
 		if columns[i].Key == limitKey {
-			cells = append(cells, limitCell(row.VariantSummary).Text)
+			cells = append(cells, LimitCell(row.VariantSummary).Text)
 			continue
 		}
 		if !row.Failed {
@@ -179,7 +179,7 @@ func (row *variantRow) plainCells(axes []string, columns []column, fewSamples ma
 		if value.FewSamples {
 			fewSamples[columns[i].Name] = true
 		}
-		cells = append(cells, value.plainText())
+		cells = append(cells, value.PlainText())
 		if i == 0 {
 			cells = append(cells, cmp.Or(value.Range, doc.Missing))
 		}
@@ -200,27 +200,5 @@ func (r *Report) rangeHeading(metric string) string {
 	for _, variant := range r.Run.MeasuredVariants() {
 		estimates = append(estimates, r.Variant(variant.ID).Metrics[metric])
 	}
-	return intervalHeading(estimates)
-}
-
-// intervalHeading labels intervals as what they are. A median of fewer than six repetitions has no
-// 95% confidence interval, so its interval is the range of the observed values.
-func intervalHeading(estimates []stats.Estimate) string {
-	var hasCI, hasMinMax bool
-	for _, e := range estimates {
-		switch {
-		case !e.HasInterval():
-		case e.Confidence < stats.Confidence:
-			hasMinMax = true
-		default:
-			hasCI = true
-		}
-	}
-	switch {
-	case hasCI && hasMinMax:
-		return "CI or min–max"
-	case hasMinMax:
-		return "min–max"
-	}
-	return phrase.CILabel
+	return phrase.IntervalHeading(estimates)
 }

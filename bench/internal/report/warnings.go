@@ -93,3 +93,22 @@ func (r *Report) driftRemedy(w *analysis.Warning) string {
 	}
 	return fmt.Sprintf("try %s %v", flag, phrase.SuggestedDuration(2*r.Run.Experiment.DurationS))
 }
+
+// ShortWarning words a warning as a report does, but fits those that a noisy machine causes into a
+// line.
+func ShortWarning(r *Report, w *analysis.Warning) string {
+	remedy := fmt.Sprintf("; try --repetitions %d", 2*r.Run.Experiment.Repetitions)
+	switch w.Kind {
+	case analysis.WarnControlInconclusive:
+		return "noisy A/A control (two identical clusters): " + phrase.DeltaBounds(w.Estimate) + remedy
+	case analysis.WarnControlDiffers:
+		return "identical clusters differ (A/A control): " + phrase.DeltaBounds(w.Estimate) + remedy
+	case analysis.WarnLag:
+		return formatLag(w)
+	case analysis.WarnDrift:
+		drift := fmt.Sprintf("speed changed by %s within the trials; %s", phrase.Delta(w.Estimate), r.driftRemedy(w))
+		return phrase.Join(": ", w.Name, drift)
+	default:
+		return r.formatWarning(w)
+	}
+}

@@ -133,3 +133,9 @@ func WriteFile(path string, write func(io.Writer) error) error {
 	}
 	return nil
 }
+
+// IsRun reports whether dir is a run directory, that is, has a regular file named [RunFile].
+func IsRun(dir string) bool {
+	info, err := os.Stat(filepath.Join(dir, RunFile))
+	return err == nil && info.Mode().IsRegular()
+}

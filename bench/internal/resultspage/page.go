@@ -5,12 +5,12 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"path/filepath"
 	"text/template"
 
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report"
 )
 
@@ -50,12 +50,12 @@ func writePage(runsDir, outDir, text string) error {
 }
 
 // Run returns the results of the run with the given name.
-func (p *page) Run(name string) (report.Excerpt, error) {
+func (p *page) Run(name string) (excerpt, error) {
 	r, err := p.runs.load(name)
 	if err != nil {
-		return report.Excerpt{}, err
+		return excerpt{}, err
 	}
-	return r.Excerpt(), nil
+	return excerpt{r}, nil
 }
 
 // Provenance describes the machine and the builds of the runs, which the template must load first.
@@ -68,26 +68,28 @@ func (p *page) Provenance() (provenance, error) {
 
 // Curves draws the curves of the run with the given name, and returns the Markdown of the image.
 func (p *page) Curves(name, title, subtitle string) (string, error) {
-	return p.addChart(name, title, func(r *report.Report, w io.Writer) error {
-		return r.WriteCurvesSVG(w, title, subtitle)
-	})
+	return p.addChart(name, title, subtitle, curvesImage)
 }
 
 // Bars is like Curves, but draws a bar for each variant.
 func (p *page) Bars(name, title, subtitle string) (string, error) {
-	return p.addChart(name, title, func(r *report.Report, w io.Writer) error {
-		return r.WriteBarsSVG(w, title, subtitle)
-	})
+	return p.addChart(name, title, subtitle, barsImage)
 }
 
-func (p *page) addChart(name, title string, draw func(*report.Report, io.Writer) error) (string, error) {
+func (p *page) addChart(name, title, subtitle string, draw func(*report.Report) (*chart.Image, error)) (string, error) {
 	r, err := p.runs.load(name)
 	if err != nil {
 		return "", err
 	}
-	var svg bytes.Buffer
-	if err := draw(r, &svg); err != nil {
+	img, err := draw(r)
+	if err != nil {
 		return "", fmt.Errorf("draw %s: %w", name, err)
+	}
+	img.Title = title
+	img.Subtitle = subtitle
+	var svg bytes.Buffer
+	if err := img.WriteSVG(&svg); err != nil {
+		return "", err
 	}
 	file := path.Join("images", "results-"+name+".svg")
 	p.files[file] = svg.Bytes()

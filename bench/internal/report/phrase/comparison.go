@@ -6,6 +6,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // MaxNamed is the number of variants that one sentence names. It only counts the others.
@@ -84,4 +85,15 @@ func Uncertainty(result *analysis.Result, baseline string) string {
 	}
 	gain := humanize.Percent(result.MaxPossibleGain())
 	return fmt.Sprintf("a gain of up to %s over %s is not ruled out", gain, baseline)
+}
+
+// Verdict returns one of the three verdicts on a ratio.
+func Verdict(ratio stats.Estimate) string {
+	switch {
+	case ratio.Significant():
+		return "significant"
+	case ratio.Equivalent():
+		return Equivalence(ratio)
+	}
+	return "inconclusive"
 }

@@ -149,3 +149,36 @@ func SuggestedDuration(seconds float64) time.Duration {
 	const step = 100 * time.Millisecond
 	return max(step, time.Duration(seconds*float64(time.Second)).Round(step))
 }
+
+// IntervalHeading labels intervals as what they are. A median of fewer than six repetitions has no
+// 95% confidence interval, so its interval is the range of the observed values.
+func IntervalHeading(estimates []stats.Estimate) string {
+	var hasCI, hasMinMax bool
+	for _, e := range estimates {
+		switch {
+		case !e.HasInterval():
+		case e.Confidence < stats.Confidence:
+			hasMinMax = true
+		default:
+			hasCI = true
+		}
+	}
+	switch {
+	case hasCI && hasMinMax:
+		return "CI or min–max"
+	case hasMinMax:
+		return "min–max"
+	}
+	return CILabel
+}
+
+// WithUnit formats the center of an estimate for a sentence that already names its metric.
+func WithUnit(m *results.Metric, e stats.Estimate) string {
+	if IsRate(m) {
+		return Estimate(m, e) + " " + m.Name
+	}
+	return Estimate(m, e)
+}
+
+// Time formats a timestamp, to the minute.
+func Time(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

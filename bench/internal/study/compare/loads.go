@@ -29,7 +29,7 @@ func LoadsTable(r *report.Report, explained string) doc.Table {
 		row := &rows[i]
 		load := loadLabel(row, &rows[0])
 		value := func(id string) string {
-			text, _ := report.Value(r.Variant(id), row.Metric)
+			text := report.MetricCell(r.Variant(id), row.Metric).Text
 			return cmp.Or(text, doc.Missing)
 		}
 		verdict, detail := string(row.Verdict), ""

@@ -44,7 +44,7 @@ func storesTable(r *report.Report) doc.Table {
 				rowOf[v.Name] = len(t.Rows)
 				t.AddRow(append([]string{v.Name}, slices.Repeat([]string{doc.Missing}, len(all))...)...)
 			}
-			value, _ := report.Value(v, metric.Key)
+			value := report.MetricCell(v, metric.Key).Text
 			t.Rows[rowOf[v.Name]][1+i] = formatStoreCell(value, v, id == result.Baseline)
 		}
 	}

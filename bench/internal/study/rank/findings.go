@@ -57,7 +57,7 @@ func annotations(r *report.Report) map[string]string {
 		if !v.Ratio.Significant() {
 			continue
 		}
-		before, counterpart := report.DescribeChange(r, &v.Comparison)
+		before, counterpart := DescribeChange(r, &v.Comparison)
 		byID[v.Variant.ID] = phrase.Join("; in your own service: ", "baseline: "+before, counterpart)
 	}
 	return byID
@@ -128,7 +128,7 @@ func concludeRanking(r *report.Report, result *analysis.Result) string {
 func formatGuarantees(r *report.Report, better []analysis.Comparison) string {
 	var names []string
 	for i := range better {
-		name := report.ChangedSetting(r, &better[i])
+		name := ChangedSetting(r, &better[i])
 		if slices.Contains(r.Run.Experiment.GuaranteeAxes, name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
@@ -170,7 +170,7 @@ func recommendSettings(r *report.Report, result *analysis.Result, better []analy
 	switch {
 	case restoresDefault(r, best):
 		advice = fmt.Sprintf("Keep the default %s: %s.", best.Name, phrase.Effect(best))
-	case report.ChangedSetting(r, best) == "gomaxprocs": // a node with dedicated cores should use them all
+	case ChangedSetting(r, best) == "gomaxprocs": // a node with dedicated cores should use them all
 		advice = fmt.Sprintf("If nodes share cores, try %s: %s.", best.Name, phrase.Effect(best))
 	}
 
@@ -219,7 +219,7 @@ func recommendCombination(r *report.Report, combined *analysis.Comparison, bette
 // restoresDefault reports whether a variant changes a setting of raftkv to its default value.
 func restoresDefault(r *report.Report, c *analysis.Comparison) bool {
 	v := &r.Variant(c.Variant).Variant
-	name := report.ChangedSetting(r, c)
+	name := ChangedSetting(r, c)
 	defaults := experiment.DefaultSettings(r.Targets)
 	resolved := defaults // with "auto" replaced by what it means
 	resolved.Node = defaults.Node.Effective()

@@ -15,7 +15,7 @@ import (
 // rankingTable has a row for each setting with a significant effect. Its notes list the others.
 func rankingTable(r *report.Report, result *analysis.Result) doc.Table {
 	t := doc.Table{
-		Title: phrase.Join("; ", r.FormatConditions(result.Conditions), report.DescribeBaseline(r, result)),
+		Title: phrase.Join("; ", r.FormatConditions(result.Conditions), DescribeBaseline(r, result)),
 		Columns: slices.Concat(
 			doc.TextColumns("setting", "baseline"),
 			doc.NumberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
@@ -26,7 +26,7 @@ func rankingTable(r *report.Report, result *analysis.Result) doc.Table {
 	var equivalentRatios []stats.Estimate
 	for i := range result.Comparisons {
 		c := &result.Comparisons[i]
-		before, counterpart := report.DescribeChange(r, c)
+		before, counterpart := DescribeChange(r, c)
 		switch {
 		case c.Fails():
 			t.AddRow(c.Name, before, "failed", "", "")

@@ -1,4 +1,4 @@
-package report
+package rank
 
 import (
 	"cmp"
@@ -8,12 +8,13 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
 // DescribeBaseline gives the absolute throughput and latency that a ranking's changes refer to.
-func DescribeBaseline(r *Report, result *analysis.Result) string {
+func DescribeBaseline(r *report.Report, result *analysis.Result) string {
 	v := r.Variant(result.Baseline)
 	metrics := []string{results.MetricThroughput, results.MetricP50, results.MetricP99}
 	const largeValueBytes = 4096
@@ -28,7 +29,7 @@ func DescribeBaseline(r *Report, result *analysis.Result) string {
 	for _, metric := range metrics {
 		if e := v.Metrics[metric]; e.Center > 0 {
 			value := phrase.Metric(metric, e)
-			if _, fewSamples := Value(v, metric); fewSamples {
+			if report.MetricCell(v, metric).FewSamples {
 				value += " (few samples)"
 			}
 			values = append(values, value)
@@ -49,7 +50,7 @@ func DescribeBaseline(r *Report, result *analysis.Result) string {
 
 // ChangedSetting returns the name of the first setting in which a variant differs from its
 // baseline.
-func ChangedSetting(r *Report, c *analysis.Comparison) string {
+func ChangedSetting(r *report.Report, c *analysis.Comparison) string {
 	v := &r.Variant(c.Variant).Variant
 	baseline := &r.Variant(v.BaselineID).Variant
 	for _, axis := range r.Run.Experiment.Axes {
@@ -62,7 +63,7 @@ func ChangedSetting(r *Report, c *analysis.Comparison) string {
 
 // DescribeChange returns the baseline's value for the setting that a variant changes, and what the
 // setting corresponds to in other gRPC services.
-func DescribeChange(r *Report, c *analysis.Comparison) (before, counterpart string) {
+func DescribeChange(r *report.Report, c *analysis.Comparison) (before, counterpart string) {
 	name := ChangedSetting(r, c)
 	if name == "" {
 		return "", ""

@@ -1,4 +1,4 @@
-package report
+package view
 
 import (
 	"encoding/json"
@@ -19,15 +19,17 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/all"
 )
 
 // serve requests a path from a handler for root.
 func serve(t *testing.T, root, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
-	NewHandler(root, loadReport, loadReport).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
+	NewHandler(root, nil).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
 	return w
 }
 
@@ -59,7 +61,7 @@ func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.R
 	}
 	require.NoError(t, os.Symlink(filepath.Join(parent, "secret"), filepath.Join(root, "good", "link.txt")))
 
-	server := httptest.NewServer(NewHandler(root, loadReport, loadReport))
+	server := httptest.NewServer(NewHandler(root, nil))
 	t.Cleanup(server.Close)
 	return func(path string) (*http.Response, string) {
 		t.Helper()
@@ -75,8 +77,8 @@ func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.R
 }
 
 func TestHandler(t *testing.T) {
-	skipIfShort(t)
-	r := chunkSizeReport()
+	r := &report.Report{Run: runtest.Chunking()}
+	all.Analyze(r)
 	get := startServer(t, r.Run)
 	const killed = "/runs/killed%20%231%3F%2541/report.html"
 	for _, tt := range []struct {
@@ -116,8 +118,8 @@ func TestHandler(t *testing.T) {
 // The index says what each run measured, and lists the runs that match all words of a search.
 func TestIndexSearch(t *testing.T) {
 	root := t.TempDir()
-	for _, r := range []*Report{throughputReport(), chunkSizeReport()} {
-		runtest.Save(t, filepath.Join(root, r.Run.Experiment.Name), r.Run)
+	for _, run := range []*results.Run{runtest.Quick(), runtest.Chunking()} {
+		runtest.Save(t, filepath.Join(root, run.Experiment.Name), run)
 	}
 	heading := regexp.MustCompile(`<h2><a href="[^"]*">([^<]*)</a>\s+<small class="soft">raftkv, value-size=`)
 	for query, want := range map[string][]string{
@@ -137,7 +139,7 @@ func TestIndexSearch(t *testing.T) {
 
 func TestIndexShowsFailures(t *testing.T) {
 	root := t.TempDir()
-	runtest.Save(t, filepath.Join(root, "run"), chunkSizeReport().Run)
+	runtest.Save(t, filepath.Join(root, "run"), runtest.Chunking())
 	page := serve(t, root, "/?find=RESOURCE_EXHAUSTED").Body.String()
 	assert.Contains(t, page, "chunking=none failed: no operation was acknowledged")
 }
@@ -163,7 +165,7 @@ func TestRunInProgress(t *testing.T) {
 	root := t.TempDir()
 	dir, err := results.CreateRunDir(filepath.Join(root, "now"))
 	require.NoError(t, err)
-	run := chunkSizeReport().Run
+	run := runtest.Chunking()
 	run.Complete = false
 	run.Ended = time.Time{}
 	run.Trials = run.Trials[:30]
@@ -188,8 +190,7 @@ func TestRunInProgress(t *testing.T) {
 
 // No path gives access to anything but the reports.
 func TestPathTraversal(t *testing.T) {
-	skipIfShort(t)
-	get := startServer(t, chunkSizeReport().Run)
+	get := startServer(t, runtest.Chunking())
 	for _, path := range []string{
 		"/runs/good/../../secret", "/runs/good/..%2f..%2fsecret", "/runs/good/%2e%2e/%2e%2e/secret",
 		"/runs/good/link.txt", "/runs/..%2f/secret", "/runs/../secret", "/runs/%2e%2e/secret",
@@ -203,5 +204,42 @@ func TestPathTraversal(t *testing.T) {
 		assert.Less(t, resp.StatusCode, http.StatusInternalServerError, path)
 		assert.NotContains(t, body, secret, path)
 		assert.NotContains(t, body, "root:", path)
+	}
+}
+
+func TestIndexShowsChangeSinceLastRun(t *testing.T) {
+	root := t.TempDir()
+	earlier := runtest.Quick()
+	earlier.Started = earlier.Started.Add(-time.Hour)
+	earlier.Environment.ServerInfo = "0123456789ab"
+	runtest.Save(t, filepath.Join(root, "first"), earlier)
+	runtest.Save(t, filepath.Join(root, "second"), runtest.Quick())
+	assert.Contains(t, serve(t, root, "/").Body.String(), "(commit 0123456789ab): 0% throughput")
+}
+
+func TestOverviewIsServed(t *testing.T) {
+	root := t.TempDir()
+	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
+	require.NoError(t, results.CreateOverviewDir(dir))
+	prefix := "/runs/" + filepath.Base(dir)
+	assert.Contains(t, serve(t, root, prefix+"/report.html").Body.String(), "no results yet")
+
+	run := runtest.Quick()
+	runtest.Save(t, filepath.Join(dir, results.OverviewThroughput), run)
+	require.NoError(t, results.LinkLatest(dir))
+	index := serve(t, root, "/").Body.String()
+	assert.Contains(t, index, prefix+"/report.html")
+	assert.Equal(t, 1, strings.Count(index, "/throughput/report.html"), "the link must not list the runs again")
+	assert.Contains(t, serve(t, root, prefix+"/report.html").Body.String(), `href="throughput/report.html"`)
+	page := serve(t, root, prefix+"/throughput/report.html").Body.String()
+	assert.Contains(t, html.UnescapeString(page), run.Experiment.Question)
+	for _, path := range []string{prefix + "/%2e%2e/report.html", "/runs/%2e%2e/throughput/report.html"} {
+		assert.NotEqual(t, http.StatusOK, serve(t, root, path).Code, path)
+	}
+
+	for _, name := range []string{"latest", "1f0c", dir} {
+		found, err := results.FindRun(root, name)
+		require.NoError(t, err)
+		assert.Equal(t, dir, found, name)
 	}
 }

@@ -1,10 +1,9 @@
-package report
+package overview
 
 import (
 	"fmt"
 	"html"
 	"math"
-	"net/http"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -20,9 +19,11 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/all"
 )
 
 // simulateBuiltIn returns a run with the variants of a built-in experiment, so that the overview is
@@ -51,11 +52,11 @@ func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]s
 		b.P50Ns[v.ID] = 0.9e9 * float64(v.Settings.Load.Clients) / b.OpsPerS[v.ID]
 	}
 	b.AddTrials()
+	histograms := map[string]*results.Histogram{}
 	for i := range b.Run.Trials {
 		trial := &b.Run.Trials[i]
 		trial.AckedKeys = 1000
 		trial.VerifiedKeys = 1000
-		median := time.Duration(b.P50Ns[trial.Variant])
 		if trial.Kind == results.TrialProfile && trial.Variant == "v01" {
 			trial.Profiles = []string{"pprof/v01-baseline/leader/cpu.pb.gz"}
 			trial.LeaderProfile = &results.CPUProfile{
@@ -67,7 +68,10 @@ func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]s
 				Functions: []results.ProfileFunction{{Name: "syscall.write", Flat: 240, Cumulative: 240}},
 			}
 		}
-		trial.Histograms = map[string]*results.Histogram{results.AllOperations: logNormalHistogram(median, 0.5)}
+		if histograms[trial.Variant] == nil {
+			histograms[trial.Variant] = logNormalHistogram(time.Duration(b.P50Ns[trial.Variant]), 0.5)
+		}
+		trial.Histograms = map[string]*results.Histogram{results.AllOperations: histograms[trial.Variant]}
 	}
 	return b.Run
 }
@@ -107,24 +111,31 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 		}
 		return 1 / (0.012 + 5e-6*chunks)
 	}
-	runs := map[string]*results.Run{
-		results.OverviewThroughput: simulateBuiltIn(t, "throughput", smallValues),
-		results.OverviewChunkSize:  simulateBuiltIn(t, "chunk-size-short", largeValues),
-		results.OverviewSettings:   simulateBuiltIn(t, "settings-short", smallValues),
+	runs := map[string]func() *results.Run{
+		results.OverviewThroughput: func() *results.Run { return simulateBuiltIn(t, "throughput", smallValues) },
+		results.OverviewChunkSize:  func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", largeValues) },
+		results.OverviewSettings:   func() *results.Run { return simulateBuiltIn(t, "settings-short", smallValues) },
 	}
 
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
 	require.NoError(t, results.CreateOverviewDir(dir))
 	for _, part := range parts {
-		runtest.Save(t, filepath.Join(dir, part), runs[part])
+		runtest.Save(t, filepath.Join(dir, part), runs[part]())
 	}
-	o, err := LoadOverview(dir, loadReport)
+	o, err := Load(dir, experiment.NewRegistry())
 	require.NoError(t, err)
 	require.NoError(t, o.Save())
 	return o
 }
 
 var allParts = []string{results.OverviewThroughput, results.OverviewChunkSize, results.OverviewSettings}
+
+func renderPage(t *testing.T, o *Overview) string {
+	t.Helper()
+	var b strings.Builder
+	require.NoError(t, o.Page().WriteHTML(&b))
+	return b.String()
+}
 
 func assertFitsOnScreen(t *testing.T, text string) {
 	t.Helper()
@@ -134,22 +145,25 @@ func assertFitsOnScreen(t *testing.T, text string) {
 	}
 }
 
-func TestOverviewText(t *testing.T) {
-	path, err := filepath.Abs(filepath.Join("testdata", "overview.txt"))
+func TestDigest(t *testing.T) {
+	path, err := filepath.Abs(filepath.Join("testdata", "overview"))
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())
 	o := saveOverview(t, "profiles", allParts...)
-	assert.Contains(t, render(t, o.WriteText), "Report   profiles/20261123-103000-overview-1f0c/report.html\n")
+	assert.Contains(t, o.Digest().Text(), "Report   profiles/20261123-103000-overview-1f0c/report.html\n")
 
 	require.NoError(t, results.LinkLatest(o.Dir))
-	text := render(t, o.WriteText)
+	text := o.Digest().Text()
 	assertFitsOnScreen(t, text)
-	golden.Check(t, path, text)
+	golden.Check(t, path+".txt", text)
+	var markdown strings.Builder
+	require.NoError(t, o.Digest().WriteMarkdown(&markdown))
+	golden.Check(t, path+".md", markdown.String())
 }
 
 // The page leads with the key results, and has each kind of chart and the profiles.
-func TestOverviewPage(t *testing.T) {
-	page := html.UnescapeString(render(t, saveOverview(t, t.TempDir(), allParts...).WriteHTML))
+func TestPage(t *testing.T) {
+	page := html.UnescapeString(renderPage(t, saveOverview(t, t.TempDir(), allParts...)))
 	rest := page
 	for _, want := range []string{
 		"puts/s from 256 clients (the stock grpc-go client, raftkv's own gRPC server), with the log in memory",
@@ -176,7 +190,7 @@ func TestOverviewPage(t *testing.T) {
 }
 
 // However noisy the machine is, the warnings don't push the results off the screen.
-func TestOverviewWithManyWarnings(t *testing.T) {
+func TestWithManyWarnings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	o := saveOverview(t, "profiles", allParts...)
 	require.NoError(t, results.LinkLatest(o.Dir))
@@ -188,62 +202,62 @@ func TestOverviewWithManyWarnings(t *testing.T) {
 		o.Settings.Summary.Warnings = append(o.Settings.Summary.Warnings, warning)
 	}
 
-	text := render(t, o.WriteText)
+	text := o.Digest().Text()
 	assertFitsOnScreen(t, text)
 	shown := strings.Count(text, "! settings-short: problem")
 	assert.Positive(t, shown)
 	assert.Contains(t, text, fmt.Sprintf("! The HTML report has %d more warnings", 30-shown))
-	assert.Contains(t, render(t, o.WriteHTML), "settings-short: problem 29")
+	assert.Contains(t, renderPage(t, o), "settings-short: problem 29")
 }
 
-func TestOverviewMergesWarnings(t *testing.T) {
+func TestMergesWarnings(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), allParts...)
 	common := analysis.Warning{Kind: analysis.WarnRun, Message: "common"}
 	rare := analysis.Warning{Kind: analysis.WarnRun, Message: "rare"}
 	o.Throughput.Summary.Warnings = []analysis.Warning{common, rare}
 	o.ChunkSize.Summary.Warnings = []analysis.Warning{common}
 	o.Settings.Summary.Warnings = []analysis.Warning{rare, common}
-	assert.Equal(t, []string{"common", "throughput, settings-short: rare"}, o.warnings())
+	assert.Equal(t, []string{"common", "throughput, settings-short: rare"}, warnings(o.Reports()))
 }
 
-func TestOverviewFlagsShortProfile(t *testing.T) {
+func TestFlagsShortProfile(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), results.OverviewSettings)
 	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile.Samples = 250
-	Analyze(o.Settings)
-	assert.Contains(t, render(t, o.WriteText), "(only 250 samples)")
+	all.Analyze(o.Settings)
+	assert.Contains(t, o.Digest().Text(), "(only 250 samples)")
 }
 
 // If the fastest sizes cannot be ranked, the significantly slower ones are still worth naming.
-func TestOverviewWithoutPlateau(t *testing.T) {
+func TestWithoutPlateau(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), results.OverviewChunkSize).ChunkSize
 	unary := &r.Summary.Curves[1]
 	unary.Plateau = nil
-	assert.Equal(t, "avoid chunk-size=4KiB to 64KiB; the other sizes are inconclusive.", r.concludeCurveBriefly(unary))
+	assert.Equal(t, "avoid chunk-size=4KiB to 64KiB; the other sizes are inconclusive.", report.ConcludeCurveBriefly(r, unary))
 
 	for _, p := range unary.Points {
 		r.Variant(p.Variant).Verdict = stats.Inconclusive
 	}
-	assert.Contains(t, r.concludeCurveBriefly(unary), "inconclusive; 256KiB measured best")
+	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; 256KiB measured best")
 }
 
-func TestOverviewShowsViolations(t *testing.T) {
+func TestShowsViolations(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), allParts...)
 	o.ChunkSize.Run.Trials[0].Violations = []string{"key k1 was lost"}
-	for _, output := range []string{render(t, o.WriteText), render(t, o.WriteHTML)} {
-		assert.Contains(t, unwrap(output), "key k1 was lost")
+	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
+		assert.Regexp(t, `key\s+k1\s+was\s+lost`, output)
 		assert.NotContains(t, output, "0 lost")
 	}
 }
 
 // The line about the leader's CPU time doesn't name its variant, so it must be about the defaults.
-func TestOverviewWithoutProfileOfBaseline(t *testing.T) {
+func TestWithoutProfileOfBaseline(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), results.OverviewSettings)
-	total, _ := o.leaderCPU()
+	total, _ := leaderCPU(o.Settings)
 	require.NotEmpty(t, total)
 
 	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].Variant = "v02"
-	Analyze(o.Settings)
-	total, _ = o.leaderCPU()
+	all.Analyze(o.Settings)
+	total, _ = leaderCPU(o.Settings)
 	assert.Empty(t, total)
 }
 
@@ -252,32 +266,10 @@ func TestInterruptedOverview(t *testing.T) {
 	o.Throughput.Run.Complete = false
 	o.Throughput.Run.Trials = o.Throughput.Run.Trials[1:3]
 	o.Throughput.Run.TrialsCompleted = 2
-	Analyze(o.Throughput)
-	for _, output := range []string{render(t, o.WriteText), render(t, o.WriteHTML)} {
+	all.Analyze(o.Throughput)
+	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		assert.Contains(t, output, "INCOMPLETE: no results for chunk sizes and settings")
 		assert.Contains(t, output, "The results cover 2 of")
-	}
-}
-
-func TestOverviewIsServed(t *testing.T) {
-	root := t.TempDir()
-	o := saveOverview(t, root, allParts...)
-	require.NoError(t, results.LinkLatest(o.Dir))
-	prefix := "/runs/" + filepath.Base(o.Dir)
-
-	index := html.UnescapeString(serve(t, root, "/").Body.String())
-	assert.Contains(t, index, prefix+"/report.html")
-	assert.Equal(t, 1, strings.Count(index, "/settings/report.html"), "the link must not list the runs again")
-	assert.Equal(t, render(t, o.WriteHTML), serve(t, root, prefix+"/report.html").Body.String())
-	assert.Contains(t, serve(t, root, prefix+"/settings/report.html").Body.String(), o.Settings.Run.Experiment.Question)
-	for _, path := range []string{prefix + "/%2e%2e/report.html", "/runs/%2e%2e/settings/report.html"} {
-		assert.NotEqual(t, http.StatusOK, serve(t, root, path).Code, path)
-	}
-
-	for _, name := range []string{"latest", "1f0c", o.Dir} {
-		found, err := results.FindRun(root, name)
-		require.NoError(t, err)
-		assert.Equal(t, o.Dir, found, name)
 	}
 }
 
@@ -297,7 +289,8 @@ func TestHistogramTable(t *testing.T) {
 		table := histogramTable(&analysis.VariantSummary{Latency: logNormalHistogram(test.median, test.sigma)})
 		assert.LessOrEqual(t, len(table.Rows), maxHistogramRows)
 		assert.Equal(t, "100.00%", table.Rows[len(table.Rows)-1][2])
-		assert.Contains(t, unwrap(doc.Document{Intro: []doc.Block{table}}.Text()), test.want)
+		words := strings.Fields(doc.Document{Intro: []doc.Block{table}}.Text())
+		assert.Contains(t, strings.Join(words, " "), test.want)
 	}
 	assert.Empty(t, histogramTable(&analysis.VariantSummary{}).Rows)
 }

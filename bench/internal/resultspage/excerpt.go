@@ -1,4 +1,4 @@
-package report
+package main
 
 import (
 	"cmp"
@@ -9,30 +9,29 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/overview"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
-// Excerpt provides the parts of a report from which a text template assembles a Markdown document.
-// Its figures and verdicts are those of the report. Unless noted otherwise, methods return Markdown.
+// excerpt provides the parts of a run's report from which the template assembles the page. Its figures
+// and verdicts are those of the report. Unless noted otherwise, methods return Markdown.
 //
 // A metric is named by its column heading, such as "ops/s" or "p99". A selector is a comma-separated
 // list of settings, such as "clients=1, storage=wal", that must match exactly one measured variant.
 // Methods fail if a metric is unknown, or if a selector matches any other number of variants.
-type Excerpt struct{ r *Report }
-
-// Excerpt returns the results of the run for a Markdown document.
-func (r *Report) Excerpt() Excerpt { return Excerpt{r: r} }
+type excerpt struct{ r *report.Report }
 
 // Command returns the shell command that repeats the run, as plain text.
-func (e Excerpt) Command() string {
-	return doc.Sanitize(strings.Join(e.r.commandWithout("--out"), " "))
+func (e excerpt) Command() string {
+	return doc.Sanitize(strings.Join(report.CommandWithout(e.r, "--out"), " "))
 }
 
 // Load describes the load and the links that all variants share.
-func (e Excerpt) Load() string {
+func (e excerpt) Load() string {
 	settings := map[string]string{}
-	for _, s := range e.r.fixedSettings() {
+	for _, s := range report.FixedSettings(e.r) {
 		if !slices.Contains([]string{"target", "topology", "nodes"}, s.Name) {
 			settings[s.Name] = s.Value
 		}
@@ -41,18 +40,18 @@ func (e Excerpt) Load() string {
 }
 
 // Trials says how often and for how long each variant was measured.
-func (e Excerpt) Trials() string {
+func (e excerpt) Trials() string {
 	info := &e.r.Run.Experiment
 	return humanize.Plural(info.Repetitions, "repetition") + " of " + humanize.Seconds(info.DurationS)
 }
 
 // Control gives the verdict on the run's worst A/A control, or "" if it has none with an interval.
-func (e Excerpt) Control() string {
+func (e excerpt) Control() string {
 	control := analysis.WorstControl(e.r.Summary.Variants)
 	if control == nil {
 		return ""
 	}
-	verdict := formatVerdict(control.Ratio)
+	verdict := phrase.Verdict(control.Ratio)
 	if control.Ratio.Significant() {
 		verdict = "significant difference of " + phrase.Delta(control.Ratio)
 	}
@@ -60,32 +59,32 @@ func (e Excerpt) Control() string {
 }
 
 // IsDisturbed reports whether some variant that did not fail has fewer valid trials than planned.
-func (e Excerpt) IsDisturbed() bool {
-	return slices.ContainsFunc(allRows(e.r.excerptGroups()), func(row excerptRow) bool {
+func (e excerpt) IsDisturbed() bool {
+	return slices.ContainsFunc(allRows(groupsOf(e.r)), func(row variantRow) bool {
 		return !row.Failed && row.Trials < e.r.Run.Experiment.Repetitions
 	})
 }
 
 // Warnings returns the violations, failures and warnings of the run, except for those about its A/A
-// controls, which [Excerpt.Control] covers.
-func (e Excerpt) Warnings() []string {
+// controls, which [excerpt.Control] covers.
+func (e excerpt) Warnings() []string {
 	r := e.r
 	warnings := slices.Concat(r.Run.Violations(), r.Findings.Failures)
 	for i := range r.Summary.Warnings {
 		switch w := &r.Summary.Warnings[i]; w.Kind {
 		case analysis.WarnControlDiffers, analysis.WarnControlInconclusive:
 		default:
-			warnings = append(warnings, r.plainWarning(w))
+			warnings = append(warnings, plainWarning(r, w))
 		}
 	}
 	return escapeAll(warnings)
 }
 
-// plainWarning is like formatWarning for a reader who has neither the trials nor their names.
-func (r *Report) plainWarning(w *analysis.Warning) string {
+// plainWarning words a warning for a reader who has neither the trials nor their names.
+func plainWarning(r *report.Report, w *analysis.Warning) string {
 	variant := ""
 	if len(w.Variants) == 1 {
-		variant = r.describeVariant(w.Variants[0])
+		variant = describeVariant(r, w.Variants[0])
 	}
 	switch w.Kind {
 	case analysis.WarnDrift:
@@ -97,23 +96,21 @@ func (r *Report) plainWarning(w *analysis.Warning) string {
 		return text
 	case analysis.WarnTrial:
 		return fmt.Sprintf("%s (%s)", w.Message, phrase.Join("; ", humanize.Plural(len(w.Trials), "trial"), variant))
-	case analysis.WarnLag:
-		return formatLag(w)
 	case analysis.WarnInvalidTrials:
 		total := len(r.Run.TrialsOf("", results.TrialMeasured))
 		return fmt.Sprintf("excluded %d of %s as invalid; in the first, %s",
 			len(w.Trials), humanize.Plural(total, "trial"), w.Message)
 	default:
-		return r.formatWarning(w)
+		return report.ShortWarning(r, w)
 	}
 }
 
 // Conclusions returns the run's headline, or else the conclusion of each comparison together with
 // the causes that its curve shows. A large share of failed operations comes first.
-func (e Excerpt) Conclusions() []string {
+func (e excerpt) Conclusions() []string {
 	r := e.r
 	var conclusions []string
-	if failures := formatFailures(r.Run); failures != "" {
+	if failures := report.FailedShare(r.Run); failures != "" {
 		conclusions = append(conclusions, doc.EscapeMarkdown(failures))
 	}
 	if headline := r.Findings.Headline; headline != "" {
@@ -126,10 +123,10 @@ func (e Excerpt) Conclusions() []string {
 		}
 		sentences := []string{r.Findings.Results[i].Conclusion}
 		if curve := r.CurveOf(result); curve != nil {
-			sentences = append(sentences, r.explainCurve(curve)...)
+			sentences = append(sentences, report.ExplainCurve(r, curve)...)
 		}
 		text := doc.EscapeMarkdown(strings.Join(sentences, " "))
-		if title := r.resultTitle(result); title != "" {
+		if title := resultTitle(r, result); title != "" {
 			text = "**" + doc.EscapeMarkdown(title) + ".** " + text
 		}
 		conclusions = append(conclusions, text)
@@ -137,39 +134,39 @@ func (e Excerpt) Conclusions() []string {
 	return conclusions
 }
 
-// ThroughputConclusions is like Conclusions for the throughput run of an [Overview].
-func (e Excerpt) ThroughputConclusions() []string {
-	v := e.r.featuredVariant()
-	if v == nil {
+// ThroughputConclusions is like Conclusions for the throughput run of an overview.
+func (e excerpt) ThroughputConclusions() []string {
+	throughput, latency := overview.ConcludeThroughput(e.r)
+	if throughput == "" {
 		return nil
 	}
-	return escapeAll([]string{e.r.concludeThroughput(v), e.r.concludeLatency(v)})
+	return escapeAll([]string{throughput, latency})
 }
 
 // Value returns a metric of one variant with its unit, such as "12.3k ops/s".
-func (e Excerpt) Value(metric, selector string) (string, error) {
+func (e excerpt) Value(metric, selector string) (string, error) {
 	c, row, err := e.find(metric, selector)
 	switch {
 	case err != nil:
 		return "", err
-	case c.cell(&row.VariantSummary).Text == "":
+	case report.MetricCell(&row.VariantSummary, c.Key).Text == "":
 		return "", fmt.Errorf("the variant %q has no value for %s", selector, metric)
 	}
-	return formatWithUnit(c, row.Metrics[c.Key]), nil
+	return phrase.WithUnit(c, row.Metrics[c.Key]), nil
 }
 
 // Change returns the change in a metric from its baseline to one variant, as a table shows it.
-func (e Excerpt) Change(metric, selector string) (string, error) {
+func (e excerpt) Change(metric, selector string) (string, error) {
 	comparison, err := e.findComparison(metric, selector)
 	if err != nil {
 		return "", err
 	}
-	return e.r.formatChange(comparison), nil
+	return formatChange(e.r, comparison), nil
 }
 
 // Effect is like Change, but returns a clause that starts with the given subject, such as
 // "TLS lowers throughput by 21% (95% CI [-30%, -10%])". Its verb depends on the verdict.
-func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
+func (e excerpt) Effect(subject, metric, selector string) (string, error) {
 	comparison, err := e.findComparison(metric, selector)
 	if err != nil {
 		return "", err
@@ -199,7 +196,7 @@ func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
 	return doc.EscapeMarkdown(text), nil
 }
 
-func (e Excerpt) findComparison(metric, selector string) (*analysis.Comparison, error) {
+func (e excerpt) findComparison(metric, selector string) (*analysis.Comparison, error) {
 	c, row, err := e.find(metric, selector)
 	if err != nil {
 		return nil, err
@@ -211,14 +208,14 @@ func (e Excerpt) findComparison(metric, selector string) (*analysis.Comparison, 
 	return comparison, nil
 }
 
-// find returns the column of a metric, and the row of the variant that a selector matches.
-func (e Excerpt) find(metric, selector string) (*column, *excerptRow, error) {
-	c, err := columnNamed(metric)
+// find returns the metric with the given heading, and the row of the variant that a selector matches.
+func (e excerpt) find(metric, selector string) (*results.Metric, *variantRow, error) {
+	c, err := metricNamed(metric)
 	if err != nil {
 		return nil, nil, err
 	}
-	var matches []excerptRow
-	for _, group := range e.r.excerptGroups() {
+	var matches []variantRow
+	for _, group := range groupsOf(e.r) {
 		for _, row := range group.rows {
 			if row.matches(selector) {
 				matches = append(matches, row)
@@ -232,7 +229,7 @@ func (e Excerpt) find(metric, selector string) (*column, *excerptRow, error) {
 	return c, &matches[0], nil
 }
 
-func (row *excerptRow) matches(selector string) bool {
+func (row *variantRow) matches(selector string) bool {
 	for setting := range strings.SplitSeq(selector, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(setting), "=")
 		if cmp.Or(row.Variant.Params[name], row.Variant.Config[name]) != value {
@@ -242,16 +239,13 @@ func (row *excerptRow) matches(selector string) bool {
 	return true
 }
 
-// columnNamed returns the column with the given heading.
-func columnNamed(heading string) (*column, error) {
-	if heading == limitColumn.Name {
-		return &limitColumn, nil
-	}
-	i := slices.IndexFunc(metricColumns, func(c column) bool { return c.Name == heading })
+// metricNamed returns the metric with the given column heading.
+func metricNamed(heading string) (*results.Metric, error) {
+	i := slices.IndexFunc(results.Metrics, func(m results.Metric) bool { return m.Name == heading })
 	if i < 0 {
 		return nil, fmt.Errorf("there is no metric %q", heading)
 	}
-	return &metricColumns[i], nil
+	return &results.Metrics[i], nil
 }
 
 func escapeAll(texts []string) []string {

@@ -1,15 +1,16 @@
-package report
+package main
 
 import (
 	"encoding/xml"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/doc/chart"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 )
@@ -25,18 +26,21 @@ type parsedFigure struct {
 	} `xml:"path"`
 }
 
-func parseFigure(t *testing.T, draw func(w io.Writer, title, subtitle string) error) parsedFigure {
+func parseFigure(t *testing.T, draw func(*report.Report) (*chart.Image, error), run *results.Run) parsedFigure {
 	t.Helper()
-	svg := render(t, func(w io.Writer) error { return draw(w, "A & B", "<C>") })
+	img, err := draw(analyze(run))
+	require.NoError(t, err)
+	var b strings.Builder
+	require.NoError(t, img.WriteSVG(&b))
+	svg := b.String()
 	assert.NotContains(t, svg, "NaN")
 	var f parsedFigure
 	require.NoError(t, xml.Unmarshal([]byte(svg), &f))
-	assert.Subset(t, f.Texts, []string{"A & B", "<C>"})
 	return f
 }
 
-// linksReport has a curve for each of two transports on each of two links. Larger chunks are faster.
-func linksReport() *Report {
+// linksRun has a curve for each of two transports on each of two links. Larger chunks are faster.
+func linksRun() *results.Run {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{
 		Axes:        []string{"peer-transport", "link-delay", "chunk-size"},
 		GroupBy:     []string{"peer-transport", "link-delay"},
@@ -54,11 +58,11 @@ func linksReport() *Report {
 		}
 	}
 	b.AddTrials()
-	return newReport(b.Run)
+	return b.Run
 }
 
-func TestWriteCurvesSVG(t *testing.T) {
-	f := parseFigure(t, linksReport().WriteCurvesSVG)
+func TestCurvesImage(t *testing.T) {
+	f := parseFigure(t, curvesImage, linksRun())
 	assert.InDelta(t, 860, f.Width, 0)
 	assert.InDelta(t, 330, f.Height, 0, "two panels fit side by side")
 	assert.Subset(t, f.Texts, []string{
@@ -86,11 +90,12 @@ func TestWriteCurvesSVG(t *testing.T) {
 	assert.Equal(t, want, lines)
 	assert.Equal(t, 12, errorBars)
 
-	require.ErrorIs(t, storesReport().WriteCurvesSVG(io.Discard, "", ""), errNoResults)
+	_, err := curvesImage(analyze(runtest.Stores()))
+	require.ErrorIs(t, err, errNoResults)
 }
 
-func TestWriteBarsSVG(t *testing.T) {
-	f := parseFigure(t, storesReport().WriteBarsSVG)
+func TestBarsImage(t *testing.T) {
+	f := parseFigure(t, barsImage, runtest.Stores())
 	assert.Subset(t, f.Texts, []string{"Puts, 1 client", "Gets, 256 clients", "hashicorp/raft", "23.8k"})
 
 	var lengths []float64
@@ -110,5 +115,5 @@ func TestWriteBarsSVG(t *testing.T) {
 	assert.Equal(t, []string{"bar baseline", "bar"}, classes[:2])
 	assert.InDelta(t, 2.3, lengths[1]/lengths[0], 0.2)
 
-	assert.Contains(t, parseFigure(t, chunkSizeReport().WriteBarsSVG).Texts, "failed")
+	assert.Contains(t, parseFigure(t, barsImage, runtest.Chunking()).Texts, "failed")
 }

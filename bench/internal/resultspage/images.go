@@ -1,9 +1,8 @@
-package report
+package main
 
 import (
 	"cmp"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -11,45 +10,47 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
 // errNoResults is returned for a run that lacks the results for a table or a figure.
 var errNoResults = errors.New("the run has no such results")
 
-// writeImage adds a footer that describes the machine and ends with notes, and writes the image.
-func (r *Report) writeImage(w io.Writer, img *chart.Image, notes ...string) error {
+// footer describes the machine, and ends with notes.
+func footer(r *report.Report, notes ...string) string {
 	machine := "Nodes and load generator share " + humanize.Plural(r.Run.Environment.Cores, "core") + "."
-	img.Footer = phrase.Join(" ", machine, storageNote([]*Report{r}), phrase.Join(" ", notes...))
-	return img.WriteSVG(w)
+	return phrase.Join(" ", machine, report.StorageNote([]*report.Report{r}), phrase.Join(" ", notes...))
 }
 
-// WriteBarsSVG draws the primary metric of each measured variant as a bar in a standalone image. It
+// barsImage draws the primary metric of each measured variant as a bar. It
 // has a panel with its own scale for each group of variants. It fails if there are no variants.
-func (r *Report) WriteBarsSVG(w io.Writer, title, subtitle string) error {
-	groups := r.excerptGroups()
+func barsImage(r *report.Report) (*chart.Image, error) {
+	groups := groupsOf(r)
 	rows := allRows(groups)
 	if len(rows) == 0 {
-		return errNoResults
+		return nil, errNoResults
 	}
-	metric := &r.columns()[0]
+	metric := results.MetricByKey(report.PrimaryMetric(r))
 	notes := []string{"Error bars: " + intervalHeadingOf(rows, metric.Key) + "."}
-	if slices.ContainsFunc(rows, func(row excerptRow) bool { return row.isBaseline }) {
+	if slices.ContainsFunc(rows, func(row variantRow) bool { return row.isBaseline }) {
 		notes = append(notes, "The baseline is gray.")
 	}
 	if len(groups) > 1 {
 		notes = append(notes, "Scales differ.")
 	}
-	img := &chart.Image{Title: title, Subtitle: subtitle}
+	img := &chart.Image{}
 	for i := range groups {
 		img.Panels = append(img.Panels, barPanel(&groups[i], metric))
 	}
-	return r.writeImage(w, img, notes...)
+	img.Footer = footer(r, notes...)
+	return img, nil
 }
 
 // barPanel has a bar for each variant of a group that worked.
-func barPanel(group *excerptGroup, metric *column) *chart.Chart {
+func barPanel(group *variantGroup, metric *results.Metric) *chart.Chart {
 	c := &chart.Chart{Title: group.title}
 	for _, label := range group.rows[0].labels {
 		c.BarHeadings = append(c.BarHeadings, label.Name)
@@ -67,12 +68,12 @@ func barPanel(group *excerptGroup, metric *column) *chart.Chart {
 	return c
 }
 
-// WriteCurvesSVG draws the primary metric of the run's curves as a standalone image. Curves that differ
+// curvesImage draws the primary metric of the run's curves. Curves that differ
 // only in their link share a panel. It fails if the run has no curve.
-func (r *Report) WriteCurvesSVG(w io.Writer, title, subtitle string) error {
+func curvesImage(r *report.Report) (*chart.Image, error) {
 	var panels [][]analysis.Curve
 	var links []string // in the order of their styles
-	for _, c := range r.terminalCurves() {
+	for _, c := range report.BriefCurves(r) {
 		sharesPanel := func(panel []analysis.Curve) bool {
 			return panel[0].Setting == c.Setting && maps.Equal(withoutLink(panel[0].Conditions), withoutLink(c.Conditions))
 		}
@@ -86,10 +87,10 @@ func (r *Report) WriteCurvesSVG(w io.Writer, title, subtitle string) error {
 		}
 	}
 	if len(panels) == 0 {
-		return errNoResults
+		return nil, errNoResults
 	}
 
-	img := &chart.Image{Title: title, Subtitle: subtitle}
+	img := &chart.Image{}
 	var notes []string
 	if len(links) > 1 {
 		for i, link := range links {
@@ -106,7 +107,8 @@ func (r *Report) WriteCurvesSVG(w io.Writer, title, subtitle string) error {
 		img.Panels = append(img.Panels, panel)
 		lines = append(lines, panel.Series...)
 	}
-	return r.writeImage(w, img, append(notes, errorBarCaption(lines))...)
+	img.Footer = footer(r, append(notes, report.ErrorBarCaption(lines))...)
+	return img, nil
 }
 
 func withoutLink(conditions map[string]string) map[string]string {
@@ -122,12 +124,12 @@ func curvePanel(curves []analysis.Curve, links []string) *chart.Chart {
 		panel.Title = phrase.Capitalize(phrases[0])
 		panel.Takeaway = strings.Join(phrases[1:], ", ")
 	}
-	metric := columnOf(curves[0].Metrics[0])
+	metric := results.MetricByKey(curves[0].Metrics[0])
 	for _, c := range curves {
 		for _, p := range c.Points {
-			if plottedValue(&p, metric.Key) > 0 {
+			if report.PlottedValue(&p, metric.Key) > 0 {
 				e := p.Metrics[metric.Key]
-				plotted := chart.Point{X: p.X, Y: e, Tooltip: p.Value + ": " + formatWithUnit(metric, e)}
+				plotted := chart.Point{X: p.X, Y: e, Tooltip: p.Value + ": " + phrase.WithUnit(metric, e)}
 				panel.Series = chart.AddPoint(panel.Series, describeLink(c.Conditions), plotted)
 			}
 		}
@@ -137,12 +139,12 @@ func curvePanel(curves []analysis.Curve, links []string) *chart.Chart {
 	}
 
 	longest := slices.MaxFunc(curves, func(a, b analysis.Curve) int { return cmp.Compare(len(a.Points), len(b.Points)) })
-	panel.X = curveAxis(&longest)
+	panel.X = report.CurveAxis(&longest)
 	panel.X.Title = phrase.Capitalize(strings.ReplaceAll(longest.Setting, "-", " "))
 	for i, tick := range panel.X.Ticks {
 		panel.X.Ticks[i].Label = spaceUnit(tick.Label)
 	}
 	panel.Y = chart.Linear(chart.Highest(panel.Series...))
-	panel.Y.Format = func(y float64) string { return formatWithUnit(metric, stats.Estimate{Center: y}) }
+	panel.Y.Format = func(y float64) string { return phrase.WithUnit(metric, stats.Estimate{Center: y}) }
 	return panel
 }

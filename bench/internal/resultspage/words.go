@@ -1,4 +1,4 @@
-package report
+package main
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -120,7 +121,7 @@ var numberWithUnit = regexp.MustCompile(`^([\d.]+)([\pL/]+)$`)
 func spaceUnit(value string) string { return numberWithUnit.ReplaceAllString(value, "$1 $2") }
 
 // resultTitle describes the conditions of a result. It returns "" for the only result of a run.
-func (r *Report) resultTitle(result *analysis.Result) string {
+func resultTitle(r *report.Report, result *analysis.Result) string {
 	if len(r.Summary.Results) == 1 {
 		return ""
 	}
@@ -147,8 +148,8 @@ var (
 	}
 )
 
-// variantLabels returns the cells that identify a variant within its excerptGroup, with their headings.
-func (r *Report) variantLabels(v *results.Variant) []doc.Property {
+// variantLabels returns the cells that identify a variant within its variantGroup, with their headings.
+func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 	compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
 			return result.Conditions[axis] != ""
@@ -182,10 +183,10 @@ func (r *Report) variantLabels(v *results.Variant) []doc.Property {
 }
 
 // describeVariant identifies a measured variant by the title of its group and its labels.
-func (r *Report) describeVariant(id string) string {
+func describeVariant(r *report.Report, id string) string {
 	var parts []string
-	for _, group := range r.excerptGroups() {
-		i := slices.IndexFunc(group.rows, func(row excerptRow) bool { return row.Variant.ID == id })
+	for _, group := range groupsOf(r) {
+		i := slices.IndexFunc(group.rows, func(row variantRow) bool { return row.Variant.ID == id })
 		if i < 0 {
 			continue
 		}

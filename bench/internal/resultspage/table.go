@@ -1,4 +1,4 @@
-package report
+package main
 
 import (
 	"cmp"
@@ -10,34 +10,37 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/overview"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/rank"
 )
 
-// excerptGroup holds variants that a table or a bar chart shows together.
-type excerptGroup struct {
+// variantGroup holds variants that a table or a bar chart shows together.
+type variantGroup struct {
 	title string // empty for the only group of a run
-	rows  []excerptRow
+	rows  []variantRow
 }
 
-// excerptRow is a variant with the cells that identify it. All rows of a run have the same labels.
-type excerptRow struct {
+// variantRow is a variant with the cells that identify it. All rows of a run have the same labels.
+type variantRow struct {
 	analysis.VariantSummary
 	labels     []doc.Property // the heading of each cell, and its text
 	isBaseline bool           // of the other rows in its group
 }
 
-// excerptGroups returns a group for each result, with its variants in the order of the experiment.
+// groupsOf returns a group for each result, with its variants in the order of the experiment.
 // Downtimes form a single group, since the main interest is in how they differ between faults.
-func (r *Report) excerptGroups() []excerptGroup {
-	var groups []excerptGroup
+func groupsOf(r *report.Report) []variantGroup {
+	var groups []variantGroup
 	for i := range r.Summary.Results {
 		result := &r.Summary.Results[i]
-		group := excerptGroup{title: r.resultTitle(result)}
+		group := variantGroup{title: resultTitle(r, result)}
 		for _, variant := range r.Run.MeasuredVariants() {
 			if slices.Contains(result.Variants, variant.ID) {
-				group.rows = append(group.rows, r.newExcerptRow(variant.ID, result))
+				group.rows = append(group.rows, newRow(r, variant.ID, result))
 			}
 		}
 		groups = append(groups, group)
@@ -46,7 +49,7 @@ func (r *Report) excerptGroups() []excerptGroup {
 		return groups
 	}
 
-	var healthy, faulty []excerptRow
+	var healthy, faulty []variantRow
 	for _, group := range groups {
 		for _, row := range group.rows {
 			row.Comparison = analysis.Comparison{}
@@ -58,12 +61,12 @@ func (r *Report) excerptGroups() []excerptGroup {
 			}
 		}
 	}
-	return []excerptGroup{{rows: append(healthy, faulty...)}}
+	return []variantGroup{{rows: append(healthy, faulty...)}}
 }
 
-func (r *Report) newExcerptRow(id string, result *analysis.Result) excerptRow {
-	row := excerptRow{VariantSummary: *r.Variant(id)}
-	row.labels = r.variantLabels(&row.Variant)
+func newRow(r *report.Report, id string, result *analysis.Result) variantRow {
+	row := variantRow{VariantSummary: *r.Variant(id)}
+	row.labels = variantLabels(r, &row.Variant)
 	row.isBaseline = row.Variant.Baseline && len(result.Variants) > 1
 	if curve := r.CurveOf(result); curve != nil { // the conclusion quotes the estimates of the curve
 		row.Metrics = maps.Clone(row.Metrics)
@@ -73,8 +76,8 @@ func (r *Report) newExcerptRow(id string, result *analysis.Result) excerptRow {
 }
 
 // allRows returns the rows of all groups.
-func allRows(groups []excerptGroup) []excerptRow {
-	var rows []excerptRow
+func allRows(groups []variantGroup) []variantRow {
+	var rows []variantRow
 	for _, group := range groups {
 		rows = append(rows, group.rows...)
 	}
@@ -82,16 +85,16 @@ func allRows(groups []excerptGroup) []excerptRow {
 }
 
 // intervalHeadingOf labels the intervals that the rows have for a metric.
-func intervalHeadingOf(rows []excerptRow, metric string) string {
+func intervalHeadingOf(rows []variantRow, metric string) string {
 	var estimates []stats.Estimate
 	for _, row := range rows {
 		estimates = append(estimates, row.Metrics[metric])
 	}
-	return intervalHeading(estimates)
+	return phrase.IntervalHeading(estimates)
 }
 
 // comparisonBy returns the comparison of the row with its baseline by a metric, or nil.
-func (row *excerptRow) comparisonBy(metric string) *analysis.Comparison {
+func (row *variantRow) comparisonBy(metric string) *analysis.Comparison {
 	all := append([]analysis.Comparison{row.Comparison}, row.ByOperation...)
 	i := slices.IndexFunc(all, func(c analysis.Comparison) bool {
 		// A curve shows the throughput of large values in MB/s, which changes as ops/s does.
@@ -105,7 +108,7 @@ func (row *excerptRow) comparisonBy(metric string) *analysis.Comparison {
 
 // formatChange gives a significant change by its size, and any other by its verdict. Both are followed
 // by the confidence interval. Stores are compared by factors, as in their headline.
-func (r *Report) formatChange(c *analysis.Comparison) string {
+func formatChange(r *report.Report, c *analysis.Comparison) string {
 	size := phrase.Delta(c.Ratio)
 	bounds := phrase.DeltaBounds(c.Ratio)
 	if analysis.ComparesStores(r.Run) && c.Ratio.HasInterval() {
@@ -127,9 +130,9 @@ const maxSubheading = 36
 // Table returns a table of all measured variants with the given metrics. The first metric is followed
 // by its interval, and each metric by which variants were compared is followed by its change. Large
 // groups with long titles get a table each.
-func (e Excerpt) Table(metrics ...string) (string, error) {
-	groups := e.r.excerptGroups()
-	columns, err := e.r.excerptColumns(allRows(groups), metrics)
+func (e excerpt) Table(metrics ...string) (string, error) {
+	groups := groupsOf(e.r)
+	columns, err := columnsOf(e.r, allRows(groups), metrics)
 	if err != nil {
 		return "", err
 	}
@@ -138,8 +141,8 @@ func (e Excerpt) Table(metrics ...string) (string, error) {
 		headings = append(headings, c.Column)
 	}
 
-	hasLongTitle := func(group excerptGroup) bool { return len(group.title) > maxSubheading }
-	isSmall := func(group excerptGroup) bool { return len(group.rows) <= 2 }
+	hasLongTitle := func(group variantGroup) bool { return len(group.title) > maxSubheading }
+	isSmall := func(group variantGroup) bool { return len(group.rows) <= 2 }
 	if slices.ContainsFunc(groups, hasLongTitle) && !slices.ContainsFunc(groups, isSmall) {
 		var paragraphs []string
 		for _, group := range groups {
@@ -159,54 +162,54 @@ func (e Excerpt) Table(metrics ...string) (string, error) {
 	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
 }
 
-// excerptColumn is a column of [Excerpt.Table].
-type excerptColumn struct {
+// column is a column of [excerpt.Table].
+type column struct {
 	doc.Column
-	text func(*excerptRow) string
+	text func(*variantRow) string
 }
 
-// excerptColumns returns the columns for the labels of the rows and for the given metrics.
-func (r *Report) excerptColumns(rows []excerptRow, metrics []string) ([]excerptColumn, error) {
+// columnsOf returns the columns for the labels of the rows and for the given metrics.
+func columnsOf(r *report.Report, rows []variantRow, metrics []string) ([]column, error) {
 	if len(rows) == 0 {
 		return nil, errNoResults
 	}
-	var columns []excerptColumn
-	add := func(heading string, alignRight bool, text func(*excerptRow) string) {
-		columns = append(columns, excerptColumn{
+	var columns []column
+	add := func(heading string, alignRight bool, text func(*variantRow) string) {
+		columns = append(columns, column{
 			Column: doc.Column{Heading: heading, Numeric: alignRight},
 			text:   text,
 		})
 	}
 	for i, l := range rows[0].labels {
-		add(l.Name, false, func(row *excerptRow) string { return row.labels[i].Value })
+		add(l.Name, false, func(row *variantRow) string { return row.labels[i].Value })
 	}
 	for i, metric := range metrics {
-		c, err := columnNamed(metric)
+		if metric == report.LimitHeading {
+			add(metric, false, func(row *variantRow) string { return report.LimitCell(&row.VariantSummary).Text })
+			continue
+		}
+		c, err := metricNamed(metric)
 		if err != nil {
 			return nil, err
 		}
-		if c.Key == limitKey {
-			add(c.Name, false, func(row *excerptRow) string { return limitCell(&row.VariantSummary).Text })
-			continue
-		}
-		add(c.Name, true, func(row *excerptRow) string { return row.cell(c).plainText() })
+		add(c.Name, true, func(row *variantRow) string { return row.cell(c).PlainText() })
 		if i == 0 {
-			add(intervalHeadingOf(rows, c.Key), true, func(row *excerptRow) string {
+			add(intervalHeadingOf(rows, c.Key), true, func(row *variantRow) string {
 				return cmp.Or(row.cell(c).Range, doc.Missing)
 			})
 		}
-		if slices.ContainsFunc(rows, func(row excerptRow) bool { return row.comparisonBy(c.Key) != nil }) {
-			add("vs baseline", true, func(row *excerptRow) string { return r.changeCell(row, c.Key) })
+		if slices.ContainsFunc(rows, func(row variantRow) bool { return row.comparisonBy(c.Key) != nil }) {
+			add("vs baseline", true, func(row *variantRow) string { return changeCell(r, row, c.Key) })
 		}
 	}
-	if r.Excerpt().IsDisturbed() {
-		add("valid trials", true, func(row *excerptRow) string { return strconv.Itoa(row.Trials) })
+	if (excerpt{r}).IsDisturbed() {
+		add("valid trials", true, func(row *variantRow) string { return strconv.Itoa(row.Trials) })
 	}
 	return columns, nil
 }
 
 // cells returns the text of each row in each column.
-func (g *excerptGroup) cells(columns []excerptColumn) [][]string {
+func (g *variantGroup) cells(columns []column) [][]string {
 	cells := make([][]string, len(g.rows))
 	for i := range g.rows {
 		for _, c := range columns {
@@ -217,26 +220,26 @@ func (g *excerptGroup) cells(columns []excerptColumn) [][]string {
 }
 
 // cell returns the row's value in a column. It is empty if the variant failed.
-func (row *excerptRow) cell(c *column) cell {
+func (row *variantRow) cell(c *results.Metric) report.Cell {
 	if row.Failed {
-		return cell{}
+		return report.Cell{}
 	}
-	return c.cell(&row.VariantSummary)
+	return report.MetricCell(&row.VariantSummary, c.Key)
 }
 
-func (r *Report) changeCell(row *excerptRow, metric string) string {
+func changeCell(r *report.Report, row *variantRow, metric string) string {
 	if row.isBaseline {
 		return "baseline"
 	}
 	if c := row.comparisonBy(metric); c != nil {
-		return r.formatChange(c)
+		return formatChange(r, c)
 	}
 	return doc.Missing
 }
 
-// ThroughputTable returns the table of the throughput run of an [Overview].
-func (e Excerpt) ThroughputTable() (string, error) {
-	t := e.r.throughputTable()
+// ThroughputTable returns the table of the throughput run of an overview.
+func (e excerpt) ThroughputTable() (string, error) {
+	t := overview.ThroughputTable(e.r)
 	if len(t.Rows) == 0 {
 		return "", errNoResults
 	}
@@ -245,10 +248,10 @@ func (e Excerpt) ThroughputTable() (string, error) {
 
 // RankingTable returns the table of a run that changes one setting at a time, and describes its
 // baseline.
-func (e Excerpt) RankingTable() (string, error) {
-	t := e.r.settingsTable()
+func (e excerpt) RankingTable() (string, error) {
+	t := overview.SettingsTable(e.r)
 	if len(t.Rows) == 0 {
 		return "", errNoResults
 	}
-	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}) + "\n\n" + doc.EscapeMarkdown(DescribeBaseline(e.r, &e.r.Summary.Results[0])) + ".", nil
+	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}) + "\n\n" + doc.EscapeMarkdown(rank.DescribeBaseline(e.r, &e.r.Summary.Results[0])) + ".", nil
 }

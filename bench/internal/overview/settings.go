@@ -1,0 +1,108 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/rank"
+)
+
+// settingsSection shows the effect of each setting. The page also explains the settings.
+func settingsSection(r *report.Report) doc.Section {
+	legend := doc.Properties{Layout: doc.Legend}
+	defaults := experiment.DefaultSettings(r.Targets)
+	for _, s := range defaults.All() {
+		if slices.Contains(r.VaryingAxes(), s.Name) {
+			legend.Items = append(legend.Items, doc.Property{Name: s.Name, Value: s.Usage})
+		}
+	}
+	t := SettingsTable(r)
+	section := doc.Section{ID: "settings", Title: "Settings", Blocks: []doc.Block{t, doc.InFull(legend, detailsLink(r))}}
+	if len(t.Rows) == 0 {
+		section.Detail = doc.Full
+	}
+	return section
+}
+
+// leaderCPUSection stands in for the profiles in the brief form.
+func leaderCPUSection(r *report.Report) doc.Section {
+	total, layers := leaderCPU(r)
+	return doc.Section{
+		ID:       "leader-cpu",
+		Title:    "Leader CPU",
+		Subtitle: total + " per put, with the load above and the default settings",
+		Detail:   doc.Brief,
+		Blocks:   doc.Paragraphs(layers),
+	}
+}
+
+// SettingsTable has a row for each change of a setting, with its effect and its verdict.
+func SettingsTable(r *report.Report) doc.Table {
+	if len(r.Summary.Results) == 0 || r.Summary.Results[0].Baseline == "" {
+		return doc.Table{}
+	}
+	result := &r.Summary.Results[0]
+	baseline := r.Variant(result.Baseline)
+	config := baseline.Variant.Config
+	t := doc.Table{
+		Title: fmt.Sprintf("%s of %s, %s clients (%s); the defaults reach %s",
+			config["op"], formatValueSize(&baseline.Variant), config["clients"], clientNames[config["calls"]],
+			r.PrimaryValue(result, result.Baseline)),
+		Columns: slices.Concat(
+			doc.TextColumns("setting", "default → tried"),
+			doc.NumberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
+			doc.TextColumns("verdict"),
+		),
+		Notes: []string{r.Findings.Caveat},
+	}
+	for _, c := range result.WithoutFailures() {
+		name := rank.ChangedSetting(r, &c)
+		before, _ := rank.DescribeChange(r, &c)
+		change := before + " → " + r.Variant(c.Variant).Variant.Params[name]
+		delta := doc.Missing
+		if c.Ratio.N > 0 {
+			delta = phrase.Delta(c.Ratio)
+		}
+		t.AddRow(name, change, delta, cmp.Or(phrase.DeltaBounds(c.Ratio), doc.Missing), phrase.Verdict(c.Ratio))
+	}
+	return t
+}
+
+// shortLayerNames has the layers whose own name is unclear or not spelled as in prose.
+var shortLayerNames = map[results.Layer]string{
+	results.LayerScheduler: "Go scheduler",
+	results.LayerMemory:    "malloc and GC",
+	results.LayerGRPC:      "gRPC",
+	results.LayerRaft:      "Raft",
+}
+
+// leaderCPU returns the leader's CPU time per operation with the default settings, and a list of the
+// layers that take most of it. Both are empty without such a profile.
+func leaderCPU(r *report.Report) (total, byLayer string) {
+	if r.LeaderProfileDir() == "" {
+		return "", ""
+	}
+	leader := &r.Summary.Profiles.Leaders[0]
+	if !r.Variant(leader.Variant).Variant.Baseline { // the baseline's profile trial has failed
+		return "", ""
+	}
+	const maxLayers = 6
+	var layers []string
+	for _, layer := range leader.Layers[:min(len(leader.Layers), maxLayers)] {
+		name := cmp.Or(shortLayerNames[results.Layer(layer.Name)], layer.Name)
+		layers = append(layers, fmt.Sprintf("%s %.0f%%", name, 100*layer.Share))
+	}
+	byLayer = strings.Join(layers, ", ")
+	if leader.FewSamples {
+		byLayer += fmt.Sprintf(" (only %d samples)", leader.Samples)
+	}
+	return humanize.Latency(leader.CPUNs), byLayer
+}

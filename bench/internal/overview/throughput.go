@@ -1,0 +1,214 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// clientNames are short names for the values of the calls setting.
+var clientNames = map[string]string{
+	results.CallsUnary:    "unary, grpc-go",
+	results.CallsUnaryRaw: "unary, raw HTTP/2",
+	results.CallsBatched:  "batched stream",
+}
+
+// clientPhrases names the same values within a sentence.
+var clientPhrases = map[string]string{
+	results.CallsUnary:    "the stock grpc-go client",
+	results.CallsUnaryRaw: "raftlab's raw HTTP/2 client",
+	results.CallsBatched:  "client-side batching",
+}
+
+// throughputSection has the run's charts of latency, and a row for each of its variants.
+func throughputSection(r *report.Report) doc.Section {
+	var charts []doc.Block
+	for _, s := range doc.Select(report.Sections(r), report.LatencyID) {
+		charts = append(charts, s.Blocks...)
+	}
+	return doc.Section{ID: "throughput", Title: "Throughput and latency", Blocks: []doc.Block{
+		doc.InFull(charts...),
+		ThroughputTable(r),
+		doc.InFull(doc.Properties{Layout: doc.Legend, Items: report.Legend(r)}, detailsLink(r)),
+	}}
+}
+
+// histogramSection stands in for the charts where there are no graphics.
+func histogramSection(r *report.Report) doc.Section {
+	v := featuredVariant(r)
+	if v == nil {
+		return doc.Section{}
+	}
+	t := histogramTable(v)
+	if len(t.Rows) == 0 {
+		return doc.Section{}
+	}
+	config := v.Variant.Config
+	t.Title = fmt.Sprintf("%s, %s (%s): %s",
+		config["op"], humanize.Plural(clientsOf(v), "client"), clientNames[config["calls"]], t.Title)
+	return doc.Section{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{t}}
+}
+
+// ConcludeThroughput states the throughput and the latency of the run [results.OverviewThroughput].
+// Both are empty if its baselines failed.
+func ConcludeThroughput(r *report.Report) (throughput, latency string) {
+	v := featuredVariant(r)
+	if v == nil {
+		return "", ""
+	}
+	return describeThroughput(r, v), describeLatency(r, v)
+}
+
+// describeThroughput gives the throughput of the featured variant, and of those that are compared
+// with it. It leaves out the in-process topology, which nobody would deploy.
+func describeThroughput(r *report.Report, featured *analysis.VariantSummary) string {
+	rateOf := func(v *analysis.VariantSummary) string {
+		return humanize.Count(v.Metrics[results.MetricThroughput].Center)
+	}
+	var others []string
+	for _, v := range report.WorkingVariants(r) {
+		config := v.Variant.Config
+		switch {
+		case v.Variant.BaselineID != featured.Variant.ID, config["topology"] == cluster.InProcess:
+		case config["storage"] != featured.Variant.Config["storage"]:
+			others = slices.Insert(others, 0, rateOf(v)+" with a WAL and fsync")
+		default:
+			others = append(others, rateOf(v)+" with "+clientPhrases[config["calls"]])
+		}
+	}
+	config := featured.Variant.Config
+	text := fmt.Sprintf(
+		"%s %ss/s from %s (%s, raftkv's own gRPC server), with the log in memory, which is not durable.",
+		rateOf(featured), config["op"], humanize.Plural(clientsOf(featured), "client"), clientPhrases[config["calls"]])
+	if len(others) > 0 {
+		text += " The same load reaches " + humanize.List(others) + "."
+	}
+	return text
+}
+
+// describeLatency gives the percentiles of the featured variant, and the single-client latency.
+func describeLatency(r *report.Report, featured *analysis.VariantSummary) string {
+	describe := func(v *analysis.VariantSummary) string {
+		var percentiles []string
+		for _, metric := range []string{results.MetricP50, results.MetricP99, results.MetricP999} {
+			if ms := formatMilliseconds(v, metric); ms != doc.Missing && ms != "failed" {
+				percentiles = append(percentiles, results.MetricByKey(metric).Name+" "+ms+" ms")
+			}
+		}
+		if len(percentiles) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("With %s: %s.", humanize.Plural(clientsOf(v), "client"), strings.Join(percentiles, ", "))
+	}
+	text := describe(featured)
+	for _, v := range report.WorkingVariants(r) {
+		if v != featured && clientsOf(v) == 1 {
+			return phrase.Join(" ", text, describe(v))
+		}
+	}
+	return text
+}
+
+// ThroughputTable has a row for each variant of the run [results.OverviewThroughput] that worked.
+func ThroughputTable(r *report.Report) doc.Table {
+	latencies := []string{results.MetricP50, results.MetricP99, results.MetricP999}
+	variants := report.WorkingVariants(r)
+	var rates []stats.Estimate
+	for _, v := range variants {
+		rates = append(rates, v.Metrics[results.MetricThroughput])
+	}
+	if len(variants) == 0 {
+		return doc.Table{}
+	}
+
+	first := &variants[0].Variant
+	info := &r.Run.Experiment
+	t := doc.Table{
+		Title: fmt.Sprintf("%s, closed loop, %d × %s per row, grpc-server=%s", formatValueSize(first),
+			info.Repetitions, humanize.Seconds(info.DurationS), first.Config["grpc-server"]),
+		Columns: slices.Concat(
+			doc.TextColumns("op", "client", "cluster"),
+			doc.NumberColumns("clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
+		),
+	}
+	for i, v := range variants {
+		config := v.Variant.Config
+		row := []string{
+			config["op"], cmp.Or(clientNames[config["calls"]], config["calls"]), describeCluster(&v.Variant),
+			config["clients"], formatThousands(rates[i].Center), cmp.Or(phrase.Range(rates[i], formatThousands), doc.Missing),
+		}
+		for _, metric := range latencies {
+			row = append(row, formatMilliseconds(v, metric))
+		}
+		t.AddRow(row...)
+	}
+	return t
+}
+
+// describeCluster says how a variant's cluster differs from the one that the header describes.
+func describeCluster(v *results.Variant) string {
+	var differences []string
+	if v.Config["topology"] == cluster.InProcess {
+		differences = append(differences, "in-process")
+	}
+	if v.Config["storage"] == "wal" {
+		differences = append(differences, "WAL, fsync")
+	}
+	return cmp.Or(strings.Join(differences, ", "), "in memory")
+}
+
+func formatValueSize(v *results.Variant) string {
+	return phrase.SettingValue("value-size", v.Config["value-size"]) + " values"
+}
+
+// formatThousands formats a rate in the same unit whatever its size, so that a column lines up.
+func formatThousands(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
+
+// formatMilliseconds formats a latency percentile of all repetitions together, so that it agrees with
+// the histogram. It omits the unit, and any percentile with fewer than ten slower operations.
+func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
+	const minSlowerSamples = 10
+	quantile := results.MetricByKey(metric).Quantile
+	if v.Latency == nil || float64(v.Latency.Count())*(1-quantile) < minSlowerSamples {
+		return doc.Missing
+	}
+	latency := v.Latency.Quantile(quantile)
+	if analysis.IsFailedLatency(metric, float64(latency)) {
+		return "failed"
+	}
+	return fmt.Sprintf("%.2f", float64(latency)/float64(time.Millisecond))
+}
+
+// featuredVariant returns the variant that an overview leads with: the baseline with the most clients
+// among those of the first operation. It returns nil if no such variant worked.
+func featuredVariant(r *report.Report) *analysis.VariantSummary {
+	var featured *analysis.VariantSummary
+	for _, measured := range r.Run.MeasuredVariants() {
+		v := r.Variant(measured.ID)
+		switch {
+		case !v.Worked() || !measured.Baseline:
+		case featured == nil:
+			featured = v
+		case measured.LoadName() == featured.Variant.LoadName() && clientsOf(v) > clientsOf(featured):
+			featured = v
+		}
+	}
+	return featured
+}
+
+func clientsOf(v *analysis.VariantSummary) int {
+	clients, _ := strconv.Atoi(v.Variant.Config["clients"])
+	return clients
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"text/template"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/golden"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study/all"
+)
+
+func analyze(run *results.Run) *report.Report {
+	r := &report.Report{Run: run}
+	all.Analyze(r)
+	return r
+}
+
+// stackRun replaces grpc-go in the client, in the server and between the nodes.
+func stackRun() *results.Run {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Name:        "grpc-stack",
+		Axes:        []string{"calls", "grpc-server", "peer-fast-path"},
+		Repetitions: 4,
+		DurationS:   1,
+	})
+	b.AddMeasured(1e4, 1e6, "calls=unary", "grpc-server=grpc-go", "peer-fast-path=off").Baseline = true
+	b.AddMeasured(3e4, 1e6, "calls=unary-raw", "grpc-server=inline", "peer-fast-path=on").BaselineID = "v01"
+	b.AddTrials()
+	return b.Run
+}
+
+// disturbedRun has an A/A control that differs from its baseline, and a variant that mostly fails.
+func disturbedRun() *results.Run {
+	run := runtest.Topologies()
+	for _, trial := range run.TrialsOf(run.Variants[len(run.Variants)-1].ID, results.TrialMeasured) {
+		trial.OpsPerS /= 2
+	}
+	for _, trial := range run.TrialsOf(run.MeasuredVariants()[0].ID, results.TrialMeasured) {
+		trial.Errors = 3 * trial.Operations
+	}
+	return run
+}
+
+func TestWording(t *testing.T) {
+	tmpl := template.Must(template.ParseFiles(filepath.Join("testdata", "excerpts.md.tmpl")))
+	var got strings.Builder
+	require.NoError(t, tmpl.Execute(&got, map[string]excerpt{
+		"chunking":  {analyze(runtest.Chunking())},
+		"curve":     {analyze(runtest.ChunkSizes())},
+		"disturbed": {analyze(disturbedRun())},
+		"failover":  {analyze(runtest.Failover())},
+		"quick":     {analyze(runtest.Quick())},
+		"settings":  {analyze(runtest.Settings())},
+		"stack":     {analyze(stackRun())},
+		"stores":    {analyze(runtest.Stores())},
+	}))
+	golden.Check(t, filepath.Join("testdata", "excerpts.md"), got.String())
+}
+
+// The page must show the figures and verdicts of the terminal, which for a curve are not medians.
+func TestExcerptAgreesWithTerminal(t *testing.T) {
+	r := analyze(runtest.ChunkSizes())
+	terminal := strings.Fields(strings.Map(func(c rune) rune {
+		if strings.ContainsRune("█▉▊▋▌▍▎▏", c) {
+			return -1
+		}
+		return c
+	}, report.Digest(r).Text()))
+
+	table, err := excerpt{r}.Table("MB/s")
+	require.NoError(t, err)
+	rows := strings.Split(table, "\n")[2:]
+	require.Len(t, rows, 4)
+	for _, row := range rows {
+		cells := strings.Split(strings.Trim(row, "| "), " | ")
+		require.Len(t, cells, 4, row)
+		assert.Contains(t, strings.Join(terminal, " "), cells[0]+" "+cells[1]+" "+cells[3])
+	}
+}
+
+func TestExcerptSelectsOneVariant(t *testing.T) {
+	e := excerpt{analyze(runtest.Stores())}
+	value, err := e.Value("ops/s", "calls=unary-raw, clients=64")
+	require.NoError(t, err)
+	assert.Equal(t, "23.8k ops/s", value)
+	change, err := e.Change("ops/s", "target=nats, clients=64")
+	require.NoError(t, err)
+	assert.Contains(t, e.Conclusions()[0], "nats "+change)
+
+	_, err = e.Value("ops/s", "target=nats")
+	require.ErrorContains(t, err, "matches 3 variants")
+	_, err = e.Value("ops/s", "target=consul")
+	require.ErrorContains(t, err, "matches 0 variants")
+	_, err = e.Value("speed", "target=nats, clients=64")
+	require.ErrorContains(t, err, `no metric "speed"`)
+	_, err = e.Value("downtime", "target=nats, clients=64")
+	require.ErrorContains(t, err, "has no value")
+	_, err = e.Change("ops/s", "calls=unary-raw, clients=64")
+	require.ErrorContains(t, err, "not compared")
+}
