@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
 
 	"raftlab/kv/internal/httpapi"
+	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -56,10 +57,10 @@ func authorize(caller auth.Identity, path string, req any) error {
 	if isAuthorized(caller, path, req) {
 		return nil
 	}
-	return errorTranslator{}.toStatus(&clientError{
-		code:    codes.PermissionDenied,
-		applied: kvv1.Applied_APPLIED_NO,
-		message: fmt.Sprintf("%s may not call %s: it requires an administrator certificate (%s)",
+	return rpcerror.Status(&rpcerror.Error{
+		Code:    codes.PermissionDenied,
+		Applied: kvv1.Applied_APPLIED_NO,
+		Message: fmt.Sprintf("%s may not call %s: it requires an administrator certificate (%s)",
 			caller, path, auth.AdminURI),
 	})
 }

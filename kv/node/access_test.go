@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -113,7 +114,7 @@ func TestNodeCannotImpersonateAnother(t *testing.T) {
 	assert.NoError(t, hello(2), "node 2 as itself")
 	denied := func(err error) {
 		t.Helper()
-		requireStatus(t, err, codes.PermissionDenied, outcomeUnspecified, "node 2 cannot act as node 3")
+		kvtest.RequireStatus(t, err, codes.PermissionDenied, outcomeUnspecified, "node 2 cannot act as node 3")
 	}
 	denied(hello(3))
 	header, err := proto.Marshal(&pb.Message{
@@ -138,7 +139,7 @@ func TestNodeCannotImpersonateAnother(t *testing.T) {
 	for _, outsider := range []auth.Identity{adminIdentity, clientIdentity, anonymousIdentity} {
 		_, err := transportv1.NewRaftTransportClient(dialAs(t, dir, outsider, victim.PeerAddr())).Hello(ctx,
 			&transportv1.HelloRequest{})
-		requireStatus(t, err, codes.Unavailable, outcomeUnspecified, "tls: ")
+		kvtest.RequireStatus(t, err, codes.Unavailable, outcomeUnspecified, "tls: ")
 	}
 }
 
@@ -151,7 +152,7 @@ func TestCertificateMustMatchDialedNode(t *testing.T) {
 	members := startCluster(t, 1, secure)
 	ctx := testutil.Context(t)
 	_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: impostor.Addr()})
-	requireStatus(t, err, codes.FailedPrecondition, notApplied, "the certificate belongs to node 3, not to node 2")
+	kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "the certificate belongs to node 3, not to node 2")
 	second := startNode(t, 2, func(o *Options) {
 		secure(o)
 		o.Config.AdvertisePeer = impostor.PeerAddr()
@@ -232,7 +233,7 @@ func TestAdministrationNeedsAnAdministrator(t *testing.T) {
 	second := clusterv1.NewClusterClient(dialAs(t, dir, nodeIdentity(2), m.Addr()))
 	for id, want := range map[uint64]codes.Code{2: codes.FailedPrecondition, 3: codes.PermissionDenied} {
 		_, err := second.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: "127.0.0.1:1"})
-		requireStatus(t, err, want, notApplied, "")
+		kvtest.RequireStatus(t, err, want, notApplied, "")
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	"raftlab/kv/internal/httpapi"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -57,7 +58,7 @@ func TestLateJoinerWithLowerLimit(t *testing.T) {
 	})
 	assert.Empty(t, leader.peer(t, 2).GetProblem(), "the voter's problem")
 	require.NoError(t, put(100))
-	requireStatus(t, put(1<<20), codes.InvalidArgument, notApplied, "exceeds the limit of")
+	kvtest.RequireStatus(t, put(1<<20), codes.InvalidArgument, notApplied, "exceeds the limit of")
 	_, err = leader.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 3})
 	require.NoError(t, err)
 	testutil.Eventually(t, "larger entries are accepted again", func() bool { return put(1<<20) == nil })

@@ -14,6 +14,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -25,7 +26,7 @@ type clusterService struct {
 	clusterv1.UnimplementedClusterServer
 
 	n          *Node
-	errors     errorTranslator
+	errors     rpcerror.Translator
 	leaderWait time.Duration // how long a change waits for a leader that it can be forwarded to
 }
 
@@ -37,7 +38,7 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 
 	resp := &clusterv1.InitResponse{NodeId: s.n.ID()}
 	if s.n.clusterID() == 0 && s.n.cfg.Join != "" {
-		return resp, s.errors.toStatus(rejectedf(
+		return resp, s.errors.Status(rejectedf(
 			"a node with join set bootstraps a cluster with the other initial members: see raftkv cluster status"))
 	}
 	var err error
@@ -45,7 +46,7 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 	if err == nil {
 		err = s.waitUntilInitialized(ctx, resp.GetCreated())
 	}
-	return resp, s.errors.toStatus(markChangeInterrupted(err))
+	return resp, s.errors.Status(markChangeInterrupted(err))
 }
 
 // createCluster creates a cluster with the given members and returns its ID. If this node already
@@ -102,7 +103,7 @@ func (s *clusterService) runOnLeader(
 		return change(ctx)
 	}
 
-	err := cmp.Or(validationErr, s.errors.checkCluster(ctx), ctx.Err())
+	err := cmp.Or(validationErr, s.errors.CheckCluster(ctx), ctx.Err())
 	if err == nil {
 		err = serveLocally()
 	}
@@ -115,7 +116,7 @@ func (s *clusterService) runOnLeader(
 			mayChangeLeader: true,
 		}, s.leaderWait)
 	}
-	return s.errors.toStatus(err)
+	return s.errors.Status(err)
 }
 
 // mayForward reports whether the leader would authorize the request if this node sent it. The
@@ -131,7 +132,7 @@ func (s *clusterService) AddLearner(
 ) (*clusterv1.AddLearnerResponse, error) {
 	validationErr := validateNodeID("id", req.GetId())
 	if err := setting.ValidateAddress("address", req.GetAddress(), 0); err != nil && validationErr == nil {
-		validationErr = invalidf("%v", err)
+		validationErr = rpcerror.Invalidf("%v", err)
 	}
 	resp := &clusterv1.AddLearnerResponse{}
 	add := func(ctx context.Context) (err error) {
@@ -230,8 +231,8 @@ func rejectedf(format string, args ...any) error {
 // markChangeInterrupted adds to a context error that the change may still complete. Other errors
 // are returned unchanged, including replica.ErrUnknownOutcome, which already says so.
 func markChangeInterrupted(err error) error {
-	if contextCode(err) != codes.OK && !errors.Is(err, replica.ErrUnknownOutcome) {
-		return interruptedError(err, changeMayComplete)
+	if rpcerror.ContextCode(err) != codes.OK && !errors.Is(err, replica.ErrUnknownOutcome) {
+		return rpcerror.Interrupted(err, "the change was proposed and may still complete")
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -96,11 +97,11 @@ func TestMembershipIsIdempotent(t *testing.T) {
 		if test.code == codes.OK {
 			require.NoError(t, test.err, test.name)
 		} else {
-			requireStatus(t, test.err, test.code, notApplied, test.text)
+			kvtest.RequireStatus(t, test.err, test.code, notApplied, test.text)
 		}
 	}
 	_, err = members[1].cluster.RemoveNode(noForward(ctx), &clusterv1.RemoveNodeRequest{Id: 1})
-	_, _, to := errorDetails(err)
+	_, _, to := kvtest.ErrorDetails(err)
 	assert.Equal(t, leader.Addr(), to.GetLeaderAddress(), "a change that a follower must not forward: %v", err)
 }
 
@@ -134,7 +135,7 @@ func TestMembershipChangeTimeout(t *testing.T) {
 	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(shortCtx,
 		&clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
 	require.NoError(t, shortCtx.Err())
-	requireStatus(t, err, codes.DeadlineExceeded, notApplied, "node 2 has not caught up")
+	kvtest.RequireStatus(t, err, codes.DeadlineExceeded, notApplied, "node 2 has not caught up")
 	// The failed change doesn't block the next one.
 	_, err = members[0].cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 2})
 	assert.NoError(t, err, "the next change")
@@ -162,5 +163,5 @@ func TestLearnerCatchesUpFromSnapshot(t *testing.T) {
 	})
 	assert.EqualValues(t, 1, s.GetCounters()["snapshots_installed"])
 	_, err = leader.cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2})
-	requireStatus(t, err, codes.FailedPrecondition, notApplied, "node 2")
+	kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "node 2")
 }

@@ -20,6 +20,7 @@ import (
 	"raftlab/internal/dial"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -49,7 +50,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 	before := m.Store().State()
 	rejected := func(err error) {
 		t.Helper()
-		requireStatus(t, err, codes.Unavailable, notApplied, "node 1 is in cluster ")
+		kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, "node 1 is in cluster ")
 	}
 	for _, service := range []grpc.ServiceDesc{kvv1.KV_ServiceDesc, clusterv1.Cluster_ServiceDesc} {
 		for _, method := range service.Methods {

@@ -23,7 +23,7 @@ func newDebugServer(n *Node) *http.Server {
 	labv1.RegisterLabServer(grpcServer, lab)
 
 	mux := http.NewServeMux()
-	httpapi.RegisterService(mux, &labv1.Lab_ServiceDesc, lab, invalidStatusf)
+	httpapi.RegisterService(mux, &labv1.Lab_ServiceDesc, lab)
 	mux.Handle(metricsPath, promhttp.HandlerFor(newRegistry(n), promhttp.HandlerOpts{}))
 	return secureHTTP(n.certificate, false, process.DebugServer(grpcServer, mux, n.hostFilter(n.debugListener)))
 }

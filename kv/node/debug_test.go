@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -98,13 +99,13 @@ func TestRequestLimits(t *testing.T) {
 	require.Equal(t, codes.ResourceExhausted, status.Code(err), "a gzip bomb: %v", err)
 	stream, err := m.kv.Stream(ctx)
 	require.NoError(t, err)
-	exchangeOps(t, stream, op(1, opPut, "k", "v"))
+	kvtest.Exchange(t, stream, op(1, opPut, "k", "v"))
 	require.NoError(t,
 		stream.Send(&kvv1.StreamRequest{
 			Operations: []*kvv1.Operation{{Kind: opPut, Key: []byte("k"), Value: beyond.GetValue()}},
 		}))
 	_, err = stream.Recv()
-	requireStatus(t, err, codes.ResourceExhausted, outcomeUnspecified, "") // other writes may have been applied
+	kvtest.RequireStatus(t, err, codes.ResourceExhausted, outcomeUnspecified, "") // other writes may have been applied
 }
 
 // debugPage returns a page of the node's debug port.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/storage/storagetest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -35,7 +36,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	for ; err == nil && n < size>>20; n++ {
 		err = put(n)
 	}
-	requireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: "+nodeDir)
+	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: "+nodeDir)
 	require.ErrorContains(t, err, "delete keys")
 	assert.GreaterOrEqual(t, n, 10, "%d MiB fill a disk of %d", n, size>>20)
 	stopNode(t, m.Node)
@@ -46,7 +47,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	}
 	m = startNode(t, 1, set)
 	waitForLeader(t, []*testNode{m})
-	requireStatus(t, put(0), codes.ResourceExhausted, notApplied, "full")
+	kvtest.RequireStatus(t, put(0), codes.ResourceExhausted, notApplied, "full")
 	for i := range n {
 		_, err := m.kv.Delete(ctx, &kvv1.DeleteRequest{Key: []byte{byte(i)}})
 		require.NoError(t, err, "a delete while full")
@@ -75,7 +76,7 @@ func TestQuorumOutOfDiskSpace(t *testing.T) {
 			}
 			var err error
 			testutil.Eventually(t, "the leader rejects writes", func() bool { err = put(); return err != nil })
-			requireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: node ")
+			kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: node ")
 			_, err = leader.kv.Delete(testutil.Context(t), &kvv1.DeleteRequest{Key: []byte("k")})
 			assert.NoError(t, err, "a delete while full")
 			disks[others[0].ID()].SetCapacity(0)

@@ -14,6 +14,7 @@ import (
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/auth"
 )
@@ -83,7 +84,7 @@ func (s fastPathService) Admit(rpc *h2.Call, headerSize int) bool {
 }
 
 // Rejection implements h2.Limited.
-func (fastPathService) Rejection() error { return overloadedStatus() }
+func (fastPathService) Rejection() error { return rpcerror.OverloadedStatus() }
 
 // Begin implements h2.Service. It submits all calls to the replica as one batch.
 func (s fastPathService) Begin(rpcs []*h2.Call) {
@@ -117,14 +118,14 @@ func (s fastPathService) decode(rpc *h2.Call, op *kvv1.Operation) error {
 		if header.Name != dial.ClusterHeader {
 			continue
 		}
-		if err := s.errors.checkClusterHeader(header.Value); err != nil {
+		if err := s.errors.CheckClusterHeader(header.Value); err != nil {
 			return err
 		}
-		break // only the first value counts, as in checkCluster
+		break // only the first value counts, as in CheckCluster
 	}
 	req := fastPathMethods[rpc.Method].newRequest()
 	if err := decodeRequest(rpc.Request, req); err != nil {
-		return invalidf("invalid request: %v", err)
+		return rpcerror.Invalidf("invalid request: %v", err)
 	}
 	op.FromRequest(req)
 	return nil
@@ -142,7 +143,7 @@ func (s fastPathService) Respond(rpc *h2.Call, head []byte) (message, tail []byt
 	}
 	c.finish(s.kvService)
 	if c.err != nil {
-		return head, nil, s.errors.toStatus(c.err)
+		return head, nil, s.errors.Status(c.err)
 	}
 	method := fastPathMethods[rpc.Method]
 	resp := c.forwardedResponse

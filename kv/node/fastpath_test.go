@@ -20,6 +20,7 @@ import (
 	"raftlab/internal/h2"
 	"raftlab/internal/testutil"
 	"raftlab/kv"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/listener"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -187,7 +188,7 @@ func TestFastPathWithTLS(t *testing.T) {
 	_, err := client.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	assert.NoError(t, err)
 	_, err = client.Put(dial.WithCluster(ctx, "1"), &kvv1.PutRequest{Key: []byte("k")})
-	requireStatus(t, err, codes.Unavailable, notApplied, "is in cluster")
+	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, "is in cluster")
 	_, err = kvv1.NewKVClient(dialPort(t, m.Addr())).Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	assert.Error(t, err, "plain text")
 }

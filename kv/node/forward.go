@@ -18,6 +18,7 @@ import (
 	"raftlab/internal/timer"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -223,34 +224,34 @@ func (f *forwarder) tryLeader(ctx context.Context, call forwardedCall) error {
 // The outcome is unknown unless that node itself reported one.
 func translateForwardError(ctx context.Context, nodeID uint64, err error) error {
 	st := status.Convert(err)
-	e := &clientError{code: st.Code(), message: st.Message()}
+	e := &rpcerror.Error{Code: st.Code(), Message: st.Message()}
 	notLeader := false
 	for _, detail := range st.Details() {
 		switch detail := detail.(type) {
 		case *kvv1.Outcome:
-			e.applied = detail.GetApplied()
+			e.Applied = detail.GetApplied()
 		case *kvv1.SessionRejected:
-			e.session = detail
+			e.Session = detail
 		case *kvv1.NotLeader:
 			notLeader = true
 		}
 	}
 
-	retryable := e.applied == kvv1.Applied_APPLIED_NO && (notLeader || e.code == codes.Unavailable)
+	retryable := e.Applied == kvv1.Applied_APPLIED_NO && (notLeader || e.Code == codes.Unavailable)
 	switch {
 	case retryable:
-		return fmt.Errorf("%w, and node %d rejected the forwarded request: %s", replica.ErrNotLeader, nodeID, e.message)
-	case e.applied != kvv1.Applied_APPLIED_UNSPECIFIED:
+		return fmt.Errorf("%w, and node %d rejected the forwarded request: %s", replica.ErrNotLeader, nodeID, e.Message)
+	case e.Applied != kvv1.Applied_APPLIED_UNSPECIFIED:
 		return e
 	case ctx.Err() != nil:
 		explanation := fmt.Sprintf("the request was forwarded to node %d and may still be applied", nodeID)
-		return interruptedError(ctx.Err(), explanation)
-	case e.code == codes.Canceled: // by withLeaderCancel or close
-		e.code = codes.Unavailable
-		e.message = "the leader changed, or this node stopped"
+		return rpcerror.Interrupted(ctx.Err(), explanation)
+	case e.Code == codes.Canceled: // by withLeaderCancel or close
+		e.Code = codes.Unavailable
+		e.Message = "the leader changed, or this node stopped"
 	}
-	e.applied = kvv1.Applied_APPLIED_UNKNOWN
-	e.message = fmt.Sprintf("the request was forwarded to node %d, which didn't respond: %s", nodeID, e.message)
+	e.Applied = kvv1.Applied_APPLIED_UNKNOWN
+	e.Message = fmt.Sprintf("the request was forwarded to node %d, which didn't respond: %s", nodeID, e.Message)
 	return e
 }
 

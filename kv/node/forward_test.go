@@ -23,6 +23,8 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
+	"raftlab/kv/internal/rpcerror"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/auth"
@@ -197,7 +199,7 @@ func TestForwardedStreamFollowsTheLeader(t *testing.T) {
 		_, err := members[0].cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: leader})
 		require.NoError(t, err)
 		testutil.Eventually(t, "node 2 knows the leader", func() bool { return members[1].replica.Leader() == leader })
-		result := exchangeOps(t, stream, op(1, opPut, "k", ""))[0]
+		result := kvtest.Exchange(t, stream, op(1, opPut, "k", ""))[0]
 		assert.EqualValues(t, i+1, result.GetVersion(), "%v", result)
 		assert.Equal(t, leader == 1, result.GetLeader() != nil)
 	}
@@ -282,16 +284,16 @@ func putAsync(ctx context.Context, m *testNode, onStream bool) <-chan error {
 func TestForwardedWriteToOverloadedLeader(t *testing.T) {
 	fake, m := startWithFakeLeader(t, func(*Config) {})
 	for _, onStream := range []bool{false, true} {
-		fake.outcome <- overloadedStatus()
-		requireStatus(t, <-putAsync(testutil.Context(t), m, onStream), codes.ResourceExhausted, notApplied, "memory-limit")
+		fake.outcome <- rpcerror.OverloadedStatus()
+		kvtest.RequireStatus(t, <-putAsync(testutil.Context(t), m, onStream), codes.ResourceExhausted, notApplied, "memory-limit")
 	}
 
 	// The leader doesn't speak for writes that this node has proposed, nor does an error from gRPC.
 	for _, err := range []error{
-		translateUpstreamError(1, overloadedStatus(), true),
+		translateUpstreamError(1, rpcerror.OverloadedStatus(), true),
 		translateUpstreamError(1, status.Error(codes.ResourceExhausted, "too large"), false),
 	} {
-		requireStatus(t, errorTranslator{}.toStatus(err), codes.Unavailable, outcomeUnknown, "forwarded to node 1")
+		kvtest.RequireStatus(t, rpcerror.Status(err), codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 	}
 }
 
@@ -314,12 +316,12 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 			got, _ := forwarded.Deadline()
 			assert.WithinDuration(t, want, got, 10*time.Second, "the deadline")
 			fake.outcome <- status.Error(codes.Unavailable, "connection reset")
-			requireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
+			kvtest.RequireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 
 			result = putAsync(ctx, m, onStream)
 			<-fake.received
 			m.onLeaderChange(0) // the previous leader never responds
-			requireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
+			kvtest.RequireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 
 			abandoned, cancel := context.WithCancel(context.Background())
 			result = putAsync(abandoned, m, onStream)
@@ -342,8 +344,8 @@ func TestWritesThatAreNotForwarded(t *testing.T) {
 		check := func(ctx context.Context) {
 			for _, onStream := range []bool{false, true} {
 				err := <-putAsync(ctx, m, onStream)
-				requireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
-				_, _, leader := errorDetails(err)
+				kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
+				_, _, leader := kvtest.ErrorDetails(err)
 				assert.EqualValues(t, 1, leader.GetLeaderId())
 			}
 		}
@@ -366,7 +368,7 @@ func TestForwardingIsBounded(t *testing.T) {
 			select {
 			case <-fake.received:
 			case err := <-putAsync(ctx, m, false):
-				requireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
+				kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
 				return
 			}
 		}
@@ -498,13 +500,13 @@ func TestForwardingGrantsNoRights(t *testing.T) {
 		}
 		for _, onStream := range []bool{false, true} {
 			require.NoError(t, <-putAsync(ctx, as(clientIdentity), onStream))
-			requireStatus(t, <-putAsync(ctx, as(anonymousIdentity), onStream), codes.FailedPrecondition, notApplied,
+			kvtest.RequireStatus(t, <-putAsync(ctx, as(anonymousIdentity), onStream), codes.FailedPrecondition, notApplied,
 				"not the leader")
 		}
 		remove := &clusterv1.RemoveNodeRequest{Id: 2}
 		_, err := as(clientIdentity).cluster.RemoveNode(ctx, remove)
-		requireStatus(t, err, codes.PermissionDenied, notApplied, "administrator")
+		kvtest.RequireStatus(t, err, codes.PermissionDenied, notApplied, "administrator")
 		_, err = as(adminIdentity).cluster.RemoveNode(ctx, remove)
-		requireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
+		kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
 	})
 }

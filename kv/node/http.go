@@ -27,11 +27,11 @@ func newHTTPServer(n *Node, kv kvService, cluster clusterService) *http.Server {
 	cluster.leaderWait = httpLeaderWait
 
 	mux := http.NewServeMux()
-	httpapi.RegisterService(mux, withReservations(kvv1.KV_ServiceDesc, n.store), &kv, invalidStatusf)
-	httpapi.RegisterService(mux, withReservations(clusterv1.Cluster_ServiceDesc, n.store), &cluster, invalidStatusf)
-	httpapi.RegisterService(mux, withReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health, invalidStatusf)
+	httpapi.RegisterService(mux, withReservations(kvv1.KV_ServiceDesc, n.store), &kv)
+	httpapi.RegisterService(mux, withReservations(clusterv1.Cluster_ServiceDesc, n.store), &cluster)
+	httpapi.RegisterService(mux, withReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)
 
-	handler := withGRPCContext(httpapi.HandleKeys(&kv, invalidStatusf, mux))
+	handler := withGRPCContext(httpapi.HandleKeys(&kv, mux))
 	handler = withBufferedBody(int64(n.cfg.MaxRequestSize), handler)
 	handler = process.RejectCrossOrigin(n.hostFilter(n.httpListener), handler)
 
@@ -69,7 +69,7 @@ func (s *kvService) ReadValue(ctx context.Context, key []byte) ([]byte, error) {
 	flight := inflight.FromContext(ctx)
 	reserved, err := flight.ReserveResponse(ctx, unlessSmall(int64(s.store.ValueSize(key))))
 	if err != nil {
-		return nil, s.errors.toStatus(err)
+		return nil, s.errors.Status(err)
 	}
 	resp, err := s.Get(ctx, &kvv1.GetRequest{Key: key})
 	if err == nil && !resp.GetFound() {

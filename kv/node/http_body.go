@@ -10,6 +10,7 @@ import (
 
 	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/rpcerror"
 )
 
 // withBufferedBody returns a handler that counts each request as a call in flight, and reads its
@@ -26,7 +27,7 @@ func withBufferedBody(maxSize int64, next http.Handler) http.Handler {
 			err = w.receive(r, &body, maxSize)
 		}
 		if err != nil {
-			httpapi.WriteError(w, r, errorTranslator{}.toStatus(err))
+			httpapi.WriteError(w, r, rpcerror.Status(err))
 			return
 		}
 
@@ -82,7 +83,7 @@ func (w *httpResponse) receive(r *http.Request, body *bytes.Buffer, maxSize int6
 
 	w.request.Resize(unlessSmall(int64(body.Len())))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return invalidf("the request exceeds max-request-size (%d bytes)", maxSize)
+		return rpcerror.Invalidf("the request exceeds max-request-size (%d bytes)", maxSize)
 	}
 	return err
 }

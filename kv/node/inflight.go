@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
@@ -15,6 +14,7 @@ import (
 
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -62,14 +62,10 @@ func beginRPC(ctx context.Context, info *tap.Info) (context.Context, error) {
 	}
 	ctx, err := inflight.BeginRPC(ctx, kind)
 	if errors.Is(err, inflight.ErrOverloaded) {
-		return ctx, overloadedStatus()
+		return ctx, rpcerror.OverloadedStatus()
 	}
-	return ctx, errorTranslator{}.toStatus(err)
+	return ctx, rpcerror.Status(err)
 }
-
-// overloadedStatus returns the status of a rejected RPC. It is computed once, because an overloaded
-// node has no CPU time to spare.
-var overloadedStatus = sync.OnceValue(func() error { return errorTranslator{}.toStatus(inflight.ErrOverloaded) })
 
 // withReservations returns a copy of service whose unary methods wait for room for their request
 // before they receive it, and for their response before they run. On the HTTP port, the request has
@@ -96,7 +92,7 @@ func withReservations(service grpc.ServiceDesc, store *kv.Store) *grpc.ServiceDe
 					request.Resize(unlessSmall(requestSize(req.(proto.Message))))
 					response, err = flight.ReserveResponse(ctx, unlessSmall(estimateResponseSize(req, store)))
 				}
-				return errorTranslator{}.toStatus(err)
+				return rpcerror.Status(err)
 			}
 
 			resp, err := method.Handler(srv, ctx, reserveAndDecode, interceptor)

@@ -22,6 +22,7 @@ import (
 	"raftlab/kv"
 	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/kvtest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
 )
@@ -172,11 +173,11 @@ func TestCallsAboveTheLimitAreRejected(t *testing.T) {
 		defer closeStreams()
 		for range smallLimit / inflight.CallBytes {
 			if err := <-putAsync(streamsCtx, m, true); err != nil { // its stream stays open
-				requireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
+				kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
 			}
 		}
 		require.NotZero(t, m.limiter.Stats().Rejections)
-		requireStatus(t, putValue(ctx, m.kv, make([]byte, 15<<10)), codes.ResourceExhausted, notApplied, "memory-limit")
+		kvtest.RequireStatus(t, putValue(ctx, m.kv, make([]byte, 15<<10)), codes.ResourceExhausted, notApplied, "memory-limit")
 		requireWritesProceed(t, m)
 		closeStreams()
 		requireNothingHeld(t, m)

@@ -9,6 +9,7 @@ import (
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -207,7 +208,7 @@ func (c *call) finish(s *kvService) {
 func (s *kvService) get(key []byte) (kv.Result, error) {
 	item, state, found := s.store.Get(key)
 	if state.Unloaded {
-		return kv.Result{}, errStoreUnloaded
+		return kv.Result{}, rpcerror.ErrStoreUnloaded
 	}
 	return kv.Result{
 		Revision:       state.Revision,
@@ -224,7 +225,7 @@ func (s *kvService) get(key []byte) (kv.Result, error) {
 // execute runs one command and waits for its result, or until ctx is done. It rejects the command
 // if the metadata in ctx names another cluster.
 func (s *kvService) execute(ctx context.Context, command kv.Command, consistency kvv1.Consistency) (kv.Result, error) {
-	if err := cmp.Or(s.errors.checkCluster(ctx), ctx.Err()); err != nil {
+	if err := cmp.Or(s.errors.CheckCluster(ctx), ctx.Err()); err != nil {
 		return kv.Result{}, err
 	}
 	done := make(chan struct{})
@@ -245,6 +246,6 @@ func (s *kvService) execute(ctx context.Context, command kv.Command, consistency
 		if command.Kind == kv.KindGet {
 			return kv.Result{}, ctx.Err()
 		}
-		return kv.Result{}, interruptedError(ctx.Err(), writeMayApply)
+		return kv.Result{}, rpcerror.Interrupted(ctx.Err(), "the write was proposed and may still be applied")
 	}
 }

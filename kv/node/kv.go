@@ -10,6 +10,7 @@ import (
 
 	"raftlab/internal/metric"
 	"raftlab/kv"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -21,7 +22,7 @@ type kvService struct {
 	ctx        context.Context // canceled during shutdown, when open streams must end
 	store      *kv.Store
 	replica    consensus
-	errors     errorTranslator
+	errors     rpcerror.Translator
 	pins       *pinnedViews
 	forwarder  *forwarder
 	getLatency *metric.Histogram
@@ -65,7 +66,7 @@ func serveOperation[Response any, ResponsePtr interface {
 }](ctx context.Context, s *kvService, method string, req proto.Message) (ResponsePtr, error) {
 	resp := ResponsePtr(new(Response))
 	if err := s.serve(ctx, method, req, resp, (*kvService).handleOperation); err != nil {
-		return nil, s.errors.toStatus(err)
+		return nil, s.errors.Status(err)
 	}
 	return resp, nil
 }
@@ -122,7 +123,7 @@ func (s *kvService) CompareAndSwap(
 func (s *kvService) Batch(ctx context.Context, req *kvv1.BatchRequest) (*kvv1.BatchResponse, error) {
 	resp := &kvv1.BatchResponse{}
 	if err := s.serve(ctx, kvv1.KV_Batch_FullMethodName, req, resp, (*kvService).handleBatch); err != nil {
-		return nil, s.errors.toStatus(err)
+		return nil, s.errors.Status(err)
 	}
 	return resp, nil
 }
@@ -183,10 +184,10 @@ func (s *kvService) limitValues(results []*kvv1.Result) {
 			continue
 		}
 		result.Succeeded = false
-		result.Error = s.errors.toOperationError(&clientError{
-			code:    codes.ResourceExhausted,
-			applied: kvv1.Applied_APPLIED_NO,
-			message: fmt.Sprintf("the values in this response exceed max-request-size (%d bytes): read this key separately",
+		result.Error = s.errors.OperationError(&rpcerror.Error{
+			Code:    codes.ResourceExhausted,
+			Applied: kvv1.Applied_APPLIED_NO,
+			Message: fmt.Sprintf("the values in this response exceed max-request-size (%d bytes): read this key separately",
 				s.maxResponseSize),
 		})
 	}

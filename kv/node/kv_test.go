@@ -17,7 +17,9 @@ import (
 	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
 	"raftlab/kv"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -175,13 +177,17 @@ func TestBadRequests(t *testing.T) {
 			"operations[1]: kind 9 is not one of put (1), get (2), delete (3), compare-and-swap (4)",
 		},
 		{batch(op(1, opGet, "", "")), "operations[0]: " + emptyKey},
+		{
+			&kvv1.PutRequest{Key: key, Session: &kvv1.SessionCommand{}},
+			"session.session_id is 0, which is not a valid session",
+		},
 		{&kvv1.ScanRequest{Renew: true}, "renew requires a page_token"},
 		{&kvv1.ScanRequest{Prefix: key, Start: key}, `prefix "a" cannot be combined with start or end`},
 		{&kvv1.ScanRequest{End: long}, "end of 65537 bytes exceeds the limit of 65536 bytes"},
 		{&kvv1.ScanRequest{Consistency: -1}, "consistency -1" + consistency},
 		{&kvv1.ScanRequest{PageToken: key}, "page_token was not issued by Scan"},
 	} {
-		requireStatus(t, s.call(t.Context(), test.req), codes.InvalidArgument, notApplied, test.want)
+		kvtest.RequireStatus(t, s.call(t.Context(), test.req), codes.InvalidArgument, notApplied, test.want)
 	}
 	assert.Zero(t, f.calls, "proposals")
 }
@@ -208,9 +214,9 @@ func TestDeadlines(t *testing.T) {
 			{&kvv1.ScanRequest{}, notApplied},
 		} {
 			before := f.calls
-			requireStatus(t, s.call(passed, test.req), codes.DeadlineExceeded, notApplied, "")
+			kvtest.RequireStatus(t, s.call(passed, test.req), codes.DeadlineExceeded, notApplied, "")
 			assert.Equal(t, before, f.calls, "proposals after the deadline")
-			requireStatus(t, s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded,
+			kvtest.RequireStatus(t, s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded,
 				test.waited, "")
 		}
 	})
@@ -230,7 +236,7 @@ func TestReadsFollowTheirBarrier(t *testing.T) {
 		},
 		"stream": func(s *kvService, c kvv1.Consistency) (bool, error) {
 			get := &kvv1.Operation{Kind: opGet, Key: []byte("k"), Consistency: c}
-			return exchangeOps(t, openStream(t, s), get)[0].GetFound(), nil
+			return kvtest.Exchange(t, openStream(t, s), get)[0].GetFound(), nil
 		},
 	} {
 		for _, consistency := range []kvv1.Consistency{linearizable, lease} {
@@ -300,4 +306,19 @@ func TestCallsAreReusable(t *testing.T) {
 		require.Error(t, err, "the failed put succeeded")
 		put(t, s, "good", "v")
 	}
+}
+
+var testTranslator = rpcerror.Translator{Leader: func() *kvv1.NotLeader {
+	return &kvv1.NotLeader{LeaderId: 2, LeaderAddress: "127.0.0.1:2"}
+}}
+
+// A rejection of a session's command says that the write wasn't applied only if no earlier attempt
+// can have been applied either.
+func TestSessionErrors(t *testing.T) {
+	kvtest.RequireStatus(t, rpcerror.Status(sessionErrors[kv.RejectedSessionFull]),
+		codes.ResourceExhausted, notApplied, "the session's unacknowledged responses are too many or too large")
+	kvtest.RequireStatus(t, rpcerror.Status(sessionErrors[kv.RejectedSessionExpired]),
+		codes.FailedPrecondition, outcomeUnknown, "the session has ended: it expired, was closed, or was evicted")
+	kvtest.RequireStatus(t, rpcerror.Status(sessionErrors[kv.RejectedAcknowledged]),
+		codes.FailedPrecondition, outcomeUnknown, "has already been acknowledged")
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/internal/dial"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
 )
 
@@ -23,4 +24,25 @@ func dialPort(t *testing.T, address string) *grpc.ClientConn {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
+}
+
+const (
+	notApplied         = kvv1.Applied_APPLIED_NO
+	outcomeUnknown     = kvv1.Applied_APPLIED_UNKNOWN
+	outcomeUnspecified = kvv1.Applied_APPLIED_UNSPECIFIED
+
+	linearizable = kvv1.Consistency_CONSISTENCY_LINEARIZABLE
+	stale        = kvv1.Consistency_CONSISTENCY_STALE
+	lease        = kvv1.Consistency_CONSISTENCY_LEASE
+)
+
+const (
+	opPut  = kvv1.OperationKind_OPERATION_KIND_PUT
+	opGet  = kvv1.OperationKind_OPERATION_KIND_GET
+	opDel  = kvv1.OperationKind_OPERATION_KIND_DELETE
+	opSwap = kvv1.OperationKind_OPERATION_KIND_COMPARE_AND_SWAP
+)
+
+func op(id uint64, kind kvv1.OperationKind, key, value string) *kvv1.Operation {
+	return &kvv1.Operation{Id: id, Kind: kind, Key: []byte(key), Value: []byte(value)}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/memlimit"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -69,9 +70,9 @@ func TestMemoryPressure(t *testing.T) {
 	}
 	assert.Contains(t, leader.fetchStatus(ctx, t).GetWriteRejection(), "memory is full")
 	_, err = leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
-	requireStatus(t, err, codes.ResourceExhausted, notApplied, "memory is full")
+	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory is full")
 	_, err = scan(outdated)
-	requireStatus(t, err, codes.FailedPrecondition, notApplied, "ended the scan to free memory")
+	kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "ended the scan to free memory")
 	_, err = scan(current)
 	require.NoError(t, err, "a scan that holds no memory of its own, such as the backup of a full node")
 
@@ -111,15 +112,15 @@ func TestReadsFailWhileTheStoreIsUnloaded(t *testing.T) {
 			const want = "is loading a snapshot"
 			const stale = kvv1.Consistency_CONSISTENCY_STALE
 			_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("000"), Consistency: stale})
-			requireStatus(t, err, codes.Unavailable, notApplied, want)
+			kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
 			_, err = m.kv.Scan(ctx, &kvv1.ScanRequest{Consistency: stale})
-			requireStatus(t, err, codes.Unavailable, notApplied, want)
+			kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
 			_, err = m.cluster.Status(ctx, &clusterv1.StatusRequest{WithStateHash: true})
-			requireStatus(t, err, codes.Unavailable, notApplied, want)
+			kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
 
 			stream, err := m.kv.Stream(ctx)
 			require.NoError(t, err)
-			result := exchangeOps(t, stream, op(1, kvv1.OperationKind_OPERATION_KIND_GET, "000", ""))[0]
+			result := kvtest.Exchange(t, stream, op(1, kvv1.OperationKind_OPERATION_KIND_GET, "000", ""))[0]
 			assert.False(t, result.GetSucceeded())
 			assert.Contains(t, result.GetError().GetMessage(), want)
 		})

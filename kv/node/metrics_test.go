@@ -21,8 +21,10 @@ import (
 	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/internal/storage"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
@@ -81,10 +83,10 @@ func TestPrometheus(t *testing.T) {
 	require.NoError(t, err)
 	stream, err := members[0].kv.Stream(ctx)
 	require.NoError(t, err)
-	exchangeOps(t, stream, op(1, opGet, "k", ""), op(2, opGet, "absent", ""))
+	kvtest.Exchange(t, stream, op(1, opGet, "k", ""), op(2, opGet, "absent", ""))
 	counted := func(code codes.Code) float64 {
 		var m dto.Metric
-		require.NoError(t, errorsTotal.WithLabelValues(code.String()).Write(&m))
+		require.NoError(t, rpcerror.Total.WithLabelValues(code.String()).Write(&m))
 		return m.GetCounter().GetValue()
 	}
 	rejected := counted(codes.FailedPrecondition)
@@ -92,7 +94,7 @@ func TestPrometheus(t *testing.T) {
 	_, err = members[1].kv.Put(noForward(ctx), &kvv1.PutRequest{Key: []byte("k")})
 	require.Error(t, err)
 	assert.Greater(t, counted(codes.FailedPrecondition), rejected)
-	require.Error(t, testTranslator.toStatus(context.Canceled))
+	require.Error(t, rpcerror.Status(context.Canceled))
 	assert.InDelta(t, canceled, counted(codes.Canceled), 0, "a canceled RPC must not count as an error")
 	families, text := scrape(t, members[0])
 	types := map[metric.Kind]dto.MetricType{

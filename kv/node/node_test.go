@@ -17,6 +17,7 @@ import (
 
 	"raftlab/internal/process"
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -223,13 +224,13 @@ func TestThreeNodes(t *testing.T) {
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
 	_, err = followers[0].kv.Put(noForward(ctx), &kvv1.PutRequest{Key: []byte("k"), Value: []byte("x")})
-	requireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
+	kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
 	to := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
-	_, _, named := errorDetails(err)
+	_, _, named := kvtest.ErrorDetails(err)
 	testutil.Equal(t, to, named)
 	stream, err := followers[0].kv.Stream(noForward(ctx))
 	require.NoError(t, err)
-	results := exchangeOps(t, stream, op(1, opPut, "k", "x"), op(2, opGet, "k", ""))
+	results := kvtest.Exchange(t, stream, op(1, opPut, "k", "x"), op(2, opGet, "k", ""))
 	testutil.Equal(t, to, results[0].GetError().GetNotLeader())
 	assert.Equal(t, "v", string(results[1].GetValue()))
 	var hashes [][]byte

@@ -3,12 +3,14 @@ package node
 import (
 	"cmp"
 	"errors"
+	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
 )
@@ -128,4 +130,22 @@ func (n *Node) clusterID() uint64 {
 func (n *Node) leaderHint() *kvv1.NotLeader {
 	id := n.replica.Leader()
 	return &kvv1.NotLeader{LeaderId: id, LeaderAddress: n.replica.Membership().Member(id).GetAddress()}
+}
+
+// tooLargeAdvice names the settings that limit the size of an entry, and says how to proceed.
+func (n *Node) tooLargeAdvice() string {
+	if n.cfg.Chunking == transport.ChunkingFragment {
+		return "No setting raises this limit. Send smaller writes"
+	}
+	limitingNode := n.ID()
+	limit := n.cfg.MaxMessageSize
+	for _, peer := range n.transport.PeerStats() {
+		if peerLimit := setting.Size(peer.ReceiveLimitBytes.Load()); peerLimit > 0 && peerLimit < limit {
+			limitingNode = peer.ID
+			limit = peerLimit
+		}
+	}
+	return fmt.Sprintf("With chunking=%s an entry must fit into one message, and node %d has max-message-size=%s. "+
+		"Set chunking=fragment or a larger max-message-size on all nodes, or send smaller writes",
+		n.cfg.Chunking, limitingNode, limit)
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -78,7 +79,7 @@ func TestFullMemoryRejectsWrites(t *testing.T) {
 	for ; err == nil && n < 1000; n++ {
 		err = put(n)
 	}
-	requireStatus(t, err, codes.ResourceExhausted, notApplied, "memory is full")
+	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory is full")
 	require.ErrorContains(t, err, "204 MiB")
 	got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: key(0)})
 	require.NoError(t, err, "a read while full")

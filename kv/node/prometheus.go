@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"raftlab/internal/metric"
+	"raftlab/kv/internal/rpcerror"
 )
 
 // scrapeTimeout is how long a scrape waits for the replica's status.
@@ -23,7 +24,7 @@ func newRegistry(n *Node) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
 		collector{n},
-		errorsTotal,
+		rpcerror.Total,
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(liveHeap)),
 	)

@@ -14,6 +14,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -136,14 +137,14 @@ func translateUpstreamError(leaderID uint64, err error, mayHaveLocalWrites bool)
 	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && !mayHaveLocalWrites {
 		for _, detail := range st.Details() {
 			if outcome, _ := detail.(*kvv1.Outcome); outcome.GetApplied() == kvv1.Applied_APPLIED_NO {
-				return &clientError{code: st.Code(), applied: kvv1.Applied_APPLIED_NO, message: st.Message()}
+				return &rpcerror.Error{Code: st.Code(), Applied: kvv1.Applied_APPLIED_NO, Message: st.Message()}
 			}
 		}
 	}
-	return &clientError{
-		code:    codes.Unavailable,
-		applied: kvv1.Applied_APPLIED_UNKNOWN,
-		message: fmt.Sprintf("writes without a response were forwarded to node %d and may have been applied: %s",
+	return &rpcerror.Error{
+		Code:    codes.Unavailable,
+		Applied: kvv1.Applied_APPLIED_UNKNOWN,
+		Message: fmt.Sprintf("writes without a response were forwarded to node %d and may have been applied: %s",
 			leaderID, dial.DescribeError(err)),
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -63,7 +64,7 @@ func prefixEnd(prefix []byte) []byte {
 // pages follow, the node pins that view, and the page token records the position in it.
 func (s *kvService) Scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 	resp, err := s.scan(ctx, req)
-	return resp, s.errors.toStatus(err)
+	return resp, s.errors.Status(err)
 }
 
 func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
@@ -95,7 +96,7 @@ func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.Scan
 			return nil, err
 		}
 		if view = s.store.View(); view.State().Unloaded {
-			return nil, errStoreUnloaded
+			return nil, rpcerror.ErrStoreUnloaded
 		}
 	}
 
@@ -158,7 +159,7 @@ func (f *forwarder) tokenIssuer(ctx context.Context, token []byte) *kvv1.Member 
 func (s *kvService) forwardScan(
 	ctx context.Context, issuer *kvv1.Member, req *kvv1.ScanRequest,
 ) (*kvv1.ScanResponse, error) {
-	if err := s.errors.checkCluster(ctx); err != nil {
+	if err := s.errors.CheckCluster(ctx); err != nil {
 		return nil, err
 	}
 	resp := &kvv1.ScanResponse{}
@@ -172,9 +173,9 @@ func (s *kvService) forwardScan(
 	if !isStatus {
 		return nil, err
 	}
-	return nil, &clientError{
-		code:    st.Code(),
-		applied: kvv1.Applied_APPLIED_NO,
-		message: fmt.Sprintf("node %d, which issued the page token: %s", issuer.GetId(), dial.DescribeError(err)),
+	return nil, &rpcerror.Error{
+		Code:    st.Code(),
+		Applied: kvv1.Applied_APPLIED_NO,
+		Message: fmt.Sprintf("node %d, which issued the page token: %s", issuer.GetId(), dial.DescribeError(err)),
 	}
 }

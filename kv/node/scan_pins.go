@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"raftlab/kv"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -24,19 +25,19 @@ const (
 const pageTokenHeaderSize = 16
 
 var (
-	errPageTokenExpired = &clientError{
-		code:    codes.FailedPrecondition,
-		applied: kvv1.Applied_APPLIED_NO,
-		message: "page token expired, or belongs to another node",
+	errPageTokenExpired = &rpcerror.Error{
+		Code:    codes.FailedPrecondition,
+		Applied: kvv1.Applied_APPLIED_NO,
+		Message: "page token expired, or belongs to another node",
 	}
-	errPageTokenReleased = &clientError{
-		code:    codes.FailedPrecondition,
-		applied: kvv1.Applied_APPLIED_NO,
-		message: "the node ended the scan to free memory for writes: restart the scan when fewer keys are being " +
+	errPageTokenReleased = &rpcerror.Error{
+		Code:    codes.FailedPrecondition,
+		Applied: kvv1.Applied_APPLIED_NO,
+		Message: "the node ended the scan to free memory for writes: restart the scan when fewer keys are being " +
 			"overwritten, or raise memory-limit",
 	}
-	errPageTokenInvalid  = invalidf("page_token was not issued by Scan")
-	errPageTokenMismatch = invalidf("page_token was issued for a different range")
+	errPageTokenInvalid  = rpcerror.Invalidf("page_token was not issued by Scan")
+	errPageTokenMismatch = rpcerror.Invalidf("page_token was issued for a different range")
 )
 
 // pinnedViews keeps the views of the scans in progress, so that all pages of a scan come from the

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"pgregory.net/rapid"
 
 	"raftlab/kv"
+	"raftlab/kv/internal/kvtest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -154,14 +154,7 @@ func TestScanThatStopsAtItsLimit(t *testing.T) {
 	assert.False(t, s.pins.release(func(p *pinnedView) bool { return p.active }), "the scan is still active")
 
 	_, err = s.Scan(t.Context(), &kvv1.ScanRequest{StopAtLimit: true})
-	requireCodeAndMessage(t, err, codes.InvalidArgument, "stop_at_limit requires a limit of at least 1")
-}
-
-func requireCodeAndMessage(t *testing.T, err error, code codes.Code, text string) {
-	t.Helper()
-	st := status.Convert(err)
-	require.Equal(t, code, st.Code())
-	require.Equal(t, text, st.Message())
+	kvtest.RequireStatus(t, err, codes.InvalidArgument, notApplied, "stop_at_limit requires a limit of at least 1")
 }
 
 func TestPageTokens(t *testing.T) {
@@ -187,12 +180,12 @@ func TestPageTokens(t *testing.T) {
 			require.NoError(t, next(token))
 		}
 		_, err := s.Scan(t.Context(), &kvv1.ScanRequest{Prefix: []byte("j"), PageToken: token})
-		requireCodeAndMessage(t, err, codes.InvalidArgument, "page_token was issued for a different range")
-		requireCodeAndMessage(t, next(append(token[:pageTokenHeaderSize:pageTokenHeaderSize], "zzz"...)),
-			codes.InvalidArgument, "page_token was not issued by Scan")
-		requireCodeAndMessage(t, next(token[:5]), codes.InvalidArgument, "page_token was not issued by Scan")
+		kvtest.RequireStatus(t, err, codes.InvalidArgument, notApplied, "page_token was issued for a different range")
+		kvtest.RequireStatus(t, next(append(token[:pageTokenHeaderSize:pageTokenHeaderSize], "zzz"...)),
+			codes.InvalidArgument, notApplied, "page_token was not issued by Scan")
+		kvtest.RequireStatus(t, next(token[:5]), codes.InvalidArgument, notApplied, "page_token was not issued by Scan")
 		other := newPinnedViews(2, 8, time.Minute)
-		requireCodeAndMessage(t, next(other.token(1, []byte("k05"))), codes.FailedPrecondition, expired)
+		kvtest.RequireStatus(t, next(other.token(1, []byte("k05"))), codes.FailedPrecondition, notApplied, expired)
 
 		// Each page renews the pin.
 		for range 3 {
@@ -201,7 +194,7 @@ func TestPageTokens(t *testing.T) {
 		}
 		time.Sleep(s.pins.ttl)
 		synctest.Wait()
-		requireCodeAndMessage(t, next(token), codes.FailedPrecondition, expired)
+		kvtest.RequireStatus(t, next(token), codes.FailedPrecondition, notApplied, expired)
 		n := len(s.pins.byID)
 		assert.Equal(t, 0, n, "%d views are still pinned", n)
 
@@ -229,8 +222,8 @@ func TestPageTokens(t *testing.T) {
 		require.Empty(t, renewed.GetItems(), "a renewal returns no items")
 		require.True(t, bytes.Equal(renewed.GetNextPageToken(), slow), "renewed: %v", renewed)
 		s.pins.close()
-		requireCodeAndMessage(t, next(slow), codes.FailedPrecondition, expired)
-		requireCodeAndMessage(t, next(first()), codes.FailedPrecondition, expired)
+		kvtest.RequireStatus(t, next(slow), codes.FailedPrecondition, notApplied, expired)
+		kvtest.RequireStatus(t, next(first()), codes.FailedPrecondition, notApplied, expired)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/kv"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -21,27 +22,27 @@ const (
 // sessionErrors maps the store's reasons for rejecting a session command to errors for the client.
 // For all reasons except the last, an earlier attempt at the same command may have been applied.
 var sessionErrors = map[kv.Rejection]error{
-	kv.RejectedSessionExpired: &clientError{
-		code:    codes.FailedPrecondition,
-		applied: kvv1.Applied_APPLIED_UNKNOWN,
-		message: "the session has ended: it expired, was closed, or was evicted by newer sessions",
-		session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ENDED},
+	kv.RejectedSessionExpired: &rpcerror.Error{
+		Code:    codes.FailedPrecondition,
+		Applied: kvv1.Applied_APPLIED_UNKNOWN,
+		Message: "the session has ended: it expired, was closed, or was evicted by newer sessions",
+		Session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ENDED},
 	},
-	kv.RejectedAcknowledged: &clientError{
-		code:    codes.FailedPrecondition,
-		applied: kvv1.Applied_APPLIED_UNKNOWN,
-		message: "the response to this command has already been acknowledged",
-		session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ACKNOWLEDGED},
+	kv.RejectedAcknowledged: &rpcerror.Error{
+		Code:    codes.FailedPrecondition,
+		Applied: kvv1.Applied_APPLIED_UNKNOWN,
+		Message: "the response to this command has already been acknowledged",
+		Session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ACKNOWLEDGED},
 	},
-	kv.RejectedSessionFull: &clientError{
-		code:    codes.ResourceExhausted,
-		applied: kvv1.Applied_APPLIED_NO,
-		message: "the session's unacknowledged responses are too many or too large",
-		session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_TOO_MANY},
+	kv.RejectedSessionFull: &rpcerror.Error{
+		Code:    codes.ResourceExhausted,
+		Applied: kvv1.Applied_APPLIED_NO,
+		Message: "the session's unacknowledged responses are too many or too large",
+		Session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_TOO_MANY},
 	},
 }
 
-var errNoSession = invalidf("session.session_id is 0, which is not a valid session")
+var errNoSession = rpcerror.Invalidf("session.session_id is 0, which is not a valid session")
 
 // setSession validates the session fields of a request and copies them to command. session may be
 // nil.
@@ -52,9 +53,9 @@ func setSession(command *kv.Command, session *kvv1.SessionCommand) error {
 	case session.GetSessionId() == 0:
 		return errNoSession
 	case session.GetSequence() == 0:
-		return invalidf("session.sequence is 0; sequence numbers start at 1")
+		return rpcerror.Invalidf("session.sequence is 0; sequence numbers start at 1")
 	case session.GetAcknowledged() > session.GetSequence():
-		return invalidf("session.acknowledged %d is greater than sequence %d",
+		return rpcerror.Invalidf("session.acknowledged %d is greater than sequence %d",
 			session.GetAcknowledged(), session.GetSequence())
 	}
 	command.SessionID = session.GetSessionId()
@@ -76,7 +77,7 @@ func toSessionCommand(op *kvv1.Operation) (kv.Command, error) {
 func (s *kvService) OpenSession(ctx context.Context, req *kvv1.OpenSessionRequest) (*kvv1.OpenSessionResponse, error) {
 	resp := &kvv1.OpenSessionResponse{}
 	err := s.serve(ctx, kvv1.KV_OpenSession_FullMethodName, req, resp, (*kvService).handleOpenSession)
-	return resp, s.errors.toStatus(err)
+	return resp, s.errors.Status(err)
 }
 
 // handleOpenSession is the localHandler for OpenSession.
@@ -89,7 +90,7 @@ func (s *kvService) handleOpenSession(ctx context.Context, request, response pro
 		minMillis := uint64(minSessionTTL.Milliseconds())
 		maxMillis := uint64(maxSessionTTL.Milliseconds())
 		if millis < minMillis || millis > maxMillis {
-			return invalidf("ttl_millis %d is outside the range %d to %d", millis, minMillis, maxMillis)
+			return rpcerror.Invalidf("ttl_millis %d is outside the range %d to %d", millis, minMillis, maxMillis)
 		}
 		ttl = time.Duration(millis) * time.Millisecond
 	}
@@ -129,11 +130,11 @@ func (s *kvService) serveSessionCommand(
 	ctx context.Context, method string, req, resp proto.Message, command kv.Command,
 ) error {
 	if command.SessionID == 0 {
-		return s.errors.toStatus(errNoSession)
+		return s.errors.Status(errNoSession)
 	}
 	handle := func(s *kvService, ctx context.Context, _, _ proto.Message) error {
 		_, err := s.execute(ctx, command, kvv1.Consistency_CONSISTENCY_UNSPECIFIED)
 		return err
 	}
-	return s.errors.toStatus(s.serve(ctx, method, req, resp, handle))
+	return s.errors.Status(s.serve(ctx, method, req, resp, handle))
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/internal/dial"
 	"raftlab/kv"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/internal/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -96,11 +97,11 @@ func (n *Node) setUpReplica(raftLog *storage.Memory) error {
 }
 
 func (n *Node) setUpServices() {
-	translator := errorTranslator{
-		nodeID:         n.ID(),
-		leader:         n.leaderHint,
-		clusterID:      n.clusterID,
-		tooLargeAdvice: n.tooLargeAdvice,
+	translator := rpcerror.Translator{
+		NodeID:         n.ID(),
+		Leader:         n.leaderHint,
+		ClusterID:      n.clusterID,
+		TooLargeAdvice: n.tooLargeAdvice,
 	}
 	n.health = health.NewServer()
 	n.kv = &kvService{

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -65,7 +66,7 @@ func TestStages(t *testing.T) {
 				for j := range operations {
 					ops = append(ops, op(uint64(1+i*operations+j), opPut, "k", "v"))
 				}
-				exchangeOps(t, requests, ops...)
+				kvtest.Exchange(t, requests, ops...)
 			}
 			elapsed := time.Since(startTime)
 			// A response needs only a quorum, and may arrive before its latency is recorded.

@@ -12,6 +12,7 @@ import (
 	"raftlab/internal/process"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
@@ -20,14 +21,14 @@ import (
 func (s *clusterService) Status(ctx context.Context, req *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
 	resp, err := s.n.status(ctx)
 	if err != nil {
-		return nil, s.errors.toStatus(err)
+		return nil, s.errors.Status(err)
 	}
 	if req.GetWithStateHash() {
 		// Take all of these from one view, so that they describe the same state.
 		view := s.n.store.View()
 		state := view.State()
 		if state.Unloaded {
-			return nil, s.errors.toStatus(errStoreUnloaded)
+			return nil, s.errors.Status(rpcerror.ErrStoreUnloaded)
 		}
 		hash := view.Hash()
 		resp.StateHash = hash[:]

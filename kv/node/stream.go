@@ -10,6 +10,7 @@ import (
 
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -24,8 +25,8 @@ type operationStream = grpc.BidiStreamingServer[kvv1.StreamRequest, kvv1.StreamR
 // requests on a second one.
 func (s *kvService) Stream(stream operationStream) error {
 	ctx := stream.Context()
-	if err := s.errors.checkCluster(ctx); err != nil {
-		return s.errors.toStatus(err)
+	if err := s.errors.CheckCluster(ctx); err != nil {
+		return s.errors.Status(err)
 	}
 	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy wouldn't be counted
 
@@ -74,7 +75,7 @@ func (s *kvService) Stream(stream operationStream) error {
 			}
 			<-inFlight
 		case err := <-relay.failed:
-			return s.errors.toStatus(err)
+			return s.errors.Status(err)
 		case endErr = <-receiveDone:
 			receiveDone = nil
 		case <-stopping:
@@ -84,18 +85,18 @@ func (s *kvService) Stream(stream operationStream) error {
 				endErr = replica.ErrStopped
 			}
 		case <-ctx.Done():
-			return s.errors.toStatus(interruptedError(ctx.Err(), "writes without a response may have been applied"))
+			return s.errors.Status(rpcerror.Interrupted(ctx.Err(), "writes without a response may have been applied"))
 		}
 	}
 
-	_, isInvalidRequest := errors.AsType[*clientError](endErr)
+	_, isInvalidRequest := errors.AsType[*rpcerror.Error](endErr)
 	switch {
 	case errors.Is(endErr, io.EOF):
 		return nil
 	case isInvalidRequest, errors.Is(endErr, inflight.ErrOverloaded), errors.Is(endErr, replica.ErrStopped):
 		// Every accepted request has been responded to, so the status can say that the rest weren't
 		// applied.
-		return s.errors.toStatus(endErr)
+		return s.errors.Status(endErr)
 	}
 	// gRPC rejected a message and ended the stream. This status has no Outcome detail, so the client
 	// treats the outcome of operations without a response as unknown.

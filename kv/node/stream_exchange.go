@@ -8,6 +8,7 @@ import (
 
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -19,7 +20,7 @@ type exchange struct {
 
 	stream    operationStream
 	flight    *inflight.Call
-	errors    errorTranslator
+	errors    rpcerror.Translator
 	completed chan<- *exchange // buffered for all exchanges in flight, so sending never blocks
 
 	arrived  time.Time
@@ -63,7 +64,7 @@ func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
 func (x *exchange) onJobDone(i int, result *kv.Result, err error) {
 	x.jobs[i].holdValue(x.flight, result)
 	if err != nil {
-		x.results[i].Error = x.errors.toOperationError(err)
+		x.results[i].Error = x.errors.OperationError(err)
 	} else if x.jobs[i].readKey == nil {
 		fillResult(&x.results[i], result)
 	}
@@ -115,7 +116,7 @@ func (x *exchange) readValues(s *kvService) int64 {
 			read, err := s.get(j.readKey)
 			fillResult(result, &read)
 			if err != nil {
-				result.Error = s.errors.toOperationError(err)
+				result.Error = s.errors.OperationError(err)
 			}
 			result.Leader = s.leaderHintFor(j.isLeaseRead)
 		}

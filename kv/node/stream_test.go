@@ -19,6 +19,7 @@ import (
 
 	"raftlab/internal/testutil"
 	"raftlab/kv"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -38,32 +39,11 @@ func dialService(t *testing.T, s *kvService) kvv1.KVClient {
 	return kvv1.NewKVClient(conn)
 }
 
-type clientStream = grpc.BidiStreamingClient[kvv1.StreamRequest, kvv1.StreamResponse]
-
-func openStream(t *testing.T, s *kvService) clientStream {
+func openStream(t *testing.T, s *kvService) kvv1.KV_StreamClient {
 	t.Helper()
 	stream, err := dialService(t, s).Stream(t.Context())
 	require.NoError(t, err)
 	return stream
-}
-
-const (
-	opPut  = kvv1.OperationKind_OPERATION_KIND_PUT
-	opGet  = kvv1.OperationKind_OPERATION_KIND_GET
-	opDel  = kvv1.OperationKind_OPERATION_KIND_DELETE
-	opSwap = kvv1.OperationKind_OPERATION_KIND_COMPARE_AND_SWAP
-)
-
-func op(id uint64, kind kvv1.OperationKind, key, value string) *kvv1.Operation {
-	return &kvv1.Operation{Id: id, Kind: kind, Key: []byte(key), Value: []byte(value)}
-}
-
-func exchangeOps(t *testing.T, stream clientStream, ops ...*kvv1.Operation) []*kvv1.Result {
-	t.Helper()
-	require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: ops}))
-	resp, err := stream.Recv()
-	require.NoError(t, err)
-	return resp.GetResults()
 }
 
 // The reads in a message share one barrier per consistency level, and the failure of one barrier
@@ -89,7 +69,7 @@ func TestStreamConsistencies(t *testing.T) {
 		f.read = func(w replica.ReadWaiter) error { w.Ready(test.read); return nil }
 		f.lease = func(replica.ReadWaiter) (bool, error) { return test.lease == nil, test.lease }
 		var got []codes.Code
-		for _, r := range exchangeOps(t, stream, get(1, linearizable), get(2, stale), get(3, lease)) {
+		for _, r := range kvtest.Exchange(t, stream, get(1, linearizable), get(2, stale), get(3, lease)) {
 			got = append(got, codes.Code(r.GetError().GetCode()))
 			assert.Equal(t, r.GetError() == nil, string(r.GetValue()) == "1", "%v", r)
 		}
@@ -112,13 +92,13 @@ func TestStreamOperations(t *testing.T) {
 	swap.Expect = []byte("nothing")
 	staleGet := op(17, opGet, "a", "")
 	staleGet.Consistency = stale
-	results := exchangeOps(t, stream,
+	results := kvtest.Exchange(t, stream,
 		op(10, opPut, "a", "1"), op(11, opPut, "a", "2"), op(12, opGet, "a", ""), op(13, opPut, "", "x"),
 		op(14, opPut, "lost", "x"), op(15, 9, "a", ""), swap, staleGet, op(18, opDel, "none", ""))
 	assert.Equal(t, 1, f.calls, "proposals for the writes of one message")
 	absent := op(19, opGet, "missing", "")
 	for range 3 { // a reused exchange must not return an earlier error
-		results = append(results, exchangeOps(t, stream, absent, absent, absent, absent)[3])
+		results = append(results, kvtest.Exchange(t, stream, absent, absent, absent, absent)[3])
 	}
 	read := func(id, index uint64) *kvv1.Result {
 		return &kvv1.Result{
@@ -187,9 +167,9 @@ func TestResponseSizeIsBounded(t *testing.T) {
 		assert.Equal(t, want, got.String())
 	}
 	stream := openStream(t, s)
-	check("40 40 ResourceExhausted omitted ", exchangeOps(t, stream, get, get, get, swap))
-	check("140 ResourceExhausted ", exchangeOps(t, stream, op(1, opGet, "large", ""), get))
-	check("40 ", exchangeOps(t, stream, get))
+	check("40 40 ResourceExhausted omitted ", kvtest.Exchange(t, stream, get, get, get, swap))
+	check("140 ResourceExhausted ", kvtest.Exchange(t, stream, op(1, opGet, "large", ""), get))
+	check("40 ", kvtest.Exchange(t, stream, get))
 	resp, err := s.Batch(t.Context(),
 		&kvv1.BatchRequest{Operations: []*kvv1.Operation{get, get, get, op(4, opPut, "other", "v")}})
 	require.NoError(t, err)
@@ -209,7 +189,7 @@ func TestStreamRejections(t *testing.T) {
 	f.read = func(replica.ReadWaiter) error { return replica.ErrNoLeader }
 	stream := openStream(t, s)
 	codesOf := func(operations ...*kvv1.Operation) (all []codes.Code) {
-		for _, r := range exchangeOps(t, stream, operations...) {
+		for _, r := range kvtest.Exchange(t, stream, operations...) {
 			assert.True(t, r.GetError() == nil || r.GetError().GetApplied() == notApplied, "%v", r)
 			all = append(all, codes.Code(r.GetError().GetCode()))
 		}
@@ -239,7 +219,7 @@ func TestStreamOnOverloadedNode(t *testing.T) {
 		return nil
 	}
 	var rejected []bool
-	for _, r := range exchangeOps(t, openStream(t, s), op(1, opPut, "a", ""), op(2, opPut, "b", ""),
+	for _, r := range kvtest.Exchange(t, openStream(t, s), op(1, opPut, "a", ""), op(2, opPut, "b", ""),
 		op(3, opPut, "c", "")) {
 		rejected = append(rejected, r.GetError() != nil)
 	}
@@ -302,7 +282,7 @@ func TestStreamDrainsOnShutdown(t *testing.T) {
 	life, end := context.WithCancel(t.Context())
 	s.ctx = life
 	stream := openStream(t, s)
-	exchangeOps(t, stream, op(1, opPut, "k", "v"))
+	kvtest.Exchange(t, stream, op(1, opPut, "k", "v"))
 	release := make(chan replica.ReadWaiter, 1)
 	f.read = func(w replica.ReadWaiter) error { release <- w; return nil }
 	require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(2, opGet, "k", "")}}))
@@ -313,7 +293,7 @@ func TestStreamDrainsOnShutdown(t *testing.T) {
 	require.NoError(t, err, "the outstanding response")
 	require.Equal(t, "v", string(resp.GetResults()[0].GetValue()), "the outstanding response: %v", resp)
 	_, err = stream.Recv()
-	requireStatus(t, err, codes.Unavailable, notApplied, "")
+	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, "")
 }
 
 // A session's write on a stream is validated and applied exactly once, like a unary one.
@@ -325,7 +305,7 @@ func TestStreamSessions(t *testing.T) {
 	put := func(command *kvv1.SessionCommand) *kvv1.Result {
 		o := op(1, opPut, "k", "v")
 		o.Session = command
-		return exchangeOps(t, stream, o)[0]
+		return kvtest.Exchange(t, stream, o)[0]
 	}
 	for range 2 {
 		r := put(&kvv1.SessionCommand{SessionId: session.GetSessionId(), Sequence: 1})

@@ -2,6 +2,7 @@ package node
 
 import (
 	"raftlab/kv"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -18,7 +19,7 @@ func validateItem(key, value []byte) error {
 		return err
 	}
 	if size := len(key) + len(value); size > kv.MaxItemSize {
-		return invalidf("key and value of %d bytes exceed the limit of %d bytes", size, kv.MaxItemSize)
+		return rpcerror.Invalidf("key and value of %d bytes exceed the limit of %d bytes", size, kv.MaxItemSize)
 	}
 	return nil
 }
@@ -26,23 +27,23 @@ func validateItem(key, value []byte) error {
 func validateKey(key []byte) error {
 	switch {
 	case len(key) == 0:
-		return invalidf("key is empty; it must have at least 1 byte")
+		return rpcerror.Invalidf("key is empty; it must have at least 1 byte")
 	case len(key) > maxKeyBytes:
-		return invalidf("key of %d bytes exceeds the limit of %d bytes", len(key), maxKeyBytes)
+		return rpcerror.Invalidf("key of %d bytes exceeds the limit of %d bytes", len(key), maxKeyBytes)
 	}
 	return nil
 }
 
 func validateOperationCount(count int) error {
 	if count > maxOperations {
-		return invalidf("operations has %d elements, more than the limit of %d", count, maxOperations)
+		return rpcerror.Invalidf("operations has %d elements, more than the limit of %d", count, maxOperations)
 	}
 	return nil
 }
 
 func validateConsistency(consistency kvv1.Consistency) error {
 	if _, known := kvv1.Consistency_name[int32(consistency)]; !known {
-		return invalidf("consistency %d is not one of linearizable (1), stale (2), lease (3)", consistency)
+		return rpcerror.Invalidf("consistency %d is not one of linearizable (1), stale (2), lease (3)", consistency)
 	}
 	return nil
 }
@@ -50,7 +51,7 @@ func validateConsistency(consistency kvv1.Consistency) error {
 func validateScan(req *kvv1.ScanRequest) error {
 	hasRange := len(req.GetStart()) > 0 || len(req.GetEnd()) > 0
 	if len(req.GetPrefix()) > 0 && hasRange {
-		return invalidf("prefix %q cannot be combined with start or end", req.GetPrefix())
+		return rpcerror.Invalidf("prefix %q cannot be combined with start or end", req.GetPrefix())
 	}
 	bounds := []struct {
 		name string
@@ -62,14 +63,14 @@ func validateScan(req *kvv1.ScanRequest) error {
 	}
 	for _, bound := range bounds {
 		if len(bound.key) > maxKeyBytes {
-			return invalidf("%s of %d bytes exceeds the limit of %d bytes", bound.name, len(bound.key), maxKeyBytes)
+			return rpcerror.Invalidf("%s of %d bytes exceeds the limit of %d bytes", bound.name, len(bound.key), maxKeyBytes)
 		}
 	}
 	if req.GetStopAtLimit() && req.GetLimit() == 0 {
-		return invalidf("stop_at_limit requires a limit of at least 1")
+		return rpcerror.Invalidf("stop_at_limit requires a limit of at least 1")
 	}
 	if req.GetRenew() && len(req.GetPageToken()) == 0 {
-		return invalidf("renew requires a page_token")
+		return rpcerror.Invalidf("renew requires a page_token")
 	}
 	return validateConsistency(req.GetConsistency())
 }
@@ -85,7 +86,7 @@ func validateVoters(ids []uint64) error {
 
 func validateNodeID(field string, id uint64) error {
 	if id == 0 || id > maxNodeID {
-		return invalidf("%s %d is outside the range 1 to %d", field, id, uint64(maxNodeID))
+		return rpcerror.Invalidf("%s %d is outside the range 1 to %d", field, id, uint64(maxNodeID))
 	}
 	return nil
 }
@@ -104,7 +105,7 @@ func toCommand(op *kvv1.Operation) (kv.Command, error) {
 	case kvv1.OperationKind_OPERATION_KIND_COMPARE_AND_SWAP:
 		kind = kv.KindCompareAndSwap
 	default:
-		return kv.Command{}, invalidf("kind %d is not one of put (1), get (2), delete (3), compare-and-swap (4)",
+		return kv.Command{}, rpcerror.Invalidf("kind %d is not one of put (1), get (2), delete (3), compare-and-swap (4)",
 			op.GetKind())
 	}
 	if err := validateItem(op.GetKey(), op.GetValue()); err != nil {
@@ -125,7 +126,7 @@ func toCommand(op *kvv1.Operation) (kv.Command, error) {
 // toBatchCommand validates the operations of a Batch request and converts them to a single command.
 func toBatchCommand(ops []*kvv1.Operation) (kv.Command, error) {
 	if len(ops) == 0 {
-		return kv.Command{}, invalidf("operations is empty; a batch must have at least 1")
+		return kv.Command{}, rpcerror.Invalidf("operations is empty; a batch must have at least 1")
 	}
 	if err := validateOperationCount(len(ops)); err != nil {
 		return kv.Command{}, err
@@ -134,7 +135,7 @@ func toBatchCommand(ops []*kvv1.Operation) (kv.Command, error) {
 	for i, op := range ops {
 		step, err := toCommand(op)
 		if err != nil {
-			return kv.Command{}, invalidf("operations[%d]: %v", i, err)
+			return kv.Command{}, rpcerror.Invalidf("operations[%d]: %v", i, err)
 		}
 		steps[i] = step
 	}

@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/grpc/status"
 
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -36,4 +37,9 @@ func toConnectError(err error) *connect.Error {
 func isNotLeaderDetail(detail any) bool {
 	_, ok := detail.(*kvv1.NotLeader)
 	return ok
+}
+
+// invalidf returns the gRPC status for a malformed request.
+func invalidf(format string, args ...any) error {
+	return rpcerror.Status(rpcerror.Invalidf(format, args...))
 }

@@ -12,7 +12,3 @@ package httpapi
 
 // ChunkSize is the number of bytes of a response that are written to the client at a time.
 const ChunkSize = 48 << 10
-
-// InvalidFunc returns the gRPC status error for a malformed request, given a message in the style
-// of fmt.Sprintf.
-type InvalidFunc func(format string, args ...any) error

@@ -16,12 +16,12 @@ import (
 
 // RegisterService serves each unary method of a gRPC service at "POST /SERVICE/METHOD", with JSON
 // requests and responses. Interceptors are not run.
-func RegisterService(mux *http.ServeMux, desc *grpc.ServiceDesc, service any, invalid InvalidFunc) {
+func RegisterService(mux *http.ServeMux, desc *grpc.ServiceDesc, service any) {
 	for _, method := range desc.Methods {
 		mux.HandleFunc("POST /"+desc.ServiceName+"/"+method.MethodName, func(w http.ResponseWriter, r *http.Request) {
 			decode := func(req any) error {
 				if err := readJSON(r.Body, req.(proto.Message)); err != nil {
-					return invalid("invalid request: %v", err)
+					return invalidf("invalid request: %v", err)
 				}
 				return nil
 			}

@@ -33,14 +33,14 @@ type KeyStore interface {
 //
 // The handler must not be placed behind an http.ServeMux, which cleans paths and would thereby
 // change keys that contain "//" or "..".
-func HandleKeys(store KeyStore, invalid InvalidFunc, next http.Handler) http.Handler {
+func HandleKeys(store KeyStore, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key, ok := strings.CutPrefix(r.URL.Path, KeysPath)
 		if !ok {
 			next.ServeHTTP(w, r)
 			return
 		}
-		if err := validateKeyRequest(r, invalid); err != nil {
+		if err := validateKeyRequest(r); err != nil {
 			WriteError(w, r, err)
 			return
 		}
@@ -64,16 +64,16 @@ func HandleKeys(store KeyStore, invalid InvalidFunc, next http.Handler) http.Han
 
 // validateKeyRequest rejects requests that would otherwise do something that the client didn't
 // intend.
-func validateKeyRequest(r *http.Request, invalid InvalidFunc) error {
+func validateKeyRequest(r *http.Request) error {
 	if r.URL.RawQuery != "" || r.URL.ForceQuery { // ForceQuery means that the URL ends in "?"
-		return invalid("query strings are not supported: escape a question mark in a key as %%3F")
+		return invalidf("query strings are not supported: escape a question mark in a key as %%3F")
 	}
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return nil
 	}
 	for _, header := range unsupportedWriteHeaders {
 		if r.Header.Get(header) != "" {
-			return invalid("header %s is not supported: use %s for a conditional write",
+			return invalidf("header %s is not supported: use %s for a conditional write",
 				header, kvv1.KV_CompareAndSwap_FullMethodName)
 		}
 	}

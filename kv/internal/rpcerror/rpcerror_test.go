@@ -1,4 +1,4 @@
-package node
+package rpcerror_test
 
 import (
 	"context"
@@ -9,53 +9,25 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/testutil"
-	"raftlab/kv"
 	"raftlab/kv/internal/httpapi"
+	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-var testTranslator = errorTranslator{leader: func() *kvv1.NotLeader {
+var testTranslator = rpcerror.Translator{Leader: func() *kvv1.NotLeader {
 	return &kvv1.NotLeader{LeaderId: 2, LeaderAddress: "127.0.0.1:2"}
 }}
 
-// errorDetails returns the code and details of a gRPC status. Missing details are zero.
-func errorDetails(err error) (code codes.Code, applied kvv1.Applied, leader *kvv1.NotLeader) {
-	st := status.Convert(err)
-	for _, d := range st.Details() {
-		switch d := d.(type) {
-		case *kvv1.Outcome:
-			applied = d.GetApplied()
-		case *kvv1.NotLeader:
-			leader = d
-		}
-	}
-	return st.Code(), applied, leader
-}
-
 const (
-	notApplied         = kvv1.Applied_APPLIED_NO
-	outcomeUnknown     = kvv1.Applied_APPLIED_UNKNOWN
-	outcomeUnspecified = kvv1.Applied_APPLIED_UNSPECIFIED
-
-	linearizable = kvv1.Consistency_CONSISTENCY_LINEARIZABLE
-	stale        = kvv1.Consistency_CONSISTENCY_STALE
-	lease        = kvv1.Consistency_CONSISTENCY_LEASE
+	notApplied     = kvv1.Applied_APPLIED_NO
+	outcomeUnknown = kvv1.Applied_APPLIED_UNKNOWN
 )
-
-// requireStatus requires err to be a gRPC status with the given code and outcome, whose message
-// contains text.
-func requireStatus(t *testing.T, err error, code codes.Code, applied kvv1.Applied, text string) {
-	t.Helper()
-	require.ErrorContains(t, err, text)
-	got, outcome, _ := errorDetails(err)
-	require.Equal(t, []any{code, applied}, []any{got, outcome}, "%v", err)
-}
 
 func TestErrorTranslation(t *testing.T) {
 	for _, test := range []struct {
@@ -113,42 +85,21 @@ func TestErrorTranslation(t *testing.T) {
 		},
 		{err: context.Canceled, code: codes.Canceled, applied: notApplied, http: 499, text: "context canceled"},
 		{
-			err:     interruptedError(context.DeadlineExceeded, writeMayApply),
+			err:     rpcerror.Interrupted(context.DeadlineExceeded, "the write may still be applied"),
 			code:    codes.DeadlineExceeded,
 			applied: outcomeUnknown,
 			http:    504,
-			text:    "context deadline exceeded: the write was proposed and may still be applied",
+			text:    "context deadline exceeded: the write may still be applied",
 		},
 		{
-			err:     interruptedError(context.Canceled, writeMayApply),
+			err:     rpcerror.Interrupted(context.Canceled, "the write may still be applied"),
 			code:    codes.Canceled,
 			applied: outcomeUnknown,
 			http:    499,
-			text:    "context canceled: the write was proposed and may still be applied",
+			text:    "context canceled: the write may still be applied",
 		},
 		{
-			err:     errPageTokenExpired,
-			code:    codes.FailedPrecondition,
-			applied: notApplied,
-			http:    400,
-			text:    "page token expired, or belongs to another node",
-		},
-		{
-			err:     errPageTokenInvalid,
-			code:    codes.InvalidArgument,
-			applied: notApplied,
-			http:    400,
-			text:    "page_token was not issued by Scan",
-		},
-		{
-			err:     errPageTokenMismatch,
-			code:    codes.InvalidArgument,
-			applied: notApplied,
-			http:    400,
-			text:    "page_token was issued for a different range",
-		},
-		{
-			err:     invalidf("key is empty"),
+			err:     rpcerror.Invalidf("key is empty"),
 			code:    codes.InvalidArgument,
 			applied: notApplied,
 			http:    400,
@@ -156,25 +107,16 @@ func TestErrorTranslation(t *testing.T) {
 		},
 		{err: replica.ErrFull, code: codes.ResourceExhausted, applied: notApplied, http: 429, text: "full"},
 		{
-			err:     sessionErrors[kv.RejectedSessionFull],
-			code:    codes.ResourceExhausted,
-			applied: notApplied,
-			http:    429,
-			text:    "the session's unacknowledged responses are too many or too large",
-		},
-		{
-			err:     sessionErrors[kv.RejectedSessionExpired],
+			err: &rpcerror.Error{
+				Code:    codes.FailedPrecondition,
+				Applied: outcomeUnknown,
+				Message: "the session has ended",
+				Session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ENDED},
+			},
 			code:    codes.FailedPrecondition,
 			applied: outcomeUnknown,
 			http:    400,
-			text:    "the session has ended: it expired, was closed, or was evicted by newer sessions",
-		},
-		{
-			err:     errNoSession,
-			code:    codes.InvalidArgument,
-			applied: notApplied,
-			http:    400,
-			text:    "session.session_id is 0, which is not a valid session",
+			text:    "the session has ended",
 		},
 		// After an unexpected error, the write may have been applied.
 		{err: errors.New("surprise"), code: codes.Internal, applied: outcomeUnknown, http: 500, text: "surprise"},
@@ -182,15 +124,15 @@ func TestErrorTranslation(t *testing.T) {
 		t.Run(test.text, func(t *testing.T) {
 			want := &kvv1.OperationError{Code: uint32(test.code), Message: test.text, Applied: test.applied}
 			if errors.Is(test.err, replica.ErrNotLeader) {
-				want.NotLeader = testTranslator.leader()
+				want.NotLeader = testTranslator.Leader()
 			}
-			if e, ok := errors.AsType[*clientError](test.err); ok {
-				want.SessionRejected = e.session
+			if e, ok := errors.AsType[*rpcerror.Error](test.err); ok {
+				want.SessionRejected = e.Session
 			}
-			testutil.Equal(t, want, testTranslator.toOperationError(test.err))
-			err := testTranslator.toStatus(test.err)
-			requireStatus(t, err, test.code, test.applied, test.text)
-			_, _, leader := errorDetails(err)
+			testutil.Equal(t, want, testTranslator.OperationError(test.err))
+			err := testTranslator.Status(test.err)
+			kvtest.RequireStatus(t, err, test.code, test.applied, test.text)
+			_, _, leader := kvtest.ErrorDetails(err)
 			testutil.Equal(t, want.GetNotLeader(), leader)
 			w := httptest.NewRecorder()
 			httpapi.WriteError(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), err)
@@ -198,11 +140,11 @@ func TestErrorTranslation(t *testing.T) {
 			assert.Contains(t, w.Body.String(), test.applied.String())
 		})
 	}
-	assert.NoError(t, testTranslator.toStatus(nil), "the status for a nil error")
-	leaderless := errorTranslator{leader: func() *kvv1.NotLeader { return &kvv1.NotLeader{} }}
+	assert.NoError(t, testTranslator.Status(nil), "the status for a nil error")
+	leaderless := rpcerror.Translator{Leader: func() *kvv1.NotLeader { return &kvv1.NotLeader{} }}
 	for _, err := range []error{replica.ErrNotLeader, replica.ErrNoLeader} {
 		assert.Equal(t,
 			"no leader: a quorum of nodes must be running and able to reach each other; see raftkv cluster status",
-			status.Convert(leaderless.toStatus(err)).Message())
+			status.Convert(leaderless.Status(err)).Message())
 	}
 }
