@@ -1,9 +1,12 @@
 package node
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -102,5 +105,38 @@ func TestEntryTooLargeError(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Values stay intact on all nodes while later puts reuse the buffers in which they arrived, whether
+// they were forwarded, packed with others or fragmented.
+func TestLargeValuesSurviveBufferReuse(t *testing.T) {
+	nodes := startCluster(t, 3, nil)
+	ctx := testutil.Context(t)
+	sizes := slices.Repeat([]int{20 << 10, 300 << 10, 1100 << 10}, 3)
+	request := func(node, i int) *kvv1.PutRequest {
+		key := fmt.Appendf(nil, "%d/%02d", node, i)
+		return &kvv1.PutRequest{Key: key, Value: bytes.Repeat(key, sizes[i]/len(key))}
+	}
+	var writers sync.WaitGroup
+	for node, m := range nodes {
+		writers.Go(func() {
+			for i := range sizes {
+				_, err := m.kv.Put(ctx, request(node, i))
+				assert.NoError(t, err)
+			}
+		})
+	}
+	writers.Wait()
+
+	for _, m := range nodes {
+		for node := range nodes {
+			for i := range sizes {
+				want := request(node, i)
+				got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: want.GetKey()})
+				require.NoError(t, err)
+				require.True(t, bytes.Equal(want.GetValue(), got.GetValue()), "the value of %s changed", want.GetKey())
+			}
+		}
 	}
 }

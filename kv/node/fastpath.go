@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/dial"
 	"raftlab/internal/h2"
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -28,8 +28,7 @@ type fastPathService struct{ *kvService }
 
 // fastPathMethod describes an RPC method that the fast path serves.
 type fastPathMethod struct {
-	request, response proto.Message    // empty messages of the method's types
-	valueField        protowire.Number // the field of the value in the response, or 0 if it has none
+	request, response proto.Message // empty messages of the method's types
 }
 
 var fastPathMethods = map[string]fastPathMethod{
@@ -38,18 +37,16 @@ var fastPathMethods = map[string]fastPathMethod{
 		response: &kvv1.WriteResponse{},
 	},
 	kvv1.KV_Get_FullMethodName: {
-		request:    &kvv1.GetRequest{},
-		response:   &kvv1.GetResponse{},
-		valueField: getResponseValueField,
+		request:  &kvv1.GetRequest{},
+		response: &kvv1.GetResponse{},
 	},
 	kvv1.KV_Delete_FullMethodName: {
 		request:  &kvv1.DeleteRequest{},
 		response: &kvv1.DeleteResponse{},
 	},
 	kvv1.KV_CompareAndSwap_FullMethodName: {
-		request:    &kvv1.CompareAndSwapRequest{},
-		response:   &kvv1.CompareAndSwapResponse{},
-		valueField: swapResponseValueField,
+		request:  &kvv1.CompareAndSwapRequest{},
+		response: &kvv1.CompareAndSwapResponse{},
 	},
 }
 
@@ -97,7 +94,7 @@ func (s fastPathService) Begin(rpcs []*h2.Call) {
 
 		var op kvv1.Operation
 		var err error
-		if size := len(rpc.Request); size > maxCopiedValueSize {
+		if size := len(rpc.Request); size > kvcodec.MaxCopiedValueSize {
 			_, err = c.flight.Admit(int64(size)) // held until the call ends
 		}
 		if err == nil {
@@ -124,7 +121,7 @@ func (s fastPathService) decode(rpc *h2.Call, op *kvv1.Operation) error {
 		break // only the first value counts, as in CheckCluster
 	}
 	req := fastPathMethods[rpc.Method].newRequest()
-	if err := decodeRequest(rpc.Request, req); err != nil {
+	if err := kvcodec.DecodeRequest(rpc.Request, req); err != nil {
 		return rpcerror.Invalidf("invalid request: %v", err)
 	}
 	op.FromRequest(req)
@@ -136,7 +133,7 @@ func (s fastPathService) decode(rpc *h2.Call, op *kvv1.Operation) error {
 func (s fastPathService) Respond(rpc *h2.Call, head []byte) (message, tail []byte, err error) {
 	c := rpc.State.(*fastPathCall)
 	result := c.readResult(s.kvService)
-	if size := int64(len(result.Value)); size > maxCopiedValueSize && !c.tryReserve(size) {
+	if size := int64(len(result.Value)); size > kvcodec.MaxCopiedValueSize && !c.tryReserve(size) {
 		c.flight.CancelSend()
 		go c.waitForRoom(size) // this method must not block
 		return head, nil, h2.ErrDeferred
@@ -145,26 +142,22 @@ func (s fastPathService) Respond(rpc *h2.Call, head []byte) (message, tail []byt
 	if c.err != nil {
 		return head, nil, s.errors.Status(c.err)
 	}
-	method := fastPathMethods[rpc.Method]
 	resp := c.forwardedResponse
 	if resp == nil {
-		resp = method.newResponse()
+		resp = fastPathMethods[rpc.Method].newResponse()
 		fillResponse(resp, &result, s.leaderHintFor(c.isLeaseRead))
 	}
+	c.response.Resize(valueSize(resp))
+	return kvcodec.AppendResponse(head, resp)
+}
 
-	value := new([]byte)
+// valueSize returns the size in bytes of the value in the response to a single operation.
+func valueSize(resp proto.Message) int64 {
 	switch resp := resp.(type) {
 	case *kvv1.GetResponse:
-		value = &resp.Value
+		return int64(len(resp.GetValue()))
 	case *kvv1.CompareAndSwapResponse:
-		value = &resp.Value
+		return int64(len(resp.GetValue()))
 	}
-	c.response.Resize(int64(len(*value)))
-
-	e := zeroCopyEncoder{pending: head}
-	err = e.appendMessage(resp, method.valueField, value)
-	if len(e.buffers) == 0 {
-		return e.pending, nil, err
-	}
-	return e.buffers[0].ReadOnlyData(), e.buffers[1].ReadOnlyData(), err
+	return 0
 }

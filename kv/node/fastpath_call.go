@@ -6,6 +6,7 @@ import (
 	"raftlab/internal/h2"
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/kvcodec"
 )
 
 // fastPathCall is the state of an RPC on the fast path. It is reused along with its h2.Call.
@@ -53,7 +54,7 @@ func (c *fastPathCall) forward() {
 
 	method := fastPathMethods[c.rpc.Method]
 	req := method.newRequest()
-	if c.err = decodeRequest(c.rpc.Request, req); c.err != nil {
+	if c.err = kvcodec.DecodeRequest(c.rpc.Request, req); c.err != nil {
 		return
 	}
 	c.readKey = nil // the forwarded response is complete, even for a get

@@ -14,6 +14,7 @@ import (
 
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -100,7 +101,7 @@ func withReservations(service grpc.ServiceDesc, store *kv.Store) *grpc.ServiceDe
 			if err == nil {
 				size = proto.Size(resp.(proto.Message))
 			}
-			if size > maxCopiedValueSize {
+			if size > kvcodec.MaxCopiedValueSize {
 				// A compressed copy wouldn't be counted. The call fails on the HTTP port, which doesn't
 				// compress anyway.
 				_ = grpc.SetSendCompressor(ctx, encoding.Identity)
@@ -157,7 +158,7 @@ func estimateResponseSize(req any, store *kv.Store) int64 {
 			if returnsValue(op.GetKind()) {
 				size += max(store.ValueSize(op.GetKey()), written[string(op.GetKey())])
 			}
-			if len(op.GetValue()) > maxCopiedValueSize {
+			if len(op.GetValue()) > kvcodec.MaxCopiedValueSize {
 				written[string(op.GetKey())] = len(op.GetValue())
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -55,7 +56,7 @@ func (j *job) Ready(err error) {
 // holdValue moves a large value out of the result of a compare-and-swap, and counts it as a part of
 // flight until dropValue is called or the call ends.
 func (j *job) holdValue(flight *inflight.Call, result *kv.Result) {
-	if len(result.Value) > maxCopiedValueSize && j.swapKey != nil {
+	if len(result.Value) > kvcodec.MaxCopiedValueSize && j.swapKey != nil {
 		j.heldValue = newSwapValue(flight, j.swapKey, result)
 	}
 	j.swapKey = nil
@@ -233,7 +234,7 @@ func (s *kvService) execute(ctx context.Context, command kv.Command, consistency
 	var b batch
 	b.add(&c.job, command, consistency)
 	if command.Kind == kv.KindPut {
-		b.writes[0].Encoded = encodeInPutBuffer(ctx, &command)
+		b.writes[0].Encoded = kvcodec.EncodeInPutBuffer(ctx, &command)
 	}
 	b.submit(s.replica)
 

@@ -3,10 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"math"
-	"slices"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -14,8 +11,9 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/h2"
 	"raftlab/kv"
+	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -39,9 +37,9 @@ func callPut(ctx context.Context, t *testing.T, s *kvService, pool mem.BufferPoo
 		require.NoError(t, err)
 		data = append(data, mem.SliceBuffer(encoded))
 	}
-	put := withPutBuffers(kvv1.KV_ServiceDesc, pool).Methods[0]
+	put := kvcodec.WithPutBuffers(kvv1.KV_ServiceDesc, pool).Methods[0]
 	require.Equal(t, "Put", put.MethodName)
-	_, err := put.Handler(s, ctx, func(v any) error { return newClientCodec().Unmarshal(data, v) }, nil)
+	_, err := put.Handler(s, ctx, func(v any) error { return kvcodec.New().Unmarshal(data, v) }, nil)
 	return err
 }
 
@@ -86,7 +84,7 @@ func TestLargePutIsEncodedInPlace(t *testing.T) {
 func TestPutBufferOutlivesCanceledCall(t *testing.T) {
 	s, f := newTestService(t)
 	pool := new(countingPool)
-	req := &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, minPooledPutSize)}
+	req := &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, h2.MaxRequestSize)}
 	require.NoError(t, callPut(t.Context(), t, s, pool, req))
 	assert.Zero(t, pool.inUse)
 
@@ -99,37 +97,4 @@ func TestPutBufferOutlivesCanceledCall(t *testing.T) {
 	}
 	require.Error(t, callPut(ctx, t, s, pool, req))
 	assert.Equal(t, 1, pool.inUse)
-}
-
-// Values stay intact on all nodes while later puts reuse the buffers in which they arrived, whether
-// they were forwarded, packed with others or fragmented.
-func TestLargeValuesSurviveBufferReuse(t *testing.T) {
-	nodes := startCluster(t, 3, nil)
-	ctx := testutil.Context(t)
-	sizes := slices.Repeat([]int{20 << 10, 300 << 10, 1100 << 10}, 3)
-	request := func(node, i int) *kvv1.PutRequest {
-		key := fmt.Appendf(nil, "%d/%02d", node, i)
-		return &kvv1.PutRequest{Key: key, Value: bytes.Repeat(key, sizes[i]/len(key))}
-	}
-	var writers sync.WaitGroup
-	for node, m := range nodes {
-		writers.Go(func() {
-			for i := range sizes {
-				_, err := m.kv.Put(ctx, request(node, i))
-				assert.NoError(t, err)
-			}
-		})
-	}
-	writers.Wait()
-
-	for _, m := range nodes {
-		for node := range nodes {
-			for i := range sizes {
-				want := request(node, i)
-				got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: want.GetKey()})
-				require.NoError(t, err)
-				require.True(t, bytes.Equal(want.GetValue(), got.GetValue()), "the value of %s changed", want.GetKey())
-			}
-		}
-	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv"
+	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/internal/storage"
@@ -118,7 +119,7 @@ func (n *Node) setUpServices() {
 	}
 	cluster := &clusterService{n: n, errors: translator, leaderWait: grpcLeaderWait}
 
-	kvDesc := withPutBuffers(*withReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
+	kvDesc := kvcodec.WithPutBuffers(*withReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
 
 	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, fastPathService{n.kv})
 	n.clientServer.RegisterService(kvDesc, n.kv)

@@ -1,4 +1,4 @@
-package node
+package kvcodec
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 // checkMatchesStockCodec checks that the client port's codec accepts the same requests as the stock
 // codec, and decodes them identically.
 func checkMatchesStockCodec(t interface{ Fatalf(string, ...any) }, data []byte) {
-	codec := newClientCodec()
+	codec := New()
 	for _, m := range []func() proto.Message{
 		func() proto.Message { return new(kvv1.StreamRequest) },
 		func() proto.Message { return new(kvv1.PutRequest) },
@@ -46,7 +46,7 @@ func checkMatchesStockCodec(t interface{ Fatalf(string, ...any) }, data []byte) 
 	}
 }
 
-func TestClientCodecMatchesStockCodec(t *testing.T) {
+func TestMatchesStockCodec(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		some := rapid.SliceOfN(rapid.Byte(), 0, 20)
 		stream := &kvv1.StreamRequest{}
@@ -75,7 +75,8 @@ func TestClientCodecMatchesStockCodec(t *testing.T) {
 
 func FuzzClientCodec(f *testing.F) {
 	data, err := proto.Marshal(&kvv1.StreamRequest{Operations: []*kvv1.Operation{
-		op(1, opPut, "key", "value"), {Id: 2, Kind: opGet, Key: []byte("key"), ExpectAbsent: true},
+		{Id: 1, Kind: kvv1.OperationKind_OPERATION_KIND_PUT, Key: []byte("key"), Value: []byte("value")},
+		{Id: 2, Kind: kvv1.OperationKind_OPERATION_KIND_GET, Key: []byte("key"), ExpectAbsent: true},
 	}})
 	require.NoError(f, err)
 	f.Add(data)
@@ -86,7 +87,7 @@ func FuzzClientCodec(f *testing.F) {
 // An encoded response references large values instead of copying them, and coalesces everything
 // else into few buffers.
 func TestLargeValuesAreNotCopied(t *testing.T) {
-	large := bytes.Repeat([]byte("v"), maxCopiedValueSize+1)
+	large := bytes.Repeat([]byte("v"), MaxCopiedValueSize+1)
 	results := []*kvv1.Result{
 		{}, {Id: 1, Value: []byte("small")}, {Id: 2, Value: large}, {Id: 3}, {Id: 4, Value: large}, {Id: 5},
 	}
@@ -98,7 +99,7 @@ func TestLargeValuesAreNotCopied(t *testing.T) {
 			{Key: []byte("a"), Version: 1, Value: large}, {Key: []byte("b"), Value: []byte("small")},
 		}}: &kvv1.ScanResponse{},
 	} {
-		data, err := newClientCodec().Marshal(want)
+		data, err := New().Marshal(want)
 		require.NoError(t, err)
 		if err := proto.Unmarshal(data.Materialize(), got); err != nil || !proto.Equal(got, want) ||
 			data.Len() != proto.Size(want) {

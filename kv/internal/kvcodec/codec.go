@@ -1,4 +1,14 @@
-package node
+// Package kvcodec encodes and decodes the messages of the KV service on a node's client port. It is
+// wire-compatible with gRPC's protobuf codec, but avoids allocations and copies.
+//
+// It decodes Put and Stream requests by copying the message once and letting keys and values alias
+// that copy. The stock decoder allocates three times per operation and copies a large value twice.
+// It encodes responses without copying large values, because clients that don't read their
+// responses would otherwise fill the memory with copies.
+//
+// grpc-go uses the codec that [New] returns. The fast path calls [DecodeRequest] and
+// [AppendResponse].
+package kvcodec
 
 import (
 	"bytes"
@@ -13,9 +23,9 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// maxCopiedValueSize is the size in bytes up to which a response contains a copy of a value. Larger
+// MaxCopiedValueSize is the size in bytes up to which a response contains a copy of a value. Larger
 // values are referenced. The store uses the same threshold.
-const maxCopiedValueSize = 1 << 10
+const MaxCopiedValueSize = 1 << 10
 
 // Field numbers from kv.proto that the encoder needs.
 const (
@@ -28,24 +38,19 @@ const (
 	scanResponseItemsField     protowire.Number = 3
 )
 
-// clientCodec is the codec of the client port. It is wire-compatible with gRPC's protobuf codec,
-// but avoids allocations and copies.
-//
-// It decodes Put and Stream requests by copying the message once and letting keys and values alias
-// that copy. The stock decoder allocates three times per operation and copies a large value twice.
-// It encodes responses without copying large values, because clients that don't read their
-// responses would otherwise fill the memory with copies.
-type clientCodec struct{ encoding.CodecV2 }
+// codec falls back to the stock codec for the messages that it has no special handling for.
+type codec struct{ encoding.CodecV2 }
 
-func newClientCodec() encoding.CodecV2 { return clientCodec{encoding.GetCodecV2(protocodec.Name)} }
+// New returns the codec for a gRPC server. It is safe for concurrent use.
+func New() encoding.CodecV2 { return codec{encoding.GetCodecV2(protocodec.Name)} }
 
 // Unmarshal implements encoding.CodecV2. It doesn't retain data.
-func (c clientCodec) Unmarshal(data mem.BufferSlice, v any) error {
+func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *putBuffer:
 		return m.unmarshal(data)
 	case *kvv1.StreamRequest, *kvv1.PutRequest:
-		return decodeRequest(concatBuffers(data), v.(proto.Message))
+		return DecodeRequest(concatBuffers(data), v.(proto.Message))
 	}
 	return c.CodecV2.Unmarshal(data, v)
 }
@@ -61,16 +66,16 @@ func concatBuffers(data mem.BufferSlice) []byte {
 }
 
 // Marshal implements encoding.CodecV2. The result may reference large values in v.
-func (c clientCodec) Marshal(v any) (mem.BufferSlice, error) {
+func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
 	case *kvv1.GetResponse:
-		if len(m.GetValue()) > maxCopiedValueSize {
+		if len(m.GetValue()) > MaxCopiedValueSize {
 			var e zeroCopyEncoder
 			err := e.appendMessage(m, getResponseValueField, &m.Value)
 			return e.buffers, err
 		}
 	case *kvv1.CompareAndSwapResponse:
-		if len(m.GetValue()) > maxCopiedValueSize {
+		if len(m.GetValue()) > MaxCopiedValueSize {
 			var e zeroCopyEncoder
 			err := e.appendMessage(m, swapResponseValueField, &m.Value)
 			return e.buffers, err
@@ -83,6 +88,24 @@ func (c clientCodec) Marshal(v any) (mem.BufferSlice, error) {
 		return marshalRepeated(c.CodecV2, m, scanResponseItemsField, &m.Items, keyValueValueField, itemValue)
 	}
 	return c.CodecV2.Marshal(v)
+}
+
+// AppendResponse appends the encoded response to a single operation to head. If the response has a
+// large value, the message continues in tail, which is that value rather than a copy.
+func AppendResponse(head []byte, resp proto.Message) (message, tail []byte, err error) {
+	e := zeroCopyEncoder{pending: head}
+	switch m := resp.(type) {
+	case *kvv1.GetResponse:
+		err = e.appendMessage(m, getResponseValueField, &m.Value)
+	case *kvv1.CompareAndSwapResponse:
+		err = e.appendMessage(m, swapResponseValueField, &m.Value)
+	default:
+		e.pending, err = proto.MarshalOptions{}.MarshalAppend(head, m)
+	}
+	if len(e.buffers) == 0 {
+		return e.pending, nil, err
+	}
+	return e.buffers[0].ReadOnlyData(), e.buffers[1].ReadOnlyData(), err
 }
 
 func resultValue(result *kvv1.Result) *[]byte { return &result.Value }
@@ -98,7 +121,7 @@ func marshalRepeated[Item proto.Message](
 	valueField protowire.Number, valueOf func(Item) *[]byte,
 ) (mem.BufferSlice, error) {
 	items := *itemsPtr
-	hasLargeValue := func(item Item) bool { return len(*valueOf(item)) > maxCopiedValueSize }
+	hasLargeValue := func(item Item) bool { return len(*valueOf(item)) > MaxCopiedValueSize }
 	if !slices.ContainsFunc(items, hasLargeValue) {
 		return stock.Marshal(m)
 	}
@@ -131,7 +154,7 @@ type zeroCopyEncoder struct {
 // appendMessage encodes m. valuePtr points to the value in m, whose field number is valueField.
 func (e *zeroCopyEncoder) appendMessage(m proto.Message, valueField protowire.Number, valuePtr *[]byte) (err error) {
 	value := *valuePtr
-	if len(value) <= maxCopiedValueSize {
+	if len(value) <= MaxCopiedValueSize {
 		e.pending, err = proto.MarshalOptions{}.MarshalAppend(e.pending, m)
 		return err
 	}

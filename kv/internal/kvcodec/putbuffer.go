@@ -1,4 +1,4 @@
-package node
+package kvcodec
 
 import (
 	"bytes"
@@ -29,9 +29,9 @@ type putBuffer struct {
 
 type putBufferKey struct{}
 
-// withPutBuffers returns a copy of service whose Put method receives large requests into buffers
-// from pool. The server must use the clientCodec, and no other wrapper may be applied afterward.
-func withPutBuffers(service grpc.ServiceDesc, pool mem.BufferPool) *grpc.ServiceDesc {
+// WithPutBuffers returns a copy of service whose Put method receives large requests into buffers
+// from pool. The server must use the codec that [New] returns, and no other wrapper may be applied afterward.
+func WithPutBuffers(service grpc.ServiceDesc, pool mem.BufferPool) *grpc.ServiceDesc {
 	service.Methods = slices.Clone(service.Methods)
 	i := slices.IndexFunc(service.Methods, func(method grpc.MethodDesc) bool { return method.MethodName == "Put" })
 	handler := service.Methods[i].Handler
@@ -58,19 +58,19 @@ func withPutBuffers(service grpc.ServiceDesc, pool mem.BufferPool) *grpc.Service
 func (b *putBuffer) unmarshal(data mem.BufferSlice) error {
 	size := data.Len()
 	if size < minPooledPutSize {
-		return decodeRequest(concatBuffers(data), b.request)
+		return DecodeRequest(concatBuffers(data), b.request)
 	}
 	b.buf = b.pool.Get(kv.MaxPutPrefixSize + size + kv.MaxPutSuffixSize)
 	message := (*b.buf)[kv.MaxPutPrefixSize:][:size]
 	data.CopyTo(message)
-	err := decodeRequest(message, b.request)
+	err := DecodeRequest(message, b.request)
 	b.request.Key = bytes.Clone(b.request.GetKey())
 	return err
 }
 
-// encodeInPutBuffer returns replica.Write.Encoded for the command of the RPC that ctx belongs to.
+// EncodeInPutBuffer returns replica.Write.Encoded for the command of the RPC that ctx belongs to.
 // It returns nil unless that RPC is a large put whose value directly follows its key.
-func encodeInPutBuffer(ctx context.Context, command *kv.Command) []byte {
+func EncodeInPutBuffer(ctx context.Context, command *kv.Command) []byte {
 	b, _ := ctx.Value(putBufferKey{}).(*putBuffer)
 	if b == nil || b.buf == nil {
 		return nil

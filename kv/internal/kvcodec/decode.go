@@ -1,4 +1,4 @@
-package node
+package kvcodec
 
 import (
 	"math"
@@ -28,10 +28,10 @@ const (
 	operationSessionField      protowire.Number = 8
 )
 
-// decodeRequest decodes src into req, which may alias src afterward. The hand-written decoders
+// DecodeRequest decodes src into req, which may alias src afterward. The hand-written decoders
 // handle only the common cases; anything else, including malformed input, falls back to the stock
 // decoder.
-func decodeRequest(src []byte, req proto.Message) error {
+func DecodeRequest(src []byte, req proto.Message) error {
 	if m, ok := req.(*kvv1.StreamRequest); ok && decodeStreamRequest(src, m) {
 		return nil
 	}
