@@ -16,6 +16,7 @@ import (
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/rpcerror"
+	"raftlab/kv/internal/scan"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -149,7 +150,7 @@ func estimateResponseSize(req any, store *kv.Store) int64 {
 	case *kvv1.CompareAndSwapRequest:
 		return int64(store.ValueSize(req.GetKey()))
 	case *kvv1.ScanRequest:
-		return maxPageBytes
+		return scan.MaxPageBytes
 	case multiOperationRequest:
 		size := 0
 		written := map[string]int{} // the large values that earlier operations may have written

@@ -11,6 +11,7 @@ import (
 	"raftlab/internal/metric"
 	"raftlab/kv"
 	"raftlab/kv/internal/rpcerror"
+	"raftlab/kv/internal/scan"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -23,11 +24,10 @@ type kvService struct {
 	store      *kv.Store
 	replica    consensus
 	errors     rpcerror.Translator
-	pins       *pinnedViews
+	pager      *scan.Pager
 	forwarder  *forwarder
 	getLatency *metric.Histogram
 
-	maxPageKeys     int           // maximum number of keys in a page of a scan
 	maxResponseSize int           // maximum total bytes of values in a response to several operations
 	leaderWait      time.Duration // how long a write waits for a leader that it can be forwarded to
 }

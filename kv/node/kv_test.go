@@ -20,6 +20,7 @@ import (
 	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
+	"raftlab/kv/internal/scan"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -112,13 +113,12 @@ func newTestService(t *testing.T) (*kvService, *fakeReplica) {
 	f := &fakeReplica{store: kv.NewStore()}
 	s := &kvService{
 		store: f.store, replica: f, errors: testTranslator,
-		pins:            newPinnedViews(1, 7, time.Minute),
+		pager:           scan.NewPager(scan.Config{NodeID: 1, PinTime: time.Minute}),
 		getLatency:      new(metric.Histogram),
-		maxPageKeys:     10,
 		maxResponseSize: 100,
 		ctx:             life,
 	}
-	t.Cleanup(s.pins.close)
+	t.Cleanup(s.pager.Close)
 	return s, f
 }
 
@@ -181,6 +181,7 @@ func TestBadRequests(t *testing.T) {
 			&kvv1.PutRequest{Key: key, Session: &kvv1.SessionCommand{}},
 			"session.session_id is 0, which is not a valid session",
 		},
+		{&kvv1.ScanRequest{StopAtLimit: true}, "stop_at_limit requires a limit of at least 1"},
 		{&kvv1.ScanRequest{Renew: true}, "renew requires a page_token"},
 		{&kvv1.ScanRequest{Prefix: key, Start: key}, `prefix "a" cannot be combined with start or end`},
 		{&kvv1.ScanRequest{End: long}, "end of 65537 bytes exceeds the limit of 65536 bytes"},

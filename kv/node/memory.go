@@ -7,6 +7,7 @@ import (
 	"raftlab/kv"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/scan"
 )
 
 // memoryCheckInterval is how often every node, leader or not, checks for memory pressure. It does not
@@ -16,21 +17,20 @@ const memoryCheckInterval = 100 * time.Millisecond
 // newMemoryGuard returns the node's policy for memory pressure. What costs least goes first: scans
 // that nobody seems to continue, the other scans, the log that no follower needs, and the log that
 // lagging followers need.
-func newMemoryGuard(ctx context.Context, store *kv.Store, pins *pinnedViews, r *replica.Replica) *memlimit.Guard {
+func newMemoryGuard(ctx context.Context, store *kv.Store, pager *scan.Pager, r *replica.Replica) *memlimit.Guard {
 	// The view of a scan takes no memory of its own until the store changes. So a node that is full, and
 	// therefore no longer changes, can still be backed up.
-	isOutdated := func(p *pinnedView) bool { return p.view.State().Revision < store.State().Revision }
 	return memlimit.NewGuard(
-		func(int64) bool { return pins.release(func(p *pinnedView) bool { return !p.active && isOutdated(p) }) },
-		func(int64) bool { return pins.release(isOutdated) },
+		func(int64) bool { return pager.ReleaseIdle(store.State().Revision) },
+		func(int64) bool { return pager.ReleaseOutdated(store.State().Revision) },
 		func(int64) bool { return r.ReleaseUnneededLog(ctx) },
 		func(excess int64) bool { return r.ReleaseLog(ctx, excess) },
 	)
 }
 
 // replicaMemory implements replica.Memory.
-type replicaMemory struct{ pins *pinnedViews }
+type replicaMemory struct{ pager *scan.Pager }
 
 func (replicaMemory) UnderPressure() bool { return memlimit.UnderPressure() }
 func (replicaMemory) Available() int64    { return memlimit.Available() }
-func (m replicaMemory) ReleaseViews()     { m.pins.release(func(*pinnedView) bool { return true }) }
+func (m replicaMemory) ReleaseViews()     { m.pager.ReleaseAll() }

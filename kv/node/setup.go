@@ -13,6 +13,7 @@ import (
 	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
+	"raftlab/kv/internal/scan"
 	"raftlab/kv/internal/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -51,11 +52,11 @@ func (n *Node) setUp(opts Options) error {
 		return err
 	}
 
-	n.pins = newPinnedViews(n.ID(), n.runID, n.cfg.ScanPinTime)
+	n.pager = scan.NewPager(scan.Config{NodeID: n.ID(), RunID: n.runID, PinTime: n.cfg.ScanPinTime})
 	if err := n.setUpReplica(raftLog); err != nil {
 		return err
 	}
-	n.memory = newMemoryGuard(n.ctx, n.store, n.pins, n.replica)
+	n.memory = newMemoryGuard(n.ctx, n.store, n.pager, n.replica)
 	n.setUpServices()
 	n.setUpTransport(opts)
 
@@ -87,7 +88,7 @@ func (n *Node) setUpReplica(raftLog *storage.Memory) error {
 	}
 	cfg.Send = func(messages []*raftpb.Message) { n.transport.Send(messages) }
 	cfg.CheckCapacity = n.checkCapacity
-	cfg.Memory = replicaMemory{pins: n.pins}
+	cfg.Memory = replicaMemory{pager: n.pager}
 	cfg.OnMembershipChange = n.onMembershipChange
 	cfg.OnLeaderChange = n.onLeaderChange
 	cfg.Logger = n.log
@@ -110,10 +111,9 @@ func (n *Node) setUpServices() {
 		store:           n.store,
 		replica:         n.replica,
 		errors:          translator,
-		pins:            n.pins,
+		pager:           n.pager,
 		forwarder:       n.forwarder,
 		getLatency:      &n.histograms.Gets,
-		maxPageKeys:     maxPageKeys,
 		maxResponseSize: int(n.cfg.MaxRequestSize),
 		leaderWait:      grpcLeaderWait,
 	}

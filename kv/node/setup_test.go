@@ -24,8 +24,8 @@ func componentConfigs(t *testing.T, settings string) map[string]string {
 	n, err := New(Options{Config: c})
 	require.NoError(t, err, settings)
 	defer stopNode(t, n)
-	configs := map[string]string{"node": fmt.Sprintf("id %d, at %s and %s, debug %q, http %q, pins %v",
-		n.ID(), n.self.GetAddress(), n.self.GetPeerAddress(), n.DebugAddr(), n.HTTPAddr(), n.pins.ttl)}
+	configs := map[string]string{"node": fmt.Sprintf("id %d, at %s and %s, debug %q, http %q",
+		n.ID(), n.self.GetAddress(), n.self.GetPeerAddress(), n.DebugAddr(), n.HTTPAddr())}
 	show := func(name string, component any, path ...string) {
 		v := reflect.ValueOf(component).Elem()
 		for _, field := range path {
@@ -35,6 +35,7 @@ func componentConfigs(t *testing.T, settings string) map[string]string {
 	}
 	show("raft", n.replica, "cfg")
 	show("transport", n.transport, "localNode", "cfg")
+	show("scans", n.kv, "pager", "pins")
 	show("clients", n.clientServer, "opts")
 	show("peers", n.peerServer, "opts")
 	if n.disk != nil {
@@ -61,7 +62,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"advertise-peer=a:1", "node", "and a:1,"},
 		{"debug-addr=127.0.0.1:0", "node", `debug "127`},
 		{"http-addr=127.0.0.1:0", "node", `http "127`},
-		{"scan-pin-time=7s", "node", "pins 7s"},
+		{"scan-pin-time=7s", "scans", "ttl:7000000000 "},
 		{"max-message-size=3MiB", "transport", "MaxMessageSize:3145728"},
 		{"max-message-size=3MiB", "peers", "maxReceiveMessageSize:3145728"},
 		{"max-request-size=3MiB", "clients", "maxReceiveMessageSize:3145728"},

@@ -87,7 +87,7 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 	}
 	n.cancel()
 	n.forwarder.onLeaderChange() // the stopped replica won't report the next change
-	n.pins.close()
+	n.pager.Close()
 
 	n.drainClients(ctx)
 	n.transport.Close()

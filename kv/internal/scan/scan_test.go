@@ -1,4 +1,4 @@
-package node
+package scan
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 
 	"raftlab/kv"
 	"raftlab/kv/internal/kvtest"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -33,6 +34,40 @@ func TestPrefixEnd(t *testing.T) {
 		inside := bytes.Compare(key, prefix) >= 0 && (end == nil || bytes.Compare(key, end) < 0)
 		require.Equal(t, bytes.HasPrefix(key, prefix), inside, "key %q in [%q, %q)", key, prefix, end)
 	})
+}
+
+const notApplied = kvv1.Applied_APPLIED_NO
+
+// scanner is a store with a pager whose pages have at most 10 keys.
+type scanner struct {
+	*Pager
+
+	t     *testing.T
+	store *kv.Store
+}
+
+func newScanner(t *testing.T) scanner {
+	p := NewPager(Config{NodeID: 1, RunID: 7, PinTime: time.Minute})
+	p.maxPageKeys = 10
+	t.Cleanup(p.Close)
+	return scanner{Pager: p, t: t, store: kv.NewStore()}
+}
+
+func (s scanner) apply(command kv.Command) {
+	_, err := s.store.Apply(s.store.State().Index+1, 1, kv.AppendCommand(kv.AppendHeader(nil, 0), &command), nil)
+	require.NoError(s.t, err)
+}
+
+func (s scanner) put(key, value string) {
+	s.apply(kv.Command{Kind: kv.KindPut, Key: []byte(key), Value: []byte(value)})
+}
+
+func (s scanner) page(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
+	if len(req.GetPageToken()) == 0 {
+		return s.FirstPage(s.store.View(), req), nil
+	}
+	resp, err := s.NextPage(req)
+	return resp, rpcerror.Status(err)
 }
 
 // scanAll reads all pages and calls disturb between them.
@@ -63,15 +98,14 @@ func scanAll(
 // A paginated scan returns the same result as a single read of the store, even with writes between
 // the pages.
 func TestPagesAreOneSnapshot(t *testing.T) {
-	s, _ := newTestService(t)
-	ctx := t.Context()
+	s := newScanner(t)
 	all := make([]string, 0, 60)
 	for i := range 60 {
 		all = append(all, fmt.Sprintf("%c%02d", 'a'+i%3, i))
 	}
 	slices.Sort(all)
 	for _, k := range all {
-		put(t, s, k, "old")
+		s.put(k, "old")
 	}
 	// Every iteration sees the keys that exist at its first page. Keys written between pages
 	// are deleted at the end.
@@ -91,11 +125,10 @@ func TestPagesAreOneSnapshot(t *testing.T) {
 			}
 		}
 		written := 0
-		keys, revisions := scanAll(rt, req,
-			func(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) { return s.Scan(ctx, req) }, func() {
-				written++
-				put(t, s, fmt.Sprintf("a%02d-new", written), "new")
-			})
+		keys, revisions := scanAll(rt, req, s.page, func() {
+			written++
+			s.put(fmt.Sprintf("a%02d-new", written), "new")
+		})
 		require.True(rt, slices.Equal(keys, want), "scan gave %q, want %q", keys, want)
 		require.Equal(rt, slices.Max(revisions), slices.Min(revisions), "pages of revisions %v", revisions)
 		limit := s.maxPageKeys
@@ -105,23 +138,22 @@ func TestPagesAreOneSnapshot(t *testing.T) {
 		pages := max(1, (len(want)+limit-1)/limit)
 		require.Equal(rt, pages, len(revisions), "%d pages", len(revisions))
 		for i := range written {
-			_, err := s.Delete(ctx, &kvv1.DeleteRequest{Key: fmt.Appendf(nil, "a%02d-new", i+1)})
-			require.NoError(rt, err)
+			s.apply(kv.Command{Kind: kv.KindDelete, Key: fmt.Appendf(nil, "a%02d-new", i+1)})
 		}
 	})
 }
 
 func TestPageSizeLimit(t *testing.T) {
-	s, _ := newTestService(t)
-	big := string(make([]byte, maxPageBytes/2-1))
+	s := newScanner(t)
+	big := string(make([]byte, MaxPageBytes/2-1))
 	for i := range 5 {
-		put(t, s, fmt.Sprint(i), big)
+		s.put(fmt.Sprint(i), big)
 	}
-	put(t, s, "5", string(make([]byte, 3*maxPageBytes)))
+	s.put("5", string(make([]byte, 3*MaxPageBytes)))
 	var sizes []int
 	req := &kvv1.ScanRequest{}
 	for {
-		resp, err := s.Scan(t.Context(), req)
+		resp, err := s.page(req)
 		require.NoError(t, err)
 		sizes = append(sizes, len(resp.GetItems()))
 		if req.PageToken = resp.GetNextPageToken(); len(req.PageToken) == 0 {
@@ -133,45 +165,41 @@ func TestPageSizeLimit(t *testing.T) {
 
 // A client that wants only the first few keys must not make the node hold a view for it.
 func TestScanThatStopsAtItsLimit(t *testing.T) {
-	s, _ := newTestService(t)
+	s := newScanner(t)
 	for i := range 30 {
-		put(t, s, fmt.Sprintf("%02d", i), "v")
+		s.put(fmt.Sprintf("%02d", i), "v")
 	}
-	resp, err := s.Scan(t.Context(), &kvv1.ScanRequest{Limit: 5, StopAtLimit: true})
+	resp, err := s.page(&kvv1.ScanRequest{Limit: 5, StopAtLimit: true})
 	require.NoError(t, err)
 	assert.Len(t, resp.GetItems(), 5)
 	assert.Empty(t, resp.GetNextPageToken())
 	assert.Empty(t, s.pins.byID)
 
 	// The node's own page size of 10 cuts this one short.
-	resp, err = s.Scan(t.Context(), &kvv1.ScanRequest{Limit: 15, StopAtLimit: true})
+	resp, err = s.page(&kvv1.ScanRequest{Limit: 15, StopAtLimit: true})
 	require.NoError(t, err)
 	require.Len(t, resp.GetItems(), 10)
-	resp, err = s.Scan(t.Context(), &kvv1.ScanRequest{Limit: 5, StopAtLimit: true, PageToken: resp.GetNextPageToken()})
+	resp, err = s.page(&kvv1.ScanRequest{Limit: 5, StopAtLimit: true, PageToken: resp.GetNextPageToken()})
 	require.NoError(t, err)
 	assert.Len(t, resp.GetItems(), 5)
 	assert.Empty(t, resp.GetNextPageToken())
 	assert.False(t, s.pins.release(func(p *pinnedView) bool { return p.active }), "the scan is still active")
-
-	_, err = s.Scan(t.Context(), &kvv1.ScanRequest{StopAtLimit: true})
-	kvtest.RequireStatus(t, err, codes.InvalidArgument, notApplied, "stop_at_limit requires a limit of at least 1")
 }
 
 func TestPageTokens(t *testing.T) {
 	const expired = "page token expired, or belongs to another node"
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := newTestService(t)
-		defer s.pins.close()
+		s := newScanner(t)
 		for i := range 30 {
-			put(t, s, fmt.Sprintf("k%02d", i), "v")
+			s.put(fmt.Sprintf("k%02d", i), "v")
 		}
 		first := func() []byte {
-			resp, err := s.Scan(t.Context(), &kvv1.ScanRequest{Prefix: []byte("k"), Limit: 5})
+			resp, err := s.page(&kvv1.ScanRequest{Prefix: []byte("k"), Limit: 5})
 			require.NoError(t, err)
 			return resp.GetNextPageToken()
 		}
 		next := func(token []byte) error {
-			_, err := s.Scan(t.Context(), &kvv1.ScanRequest{Prefix: []byte("k"), Limit: 5, PageToken: token})
+			_, err := s.page(&kvv1.ScanRequest{Prefix: []byte("k"), Limit: 5, PageToken: token})
 			return err
 		}
 		token := first()
@@ -179,7 +207,7 @@ func TestPageTokens(t *testing.T) {
 		for range 2 {
 			require.NoError(t, next(token))
 		}
-		_, err := s.Scan(t.Context(), &kvv1.ScanRequest{Prefix: []byte("j"), PageToken: token})
+		_, err := s.page(&kvv1.ScanRequest{Prefix: []byte("j"), PageToken: token})
 		kvtest.RequireStatus(t, err, codes.InvalidArgument, notApplied, "page_token was issued for a different range")
 		kvtest.RequireStatus(t, next(append(token[:pageTokenHeaderSize:pageTokenHeaderSize], "zzz"...)),
 			codes.InvalidArgument, notApplied, "page_token was not issued by Scan")
@@ -217,14 +245,47 @@ func TestPageTokens(t *testing.T) {
 		if n := len(s.pins.byID); n > maxPins+4 {
 			t.Errorf("%d views are pinned, more than %d", n, maxPins+4)
 		}
-		renewed, err := s.Scan(t.Context(), &kvv1.ScanRequest{Prefix: []byte("k"), PageToken: slow, Renew: true})
+		renewed, err := s.page(&kvv1.ScanRequest{Prefix: []byte("k"), PageToken: slow, Renew: true})
 		require.NoError(t, err, "renewed")
 		require.Empty(t, renewed.GetItems(), "a renewal returns no items")
 		require.True(t, bytes.Equal(renewed.GetNextPageToken(), slow), "renewed: %v", renewed)
-		s.pins.close()
+		s.Close()
 		kvtest.RequireStatus(t, next(slow), codes.FailedPrecondition, notApplied, expired)
 		kvtest.RequireStatus(t, next(first()), codes.FailedPrecondition, notApplied, expired)
 	})
+}
+
+// Under memory pressure, scans that nobody continues end first, and scans of the current revision
+// end last.
+func TestRelease(t *testing.T) {
+	s := newScanner(t)
+	s.put("a", "")
+	s.put("b", "")
+	s.put("c", "")
+	start := func() *kvv1.ScanRequest {
+		first := s.FirstPage(s.store.View(), &kvv1.ScanRequest{Limit: 1})
+		return &kvv1.ScanRequest{Limit: 1, PageToken: first.GetNextPageToken()}
+	}
+	continues := func(req *kvv1.ScanRequest) bool {
+		_, err := s.NextPage(req)
+		return err == nil
+	}
+	idle := start()
+	active := start()
+	require.True(t, continues(active))
+	s.put("d", "")
+	current := start()
+	revision := s.store.State().Revision
+
+	assert.True(t, s.ReleaseIdle(revision))
+	assert.False(t, continues(idle))
+	assert.True(t, continues(active))
+	assert.True(t, s.ReleaseOutdated(revision))
+	assert.False(t, continues(active))
+	assert.False(t, s.ReleaseOutdated(revision), "no outdated scan is left")
+	assert.True(t, continues(current))
+	s.ReleaseAll()
+	assert.False(t, continues(current))
 }
 
 func FuzzPageToken(f *testing.F) {

@@ -1,4 +1,4 @@
-package node
+package scan
 
 import (
 	"encoding/binary"
@@ -59,8 +59,7 @@ type pinnedView struct {
 	expiry *time.Timer
 }
 
-// newPinnedViews returns an empty set whose IDs start after firstID. That should be random, so that
-// tokens from before a restart match no pin.
+// newPinnedViews returns an empty set whose IDs start after firstID.
 func newPinnedViews(nodeID, firstID uint64, ttl time.Duration) *pinnedViews {
 	return &pinnedViews{nodeID: nodeID, ttl: ttl, lastID: firstID, byID: map[uint64]*pinnedView{}}
 }
@@ -94,6 +93,14 @@ func (p *pinnedViews) token(id uint64, nextKey []byte) []byte {
 	return append(token, nextKey...)
 }
 
+// Issuer returns the ID of the node that issued a page token, or 0 if the token is malformed.
+func Issuer(token []byte) uint64 {
+	if len(token) < pageTokenHeaderSize {
+		return 0
+	}
+	return binary.BigEndian.Uint64(token)
+}
+
 // resume validates a page token for a scan over keys, renews its pin and returns where to continue.
 func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, nextKey []byte, view *kv.View, err error) {
 	if len(token) < pageTokenHeaderSize {
@@ -125,9 +132,6 @@ func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, nextKey []
 // finish records that a scan has reached its last page. Its view stays pinned only in case the client
 // has to ask for that page again.
 func (p *pinnedViews) finish(id uint64) {
-	if id == 0 {
-		return // the scan had a single page
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if pinned := p.byID[id]; pinned != nil {
