@@ -19,6 +19,10 @@ import (
 	"raftlab/transport/auth"
 )
 
+// fastPathCallBytes is the approximate memory in bytes of an RPC on the fast path, with a request or
+// response of up to 1 KiB.
+const fastPathCallBytes = 3 << 10
+
 // fastPathService serves the unary RPCs that carry a single operation without grpc-go, and without
 // a goroutine per call. It implements h2.Limited.
 //

@@ -7,6 +7,7 @@ import (
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/kvcodec"
+	"raftlab/kv/internal/metering"
 )
 
 // fastPathCall is the state of an RPC on the fast path. It is reused along with its h2.Call.
@@ -58,7 +59,7 @@ func (c *fastPathCall) forward() {
 		return
 	}
 	c.readKey = nil // the forwarded response is complete, even for a get
-	if c.reserve(unlessSmall(estimateResponseSize(req, s.store))); c.err != nil {
+	if c.reserve(inflight.UnlessSmall(metering.EstimateResponseSize(req, s.store))); c.err != nil {
 		return
 	}
 

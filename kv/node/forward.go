@@ -34,6 +34,9 @@ const (
 	forwardRetryInterval = 5 * time.Millisecond
 )
 
+// forwardedBytes is the approximate memory in bytes of the RPC that forwards a unary request.
+const forwardedBytes = 32 << 10
+
 // forwardCounters holds the forwarder's metrics.
 type forwardCounters struct {
 	Forwarded uint64 `counter:"forwarded_requests" usage:"number of RPCs and stream messages forwarded to another node"`

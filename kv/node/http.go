@@ -16,6 +16,7 @@ import (
 	"raftlab/internal/process"
 	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/metering"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -27,12 +28,12 @@ func newHTTPServer(n *Node, kv kvService, cluster clusterService) *http.Server {
 	cluster.leaderWait = httpLeaderWait
 
 	mux := http.NewServeMux()
-	httpapi.RegisterService(mux, withReservations(kvv1.KV_ServiceDesc, n.store), &kv)
-	httpapi.RegisterService(mux, withReservations(clusterv1.Cluster_ServiceDesc, n.store), &cluster)
-	httpapi.RegisterService(mux, withReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)
+	httpapi.RegisterService(mux, metering.WithReservations(kvv1.KV_ServiceDesc, n.store), &kv)
+	httpapi.RegisterService(mux, metering.WithReservations(clusterv1.Cluster_ServiceDesc, n.store), &cluster)
+	httpapi.RegisterService(mux, metering.WithReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)
 
 	handler := withGRPCContext(httpapi.HandleKeys(&kv, mux))
-	handler = withBufferedBody(int64(n.cfg.MaxRequestSize), handler)
+	handler = metering.WithBufferedBody(int64(n.cfg.MaxRequestSize), handler)
 	handler = process.RejectCrossOrigin(n.hostFilter(n.httpListener), handler)
 
 	var protocols http.Protocols
@@ -67,7 +68,7 @@ func withGRPCContext(next http.Handler) http.Handler {
 // ReadValue implements httpapi.KeyStore.
 func (s *kvService) ReadValue(ctx context.Context, key []byte) ([]byte, error) {
 	flight := inflight.FromContext(ctx)
-	reserved, err := flight.ReserveResponse(ctx, unlessSmall(int64(s.store.ValueSize(key))))
+	reserved, err := flight.ReserveResponse(ctx, inflight.UnlessSmall(int64(s.store.ValueSize(key))))
 	if err != nil {
 		return nil, s.errors.Status(err)
 	}
@@ -75,7 +76,7 @@ func (s *kvService) ReadValue(ctx context.Context, key []byte) ([]byte, error) {
 	if err == nil && !resp.GetFound() {
 		err = status.Error(codes.NotFound, "the key does not exist")
 	}
-	reserved.Resize(unlessSmall(int64(len(resp.GetValue()))))
+	reserved.Resize(inflight.UnlessSmall(int64(len(resp.GetValue()))))
 	flight.Send(reserved)
 	return resp.GetValue(), err
 }

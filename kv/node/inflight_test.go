@@ -19,7 +19,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/testutil"
-	"raftlab/kv"
 	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/kvtest"
@@ -311,14 +310,6 @@ func getOverHTTP(ctx context.Context, m *testNode, key string) (*kvv1.GetRespons
 	defer resp.Body.Close() //nolint:errcheck // it has been read
 	value, err := io.ReadAll(resp.Body)
 	return &kvv1.GetResponse{Value: value}, err
-}
-
-// A batch that reads what it has written counts with the written value, which isn't in the store.
-func TestEstimateIncludesWrittenValues(t *testing.T) {
-	value := string(make([]byte, 1<<20))
-	operations := []*kvv1.Operation{op(1, opPut, "k", value), op(2, opGet, "k", ""), op(3, opGet, "k", "")}
-	assert.EqualValues(t, 2<<20+3*resultBytes,
-		estimateResponseSize(&kvv1.BatchRequest{Operations: operations}, kv.NewStore()))
 }
 
 // The value of a failed compare-and-swap is omitted only if there was no room for it and it has been

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/kv"
+	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/scan"
@@ -34,3 +35,27 @@ type replicaMemory struct{ pager *scan.Pager }
 func (replicaMemory) UnderPressure() bool { return memlimit.UnderPressure() }
 func (replicaMemory) Available() int64    { return memlimit.Available() }
 func (m replicaMemory) ReleaseViews()     { m.pager.ReleaseAll() }
+
+// newLimiter returns the limiter for requests and responses in flight. They get an eighth of the
+// memory, which leaves room for the copies that a request has while it is decoded and proposed.
+func newLimiter(cfg Config) *inflight.Limiter {
+	window := cfg.clientStreamWindow()
+	if window == 0 {
+		window = maxEstimatedWindow
+	}
+	return inflight.New(inflight.Config{
+		Limit:          cfg.memoryLimit() / 8,
+		StreamWindow:   window,
+		MaxRequestSize: int64(cfg.MaxRequestSize),
+	})
+}
+
+// maxEstimatedWindow is the size in bytes up to which grpc-go grows a window with grpc-window=0.
+const maxEstimatedWindow = 16 << 20
+
+// clientStreamWindow returns the flow-control window of a stream on the client port in bytes, or 0
+// if gRPC estimates it. A request that waits for memory buffers up to one window, so the window is
+// small enough for a few hundred of them to fit into the limit. gRPC ignores one below 64 KiB.
+func (c Config) clientStreamWindow() int64 {
+	return min(int64(c.GRPCWindow), max(c.memoryLimit()/4096, 64<<10))
+}

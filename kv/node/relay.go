@@ -14,6 +14,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -54,7 +55,7 @@ func (r *relay) tryForward(ctx context.Context, req *kvv1.StreamRequest, request
 	}
 
 	// gRPC reveals the size of the leader's response only after it has read all of it.
-	responseRoom, err := inflight.FromContext(ctx).ReserveResponse(ctx, estimateResponseSize(req, r.forwarder.n.store))
+	responseRoom, err := inflight.FromContext(ctx).ReserveResponse(ctx, metering.EstimateResponseSize(req, r.forwarder.n.store))
 	if err != nil {
 		return true // the client's stream has ended
 	}

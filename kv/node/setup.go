@@ -11,6 +11,7 @@ import (
 	"raftlab/internal/dial"
 	"raftlab/kv"
 	"raftlab/kv/internal/kvcodec"
+	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/internal/scan"
@@ -119,12 +120,12 @@ func (n *Node) setUpServices() {
 	}
 	cluster := &clusterService{n: n, errors: translator, leaderWait: grpcLeaderWait}
 
-	kvDesc := kvcodec.WithPutBuffers(*withReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
+	kvDesc := kvcodec.WithPutBuffers(*metering.WithReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
 
 	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, fastPathService{n.kv})
 	n.clientServer.RegisterService(kvDesc, n.kv)
-	n.clientServer.RegisterService(withReservations(clusterv1.Cluster_ServiceDesc, n.store), cluster)
-	n.clientServer.RegisterService(withReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)
+	n.clientServer.RegisterService(metering.WithReservations(clusterv1.Cluster_ServiceDesc, n.store), cluster)
+	n.clientServer.RegisterService(metering.WithReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)
 	reflection.Register(n.clientServer)
 
 	// All services are healthy from the start except KV, which needs a leader.

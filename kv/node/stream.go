@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/encoding"
 
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -120,7 +121,7 @@ func (s *kvService) receiveLoop(
 			err = validateOperationCount(len(req.GetOperations()))
 		}
 		if err == nil {
-			room.Resize(requestSize(req))
+			room.Resize(metering.RequestSize(req))
 			err = acquireSlot(ctx, inFlight)
 		}
 		if err != nil {

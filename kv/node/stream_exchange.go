@@ -8,6 +8,7 @@ import (
 
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -77,7 +78,7 @@ func (x *exchange) decrementPending() {
 		return
 	}
 	if !x.hasReads { // the key of a get keeps the whole request in memory
-		x.requestRoom.Resize(operationBytes * int64(len(x.results)))
+		x.requestRoom.Resize(metering.OperationBytes * int64(len(x.results)))
 	}
 	x.completed <- x
 }
@@ -126,7 +127,7 @@ func (x *exchange) readValues(s *kvService) int64 {
 		total += len(result.Value)
 		largest = max(largest, len(result.Value))
 	}
-	return int64(resultBytes*len(x.results) + min(total, max(largest, s.maxResponseSize)))
+	return int64(metering.ResultBytes*len(x.results) + min(total, max(largest, s.maxResponseSize)))
 }
 
 // send sends the completed response, and releases the exchange.

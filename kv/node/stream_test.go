@@ -20,6 +20,7 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv"
 	"raftlab/kv/internal/kvtest"
+	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -28,7 +29,7 @@ import (
 func dialService(t *testing.T, s *kvService) kvv1.KVClient {
 	t.Helper()
 	server := newClientServer(s.ctx, validConfig().Effective(), nil, fastPathService{s})
-	server.RegisterService(withReservations(kvv1.KV_ServiceDesc, s.store), s)
+	server.RegisterService(metering.WithReservations(kvv1.KV_ServiceDesc, s.store), s)
 	l := bufconn.Listen(1 << 20)
 	go server.Serve(l) //nolint:errcheck // ends with the listener
 	t.Cleanup(server.Stop)

@@ -337,3 +337,12 @@ func (r *Reservation) Resize(size int64) {
 	}
 	r.size = size
 }
+
+// UnlessSmall returns the number of bytes to reserve for a message of a unary call. A small message
+// is included in the state of its call, so it never waits.
+func UnlessSmall(size int64) int64 {
+	if size <= SmallSize {
+		return 0
+	}
+	return size
+}

@@ -1,4 +1,4 @@
-package node
+package metering
 
 import (
 	"bufio"
@@ -28,7 +28,7 @@ func TestHTTPTransferTimeout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ended := make(chan error, 1)
-				handler := withBufferedBody(size, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				handler := WithBufferedBody(size, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					time.Sleep(time.Hour)
 					assert.NoError(t, r.Context().Err(), "the request ended while it was in flight")
 					_, err := io.Copy(w, r.Body)

@@ -1,4 +1,4 @@
-package node
+package metering
 
 import (
 	"bytes"
@@ -8,21 +8,27 @@ import (
 	"net/http"
 	"time"
 
+	"google.golang.org/grpc/peer"
+
 	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/rpcerror"
 )
 
-// withBufferedBody returns a handler that counts each request as a call in flight, and reads its
+// WithBufferedBody returns a handler that counts each request as a call in flight, and reads its
 // body of at most maxSize bytes into memory before it calls next. It disconnects clients that send
-// or read too slowly.
-func withBufferedBody(maxSize int64, next http.Handler) http.Handler {
+// or read too slowly. The request's context must name the client's address as a gRPC peer.
+func WithBufferedBody(maxSize int64, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		flight := new(inflight.Call)
 		defer flight.End()
 		w := &httpResponse{ResponseWriter: rw, controller: http.NewResponseController(rw), flight: flight}
 		var body bytes.Buffer
-		err := flight.Begin(inflight.ConnOf(remoteAddr(r.Context())), inflight.CallBytes)
+		var conn *inflight.Conn
+		if client, ok := peer.FromContext(r.Context()); ok {
+			conn = inflight.ConnOf(client.Addr)
+		}
+		err := flight.Begin(conn, inflight.CallBytes)
 		if err == nil {
 			err = w.receive(r, &body, maxSize)
 		}
@@ -77,11 +83,11 @@ func (w *httpResponse) receive(r *http.Request, body *bytes.Buffer, maxSize int6
 	}
 	if !complete {
 		beginning := w.request
-		w.request, err = read(unlessSmall(expectedSize), math.MaxInt64)
+		w.request, err = read(inflight.UnlessSmall(expectedSize), math.MaxInt64)
 		beginning.Release()
 	}
 
-	w.request.Resize(unlessSmall(int64(body.Len())))
+	w.request.Resize(inflight.UnlessSmall(int64(body.Len())))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return rpcerror.Invalidf("the request exceeds max-request-size (%d bytes)", maxSize)
 	}
