@@ -113,8 +113,7 @@ func secureHTTP(certificate *auth.Certificate, allowAnonymous bool, server *http
 // unless l is on loopback, names on private networks, such as those of Kubernetes services. With
 // TLS it accepts any name, because the node's certificate won't match the name of an attacker's
 // site.
-func (n *Node) hostFilter(l net.Listener) func(host string) bool {
-	cfg := n.cfg
+func hostFilter(cfg Config, certificate *auth.Certificate, l net.Listener) func(host string) bool {
 	configured := map[string]bool{}
 	for _, addr := range []string{cfg.Addr, cfg.PeerAddr, cfg.Advertise, cfg.AdvertisePeer, cfg.DebugAddr, cfg.HTTPAddr} {
 		configured[strings.ToLower((&url.URL{Host: addr}).Hostname())] = true
@@ -123,7 +122,7 @@ func (n *Node) hostFilter(l net.Listener) func(host string) bool {
 	onLoopback := isTCP && bound.IP.IsLoopback()
 
 	return func(host string) bool {
-		if n.certificate != nil || configured[host] {
+		if certificate != nil || configured[host] {
 			return true
 		}
 		dot := strings.LastIndex(host, ".")

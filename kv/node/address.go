@@ -15,13 +15,12 @@ import (
 )
 
 // describeSelf returns this node's entry for the membership. The ports must already be bound.
-func (n *Node) describeSelf(incarnation uint64) (*kvv1.Member, error) {
-	cfg := n.cfg
-	address, err := advertisedAddress("addr", cfg.Addr, "advertise", cfg.Advertise, n.clientListener)
+func describeSelf(cfg Config, ls listeners, incarnation uint64) (*kvv1.Member, error) {
+	address, err := advertisedAddress("addr", cfg.Addr, "advertise", cfg.Advertise, ls.client)
 	if err != nil {
 		return nil, err
 	}
-	peerAddress, err := advertisedAddress("peer-addr", cfg.PeerAddr, "advertise-peer", cfg.AdvertisePeer, n.peerListener)
+	peerAddress, err := advertisedAddress("peer-addr", cfg.PeerAddr, "advertise-peer", cfg.AdvertisePeer, ls.peer)
 	if err != nil {
 		return nil, err
 	}

@@ -13,21 +13,31 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/dial"
+	"raftlab/kv"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
+	"raftlab/transport/auth"
 )
 
 // clusterService implements raftlab.cluster.v1.Cluster.
 type clusterService struct {
 	clusterv1.UnimplementedClusterServer
 
-	n          *Node
-	errors     rpcerror.Translator
-	leaderWait time.Duration // how long a change waits for a leader that it can be forwarded to
+	cfg         Config
+	certificate *auth.Certificate // nil without TLS
+	member      *localMember
+	replica     *replica.Replica
+	store       *kv.Store
+	keeper      *membershipKeeper
+	dialer      *nodeDialer
+	forwarder   *forwarder
+	status      func(context.Context) (*clusterv1.StatusResponse, error) // collects the node's status
+	errors      rpcerror.Translator
+	leaderWait  time.Duration // how long a change waits for a leader that it can be forwarded to
 }
 
 // Init implements clusterv1.ClusterServer. It returns once the cluster's first entry is durable
@@ -36,28 +46,17 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
 
-	resp := &clusterv1.InitResponse{NodeId: s.n.ID()}
-	if s.n.clusterID() == 0 && s.n.cfg.Join != "" {
+	resp := &clusterv1.InitResponse{NodeId: s.member.id()}
+	if s.member.ClusterID() == 0 && s.cfg.Join != "" {
 		return resp, s.errors.Status(rejectedf(
 			"a node with join set bootstraps a cluster with the other initial members: see raftkv cluster status"))
 	}
 	var err error
-	resp.ClusterId, resp.Created, err = s.n.createCluster(ctx, s.n.self)
+	resp.ClusterId, resp.Created, err = s.member.createCluster(ctx, s.member.self)
 	if err == nil {
 		err = s.waitUntilInitialized(ctx, resp.GetCreated())
 	}
 	return resp, s.errors.Status(markChangeInterrupted(err))
-}
-
-// createCluster creates a cluster with the given members and returns its ID. If this node already
-// belongs to a cluster, it returns the ID of that one.
-func (n *Node) createCluster(ctx context.Context, members ...*kvv1.Member) (id uint64, created bool, err error) {
-	n.joinLock <- struct{}{}
-	defer func() { <-n.joinLock }()
-	if id = n.clusterID(); id != 0 {
-		return id, false, nil
-	}
-	return n.replica.Init(ctx, members...)
 }
 
 // waitUntilInitialized waits until the store has applied the first entry, which implies that the
@@ -65,12 +64,12 @@ func (n *Node) createCluster(ctx context.Context, members ...*kvv1.Member) (id u
 func (s *clusterService) waitUntilInitialized(ctx context.Context, needLeader bool) error {
 	poll := time.NewTicker(time.Millisecond)
 	defer poll.Stop()
-	for s.n.store.State().Index == 0 || (needLeader && s.n.replica.Leader() == 0) {
+	for s.store.State().Index == 0 || (needLeader && s.replica.Leader() == 0) {
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.n.replica.Done():
+		case <-s.replica.Done():
 			return replica.ErrUnknownOutcome
 		}
 	}
@@ -80,11 +79,11 @@ func (s *clusterService) waitUntilInitialized(ctx context.Context, needLeader bo
 // Describe implements clusterv1.ClusterServer.
 func (s *clusterService) Describe(context.Context, *clusterv1.DescribeRequest) (*clusterv1.DescribeResponse, error) {
 	return &clusterv1.DescribeResponse{
-		Node:           s.n.self,
-		ClusterId:      s.n.clusterID(),
-		Join:           s.n.cfg.initialMembers(),
+		Node:           s.member.self,
+		ClusterId:      s.member.ClusterID(),
+		Join:           s.cfg.initialMembers(),
 		Protocol:       transport.ProtocolVersion,
-		MaxRequestSize: uint64(s.n.cfg.MaxRequestSize),
+		MaxRequestSize: uint64(s.cfg.MaxRequestSize),
 	}, nil
 }
 
@@ -97,7 +96,7 @@ func (s *clusterService) runOnLeader(
 	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
 	serveLocally := func() error {
-		if !s.n.isLeader() {
+		if !s.member.IsLeader() {
 			return replica.ErrNotLeader
 		}
 		return change(ctx)
@@ -107,8 +106,8 @@ func (s *clusterService) runOnLeader(
 	if err == nil {
 		err = serveLocally()
 	}
-	if s.n.forwarder.shouldForward(ctx, err) && s.mayForward(method, req) {
-		err = s.n.forwarder.forwardToLeader(ctx, forwardedCall{
+	if s.forwarder.shouldForward(ctx, err) && s.mayForward(method, req) {
+		err = s.forwarder.forwardToLeader(ctx, forwardedCall{
 			method:          method,
 			req:             req,
 			resp:            resp,
@@ -123,7 +122,7 @@ func (s *clusterService) runOnLeader(
 // leader sees this node's certificate rather than the client's, and it can't let a node vouch for
 // an administrator, because that would make every node an administrator.
 func (s *clusterService) mayForward(method string, req proto.Message) bool {
-	return s.n.certificate == nil || isAuthorized(s.n.certificate.Identity(), method, req)
+	return s.certificate == nil || isAuthorized(s.certificate.Identity(), method, req)
 }
 
 // AddLearner implements clusterv1.ClusterServer.
@@ -145,12 +144,12 @@ func (s *clusterService) AddLearner(
 // addLearner verifies the identity of the node at address, and then adds it to the cluster or
 // updates its addresses.
 func (s *clusterService) addLearner(ctx context.Context, id uint64, address string) (*kvv1.Membership, error) {
-	membership := s.n.replica.Membership()
+	membership := s.replica.Membership()
 	if slices.Contains(membership.GetRemovedIds(), id) {
 		return nil, rejectedf("node %d was removed, and IDs can't be reused: add it again under a new ID", id)
 	}
 
-	remote, err := s.n.describeNode(ctx, id, address)
+	remote, err := s.dialer.describe(ctx, id, address)
 	if err != nil {
 		member := membership.Member(id)
 		switch {
@@ -174,12 +173,12 @@ func (s *clusterService) addLearner(ctx context.Context, id uint64, address stri
 	}
 
 	learner := withHostName(remote.GetNode(), address)
-	if s.n.cfg.Join != "" {
-		if err := s.n.removeReplacedMember(ctx, membership, learner); err != nil {
+	if s.cfg.Join != "" {
+		if err := s.keeper.removeReplacedMember(ctx, membership, learner); err != nil {
 			return nil, err
 		}
 	}
-	return s.n.replica.ChangeMembership(ctx, replica.AddLearner(learner))
+	return s.replica.ChangeMembership(ctx, replica.AddLearner(learner))
 }
 
 // ChangeMembership implements clusterv1.ClusterServer.
@@ -188,7 +187,7 @@ func (s *clusterService) ChangeMembership(
 ) (*clusterv1.ChangeMembershipResponse, error) {
 	resp := &clusterv1.ChangeMembershipResponse{}
 	change := func(ctx context.Context) (err error) {
-		resp.Membership, err = s.n.replica.ChangeMembership(ctx, replica.SetVoters(req.GetVoters(), req.GetRetain()))
+		resp.Membership, err = s.replica.ChangeMembership(ctx, replica.SetVoters(req.GetVoters(), req.GetRetain()))
 		return err
 	}
 	validationErr := validateVoters(req.GetVoters())
@@ -201,7 +200,7 @@ func (s *clusterService) RemoveNode(
 ) (*clusterv1.RemoveNodeResponse, error) {
 	resp := &clusterv1.RemoveNodeResponse{}
 	remove := func(ctx context.Context) (err error) {
-		resp.Membership, err = s.n.replica.ChangeMembership(ctx, replica.RemoveNode(req.GetId()))
+		resp.Membership, err = s.replica.ChangeMembership(ctx, replica.RemoveNode(req.GetId()))
 		return err
 	}
 	validationErr := validateNodeID("id", req.GetId())
@@ -216,7 +215,7 @@ func (s *clusterService) TransferLeadership(
 	resp := &clusterv1.TransferLeadershipResponse{}
 	transfer := func(ctx context.Context) (err error) {
 		resp.LeaderId = req.GetTo()
-		resp.Term, err = s.n.replica.TransferLeadership(ctx, req.GetTo())
+		resp.Term, err = s.replica.TransferLeadership(ctx, req.GetTo())
 		return markChangeInterrupted(err)
 	}
 	validationErr := validateNodeID("to", req.GetTo())
@@ -246,4 +245,20 @@ func withEarlierDeadline(ctx context.Context) (context.Context, context.CancelFu
 	}
 	margin := min(time.Until(deadline)/10, 200*time.Millisecond)
 	return context.WithDeadline(ctx, deadline.Add(-max(margin, 0)))
+}
+
+func validateVoters(ids []uint64) error {
+	for _, id := range ids {
+		if err := validateNodeID("voters", id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func validateNodeID(field string, id uint64) error {
+	if id == 0 || id > maxNodeID {
+		return rpcerror.Invalidf("%s %d is outside the range 1 to %d", field, id, uint64(maxNodeID))
+	}
+	return nil
 }

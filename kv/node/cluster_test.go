@@ -132,7 +132,7 @@ func TestMembershipChangeTimeout(t *testing.T) {
 	defer cancel()
 	serviceDeadline, _ := serviceCtx.Deadline()
 	require.Less(t, serviceDeadline, shortCtx.deadline)
-	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(shortCtx,
+	_, err = members[0].newClusterService(grpcLeaderWait).ChangeMembership(shortCtx,
 		&clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
 	require.NoError(t, shortCtx.Err())
 	kvtest.RequireStatus(t, err, codes.DeadlineExceeded, notApplied, "node 2 has not caught up")

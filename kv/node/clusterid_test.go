@@ -75,7 +75,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 	code, response := curl(ctx, t, m, "PUT", "/v1/keys/k", "v", dial.ClusterHeader, "1")
 	assert.EqualValues(t, http.StatusServiceUnavailable, code, "HTTP: %d, %s", code, response)
 	assert.Equal(t, before, m.Store().State(), "a rejected RPC changed the state")
-	_, err = m.kv.Put(dial.WithCluster(ctx, fmt.Sprintf("%016x", m.clusterID())), &kvv1.PutRequest{Key: key})
+	_, err = m.kv.Put(dial.WithCluster(ctx, fmt.Sprintf("%016x", m.member.ClusterID())), &kvv1.PutRequest{Key: key})
 	assert.NoError(t, err, "its own cluster")
 }
 
@@ -120,7 +120,7 @@ func TestClientStaysInItsCluster(t *testing.T) {
 		testutil.Eventually(t, name+": the error names the other cluster", func() bool {
 			err := call()
 			require.Error(t, err, "%s was served by another cluster", name)
-			return strings.Contains(err.Error(), fmt.Sprintf("cluster %016x", other.clusterID()))
+			return strings.Contains(err.Error(), fmt.Sprintf("cluster %016x", other.member.ClusterID()))
 		})
 	}
 	keys := other.Store().State().Keys
@@ -203,8 +203,8 @@ func TestSimultaneousInits(t *testing.T) {
 		}
 	}
 	calls.Wait()
-	assert.NotZero(t, first.clusterID())
-	assert.Zero(t, second.clusterID())
+	assert.NotZero(t, first.member.ClusterID())
+	assert.Zero(t, second.member.ClusterID())
 }
 
 // A data directory that lost its log in a power failure still belongs to its cluster.

@@ -25,7 +25,8 @@ func newDebugServer(n *Node) *http.Server {
 	mux := http.NewServeMux()
 	httpapi.RegisterService(mux, &labv1.Lab_ServiceDesc, lab)
 	mux.Handle(metricsPath, promhttp.HandlerFor(newRegistry(n), promhttp.HandlerOpts{}))
-	return secureHTTP(n.certificate, false, process.DebugServer(grpcServer, mux, n.hostFilter(n.debugListener)))
+	acceptsHost := hostFilter(n.cfg, n.certificate, n.listeners.debug)
+	return secureHTTP(n.certificate, false, process.DebugServer(grpcServer, mux, acceptsHost))
 }
 
 // labService implements raftlab.lab.v1.Lab.

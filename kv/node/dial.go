@@ -2,17 +2,30 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"net"
+	"sync"
 
 	"google.golang.org/grpc"
 
 	"raftlab/internal/dial"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	"raftlab/transport/auth"
 )
 
-// describeNode calls Describe on the node at a client address; see dialOptions for id.
-func (n *Node) describeNode(ctx context.Context, id uint64, address string) (*clusterv1.DescribeResponse, error) {
-	conn, err := dial.To(address, n.dialOptions(id)...)
+// nodeDialer connects to the client ports of nodes. It is safe for concurrent use.
+type nodeDialer struct {
+	certificate *auth.Certificate // nil without TLS
+	log         *slog.Logger
+	// advertised and bound are the addresses of this node's own client port.
+	advertised string
+	bound      net.Addr
+	customDial func(ctx context.Context, addr string) (net.Conn, error) // replaces TCP unless it is nil
+}
+
+// describe calls Describe on the node at a client address; see nodeDialer.options for id.
+func (d *nodeDialer) describe(ctx context.Context, id uint64, address string) (*clusterv1.DescribeResponse, error) {
+	conn, err := dial.To(address, d.options(id)...)
 	if err != nil {
 		return nil, err
 	}
@@ -20,9 +33,9 @@ func (n *Node) describeNode(ctx context.Context, id uint64, address string) (*cl
 	return clusterv1.NewClusterClient(conn).Describe(ctx, &clusterv1.DescribeRequest{})
 }
 
-// fetchNodeStatus calls Status on the node at a client address; see dialOptions for id.
-func (n *Node) fetchNodeStatus(ctx context.Context, id uint64, address string) (*clusterv1.StatusResponse, error) {
-	conn, err := dial.To(address, n.dialOptions(id)...)
+// status calls Status on the node at a client address; see nodeDialer.options for id.
+func (d *nodeDialer) status(ctx context.Context, id uint64, address string) (*clusterv1.StatusResponse, error) {
+	conn, err := dial.To(address, d.options(id)...)
 	if err != nil {
 		return nil, err
 	}
@@ -30,20 +43,37 @@ func (n *Node) fetchNodeStatus(ctx context.Context, id uint64, address string) (
 	return clusterv1.NewClusterClient(conn).Status(ctx, &clusterv1.StatusRequest{})
 }
 
-// dialOptions returns the options for connecting to the client port of another node. With TLS, that
+// options returns the options for connecting to the client port of another node. With TLS, that
 // node must present a certificate for id, or for any node if id is 0.
-func (n *Node) dialOptions(id uint64) []grpc.DialOption {
-	liveness := &dial.Liveness{MinTimeout: dial.DeadConnTimeout, Log: n.log.With("peer", id, "port", "client")}
-	return []grpc.DialOption{n.certificate.DialOption(id), grpc.WithContextDialer(liveness.Dialer(n.dialClientPort))}
+func (d *nodeDialer) options(id uint64) []grpc.DialOption {
+	liveness := &dial.Liveness{MinTimeout: dial.DeadConnTimeout, Log: d.log.With("peer", id, "port", "client")}
+	return []grpc.DialOption{d.certificate.DialOption(id), grpc.WithContextDialer(liveness.Dialer(d.dialClientPort))}
 }
 
 // dialClientPort opens a connection to a node's client port. A node connects to itself at its
 // listen address, because a machine behind NAT often can't reach its own public address.
-func (n *Node) dialClientPort(ctx context.Context, address string) (net.Conn, error) {
-	if bound, isTCP := n.clientListener.Addr().(*net.TCPAddr); isTCP && address == n.Addr() {
+func (d *nodeDialer) dialClientPort(ctx context.Context, address string) (net.Conn, error) {
+	if bound, isTCP := d.bound.(*net.TCPAddr); isTCP && address == d.advertised {
 		address = bound.String()
-	} else if n.clientDial != nil {
-		return n.clientDial(ctx, address)
+	} else if d.customDial != nil {
+		return d.customDial(ctx, address)
 	}
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+// describeAll calls Describe on the nodes at all addresses, and returns a response or an error for
+// each. The calls run concurrently, so that an unreachable machine doesn't delay the others.
+func (d *nodeDialer) describeAll(ctx context.Context, addresses []string) ([]*clusterv1.DescribeResponse, []error) {
+	responses := make([]*clusterv1.DescribeResponse, len(addresses))
+	errs := make([]error, len(addresses))
+	var wg sync.WaitGroup
+	for i, address := range addresses {
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, memberRPCTimeout)
+			defer cancel()
+			responses[i], errs[i] = d.describe(ctx, 0, address)
+		})
+	}
+	wg.Wait()
+	return responses, errs
 }

@@ -131,10 +131,10 @@ func (f *forwarder) countRequest() {
 
 // otherLeader returns the leader, or nil if the leader is unknown or is this node.
 func (f *forwarder) otherLeader() *kvv1.NotLeader {
-	if f == nil || f.n.isLeader() {
+	if f == nil || f.n.member.IsLeader() {
 		return nil
 	}
-	leader := f.n.leaderHint()
+	leader := f.n.member.LeaderHint()
 	if leader.GetLeaderId() == f.n.ID() || leader.GetLeaderAddress() == "" {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (f *forwarder) otherLeader() *kvv1.NotLeader {
 
 // canForward reports whether the request that ctx belongs to may be forwarded.
 func (f *forwarder) canForward(ctx context.Context) bool {
-	if f == nil || f.n.clusterID() == 0 {
+	if f == nil || f.n.member.ClusterID() == 0 {
 		return false
 	}
 	return len(metadata.ValueFromIncomingContext(ctx, dial.NoForwardHeader)) == 0
@@ -193,7 +193,7 @@ func (f *forwarder) forwardToLeader(ctx context.Context, call forwardedCall, max
 // tryLeader makes one attempt to forward a call. The error matches replica.ErrNotLeader if a retry
 // is safe and may succeed.
 func (f *forwarder) tryLeader(ctx context.Context, call forwardedCall) error {
-	if f.n.isLeader() {
+	if f.n.member.IsLeader() {
 		return call.serveLocally()
 	}
 	attemptCtx := ctx

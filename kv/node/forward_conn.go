@@ -75,7 +75,7 @@ func (f *forwarder) startRPC(
 	}
 
 	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, metadata.Pairs(
-		dial.ClusterHeader, fmt.Sprintf("%016x", f.n.clusterID()),
+		dial.ClusterHeader, fmt.Sprintf("%016x", f.n.member.ClusterID()),
 		dial.NoForwardHeader, "1",
 	)))
 	rpc := &forwardRPC{
@@ -145,7 +145,7 @@ func (f *forwarder) removeIfIdle(key connKey, conn *forwardConn) (removed bool) 
 }
 
 func (f *forwarder) newConn(key connKey) (*forwardConn, error) {
-	options := append(f.n.dialOptions(key.nodeID),
+	options := append(f.n.dialer.options(key.nodeID),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // the other node limits its responses

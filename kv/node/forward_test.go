@@ -310,7 +310,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 			result := putAsync(ctx, m, onStream)
 			forwarded := <-fake.received
 			assert.NotEmpty(t, metadata.ValueFromIncomingContext(forwarded, dial.NoForwardHeader))
-			assert.Equal(t, []string{fmt.Sprintf("%016x", m.clusterID())},
+			assert.Equal(t, []string{fmt.Sprintf("%016x", m.member.ClusterID())},
 				metadata.ValueFromIncomingContext(forwarded, dial.ClusterHeader))
 			want, _ := ctx.Deadline()
 			got, _ := forwarded.Deadline()

@@ -23,18 +23,18 @@ import (
 
 // newHTTPServer returns the server for the HTTP port. It takes copies of the client port's
 // services, because it makes them wait longer for a leader.
-func newHTTPServer(n *Node, kv kvService, cluster clusterService) *http.Server {
+func newHTTPServer(n *Node, kv kvService) *http.Server {
 	kv.leaderWait = httpLeaderWait
-	cluster.leaderWait = httpLeaderWait
+	cluster := n.newClusterService(httpLeaderWait)
 
 	mux := http.NewServeMux()
 	httpapi.RegisterService(mux, metering.WithReservations(kvv1.KV_ServiceDesc, n.store), &kv)
-	httpapi.RegisterService(mux, metering.WithReservations(clusterv1.Cluster_ServiceDesc, n.store), &cluster)
+	httpapi.RegisterService(mux, metering.WithReservations(clusterv1.Cluster_ServiceDesc, n.store), cluster)
 	httpapi.RegisterService(mux, metering.WithReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)
 
 	handler := withGRPCContext(httpapi.HandleKeys(&kv, mux))
 	handler = metering.WithBufferedBody(int64(n.cfg.MaxRequestSize), handler)
-	handler = process.RejectCrossOrigin(n.hostFilter(n.httpListener), handler)
+	handler = process.RejectCrossOrigin(hostFilter(n.cfg, n.certificate, n.listeners.http), handler)
 
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
+	"time"
 
 	"google.golang.org/grpc/status"
 
@@ -16,7 +16,6 @@ import (
 	"raftlab/kv/client"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
-	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
 )
@@ -38,14 +37,16 @@ func chooseID(cfg Config, fs storage.FS) (id uint64, err error) {
 
 // join performs one step of the automatic membership management that the join setting enables. A
 // node without a cluster looks for one, and the leader adjusts the set of voters.
-func (n *Node) join() error {
+func (k *membershipKeeper) join(ctx context.Context) error {
 	switch {
-	case n.cfg.Join == "":
+	case k.cfg.Join == "":
 		return nil
-	case n.clusterID() == 0:
-		return n.discoverCluster()
-	case n.isLeader():
-		return n.reconcileVoters(n.hasDeparted)
+	case k.member.ClusterID() == 0:
+		return k.discoverCluster(ctx)
+	case k.member.IsLeader():
+		return k.reconcileVoters(ctx, func(address string, silence time.Duration) bool {
+			return hasDeparted(ctx, address, silence)
+		})
 	}
 	return nil
 }
@@ -54,20 +55,20 @@ func (n *Node) join() error {
 // one, the first in sorted order bootstraps a cluster in which all of them vote, so no node ever
 // leads alone. That requires a response from every initial member, because one that is down may
 // have data.
-func (n *Node) discoverCluster() error {
-	addresses := n.cfg.initialMembers()
-	responses, errs := n.describeAll(addresses)
+func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
+	addresses := k.cfg.initialMembers()
+	responses, errs := k.dialer.describeAll(ctx, addresses)
 
 	for i, remote := range responses {
 		if remote.GetClusterId() == 0 {
 			continue
 		}
-		n.joinWaitReason.Store(new(string))
+		k.waitReason.Store(nil)
 		if err := transport.CheckProtocolVersion(remote.GetNode().GetId(), remote.GetProtocol()); err != nil {
-			n.failWithStatus(err)
+			k.fail(withoutStatus(err))
 			return err
 		}
-		return n.requestAddSelf(n.ctx, addresses[i])
+		return k.requestAddSelf(ctx, addresses[i])
 	}
 
 	members := make(map[uint64]*kvv1.Member)
@@ -87,51 +88,42 @@ func (n *Node) discoverCluster() error {
 			reason = fmt.Sprintf("%s is node %d, and so is another address in join", addresses[i], id)
 		}
 		if reason != "" {
-			n.joinWaitReason.Store(&reason)
+			k.waitReason.Store(&reason)
 			return errors.New(reason)
 		}
 		members[id] = remote.GetNode()
 	}
-	n.joinWaitReason.Store(new(string))
+	k.waitReason.Store(nil)
 
-	if responses[0].GetNode().GetId() != n.ID() {
+	if responses[0].GetNode().GetId() != k.member.id() {
 		return nil // the first member bootstraps the cluster
 	}
 	byID := func(a, b *kvv1.Member) int { return cmp.Compare(a.GetId(), b.GetId()) }
-	_, _, err := n.createCluster(n.ctx, slices.SortedFunc(maps.Values(members), byID)...)
+	_, _, err := k.member.createCluster(ctx, slices.SortedFunc(maps.Values(members), byID)...)
 	return err
 }
 
-// describeAll calls Describe on the nodes at all addresses, and returns a response or an error for
-// each. The calls run concurrently, so that an unreachable machine doesn't delay the others.
-func (n *Node) describeAll(addresses []string) ([]*clusterv1.DescribeResponse, []error) {
-	responses := make([]*clusterv1.DescribeResponse, len(addresses))
-	errs := make([]error, len(addresses))
-	var wg sync.WaitGroup
-	for i, address := range addresses {
-		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(n.ctx, memberRPCTimeout)
-			defer cancel()
-			responses[i], errs[i] = n.describeNode(ctx, 0, address)
-		})
+// joinWaitReason explains why the initial members can't bootstrap a cluster yet, or returns "".
+func (k *membershipKeeper) joinWaitReason() string {
+	if reason := k.waitReason.Load(); reason != nil {
+		return *reason
 	}
-	wg.Wait()
-	return responses, errs
+	return ""
 }
 
 // requestAddSelf asks the leader of the cluster at address to add this node as a learner or, if it
 // is already a member, to update its addresses.
-func (n *Node) requestAddSelf(ctx context.Context, address string) error {
+func (k *membershipKeeper) requestAddSelf(ctx context.Context, address string) error {
 	c, err := client.New(client.Config{
 		Endpoints:    []string{address},
 		RetryTimeout: memberRPCTimeout,
-		DialOptions:  n.dialOptions(0),
+		DialOptions:  k.dialer.options(0),
 	})
 	if err != nil {
 		return err
 	}
 	defer c.Close() //nolint:errcheck // always nil
-	_, err = c.AddLearner(ctx, n.ID(), n.Addr())
+	_, err = c.AddLearner(ctx, k.member.id(), k.member.self.GetAddress())
 	return err
 }
 
@@ -139,20 +131,22 @@ func (n *Node) requestAddSelf(ctx context.Context, address string) error {
 // being added. The new node is that member after it has lost its data. An existing member that
 // moves to a new address replaces no one, because the previous owner of the address may have moved
 // too.
-func (n *Node) removeReplacedMember(ctx context.Context, membership *kvv1.Membership, added *kvv1.Member) error {
+func (k *membershipKeeper) removeReplacedMember(
+	ctx context.Context, membership *kvv1.Membership, added *kvv1.Member,
+) error {
 	if membership.Member(added.GetId()) != nil {
 		return nil
 	}
 	i := slices.IndexFunc(membership.GetNodes(), func(member *kvv1.Member) bool {
-		return member.GetAddress() == added.GetAddress() && member.GetId() != n.ID()
+		return member.GetAddress() == added.GetAddress() && member.GetId() != k.member.id()
 	})
 	if i < 0 {
 		return nil
 	}
 
 	replacedID := membership.GetNodes()[i].GetId()
-	n.log.Warn("replacing a member that lost its data with a new node",
+	k.log.Warn("replacing a member that lost its data with a new node",
 		"addr", added.GetAddress(), "old_id", replacedID, "new_id", added.GetId())
-	_, err := n.replica.ChangeMembership(ctx, replica.RemoveNode(replacedID))
+	_, err := k.replica.ChangeMembership(ctx, replica.RemoveNode(replacedID))
 	return err
 }

@@ -58,10 +58,10 @@ func TestJoin(t *testing.T) {
 	ctx := testutil.Context(t)
 	members := []*testNode{launch(addresses[0]), launch(addresses[1])}
 	for _, m := range members {
-		require.ErrorContains(t, m.join(), addresses[2]+" may have a cluster")
+		require.ErrorContains(t, m.keeper.join(t.Context()), addresses[2]+" may have a cluster")
 		_, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 		require.ErrorContains(t, err, "bootstraps a cluster with the other initial members")
-		require.Zero(t, m.clusterID())
+		require.Zero(t, m.member.ClusterID())
 	}
 	members = append(members, launch(addresses[2]))
 	waitForVoters := func() {
@@ -73,7 +73,7 @@ func TestJoin(t *testing.T) {
 		slices.Sort(ids)
 		testutil.Eventually(t, "all nodes are voters", func() bool {
 			for _, m := range members {
-				_ = m.join() // instead of waiting for the ticker
+				_ = m.keeper.join(t.Context()) // instead of waiting for the ticker
 			}
 			return !slices.ContainsFunc(members, func(m *testNode) bool {
 				got := m.Membership()
@@ -90,7 +90,7 @@ func TestJoin(t *testing.T) {
 	})
 	moved := proto.CloneOf(others[0].self) // to the address of a member that may have moved too
 	moved.Address = others[1].Addr()
-	assert.NoError(t, leader.removeReplacedMember(ctx, leader.Membership(), moved))
+	assert.NoError(t, leader.keeper.removeReplacedMember(ctx, leader.Membership(), moved))
 	lost := members[0].ID()
 	stopNode(t, members[0].Node)
 	members[0] = launch(addresses[0])
@@ -115,8 +115,8 @@ func TestJoin(t *testing.T) {
 	var attempts sync.WaitGroup // each one may last until it times out
 	for _, m := range members[:2] {
 		attempts.Go(func() {
-			assert.Error(t, m.join(), m.ID())
-			assert.Zero(t, m.clusterID())
+			assert.Error(t, m.keeper.join(t.Context()), m.ID())
+			assert.Zero(t, m.member.ClusterID())
 		})
 	}
 	attempts.Wait()
@@ -152,11 +152,11 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 			return p.ID == four.ID() && p.RecentActive
 		})
 	})
-	assert.False(t, leader.hasDeparted("node4:1", learnerRemovalDelay-1), "a learner that may still return")
-	assert.False(t, leader.hasDeparted(four.PeerAddr(), learnerRemovalDelay), "an IP address can't stop resolving")
+	assert.False(t, hasDeparted(t.Context(), "node4:1", learnerRemovalDelay-1), "a learner that may still return")
+	assert.False(t, hasDeparted(t.Context(), four.PeerAddr(), learnerRemovalDelay), "an IP address can't stop resolving")
 	testutil.Eventually(t, "the departed node is removed", func() bool {
 		for _, m := range members {
-			_ = m.reconcileVoters(func(address string, _ time.Duration) bool { return address == four.Addr() })
+			_ = m.keeper.reconcileVoters(t.Context(), func(address string, _ time.Duration) bool { return address == four.Addr() })
 		}
 		return slices.Contains(leader.Membership().GetRemovedIds(), four.ID())
 	})
@@ -185,7 +185,7 @@ func TestBootstrapIncludesAllInitialMembers(t *testing.T) {
 		assert.GreaterOrEqual(t, first.Commit, uint64(number), "the log must begin with all members")
 		for _, m := range others {
 			testutil.Eventually(t, "all are in one cluster", func() bool {
-				return m.clusterID() == leader.clusterID()
+				return m.member.ClusterID() == leader.member.ClusterID()
 			})
 		}
 	}
@@ -205,14 +205,14 @@ func TestMismatchedJoinSettings(t *testing.T) {
 			id = 1
 		}
 		other := startNode(t, id, w.join(t, "b:1", join))
-		require.ErrorContains(t, first.join(), want)
+		require.ErrorContains(t, first.keeper.join(t.Context()), want)
 		// The node's own periodic attempt may have begun before the other node started, and then
 		// overwrites the reason until the next attempt.
 		testutil.Eventually(t, "the status gives the reason", func() bool {
 			status, err := first.cluster.Status(testutil.Context(t), &clusterv1.StatusRequest{})
 			return err == nil && strings.Contains(status.GetJoinWaitReason(), want)
 		})
-		require.Zero(t, first.clusterID())
+		require.Zero(t, first.member.ClusterID())
 		stopNode(t, other.Node)
 	}
 }
@@ -266,7 +266,7 @@ func TestConcurrentAddByTwoClusters(t *testing.T) {
 		testutil.Eventually(t, "the new node has a key", func() bool { return fresh.Store().State().Keys > 0 })
 		own := a
 		other := b
-		if fresh.clusterID() == b.clusterID() {
+		if fresh.member.ClusterID() == b.member.ClusterID() {
 			own = b
 			other = a
 		}
@@ -287,8 +287,8 @@ func TestConcurrentAddByTwoClusters(t *testing.T) {
 func TestFirstEntryBindsNodeToCluster(t *testing.T) {
 	for _, set := range []func(*Options){nil, withWAL(t.TempDir(), 64<<20)} {
 		n := startNode(t, 2, set).Node
-		require.NoError(t, n.runInCluster(7, true, func() { assert.True(t, n.disk == nil || n.disk.ClusterID() == 7) }))
-		assert.ErrorContains(t, n.runInCluster(8, true, func() { t.Error("the node accepted the log of another cluster") }),
+		require.NoError(t, n.member.runInCluster(7, true, func() { assert.True(t, n.disk == nil || n.disk.ClusterID() == 7) }))
+		assert.ErrorContains(t, n.member.runInCluster(8, true, func() { t.Error("the node accepted the log of another cluster") }),
 			"has joined cluster 0000000000000007")
 	}
 }

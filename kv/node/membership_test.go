@@ -81,7 +81,7 @@ func TestOnlyMembersCanReportRemoval(t *testing.T) {
 		f.status = proto.Clone(known).(*clusterv1.StatusResponse)
 		test.change(f.status)
 		for _, own := range []*kvv1.Membership{m, informed} { // whatever the node's own log contains
-			got, _ := n.fetchMembership(own)
+			got, _ := n.keeper.fetchMembership(t.Context(), own)
 			if removed := got != own && slices.Contains(got.GetRemovedIds(), 2); removed != test.removed {
 				t.Errorf("%s: the membership is %v", test.name, got)
 			}
@@ -99,7 +99,7 @@ func TestRemovalCheckQueriesEachMember(t *testing.T) {
 		f.status = &clusterv1.StatusResponse{ClusterId: 7, NodeId: id, Membership: known}
 		own.Nodes = append(own.Nodes, &kvv1.Member{Id: id, Address: f.address})
 	}
-	got, _ := n.fetchMembership(own)
+	got, _ := n.keeper.fetchMembership(t.Context(), own)
 	require.NotSame(t, own, got)
 	require.Contains(t, got.GetRemovedIds(), uint64(2))
 }
@@ -196,7 +196,7 @@ func TestLearnerKeepsItsName(t *testing.T) {
 		}
 		got := withHostName(n.self, want.GetAddress())
 		assert.True(t, proto.Equal(got, want), "node %d becomes %v, want %v", id, got, want)
-		if resolves := id == 2; n.hasCurrentAddresses(want) != resolves {
+		if resolves := id == 2; n.keeper.hasCurrentAddresses(t.Context(), want) != resolves {
 			t.Errorf("the name resolves to node %d: %v, want %v", id, !resolves, resolves)
 		} else if !resolves {
 			continue

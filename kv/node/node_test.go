@@ -55,7 +55,7 @@ func startNode(t *testing.T, id uint64, set func(*Options)) *testNode {
 	require.NoError(t, n.Start())
 	t.Cleanup(func() { stopNode(t, n) })
 	conn, err := grpc.NewClient("passthrough:///"+n.Addr(), adminCertificate(t, o.Config).DialOption(id),
-		grpc.WithContextDialer(n.dialClientPort))
+		grpc.WithContextDialer(n.dialer.dialClientPort))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return &testNode{Node: n, conn: conn, kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
@@ -165,7 +165,7 @@ func TestOneNode(t *testing.T) {
 
 	first, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
-	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: m.clusterID(), NodeId: 1, Created: true}, first)
+	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: m.member.ClusterID(), NodeId: 1, Created: true}, first)
 	again, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
 	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: first.GetClusterId(), NodeId: 1}, again)
@@ -191,7 +191,7 @@ func TestStatus(t *testing.T) {
 	want := proto.CloneOf(s)
 	want.NodeId = 1
 	want.Incarnation = m.self.GetIncarnation()
-	want.ClusterId = m.clusterID()
+	want.ClusterId = m.member.ClusterID()
 	want.Membership = m.Membership()
 	want.Role = clusterv1.Role_ROLE_LEADER
 	want.LeaderId = 1
@@ -251,8 +251,9 @@ func TestFatalError(t *testing.T) {
 	m := startCluster(t, 1, nil)[0]
 	require.NoError(t, m.Err())
 	reason := fmt.Errorf("remove node 1, add it again under a new id")
-	peerHandler{m.replica, m.Node}.ReportRejected(reason)
-	peerHandler{m.replica, m.Node}.ReportRejected(fmt.Errorf("a second reason"))
+	handler := peerHandler{fail: m.fail}
+	handler.ReportRejected(reason)
+	handler.ReportRejected(fmt.Errorf("a second reason"))
 	assert.Equal(t, reason, waitForExit(t, m.Node))
 	assert.Equal(t, reason, m.Stop(t.Context()))
 	m.err = nil // for the cleanup

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 
@@ -19,35 +21,49 @@ const (
 	peerFileReserve   = 32
 )
 
-// bindPorts opens each enabled port for which the caller supplied no listener. It fails if a port
+// listeners holds the sockets of a node's ports.
+type listeners struct {
+	client, peer net.Listener
+	debug, http  net.Listener // nil if the port is disabled
+}
+
+// bind opens each enabled port for which the caller supplied no listener. It fails if a port
 // would be exposed to other machines without the required protection.
-func (n *Node) bindPorts() error {
+func (ls *listeners) bind(ctx context.Context, cfg Config) error {
 	ports := []struct {
 		setting, addr string
 		listener      *net.Listener
 		enabled       bool
 	}{
-		{setting: "addr", addr: n.cfg.Addr, listener: &n.clientListener, enabled: true},
-		{setting: "peer-addr", addr: n.cfg.PeerAddr, listener: &n.peerListener, enabled: true},
-		{setting: "debug-addr", addr: n.cfg.DebugAddr, listener: &n.debugListener, enabled: n.cfg.DebugAddr != ""},
-		{setting: "http-addr", addr: n.cfg.HTTPAddr, listener: &n.httpListener, enabled: n.cfg.HTTPAddr != ""},
+		{setting: "addr", addr: cfg.Addr, listener: &ls.client, enabled: true},
+		{setting: "peer-addr", addr: cfg.PeerAddr, listener: &ls.peer, enabled: true},
+		{setting: "debug-addr", addr: cfg.DebugAddr, listener: &ls.debug, enabled: cfg.DebugAddr != ""},
+		{setting: "http-addr", addr: cfg.HTTPAddr, listener: &ls.http, enabled: cfg.HTTPAddr != ""},
 	}
 	for _, port := range ports {
 		if !port.enabled {
 			continue
 		}
 		if *port.listener == nil {
-			l, err := listener.ListenTCP(n.ctx, port.addr)
+			l, err := listener.ListenTCP(ctx, port.addr)
 			if err != nil {
 				return fmt.Errorf("%s=%s: %w", port.setting, port.addr, err)
 			}
 			*port.listener = l
 		}
-		if err := n.cfg.checkExposure(port.setting, port.addr, *port.listener); err != nil {
+		if err := cfg.checkExposure(port.setting, port.addr, *port.listener); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (ls *listeners) close() {
+	for _, l := range []net.Listener{ls.client, ls.peer, ls.debug, ls.http} {
+		if l != nil {
+			_ = l.Close() // its server may have closed it already
+		}
+	}
 }
 
 // servePorts starts a goroutine that serves each enabled port.
@@ -74,23 +90,23 @@ func (n *Node) servePorts() {
 		})
 	}
 
-	serve("client port", n.clientListener, listener.GRPC, clientFileReserve, n.clientServer.Serve)
-	serve("peer port", n.peerListener, listener.GRPC, peerFileReserve, n.peerServer.Serve)
+	serve("client port", n.listeners.client, listener.GRPC, clientFileReserve, n.clientServer.Serve)
+	serve("peer port", n.listeners.peer, listener.GRPC, peerFileReserve, n.peerServer.Serve)
 	if n.debugServer != nil {
-		serve("debug port", n.debugListener, listener.HTTPOrGRPC, peerFileReserve, func(l net.Listener) error {
-			return n.serveHTTP(n.debugServer, l)
+		serve("debug port", n.listeners.debug, listener.HTTPOrGRPC, peerFileReserve, func(l net.Listener) error {
+			return serveHTTP(n.debugServer, l, n.log)
 		})
 	}
 	if n.httpServer != nil {
-		serve("HTTP port", n.httpListener, listener.HTTP, clientFileReserve, func(l net.Listener) error {
-			return n.serveHTTP(n.httpServer, l)
+		serve("HTTP port", n.listeners.http, listener.HTTP, clientFileReserve, func(l net.Listener) error {
+			return serveHTTP(n.httpServer, l, n.log)
 		})
 	}
 }
 
 // serveHTTP runs server on l. Like grpc.Server.Serve, it returns nil once the server is shut down.
-func (n *Node) serveHTTP(server *http.Server, l net.Listener) error {
-	server.ErrorLog = auth.HTTPErrorLog(n.log)
+func serveHTTP(server *http.Server, l net.Listener, log *slog.Logger) error {
+	server.ErrorLog = auth.HTTPErrorLog(log)
 	var err error
 	if server.TLSConfig != nil {
 		err = server.ServeTLS(l, "", "")
@@ -101,14 +117,6 @@ func (n *Node) serveHTTP(server *http.Server, l net.Listener) error {
 		return nil
 	}
 	return err
-}
-
-func (n *Node) closeListeners() {
-	for _, l := range []net.Listener{n.clientListener, n.peerListener, n.debugListener, n.httpListener} {
-		if l != nil {
-			_ = l.Close() // its server may have closed it already
-		}
-	}
 }
 
 // listenAddress returns the address of l, or "" if l is nil.

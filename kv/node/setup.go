@@ -47,9 +47,8 @@ func (n *Node) setUp(opts Options) error {
 	incarnation := n.runID
 	if n.disk != nil {
 		incarnation = n.disk.Incarnation()
-		n.joinedClusterID.Store(n.disk.ClusterID())
 	}
-	if n.self, err = n.describeSelf(incarnation); err != nil {
+	if n.self, err = describeSelf(n.cfg, n.listeners, incarnation); err != nil {
 		return err
 	}
 
@@ -57,7 +56,7 @@ func (n *Node) setUp(opts Options) error {
 	if err := n.setUpReplica(raftLog); err != nil {
 		return err
 	}
-	n.memory = newMemoryGuard(n.ctx, n.store, n.pager, n.replica)
+	n.setUpAdministration(opts, n.pager)
 	n.setUpServices()
 	n.setUpTransport(opts)
 
@@ -68,6 +67,8 @@ func (n *Node) setUp(opts Options) error {
 	return nil
 }
 
+// setUpReplica creates the replica. It calls the components that are created later only once it has
+// been started.
 func (n *Node) setUpReplica(raftLog *storage.Memory) error {
 	cfg := n.cfg.replicaConfig()
 	cfg.Incarnation = n.runID
@@ -88,7 +89,7 @@ func (n *Node) setUpReplica(raftLog *storage.Memory) error {
 		cfg.PackSize = packSize(n.cfg)
 	}
 	cfg.Send = func(messages []*raftpb.Message) { n.transport.Send(messages) }
-	cfg.CheckCapacity = n.checkCapacity
+	cfg.CheckCapacity = func(inFlightBytes int64) error { return n.capacity.check(inFlightBytes) }
 	cfg.Memory = replicaMemory{pager: n.pager}
 	cfg.OnMembershipChange = n.onMembershipChange
 	cfg.OnLeaderChange = n.onLeaderChange
@@ -99,26 +100,48 @@ func (n *Node) setUpReplica(raftLog *storage.Memory) error {
 	return err
 }
 
-func (n *Node) setUpServices() {
-	translator := rpcerror.Translator{
-		NodeID:         n.ID(),
-		Leader:         n.leaderHint,
-		ClusterID:      n.clusterID,
-		TooLargeAdvice: n.tooLargeAdvice,
+func (n *Node) setUpAdministration(opts Options, pager *scan.Pager) {
+	n.member = newLocalMember(n.self, n.replica, n.disk)
+	n.dialer = &nodeDialer{
+		certificate: n.certificate,
+		log:         n.log,
+		advertised:  n.Addr(),
+		bound:       n.listeners.client.Addr(),
+		customDial:  opts.ClientDial,
 	}
+	n.keeper = &membershipKeeper{
+		cfg:     n.cfg,
+		log:     n.log,
+		member:  n.member,
+		replica: n.replica,
+		dialer:  n.dialer,
+		fail:    n.fail,
+	}
+	n.capacity = &capacityMonitor{
+		log:     n.log,
+		memory:  newMemoryGuard(n.ctx, n.store, pager, n.replica),
+		disk:    n.disk,
+		dataDir: n.cfg.DataDir,
+		member:  n.member,
+		replica: n.replica,
+		dialer:  n.dialer,
+	}
+}
+
+func (n *Node) setUpServices() {
 	n.health = health.NewServer()
 	n.kv = &kvService{
 		ctx:             n.ctx,
 		store:           n.store,
 		replica:         n.replica,
-		errors:          translator,
+		errors:          n.translator(),
 		pager:           n.pager,
 		forwarder:       n.forwarder,
 		getLatency:      &n.histograms.Gets,
 		maxResponseSize: int(n.cfg.MaxRequestSize),
 		leaderWait:      grpcLeaderWait,
 	}
-	cluster := &clusterService{n: n, errors: translator, leaderWait: grpcLeaderWait}
+	cluster := n.newClusterService(grpcLeaderWait)
 
 	kvDesc := kvcodec.WithPutBuffers(*metering.WithReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
 
@@ -134,11 +157,36 @@ func (n *Node) setUpServices() {
 	}
 	n.onLeaderChange(0)
 
-	if n.debugListener != nil {
+	if n.listeners.debug != nil {
 		n.debugServer = newDebugServer(n)
 	}
-	if n.httpListener != nil {
-		n.httpServer = newHTTPServer(n, *n.kv, *cluster)
+	if n.listeners.http != nil {
+		n.httpServer = newHTTPServer(n, *n.kv)
+	}
+}
+
+func (n *Node) newClusterService(leaderWait time.Duration) *clusterService {
+	return &clusterService{
+		cfg:         n.cfg,
+		certificate: n.certificate,
+		member:      n.member,
+		replica:     n.replica,
+		store:       n.store,
+		keeper:      n.keeper,
+		dialer:      n.dialer,
+		forwarder:   n.forwarder,
+		status:      n.status,
+		errors:      n.translator(),
+		leaderWait:  leaderWait,
+	}
+}
+
+func (n *Node) translator() rpcerror.Translator {
+	return rpcerror.Translator{
+		NodeID:         n.ID(),
+		Leader:         n.member.LeaderHint,
+		ClusterID:      n.member.ClusterID,
+		TooLargeAdvice: n.tooLargeAdvice,
 	}
 }
 
@@ -164,7 +212,7 @@ func (n *Node) setUpTransport(opts Options) {
 		Certificate:          n.certificate,
 		Logger:               n.log,
 	}
-	n.transport = transport.New(cfg, peerHandler{Replica: n.replica, n: n})
+	n.transport = transport.New(cfg, peerHandler{member: n.member, replica: n.replica, fail: n.fail})
 	n.peerServer = newPeerServer(n.transport, n.cfg, n.certificate)
 	n.transport.Register(n.peerServer)
 }

@@ -19,13 +19,13 @@ import (
 // Status implements clusterv1.ClusterServer. It reports only what this node knows, so it works
 // without a leader and never waits for another node.
 func (s *clusterService) Status(ctx context.Context, req *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
-	resp, err := s.n.status(ctx)
+	resp, err := s.status(ctx)
 	if err != nil {
 		return nil, s.errors.Status(err)
 	}
 	if req.GetWithStateHash() {
 		// Take all of these from one view, so that they describe the same state.
-		view := s.n.store.View()
+		view := s.store.View()
 		state := view.State()
 		if state.Unloaded {
 			return nil, s.errors.Status(rpcerror.ErrStoreUnloaded)
@@ -49,7 +49,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 	resp := &clusterv1.StatusResponse{
 		NodeId:        n.self.GetId(),
 		Incarnation:   n.self.GetIncarnation(),
-		ClusterId:     n.clusterID(),
+		ClusterId:     n.member.ClusterID(),
 		Role:          roles[status.Role],
 		Term:          status.Term,
 		LeaderId:      status.Leader,
@@ -71,15 +71,15 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		resp.Role = clusterv1.Role_ROLE_LEARNER
 	}
 	if resp.GetClusterId() == 0 {
-		resp.JoinWaitReason = *n.joinWaitReason.Load()
+		resp.JoinWaitReason = n.keeper.joinWaitReason()
 	}
-	resp.WriteRejection = describeRejection(n.checkCapacity(0), status)
+	resp.WriteRejection = describeRejection(n.capacity.check(0), status)
 	n.addPeersToStatus(resp, status)
 	n.addMetricsToStatus(resp, status)
 	return resp, nil
 }
 
-// describeRejection explains an error from checkCapacity, and returns "" if there is none.
+// describeRejection explains an error from capacityMonitor.check, and returns "" if there is none.
 func describeRejection(err error, status replica.Status) string {
 	switch {
 	case err == nil:

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"google.golang.org/grpc/status"
 )
 
 // fatalShutdownTimeout limits the graceful shutdown that follows a fatal error.
@@ -49,6 +51,14 @@ func (n *Node) fail(err error) {
 	case n.fatal <- err:
 	default:
 	}
+}
+
+// withoutStatus reduces a gRPC status to its message, and returns other errors unchanged.
+func withoutStatus(err error) error {
+	if st, ok := status.FromError(err); ok {
+		return errors.New(st.Message())
+	}
+	return err
 }
 
 // supervise waits for a call to Stop or a fatal error, and then shuts the node down.
@@ -97,7 +107,7 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 			n.log.Warn("failed to close the debug port", "error", err)
 		}
 	}
-	n.closeListeners()
+	n.listeners.close()
 	n.wg.Wait()
 	n.forwarder.close()
 

@@ -75,22 +75,6 @@ func validateScan(req *kvv1.ScanRequest) error {
 	return validateConsistency(req.GetConsistency())
 }
 
-func validateVoters(ids []uint64) error {
-	for _, id := range ids {
-		if err := validateNodeID("voters", id); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func validateNodeID(field string, id uint64) error {
-	if id == 0 || id > maxNodeID {
-		return rpcerror.Invalidf("%s %d is outside the range 1 to %d", field, id, uint64(maxNodeID))
-	}
-	return nil
-}
-
 // toCommand validates an operation and converts it to a command, which shares its key and values.
 // It ignores the operation's session; see toSessionCommand.
 func toCommand(op *kvv1.Operation) (kv.Command, error) {

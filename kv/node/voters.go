@@ -22,18 +22,20 @@ const (
 
 // reconcileVoters runs on the leader if join is set. It promotes learners that have caught up,
 // demotes voters that are unreachable, and removes the learners for which hasDeparted returns true.
-func (n *Node) reconcileVoters(hasDeparted func(address string, silence time.Duration) bool) error {
+func (k *membershipKeeper) reconcileVoters(
+	ctx context.Context, hasDeparted func(address string, silence time.Duration) bool,
+) error {
 	// A promotion waits for the learner to catch up, which must not block other changes for long.
-	ctx, cancel := context.WithTimeout(n.ctx, membershipCheckInterval/4)
+	ctx, cancel := context.WithTimeout(ctx, membershipCheckInterval/4)
 	defer cancel()
-	status, err := n.replica.Status(ctx)
-	leaderSince := n.leaderSince.Load()
-	membership := n.replica.Membership()
+	status, err := k.replica.Status(ctx)
+	leaderSince := k.leaderSince.Load()
+	membership := k.replica.Membership()
 
 	var unreachable []uint64
 	for _, peer := range status.Progress {
 		if peer.Learner && peer.RecentActive {
-			_, promoteErr := n.replica.ChangeMembership(ctx, replica.Promote(peer.ID))
+			_, promoteErr := k.replica.ChangeMembership(ctx, replica.Promote(peer.ID))
 			err = cmp.Or(promoteErr, err)
 			continue
 		}
@@ -42,11 +44,11 @@ func (n *Node) reconcileVoters(hasDeparted func(address string, silence time.Dur
 		}
 
 		// Only the leader hears from all peers, so silence before this node's leadership doesn't count.
-		silence := min(time.Duration(peer.SilentTicks)*n.cfg.Tick, time.Since(*leaderSince))
+		silence := min(time.Duration(peer.SilentTicks)*k.cfg.Tick, time.Since(*leaderSince))
 		switch {
 		case peer.Learner && hasDeparted(membership.Member(peer.ID).GetAddress(), silence):
-			n.log.Warn("removing a learner whose host no longer exists", "removed", peer.ID, "unreachable_for", silence)
-			_, removeErr := n.replica.ChangeMembership(ctx, replica.RemoveNode(peer.ID))
+			k.log.Warn("removing a learner whose host no longer exists", "removed", peer.ID, "unreachable_for", silence)
+			_, removeErr := k.replica.ChangeMembership(ctx, replica.RemoveNode(peer.ID))
 			err = cmp.Or(removeErr, err)
 		case !peer.Learner && silence > voterDemotionDelay:
 			unreachable = append(unreachable, peer.ID)
@@ -58,9 +60,9 @@ func (n *Node) reconcileVoters(hasDeparted func(address string, silence time.Dur
 	if err != nil || len(demoted) == 0 {
 		return err
 	}
-	n.log.Warn("demoting unreachable voters to learners until they return", "nodes", demoted)
+	k.log.Warn("demoting unreachable voters to learners until they return", "nodes", demoted)
 	remaining := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return slices.Contains(demoted, id) })
-	_, err = n.replica.ChangeMembership(ctx, replica.SetVoters(remaining, true))
+	_, err = k.replica.ChangeMembership(ctx, replica.SetVoters(remaining, true))
 	return err
 }
 
@@ -76,11 +78,11 @@ func votersToDemote(voterCount int, unreachable []uint64) []uint64 {
 
 // hasDeparted reports whether an unreachable learner is gone permanently, which is assumed if its
 // host name no longer resolves. That happens to a pod after its StatefulSet has been scaled down.
-func (n *Node) hasDeparted(address string, silence time.Duration) bool {
+func hasDeparted(ctx context.Context, address string, silence time.Duration) bool {
 	if silence < learnerRemovalDelay {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, membershipCheckInterval/4)
+	ctx, cancel := context.WithTimeout(ctx, membershipCheckInterval/4)
 	defer cancel()
 	host, _, _ := net.SplitHostPort(address)
 	_, err := net.DefaultResolver.LookupHost(ctx, host)

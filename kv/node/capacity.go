@@ -3,9 +3,13 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
+	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
@@ -21,19 +25,34 @@ const (
 	minSuccessorFreeBytes = 1 << 20
 )
 
-// checkCapacity returns an error that wraps replica.ErrFull if the node must reject writes for lack
+// capacityMonitor decides whether the node has the disk space and the memory to accept writes. It is
+// safe for concurrent use.
+type capacityMonitor struct {
+	log     *slog.Logger
+	memory  *memlimit.Guard
+	disk    *storage.Disk // nil unless storage=wal
+	dataDir string
+	member  *localMember
+	replica *replica.Replica
+	dialer  *nodeDialer
+
+	// quorumDiskErr is set on the leader while too few voters have disk space to form a quorum.
+	quorumDiskErr atomic.Pointer[error]
+}
+
+// check returns an error that wraps replica.ErrFull if the node must reject writes for lack
 // of disk space or memory. inFlightBytes is the size of the writes in flight.
-func (n *Node) checkCapacity(inFlightBytes int64) error {
-	if n.disk == nil {
-		return n.memory.Check()
+func (c *capacityMonitor) check(inFlightBytes int64) error {
+	if c.disk == nil {
+		return c.memory.Check()
 	}
-	if free, reserve := n.disk.Space(); free-inFlightBytes < reserve || n.disk.Stalled() {
-		return diskFullError(n.cfg.DataDir, free, reserve+inFlightBytes)
+	if free, reserve := c.disk.Space(); free-inFlightBytes < reserve || c.disk.Stalled() {
+		return diskFullError(c.dataDir, free, reserve+inFlightBytes)
 	}
-	if err := n.quorumDiskErr.Load(); err != nil {
+	if err := c.quorumDiskErr.Load(); err != nil {
 		return *err
 	}
-	return n.memory.Check()
+	return c.memory.Check()
 }
 
 func diskFullError(location string, free, reserve int64) error {
@@ -57,20 +76,25 @@ func freeDiskBytes(status *clusterv1.StatusResponse) int64 {
 	return int64(status.GetCounters()["disk_free_bytes"])
 }
 
+// watchMemory responds to memory pressure until ctx is done.
+func (c *capacityMonitor) watchMemory(ctx context.Context) {
+	runPeriodically(ctx, memoryCheckInterval, c.memory.Tick)
+}
+
 // watchDiskSpace monitors this node's free disk space and, on the leader, that of the other voters.
-// It runs until the node stops.
-func (n *Node) watchDiskSpace() {
+// It runs until ctx is done.
+func (c *capacityMonitor) watchDiskSpace(ctx context.Context) {
 	var lastSnapshot, lastPoll time.Time
-	n.runPeriodically(time.Second, func() {
-		lowOnSpace := n.disk.CheckSpace()
-		if lowOnSpace && time.Since(lastSnapshot) >= lowSpaceSnapshotInterval && n.replica.SaveSnapshot() {
+	runPeriodically(ctx, time.Second, func() {
+		lowOnSpace := c.disk.CheckSpace()
+		if lowOnSpace && time.Since(lastSnapshot) >= lowSpaceSnapshotInterval && c.replica.SaveSnapshot() {
 			lastSnapshot = time.Now()
 		}
 
-		if !n.isLeader() {
-			n.quorumDiskErr.Store(nil)
-		} else if n.checkCapacity(0) != nil || time.Since(lastPoll) >= voterDiskPollInterval {
-			n.pollVoterDisks()
+		if !c.member.IsLeader() {
+			c.quorumDiskErr.Store(nil)
+		} else if c.check(0) != nil || time.Since(lastPoll) >= voterDiskPollInterval {
+			c.pollVoterDisks(ctx)
 			lastPoll = time.Now()
 		}
 	})
@@ -80,9 +104,9 @@ func (n *Node) watchDiskSpace() {
 // quorum, the leader has to reject writes. Otherwise the WALs of the others would fill up, and then
 // not even deletes could commit. If the leader's own disk is full, it transfers leadership to a
 // voter that has at least twice as much free space.
-func (n *Node) pollVoterDisks() {
-	free, reserve := n.disk.Space()
-	membership := n.replica.Membership()
+func (c *capacityMonitor) pollVoterDisks(ctx context.Context) {
+	free, reserve := c.disk.Space()
+	membership := c.replica.Membership()
 	var (
 		fullVoters    int
 		peerErr       error
@@ -90,14 +114,14 @@ func (n *Node) pollVoterDisks() {
 		successorFree = 2*free + minSuccessorFreeBytes
 	)
 	for _, id := range membership.GetVoters() {
-		if id == n.ID() {
+		if id == c.member.id() {
 			if free < reserve {
 				fullVoters++
 			}
 			continue
 		}
-		ctx, cancel := context.WithTimeout(n.ctx, membershipCheckInterval)
-		status, err := n.fetchNodeStatus(ctx, id, membership.Member(id).GetAddress())
+		ctx, cancel := context.WithTimeout(ctx, membershipCheckInterval)
+		status, err := c.dialer.status(ctx, id, membership.Member(id).GetAddress())
 		cancel()
 		if err != nil {
 			continue
@@ -114,18 +138,18 @@ func (n *Node) pollVoterDisks() {
 
 	quorumHasSpace := 2*fullVoters < len(membership.GetVoters())
 	if peerErr == nil || quorumHasSpace {
-		n.quorumDiskErr.Store(nil)
+		c.quorumDiskErr.Store(nil)
 	} else {
-		n.quorumDiskErr.Store(&peerErr)
+		c.quorumDiskErr.Store(&peerErr)
 	}
 
-	ownDiskFull := free < reserve || n.disk.Stalled()
+	ownDiskFull := free < reserve || c.disk.Stalled()
 	if successor == 0 || !ownDiskFull {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, memberRPCTimeout)
+	ctx, cancel := context.WithTimeout(ctx, memberRPCTimeout)
 	defer cancel()
-	if _, err := n.replica.TransferLeadership(ctx, successor); err == nil {
-		n.log.Warn("transferred leadership because the disk is full", "to", successor, "free_bytes", free)
+	if _, err := c.replica.TransferLeadership(ctx, successor); err == nil {
+		c.log.Warn("transferred leadership because the disk is full", "to", successor, "free_bytes", free)
 	}
 }
