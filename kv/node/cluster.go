@@ -14,6 +14,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv"
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/setting"
@@ -34,7 +35,7 @@ type clusterService struct {
 	store       *kv.Store
 	keeper      *membershipKeeper
 	dialer      *nodeDialer
-	forwarder   *forwarder
+	forwarder   *forward.Forwarder
 	status      func(context.Context) (*clusterv1.StatusResponse, error) // collects the node's status
 	errors      rpcerror.Translator
 	leaderWait  time.Duration // how long a change waits for a leader that it can be forwarded to
@@ -106,13 +107,13 @@ func (s *clusterService) runOnLeader(
 	if err == nil {
 		err = serveLocally()
 	}
-	if s.forwarder.shouldForward(ctx, err) && s.mayForward(method, req) {
-		err = s.forwarder.forwardToLeader(ctx, forwardedCall{
-			method:          method,
-			req:             req,
-			resp:            resp,
-			serveLocally:    serveLocally,
-			mayChangeLeader: true,
+	if s.forwarder.ShouldForward(ctx, err) && s.mayForward(method, req) {
+		err = s.forwarder.ToLeader(ctx, forward.Call{
+			Method:          method,
+			Request:         req,
+			Response:        resp,
+			ServeLocally:    serveLocally,
+			MayChangeLeader: true,
 		}, s.leaderWait)
 	}
 	return s.errors.Status(err)

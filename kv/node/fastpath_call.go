@@ -5,6 +5,7 @@ import (
 
 	"raftlab/internal/h2"
 	"raftlab/kv"
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/metering"
@@ -27,7 +28,7 @@ func newFastPathCall(rpc *h2.Call) *fastPathCall {
 	c := &fastPathCall{rpc: rpc}
 	c.call = newCall(func() {
 		c.holdValue(&c.flight, &c.result)
-		if c.err != nil && isNotLeaderRejection(c.err) {
+		if c.err != nil && forward.IsNotLeaderRejection(c.err) {
 			go c.forward()
 			return
 		}
@@ -49,7 +50,7 @@ func (c *fastPathCall) forward() {
 	defer c.respond()
 	s := c.service
 	ctx := inflight.NewContext(c.rpc.Context(), &c.flight)
-	if !s.forwarder.canForward(ctx) {
+	if !s.forwarder.CanForward(ctx) {
 		return
 	}
 

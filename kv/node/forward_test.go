@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"net"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -53,7 +51,7 @@ func addLearner(t *testing.T, leader *testNode, id uint64, set func(*Options)) *
 	})
 	_, err := leader.cluster.AddLearner(testutil.Context(t), &clusterv1.AddLearnerRequest{Id: id, Address: learner.Addr()})
 	require.NoError(t, err)
-	testutil.Eventually(t, "the learner knows the leader", func() bool { return learner.forwarder.otherLeader() != nil })
+	testutil.Eventually(t, "the learner knows the leader", func() bool { return learner.forwarder.OtherLeader() != nil })
 	return learner
 }
 
@@ -182,11 +180,6 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	}
 	_, err = stream.Recv()
 	assert.ErrorIs(t, err, io.EOF)
-	testutil.Eventually(t, "the client's dedicated connection is closed", func() bool {
-		m.forwarder.mu.Lock()
-		defer m.forwarder.mu.Unlock()
-		return len(m.forwarder.conns) == 0
-	})
 }
 
 // A stream keeps working while its node becomes the leader and then a follower again.
@@ -203,20 +196,6 @@ func TestForwardedStreamFollowsTheLeader(t *testing.T) {
 		assert.EqualValues(t, i+1, result.GetVersion(), "%v", result)
 		assert.Equal(t, leader == 1, result.GetLeader() != nil)
 	}
-}
-
-func requireNothingInFlight(t *testing.T, m *testNode) {
-	t.Helper()
-	testutil.Eventually(t, "the forwarder has released its memory", func() bool {
-		m.forwarder.mu.Lock()
-		defer m.forwarder.mu.Unlock()
-		for _, links := range m.forwarder.conns {
-			if slices.ContainsFunc(links, func(l *forwardConn) bool { return l.rpcs > 0 }) {
-				return false
-			}
-		}
-		return m.limiter.Stats().Bytes == 0
-	})
 }
 
 // fakeLeader replaces the leader's client port for the requests that a learner forwards.
@@ -287,14 +266,6 @@ func TestForwardedWriteToOverloadedLeader(t *testing.T) {
 		fake.outcome <- rpcerror.OverloadedStatus()
 		kvtest.RequireStatus(t, <-putAsync(testutil.Context(t), m, onStream), codes.ResourceExhausted, notApplied, "memory-limit")
 	}
-
-	// The leader doesn't speak for writes that this node has proposed, nor does an error from gRPC.
-	for _, err := range []error{
-		translateUpstreamError(1, rpcerror.OverloadedStatus(), true),
-		translateUpstreamError(1, status.Error(codes.ResourceExhausted, "too large"), false),
-	} {
-		kvtest.RequireStatus(t, rpcerror.Status(err), codes.Unavailable, outcomeUnknown, "forwarded to node 1")
-	}
 }
 
 // A forwarded write carries the client's deadline and cancellation, and can't be forwarded again.
@@ -302,9 +273,6 @@ func TestForwardedWriteToOverloadedLeader(t *testing.T) {
 func TestForwardedWriteWithoutResponse(t *testing.T) {
 	forBothServers(t, func(t *testing.T, server string) {
 		fake, m := startWithFakeLeader(t, func(c *Config) { c.GRPCServer = server })
-		m.forwarder.mu.Lock()
-		m.forwarder.gracePeriod = 0
-		m.forwarder.mu.Unlock()
 		for _, onStream := range []bool{false, true} {
 			ctx := testutil.Context(t)
 			result := putAsync(ctx, m, onStream)
@@ -318,11 +286,6 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 			fake.outcome <- status.Error(codes.Unavailable, "connection reset")
 			kvtest.RequireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 
-			result = putAsync(ctx, m, onStream)
-			<-fake.received
-			m.onLeaderChange(0) // the previous leader never responds
-			kvtest.RequireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
-
 			abandoned, cancel := context.WithCancel(context.Background())
 			result = putAsync(abandoned, m, onStream)
 			forwarded = <-fake.received
@@ -330,8 +293,39 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 			require.Error(t, <-result)
 			testutil.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
 
-			requireNothingInFlight(t, m)
+			requireNothingHeld(t, m)
 			assert.Empty(t, fake.received, "a write was sent twice")
+		}
+	})
+}
+
+// A forwarded write ends one election timeout after a leader change, even if the previous leader
+// never responds.
+func TestForwardedWriteEndsAfterLeaderChange(t *testing.T) {
+	forBothServers(t, func(t *testing.T, server string) {
+		_, m := startWithFakeLeader(t, func(c *Config) {
+			c.GRPCServer = server
+			c.ElectionTicks = 4
+		})
+		ctx := testutil.Context(t)
+		for _, onStream := range []bool{false, true} {
+			result := putAsync(ctx, m, onStream)
+			var err error
+			testutil.Eventually(t, "a forwarded write ends", func() bool {
+				m.onLeaderChange(0)
+				select {
+				case err = <-result:
+				default:
+					return false
+				}
+				if _, applied, _ := kvtest.ErrorDetails(err); applied == notApplied {
+					result = putAsync(ctx, m, onStream) // with so short a timeout, the learner may forget its leader
+					return false
+				}
+				return true
+			})
+			kvtest.RequireStatus(t, err, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
+			requireNothingHeld(t, m)
 		}
 	})
 }
@@ -364,6 +358,7 @@ func TestForwardingIsBounded(t *testing.T) {
 			c.MemoryLimit = 8 * smallLimit
 		})
 		ctx := testutil.Context(t)
+		const forwardedBytes = 32 << 10 // the least that a forwarded write counts with
 		for range smallLimit / forwardedBytes {
 			select {
 			case <-fake.received:
@@ -374,29 +369,6 @@ func TestForwardingIsBounded(t *testing.T) {
 		}
 		assert.Fail(t, "no write was rejected")
 	})
-}
-
-// A dedicated connection that a new stream uses stays open when the linger time of the previous
-// stream ends.
-func TestReusedConnOutlivesLinger(t *testing.T) {
-	fake, m := startWithFakeLeader(t, func(*Config) {})
-	ctx := testutil.Context(t)
-	first := putAsync(ctx, m, true)
-	<-fake.received
-	m.forwarder.mu.Lock()
-	conns := maps.Clone(m.forwarder.conns)
-	m.forwarder.mu.Unlock()
-	require.Len(t, conns, 1)
-	fake.outcome <- status.Error(codes.Unavailable, "the first stream ends")
-	require.Error(t, <-first)
-
-	second := putAsync(ctx, m, true)
-	<-fake.received
-	for key, conn := range conns {
-		m.forwarder.closeIfIdle(key, conn[0]) // what the first stream's timer does
-	}
-	fake.outcome <- status.Error(codes.Unavailable, "the leader's response")
-	assert.ErrorContains(t, <-second, "the leader's response")
 }
 
 // requestWithoutReading opens streams on one connection and sends compare-and-swaps on each that

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/internal/metric"
 	"raftlab/kv"
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/internal/scan"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -25,7 +26,7 @@ type kvService struct {
 	replica    consensus
 	errors     rpcerror.Translator
 	pager      *scan.Pager
-	forwarder  *forwarder
+	forwarder  *forward.Forwarder
 	getLatency *metric.Histogram
 
 	maxResponseSize int           // maximum total bytes of values in a response to several operations
@@ -38,7 +39,7 @@ type localHandler func(s *kvService, ctx context.Context, req, resp proto.Messag
 // serve serves a request on this node, or forwards it if only the leader can serve it.
 func (s *kvService) serve(ctx context.Context, method string, req, resp proto.Message, handle localHandler) error {
 	err := handle(s, ctx, req, resp)
-	if err == nil || !s.forwarder.shouldForward(ctx, err) {
+	if err == nil || !s.forwarder.ShouldForward(ctx, err) {
 		return err
 	}
 	return s.forward(ctx, method, req, resp, handle)
@@ -51,11 +52,11 @@ func (s *kvService) forward(ctx context.Context, method string, req, resp proto.
 		// node can serve it as a linearizable read.
 		return handle(s, ctx, req, resp)
 	}
-	return s.forwarder.forwardToLeader(ctx, forwardedCall{
-		method:       method,
-		req:          req,
-		resp:         resp,
-		serveLocally: func() error { return handle(s, ctx, req, resp) },
+	return s.forwarder.ToLeader(ctx, forward.Call{
+		Method:       method,
+		Request:      req,
+		Response:     resp,
+		ServeLocally: func() error { return handle(s, ctx, req, resp) },
 	}, s.leaderWait)
 }
 
@@ -94,7 +95,7 @@ func (s *kvService) leaderHintFor(isLeaseRead bool) *kvv1.NotLeader {
 	if !isLeaseRead {
 		return nil
 	}
-	return s.forwarder.otherLeader()
+	return s.forwarder.OtherLeader()
 }
 
 // Put implements kvv1.KVServer.

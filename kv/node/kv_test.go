@@ -17,6 +17,7 @@ import (
 	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
 	"raftlab/kv"
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
@@ -106,6 +107,14 @@ func (f *fakeReplica) ReadUnderLease(w replica.ReadWaiter) (bool, error) {
 	return true, nil
 }
 
+// noCluster is the view of a node that knows no other, and therefore forwards nothing.
+type noCluster struct{}
+
+func (noCluster) ClusterID() uint64            { return 0 }
+func (noCluster) Membership() *kvv1.Membership { return nil }
+func (noCluster) IsLeader() bool               { return false }
+func (noCluster) LeaderHint() *kvv1.NotLeader  { return nil }
+
 func newTestService(t *testing.T) (*kvService, *fakeReplica) {
 	t.Helper()
 	life, end := context.WithCancel(context.Background())
@@ -114,6 +123,7 @@ func newTestService(t *testing.T) (*kvService, *fakeReplica) {
 	s := &kvService{
 		store: f.store, replica: f, errors: testTranslator,
 		pager:           scan.NewPager(scan.Config{NodeID: 1, PinTime: time.Minute}),
+		forwarder:       forward.New(forward.Config{NodeID: 1, Cluster: noCluster{}}),
 		getLatency:      new(metric.Histogram),
 		maxResponseSize: 100,
 		ctx:             life,

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"raftlab/internal/metric"
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
@@ -40,7 +41,7 @@ func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m me
 		metric.Each(n.certificate.Expiry(), visitOwn)
 	}
 	metric.Each(&n.histograms, visitOwn)
-	metric.Each(n.forwarder.stats(), visitOwn)
+	metric.Each(n.forwarder.Counters(), visitOwn)
 
 	for _, peer := range status.Progress {
 		if peer.ID != n.ID() {
@@ -62,7 +63,7 @@ func MetricNames() map[string]bool {
 	for _, declared := range []any{
 		&replica.Status{}, &replica.Progress{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
 		&transport.NodeStats{}, &transport.PeerStats{}, &transport.Counters{}, &auth.Expiry{},
-		&forwardCounters{}, &inflight.Stats{}, &memlimit.Stats{}, &serviceHistograms{},
+		&forward.Counters{}, &inflight.Stats{}, &memlimit.Stats{}, &serviceHistograms{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}

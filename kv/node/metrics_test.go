@@ -20,6 +20,7 @@ import (
 
 	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/memlimit"
@@ -47,7 +48,7 @@ func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
 		replica.Status{},
 		replica.Counters{},
 		&replica.Histograms{}, &serviceHistograms{},
-		forwardCounters{},
+		forward.Counters{},
 		inflight.Stats{},
 		memlimit.Stats{},
 		storage.Counters{},

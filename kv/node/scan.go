@@ -9,6 +9,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv"
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/internal/scan"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -25,7 +26,8 @@ func (s *kvService) readPage(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.
 		return nil, err
 	}
 	if token := req.GetPageToken(); len(token) > 0 {
-		if issuer := s.forwarder.tokenIssuer(ctx, token); issuer != nil {
+		// Behind a load balancer, each page of a scan may arrive at a different node.
+		if issuer := s.forwarder.OtherMember(scan.Issuer(token)); issuer != nil && s.forwarder.CanForward(ctx) {
 			return s.forwardScan(ctx, issuer, req)
 		}
 		return s.pager.NextPage(req)
@@ -42,16 +44,6 @@ func (s *kvService) readPage(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.
 	return s.pager.FirstPage(view, req), nil
 }
 
-// tokenIssuer returns the member that issued a page token, if that is another node and the request
-// may be forwarded. Behind a load balancer, each page of a scan may arrive at a different node.
-func (f *forwarder) tokenIssuer(ctx context.Context, token []byte) *kvv1.Member {
-	nodeID := scan.Issuer(token)
-	if nodeID == f.n.ID() || !f.canForward(ctx) {
-		return nil
-	}
-	return f.n.replica.Membership().Member(nodeID)
-}
-
 // forwardScan fetches a page from the node that has pinned the scan's view.
 func (s *kvService) forwardScan(
 	ctx context.Context, issuer *kvv1.Member, req *kvv1.ScanRequest,
@@ -60,8 +52,8 @@ func (s *kvService) forwardScan(
 		return nil, err
 	}
 	resp := &kvv1.ScanResponse{}
-	call := forwardedCall{method: kvv1.KV_Scan_FullMethodName, req: req, resp: resp}
-	_, err := s.forwarder.invoke(ctx, issuer.GetId(), issuer.GetAddress(), call)
+	call := forward.Call{Method: kvv1.KV_Scan_FullMethodName, Request: req, Response: resp}
+	err := s.forwarder.ToMember(ctx, issuer, call)
 	if err == nil {
 		return resp, nil
 	}

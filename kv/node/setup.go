@@ -10,6 +10,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv"
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/replica"
@@ -57,6 +58,7 @@ func (n *Node) setUp(opts Options) error {
 		return err
 	}
 	n.setUpAdministration(opts, n.pager)
+	n.setUpForwarder()
 	n.setUpServices()
 	n.setUpTransport(opts)
 
@@ -126,6 +128,20 @@ func (n *Node) setUpAdministration(opts Options, pager *scan.Pager) {
 		replica: n.replica,
 		dialer:  n.dialer,
 	}
+}
+
+func (n *Node) setUpForwarder() {
+	cfg := forward.Config{
+		NodeID:      n.ID(),
+		Cluster:     n.member,
+		GracePeriod: n.cfg.electionTimeout(),
+		IdleTimeout: clientIdleTimeout,
+		DialOptions: n.dialer.options,
+	}
+	if n.cfg.ClientAuth == clientAuthOff {
+		cfg.AnonymousDialOption = n.certificate.AnonymousDialOption
+	}
+	n.forwarder = forward.New(cfg)
 }
 
 func (n *Node) setUpServices() {

@@ -96,7 +96,7 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 		}
 	}
 	n.cancel()
-	n.forwarder.onLeaderChange() // the stopped replica won't report the next change
+	n.forwarder.Stop()
 	n.pager.Close()
 
 	n.drainClients(ctx)
@@ -109,7 +109,7 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 	}
 	n.listeners.close()
 	n.wg.Wait()
-	n.forwarder.close()
+	n.forwarder.Close()
 
 	// With join set, a removed node rejoins under a new ID at its next start, without its old data.
 	if n.disk != nil && n.cfg.Join != "" && errors.Is(n.err, ErrRemoved) {

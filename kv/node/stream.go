@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
 
+	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/replica"
@@ -35,7 +36,7 @@ func (s *kvService) Stream(stream operationStream) error {
 		completed   = make(chan *exchange, maxInFlightPerStream)
 		inFlight    = make(chan struct{}, maxInFlightPerStream) // a semaphore
 		receiveDone = make(chan error, 1)
-		relay       = s.forwarder.newRelay(ctx)
+		relay       = s.forwarder.NewRelay(ctx, s.estimateResponseSize)
 		reserved    = make(chan error, 1)
 	)
 	go func() { receiveDone <- s.receiveLoop(stream, relay, completed, inFlight) }()
@@ -70,12 +71,12 @@ func (s *kvService) Stream(stream operationStream) error {
 			}
 			next = completed
 			<-inFlight
-		case resp := <-relay.responses:
-			if err := resp.send(stream); err != nil {
+		case resp := <-relay.Responses():
+			if err := resp.Send(stream); err != nil {
 				return err
 			}
 			<-inFlight
-		case err := <-relay.failed:
+		case err := <-relay.Failed():
 			return s.errors.Status(err)
 		case endErr = <-receiveDone:
 			receiveDone = nil
@@ -104,10 +105,14 @@ func (s *kvService) Stream(stream operationStream) error {
 	return endErr
 }
 
+func (s *kvService) estimateResponseSize(req *kvv1.StreamRequest) int64 {
+	return metering.EstimateResponseSize(req, s.store)
+}
+
 // receiveLoop forwards each request or starts an exchange for it. It returns the error that ended
 // the stream.
 func (s *kvService) receiveLoop(
-	stream operationStream, relay *relay, completed chan<- *exchange, inFlight chan<- struct{},
+	stream operationStream, relay *forward.Relay, completed chan<- *exchange, inFlight chan<- struct{},
 ) error {
 	ctx := stream.Context()
 	flight := inflight.FromContext(ctx)
@@ -130,7 +135,7 @@ func (s *kvService) receiveLoop(
 		}
 
 		// Don't forward during shutdown: Stream may then report all further requests as not applied.
-		if s.ctx.Err() == nil && relay.tryForward(ctx, req, room) {
+		if s.ctx.Err() == nil && relay.TryForward(ctx, req, room) {
 			continue
 		}
 		x := exchangePool.Get().(*exchange)

@@ -54,7 +54,7 @@ func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
 		x.results[i].Id = op.GetId()
 		x.results[i].Kind = op.GetKind()
 		x.response.Results[i] = &x.results[i]
-		x.hasReads = x.hasReads || !isWrite(op)
+		x.hasReads = x.hasReads || op.GetKind() == kvv1.OperationKind_OPERATION_KIND_GET
 		x.addOperation(&x.jobs[i], op)
 	}
 	x.submit(r)

@@ -1,4 +1,4 @@
-package node
+package forward
 
 import (
 	"context"
@@ -14,39 +14,52 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv/internal/inflight"
-	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// relay forwards those messages of one client's stream that contain writes. It uses a dedicated
+// Relay forwards those messages of one client's stream that contain writes. It uses a dedicated
 // stream to the leader, which keeps the writes in order and extends HTTP/2 flow control from the
-// leader to the client. Only the goroutine that receives the client's messages may call its
-// methods.
-type relay struct {
-	forwarder *forwarder
-	responses chan relayedResponse // delivers one response for each forwarded message
-	failed    chan error           // capacity 1; reports that some forwarded messages get no response
+// leader to the client. Only the goroutine that receives the client's messages may call
+// [Relay.TryForward].
+type Relay struct {
+	forwarder            *Forwarder // nil if the stream may not be forwarded
+	estimateResponseSize func(*kvv1.StreamRequest) int64
+	responses            chan Response
+	failed               chan error // capacity 1
 
 	upstream *upstream // nil while nothing is being forwarded
 	// mayHaveLocalWrites is set once this node may have proposed writes of the stream itself.
 	mayHaveLocalWrites bool
 }
 
-// newRelay returns the relay for the stream that ctx belongs to. If that stream may not be
+// NewRelay returns the relay for the stream that ctx belongs to. If that stream may not be
 // forwarded, the relay forwards nothing.
-func (f *forwarder) newRelay(ctx context.Context) *relay {
-	if !f.canForward(ctx) {
-		return &relay{}
+// estimateResponseSize returns the number of bytes to reserve for the response to a message.
+func (f *Forwarder) NewRelay(ctx context.Context, estimateResponseSize func(*kvv1.StreamRequest) int64) *Relay {
+	if !f.CanForward(ctx) {
+		return &Relay{}
 	}
-	return &relay{forwarder: f, responses: make(chan relayedResponse), failed: make(chan error, 1)}
+	return &Relay{
+		forwarder:            f,
+		estimateResponseSize: estimateResponseSize,
+		responses:            make(chan Response),
+		failed:               make(chan error, 1),
+	}
 }
 
-// tryForward forwards a message if it contains writes and another node is the leader, and then takes
+// Responses returns the channel that delivers one response for each forwarded message.
+func (r *Relay) Responses() <-chan Response { return r.responses }
+
+// Failed returns the channel that reports that some forwarded messages will get no response. The
+// caller must then end the client's stream with that error.
+func (r *Relay) Failed() <-chan error { return r.failed }
+
+// TryForward forwards a message if it contains writes and another node is the leader, and then takes
 // over its reservation. If it returns false, the caller must serve the message locally, which
 // rejects its writes unless this node leads.
-func (r *relay) tryForward(ctx context.Context, req *kvv1.StreamRequest, requestRoom inflight.Reservation) bool {
-	if r.forwarder.otherLeader() == nil && r.upstream == nil {
+func (r *Relay) TryForward(ctx context.Context, req *kvv1.StreamRequest, requestRoom inflight.Reservation) bool {
+	if r.forwarder == nil || (r.forwarder.OtherLeader() == nil && r.upstream == nil) {
 		r.mayHaveLocalWrites = true
 		return false
 	}
@@ -55,7 +68,7 @@ func (r *relay) tryForward(ctx context.Context, req *kvv1.StreamRequest, request
 	}
 
 	// gRPC reveals the size of the leader's response only after it has read all of it.
-	responseRoom, err := inflight.FromContext(ctx).ReserveResponse(ctx, metering.EstimateResponseSize(req, r.forwarder.n.store))
+	responseRoom, err := inflight.FromContext(ctx).ReserveResponse(ctx, r.estimateResponseSize(req))
 	if err != nil {
 		return true // the client's stream has ended
 	}
@@ -72,10 +85,10 @@ type relayRoom struct{ request, response inflight.Reservation }
 
 // forward sends a message to the current leader, on a new stream if necessary. It returns false if
 // it has sent nothing and the client's stream can continue.
-func (r *relay) forward(ctx context.Context, req *kvv1.StreamRequest, room relayRoom) bool {
+func (r *Relay) forward(ctx context.Context, req *kvv1.StreamRequest, room relayRoom) bool {
 	if u := r.upstream; u != nil {
-		if u.leader.GetLeaderId() == r.forwarder.otherLeader().GetLeaderId() && u.send(req, room) {
-			r.forwarder.countRequest()
+		if u.leader.GetLeaderId() == r.forwarder.OtherLeader().GetLeaderId() && u.send(req, room) {
+			r.forwarder.forwarded.Add(1)
 			return true
 		}
 		// Drain the old stream first. Later writes must not overtake those in flight to the previous
@@ -91,7 +104,7 @@ func (r *relay) forward(ctx context.Context, req *kvv1.StreamRequest, room relay
 	if r.upstream == nil || !r.upstream.send(req, room) {
 		return false
 	}
-	r.forwarder.countRequest()
+	r.forwarder.forwarded.Add(1)
 	return true
 }
 
@@ -99,9 +112,9 @@ func isWrite(op *kvv1.Operation) bool { return op.GetKind() != kvv1.OperationKin
 
 // openUpstream opens a stream to the leader. It returns nil if no other node is the leader or if
 // the leader is unreachable.
-func (r *relay) openUpstream(ctx context.Context) *upstream {
+func (r *Relay) openUpstream(ctx context.Context) *upstream {
 	leaderCtx, cancel := r.forwarder.withLeaderCancel(ctx)
-	leader := r.forwarder.otherLeader()
+	leader := r.forwarder.OtherLeader()
 	if leader == nil {
 		cancel()
 		return nil
@@ -153,7 +166,7 @@ func translateUpstreamError(leaderID uint64, err error, mayHaveLocalWrites bool)
 // upstream is a relay's stream to a leader.
 type upstream struct {
 	leader *kvv1.NotLeader
-	rpc    *forwardRPC
+	rpc    *clientRPC
 	done   chan struct{} // closed after closed is set
 
 	mu      sync.Mutex
@@ -177,7 +190,7 @@ func (u *upstream) send(req *kvv1.StreamRequest, room relayRoom) bool {
 }
 
 // receiveLoop passes on the leader's responses until the stream ends, and returns the reason.
-func (u *upstream) receiveLoop(ctx context.Context, responses chan<- relayedResponse) error {
+func (u *upstream) receiveLoop(ctx context.Context, responses chan<- Response) error {
 	for {
 		resp := &kvv1.StreamResponse{}
 		if err := u.rpc.RecvMsg(resp); err != nil {
@@ -198,7 +211,7 @@ func (u *upstream) receiveLoop(ctx context.Context, responses chan<- relayedResp
 		room.request.Release()
 		room.response.Resize(int64(proto.Size(resp)))
 		select {
-		case responses <- relayedResponse{message: resp, room: room.response}:
+		case responses <- Response{message: resp, room: room.response}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -209,14 +222,14 @@ func (u *upstream) receiveLoop(ctx context.Context, responses chan<- relayedResp
 	}
 }
 
-// relayedResponse is a response from the leader.
-type relayedResponse struct {
+// Response is a response from the leader.
+type Response struct {
 	message *kvv1.StreamResponse
 	room    inflight.Reservation
 }
 
-// send sends the response to the client.
-func (r relayedResponse) send(stream operationStream) error {
+// Send sends the response to the client, and passes on its reservation to the stream's call.
+func (r Response) Send(stream grpc.ServerStream) error {
 	inflight.FromContext(stream.Context()).Send(r.room)
 	return stream.SendMsg(r.message)
 }
