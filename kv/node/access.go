@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
@@ -63,6 +64,12 @@ func authorize(caller auth.Identity, path string, req any) error {
 		Message: fmt.Sprintf("%s may not call %s: it requires an administrator certificate (%s)",
 			caller, path, auth.AdminURI),
 	})
+}
+
+// mayCall reports whether a client may call a method regardless of its request, which is how the
+// fast path authorizes.
+func mayCall(client credentials.AuthInfo, method string) bool {
+	return isAuthorized(auth.IdentityFromAuthInfo(client), method, nil)
 }
 
 // clientAuthOptions returns the server options that enable authorization on the client port, or nil

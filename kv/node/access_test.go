@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"raftlab/internal/dial"
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/kvtest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -347,4 +348,18 @@ func TestPlaintextOnTLSPort(t *testing.T) {
 			t.Errorf("%s responded with %q", addr, response)
 		}
 	}
+}
+
+// With TLS, the fast path serves only authenticated clients, and checks the cluster ID.
+func TestFastPathWithTLS(t *testing.T) {
+	dir := t.TempDir()
+	m := startCluster(t, 1, func(o *Options) { withTLS(t, dir)(o); o.Config.GRPCServer = grpcServerInline })[0]
+	client := kvv1.NewKVClient(dialAs(t, dir, auth.Identity{Name: "app"}, m.Addr()))
+	ctx := testutil.Context(t)
+	_, err := client.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
+	assert.NoError(t, err)
+	_, err = client.Put(dial.WithCluster(ctx, "1"), &kvv1.PutRequest{Key: []byte("k")})
+	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, "is in cluster")
+	_, err = kvv1.NewKVClient(dialPort(t, m.Addr())).Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
+	assert.Error(t, err, "plain text")
 }

@@ -25,18 +25,17 @@
 //	HTTP     the unary methods of the client port as JSON (optional)
 //	debug    pprof, Prometheus metrics and the Lab service (optional)
 //
-// # Request path
+// # Structure
 //
-// An operation arrives as a unary RPC through grpc-go (kv.go), as a unary RPC on the fast path,
-// which needs no goroutine per call (fastpath.go), or in a message on a stream (stream.go). In each
-// case it is validated (validate.go) and becomes a job (job.go), which completes when the replica
-// has applied or rejected it. A follower forwards writes to the leader (forward.go, relay.go).
-// Errors become gRPC statuses that also report whether the write may have been applied (errors.go).
+// This package holds a node's settings (config.go), creates and connects its components (setup.go),
+// starts and stops them (node.go, stop.go), and administers the cluster (cluster.go, membership.go,
+// join.go). The requests of clients are served by packages under kv/internal: kvservice implements
+// the KV service, and forward passes writes from a follower to the leader.
 //
 // # Resource limits
 //
-// A node has one limit for the memory of all requests and responses in flight (inflight.go). It
-// rejects writes before it runs out of memory or disk space (process.go, diskspace.go).
+// A node has one limit for the memory of all requests and responses in flight (memory.go). It
+// rejects writes before it runs out of memory or disk space (process.go, capacity.go).
 //
 // # Profiling
 //

@@ -164,7 +164,7 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	leader, m := startWithLearner(t, func(*Options) {})
 	stream, err := m.kv.Stream(testutil.Context(t))
 	require.NoError(t, err)
-	const writes = 3 * maxInFlightPerStream
+	const writes = 1000 // several times as many as a stream may have in flight
 	go func() {
 		for i := range uint64(writes) {
 			assert.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(i+1, opPut, "k", "")}}))

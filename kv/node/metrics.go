@@ -7,6 +7,7 @@ import (
 	"raftlab/internal/metric"
 	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/kvservice"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
@@ -14,11 +15,6 @@ import (
 	"raftlab/transport"
 	"raftlab/transport/auth"
 )
-
-// serviceHistograms holds the metrics of the KV service.
-type serviceHistograms struct {
-	Gets metric.Histogram `histogram:"get_nanos" usage:"latency of a get, from its arrival at this node until its response"`
-}
 
 // SlowAppend is the value of the append_nanos metric at or above which a node's disk counts as
 // slow.
@@ -40,7 +36,7 @@ func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m me
 	if n.certificate != nil {
 		metric.Each(n.certificate.Expiry(), visitOwn)
 	}
-	metric.Each(&n.histograms, visitOwn)
+	metric.Each(n.kv.Histograms(), visitOwn)
 	metric.Each(n.forwarder.Counters(), visitOwn)
 
 	for _, peer := range status.Progress {
@@ -63,7 +59,7 @@ func MetricNames() map[string]bool {
 	for _, declared := range []any{
 		&replica.Status{}, &replica.Progress{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
 		&transport.NodeStats{}, &transport.PeerStats{}, &transport.Counters{}, &auth.Expiry{},
-		&forward.Counters{}, &inflight.Stats{}, &memlimit.Stats{}, &serviceHistograms{},
+		&forward.Counters{}, &inflight.Stats{}, &memlimit.Stats{}, &kvservice.Histograms{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}

@@ -22,6 +22,7 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/kvservice"
 	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
@@ -47,7 +48,7 @@ func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
 	for _, of := range []any{
 		replica.Status{},
 		replica.Counters{},
-		&replica.Histograms{}, &serviceHistograms{},
+		&replica.Histograms{}, &kvservice.Histograms{},
 		forward.Counters{},
 		inflight.Stats{},
 		memlimit.Stats{},

@@ -12,6 +12,7 @@ import (
 	"raftlab/kv"
 	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/kvcodec"
+	"raftlab/kv/internal/kvservice"
 	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
@@ -53,13 +54,13 @@ func (n *Node) setUp(opts Options) error {
 		return err
 	}
 
-	n.pager = scan.NewPager(scan.Config{NodeID: n.ID(), RunID: n.runID, PinTime: n.cfg.ScanPinTime})
-	if err := n.setUpReplica(raftLog); err != nil {
+	pager := scan.NewPager(scan.Config{NodeID: n.ID(), RunID: n.runID, PinTime: n.cfg.ScanPinTime})
+	if err := n.setUpReplica(raftLog, pager); err != nil {
 		return err
 	}
-	n.setUpAdministration(opts, n.pager)
+	n.setUpAdministration(opts, pager)
 	n.setUpForwarder()
-	n.setUpServices()
+	n.setUpServices(pager)
 	n.setUpTransport(opts)
 
 	// The replica doesn't report a membership that was restored from a snapshot.
@@ -71,7 +72,7 @@ func (n *Node) setUp(opts Options) error {
 
 // setUpReplica creates the replica. It calls the components that are created later only once it has
 // been started.
-func (n *Node) setUpReplica(raftLog *storage.Memory) error {
+func (n *Node) setUpReplica(raftLog *storage.Memory, pager *scan.Pager) error {
 	cfg := n.cfg.replicaConfig()
 	cfg.Incarnation = n.runID
 	if n.disk != nil {
@@ -92,7 +93,7 @@ func (n *Node) setUpReplica(raftLog *storage.Memory) error {
 	}
 	cfg.Send = func(messages []*raftpb.Message) { n.transport.Send(messages) }
 	cfg.CheckCapacity = func(inFlightBytes int64) error { return n.capacity.check(inFlightBytes) }
-	cfg.Memory = replicaMemory{pager: n.pager}
+	cfg.Memory = replicaMemory{pager: pager}
 	cfg.OnMembershipChange = n.onMembershipChange
 	cfg.OnLeaderChange = n.onLeaderChange
 	cfg.Logger = n.log
@@ -144,24 +145,22 @@ func (n *Node) setUpForwarder() {
 	n.forwarder = forward.New(cfg)
 }
 
-func (n *Node) setUpServices() {
+func (n *Node) setUpServices(pager *scan.Pager) {
 	n.health = health.NewServer()
-	n.kv = &kvService{
-		ctx:             n.ctx,
-		store:           n.store,
-		replica:         n.replica,
-		errors:          n.translator(),
-		pager:           n.pager,
-		forwarder:       n.forwarder,
-		getLatency:      &n.histograms.Gets,
-		maxResponseSize: int(n.cfg.MaxRequestSize),
-		leaderWait:      grpcLeaderWait,
-	}
+	n.kv = kvservice.New(kvservice.Config{
+		Store:           n.store,
+		Replica:         n.replica,
+		Forwarder:       n.forwarder,
+		Pager:           pager,
+		Errors:          n.translator(),
+		MaxResponseSize: int(n.cfg.MaxRequestSize),
+		LeaderWait:      grpcLeaderWait,
+	})
 	cluster := n.newClusterService(grpcLeaderWait)
 
 	kvDesc := kvcodec.WithPutBuffers(*metering.WithReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
 
-	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, fastPathService{n.kv})
+	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, kvservice.NewFastPath(n.kv, mayCall))
 	n.clientServer.RegisterService(kvDesc, n.kv)
 	n.clientServer.RegisterService(metering.WithReservations(clusterv1.Cluster_ServiceDesc, n.store), cluster)
 	n.clientServer.RegisterService(metering.WithReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)
@@ -177,7 +176,7 @@ func (n *Node) setUpServices() {
 		n.debugServer = newDebugServer(n)
 	}
 	if n.listeners.http != nil {
-		n.httpServer = newHTTPServer(n, *n.kv)
+		n.httpServer = newHTTPServer(n)
 	}
 }
 

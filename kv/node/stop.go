@@ -97,7 +97,7 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 	}
 	n.cancel()
 	n.forwarder.Stop()
-	n.pager.Close()
+	n.kv.Stop()
 
 	n.drainClients(ctx)
 	n.transport.Close()

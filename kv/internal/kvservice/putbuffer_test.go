@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"bytes"
@@ -29,7 +29,7 @@ func (p *countingPool) Get(length int) *[]byte {
 func (p *countingPool) Put(*[]byte) { p.inUse-- }
 
 // callPut calls the Put handler as grpc-go does, with the concatenation of the encoded requests.
-func callPut(ctx context.Context, t *testing.T, s *kvService, pool mem.BufferPool, requests ...*kvv1.PutRequest) error {
+func callPut(ctx context.Context, t *testing.T, s *Service, pool mem.BufferPool, requests ...*kvv1.PutRequest) error {
 	t.Helper()
 	var data mem.BufferSlice
 	for _, req := range requests {

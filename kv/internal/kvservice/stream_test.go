@@ -1,48 +1,27 @@
-package node
+package kvservice
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 
 	"raftlab/internal/testutil"
 	"raftlab/kv"
 	"raftlab/kv/internal/kvtest"
-	"raftlab/kv/internal/metering"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// dialService serves s over an in-memory connection and returns a client.
-func dialService(t *testing.T, s *kvService) kvv1.KVClient {
+func openStream(t *testing.T, s *Service) kvv1.KV_StreamClient {
 	t.Helper()
-	server := newClientServer(s.ctx, validConfig().Effective(), nil, fastPathService{s})
-	server.RegisterService(metering.WithReservations(kvv1.KV_ServiceDesc, s.store), s)
-	l := bufconn.Listen(1 << 20)
-	go server.Serve(l) //nolint:errcheck // ends with the listener
-	t.Cleanup(server.Stop)
-	conn, err := grpc.NewClient("passthrough:///buf", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }))
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = conn.Close() })
-	return kvv1.NewKVClient(conn)
-}
-
-func openStream(t *testing.T, s *kvService) kvv1.KV_StreamClient {
-	t.Helper()
-	stream, err := dialService(t, s).Stream(t.Context())
+	stream, err := kvv1.NewKVClient(dialPort(t, serve(t, s, nil))).Stream(t.Context())
 	require.NoError(t, err)
 	return stream
 }
@@ -280,15 +259,13 @@ func TestStreamBackpressure(t *testing.T) {
 // When the node stops, a stream sends the outstanding responses and then its final status.
 func TestStreamDrainsOnShutdown(t *testing.T) {
 	s, f := newTestService(t)
-	life, end := context.WithCancel(t.Context())
-	s.ctx = life
 	stream := openStream(t, s)
 	kvtest.Exchange(t, stream, op(1, opPut, "k", "v"))
 	release := make(chan replica.ReadWaiter, 1)
 	f.read = func(w replica.ReadWaiter) error { release <- w; return nil }
 	require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(2, opGet, "k", "")}}))
 	w := <-release
-	end()
+	s.Stop()
 	w.Ready(nil)
 	resp, err := stream.Recv()
 	require.NoError(t, err, "the outstanding response")

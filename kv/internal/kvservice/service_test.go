@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"bytes"
@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
 	"raftlab/kv"
 	"raftlab/kv/internal/forward"
@@ -115,30 +114,29 @@ func (noCluster) Membership() *kvv1.Membership { return nil }
 func (noCluster) IsLeader() bool               { return false }
 func (noCluster) LeaderHint() *kvv1.NotLeader  { return nil }
 
-func newTestService(t *testing.T) (*kvService, *fakeReplica) {
+func newTestService(t *testing.T) (*Service, *fakeReplica) {
 	t.Helper()
-	life, end := context.WithCancel(context.Background())
-	t.Cleanup(end)
 	f := &fakeReplica{store: kv.NewStore()}
-	s := &kvService{
-		store: f.store, replica: f, errors: testTranslator,
-		pager:           scan.NewPager(scan.Config{NodeID: 1, PinTime: time.Minute}),
-		forwarder:       forward.New(forward.Config{NodeID: 1, Cluster: noCluster{}}),
-		getLatency:      new(metric.Histogram),
-		maxResponseSize: 100,
-		ctx:             life,
-	}
-	t.Cleanup(s.pager.Close)
+	leader := func() *kvv1.NotLeader { return &kvv1.NotLeader{LeaderId: 2, LeaderAddress: "127.0.0.1:2"} }
+	s := New(Config{
+		Store:           f.store,
+		Replica:         f,
+		Forwarder:       forward.New(forward.Config{NodeID: 1, Cluster: noCluster{}}),
+		Pager:           scan.NewPager(scan.Config{NodeID: 1, PinTime: time.Minute}),
+		Errors:          rpcerror.Translator{Leader: leader},
+		MaxResponseSize: 100,
+	})
+	t.Cleanup(s.Stop)
 	return s, f
 }
 
-func put(t *testing.T, s *kvService, key, value string) {
+func put(t *testing.T, s *Service, key, value string) {
 	t.Helper()
 	require.NoError(t, s.call(t.Context(), &kvv1.PutRequest{Key: []byte(key), Value: []byte(value)}))
 }
 
 // call calls the method that takes req, and returns its error.
-func (s *kvService) call(ctx context.Context, req proto.Message) (err error) {
+func (s *Service) call(ctx context.Context, req proto.Message) (err error) {
 	switch req := req.(type) {
 	case *kvv1.PutRequest:
 		_, err = s.Put(ctx, req)
@@ -236,16 +234,16 @@ func TestDeadlines(t *testing.T) {
 // A read must access the store after its barrier, because the node may not have applied all
 // acknowledged writes before then.
 func TestReadsFollowTheirBarrier(t *testing.T) {
-	for name, found := range map[string]func(*kvService, kvv1.Consistency) (bool, error){
-		"get": func(s *kvService, c kvv1.Consistency) (bool, error) {
+	for name, found := range map[string]func(*Service, kvv1.Consistency) (bool, error){
+		"get": func(s *Service, c kvv1.Consistency) (bool, error) {
 			r, err := s.Get(t.Context(), &kvv1.GetRequest{Key: []byte("k"), Consistency: c})
 			return r.GetFound(), err
 		},
-		"scan": func(s *kvService, c kvv1.Consistency) (bool, error) {
+		"scan": func(s *Service, c kvv1.Consistency) (bool, error) {
 			r, err := s.Scan(t.Context(), &kvv1.ScanRequest{Consistency: c})
 			return len(r.GetItems()) == 1, err
 		},
-		"stream": func(s *kvService, c kvv1.Consistency) (bool, error) {
+		"stream": func(s *Service, c kvv1.Consistency) (bool, error) {
 			get := &kvv1.Operation{Kind: opGet, Key: []byte("k"), Consistency: c}
 			return kvtest.Exchange(t, openStream(t, s), get)[0].GetFound(), nil
 		},
@@ -318,10 +316,6 @@ func TestCallsAreReusable(t *testing.T) {
 		put(t, s, "good", "v")
 	}
 }
-
-var testTranslator = rpcerror.Translator{Leader: func() *kvv1.NotLeader {
-	return &kvv1.NotLeader{LeaderId: 2, LeaderAddress: "127.0.0.1:2"}
-}}
 
 // A rejection of a session's command says that the write wasn't applied only if no earlier attempt
 // can have been applied either.

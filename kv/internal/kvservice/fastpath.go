@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"maps"
@@ -16,19 +16,27 @@ import (
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/auth"
 )
 
 // fastPathCallBytes is the approximate memory in bytes of an RPC on the fast path, with a request or
 // response of up to 1 KiB.
 const fastPathCallBytes = 3 << 10
 
-// fastPathService serves the unary RPCs that carry a single operation without grpc-go, and without
-// a goroutine per call. It implements h2.Limited.
+// FastPath serves the unary RPCs that carry a single operation without grpc-go, and without a
+// goroutine per call. It implements h2.Limited.
 //
 // The fast path bypasses grpc-go's interceptors and the wrappers around the service's methods, so
 // it repeats their work: authorization, the cluster check and the limit on memory in flight.
-type fastPathService struct{ *kvService }
+type FastPath struct {
+	service *Service
+	mayCall func(client credentials.AuthInfo, method string) bool
+}
+
+// NewFastPath returns the fast path of s. mayCall reports whether a client is authorized to call a
+// method; the other calls are left to grpc-go.
+func NewFastPath(s *Service, mayCall func(client credentials.AuthInfo, method string) bool) *FastPath {
+	return &FastPath{service: s, mayCall: mayCall}
+}
 
 // fastPathMethod describes an RPC method that the fast path serves.
 type fastPathMethod struct {
@@ -61,34 +69,34 @@ func (m fastPathMethod) newResponse() proto.Message {
 }
 
 // Methods implements h2.Service. It returns the methods that the client is authorized to call.
-func (s fastPathService) Methods(client credentials.AuthInfo) []string {
+func (p *FastPath) Methods(client credentials.AuthInfo) []string {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(fastPathMethods)), func(method string) bool {
-		return authorize(auth.IdentityFromAuthInfo(client), method, nil) != nil
+		return !p.mayCall(client, method)
 	})
 }
 
 // The server finds the methods of h2.Limited with a type assertion.
-var _ h2.Limited = fastPathService{}
+var _ h2.Limited = (*FastPath)(nil)
 
 // Admit implements h2.Limited.
-func (s fastPathService) Admit(rpc *h2.Call, headerSize int) bool {
+func (p *FastPath) Admit(rpc *h2.Call, headerSize int) bool {
 	c, _ := rpc.State.(*fastPathCall)
 	if c == nil {
 		c = newFastPathCall(rpc)
 		rpc.State = c
 	}
 	rpc.Observer = c
-	c.service = s.kvService
+	c.service = p.service
 	err := c.flight.Begin(inflight.ConnOf(rpc.RemoteAddr()), fastPathCallBytes+int64(headerSize))
 	c.flight.AwaitRequest()
 	return err == nil
 }
 
 // Rejection implements h2.Limited.
-func (fastPathService) Rejection() error { return rpcerror.OverloadedStatus() }
+func (*FastPath) Rejection() error { return rpcerror.OverloadedStatus() }
 
 // Begin implements h2.Service. It submits all calls to the replica as one batch.
-func (s fastPathService) Begin(rpcs []*h2.Call) {
+func (p *FastPath) Begin(rpcs []*h2.Call) {
 	b := batch{writes: make([]replica.Write, 0, len(rpcs))}
 	now := time.Now()
 	for _, rpc := range rpcs {
@@ -102,7 +110,7 @@ func (s fastPathService) Begin(rpcs []*h2.Call) {
 			_, err = c.flight.Admit(int64(size)) // held until the call ends
 		}
 		if err == nil {
-			err = s.decode(rpc, &op)
+			err = p.decode(rpc, &op)
 		}
 		if err != nil {
 			c.done(kv.Result{}, err)
@@ -110,16 +118,16 @@ func (s fastPathService) Begin(rpcs []*h2.Call) {
 			b.addOperation(&c.job, &op)
 		}
 	}
-	b.submit(s.replica)
+	b.submit(p.service.replica)
 }
 
 // decode checks that an RPC is meant for this node's cluster, and decodes its request into op.
-func (s fastPathService) decode(rpc *h2.Call, op *kvv1.Operation) error {
+func (p *FastPath) decode(rpc *h2.Call, op *kvv1.Operation) error {
 	for _, header := range rpc.Metadata {
 		if header.Name != dial.ClusterHeader {
 			continue
 		}
-		if err := s.errors.CheckClusterHeader(header.Value); err != nil {
+		if err := p.service.errors.CheckClusterHeader(header.Value); err != nil {
 			return err
 		}
 		break // only the first value counts, as in CheckCluster
@@ -134,22 +142,22 @@ func (s fastPathService) decode(rpc *h2.Call, op *kvv1.Operation) error {
 
 // Respond implements h2.Service. It appends the encoded response to head, except for a large value,
 // which it returns as tail without copying it.
-func (s fastPathService) Respond(rpc *h2.Call, head []byte) (message, tail []byte, err error) {
+func (p *FastPath) Respond(rpc *h2.Call, head []byte) (message, tail []byte, err error) {
 	c := rpc.State.(*fastPathCall)
-	result := c.readResult(s.kvService)
+	result := c.readResult(p.service)
 	if size := int64(len(result.Value)); size > kvcodec.MaxCopiedValueSize && !c.tryReserve(size) {
 		c.flight.CancelSend()
 		go c.waitForRoom(size) // this method must not block
 		return head, nil, h2.ErrDeferred
 	}
-	c.finish(s.kvService)
+	c.finish(p.service)
 	if c.err != nil {
-		return head, nil, s.errors.Status(c.err)
+		return head, nil, p.service.errors.Status(c.err)
 	}
 	resp := c.forwardedResponse
 	if resp == nil {
 		resp = fastPathMethods[rpc.Method].newResponse()
-		fillResponse(resp, &result, s.leaderHintFor(c.isLeaseRead))
+		fillResponse(resp, &result, p.service.leaderHintFor(c.isLeaseRead))
 	}
 	c.response.Resize(valueSize(resp))
 	return kvcodec.AppendResponse(head, resp)

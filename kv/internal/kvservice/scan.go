@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"cmp"
@@ -16,12 +16,12 @@ import (
 )
 
 // Scan implements kvv1.KVServer.
-func (s *kvService) Scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
+func (s *Service) Scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 	resp, err := s.readPage(ctx, req)
 	return resp, s.errors.Status(err)
 }
 
-func (s *kvService) readPage(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
+func (s *Service) readPage(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 	if err := cmp.Or(validateScan(req), ctx.Err()); err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (s *kvService) readPage(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.
 }
 
 // forwardScan fetches a page from the node that has pinned the scan's view.
-func (s *kvService) forwardScan(
+func (s *Service) forwardScan(
 	ctx context.Context, issuer *kvv1.Member, req *kvv1.ScanRequest,
 ) (*kvv1.ScanResponse, error) {
 	if err := s.errors.CheckCluster(ctx); err != nil {

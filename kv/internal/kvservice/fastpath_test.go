@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"fmt"
@@ -9,34 +9,31 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/internal/dial"
 	"raftlab/internal/h2"
 	"raftlab/internal/testutil"
 	"raftlab/kv"
-	"raftlab/kv/internal/kvtest"
-	"raftlab/kv/internal/listener"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/auth"
 )
+
+func allowAll(credentials.AuthInfo, string) bool { return true }
 
 // countingService counts the calls that take the fast path.
 type countingService struct {
-	fastPathService
+	*FastPath
 
 	calls atomic.Int64
 }
 
 func (c *countingService) Begin(calls []*h2.Call) {
 	c.calls.Add(int64(len(calls)))
-	c.fastPathService.Begin(calls)
+	c.FastPath.Begin(calls)
 }
 
 // The fast path returns the same responses as grpc-go, to both the grpc-go client and the h2
@@ -86,7 +83,7 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var responses []string
-			for _, server := range []string{"grpc-go", grpcServerInline} {
+			for _, inline := range []bool{false, true} {
 				for _, raw := range []bool{false, true} {
 					s, f := newTestService(t)
 					put(t, s, "k", "old")
@@ -94,8 +91,12 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 					if test.set != nil {
 						test.set(f)
 					}
-					service := &countingService{fastPathService: fastPathService{s}}
-					address := serveKV(t, server, service)
+					service := &countingService{FastPath: NewFastPath(s, allowAll)}
+					var fastPath h2.Service
+					if inline {
+						fastPath = service
+					}
+					address := serve(t, s, fastPath)
 					var client grpc.ClientConnInterface = dialPort(t, address)
 					if raw {
 						c := h2.NewClient(address, nil)
@@ -105,7 +106,7 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 					method, resp := methodOf(test.req)
 					err := client.Invoke(testutil.Context(t), method, test.req, resp)
 					responses = append(responses, fmt.Sprint(prototext.Format(resp), prototext.Format(status.Convert(err).Proto())))
-					assert.Equal(t, server == grpcServerInline && !test.slowPath, service.calls.Load() == 1, server)
+					assert.Equal(t, inline && !test.slowPath, service.calls.Load() == 1, "inline: %v", inline)
 				}
 			}
 			for _, response := range responses[1:] {
@@ -113,6 +114,12 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Calls that the client isn't authorized to make are left to grpc-go, whose interceptors reject them.
+func TestFastPathServesOnlyAuthorizedMethods(t *testing.T) {
+	onlyGets := func(_ credentials.AuthInfo, method string) bool { return method == kvv1.KV_Get_FullMethodName }
+	assert.Equal(t, []string{kvv1.KV_Get_FullMethodName}, NewFastPath(nil, onlyGets).Methods(nil))
 }
 
 // methodOf returns the method that takes req, and an empty response of that method.
@@ -123,19 +130,6 @@ func methodOf(req proto.Message) (method string, resp proto.Message) {
 		}
 	}
 	return kvv1.KV_Scan_FullMethodName, &kvv1.ScanResponse{}
-}
-
-func serveKV(t *testing.T, server string, service *countingService) (address string) {
-	t.Helper()
-	cfg := validConfig().Effective()
-	cfg.GRPCServer = server
-	lis, err := listener.ListenTCP(t.Context(), "127.0.0.1:0")
-	require.NoError(t, err)
-	g := newClientServer(service.ctx, cfg, nil, service)
-	kvv1.RegisterKVServer(g, service.kvService)
-	go g.Serve(lis) //nolint:errcheck // ends with the server
-	t.Cleanup(g.Stop)
-	return lis.Addr().String()
 }
 
 // Calls that arrive together are submitted together, but the rejection of one doesn't fail the
@@ -150,7 +144,7 @@ func TestRejectedWriteDoesNotFailItsBatch(t *testing.T) {
 		together.Store(together.Load() || len(writes) > 1)
 		return replica.ErrFull
 	}
-	client := h2.NewClient(serveKV(t, grpcServerInline, &countingService{fastPathService: fastPathService{s}}), nil)
+	client := h2.NewClient(serve(t, s, NewFastPath(s, allowAll)), nil)
 	defer client.Close() //nolint:errcheck // always nil
 	var clients sync.WaitGroup
 	for i := range 32 {
@@ -177,18 +171,4 @@ func TestAbandonedGet(t *testing.T) {
 	}
 	assert.NoError(t, c.err)
 	assert.False(t, c.readResult(s).Found, "the key existed before the put")
-}
-
-// With TLS, the fast path serves only authenticated clients, and checks the cluster ID.
-func TestFastPathWithTLS(t *testing.T) {
-	dir := t.TempDir()
-	m := startCluster(t, 1, func(o *Options) { withTLS(t, dir)(o); o.Config.GRPCServer = grpcServerInline })[0]
-	client := kvv1.NewKVClient(dialAs(t, dir, auth.Identity{Name: "app"}, m.Addr()))
-	ctx := testutil.Context(t)
-	_, err := client.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
-	assert.NoError(t, err)
-	_, err = client.Put(dial.WithCluster(ctx, "1"), &kvv1.PutRequest{Key: []byte("k")})
-	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, "is in cluster")
-	_, err = kvv1.NewKVClient(dialPort(t, m.Addr())).Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
-	assert.Error(t, err, "plain text")
 }

@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"cmp"
@@ -13,13 +13,6 @@ import (
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
-
-// consensus is the part of the replica that the KV service uses.
-type consensus interface {
-	Submit([]replica.Write) error
-	Read(replica.ReadWaiter) error
-	ReadUnderLease(replica.ReadWaiter) (ready bool, err error)
-}
 
 // job tracks one operation while the replica processes it. A write is done when it has been applied
 // or rejected. A read is done when it has passed its read barrier, which means that the store is
@@ -117,7 +110,7 @@ func (b *batch) add(j *job, command kv.Command, consistency kvv1.Consistency) {
 }
 
 // submit passes all jobs to the replica and resets the batch.
-func (b *batch) submit(r consensus) {
+func (b *batch) submit(r Replica) {
 	if len(b.writes) > 0 {
 		submitWrites(r, b.writes)
 		clear(b.writes)
@@ -143,7 +136,7 @@ func (b *batch) submit(r consensus) {
 // individually and in order, because the rejection may apply to only some of them: one may be too
 // large, and a full node still accepts deletes. Any other error also fails all later writes, so
 // that they can't overtake the rejected one.
-func submitWrites(r consensus, writes []replica.Write) {
+func submitWrites(r Replica, writes []replica.Write) {
 	err := r.Submit(writes)
 	if err == nil {
 		return
@@ -182,7 +175,7 @@ func newCall(onDone func()) *call {
 
 // readResult returns the result of a completed call. For a get, it reads the key each time, and sets
 // c.err if that fails.
-func (c *call) readResult(s *kvService) kv.Result {
+func (c *call) readResult(s *Service) kv.Result {
 	if c.err == nil && c.readKey != nil {
 		var result kv.Result
 		result, c.err = s.get(c.readKey)
@@ -196,9 +189,9 @@ func (c *call) readResult(s *kvService) kv.Result {
 }
 
 // finish clears the result once it has been read for the last time.
-func (c *call) finish(s *kvService) {
+func (c *call) finish(s *Service) {
 	if c.err == nil && c.readKey != nil {
-		s.getLatency.Record(int64(time.Since(c.arrived)))
+		s.histograms.Gets.Record(int64(time.Since(c.arrived)))
 	}
 	c.result = kv.Result{}
 	c.dropValue()
@@ -206,7 +199,7 @@ func (c *call) finish(s *kvService) {
 
 // get reads a key from the store. It is called by the goroutine that sends the response rather than
 // by job.done, to keep the replica's goroutines free. The value belongs to the store.
-func (s *kvService) get(key []byte) (kv.Result, error) {
+func (s *Service) get(key []byte) (kv.Result, error) {
 	item, state, found := s.store.Get(key)
 	if state.Unloaded {
 		return kv.Result{}, rpcerror.ErrStoreUnloaded
@@ -225,7 +218,7 @@ func (s *kvService) get(key []byte) (kv.Result, error) {
 
 // execute runs one command and waits for its result, or until ctx is done. It rejects the command
 // if the metadata in ctx names another cluster.
-func (s *kvService) execute(ctx context.Context, command kv.Command, consistency kvv1.Consistency) (kv.Result, error) {
+func (s *Service) execute(ctx context.Context, command kv.Command, consistency kvv1.Consistency) (kv.Result, error) {
 	if err := cmp.Or(s.errors.CheckCluster(ctx), ctx.Err()); err != nil {
 		return kv.Result{}, err
 	}

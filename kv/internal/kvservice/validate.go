@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"raftlab/kv"

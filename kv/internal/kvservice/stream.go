@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type operationStream = grpc.BidiStreamingServer[kvv1.StreamRequest, kvv1.StreamR
 
 // Stream implements kvv1.KVServer. It sends responses on the calling goroutine and receives
 // requests on a second one.
-func (s *kvService) Stream(stream operationStream) error {
+func (s *Service) Stream(stream operationStream) error {
 	ctx := stream.Context()
 	if err := s.errors.CheckCluster(ctx); err != nil {
 		return s.errors.Status(err)
@@ -105,13 +105,13 @@ func (s *kvService) Stream(stream operationStream) error {
 	return endErr
 }
 
-func (s *kvService) estimateResponseSize(req *kvv1.StreamRequest) int64 {
+func (s *Service) estimateResponseSize(req *kvv1.StreamRequest) int64 {
 	return metering.EstimateResponseSize(req, s.store)
 }
 
 // receiveLoop forwards each request or starts an exchange for it. It returns the error that ended
 // the stream.
-func (s *kvService) receiveLoop(
+func (s *Service) receiveLoop(
 	stream operationStream, relay *forward.Relay, completed chan<- *exchange, inFlight chan<- struct{},
 ) error {
 	ctx := stream.Context()

@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"context"
@@ -74,14 +74,14 @@ func toSessionCommand(op *kvv1.Operation) (kv.Command, error) {
 }
 
 // OpenSession implements kvv1.KVServer.
-func (s *kvService) OpenSession(ctx context.Context, req *kvv1.OpenSessionRequest) (*kvv1.OpenSessionResponse, error) {
+func (s *Service) OpenSession(ctx context.Context, req *kvv1.OpenSessionRequest) (*kvv1.OpenSessionResponse, error) {
 	resp := &kvv1.OpenSessionResponse{}
-	err := s.serve(ctx, kvv1.KV_OpenSession_FullMethodName, req, resp, (*kvService).handleOpenSession)
+	err := s.serve(ctx, kvv1.KV_OpenSession_FullMethodName, req, resp, (*Service).handleOpenSession)
 	return resp, s.errors.Status(err)
 }
 
 // handleOpenSession is the localHandler for OpenSession.
-func (s *kvService) handleOpenSession(ctx context.Context, request, response proto.Message) error {
+func (s *Service) handleOpenSession(ctx context.Context, request, response proto.Message) error {
 	req := request.(*kvv1.OpenSessionRequest)
 	resp := response.(*kvv1.OpenSessionResponse)
 	ttl := defaultSessionTTL
@@ -103,7 +103,7 @@ func (s *kvService) handleOpenSession(ctx context.Context, request, response pro
 }
 
 // RenewSession implements kvv1.KVServer.
-func (s *kvService) RenewSession(
+func (s *Service) RenewSession(
 	ctx context.Context, req *kvv1.RenewSessionRequest,
 ) (*kvv1.RenewSessionResponse, error) {
 	resp := &kvv1.RenewSessionResponse{}
@@ -116,7 +116,7 @@ func (s *kvService) RenewSession(
 }
 
 // CloseSession implements kvv1.KVServer.
-func (s *kvService) CloseSession(
+func (s *Service) CloseSession(
 	ctx context.Context, req *kvv1.CloseSessionRequest,
 ) (*kvv1.CloseSessionResponse, error) {
 	resp := &kvv1.CloseSessionResponse{}
@@ -126,13 +126,13 @@ func (s *kvService) CloseSession(
 
 // serveSessionCommand serves a request by executing a command that renews or closes a session. The
 // returned error is a gRPC status.
-func (s *kvService) serveSessionCommand(
+func (s *Service) serveSessionCommand(
 	ctx context.Context, method string, req, resp proto.Message, command kv.Command,
 ) error {
 	if command.SessionID == 0 {
 		return s.errors.Status(errNoSession)
 	}
-	handle := func(s *kvService, ctx context.Context, _, _ proto.Message) error {
+	handle := func(s *Service, ctx context.Context, _, _ proto.Message) error {
 		_, err := s.execute(ctx, command, kvv1.Consistency_CONSISTENCY_UNSPECIFIED)
 		return err
 	}

@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"google.golang.org/protobuf/proto"
@@ -16,7 +16,7 @@ type fastPathCall struct {
 	*call
 
 	rpc               *h2.Call
-	service           *kvService
+	service           *Service
 	forwardedResponse proto.Message // set if the RPC was forwarded to the leader
 
 	flight     inflight.Call
@@ -45,7 +45,7 @@ func (c *fastPathCall) respond() {
 }
 
 // forward forwards an RPC that this node rejected because it isn't the leader, and then finishes
-// it. It is the fast path's counterpart to kvService.serve.
+// it. It is the fast path's counterpart to Service.serve.
 func (c *fastPathCall) forward() {
 	defer c.respond()
 	s := c.service
@@ -65,7 +65,7 @@ func (c *fastPathCall) forward() {
 	}
 
 	c.forwardedResponse = method.newResponse()
-	c.err = s.forward(ctx, c.rpc.Method, req, c.forwardedResponse, (*kvService).handleOperation)
+	c.err = s.forward(ctx, c.rpc.Method, req, c.forwardedResponse, (*Service).handleOperation)
 }
 
 // tryReserve reports whether the response has room for a value of size bytes without waiting.

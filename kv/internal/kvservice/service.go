@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"context"
@@ -6,38 +6,112 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/metric"
 	"raftlab/kv"
 	"raftlab/kv/internal/forward"
+	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	"raftlab/kv/internal/scan"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// kvService implements raftlab.kv.v1.KV. Its methods run on grpc-go's goroutines; fastPathService
-// serves some of the same RPCs without them.
-type kvService struct {
-	kvv1.UnimplementedKVServer
-
-	ctx        context.Context // canceled during shutdown, when open streams must end
-	store      *kv.Store
-	replica    consensus
-	errors     rpcerror.Translator
-	pager      *scan.Pager
-	forwarder  *forward.Forwarder
-	getLatency *metric.Histogram
-
-	maxResponseSize int           // maximum total bytes of values in a response to several operations
-	leaderWait      time.Duration // how long a write waits for a leader that it can be forwarded to
+// Replica is the part of [replica.Replica] that the service uses.
+type Replica interface {
+	Submit([]replica.Write) error
+	Read(replica.ReadWaiter) error
+	ReadUnderLease(replica.ReadWaiter) (ready bool, err error)
 }
 
+// Config configures a [Service]. All fields are required.
+type Config struct {
+	// Store serves the reads. The service doesn't write to it.
+	Store *kv.Store
+	// Replica takes the writes, and says when Store is recent enough for a read.
+	Replica Replica
+	// Forwarder takes the requests that only another node can serve.
+	Forwarder *forward.Forwarder
+	// Pager keeps the scans in progress. [Service.Stop] closes it.
+	Pager *scan.Pager
+	// Errors converts errors to responses.
+	Errors rpcerror.Translator
+	// MaxResponseSize is the maximum total size in bytes of the values in a response to several
+	// operations.
+	MaxResponseSize int
+	// LeaderWait is how long a write waits for a leader that it can be forwarded to.
+	LeaderWait time.Duration
+}
+
+// Histograms holds the metrics of a [Service].
+type Histograms struct {
+	// Gets covers only successful gets.
+	Gets metric.Histogram `histogram:"get_nanos" usage:"latency of a get, from its arrival at this node until its response"`
+}
+
+// Service implements kvv1.KVServer. Its methods run on grpc-go's goroutines; [FastPath] serves some
+// of the same RPCs without them. It is safe for concurrent use.
+//
+// Its errors are gRPC statuses. The values in its responses may be shared with the store, so a
+// caller must not modify them.
+type Service struct {
+	kvv1.UnimplementedKVServer
+
+	store           *kv.Store
+	replica         Replica
+	forwarder       *forward.Forwarder
+	pager           *scan.Pager
+	errors          rpcerror.Translator
+	maxResponseSize int
+	leaderWait      time.Duration
+	histograms      *Histograms
+
+	ctx    context.Context // canceled by Stop
+	cancel context.CancelFunc
+}
+
+// New returns a service. The caller must call [Service.Stop].
+func New(cfg Config) *Service {
+	s := &Service{
+		store:           cfg.Store,
+		replica:         cfg.Replica,
+		forwarder:       cfg.Forwarder,
+		pager:           cfg.Pager,
+		errors:          cfg.Errors,
+		maxResponseSize: cfg.MaxResponseSize,
+		leaderWait:      cfg.LeaderWait,
+		histograms:      new(Histograms),
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// WithLeaderWait returns a service that shares everything with s, including its metrics and the
+// effect of Stop, except for [Config.LeaderWait].
+func (s *Service) WithLeaderWait(wait time.Duration) *Service {
+	other := *s
+	other.leaderWait = wait
+	return &other
+}
+
+// Stop ends all scans, and makes each stream end once it has sent its outstanding responses. It
+// doesn't wait for that. The replica must already have stopped, because a stream then reports that
+// its remaining requests weren't applied.
+func (s *Service) Stop() {
+	s.cancel()
+	s.pager.Close()
+}
+
+// Histograms returns the service's metrics, which keep changing.
+func (s *Service) Histograms() *Histograms { return s.histograms }
+
 // localHandler serves a request on this node and fills in the response.
-type localHandler func(s *kvService, ctx context.Context, req, resp proto.Message) error
+type localHandler func(s *Service, ctx context.Context, req, resp proto.Message) error
 
 // serve serves a request on this node, or forwards it if only the leader can serve it.
-func (s *kvService) serve(ctx context.Context, method string, req, resp proto.Message, handle localHandler) error {
+func (s *Service) serve(ctx context.Context, method string, req, resp proto.Message, handle localHandler) error {
 	err := handle(s, ctx, req, resp)
 	if err == nil || !s.forwarder.ShouldForward(ctx, err) {
 		return err
@@ -46,7 +120,7 @@ func (s *kvService) serve(ctx context.Context, method string, req, resp proto.Me
 }
 
 // forward forwards a request that this node rejected because it isn't the leader.
-func (s *kvService) forward(ctx context.Context, method string, req, resp proto.Message, handle localHandler) error {
+func (s *Service) forward(ctx context.Context, method string, req, resp proto.Message, handle localHandler) error {
 	if _, isRead := req.(*kvv1.GetRequest); isRead {
 		// This is a lease read that was waiting when the node lost its leadership. As a follower, the
 		// node can serve it as a linearizable read.
@@ -64,16 +138,16 @@ func (s *kvService) forward(ctx context.Context, method string, req, resp proto.
 func serveOperation[Response any, ResponsePtr interface {
 	*Response
 	proto.Message
-}](ctx context.Context, s *kvService, method string, req proto.Message) (ResponsePtr, error) {
+}](ctx context.Context, s *Service, method string, req proto.Message) (ResponsePtr, error) {
 	resp := ResponsePtr(new(Response))
-	if err := s.serve(ctx, method, req, resp, (*kvService).handleOperation); err != nil {
+	if err := s.serve(ctx, method, req, resp, (*Service).handleOperation); err != nil {
 		return nil, s.errors.Status(err)
 	}
 	return resp, nil
 }
 
 // handleOperation is the localHandler for requests that carry a single operation.
-func (s *kvService) handleOperation(ctx context.Context, req, resp proto.Message) error {
+func (s *Service) handleOperation(ctx context.Context, req, resp proto.Message) error {
 	var op kvv1.Operation
 	op.FromRequest(req)
 	command, err := toSessionCommand(&op)
@@ -91,7 +165,7 @@ func (s *kvService) handleOperation(ctx context.Context, req, resp proto.Message
 
 // leaderHintFor returns the leader to name in the response to a read, or nil. Only lease reads get
 // a hint, because they have lower latency on the leader.
-func (s *kvService) leaderHintFor(isLeaseRead bool) *kvv1.NotLeader {
+func (s *Service) leaderHintFor(isLeaseRead bool) *kvv1.NotLeader {
 	if !isLeaseRead {
 		return nil
 	}
@@ -99,38 +173,55 @@ func (s *kvService) leaderHintFor(isLeaseRead bool) *kvv1.NotLeader {
 }
 
 // Put implements kvv1.KVServer.
-func (s *kvService) Put(ctx context.Context, req *kvv1.PutRequest) (*kvv1.WriteResponse, error) {
+func (s *Service) Put(ctx context.Context, req *kvv1.PutRequest) (*kvv1.WriteResponse, error) {
 	return serveOperation[kvv1.WriteResponse](ctx, s, kvv1.KV_Put_FullMethodName, req)
 }
 
 // Get implements kvv1.KVServer.
-func (s *kvService) Get(ctx context.Context, req *kvv1.GetRequest) (*kvv1.GetResponse, error) {
+func (s *Service) Get(ctx context.Context, req *kvv1.GetRequest) (*kvv1.GetResponse, error) {
 	return serveOperation[kvv1.GetResponse](ctx, s, kvv1.KV_Get_FullMethodName, req)
 }
 
 // Delete implements kvv1.KVServer.
-func (s *kvService) Delete(ctx context.Context, req *kvv1.DeleteRequest) (*kvv1.DeleteResponse, error) {
+func (s *Service) Delete(ctx context.Context, req *kvv1.DeleteRequest) (*kvv1.DeleteResponse, error) {
 	return serveOperation[kvv1.DeleteResponse](ctx, s, kvv1.KV_Delete_FullMethodName, req)
 }
 
 // CompareAndSwap implements kvv1.KVServer.
-func (s *kvService) CompareAndSwap(
+func (s *Service) CompareAndSwap(
 	ctx context.Context, req *kvv1.CompareAndSwapRequest,
 ) (*kvv1.CompareAndSwapResponse, error) {
 	return serveOperation[kvv1.CompareAndSwapResponse](ctx, s, kvv1.KV_CompareAndSwap_FullMethodName, req)
 }
 
+// ReadValue returns the value of a key, or a NotFound status, and reserves memory for the response
+// that carries it. It implements httpapi.KeyStore.
+func (s *Service) ReadValue(ctx context.Context, key []byte) ([]byte, error) {
+	flight := inflight.FromContext(ctx)
+	reserved, err := flight.ReserveResponse(ctx, inflight.UnlessSmall(int64(s.store.ValueSize(key))))
+	if err != nil {
+		return nil, s.errors.Status(err)
+	}
+	resp, err := s.Get(ctx, &kvv1.GetRequest{Key: key})
+	if err == nil && !resp.GetFound() {
+		err = status.Error(codes.NotFound, "the key does not exist")
+	}
+	reserved.Resize(inflight.UnlessSmall(int64(len(resp.GetValue()))))
+	flight.Send(reserved)
+	return resp.GetValue(), err
+}
+
 // Batch implements kvv1.KVServer.
-func (s *kvService) Batch(ctx context.Context, req *kvv1.BatchRequest) (*kvv1.BatchResponse, error) {
+func (s *Service) Batch(ctx context.Context, req *kvv1.BatchRequest) (*kvv1.BatchResponse, error) {
 	resp := &kvv1.BatchResponse{}
-	if err := s.serve(ctx, kvv1.KV_Batch_FullMethodName, req, resp, (*kvService).handleBatch); err != nil {
+	if err := s.serve(ctx, kvv1.KV_Batch_FullMethodName, req, resp, (*Service).handleBatch); err != nil {
 		return nil, s.errors.Status(err)
 	}
 	return resp, nil
 }
 
 // handleBatch is the localHandler for Batch.
-func (s *kvService) handleBatch(ctx context.Context, request, response proto.Message) error {
+func (s *Service) handleBatch(ctx context.Context, request, response proto.Message) error {
 	req := request.(*kvv1.BatchRequest)
 	resp := response.(*kvv1.BatchResponse)
 	command, err := toBatchCommand(req.GetOperations())
@@ -167,7 +258,7 @@ func (s *kvService) handleBatch(ctx context.Context, request, response proto.Mes
 //
 // The first value is always kept. Beyond the limit, a get fails and a mismatched compare-and-swap
 // returns its result without the value. The client then requests the missing values separately.
-func (s *kvService) limitValues(results []*kvv1.Result) {
+func (s *Service) limitValues(results []*kvv1.Result) {
 	total := 0
 	for _, result := range results {
 		size := len(result.GetValue())

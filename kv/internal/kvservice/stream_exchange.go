@@ -1,4 +1,4 @@
-package node
+package kvservice
 
 import (
 	"slices"
@@ -39,7 +39,7 @@ type exchange struct {
 var exchangePool = sync.Pool{New: func() any { return new(exchange) }}
 
 // start submits all operations of a request, in order.
-func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
+func (x *exchange) start(r Replica, req *kvv1.StreamRequest) {
 	n := len(req.GetOperations())
 	x.arrived = time.Now()
 	x.results = slices.Grow(x.results[:0], n)[:n]
@@ -85,7 +85,7 @@ func (x *exchange) decrementPending() {
 
 // tryReserve completes the response if there is room for it. Otherwise it returns the size in bytes
 // to wait for, and keeps no values that it has read.
-func (x *exchange) tryReserve(s *kvService) (size int64, ok bool) {
+func (x *exchange) tryReserve(s *Service) (size int64, ok bool) {
 	size = x.readValues(s)
 	if x.responseRoom, ok = x.flight.TryReserveResponse(size); ok {
 		return size, true
@@ -99,7 +99,7 @@ func (x *exchange) tryReserve(s *kvService) (size int64, ok bool) {
 }
 
 // reserve waits for room for a response of about size bytes, and then completes it.
-func (x *exchange) reserve(s *kvService, size int64) (err error) {
+func (x *exchange) reserve(s *Service, size int64) (err error) {
 	if x.responseRoom, err = x.flight.ReserveResponse(x.stream.Context(), size); err == nil {
 		x.responseRoom.Resize(x.readValues(s))
 	}
@@ -108,7 +108,7 @@ func (x *exchange) reserve(s *kvService, size int64) (err error) {
 
 // readValues adds the values of gets and of failed compare-and-swaps to the results. It returns the
 // approximate size in bytes that the response has after limitValues.
-func (x *exchange) readValues(s *kvService) int64 {
+func (x *exchange) readValues(s *Service) int64 {
 	var total, largest int
 	for i := range x.results {
 		j := &x.jobs[i]
@@ -131,7 +131,7 @@ func (x *exchange) readValues(s *kvService) int64 {
 }
 
 // send sends the completed response, and releases the exchange.
-func (x *exchange) send(s *kvService) error {
+func (x *exchange) send(s *Service) error {
 	defer x.release()
 	var gets uint64
 	for i := range x.results {
@@ -140,7 +140,7 @@ func (x *exchange) send(s *kvService) error {
 		}
 	}
 	if gets > 0 {
-		s.getLatency.RecordN(int64(time.Since(x.arrived)), gets)
+		s.histograms.Gets.RecordN(int64(time.Since(x.arrived)), gets)
 	}
 	s.limitValues(x.response.Results)
 	x.flight.Send(x.responseRoom)
