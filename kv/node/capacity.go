@@ -25,8 +25,8 @@ const (
 	minSuccessorFreeBytes = 1 << 20
 )
 
-// capacityMonitor decides whether the node has the disk space and the memory to accept writes. It is
-// safe for concurrent use.
+// capacityMonitor decides whether the node has the disk space and the memory to accept writes. It
+// is safe for concurrent use.
 type capacityMonitor struct {
 	log     *slog.Logger
 	memory  *memlimit.Guard

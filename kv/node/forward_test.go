@@ -264,7 +264,8 @@ func TestForwardedWriteToOverloadedLeader(t *testing.T) {
 	fake, m := startWithFakeLeader(t, func(*Config) {})
 	for _, onStream := range []bool{false, true} {
 		fake.outcome <- rpcerror.OverloadedStatus()
-		kvtest.RequireStatus(t, <-putAsync(testutil.Context(t), m, onStream), codes.ResourceExhausted, notApplied, "memory-limit")
+		err := <-putAsync(testutil.Context(t), m, onStream)
+		kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
 	}
 }
 
@@ -309,7 +310,8 @@ func TestForwardedWriteEndsAfterLeaderChange(t *testing.T) {
 		})
 		ctx := testutil.Context(t)
 		for _, onStream := range []bool{false, true} {
-			result := putAsync(ctx, m, onStream)
+			attempt, cancel := context.WithCancel(ctx)
+			result := putAsync(attempt, m, onStream)
 			var err error
 			testutil.Eventually(t, "a forwarded write ends", func() bool {
 				m.onLeaderChange(0)
@@ -319,11 +321,12 @@ func TestForwardedWriteEndsAfterLeaderChange(t *testing.T) {
 					return false
 				}
 				if _, applied, _ := kvtest.ErrorDetails(err); applied == notApplied {
-					result = putAsync(ctx, m, onStream) // with so short a timeout, the learner may forget its leader
+					result = putAsync(attempt, m, onStream) // with so short a timeout, the learner may forget its leader
 					return false
 				}
 				return true
 			})
+			cancel() // ends the streams of rejected attempts
 			kvtest.RequireStatus(t, err, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 			requireNothingHeld(t, m)
 		}

@@ -176,7 +176,8 @@ func TestCallsAboveTheLimitAreRejected(t *testing.T) {
 			}
 		}
 		require.NotZero(t, m.limiter.Stats().Rejections)
-		kvtest.RequireStatus(t, putValue(ctx, m.kv, make([]byte, 15<<10)), codes.ResourceExhausted, notApplied, "memory-limit")
+		err := putValue(ctx, m.kv, make([]byte, 15<<10))
+		kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
 		requireWritesProceed(t, m)
 		closeStreams()
 		requireNothingHeld(t, m)

@@ -154,9 +154,10 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 	})
 	assert.False(t, hasDeparted(t.Context(), "node4:1", learnerRemovalDelay-1), "a learner that may still return")
 	assert.False(t, hasDeparted(t.Context(), four.PeerAddr(), learnerRemovalDelay), "an IP address can't stop resolving")
+	isFour := func(address string, _ time.Duration) bool { return address == four.Addr() }
 	testutil.Eventually(t, "the departed node is removed", func() bool {
 		for _, m := range members {
-			_ = m.keeper.reconcileVoters(t.Context(), func(address string, _ time.Duration) bool { return address == four.Addr() })
+			_ = m.keeper.reconcileVoters(t.Context(), isFour)
 		}
 		return slices.Contains(leader.Membership().GetRemovedIds(), four.ID())
 	})
@@ -287,9 +288,11 @@ func TestConcurrentAddByTwoClusters(t *testing.T) {
 func TestFirstEntryBindsNodeToCluster(t *testing.T) {
 	for _, set := range []func(*Options){nil, withWAL(t.TempDir(), 64<<20)} {
 		n := startNode(t, 2, set).Node
-		require.NoError(t, n.member.runInCluster(7, true, func() { assert.True(t, n.disk == nil || n.disk.ClusterID() == 7) }))
-		assert.ErrorContains(t, n.member.runInCluster(8, true, func() { t.Error("the node accepted the log of another cluster") }),
-			"has joined cluster 0000000000000007")
+		require.NoError(t, n.member.runInCluster(7, true, func() {
+			assert.True(t, n.disk == nil || n.disk.ClusterID() == 7)
+		}))
+		err := n.member.runInCluster(8, true, func() { t.Error("the node accepted the log of another cluster") })
+		assert.ErrorContains(t, err, "has joined cluster 0000000000000007")
 	}
 }
 

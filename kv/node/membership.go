@@ -55,8 +55,8 @@ func (k *membershipKeeper) onLeaderChange(leader uint64) {
 	}
 }
 
-// run periodically tries to join a cluster and to keep this node's entry in the
-// membership correct. It logs each problem once, until a different one occurs, and returns when ctx is done.
+// run periodically tries to join a cluster and to keep this node's entry in the membership correct,
+// until ctx is done. It logs each problem once, until a different one occurs.
 func (k *membershipKeeper) run(ctx context.Context) {
 	var lastProblem string
 	runPeriodically(ctx, membershipCheckInterval, func() {
@@ -97,7 +97,8 @@ func (k *membershipKeeper) checkMembership(ctx context.Context) error {
 		return fmt.Errorf("the cluster still has this node's old addresses, %s and %s: %s",
 			entry.GetAddress(), entry.GetPeerAddress(), status.Convert(err).Message())
 	}
-	k.log.Info("updated this node's addresses in the cluster", "addr", self.GetAddress(), "peer_addr", self.GetPeerAddress())
+	k.log.Info("updated this node's addresses in the cluster",
+		"addr", self.GetAddress(), "peer_addr", self.GetPeerAddress())
 	return nil
 }
 

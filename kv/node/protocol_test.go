@@ -125,7 +125,8 @@ func TestProtocolMismatch(t *testing.T) {
 	cluster := serve(7)
 	_, err := startCluster(t, 1, nil)[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 9, Address: single})
 	require.ErrorContains(t, err, rejection)
-	require.ErrorContains(t, startNode(t, 1, func(o *Options) { o.Config.Join = single }).keeper.join(t.Context()), rejection)
+	joiner := startNode(t, 1, func(o *Options) { o.Config.Join = single })
+	require.ErrorContains(t, joiner.keeper.join(t.Context()), rejection)
 	cfg := testConfig(1)
 	cfg.Join = cluster
 	fresh, err := New(Options{Config: cfg})

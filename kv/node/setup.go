@@ -70,8 +70,8 @@ func (n *Node) setUp(opts Options) error {
 	return nil
 }
 
-// setUpReplica creates the replica. It calls the components that are created later only once it has
-// been started.
+// setUpReplica creates the replica. Its callbacks use components that don't exist yet, which is
+// safe because it calls none of them before it has been started.
 func (n *Node) setUpReplica(raftLog *storage.Memory, pager *scan.Pager) error {
 	cfg := n.cfg.replicaConfig()
 	cfg.Incarnation = n.runID

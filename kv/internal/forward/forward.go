@@ -101,12 +101,13 @@ func (f *Forwarder) Close() { f.conns.close() }
 func (f *Forwarder) Counters() Counters { return Counters{Forwarded: f.forwarded.Load()} }
 
 func (f *Forwarder) resetLeaderCtx() {
+	//nolint:gosec // OnLeaderChange cancels it
 	f.leaderCtx, f.cancelLeaderCtx = context.WithCancel(context.Background())
 }
 
-// OnLeaderChange must be called whenever the leader changes. It gives the previous leader one grace period to report the outcome of the writes
-// that were forwarded to it, and then cancels them. A leader that is frozen or partitioned would
-// otherwise hold them until their deadlines.
+// OnLeaderChange must be called whenever the leader changes. It gives the previous leader one grace
+// period to report the outcome of the writes that were forwarded to it, and then cancels them. A
+// leader that is frozen or partitioned would otherwise hold them until their deadlines.
 func (f *Forwarder) OnLeaderChange() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -104,8 +104,8 @@ func (p *connPool) usage() (conns, rpcs int) {
 	return conns, rpcs
 }
 
-// However a write ends without a response from the leader, its outcome is unknown, it isn't retried,
-// and it releases its connection.
+// However a write ends without a response from the leader, its outcome is unknown, it isn't
+// retried, and it releases its connection.
 func TestWriteWithoutResponse(t *testing.T) {
 	for kind, put := range map[string]putFunc{"unary": unaryPut, "stream": streamPut} {
 		for name, end := range map[string]func(*fakeLeader, *Forwarder, context.CancelFunc){

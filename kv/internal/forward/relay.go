@@ -55,8 +55,8 @@ func (r *Relay) Responses() <-chan Response { return r.responses }
 // caller must then end the client's stream with that error.
 func (r *Relay) Failed() <-chan error { return r.failed }
 
-// TryForward forwards a message if it contains writes and another node is the leader, and then takes
-// over its reservation. If it returns false, the caller must serve the message locally, which
+// TryForward forwards a message if it contains writes and another node is the leader, and then
+// takes over its reservation. If it returns false, the caller must serve the message locally, which
 // rejects its writes unless this node leads.
 func (r *Relay) TryForward(ctx context.Context, req *kvv1.StreamRequest, requestRoom inflight.Reservation) bool {
 	if r.forwarder == nil || (r.forwarder.OtherLeader() == nil && r.upstream == nil) {

@@ -38,9 +38,9 @@ type Call struct {
 	MayChangeLeader bool
 }
 
-// ToLeader forwards a call to the leader, fills in the response and sets its leader field.
-// It retries for up to maxWait until a leader accepts the request. The error is for
-// rpcerror.Translator, and never claims that a write wasn't applied if it may have been.
+// ToLeader forwards a call to the leader, fills in the response and sets its leader field. It
+// retries for up to maxWait until a leader accepts the request. The caller converts the error with
+// a rpcerror.Translator.
 func (f *Forwarder) ToLeader(ctx context.Context, call Call, maxWait time.Duration) error {
 	retryUntil := time.Now().Add(maxWait)
 	for {
@@ -134,9 +134,7 @@ func (f *Forwarder) ToMember(ctx context.Context, member *kvv1.Member, call Call
 
 // invoke makes a unary RPC to another node. If sent is false, no part of the request has left this
 // node.
-func (f *Forwarder) invoke(
-	ctx context.Context, nodeID uint64, address string, call Call,
-) (sent bool, err error) {
+func (f *Forwarder) invoke(ctx context.Context, nodeID uint64, address string, call Call) (sent bool, err error) {
 	room, err := inflight.FromContext(ctx).Admit(rpcBytes)
 	if err != nil {
 		return false, err

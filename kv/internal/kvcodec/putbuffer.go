@@ -30,7 +30,8 @@ type putBuffer struct {
 type putBufferKey struct{}
 
 // WithPutBuffers returns a copy of service whose Put method receives large requests into buffers
-// from pool. The server must use the codec that [New] returns, and no other wrapper may be applied afterward.
+// from pool. The server must use the codec that [New] returns, and no other wrapper may be applied
+// afterward.
 func WithPutBuffers(service grpc.ServiceDesc, pool mem.BufferPool) *grpc.ServiceDesc {
 	service.Methods = slices.Clone(service.Methods)
 	i := slices.IndexFunc(service.Methods, func(method grpc.MethodDesc) bool { return method.MethodName == "Put" })

@@ -18,8 +18,8 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// fastPathCallBytes is the approximate memory in bytes of an RPC on the fast path, with a request or
-// response of up to 1 KiB.
+// fastPathCallBytes is the approximate memory in bytes of an RPC on the fast path, with a request
+// or response of up to 1 KiB.
 const fastPathCallBytes = 3 << 10
 
 // FastPath serves the unary RPCs that carry a single operation without grpc-go, and without a

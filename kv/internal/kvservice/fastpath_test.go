@@ -116,7 +116,8 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 	}
 }
 
-// Calls that the client isn't authorized to make are left to grpc-go, whose interceptors reject them.
+// Calls that the client isn't authorized to make are left to grpc-go, whose interceptors reject
+// them.
 func TestFastPathServesOnlyAuthorizedMethods(t *testing.T) {
 	onlyGets := func(_ credentials.AuthInfo, method string) bool { return method == kvv1.KV_Get_FullMethodName }
 	assert.Equal(t, []string{kvv1.KV_Get_FullMethodName}, NewFastPath(nil, onlyGets).Methods(nil))

@@ -225,8 +225,8 @@ func TestDeadlines(t *testing.T) {
 			before := f.calls
 			kvtest.RequireStatus(t, s.call(passed, test.req), codes.DeadlineExceeded, notApplied, "")
 			assert.Equal(t, before, f.calls, "proposals after the deadline")
-			kvtest.RequireStatus(t, s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded,
-				test.waited, "")
+			err := s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req)
+			kvtest.RequireStatus(t, err, codes.DeadlineExceeded, test.waited, "")
 		}
 	})
 }

@@ -19,8 +19,8 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// BeginRPC is the tap handle for a gRPC server with inflight.Credentials. It rejects an RPC for which there is no room before
-// grpc-go starts a goroutine for it.
+// BeginRPC is the tap handle for a gRPC server with inflight.Credentials. It rejects an RPC for
+// which there is no room before grpc-go starts a goroutine for it.
 func BeginRPC(ctx context.Context, info *tap.Info) (context.Context, error) {
 	kind := inflight.Unary
 	switch method := info.FullMethodName; {

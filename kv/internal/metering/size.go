@@ -9,8 +9,8 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// The approximate memory in bytes of an operation in a batch or on a stream, in addition to its keys
-// and values.
+// The approximate memory in bytes of an operation in a batch or on a stream, in addition to its
+// keys and values.
 const (
 	OperationBytes = 512 // the operation, until it has a response
 	ResultBytes    = 256 // its result

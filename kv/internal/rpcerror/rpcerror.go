@@ -4,8 +4,8 @@
 // that, so a response must never say APPLIED_NO for a write that may have been applied. An error
 // that this package doesn't know therefore has an unknown outcome.
 //
-// Inside a node, errors stay Go errors: those of the replica, of a context, or an [Error]. A service
-// converts them exactly once, with a [Translator] or [Status], just before it responds.
+// Inside a node, errors stay Go errors: those of the replica, of a context, or an [Error]. A
+// service converts them exactly once, with a [Translator] or [Status], just before it responds.
 package rpcerror
 
 import (
@@ -196,6 +196,6 @@ func (t Translator) OperationError(err error) *kvv1.OperationError {
 	return opErr
 }
 
-// OverloadedStatus returns the status for inflight.ErrOverloaded. It is computed once, because an overloaded
-// node has no CPU time to spare.
+// OverloadedStatus returns the status for inflight.ErrOverloaded. It is computed once, because an
+// overloaded node has no CPU time to spare.
 var OverloadedStatus = sync.OnceValue(func() error { return Status(inflight.ErrOverloaded) })

@@ -54,8 +54,9 @@ func (p *Pager) FirstPage(view *kv.View, req *kvv1.ScanRequest) *kvv1.ScanRespon
 	return resp
 }
 
-// NextPage continues the scan that the request's page token belongs to, or only renews that token if
-// the request says so. It fails if the token is invalid or has expired, or if the view was released.
+// NextPage continues the scan that the request's page token belongs to, or only renews that token
+// if the request says so. It fails if the token is invalid or has expired, or if the view was
+// released.
 func (p *Pager) NextPage(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 	keys := rangeOf(req)
 	token := req.GetPageToken()
