@@ -110,6 +110,72 @@ linters:
             - {pkg: raftlab/kv/internal/storage, desc: the replica uses storage through an interface}
             - {pkg: raftlab/kv/client, desc: the replica is independent of RPC}
             - {pkg: google.golang.org/grpc, desc: the replica is independent of RPC}
+        kv-service:
+          list-mode: lax
+          files:
+            - "${base-path}/kv/internal/kvservice/*.go"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/, desc: "the KV service knows no settings, ports, peers or disks"}
+          allow:
+            - raftlab/internal/dial
+            - raftlab/internal/h2
+            - raftlab/internal/metric
+            - raftlab/kv$
+            - raftlab/kv/internal/forward
+            - raftlab/kv/internal/inflight
+            - raftlab/kv/internal/kvcodec
+            - raftlab/kv/internal/metering
+            - raftlab/kv/internal/replica
+            - raftlab/kv/internal/rpcerror
+            - raftlab/kv/internal/scan
+            - raftlab/proto/raftlab/kv
+        forward:
+          list-mode: lax
+          files:
+            - "${base-path}/kv/internal/forward/*.go"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/, desc: forwarding is independent of the store and of the services that use it}
+          allow:
+            - raftlab/internal/dial
+            - raftlab/internal/timer
+            - raftlab/kv/client
+            - raftlab/kv/internal/inflight
+            - raftlab/kv/internal/replica
+            - raftlab/kv/internal/rpcerror
+            - raftlab/proto/raftlab/kv
+            - raftlab/transport/auth
+        messages:
+          list-mode: lax
+          files:
+            - "${base-path}/kv/internal/kvcodec/*.go"
+            - "${base-path}/kv/internal/metering/*.go"
+            - "${base-path}/kv/internal/scan/*.go"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/, desc: "these packages handle messages, and know neither the replica nor other nodes"}
+          allow:
+            - raftlab/internal/h2
+            - raftlab/kv$
+            - raftlab/kv/internal/httpapi
+            - raftlab/kv/internal/inflight
+            - raftlab/kv/internal/kvcodec
+            - raftlab/kv/internal/rpcerror
+            - raftlab/kv/internal/scan
+            - raftlab/proto/raftlab/kv
+        rpcerror:
+          list-mode: lax
+          files:
+            - "${base-path}/kv/internal/rpcerror/*.go"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/, desc: rpcerror depends only on the packages whose errors it converts}
+          allow:
+            - raftlab/internal/dial
+            - raftlab/kv/internal/inflight
+            - raftlab/kv/internal/replica
+            - raftlab/proto/raftlab/kv
         client:
           list-mode: lax
           files:
