@@ -98,13 +98,13 @@ func (n *Node) onMembershipChange(membership *kvv1.Membership) {
 }
 
 // tooLargeAdvice names the settings that limit the size of an entry, and says how to proceed.
-func (n *Node) tooLargeAdvice() string {
-	if n.cfg.Chunking == transport.ChunkingFragment {
+func tooLargeAdvice(cfg Config, peers []transport.PeerStats) string {
+	if cfg.Chunking == transport.ChunkingFragment {
 		return "No setting raises this limit. Send smaller writes"
 	}
-	limitingNode := n.ID()
-	limit := n.cfg.MaxMessageSize
-	for _, peer := range n.transport.PeerStats() {
+	limitingNode := cfg.ID
+	limit := cfg.MaxMessageSize
+	for _, peer := range peers {
 		if peerLimit := setting.Size(peer.ReceiveLimitBytes.Load()); peerLimit > 0 && peerLimit < limit {
 			limitingNode = peer.ID
 			limit = peerLimit
@@ -112,5 +112,5 @@ func (n *Node) tooLargeAdvice() string {
 	}
 	return fmt.Sprintf("With chunking=%s an entry must fit into one message, and node %d has max-message-size=%s. "+
 		"Set chunking=fragment or a larger max-message-size on all nodes, or send smaller writes",
-		n.cfg.Chunking, limitingNode, limit)
+		cfg.Chunking, limitingNode, limit)
 }

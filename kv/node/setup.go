@@ -78,7 +78,7 @@ func (n *Node) setUpReplica(raftLog *storage.Memory, pager *scan.Pager) error {
 	if n.disk != nil {
 		cfg.WAL = walAdapter{n.disk}
 		cfg.PreviousLeasePromise = n.disk.LeasePromise()
-		if err := n.raiseLeasePromise(cfg.LeasePromise()); err != nil {
+		if err := raiseLeasePromise(cfg, n.disk); err != nil {
 			return err
 		}
 	}
@@ -201,7 +201,7 @@ func (n *Node) translator() rpcerror.Translator {
 		NodeID:         n.ID(),
 		Leader:         n.member.LeaderHint,
 		ClusterID:      n.member.ClusterID,
-		TooLargeAdvice: n.tooLargeAdvice,
+		TooLargeAdvice: func() string { return tooLargeAdvice(n.cfg, n.transport.PeerStats()) },
 	}
 }
 

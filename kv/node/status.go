@@ -14,6 +14,7 @@ import (
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	"raftlab/transport"
 )
 
 // Status implements clusterv1.ClusterServer. It reports only what this node knows, so it works
@@ -74,7 +75,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		resp.JoinWaitReason = n.keeper.joinWaitReason()
 	}
 	resp.WriteRejection = describeRejection(n.capacity.check(0), status)
-	n.addPeersToStatus(resp, status)
+	addPeersToStatus(resp, status, n.transport.PeerStats())
 	n.addMetricsToStatus(resp, status)
 	return resp, nil
 }
@@ -91,10 +92,10 @@ func describeRejection(err error, status replica.Status) string {
 }
 
 // addPeersToStatus adds each peer's replication progress and the state of its connections to resp.
-func (n *Node) addPeersToStatus(resp *clusterv1.StatusResponse, status replica.Status) {
+func addPeersToStatus(resp *clusterv1.StatusResponse, status replica.Status, peers []transport.PeerStats) {
 	replicationProblems := make(map[uint64]string)
 	for _, peer := range status.Progress {
-		if peer.ID == n.ID() {
+		if peer.ID == resp.GetNodeId() {
 			continue
 		}
 		replicationProblems[peer.ID] = peer.Problem
@@ -106,7 +107,7 @@ func (n *Node) addPeersToStatus(resp *clusterv1.StatusResponse, status replica.S
 			PendingSnapshotIndex: peer.PendingSnapshot,
 		})
 	}
-	for _, peer := range n.transport.PeerStats() {
+	for _, peer := range peers {
 		resp.Transport = append(resp.Transport, &clusterv1.PeerTransport{
 			Id:          peer.ID,
 			PeerAddress: peer.Address,

@@ -1,10 +1,11 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"time"
+	"log/slog"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -70,13 +71,14 @@ func decodeSnapshot(data io.Reader) (*kv.View, error) {
 // raiseLeasePromise persists the lease promise if it is longer than that of the previous run. The
 // lease promise is how long the node refuses to vote after hearing from a leader. It has to be on
 // disk before the replica makes it, so that it is still honored after a restart.
-func (n *Node) raiseLeasePromise(promise time.Duration) error {
-	if promise <= n.disk.LeasePromise() {
+func raiseLeasePromise(cfg replica.Config, disk *storage.Disk) error {
+	promise := cfg.LeasePromise()
+	if promise <= disk.LeasePromise() {
 		return nil
 	}
-	if err := n.disk.SetLeasePromise(promise); err != nil {
+	if err := disk.SetLeasePromise(promise); err != nil {
 		return fmt.Errorf("data-dir: recording the election timeout (tick=%s, election-ticks=%d): %w",
-			n.cfg.Tick, n.cfg.ElectionTicks, err)
+			cfg.Tick, cfg.ElectionTicks, err)
 	}
 	return nil
 }
@@ -84,19 +86,18 @@ func (n *Node) raiseLeasePromise(promise time.Duration) error {
 // lowerLeasePromise persists a lease promise that is shorter than that of the previous run, but
 // only after the previous promise has expired. A restart before then has to honor the longer one
 // again.
-func (n *Node) lowerLeasePromise() {
-	cfg := n.cfg.replicaConfig()
-	previous := n.disk.LeasePromise()
+func lowerLeasePromise(ctx context.Context, cfg replica.Config, disk *storage.Disk, log *slog.Logger) {
+	previous := disk.LeasePromise()
 	if previous <= cfg.LeasePromise() {
 		return
 	}
-	n.log.Info("the election timeout was longer before the restart; delaying elections until any lease has expired",
+	log.Info("the election timeout was longer before the restart; delaying elections until any lease has expired",
 		"delay", previous)
-	if timer.Sleep(n.ctx, previous) != nil {
+	if timer.Sleep(ctx, previous) != nil {
 		return
 	}
-	if err := n.disk.SetLeasePromise(cfg.LeasePromise()); err != nil {
-		n.log.Warn("failed to record the shorter election timeout; the next start will delay elections again",
+	if err := disk.SetLeasePromise(cfg.LeasePromise()); err != nil {
+		log.Warn("failed to record the shorter election timeout; the next start will delay elections again",
 			"error", err)
 	}
 }
