@@ -34,8 +34,8 @@ type Relay struct {
 }
 
 // NewRelay returns the relay for the stream that ctx belongs to. If that stream may not be
-// forwarded, the relay forwards nothing.
-// estimateResponseSize returns the number of bytes to reserve for the response to a message.
+// forwarded, the relay forwards nothing. estimateResponseSize returns the number of bytes to
+// reserve for the response to a message.
 func (f *Forwarder) NewRelay(ctx context.Context, estimateResponseSize func(*kvv1.StreamRequest) int64) *Relay {
 	if !f.CanForward(ctx) {
 		return &Relay{}
