@@ -54,7 +54,7 @@ func SettingsTable(r *report.Report) doc.Table {
 	config := baseline.Variant.Config
 	t := doc.Table{
 		Title: fmt.Sprintf("%s of %s, %s clients (%s); the defaults reach %s",
-			config["op"], formatValueSize(&baseline.Variant), config["clients"], clientNames[config["calls"]],
+			config["op"], formatValueSize(&baseline.Variant), config["clients"], phrase.Calls(config["calls"]).Label,
 			r.PrimaryValue(result, result.Baseline)),
 		Columns: slices.Concat(
 			doc.TextColumns("setting", "default → tried"),

@@ -18,20 +18,6 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// clientNames are short names for the values of the calls setting.
-var clientNames = map[string]string{
-	results.CallsUnary:    "unary, grpc-go",
-	results.CallsUnaryRaw: "unary, raw HTTP/2",
-	results.CallsBatched:  "batched stream",
-}
-
-// clientPhrases names the same values within a sentence.
-var clientPhrases = map[string]string{
-	results.CallsUnary:    "the stock grpc-go client",
-	results.CallsUnaryRaw: "raftlab's raw HTTP/2 client",
-	results.CallsBatched:  "client-side batching",
-}
-
 // throughputSection has the run's charts of latency, and a row for each of its variants.
 func throughputSection(r *report.Report) doc.Section {
 	var charts []doc.Block
@@ -57,7 +43,7 @@ func histogramSection(r *report.Report) doc.Section {
 	}
 	config := v.Variant.Config
 	t.Title = fmt.Sprintf("%s, %s (%s): %s",
-		config["op"], humanize.Plural(clientsOf(v), "client"), clientNames[config["calls"]], t.Title)
+		config["op"], humanize.Plural(clientsOf(v), "client"), phrase.Calls(config["calls"]).Label, t.Title)
 	return doc.Section{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{t}}
 }
 
@@ -85,13 +71,13 @@ func describeThroughput(r *report.Report, featured *analysis.VariantSummary) str
 		case config["storage"] != featured.Variant.Config["storage"]:
 			others = slices.Insert(others, 0, rateOf(v)+" with a WAL and fsync")
 		default:
-			others = append(others, rateOf(v)+" with "+clientPhrases[config["calls"]])
+			others = append(others, rateOf(v)+" with "+phrase.Calls(config["calls"]).Client)
 		}
 	}
 	config := featured.Variant.Config
 	text := fmt.Sprintf(
 		"%s %ss/s from %s (%s, raftkv's own gRPC server), with the log in memory, which is not durable.",
-		rateOf(featured), config["op"], humanize.Plural(clientsOf(featured), "client"), clientPhrases[config["calls"]])
+		rateOf(featured), config["op"], humanize.Plural(clientsOf(featured), "client"), phrase.Calls(config["calls"]).Client)
 	if len(others) > 0 {
 		text += " The same load reaches " + humanize.List(others) + "."
 	}
@@ -146,7 +132,7 @@ func ThroughputTable(r *report.Report) doc.Table {
 	for i, v := range variants {
 		config := v.Variant.Config
 		row := []string{
-			config["op"], cmp.Or(clientNames[config["calls"]], config["calls"]), describeCluster(&v.Variant),
+			config["op"], cmp.Or(phrase.Calls(config["calls"]).Label, config["calls"]), describeCluster(&v.Variant),
 			config["clients"], formatThousands(rates[i].Center), cmp.Or(phrase.Range(rates[i], formatThousands), doc.Missing),
 		}
 		for _, metric := range latencies {

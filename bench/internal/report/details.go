@@ -131,19 +131,11 @@ func describeFailure(v *analysis.VariantSummary) doc.Paragraph {
 	return p
 }
 
-// callDescriptions and storageDescriptions explain values whose names are not self-explanatory.
-var (
-	callDescriptions = map[string]string{
-		results.CallsUnary:    "unary RPCs from a stock grpc-go client, which uses more CPU than the raw one",
-		results.CallsUnaryRaw: "unary RPCs from the load generator's own HTTP/2 client",
-		results.CallsBatched: "client-side batching, as in raftlab's Go client; " +
-			"your own service needs a streaming or batch RPC for it",
-	}
-	storageDescriptions = map[string]string{
-		"wal":    "the Raft log is in a write-ahead log on disk",
-		"memory": "the Raft log is in memory",
-	}
-)
+// storageDescriptions explains the values of storage, whose names are not self-explanatory.
+var storageDescriptions = map[string]string{
+	"wal":    "the Raft log is in a write-ahead log on disk",
+	"memory": "the Raft log is in memory",
+}
 
 // Legend explains the values of target, calls and storage, for those that the run varies.
 func Legend(r *Report) []doc.Property {
@@ -162,7 +154,7 @@ func Legend(r *Report) []doc.Property {
 		}
 		return ""
 	})
-	add("calls", func(value string) string { return callDescriptions[value] })
+	add("calls", func(value string) string { return phrase.Calls(value).Description })
 	add("storage", func(value string) string { return storageDescriptions[value] })
 	return legend
 }

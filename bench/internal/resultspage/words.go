@@ -22,18 +22,15 @@ import (
 
 // conditionPhrases describes values of settings. An empty phrase goes without saying.
 var conditionPhrases = map[string]string{
-	"peer-transport=stream":          "streamed chunks",
-	"peer-transport=unary":           "one RPC per chunk",
-	"op=put":                         "puts",
-	"op=get":                         "gets",
-	"op=mixed":                       "puts and gets",
-	"calls=" + results.CallsUnary:    "unary RPCs from grpc-go",
-	"calls=" + results.CallsUnaryRaw: "unary RPCs from the raw HTTP/2 client",
-	"calls=" + results.CallsBatched:  "client-side batching",
-	"key-distribution=sequential":    "sequential keys",
-	"large-value-ratio=0":            "no large values",
-	"storage=memory":                 "",
-	"storage=wal":                    "log on disk",
+	"peer-transport=stream":       "streamed chunks",
+	"peer-transport=unary":        "one RPC per chunk",
+	"op=put":                      "puts",
+	"op=get":                      "gets",
+	"op=mixed":                    "puts and gets",
+	"key-distribution=sequential": "sequential keys",
+	"large-value-ratio=0":         "no large values",
+	"storage=memory":              "",
+	"storage=wal":                 "log on disk",
 }
 
 // conditionOrder is the order of the phrases. Those of other settings follow alphabetically.
@@ -65,11 +62,13 @@ func inWords(settings map[string]string) []string {
 }
 
 func describeCondition(name, value string) string {
-	if phrase, ok := conditionPhrases[name+"="+value]; ok {
-		return phrase
+	if text, ok := conditionPhrases[name+"="+value]; ok {
+		return text
 	}
 	quantity := spaceUnit(phrase.SettingValue(name, value))
 	switch name {
+	case "calls":
+		return cmp.Or(phrase.Calls(value).Noun, phrase.Setting(name, value))
 	case "max-message-size":
 		return quantity + " limit"
 	case "value-size":
@@ -130,12 +129,7 @@ func resultTitle(r *report.Report, result *analysis.Result) string {
 
 // These maps name the values of the settings that variantLabels does not show literally.
 var (
-	storeNames   = map[string]string{"nats": "NATS", "hashicorp": "hashicorp/raft"}
-	stackClients = map[string]string{
-		results.CallsUnary:    "grpc-go",
-		results.CallsUnaryRaw: "raw HTTP/2",
-		results.CallsBatched:  "batching",
-	}
+	storeNames = map[string]string{"nats": "NATS", "hashicorp": "hashicorp/raft"}
 	peerPaths  = map[string]string{"off": "grpc-go", "on": "fast path"}
 	eventNames = map[string]string{
 		"none":                "no event",
@@ -165,7 +159,7 @@ func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 		}
 	case slices.Contains(compared, "calls") && slices.Contains(compared, "grpc-server"):
 		return []doc.Property{
-			{Name: "client", Value: stackClients[v.Config["calls"]]},
+			{Name: "client", Value: phrase.Calls(v.Config["calls"]).Label},
 			{Name: "server", Value: v.Config["grpc-server"]},
 			{Name: "between nodes", Value: peerPaths[v.Config["peer-fast-path"]]},
 		}

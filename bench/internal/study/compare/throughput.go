@@ -12,18 +12,6 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// callModes describes the values of the calls setting. What a stock gRPC client achieves comes
-// first. Other stores don't have the setting.
-var callModes = []struct {
-	calls  string
-	suffix string
-}{
-	{calls: ""},
-	{calls: results.CallsUnary, suffix: " with unary RPCs (grpc-go client)"},
-	{calls: results.CallsUnaryRaw, suffix: " with unary RPCs (raw HTTP/2 client)"},
-	{calls: results.CallsBatched, suffix: " with client-side batching"},
-}
-
 // throughputHeadline states the peak throughput of each operation for each call mode, and the
 // single-client latency.
 func throughputHeadline(r *report.Report) string {
@@ -59,15 +47,16 @@ func throughputHeadline(r *report.Report) string {
 	}
 
 	var clauses []string
-	for _, mode := range callModes {
+	otherStores := phrase.CallMode{} // they don't have the setting
+	for _, mode := range append([]phrase.CallMode{otherStores}, phrase.CallModes...) {
 		var rates []string
 		for _, op := range ops {
-			if rate := peak[workload{calls: mode.calls, op: op}]; rate > 0 {
+			if rate := peak[workload{calls: mode.Value, op: op}]; rate > 0 {
 				rates = append(rates, phrase.Join(" ", humanize.Count(rate), op))
 			}
 		}
 		if len(rates) > 0 {
-			clauses = append(clauses, humanize.List(rates)+" ops/s"+mode.suffix)
+			clauses = append(clauses, phrase.Join(" with ", humanize.List(rates)+" ops/s", mode.Noun))
 		}
 	}
 	if len(clauses) == 0 {

@@ -1,0 +1,51 @@
+package phrase
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/results"
+)
+
+// CallMode has the words for one value of the calls setting.
+type CallMode struct {
+	Value       string // of the setting
+	Label       string // for a table cell
+	Noun        string // completes "with ..."
+	Client      string // names the client alone, for a sentence that is about clients
+	Description string // for a legend
+}
+
+// CallModes lists the values of the calls setting. What a stock gRPC client achieves comes first.
+var CallModes = []CallMode{
+	{
+		Value:       results.CallsUnary,
+		Label:       "unary, grpc-go",
+		Noun:        "unary RPCs (grpc-go client)",
+		Client:      "the stock grpc-go client",
+		Description: "unary RPCs from a stock grpc-go client, which uses more CPU than the raw one",
+	},
+	{
+		Value:       results.CallsUnaryRaw,
+		Label:       "unary, raw HTTP/2",
+		Noun:        "unary RPCs (raw HTTP/2 client)",
+		Client:      "raftlab's raw HTTP/2 client",
+		Description: "unary RPCs from the load generator's own HTTP/2 client",
+	},
+	{
+		Value:  results.CallsBatched,
+		Label:  "batched stream",
+		Noun:   "client-side batching",
+		Client: "client-side batching",
+		Description: "client-side batching, as in raftlab's Go client; " +
+			"your own service needs a streaming or batch RPC for it",
+	},
+}
+
+// Calls returns the words for a value of the calls setting. All are empty for an unknown value.
+func Calls(value string) CallMode {
+	i := slices.IndexFunc(CallModes, func(m CallMode) bool { return m.Value == value })
+	if i < 0 {
+		return CallMode{}
+	}
+	return CallModes[i]
+}
