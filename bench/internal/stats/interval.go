@@ -3,6 +3,7 @@ package stats
 import (
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/perf/benchmath"
 	"gonum.org/v1/gonum/stat"
@@ -100,8 +101,19 @@ func standardError(values []float64) float64 {
 // tCriticalValue returns the two-sided critical value of Student's t-distribution with df degrees
 // of freedom, which is the half-width of a confidence interval in standard errors.
 func tCriticalValue(df, confidence float64) float64 {
-	return distuv.StudentsT{Sigma: 1, Nu: df}.Quantile((1 + confidence) / 2)
+	if last := lastCriticalValue.Load(); last != nil && last.df == df && last.confidence == confidence {
+		return last.value
+	}
+	value := distuv.StudentsT{Sigma: 1, Nu: df}.Quantile((1 + confidence) / 2)
+	lastCriticalValue.Store(&criticalValue{df: df, confidence: confidence, value: value})
+	return value
 }
+
+type criticalValue struct{ df, confidence, value float64 }
+
+// lastCriticalValue caches the latest result of tCriticalValue. The quantile is found by iteration,
+// which takes longer than the rest of an interval, and consecutive intervals mostly need the same.
+var lastCriticalValue atomic.Pointer[criticalValue]
 
 // finiteValues returns a copy of values without NaNs and infinities.
 func finiteValues(values []float64) []float64 {

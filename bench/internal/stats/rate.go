@@ -120,10 +120,13 @@ func makeStallModels() []stallModel {
 // the capacity was measured, which determines its uncertainty.
 func NewRateEstimator(errorBudget, capacity float64, operations uint64) *RateEstimator {
 	uncertainty := 1 + repeatability + 2/math.Sqrt(float64(operations))
+	models := rateGridSize * len(queueModels) * len(stallModels)
 	r := &RateEstimator{
 		LoadFraction: 1,
 		errorBudget:  errorBudget,
 		capacity:     Estimate{Center: capacity, Lo: capacity / uncertainty, Hi: capacity * uncertainty},
+		weights:      make([]float64, 0, models),
+		thresholds:   make([]int, 0, models),
 	}
 
 	// The grid is logistic, so that it is dense near the capacity, where queueing changes fastest.
@@ -131,11 +134,11 @@ func NewRateEstimator(errorBudget, capacity float64, operations uint64) *RateEst
 		r.rates = append(r.rates, capacity/(1+math.Exp(4.4-9.2*(float64(i)+0.5)/rateGridSize)))
 	}
 
+	queueUse := make([]float64, rateGridSize)
 	for i, queueThreshold := range r.rates {
 		for _, queue := range queueModels {
-			var queueUse []float64
-			for _, rate := range r.rates[:i] {
-				queueUse = append(queueUse, r.queueBudgetUse(rate, queueThreshold, queue))
+			for j, rate := range r.rates[:i] {
+				queueUse[j] = r.queueBudgetUse(rate, queueThreshold, queue)
 			}
 			for _, stall := range stallModels {
 				exceedsBudget := func(j int) bool { return queueUse[j]+stall.budgetUse/r.idleFraction(r.rates[j]) > 1 }

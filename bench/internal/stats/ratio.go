@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"gonum.org/v1/gonum/stat"
 	"gonum.org/v1/gonum/stat/distuv"
 )
 
@@ -51,17 +52,17 @@ func PairedRatios(variants [][]float64, baseline []float64, confidence float64) 
 
 // estimateLogRatio estimates the center of one variant's log ratios.
 func estimateLogRatio(logs []float64, prior varianceEstimate, confidence float64) Estimate {
-	e := Mean(logs, confidence)
+	n := len(logs)
 	switch {
-	case e.N >= minSignedRankRepetitions && prior.df == 0:
+	case n < MinRepetitions:
+		return Mean(logs, confidence)
+	case n >= minSignedRankRepetitions && prior.df == 0:
 		return hodgesLehmann(logs, confidence)
-	case e.HasInterval():
-		posterior := prior.pool(sampleVariance(logs))
-		halfWidth := tCriticalValue(posterior.df, confidence) * math.Sqrt(posterior.variance/float64(e.N))
-		e.Lo = e.Center - halfWidth
-		e.Hi = e.Center + halfWidth
 	}
-	return e
+	center := stat.Mean(logs, nil)
+	posterior := prior.pool(sampleVariance(logs))
+	halfWidth := tCriticalValue(posterior.df, confidence) * math.Sqrt(posterior.variance/float64(n))
+	return Estimate{Center: center, Lo: center - halfWidth, Hi: center + halfWidth, Confidence: confidence, N: n}
 }
 
 // exp transforms an estimate back from the log scale.
