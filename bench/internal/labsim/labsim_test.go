@@ -52,7 +52,7 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 		if !strings.Contains(args, "target=") {
 			line = slices.Insert(line, 2, "--set", "target=sim")
 		}
-		o.code = raftbench.Run(timer.WithFakeTime(t.Context()), line, &stdout, &stderr)
+		o.code = raftbench.Run(timer.WithFakeTime(t.Context()), line, &stdout, &stderr, systems...)
 		o.stdout = stdout.String()
 		o.stderr = stderr.String()
 		o.elapsed = time.Since(begin)
@@ -70,7 +70,6 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 }
 
 func TestMain(m *testing.M) {
-	// This starts the runtime's signal goroutine, which must not be started inside a synctest bubble.
 	cli.IgnoreSIGPIPE()
 	os.Exit(m.Run())
 }

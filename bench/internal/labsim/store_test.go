@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 	"raftlab/kv/setting"
@@ -99,7 +98,7 @@ type simulation struct {
 
 var current *simulation // the simulation behind target=sim
 
-var targets = experiment.NewRegistry()
+var systems []target.System // the simulated targets
 
 func init() {
 	register("sim", &storeSettings{"old", "off", 1})
@@ -107,7 +106,7 @@ func init() {
 }
 
 func register(name string, defaults any) {
-	err := targets.AddSystem(target.System{
+	systems = append(systems, target.System{
 		Name: name, Usage: "a simulated store", Settings: defaults,
 		Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
 			if err := current.boot(ctx); err != nil {
@@ -122,9 +121,6 @@ func register(name string, defaults any) {
 			return current.stores[i], nil
 		},
 	})
-	if err != nil {
-		panic(err)
-	}
 }
 
 // boot waits for as long as a store takes to start.

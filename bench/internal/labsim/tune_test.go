@@ -38,7 +38,7 @@ func runIn(t *testing.T, truth groundTruth, timeout time.Duration, line string) 
 		defer cancel()
 		defer time.AfterFunc(timeout, cancel).Stop()
 		var stdout, stderr bytes.Buffer
-		o.code = raftbench.Run(ctx, strings.Fields(line), &stdout, &stderr)
+		o.code = raftbench.Run(ctx, strings.Fields(line), &stdout, &stderr, systems...)
 		o.stdout = stdout.String()
 		o.stderr = stderr.String()
 		o.elapsed = time.Since(begin)
