@@ -1,9 +1,9 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -33,9 +33,8 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	serverBin = filepath.Join(dir, "raftkv")
-	build := exec.Command("go", "build", "-o", serverBin, "raftlab/cmd/raftkv") //nolint:noctx // runs before any test
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build raftkv: %v\n%s", err, out)
+	if err := testutil.Build(context.Background(), dir, "raftlab/cmd/raftkv"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/bench/target"
 	"raftlab/internal/process"
+	"raftlab/internal/testutil"
 )
 
 // binDir holds the raftkv and raftbench binaries that TestMain builds.
@@ -27,10 +28,8 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	build := exec.CommandContext(context.Background(), "go", "build", "-o", binDir,
-		"raftlab/cmd/raftkv", "raftlab/cmd/raftbench")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)
+	if err := testutil.Build(context.Background(), binDir, "raftlab/cmd/raftkv", "raftlab/cmd/raftbench"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {

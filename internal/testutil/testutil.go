@@ -4,8 +4,11 @@ package testutil
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"os/exec"
 	"runtime"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -18,6 +21,20 @@ func SkipIfShort(t testing.TB) {
 	if testing.Short() {
 		t.Skip("skipped with -short because it takes several seconds")
 	}
+}
+
+// ConfigureForSimulation suits the Go runtime to a test binary that computes in fake time. Such
+// tests have a small heap and much garbage, so by default they would collect it all the time.
+func ConfigureForSimulation() { debug.SetGCPercent(800) }
+
+// Build builds main packages into dir. It leaves out the debug information, which takes the linker
+// longer than the program itself. Stack traces and profiles don't need it.
+func Build(ctx context.Context, dir string, packages ...string) error {
+	args := append([]string{"build", "-ldflags=-s -w", "-o", dir}, packages...)
+	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil { //nolint:gosec // tests name them
+		return fmt.Errorf("build %s: %w\n%s", packages, err, out)
+	}
+	return nil
 }
 
 // Context returns a context for a whole test. It times out after a minute, so that calls fail

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,7 @@ import (
 	"raftlab/bench/internal/study/slo"
 	"raftlab/bench/raftbench"
 	"raftlab/internal/cli"
+	"raftlab/internal/testutil"
 	"raftlab/internal/timer"
 )
 
@@ -70,7 +72,12 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 }
 
 func TestMain(m *testing.M) {
+	// This starts the runtime's signal goroutine, which must not be started inside a synctest bubble.
 	cli.IgnoreSIGPIPE()
+	testutil.ConfigureForSimulation()
+	// In fake time, goroutines mostly take turns, and waking another thread for each costs more than
+	// it gains.
+	runtime.GOMAXPROCS(1)
 	os.Exit(m.Run())
 }
 

@@ -30,6 +30,7 @@ import (
 )
 
 func TestSimulation(t *testing.T) {
+	testutil.ConfigureForSimulation()
 	if given := os.Getenv("RAFTLAB_SEED"); given != "" {
 		seed, err := strconv.ParseUint(given, 10, 64)
 		require.NoError(t, err)
