@@ -91,6 +91,7 @@ type simulation struct {
 	begin  time.Time
 	mu     sync.Mutex
 	stores []*store
+	trace  trace
 
 	booting int // number of stores that are starting
 	running int // number of stores that have started and not been stopped
@@ -149,11 +150,12 @@ func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 	// The settings of all simulated targets differ only in their tags.
 	settings := reflect.ValueOf(c.Settings).Convert(reflect.TypeFor[*storeSettings]()).Interface().(*storeSettings)
 	if settings.matches(sim.FailsToStart) {
+		sim.trace.add("%v does not start", *settings)
 		return nil, errors.New("it broke")
 	}
 	s := &store{
 		simulation:  sim,
-		name:        fmt.Sprint("sim-", len(sim.stores)),
+		name:        fmt.Sprint("s", len(sim.stores)),
 		losesWrites: settings.matches(sim.LosesWrites),
 		values:      map[string][]byte{},
 		started:     time.Now(),
@@ -168,10 +170,12 @@ func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 	s.putsFail = settings.matches(sim.PutsFail)
 	sim.stores = append(sim.stores, s)
 	sim.running++
+	sim.trace.add("start %s %v", s.name, *settings)
 	stop := func() error {
 		sim.mu.Lock()
 		defer sim.mu.Unlock()
 		sim.running--
+		sim.trace.add("stop %s", s.name)
 		return nil
 	}
 	return &target.Servers{Endpoints: []string{s.name}, Close: stop}, nil
@@ -206,6 +210,7 @@ type store struct {
 // serve queues an operation, waits until it has been served, and then calls apply.
 func (s *store) serve(ctx context.Context, apply func()) error {
 	s.mu.Lock()
+	s.trace.addLoad(s.name)
 	const every = 5 * time.Second
 	t := time.Now().Add(s.RoundTrip / 2)
 	if s.idleAt.Before(t) {
