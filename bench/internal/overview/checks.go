@@ -86,7 +86,8 @@ func notRun(o *Overview) []string {
 	return names
 }
 
-// warnings returns each distinct warning once, after the names of its experiments unless all have it.
+// warnings returns each distinct warning once, after the names of its experiments unless all have
+// it.
 func warnings(reports []*report.Report) []string {
 	var warnings []string
 	experiments := map[string][]string{}
@@ -131,7 +132,8 @@ func paths(o *Overview) []doc.Command {
 	if o.Settings != nil && o.Settings.LeaderProfileDir() != "" {
 		profile := filepath.Join(o.Settings.LeaderProfileDir(), results.CPUProfileFile)
 		if below, err := filepath.Rel(o.Dir, profile); err == nil {
-			paths = append(paths, doc.Command{Purpose: "Profile", Line: report.PprofViewer + " " + cli.ShellQuote(filepath.Join(dir, below))})
+			line := report.PprofViewer + " " + cli.ShellQuote(filepath.Join(dir, below))
+			paths = append(paths, doc.Command{Purpose: "Profile", Line: line})
 		}
 	}
 	return paths

@@ -16,7 +16,9 @@ import (
 // chunkSizeSections has a table of the run's curves for the brief form. The page has the run's own
 // sections instead, under titles that a newcomer can read.
 func chunkSizeSections(r *report.Report) []doc.Section {
-	list := []doc.Section{{ID: "chunk-size", Title: "Chunk size", Detail: doc.Brief, Blocks: []doc.Block{curvesTable(r)}}}
+	list := []doc.Section{
+		{ID: "chunk-size", Title: "Chunk size", Detail: doc.Brief, Blocks: []doc.Block{curvesTable(r)}},
+	}
 	ofRun := report.Sections(r)
 	for i, c := range r.Summary.Curves {
 		name, conditions := describeTransfer(&r.Variant(c.Points[0].Variant).Variant)
@@ -60,7 +62,8 @@ func curvesTable(r *report.Report) doc.Table {
 		primary := results.MetricByKey(c.Metrics[0])
 		baseline := report.CurveBaseline(r, c)
 		t.Groups = append(t.Groups, doc.ColumnGroup{First: len(t.Columns), Heading: name + ", " + conditions})
-		t.Columns = slices.Concat(t.Columns, doc.NumberColumns(primary.Name), doc.TextColumns(""), doc.NumberColumns("change", phrase.CILabel))
+		t.Columns = slices.Concat(t.Columns,
+			doc.NumberColumns(primary.Name), doc.TextColumns(""), doc.NumberColumns("change", phrase.CILabel))
 
 		longest := 0.0
 		for _, p := range c.Points {
@@ -84,7 +87,9 @@ func curvesTable(r *report.Report) doc.Table {
 }
 
 // curveCells returns the value of a point, its bar, and its change and interval against a baseline.
-func curveCells(r *report.Report, p *analysis.CurvePoint, primary *results.Metric, baseline string, longest float64) []string {
+func curveCells(
+	r *report.Report, p *analysis.CurvePoint, primary *results.Metric, baseline string, longest float64,
+) []string {
 	value := report.PlottedValue(p, primary.Key)
 	if value == 0 {
 		return []string{doc.Missing, "", "", ""}

@@ -29,8 +29,8 @@ func histogramTable(v *analysis.VariantSummary) doc.Table {
 		return doc.Table{}
 	}
 	t := doc.Table{
-		Title: fmt.Sprintf("%s requests, %s, max %s",
-			phrase.Count(h.Count()), humanize.Plural(int(min(v.Errors, math.MaxInt32)), "error"), humanize.Latency(h.MaxNs)),
+		Title: fmt.Sprintf("%s requests, %s, max %s", phrase.Count(h.Count()),
+			humanize.Plural(int(min(v.Errors, math.MaxInt32)), "error"), humanize.Latency(h.MaxNs)),
 		Columns: slices.Concat(doc.NumberColumns("latency", "requests", "cumulative"), doc.TextColumns("")),
 	}
 

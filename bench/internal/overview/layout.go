@@ -16,7 +16,8 @@ import (
 // maxLines leaves five lines of a 60-line screen for the progress of `make bench`.
 const maxLines = 55
 
-// sections lists the sections of the overview that precede its checks, in the order of every format.
+// sections lists the sections of the overview that precede its checks, in the order of every
+// format.
 func sections(o *Overview) []doc.Section {
 	list := []doc.Section{resultSection(o)}
 	if r := o.Throughput; r != nil {
@@ -35,8 +36,8 @@ func sections(o *Overview) []doc.Section {
 	return list
 }
 
-// Page returns the overview as a document for [doc.Document.WriteHTML]. It links to the page of each
-// run.
+// Page returns the overview as a document for [doc.Document.WriteHTML]. It links to the page of
+// each run.
 func (o *Overview) Page() doc.Document {
 	return doc.Document{
 		Name:     "Overview · raftlab",

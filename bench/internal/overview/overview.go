@@ -1,7 +1,7 @@
 // Package overview reports on the three runs of `make bench` together.
 //
-// Its page selects sections from the reports of the runs. Its tables are terser than theirs, because
-// all of them have to fit on one screen.
+// Its page selects sections from the reports of the runs. Its tables are terser than theirs,
+// because all of them have to fit on one screen.
 package overview
 
 import (
@@ -28,8 +28,8 @@ type Overview struct {
 	Settings *report.Report
 }
 
-// Load reads and analyzes the runs of the overview in dir, which may be incomplete. It
-// returns the errors of [all.Load], to which it passes targets.
+// Load reads and analyzes the runs of the overview in dir, which may be incomplete. It returns the
+// errors of [all.Load], to which it passes targets.
 func Load(dir string, targets *driver.Registry) (*Overview, error) {
 	var errs []error
 	load := func(name string) *report.Report {

@@ -64,7 +64,9 @@ func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]s
 				DurationS: 6,
 				CPUS:      4,
 				Samples:   400,
-				Layers:    map[results.Layer]int64{results.LayerSyscalls: 240, results.LayerGRPC: 100, results.LayerRaft: 60},
+				Layers: map[results.Layer]int64{
+					results.LayerSyscalls: 240, results.LayerGRPC: 100, results.LayerRaft: 60,
+				},
 				Functions: []results.ProfileFunction{{Name: "syscall.write", Flat: 240, Cumulative: 240}},
 			}
 		}
@@ -232,7 +234,8 @@ func TestWithoutPlateau(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), results.OverviewChunkSize).ChunkSize
 	unary := &r.Summary.Curves[1]
 	unary.Plateau = nil
-	assert.Equal(t, "avoid chunk-size=4KiB to 64KiB; the other sizes are inconclusive.", report.ConcludeCurveBriefly(r, unary))
+	assert.Equal(t, "avoid chunk-size=4KiB to 64KiB; the other sizes are inconclusive.",
+		report.ConcludeCurveBriefly(r, unary))
 
 	for _, p := range unary.Points {
 		r.Variant(p.Variant).Verdict = stats.Inconclusive

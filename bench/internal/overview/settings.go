@@ -25,7 +25,10 @@ func settingsSection(r *report.Report) doc.Section {
 		}
 	}
 	t := SettingsTable(r)
-	section := doc.Section{ID: "settings", Title: "Settings", Blocks: []doc.Block{t, doc.InFull(legend, detailsLink(r))}}
+	section := doc.Section{ID: "settings", Title: "Settings", Blocks: []doc.Block{
+		t,
+		doc.InFull(legend, detailsLink(r)),
+	}}
 	if len(t.Rows) == 0 {
 		section.Detail = doc.Full
 	}
@@ -84,8 +87,8 @@ var shortLayerNames = map[results.Layer]string{
 	results.LayerRaft:      "Raft",
 }
 
-// leaderCPU returns the leader's CPU time per operation with the default settings, and a list of the
-// layers that take most of it. Both are empty without such a profile.
+// leaderCPU returns the leader's CPU time per operation with the default settings, and a list of
+// the layers that take most of it. Both are empty without such a profile.
 func leaderCPU(r *report.Report) (total, byLayer string) {
 	if r.LeaderProfileDir() == "" {
 		return "", ""

@@ -133,7 +133,8 @@ func ThroughputTable(r *report.Report) doc.Table {
 		config := v.Variant.Config
 		row := []string{
 			config["op"], cmp.Or(phrase.Calls(config["calls"]).Label, config["calls"]), describeCluster(&v.Variant),
-			config["clients"], formatThousands(rates[i].Center), cmp.Or(phrase.Range(rates[i], formatThousands), doc.Missing),
+			config["clients"], formatThousands(rates[i].Center),
+			cmp.Or(phrase.Range(rates[i], formatThousands), doc.Missing),
 		}
 		for _, metric := range latencies {
 			row = append(row, formatMilliseconds(v, metric))
@@ -162,8 +163,8 @@ func formatValueSize(v *results.Variant) string {
 // formatThousands formats a rate in the same unit whatever its size, so that a column lines up.
 func formatThousands(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
 
-// formatMilliseconds formats a latency percentile of all repetitions together, so that it agrees with
-// the histogram. It omits the unit, and any percentile with fewer than ten slower operations.
+// formatMilliseconds formats a latency percentile of all repetitions together, so that it agrees
+// with the histogram. It omits the unit, and any percentile with fewer than ten slower operations.
 func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
 	const minSlowerSamples = 10
 	quantile := results.MetricByKey(metric).Quantile
@@ -177,8 +178,8 @@ func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
 	return fmt.Sprintf("%.2f", float64(latency)/float64(time.Millisecond))
 }
 
-// featuredVariant returns the variant that an overview leads with: the baseline with the most clients
-// among those of the first operation. It returns nil if no such variant worked.
+// featuredVariant returns the variant that an overview leads with: the baseline with the most
+// clients among those of the first operation. It returns nil if no such variant worked.
 func featuredVariant(r *report.Report) *analysis.VariantSummary {
 	var featured *analysis.VariantSummary
 	for _, measured := range r.Run.MeasuredVariants() {

@@ -15,12 +15,13 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// excerpt provides the parts of a run's report from which the template assembles the page. Its figures
-// and verdicts are those of the report. Unless noted otherwise, methods return Markdown.
+// excerpt provides the parts of a run's report from which the template assembles the page. Its
+// figures and verdicts are those of the report. Unless noted otherwise, methods return Markdown.
 //
-// A metric is named by its column heading, such as "ops/s" or "p99". A selector is a comma-separated
-// list of settings, such as "clients=1, storage=wal", that must match exactly one measured variant.
-// Methods fail if a metric is unknown, or if a selector matches any other number of variants.
+// A metric is named by its column heading, such as "ops/s" or "p99". A selector is a
+// comma-separated list of settings, such as "clients=1, storage=wal", that must match exactly one
+// measured variant. Methods fail if a metric is unknown, or if a selector matches any other number
+// of variants.
 type excerpt struct{ r *report.Report }
 
 // Command returns the shell command that repeats the run, as plain text.
@@ -208,7 +209,8 @@ func (e excerpt) findComparison(metric, selector string) (*analysis.Comparison, 
 	return comparison, nil
 }
 
-// find returns the metric with the given heading, and the row of the variant that a selector matches.
+// find returns the metric with the given heading, and the row of the variant that a selector
+// matches.
 func (e excerpt) find(metric, selector string) (*results.Metric, *variantRow, error) {
 	c, err := metricNamed(metric)
 	if err != nil {

@@ -25,8 +25,8 @@ func footer(r *report.Report, notes ...string) string {
 	return phrase.Join(" ", machine, report.StorageNote([]*report.Report{r}), phrase.Join(" ", notes...))
 }
 
-// barsImage draws the primary metric of each measured variant as a bar. It
-// has a panel with its own scale for each group of variants. It fails if there are no variants.
+// barsImage draws the primary metric of each measured variant as a bar. It has a panel with its own
+// scale for each group of variants. It fails if there are no variants.
 func barsImage(r *report.Report) (*chart.Image, error) {
 	groups := groupsOf(r)
 	rows := allRows(groups)
@@ -68,14 +68,15 @@ func barPanel(group *variantGroup, metric *results.Metric) *chart.Chart {
 	return c
 }
 
-// curvesImage draws the primary metric of the run's curves. Curves that differ
-// only in their link share a panel. It fails if the run has no curve.
+// curvesImage draws the primary metric of the run's curves. Curves that differ only in their link
+// share a panel. It fails if the run has no curve.
 func curvesImage(r *report.Report) (*chart.Image, error) {
 	var panels [][]analysis.Curve
 	var links []string // in the order of their styles
 	for _, c := range report.BriefCurves(r) {
 		sharesPanel := func(panel []analysis.Curve) bool {
-			return panel[0].Setting == c.Setting && maps.Equal(withoutLink(panel[0].Conditions), withoutLink(c.Conditions))
+			return panel[0].Setting == c.Setting &&
+				maps.Equal(withoutLink(panel[0].Conditions), withoutLink(c.Conditions))
 		}
 		if i := slices.IndexFunc(panels, sharesPanel); i >= 0 {
 			panels[i] = append(panels[i], c)
@@ -138,7 +139,9 @@ func curvePanel(curves []analysis.Curve, links []string) *chart.Chart {
 		panel.Series[i].Style = chart.Color(slices.Index(links, s.Name))
 	}
 
-	longest := slices.MaxFunc(curves, func(a, b analysis.Curve) int { return cmp.Compare(len(a.Points), len(b.Points)) })
+	longest := slices.MaxFunc(curves, func(a, b analysis.Curve) int {
+		return cmp.Compare(len(a.Points), len(b.Points))
+	})
 	panel.X = report.CurveAxis(&longest)
 	panel.X.Title = phrase.Capitalize(strings.ReplaceAll(longest.Setting, "-", " "))
 	for i, tick := range panel.X.Ticks {

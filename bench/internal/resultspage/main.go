@@ -1,8 +1,9 @@
-// Command resultspage writes docs/results.md and its charts from the runs that .ci/results recorded.
-// Run it with `make results-page`.
+// Command resultspage writes docs/results.md and its charts from the runs that .ci/results
+// recorded. Run it with `make results-page`.
 //
-// The text of the page is in results.md.tmpl, and every figure comes from the runs. The command fails
-// unless all runs are complete and were measured on the same machine with the same clean commit.
+// The text of the page is in results.md.tmpl, and every figure comes from the runs. The command
+// fails unless all runs are complete and were measured on the same machine with the same clean
+// commit.
 package main
 
 import (

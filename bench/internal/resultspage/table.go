@@ -106,8 +106,8 @@ func (row *variantRow) comparisonBy(metric string) *analysis.Comparison {
 	return &all[i]
 }
 
-// formatChange gives a significant change by its size, and any other by its verdict. Both are followed
-// by the confidence interval. Stores are compared by factors, as in their headline.
+// formatChange gives a significant change by its size, and any other by its verdict. Both are
+// followed by the confidence interval. Stores are compared by factors, as in their headline.
 func formatChange(r *report.Report, c *analysis.Comparison) string {
 	size := phrase.Delta(c.Ratio)
 	bounds := phrase.DeltaBounds(c.Ratio)
@@ -127,9 +127,9 @@ func formatChange(r *report.Report, c *analysis.Comparison) string {
 // maxSubheading is the length of the longest title that fits into the first column of a table.
 const maxSubheading = 36
 
-// Table returns a table of all measured variants with the given metrics. The first metric is followed
-// by its interval, and each metric by which variants were compared is followed by its change. Large
-// groups with long titles get a table each.
+// Table returns a table of all measured variants with the given metrics. The first metric is
+// followed by its interval, and each metric by which variants were compared is followed by its
+// change. Large groups with long titles get a table each.
 func (e excerpt) Table(metrics ...string) (string, error) {
 	groups := groupsOf(e.r)
 	columns, err := columnsOf(e.r, allRows(groups), metrics)
@@ -147,7 +147,7 @@ func (e excerpt) Table(metrics ...string) (string, error) {
 		var paragraphs []string
 		for _, group := range groups {
 			t := doc.Table{Columns: headings, Rows: group.cells(columns)}
-			paragraphs = append(paragraphs, "**"+doc.EscapeMarkdown(group.title)+"**", doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}))
+			paragraphs = append(paragraphs, "**"+doc.EscapeMarkdown(group.title)+"**", doc.Markdown(t))
 		}
 		return strings.Join(paragraphs, "\n\n"), nil
 	}
@@ -159,7 +159,7 @@ func (e excerpt) Table(metrics ...string) (string, error) {
 		}
 		t.Rows = append(t.Rows, group.cells(columns)...)
 	}
-	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
+	return doc.Markdown(t), nil
 }
 
 // column is a column of [excerpt.Table].
@@ -238,20 +238,22 @@ func changeCell(r *report.Report, row *variantRow, metric string) string {
 }
 
 // ThroughputTable returns the table of the throughput run of an overview.
-func (e excerpt) ThroughputTable() (string, error) {
-	t := overview.ThroughputTable(e.r)
-	if len(t.Rows) == 0 {
-		return "", errNoResults
-	}
-	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
-}
+func (e excerpt) ThroughputTable() (string, error) { return bareTable(overview.ThroughputTable(e.r)) }
 
 // RankingTable returns the table of a run that changes one setting at a time, and describes its
 // baseline.
 func (e excerpt) RankingTable() (string, error) {
-	t := overview.SettingsTable(e.r)
+	table, err := bareTable(overview.SettingsTable(e.r))
+	if err != nil {
+		return "", err
+	}
+	return table + "\n\n" + doc.EscapeMarkdown(rank.DescribeBaseline(e.r, &e.r.Summary.Results[0])) + ".", nil
+}
+
+// bareTable formats a table without its title and notes, which the text of the page replaces.
+func bareTable(t doc.Table) (string, error) {
 	if len(t.Rows) == 0 {
 		return "", errNoResults
 	}
-	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}) + "\n\n" + doc.EscapeMarkdown(rank.DescribeBaseline(e.r, &e.r.Summary.Results[0])) + ".", nil
+	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
 }

@@ -142,7 +142,8 @@ var (
 	}
 )
 
-// variantLabels returns the cells that identify a variant within its variantGroup, with their headings.
+// variantLabels returns the cells that identify a variant within its variantGroup, with their
+// headings.
 func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 	compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {

@@ -66,7 +66,8 @@ func noRuns(query string) []doc.Block {
 	return doc.Paragraphs(`There are no runs yet. Start one with "raftbench run".`)
 }
 
-// reportURL returns the link from the index to a report. It escapes # and ?, which would end the path.
+// reportURL returns the link from the index to a report. It escapes # and ?, which would end the
+// path.
 func reportURL(name string) string {
 	return "./runs/" + (&url.URL{Path: name}).EscapedPath() + "/" + report.HTMLFile
 }
@@ -110,7 +111,8 @@ func (e *entry) section() doc.Section {
 	run := e.report.Run
 	properties := []doc.Property{{Name: "run", Value: e.name}}
 	if e.overview != "" {
-		properties = append(properties, doc.Property{Name: "part of", Value: "an overview", Link: reportURL(e.overview)})
+		link := doc.Property{Name: "part of", Value: "an overview", Link: reportURL(e.overview)}
+		properties = append(properties, link)
 	}
 	properties = append(properties,
 		doc.Property{Name: "started", Value: phrase.Time(run.Started)},

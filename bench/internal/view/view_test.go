@@ -29,7 +29,8 @@ import (
 func serve(t *testing.T, root, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
-	NewHandler(root, nil).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
+	req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil)
+	NewHandler(root, nil).ServeHTTP(w, req)
 	return w
 }
 

@@ -64,8 +64,8 @@ func nice(s scale.Quantitative) Axis {
 	return Axis{scale: s, round: round}
 }
 
-// Log returns a logarithmic axis that covers the positive values from lo to hi. It ends at 1, 2 or 5
-// times a power of ten, and has ticks at these values if there is room.
+// Log returns a logarithmic axis that covers the positive values from lo to hi. It ends at 1, 2 or
+// 5 times a power of ten, and has ticks at these values if there is room.
 func Log(lo, hi float64) Axis {
 	hi = min(hi, math.MaxInt64) // the upper bound of an interval can be infinite
 	var round, powers []float64
@@ -88,8 +88,8 @@ func Log(lo, hi float64) Axis {
 // needsLogScale reports whether values from lo to hi span more than a factor of ten.
 func needsLogScale(lo, hi float64) bool { return lo > 0 && hi > 10*lo }
 
-// Fit returns an axis that covers the values from lo to hi. It is logarithmic if they span more than
-// a factor of ten, and otherwise starts at zero.
+// Fit returns an axis that covers the values from lo to hi. It is logarithmic if they span more
+// than a factor of ten, and otherwise starts at zero.
 func Fit(lo, hi float64) Axis {
 	if needsLogScale(lo, hi) {
 		return Log(lo, hi)
@@ -131,8 +131,8 @@ type ruler struct {
 	from, to float64
 }
 
-// place puts the axis between two pixels. An [Exact] axis stays inset pixels away from both, so that
-// the markers at its ends are off the edges of the plot.
+// place puts the axis between two pixels. An [Exact] axis stays inset pixels away from both, so
+// that the markers at its ends are off the edges of the plot.
 func (a Axis) place(from, to, inset float64) ruler {
 	if !a.inset {
 		inset = 0

@@ -13,8 +13,8 @@ var templateFiles embed.FS
 
 var templates = template.Must(template.ParseFS(templateFiles, "*.gohtml"))
 
-// canvas holds the elements of an SVG image in the order in which they are painted. It has no element
-// IDs, so a page can hold any number of charts.
+// canvas holds the elements of an SVG image in the order in which they are painted. It has no
+// element IDs, so a page can hold any number of charts.
 type canvas struct {
 	Paths   []path
 	Markers []marker

@@ -67,7 +67,7 @@ func everyMark() *Chart {
 	}
 	c.AddSeries(Series{Name: "<&>", Band: true, Points: []Point{
 		{X: 0, Y: stats.Estimate{Center: 0}},
-		{X: 5, XLo: 0, XHi: 10, Y: stats.Estimate{Center: 5, Lo: 0, Hi: 10}, Tooltip: "<&>", Label: "<&>", Hollow: true},
+		{X: 5, XHi: 10, Y: stats.Estimate{Center: 5, Hi: 10}, Tooltip: "<&>", Label: "<&>", Hollow: true},
 	}})
 	return c
 }

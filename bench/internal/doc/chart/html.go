@@ -10,7 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// The layout of a chart on a page, in the pixels of its view box. html.gohtml uses the same plot area.
+// The layout of a chart on a page, in the pixels of its view box. html.gohtml uses the same plot
+// area.
 const (
 	plotLeft    = 84.0
 	plotRight   = 446.0
@@ -39,7 +40,7 @@ func (c *Chart) HTML() template.HTML {
 // Summary returns what a format without graphics shows of the chart.
 func (c *Chart) Summary() (title, takeaway string) { return c.Title, c.Takeaway }
 
-// execute runs a template that the tests cover, and that therefore cannot fail.
+// execute runs a template. It panics if the template does not fit its data, which is a bug.
 func execute(name string, data any) template.HTML {
 	var b strings.Builder
 	if err := templates.ExecuteTemplate(&b, name, data); err != nil {
@@ -179,7 +180,8 @@ func (p *plot) addCallouts(callouts []Rule, x ruler) {
 	for i, c := range slices.Backward(callouts) {
 		center := min(centers[i], free-labelWidth(c.Label)/2)
 		free = center - labelWidth(c.Label)/2 - gap
-		line := fmt.Sprintf("M%s %vV%vL%s %v", x.coordinate(c.X), plotBottom, plotTop, formatPixel(center), plotTop-rise)
+		line := fmt.Sprintf("M%s %vV%vL%s %v",
+			x.coordinate(c.X), plotBottom, plotTop, formatPixel(center), plotTop-rise)
 		p.Paths = append(p.Paths, path{Class: "rule", D: line, Title: c.Tooltip})
 		p.addText("", center, plotTop-3*rise, c.Label)
 	}
@@ -207,6 +209,7 @@ func (p *plot) addPointLabels(all []Series, x, y ruler) {
 	for _, point := range Points(all) {
 		taken = append(taken, box{x.pixel(point.X), y.pixel(point.Y.Center), markerRadius, markerRadius})
 	}
+	byCoveredArea := func(a, b box) int { return cmp.Compare(a.covered(taken), b.covered(taken)) }
 	for _, s := range all {
 		for _, point := range s.Points {
 			if point.Label == "" {
@@ -219,7 +222,7 @@ func (p *plot) addPointLabels(all []Series, x, y ruler) {
 				b.y = y.pixel(point.Y.Center) + direction[1]*(b.halfHeight+markerRadius-1)
 				corners = append(corners, b)
 			}
-			best := slices.MinFunc(corners, func(a, b box) int { return cmp.Compare(a.covered(taken), b.covered(taken)) })
+			best := slices.MinFunc(corners, byCoveredArea)
 			taken = append(taken, best)
 			p.addText(string(s.Style), best.x, best.y, point.Label)
 		}
