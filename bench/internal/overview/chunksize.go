@@ -27,7 +27,7 @@ func chunkSizeSections(r *report.Report) []doc.Section {
 			list = append(list, s)
 		}
 	}
-	return append(list, doc.InFull(detailsLink(r)))
+	return append(list, doc.Section{Detail: doc.Full, Blocks: []doc.Block{detailsLink(r)}})
 }
 
 // describeProfiledTransfer says what the profiles of the run are about.

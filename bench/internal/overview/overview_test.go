@@ -213,13 +213,17 @@ func TestWithManyWarnings(t *testing.T) {
 }
 
 func TestMergesWarnings(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), allParts...)
-	common := analysis.Warning{Kind: analysis.WarnRun, Message: "common"}
-	rare := analysis.Warning{Kind: analysis.WarnRun, Message: "rare"}
-	o.Throughput.Summary.Warnings = []analysis.Warning{common, rare}
-	o.ChunkSize.Summary.Warnings = []analysis.Warning{common}
-	o.Settings.Summary.Warnings = []analysis.Warning{rare, common}
-	assert.Equal(t, []string{"common", "throughput, settings-short: rare"}, warnings(o.Reports()))
+	warnedOf := func(experiment string, messages ...string) *report.Report {
+		r := &report.Report{Run: &results.Run{Experiment: results.ExperimentInfo{Name: experiment}}}
+		for _, message := range messages {
+			r.Summary.Warnings = append(r.Summary.Warnings, analysis.Warning{Kind: analysis.WarnRun, Message: message})
+		}
+		return r
+	}
+	reports := []*report.Report{
+		warnedOf("first", "common", "rare"), warnedOf("second", "common"), warnedOf("third", "rare", "common"),
+	}
+	assert.Equal(t, []string{"common", "first, third: rare"}, warnings(reports))
 }
 
 func TestFlagsShortProfile(t *testing.T) {
@@ -244,7 +248,7 @@ func TestWithoutPlateau(t *testing.T) {
 }
 
 func TestShowsViolations(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), allParts...)
+	o := saveOverview(t, t.TempDir(), results.OverviewChunkSize, results.OverviewSettings)
 	o.ChunkSize.Run.Trials[0].Violations = []string{"key k1 was lost"}
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		assert.Regexp(t, `key\s+k1\s+was\s+lost`, output)
