@@ -50,7 +50,10 @@ func everyBlock(s func(string) string) Document {
 		Name:    s("name"),
 		Preface: Paragraphs(s("A preface.")),
 		Title:   s("The title"),
-		Intro:   []Block{Paragraph{Text: s("An introduction with a link."), Link: s("a.html"), LinkText: "link"}},
+		Intro: []Block{
+			Paragraph{Text: s("An introduction with a link."), Link: s("a.html"), LinkText: "link"},
+			Search{Parameter: s("find"), Query: s("etcd"), Example: s("put")},
+		},
 		Sections: []Section{
 			{ID: s("result"), Title: s("Result"), HideTitle: true, Blocks: []Block{
 				Conclusions{{Conditions: []string{s("clients=1")}, Text: s("Use tls=off."), Reasons: []string{s("It is why.")}}},

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -15,16 +16,6 @@ import (
 
 // minChartPoints is the number of points below which a chart says no more than a table.
 const minChartPoints = 5
-
-// leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
-// of the primary metric comes first.
-func (r *Report) leadingCharts() []*chart.Chart {
-	charts := []*chart.Chart{r.percentileChart(), r.histogramChart(), r.saturationChart()}
-	if main := r.Findings.Chart; main != nil {
-		charts = []*chart.Chart{main, charts[2], charts[0], charts[1]}
-	}
-	return slices.DeleteFunc(charts, func(c *chart.Chart) bool { return c == nil })
-}
 
 // IfReadable returns c, or nil if it has too few markers to say more than a table, or more lines than
 // there are styles.
@@ -139,4 +130,12 @@ func ErrorBarCaption(all []chart.Series) string {
 		return ""
 	}
 	return "Error bars: " + phrase.IntervalHeading(estimates) + "."
+}
+
+func figures(charts []*chart.Chart) doc.Charts {
+	var list doc.Charts
+	for _, c := range charts {
+		list = append(list, c)
+	}
+	return list
 }

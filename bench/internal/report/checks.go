@@ -4,22 +4,92 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
+// checksSection says how far the results can be trusted.
+func checksSection(reports []*Report) doc.Section {
+	return doc.Section{ID: "checks", Title: "Checks", Blocks: []doc.Block{briefChecks(reports), fullChecks(reports[0])}}
+}
+
+// briefChecks lists the violations, warnings and passed checks of all runs. A warning that several
+// runs share appears once.
+func briefChecks(reports []*Report) doc.Section {
+	var blocks []doc.Block
+	listed := map[string]bool{}
+	limit := max(1, maxNotes/len(reports))
+	for i, r := range reports {
+		prefix := ""
+		if len(reports) > 1 {
+			prefix = fmt.Sprintf("Experiment %d: ", i+1)
+		}
+		list := func(severity doc.Severity, label string, items []string) doc.Note {
+			note := doc.Note{Severity: severity}
+			items = slices.DeleteFunc(items, func(item string) bool { return listed[item] })
+			for _, item := range items[:min(len(items), limit)] {
+				listed[item] = true
+				note.Items = append(note.Items, prefix+label+item)
+			}
+			if len(items) > limit {
+				note.Items = append(note.Items, fmt.Sprintf("%sThe HTML report has %d more.", prefix, len(items)-limit))
+			}
+			return note
+		}
+		blocks = append(blocks,
+			list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
+			list(doc.Warning, "", formatWarnings(r)),
+			doc.Note{Severity: doc.Passed, Label: strings.TrimSpace(prefix), Text: strings.Join(passedChecks(r), " ")},
+		)
+	}
+	return doc.InBrief(blocks...)
+}
+
+// fullChecks also has what the results leave out, and the variants that were measured for reference.
+func fullChecks(r *Report) doc.Section {
+	var invalid, skipped []string
+	for _, t := range r.Run.InvalidTrials() {
+		invalid = append(invalid, r.Run.TrialName(t)+": "+t.Problem)
+	}
+	for _, s := range r.Run.Skipped {
+		skipped = append(skipped, s.String())
+	}
+	return doc.InFull(
+		Warnings(formatWarnings(r)),
+		foldedList("Invalid trials, excluded from the results", invalid),
+		foldedList("Skipped variants", skipped),
+		foldedList("Passed checks", passedChecks(r)),
+		doc.Fold{Title: "Ceilings and A/A controls", Blocks: []doc.Block{referencesTable(r)}},
+		Glossary(),
+	)
+}
+
+// Warnings lists warnings for a page.
+func Warnings(warnings []string) doc.Fold {
+	list := foldedList("Warnings", warnings)
+	list.Open = true
+	list.Highlight = true
+	return list
+}
+
+func foldedList(title string, items []string) doc.Fold {
+	return doc.Fold{Title: fmt.Sprintf("%s (%d)", title, len(items)), Blocks: []doc.Block{doc.Note{Items: items}}}
+}
+
 // passedChecks returns a short sentence for each check that the run passed, with its coverage. It
 // omits checks that covered nothing. A check that did not pass is a warning or a violation instead.
-func (r *Report) passedChecks() []string {
+func passedChecks(r *Report) []string {
 	var checks []string
 	isLoss := func(w analysis.Warning) bool { return w.Kind == analysis.WarnLostWrites }
 	// Nothing may seem to contradict a violation or a loss.
 	if len(r.Run.Violations()) == 0 && !slices.ContainsFunc(r.Summary.Warnings, isLoss) {
-		checks = append(checks, r.readsCheck(), ReadBackCheck(r.Run.Trials), r.linearizabilityCheck())
+		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
 	}
-	checks = append(checks, r.controlCheck(), r.steadyStateCheck())
+	checks = append(checks, controlCheck(&r.Summary), steadyStateCheck(r.Run))
 	checks = slices.DeleteFunc(checks, func(check string) bool { return check == "" })
 	if len(checks) > 0 {
 		checks[0] = phrase.Join(" ", r.Findings.ChecksScope, checks[0])
@@ -28,7 +98,7 @@ func (r *Report) passedChecks() []string {
 }
 
 // readsCheck says how many gets found their key, and how much the scans returned.
-func (r *Report) readsCheck() string {
+func readsCheck(r *Report) string {
 	if slices.ContainsFunc(r.Summary.Warnings, func(w analysis.Warning) bool { return w.Kind == analysis.WarnMisses }) {
 		return ""
 	}
@@ -77,9 +147,9 @@ func ReadBackCheck(trials []results.Trial) string {
 		phrase.Count(verified), phrase.Count(acknowledged)) + caveat + exception
 }
 
-func (r *Report) linearizabilityCheck() string {
+func linearizabilityCheck(run *results.Run) string {
 	var histories, operations, indeterminate, timedOut int
-	for _, t := range r.Run.Trials {
+	for _, t := range run.Trials {
 		if h := t.Histories; h != nil {
 			histories += h.Keys
 			operations += h.Operations
@@ -98,16 +168,16 @@ func (r *Report) linearizabilityCheck() string {
 	return text + "."
 }
 
-func (r *Report) controlCheck() string {
-	control := analysis.WorstControl(r.Summary.Variants)
+func controlCheck(summary *analysis.Summary) string {
+	control := analysis.WorstControl(summary.Variants)
 	if control == nil || !control.Ratio.Equivalent() || control.Ratio.Significant() {
 		return ""
 	}
 	return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
 }
 
-func (r *Report) steadyStateCheck() string {
-	drift := analysis.Drift(r.Run)
+func steadyStateCheck(run *results.Run) string {
+	drift := analysis.Drift(run)
 	if !analysis.IsSteady(drift) {
 		return ""
 	}

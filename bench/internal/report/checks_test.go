@@ -11,7 +11,7 @@ import (
 
 func TestPassedChecks(t *testing.T) {
 	r := leaderKillReport()
-	assert.Empty(t, r.passedChecks(), "nothing was checked")
+	assert.Empty(t, passedChecks(r), "nothing was checked")
 
 	for i := range r.Run.Trials {
 		trial := &r.Run.Trials[i]
@@ -42,13 +42,13 @@ func TestPassedChecks(t *testing.T) {
 		trial.Histories.Inconclusive = trial.Histories.Keys
 	}
 	Analyze(r)
-	assert.Empty(t, r.passedChecks(), "no key was read back, and every history timed out")
+	assert.Empty(t, passedChecks(r), "no key was read back, and every history timed out")
 	assert.Equal(t, "events=none, repetition 1 and 9 more: acknowledged keys could not be read back: no node responds",
-		r.warnings()[0])
+		formatWarnings(r)[0])
 
 	last.VerifiedKeys = 1
 	last.Violations = []string{"key x was lost"}
-	assert.Empty(t, r.passedChecks(), "a write was lost")
+	assert.Empty(t, passedChecks(r), "a write was lost")
 }
 
 // No passed consistency check may appear next to a violation and contradict it.

@@ -3,12 +3,12 @@ package report
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // column shows one metric of each variant, both in the terminal and on the page.
@@ -69,18 +69,18 @@ func PrimaryMetric(r *Report) string {
 	return cmp.Or(r.Findings.Metric, primary)
 }
 
-// columns returns the columns for which some variant has a value. The primary metric comes first,
+// shownColumns returns the columns for which some variant has a value. The primary metric comes first,
 // followed by its delta.
-func (r *Report) columns() []column {
+func shownColumns(r *Report) []column {
 	primary := PrimaryMetric(r)
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""
 
-	chunking := r.chunkingColumns(primary)
+	chunking := chunkingColumns(r, primary)
 	hasLimits := slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {
 		return LimitCell(&v).Text != ""
 	})
-	for _, c := range slices.Concat(metricColumns, r.stageColumns(), []column{limitColumn}) {
+	for _, c := range slices.Concat(metricColumns, stageColumns(r.Run), []column{limitColumn}) {
 		hasValue := func(v analysis.VariantSummary) bool { return c.cell(&v).Text != "" }
 		if c.Key == primary || !slices.ContainsFunc(r.Summary.Variants, hasValue) {
 			continue
@@ -121,29 +121,17 @@ const (
 )
 
 // Cell is the formatted value of one variant in one column.
-type Cell struct {
-	Text       string // empty if the variant has no value
-	Range      string // the bounds of the interval, if the column shows them
-	FewSamples bool   // whether the value is a percentile that rests on too few samples
-	Class      string // CSS class
-}
+type Cell doc.Cell
+
+// FewSamples reports whether the value is a percentile that rests on too few samples.
+func (c Cell) FewSamples() bool { return c.Tone == doc.Faint }
 
 // PlainText returns the cell for a table without styles.
 func (c Cell) PlainText() string {
-	if c.FewSamples {
+	if c.FewSamples() {
 		return c.Text + FewSamplesMark
 	}
 	return cmp.Or(c.Text, doc.Missing)
-}
-
-// styled returns the cell for a page.
-func (c Cell) styled() doc.Cell {
-	tone, isProse := strings.CutSuffix(c.Class, "note")
-	out := doc.Cell{Text: c.Text, Range: c.Range, Tone: doc.Tone(strings.TrimSpace(tone)), Prose: isProse}
-	if c.FewSamples {
-		out.Tone = doc.Faint
-	}
-	return out
 }
 
 // MetricCell formats a variant's value of the metric with the given key, as the table of variants does.
@@ -160,7 +148,9 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 	var out Cell
 	if e := v.Metrics[c.Key]; e.N > 0 || e.Center != 0 {
 		out.Text = phrase.Estimate(&c.Metric, e)
-		out.FewSamples = c.hasFewSamples(v)
+		if c.hasFewSamples(v) {
+			out.Tone = doc.Faint
+		}
 		if !c.HideInterval {
 			out.Range = phrase.Range(e, c.format)
 		}
@@ -168,7 +158,7 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 	if c.Key == results.MetricFailedOps { // the total is more useful than the median
 		out.Text = phrase.Count(v.Errors)
 		if v.Errors > 0 {
-			out.Class = "bad"
+			out.Tone = doc.Bad
 		}
 		if out.Range != "" {
 			out.Range += " per repetition"
@@ -193,6 +183,8 @@ func (c *column) hasFewSamples(v *analysis.VariantSummary) bool {
 	return float64(samples)/float64(max(v.Trials, 1)) < minSlowerSamples/(1-c.Quantile)
 }
 
+var verdictTones = map[stats.Verdict]doc.Tone{stats.Better: doc.Better, stats.Worse: doc.Worse}
+
 // deltaCell shows a significant change by its size, and any other by its verdict.
 func deltaCell(v *analysis.VariantSummary) Cell {
 	if v.Verdict == "" || v.Failed {
@@ -202,5 +194,5 @@ func deltaCell(v *analysis.VariantSummary) Cell {
 	if v.Ratio.Significant() {
 		text = phrase.Delta(v.Ratio)
 	}
-	return Cell{Text: text, Range: phrase.DeltaBounds(v.Ratio), Class: string(v.Verdict)}
+	return Cell{Text: text, Range: phrase.DeltaBounds(v.Ratio), Tone: verdictTones[v.Verdict]}
 }

@@ -47,7 +47,7 @@ func (r *Report) Conclusions() []doc.Conclusion {
 			c.Conditions = append(c.Conditions, conditions)
 		}
 		if result.Attribution != nil && r.CurveOf(&result) == nil { // a curve explains its own slopes
-			attribution := r.formatAttribution(result.Attribution)
+			attribution := formatAttribution(r, result.Attribution)
 			if len(c.Conditions) > 1 { // its numbers hold under only one of them
 				attribution = conditions + ": " + attribution
 			}

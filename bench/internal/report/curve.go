@@ -3,21 +3,15 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
-
-// BarWidth is the length of the longest bar of a curve in the terminal, in characters.
-const BarWidth = 12
 
 // CurveOf returns the curve that compares exactly the variants of a result, or nil.
 func (r *Report) CurveOf(result *analysis.Result) *analysis.Curve {
@@ -33,8 +27,8 @@ func (r *Report) CurveOf(result *analysis.Result) *analysis.Curve {
 }
 
 // curveTitle names a curve by its setting and conditions.
-func (r *Report) curveTitle(c *analysis.Curve) string {
-	return phrase.Join(" with ", "By "+c.Setting, phrase.Settings(c.Conditions, r.Run.Experiment.Axes))
+func curveTitle(run *results.Run, c *analysis.Curve) string {
+	return phrase.Join(" with ", "By "+c.Setting, phrase.Settings(c.Conditions, run.Experiment.Axes))
 }
 
 // ConcludeCurve states the plateau of a curve. It returns "" if users do not tune the setting, or if
@@ -91,7 +85,7 @@ func ExplainCurve(r *Report, c *analysis.Curve) []string {
 		loss := &slope.Comparison
 		sentences = append(sentences, fmt.Sprintf("%s (%s vs. %s): %s",
 			phrase.Setting(c.Setting, c.Point(loss.Variant).Value), phrase.Delta(loss.Ratio), c.Point(c.Best).Value,
-			r.formatCause(c, slope)))
+			formatCause(r, c, slope)))
 	}
 	if c.LinkUtilization > 0 {
 		sentences = append(sentences, fmt.Sprintf("The link is saturated: %s uses %s of its bandwidth.",
@@ -101,7 +95,7 @@ func ExplainCurve(r *Report, c *analysis.Curve) []string {
 }
 
 // formatCause gives the cause of a slope together with the measurements that show it.
-func (r *Report) formatCause(c *analysis.Curve, slope *analysis.Slope) string {
+func formatCause(r *Report, c *analysis.Curve, slope *analysis.Slope) string {
 	change := func(format func(float64) string, from, to float64) string {
 		return "from " + format(from) + " to " + format(to)
 	}
@@ -134,139 +128,31 @@ func (r *Report) formatCause(c *analysis.Curve, slope *analysis.Slope) string {
 	case analysis.CauseCPU:
 		return cpu + "."
 	case analysis.CauseStage:
-		return r.formatAttribution(slope.Attribution)
+		return formatAttribution(r, slope.Attribution)
 	}
 	return "the metrics of this run do not show the cause."
 }
 
-// curveNotes returns the conclusion of a curve, unless the report leads with it, and its causes.
-func (r *Report) curveNotes(c *analysis.Curve) []string {
-	text := ConcludeCurve(c)
-	states := func(other doc.Conclusion) bool { return strings.HasSuffix(other.Text, text) }
-	leads := slices.ContainsFunc(r.Conclusions(), states)
-	if text == "" || leads {
-		return ExplainCurve(r, c)
-	}
-	return append([]string{text}, ExplainCurve(r, c)...)
-}
-
 // isSideCurve reports whether a curve runs over a condition, such as the load, in a run that
 // compares something else. The terminal omits such a curve, and the page collapses it.
-func (r *Report) isSideCurve(c *analysis.Curve) bool {
+func isSideCurve(summary *analysis.Summary, c *analysis.Curve) bool {
 	isUncovered := func(result analysis.Result) bool {
-		return !slices.ContainsFunc(r.Summary.Curves, func(other analysis.Curve) bool { return other.Covers(&result) })
+		return !slices.ContainsFunc(summary.Curves, func(other analysis.Curve) bool { return other.Covers(&result) })
 	}
-	return c.Best == "" && slices.ContainsFunc(r.Summary.Results, isUncovered)
+	return c.Best == "" && slices.ContainsFunc(summary.Results, isUncovered)
 }
 
-// BriefCurves returns the curves that the terminal shows, or none if they are too many.
-func BriefCurves(r *Report) []analysis.Curve {
-	curves := slices.DeleteFunc(slices.Clone(r.Summary.Curves), func(c analysis.Curve) bool { return r.isSideCurve(&c) })
-	if len(curves) > analysis.MaxDetailedResults {
-		return nil
-	}
-	return curves
+// curveHasFewSamples reports whether a percentile of a curve rests on too few samples.
+func curveHasFewSamples(summary *analysis.Summary, c *analysis.Curve) bool {
+	return slices.ContainsFunc(c.Metrics, func(metric string) bool { return metricHasFewSamples(summary, c, metric) })
 }
 
-// curveTablesSection has a table for each curve that the brief report shows.
-func curveTablesSection(r *Report, maxVariants int) doc.Section {
-	var blocks []doc.Block
-	curves := BriefCurves(r)
-	if omitted := len(r.Summary.Curves) - len(curves); omitted > 0 {
-		blocks = doc.Paragraphs(referToPage(omitted, "curve"))
-	}
-	fewSamples := false
-	for i := range curves {
-		blocks = append(blocks, doc.Section{Blocks: []doc.Block{r.curveTable(&curves[i])}})
-		fewSamples = fewSamples || r.hasFewSamples(&curves[i])
-	}
-	explainsMark := func(t doc.Table) bool { return slices.Contains(t.Notes, FewSamplesNote) }
-	if fewSamples && !slices.ContainsFunc(r.resultTables(maxVariants), explainsMark) {
-		blocks = append(blocks, doc.Paragraph{Text: FewSamplesNote})
-	}
-	return doc.InBrief(blocks...)
-}
-
-// hasFewSamples reports whether a percentile of a curve rests on too few samples.
-func (r *Report) hasFewSamples(c *analysis.Curve) bool {
-	return slices.ContainsFunc(c.Metrics, func(metric string) bool { return r.hasFewSamplesOf(c, metric) })
-}
-
-// hasFewSamplesOf is like hasFewSamples for one metric.
-func (r *Report) hasFewSamplesOf(c *analysis.Curve, metric string) bool {
+// metricHasFewSamples is like curveHasFewSamples for one metric.
+func metricHasFewSamples(summary *analysis.Summary, c *analysis.Curve, metric string) bool {
 	return slices.ContainsFunc(c.Points, func(p analysis.CurvePoint) bool {
 		_, ok := p.Metrics[metric]
-		return ok && columnOf(metric).hasFewSamples(r.Variant(p.Variant))
+		return ok && columnOf(metric).hasFewSamples(summary.Variant(p.Variant))
 	})
-}
-
-// isLeftToCurves reports whether the terminal's table of variants can omit a variant, because a
-// curve shows it. If its result also has variants that no curve shows, the table keeps the baseline
-// and the best of each curve to compare them with.
-func (r *Report) isLeftToCurves(id string) bool {
-	curves := BriefCurves(r)
-	isOffCurves := func(id string) bool {
-		return !slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Point(id) != nil })
-	}
-	isBest := slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Best == id })
-	isNeeded := func(result analysis.Result) bool {
-		isReference := result.Baseline == id || isBest && slices.Contains(result.Variants, id)
-		return isReference && slices.ContainsFunc(result.Variants, isOffCurves)
-	}
-	return !isOffCurves(id) && !slices.ContainsFunc(r.Summary.Results, isNeeded)
-}
-
-// curveTable returns a curve as a table for the terminal, with a bar for the primary metric.
-func (r *Report) curveTable(c *analysis.Curve) doc.Table {
-	primary := columnOf(c.Metrics[0])
-	// A curve whose points are compared with a baseline shows these intervals instead of its band.
-	baseline := CurveBaseline(r, c)
-	heading := bandHeading(c, primary.Key)
-	if baseline != "" {
-		heading = "vs baseline [" + phrase.CILabel + "]"
-	}
-	t := doc.Table{
-		Title:   r.curveTitle(c),
-		Notes:   r.curveNotes(c),
-		Columns: slices.Concat(doc.NumberColumns(c.Setting, primary.Name), doc.TextColumns(""), doc.NumberColumns(heading)),
-	}
-	for _, metric := range c.Metrics[1:] {
-		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
-	}
-	ceilings := []string{results.MetricEchoFraction, results.MetricTCPFraction}
-	for _, metric := range ceilings {
-		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
-	}
-
-	longest := 0.0
-	for _, p := range c.Points {
-		longest = max(longest, PlottedValue(&p, primary.Key))
-	}
-	for _, p := range c.Points {
-		// The cells show the curve's estimates, and are marked like those of the variant.
-		v := *r.Variant(p.Variant)
-		v.Metrics = maps.Clone(p.Metrics)
-		for _, metric := range ceilings {
-			v.Metrics[metric] = r.Variant(p.Variant).Metrics[metric]
-		}
-
-		value := primary.cell(&v)
-		interval := value.Range
-		switch delta := deltaCell(&v); {
-		case p.Variant == baseline:
-			interval = "baseline"
-		case baseline != "":
-			interval = phrase.Join(" ", delta.Text, delta.Range)
-		}
-		bar := doc.Bar(PlottedValue(&p, primary.Key), longest, BarWidth)
-		row := []string{phrase.SettingValue(c.Setting, p.Value), value.PlainText(), bar, cmp.Or(interval, doc.Missing)}
-		for _, metric := range slices.Concat(c.Metrics[1:], ceilings) {
-			row = append(row, columnOf(metric).cell(&v).PlainText())
-		}
-		t.AddRow(row...)
-	}
-	t.Fit(2)
-	return t
 }
 
 // CurveBaseline returns the ID of the variant with which all other points of a curve are compared,
@@ -281,15 +167,6 @@ func CurveBaseline(r *Report, c *analysis.Curve) string {
 		baseline = id
 	}
 	return baseline
-}
-
-// bandHeading labels the intervals of one metric of a curve as what they are.
-func bandHeading(c *analysis.Curve, metric string) string {
-	var estimates []stats.Estimate
-	for _, p := range c.Points {
-		estimates = append(estimates, p.Metrics[metric])
-	}
-	return phrase.IntervalHeading(estimates)
 }
 
 // PlottedValue returns a point's value of a metric, or 0 if it has none that could be drawn.

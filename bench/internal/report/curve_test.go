@@ -78,7 +78,7 @@ func TestFormatPlateau(t *testing.T) {
 // The y axis starts at zero and covers the whole band, and the x axis suits the values.
 func TestCurveChart(t *testing.T) {
 	r := curveReport()
-	sections := r.curveSections(false)
+	sections := curveSections(r, false)
 	require.Len(t, sections, 1)
 	charts := chartsOf(sections[0].Blocks)
 	require.Len(t, charts, 4)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
@@ -14,19 +15,19 @@ import (
 )
 
 // curveSections returns the curves that have something to draw, and that are side curves or not.
-func (r *Report) curveSections(side bool) []doc.Section {
+func curveSections(r *Report, side bool) []doc.Section {
 	var sections []doc.Section
 	hasLoadChart := r.Findings.Chart != nil
 	for i := range r.Summary.Curves {
 		c := &r.Summary.Curves[i]
 		isInLoadChart := hasLoadChart && c.Setting == analysis.LoadAxis(r.Run)
-		if isSide := r.isSideCurve(c) || isInLoadChart; isSide != side {
+		if isSide := isSideCurve(&r.Summary, c) || isInLoadChart; isSide != side {
 			continue
 		}
 		var charts []*chart.Chart
 		for _, metric := range c.Metrics {
 			if plot := curveChart(c, columnOf(metric)); plot != nil {
-				if r.hasFewSamplesOf(c, metric) {
+				if metricHasFewSamples(&r.Summary, c, metric) {
 					plot.AddCaption("Too few samples for a reliable percentile.")
 				}
 				charts = append(charts, plot)
@@ -36,12 +37,27 @@ func (r *Report) curveSections(side bool) []doc.Section {
 			sections = append(sections, doc.Section{
 				ID:     CurveID(i),
 				Detail: doc.Full,
-				Title:  r.curveTitle(c),
+				Title:  curveTitle(r.Run, c),
 				Blocks: slices.Concat(doc.Paragraphs(ConcludeCurve(c)), doc.Paragraphs(ExplainCurve(r, c)...), curveCharts(charts)),
 			})
 		}
 	}
 	return sections
+}
+
+// curveCharts shows the charts of a curve's most important metrics, and the others on demand.
+func curveCharts(charts []*chart.Chart) []doc.Block {
+	const numMainCharts = 2
+	main := charts[:min(len(charts), numMainCharts)]
+	more := charts[len(main):]
+	var titles []string
+	for _, c := range more {
+		titles = append(titles, c.Title)
+	}
+	return []doc.Block{
+		figures(main),
+		doc.Fold{Title: "More charts: " + strings.Join(titles, "; "), Blocks: []doc.Block{figures(more)}},
+	}
 }
 
 // curveChart plots one metric of a curve with its confidence band, on a y axis that starts at zero.

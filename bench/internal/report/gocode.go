@@ -26,7 +26,7 @@ func goCode(reports ...*Report) string {
 	var best []*results.Variant
 	var omissions strings.Builder
 	for _, r := range reports {
-		variants, omitted := r.bestVariants()
+		variants, omitted := bestVariants(r)
 		best = append(best, variants...)
 		for _, reason := range omitted {
 			omissions.WriteString("// " + reason + "\n")
@@ -49,13 +49,13 @@ func goCode(reports ...*Report) string {
 // holds the conditions and any reservations, and Params the compared settings. If the run compares
 // anything, results about a single variant are left out. So are those that don't show raftkv to be
 // the best of several targets, for each of which omitted has a sentence.
-func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) {
+func bestVariants(r *Report) (variants []*results.Variant, omitted []string) {
 	anyComparison := slices.ContainsFunc(r.Summary.Results, isComparison)
 	for i, result := range r.Summary.Results {
 		if result.Best == "" || anyComparison && !isComparison(result) {
 			continue
 		}
-		if !r.favorsRaftkv(&result) {
+		if !favorsRaftkv(r, &result) {
 			subject := phrase.Join(" for ", "No settings", r.FormatConditions(result.Conditions))
 			omitted = append(omitted, doc.Sanitize(subject)+": the run did not show raftkv to be the best target.")
 			continue
@@ -76,7 +76,7 @@ func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) 
 
 // favorsRaftkv reports whether a result's best variant runs raftkv, and is significantly better
 // than the variants of all other targets. A run of a single target always favors that target.
-func (r *Report) favorsRaftkv(result *analysis.Result) bool {
+func favorsRaftkv(r *Report, result *analysis.Result) bool {
 	isRaftkv := func(target string) bool {
 		return target == "" || target == results.TargetRaftkv || target == results.TargetDirect
 	}

@@ -20,7 +20,7 @@ func joinTable(r *Report, maxVariants int) doc.Table {
 	}
 
 	variants := 0
-	for _, group := range r.measuredVariants(false).Groups {
+	for _, group := range measuredVariants(r, false).Groups {
 		rows := slices.DeleteFunc(group.Rows, func(row variantRow) bool {
 			return row.Failed || row.Metrics[results.MetricJoinKeys].N == 0
 		})

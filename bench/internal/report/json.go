@@ -58,14 +58,14 @@ func WriteJSON(w io.Writer, reports []*Report) error {
 	encoder.SetIndent("", " ")
 	encoder.SetEscapeHTML(false)
 	for _, r := range reports {
-		if err := encoder.Encode(r.jsonDocument()); err != nil {
+		if err := encoder.Encode(newJSONDocument(r)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Report) jsonDocument() jsonDocument {
+func newJSONDocument(r *Report) jsonDocument {
 	var conclusions []string
 	for _, c := range r.Conclusions() {
 		conclusions = append(conclusions, c.String())
@@ -88,7 +88,7 @@ func (r *Report) jsonDocument() jsonDocument {
 	for i, result := range r.Summary.Results {
 		entry := jsonResult{Result: result, Conclusion: r.Findings.finding(i).Conclusion}
 		if result.Attribution != nil {
-			entry.Explanation = r.formatAttribution(result.Attribution)
+			entry.Explanation = formatAttribution(r, result.Attribution)
 		}
 		doc.Results = append(doc.Results, entry)
 	}
@@ -96,7 +96,7 @@ func (r *Report) jsonDocument() jsonDocument {
 		doc.Curves = append(doc.Curves, jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: ExplainCurve(r, &c)})
 	}
 	for _, w := range r.Summary.Warnings {
-		doc.Warnings = append(doc.Warnings, jsonWarning{Warning: w, Text: r.formatWarning(&w)})
+		doc.Warnings = append(doc.Warnings, jsonWarning{Warning: w, Text: formatWarning(r, &w)})
 	}
 	return doc
 }

@@ -9,12 +9,36 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
+
+// latencySection shows the distribution of the latency, its stages, and how it depends on the load.
+func latencySection(r *Report) doc.Section {
+	title := "Latency"
+	if r.Findings.Chart != nil {
+		title = "Load and latency"
+	}
+	charts := figures(leadingCharts(r))
+	if stages := stageChart(r); stages != nil {
+		charts = append(charts, stages)
+	}
+	return doc.Section{ID: LatencyID, Title: title, Detail: doc.Full, Blocks: []doc.Block{charts}}
+}
+
+// leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
+// of the primary metric comes first.
+func leadingCharts(r *Report) []*chart.Chart {
+	charts := []*chart.Chart{percentileChart(r), histogramChart(r), saturationChart(r)}
+	if main := r.Findings.Chart; main != nil {
+		charts = []*chart.Chart{main, charts[2], charts[0], charts[1]}
+	}
+	return slices.DeleteFunc(charts, func(c *chart.Chart) bool { return c == nil })
+}
 
 const (
 	// maxNines limits the percentile chart to 99.999%.
@@ -38,8 +62,8 @@ type latencies struct {
 
 // selectLatencies returns the histograms of the operation type that the primary metric is about, or
 // else of all operations. It returns nil if no variant has a histogram.
-func (r *Report) selectLatencies() *latencies {
-	s := r.selectVariants(func(v *analysis.VariantSummary) bool { return v.Latency != nil && v.Latency.Count() > 0 })
+func selectLatencies(r *Report) *latencies {
+	s := selectVariants(r, func(v *analysis.VariantSummary) bool { return v.Latency != nil && v.Latency.Count() > 0 })
 	if s == nil {
 		return nil
 	}
@@ -62,8 +86,8 @@ func (r *Report) selectLatencies() *latencies {
 
 // percentileChart plots latency by percentile as HdrHistogram's plotter does, with 1/(1-p) on a
 // logarithmic x axis and a line for each selected variant. It returns nil if there are no histograms.
-func (r *Report) percentileChart() *chart.Chart {
-	l := r.selectLatencies()
+func percentileChart(r *Report) *chart.Chart {
+	l := selectLatencies(r)
 	if l == nil {
 		return nil
 	}
@@ -182,16 +206,16 @@ func (l *latencies) describeTails() string {
 }
 
 // histogramChart returns the latency histogram of the baseline, or nil if no variant has a histogram.
-func (r *Report) histogramChart() *chart.Chart {
-	l := r.selectLatencies()
+func histogramChart(r *Report) *chart.Chart {
+	l := selectLatencies(r)
 	if l == nil {
 		return nil
 	}
-	return r.histogramChartOf(l.variants[l.reference], l.histograms[l.reference], l.requests)
+	return histogramChartOf(r, l.variants[l.reference], l.histograms[l.reference], l.requests)
 }
 
 // histogramChartOf plots a variant's histogram up to at least its p99. requests names what it counts.
-func (r *Report) histogramChartOf(v *analysis.VariantSummary, all *results.Histogram, requests string) *chart.Chart {
+func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histogram, requests string) *chart.Chart {
 	h := &results.Histogram{MaxNs: all.MaxNs, Buckets: all.Buckets} // failed requests have no latency
 	quantile := func(q float64) float64 { return max(1, float64(h.Quantile(q))) }
 	x := chart.Linear(quantile(0.99))

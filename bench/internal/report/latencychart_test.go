@@ -60,7 +60,7 @@ func legendTexts(legend []chart.Key) []string {
 
 func TestPercentileChart(t *testing.T) {
 	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
-	c := r.percentileChart()
+	c := percentileChart(r)
 	require.NotNil(t, c)
 	assert.Equal(t, chart.Tick{Value: 4, Label: "99.99%"}, c.X.Ticks[len(c.X.Ticks)-1], "four trials have 10,000 samples")
 	assert.InDelta(t, 10e6, c.Y.At(1), 1)
@@ -77,14 +77,14 @@ func TestPercentileChart(t *testing.T) {
 		r.Run.Variants[i].Config["rate"] = "500"
 	}
 	Analyze(r)
-	assert.Contains(t, r.percentileChart().Caption, "Open loop at 500 ops/s")
+	assert.Contains(t, percentileChart(r).Caption, "Open loop at 500 ops/s")
 }
 
 // Failed requests are the slowest of all, so a line must not pass off the others as the whole tail.
 func TestPercentileChartEndsAtFailures(t *testing.T) {
 	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
 	r.Variant("v02").Latency = uniformHistogram(9000, 9*time.Millisecond, 1000)
-	c := r.percentileChart()
+	c := percentileChart(r)
 	end := c.Series[1].Points[len(c.Series[1].Points)-1]
 	assert.Equal(t, "codec=c1, slowest: 9 ms", end.Tooltip)
 	assert.InDelta(t, 1, end.X, 0.01, "it ends at 90%")
@@ -100,19 +100,19 @@ func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 		trial.Histograms["get"] = uniformHistogram(1000, time.Millisecond, 0)
 	}
 	Analyze(r)
-	assert.Equal(t, "p99 is 990 µs, and the slowest of the gets took 1 ms.", r.percentileChart().Takeaway)
+	assert.Equal(t, "p99 is 990 µs, and the slowest of the gets took 1 ms.", percentileChart(r).Takeaway)
 }
 
 func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {
 	const ms = time.Millisecond
-	c := uniformReport(5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 40*ms, ms).percentileChart()
+	c := percentileChart(uniformReport(5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 40*ms, ms))
 	assert.Len(t, c.Legend, chart.MaxSeries)
 	assert.Subset(t, legendTexts(c.Legend), []string{"codec=c0 (baseline)", "codec=c7", "codec=c8"})
 	assert.Contains(t, c.Caption, "Of 9 variants")
 }
 
 func TestHistogramChart(t *testing.T) {
-	c := uniformReport(4*time.Millisecond, 9*time.Millisecond).histogramChart()
+	c := histogramChart(uniformReport(4*time.Millisecond, 9*time.Millisecond))
 	require.NotNil(t, c)
 	assert.Equal(t, "Latency histogram of codec=c0", c.Title)
 	assert.InDelta(t, 4e6, c.X.At(1), 1)
@@ -132,8 +132,8 @@ func TestHistogramsOfOlderRuns(t *testing.T) {
 		run.Trials[i].Histograms = nil
 	}
 	r := newReport(run)
-	assert.Nil(t, r.percentileChart())
-	assert.Nil(t, r.histogramChart())
+	assert.Nil(t, percentileChart(r))
+	assert.Nil(t, histogramChart(r))
 
 	run.RestoreHistograms(referenceRun)
 	Analyze(r)
@@ -171,7 +171,7 @@ func TestSaturationChart(t *testing.T) {
 	r := newReport(b.Run)
 	r.Variant("v01").Metrics[results.MetricThroughput] = stats.Estimate{Center: 41e3, Lo: 30e3, Hi: 75e3, N: 4}
 
-	c := r.saturationChart()
+	c := saturationChart(r)
 	require.NotNil(t, c)
 	assert.Regexp(t, `^Going from clients=16 to 256 takes throughput from \S+ ops/s to 41k ops/s and p99`, c.Takeaway)
 	points := chart.Points(c.Series)
@@ -181,18 +181,18 @@ func TestSaturationChart(t *testing.T) {
 	}
 	assert.Equal(t, []float64{30e3, 41e3, 75e3}, []float64{points[2].XLo, points[2].X, points[2].XHi})
 	assert.GreaterOrEqual(t, c.X.At(1), 75e3)
-	assert.Contains(t, r.histogramChart().Title, "clients=16", "the histogram is that of the saturated cluster")
+	assert.Contains(t, histogramChart(r).Title, "clients=16", "the histogram is that of the saturated cluster")
 
-	assert.Nil(t, chunkSizeReport().saturationChart(), "the load does not vary")
+	assert.Nil(t, saturationChart(chunkSizeReport()), "the load does not vary")
 	for i := range r.Run.Trials {
 		r.Run.Trials[i].Kind = results.TrialSearch
 	}
-	assert.Nil(t, r.saturationChart(), "a search chooses its own rates")
+	assert.Nil(t, saturationChart(r), "a search chooses its own rates")
 }
 
 func TestStageChart(t *testing.T) {
 	r := uniformReport(4 * time.Millisecond)
-	assert.Nil(t, r.stageChart())
+	assert.Nil(t, stageChart(r))
 	setStages := func(means ...float64) {
 		for _, trial := range r.Run.TrialsOf("v01", results.TrialMeasured) {
 			trial.Service = map[string]results.Latency{"put": {MeanNs: 4e6, MaxNs: 9e6}}
@@ -202,7 +202,7 @@ func TestStageChart(t *testing.T) {
 	}
 
 	setStages(0.5e6, 2.5e6)
-	c := r.stageChart()
+	c := stageChart(r)
 	require.NotNil(t, c)
 	assert.Contains(t, c.Takeaway, "a write takes 4 ms on average, and 62% of that is spent in replication.")
 	var segments []string
@@ -213,15 +213,15 @@ func TestStageChart(t *testing.T) {
 	assert.Empty(t, activeContent(t, renderHTML(t, r)))
 
 	setStages(3e6, 3e6)
-	assert.Nil(t, r.stageChart(), "stages that overlap cannot be stacked")
+	assert.Nil(t, stageChart(r), "stages that overlap cannot be stacked")
 }
 
 func TestTimelineChart(t *testing.T) {
-	assert.Nil(t, chunkSizeReport().timelineCharts())
+	assert.Nil(t, timelineCharts(chunkSizeReport()))
 
 	r := leaderKillReport()
 	r.Run.TrialsOf("v02", results.TrialMeasured)[2].Series[4].Operations = 2000 // the backlog
-	charts := r.timelineCharts()
+	charts := timelineCharts(r)
 	require.Len(t, charts, 1, "the variant without events has no timeline")
 	c := charts[0]
 	assert.Equal(t, "After node 2, the leader, was killed, the longest gap between responses was 300 ms, "+
@@ -238,7 +238,7 @@ func TestTimelineChart(t *testing.T) {
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.CatchUpS = float64(5 - trial.Repetition)
 	}
-	assert.Contains(t, r.timelineCharts()[0].Takeaway, "the catch-up time was 3 s")
+	assert.Contains(t, timelineCharts(r)[0].Takeaway, "the catch-up time was 3 s")
 }
 
 // Every chart has a title, a sentence and labeled axes, and the page has them before any table.
@@ -246,8 +246,8 @@ func TestChartsFollowTheRules(t *testing.T) {
 	for _, r := range []*Report{
 		topologyReport(), chunkSizeReport(), curveReport(), storesReport(), leaderKillReport(), throughputReport(),
 	} {
-		charts := slices.Concat(r.timelineCharts(), r.leadingCharts(), r.timeSeriesCharts("v01"))
-		for _, section := range slices.Concat(r.curveSections(false), r.curveSections(true)) {
+		charts := slices.Concat(timelineCharts(r), leadingCharts(r), timeSeriesCharts(r.Run, "v01"))
+		for _, section := range slices.Concat(curveSections(r, false), curveSections(r, true)) {
 			charts = append(charts, chartsOf(section.Blocks)...)
 		}
 		for _, c := range charts {

@@ -35,7 +35,7 @@ func runSections(r *Report, numRuns int) []doc.Section {
 		[]doc.Section{resultSection(r)},
 		r.Findings.Lead,
 		[]doc.Section{timelinesSection(r)},
-		r.curveSections(false),
+		curveSections(r, false),
 		[]doc.Section{latencySection(r)},
 		r.Findings.Sections,
 		[]doc.Section{
@@ -88,7 +88,7 @@ func Digest(reports ...*Report) doc.Document {
 func ProgressPage(r *Report) doc.Document {
 	var tables []doc.Block
 	if r.Run.TrialsCompleted > 0 {
-		for _, t := range r.resultTables(len(r.Run.Variants)) {
+		for _, t := range resultTables(r, len(r.Run.Variants)) {
 			title := doc.Paragraph{Text: t.Title, Tone: doc.Soft}
 			t.Title = ""
 			tables = append(tables, title, t)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -25,7 +26,7 @@ var limitColumn = column{Metric: results.Metric{
 // message exceeded the limit.
 func LimitCell(v *analysis.VariantSummary) Cell {
 	if v.Limit != nil {
-		return Cell{Text: phrase.Limit(v.Limit, 1), Class: "bad note"}
+		return Cell{Text: phrase.Limit(v.Limit, 1), Tone: doc.Bad, Prose: true}
 	}
 	countAppends := func(metric, fate string) string {
 		switch n := v.Metrics[metric].Center; n {
@@ -39,12 +40,12 @@ func LimitCell(v *analysis.VariantSummary) Cell {
 	}
 	retried := countAppends(results.MetricRetriedAppends, "rejected and retried in chunks")
 	dropped := countAppends(results.MetricDroppedAppends, "dropped as too large")
-	return Cell{Text: phrase.Join(", ", retried, dropped), Class: "note"}
+	return Cell{Text: phrase.Join(", ", retried, dropped), Prose: true}
 }
 
 // chunkingColumns returns the keys of the metrics that explain the primary metric of a run that
 // compares chunking strategies or catch-up times. They follow it in the main table.
-func (r *Report) chunkingColumns(primary string) []string {
+func chunkingColumns(r *Report, primary string) []string {
 	switch {
 	case primary == results.MetricCatchUp:
 		return slices.Concat(joinMetrics, []string{results.MetricCatchUpMessages, results.MetricCatchUpResent})

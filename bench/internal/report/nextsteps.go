@@ -80,7 +80,7 @@ func nextSteps(reports ...*Report) []doc.Command {
 		steps = append(steps, first.Findings.Steps...)
 	}
 	if len(reports) == 1 && first.Dir != "" && !first.Findings.Provisional {
-		best, _ := first.bestVariants()
+		best, _ := bestVariants(first)
 		if code, _ := experiment.GoCode(best...); code != "" {
 			command := program + " report " + cli.ShellQuote(first.Dir) + " --format go"
 			steps = append(steps, doc.Command{Purpose: "Print the settings as Go code", Line: command})

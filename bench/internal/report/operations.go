@@ -64,7 +64,7 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 			row := []string{op, downtime.PlainText(), throughput.PlainText(), phrase.Count(v.Operations[op].Errors)}
 			for _, percentile := range percentiles {
 				latency := columnOf(op + "-" + percentile + "-latency-ns").cell(v)
-				fewSamples = fewSamples || latency.FewSamples
+				fewSamples = fewSamples || latency.FewSamples()
 				row = append(row, latency.PlainText())
 			}
 			var delta Cell

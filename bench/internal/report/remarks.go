@@ -18,17 +18,17 @@ func remarksSection(r *Report, withReason bool) doc.Section {
 	if conclusions := r.Conclusions(); withReason && len(conclusions) > 0 && len(conclusions[0].Reasons) > 0 {
 		reason = conclusions[0].Reasons[0]
 	}
-	return doc.InBrief(doc.Paragraphs(r.Findings.Caveat, fastPathNote(r), r.pairingNote(), reason, ChangeSinceLastRun(r))...)
+	return doc.InBrief(doc.Paragraphs(r.Findings.Caveat, fastPathNote(r), pairingNote(r), reason, ChangeSinceLastRun(r))...)
 }
 
 // pairingNote explains why a change differs visibly from the ratio of the medians next to it. It
 // returns "" if none does.
-func (r *Report) pairingNote() string {
+func pairingNote(r *Report) string {
 	if !r.Findings.ShowsPairing {
 		return ""
 	}
 	differs := func(v analysis.VariantSummary) bool {
-		if v.Variant.Role != results.RoleMeasured || !v.Ratio.HasInterval() || r.isLeftToCurves(v.Variant.ID) {
+		if v.Variant.Role != results.RoleMeasured || !v.Ratio.HasInterval() || isLeftToCurves(r, v.Variant.ID) {
 			return false
 		}
 		const visible = 0.02

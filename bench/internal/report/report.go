@@ -1,5 +1,5 @@
-// Package report presents a recorded run as terminal text, Markdown, JSON, Go code, or a
-// self-contained HTML page.
+// Package report presents one recorded run: as a [doc.Document] for the terminal, Markdown and HTML,
+// as JSON, or as Go code.
 //
 //	r, err := all.Load("profiles/2026-01-31-quick-1f0c", targets)
 //	...
@@ -7,12 +7,16 @@
 //	...
 //	err = r.Save() // writes report.html and results.json to the run directory
 //
-// Package analysis computes the results, and this package words and formats them. All formats share
-// the same sentences and tables. Settings are written as name=value, and changes as benchstat
-// writes them: -86%, 2.3x, [-88%, -85%].
+// A [Report] is plain data: the run, its analysis, and the [Findings] of its study. This package
+// never asks which study that was.
 //
-// A run may come from an untrusted source. The text formats replace control characters and
-// html/template escapes all values, so a run can neither control a terminal nor inject code.
+// Each section of the document is one function that returns a [doc.Section], and layout.go has the
+// list that arranges them. To add a section, write its function and add it to that list. It then
+// appears in every format, unless its Detail restricts it to the page or to the brief report.
+//
+// Package phrase words single values. Settings are written as name=value, and changes as benchstat
+// writes them: -86%, 2.3x, [-88%, -85%]. A run may come from an untrusted source, but sections need
+// not escape anything, because the renderers do.
 package report
 
 import (

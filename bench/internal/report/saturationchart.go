@@ -35,7 +35,7 @@ func (l loadLine) saturationPoint() *analysis.VariantSummary {
 }
 
 // loadLines groups the variants by all settings but one, and returns the longest lines first.
-func (r *Report) loadLines(setting string) []loadLine {
+func loadLines(r *Report, setting string) []loadLine {
 	others := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return axis == setting })
 	load := func(v *analysis.VariantSummary) float64 { return analysis.LoadValue(v.Variant.Config[setting]) }
 	var lines []loadLine
@@ -61,7 +61,7 @@ func (r *Report) loadLines(setting string) []loadLine {
 // saturationChart plots p99 latency against throughput as the offered rate or the number of clients
 // increases. It returns nil unless some variants differ only in one of these. It needs measured trials:
 // those of a search have no throughput of their own, only the rates that were tried.
-func (r *Report) saturationChart() *chart.Chart {
+func saturationChart(r *Report) *chart.Chart {
 	if len(r.Run.TrialsOf("", results.TrialMeasured)) == 0 {
 		return nil
 	}
@@ -69,8 +69,8 @@ func (r *Report) saturationChart() *chart.Chart {
 		if !slices.Contains(r.VaryingAxes(), setting) {
 			continue
 		}
-		if lines := r.loadLines(setting); len(lines) > 0 && len(lines[0].variants) > 1 {
-			return r.plotSaturation(setting, lines)
+		if lines := loadLines(r, setting); len(lines) > 0 && len(lines[0].variants) > 1 {
+			return plotSaturation(r, setting, lines)
 		}
 	}
 	return nil
@@ -78,7 +78,7 @@ func (r *Report) saturationChart() *chart.Chart {
 
 // lineNames names the lines for a legend. If there are several that each differ from the first in only
 // one setting, that setting is their name.
-func (r *Report) lineNames(setting string, lines []loadLine) []string {
+func lineNames(r *Report, setting string, lines []loadLine) []string {
 	first := lines[0].variants[0].Variant.Params
 	fullNames := []string{lines[0].name}
 	shortNames := []string{lines[0].name}
@@ -98,7 +98,7 @@ func (r *Report) lineNames(setting string, lines []loadLine) []string {
 	return fullNames
 }
 
-func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart.Chart {
+func plotSaturation(r *Report, setting string, allLines []loadLine) *chart.Chart {
 	lines := allLines[:min(len(allLines), chart.MaxSeries)]
 	throughput := columnOf(results.MetricThroughput)
 	if r.Run.Experiment.Metric == results.MetricBytesPerSecond {
@@ -106,7 +106,7 @@ func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart.Char
 	}
 	var all []chart.Series
 	var variants []*analysis.VariantSummary
-	names := r.lineNames(setting, lines)
+	names := lineNames(r, setting, lines)
 	for i, l := range lines {
 		s := chart.Series{Name: names[i]}
 		for _, v := range l.variants {

@@ -36,9 +36,9 @@ func WorkingVariants(r *Report) []*analysis.VariantSummary {
 }
 
 // resultOf returns the result that a variant belongs to, or an empty one.
-func (r *Report) resultOf(v *analysis.VariantSummary) *analysis.Result {
-	for i := range r.Summary.Results {
-		if result := &r.Summary.Results[i]; slices.Contains(result.Variants, v.Variant.ID) {
+func resultOf(summary *analysis.Summary, v *analysis.VariantSummary) *analysis.Result {
+	for i := range summary.Results {
+		if result := &summary.Results[i]; slices.Contains(result.Variants, v.Variant.ID) {
 			return result
 		}
 	}
@@ -48,16 +48,16 @@ func (r *Report) resultOf(v *analysis.VariantSummary) *analysis.Result {
 // selectVariants chooses at most chart.MaxSeries of the variants that have the data for a chart. If there
 // are more, it prefers those that ran under the conditions of the baseline, and among these the
 // baseline, the best, and then those whose latency differs most. It returns nil if there are none.
-func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *selection {
+func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *selection {
 	all := slices.DeleteFunc(WorkingVariants(r), func(v *analysis.VariantSummary) bool { return !hasData(v) })
 	if len(all) == 0 {
 		return nil
 	}
-	reference := r.referenceVariant(all)
-	result := r.resultOf(reference)
+	reference := referenceVariant(r, all)
+	result := resultOf(&r.Summary, reference)
 	best := r.Variant(result.Best)
 
-	isOutside := func(v *analysis.VariantSummary) bool { return r.resultOf(v) != result }
+	isOutside := func(v *analysis.VariantSummary) bool { return resultOf(&r.Summary, v) != result }
 	candidates := all
 	if group := slices.DeleteFunc(slices.Clone(all), isOutside); len(all) > chart.MaxSeries && len(group) >= minGroupVariants {
 		candidates = group
@@ -98,10 +98,10 @@ func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *se
 
 // referenceVariant returns the first baseline among the candidates, or else the first of them. If
 // that ran with several numbers of clients, it returns the one that saturates the cluster.
-func (r *Report) referenceVariant(candidates []*analysis.VariantSummary) *analysis.VariantSummary {
+func referenceVariant(r *Report, candidates []*analysis.VariantSummary) *analysis.VariantSummary {
 	isBaseline := func(v *analysis.VariantSummary) bool { return v.Variant.Baseline }
 	first := candidates[max(0, slices.IndexFunc(candidates, isBaseline))]
-	for _, line := range r.loadLines("clients") {
+	for _, line := range loadLines(r, "clients") {
 		saturated := line.saturationPoint()
 		isEligible := slices.Contains(candidates, saturated) && isBaseline(saturated) == isBaseline(first)
 		if isEligible && slices.Contains(line.variants, first) {

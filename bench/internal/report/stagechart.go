@@ -13,9 +13,9 @@ import (
 
 // stageChart divides the mean latency of a write among its stages, for each selected variant. It
 // returns nil if no variant has stages.
-func (r *Report) stageChart() *chart.Chart {
+func stageChart(r *Report) *chart.Chart {
 	stages := analysis.WriteStages(r.Run)
-	s := r.selectVariants(func(v *analysis.VariantSummary) bool { return len(v.WriteBreakdown(stages)) > 0 })
+	s := selectVariants(r, func(v *analysis.VariantSummary) bool { return len(v.WriteBreakdown(stages)) > 0 })
 	if s == nil {
 		return nil
 	}

@@ -112,9 +112,9 @@ func describeStage(stage analysis.Stage) stageInfo {
 func SpentIn(stage analysis.Stage) string { return describeStage(stage).spent }
 
 // stageColumns returns a column for the mean and one for the p99 of every stage.
-func (r *Report) stageColumns() []column {
+func stageColumns(run *results.Run) []column {
 	var stages []stageInfo
-	for _, stage := range analysis.CustomStages(r.Run) {
+	for _, stage := range analysis.CustomStages(run) {
 		stages = append(stages, describeStage(stage))
 	}
 	var columns []column
@@ -131,7 +131,7 @@ func (r *Report) stageColumns() []column {
 }
 
 // formatAttribution says in which stage the slower of two variants loses its time.
-func (r *Report) formatAttribution(a *analysis.Attribution) string {
+func formatAttribution(r *Report, a *analysis.Attribution) string {
 	extra := a.ExtraLatency
 	fraction := "Most"
 	if a.Fraction <= 0.5 {

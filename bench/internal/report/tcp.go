@@ -25,7 +25,7 @@ func tcpSection(r *Report) doc.Section {
 		row := []string{phrase.Settings(v.Variant.Params, axes)}
 		for _, metric := range metrics {
 			value := columnOf(metric).cell(v)
-			if value.FewSamples {
+			if value.FewSamples() {
 				value = Cell{}
 			}
 			row = append(row, value.PlainText())

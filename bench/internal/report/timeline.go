@@ -7,12 +7,19 @@ import (
 	"strconv"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
+
+// timelinesSection shows how the throughput or the latency changed during typical trials.
+func timelinesSection(r *Report) doc.Section {
+	charts := figures(timelineCharts(r))
+	return doc.Section{ID: "timelines", Title: "Timelines", Detail: doc.Full, Blocks: []doc.Block{charts}}
+}
 
 const (
 	timeAxisTitle = "time since the measurement began"
@@ -26,9 +33,9 @@ const (
 // timelineCharts returns a timeline for each schedule of events, or nil if the run has no events. Of
 // the variants with the same schedule it shows the baseline, or else the first. If the run compares
 // the downtime of several variants under a single schedule, each of them gets a timeline.
-func (r *Report) timelineCharts() []*chart.Chart {
+func timelineCharts(r *Report) []*chart.Chart {
 	variants := slices.DeleteFunc(WorkingVariants(r), func(v *analysis.VariantSummary) bool {
-		return r.typicalTrial(v) == nil
+		return typicalTrial(r.Run, v) == nil
 	})
 	var perSchedule []*analysis.VariantSummary
 	for _, v := range variants {
@@ -48,15 +55,15 @@ func (r *Report) timelineCharts() []*chart.Chart {
 
 	var charts []*chart.Chart
 	for _, v := range variants[:min(len(variants), maxTimelines)] {
-		charts = append(charts, r.timelineChart(v))
+		charts = append(charts, timelineChart(r, v))
 	}
 	return charts
 }
 
 // timelineMetric returns what a timeline is about: the catch-up time if the experiment compares that,
 // and otherwise the downtime.
-func (r *Report) timelineMetric() *results.Metric {
-	if r.Run.Experiment.Metric == results.MetricCatchUp {
+func timelineMetric(run *results.Run) *results.Metric {
+	if run.Experiment.Metric == results.MetricCatchUp {
 		return results.MetricByKey(results.MetricCatchUp)
 	}
 	return results.MetricByKey(results.MetricDowntime)
@@ -64,15 +71,15 @@ func (r *Report) timelineMetric() *results.Metric {
 
 // typicalTrial returns the median by timelineMetric of a variant's valid trials with planned events,
 // or nil if there are none. An average over trials would blur the edges of the downtime.
-func (r *Report) typicalTrial(v *analysis.VariantSummary) *results.Trial {
-	trials := slices.DeleteFunc(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
+func typicalTrial(run *results.Run, v *analysis.VariantSummary) *results.Trial {
+	trials := slices.DeleteFunc(run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
 		hasTimeSeries := len(analysis.Window(t)) >= minChartPoints && t.Series[1].OffsetS > 0
 		return t.Outcome != results.OutcomeOK || !hasTimeSeries || !slices.ContainsFunc(t.Events, isPlanned)
 	})
 	if len(trials) == 0 {
 		return nil
 	}
-	metric := r.timelineMetric()
+	metric := timelineMetric(run)
 	slices.SortStableFunc(trials, func(a, b *results.Trial) int {
 		return cmp.Compare(trialEstimate(a, metric).Center, trialEstimate(b, metric).Center)
 	})
@@ -82,8 +89,8 @@ func (r *Report) typicalTrial(v *analysis.VariantSummary) *results.Trial {
 func isPlanned(e results.Event) bool { return e.Action != "" }
 
 // timelineChart plots the throughput of a variant's typical trial, with its events and its downtime.
-func (r *Report) timelineChart(v *analysis.VariantSummary) *chart.Chart {
-	t := r.typicalTrial(v)
+func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
+	t := typicalTrial(r.Run, v)
 	throughput, _, _ := trialSeries(t)
 	var rates []float64
 	for _, p := range throughput.Points {
@@ -105,7 +112,7 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart.Chart {
 	})
 	c := &chart.Chart{
 		Title:    cmp.Or(r.FullName(v), "Throughput over time"),
-		Takeaway: describeEffect(t, r.timelineMetric(), downtime),
+		Takeaway: describeEffect(t, timelineMetric(r.Run), downtime),
 		X:        chart.Linear(t.WindowS).Labeled(timeAxisTitle, humanize.Seconds),
 		Y:        chart.Linear(max(1, top)).Labeled("throughput (ops/s)", humanize.Count),
 		Series:   []chart.Series{throughput},
@@ -127,7 +134,7 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart.Chart {
 	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ".")
 	if v.Trials > 1 {
 		c.AddCaption(fmt.Sprintf("This is repetition %d, the nearest to the median %s of %d trials.",
-			t.Repetition, r.timelineMetric().Quantity, v.Trials))
+			t.Repetition, timelineMetric(r.Run).Quantity, v.Trials))
 	}
 	if peak > c.Y.At(1) {
 		c.AddCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
@@ -165,11 +172,11 @@ func describeEffect(t *results.Trial, metric *results.Metric, downtime string) s
 
 // timeSeriesCharts plots a variant's throughput and latency over the measurement window, with one
 // line per repetition. It returns nil if the trials have no time series.
-func (r *Report) timeSeriesCharts(variant string) []*chart.Chart {
-	x := chart.Linear(r.Run.Experiment.DurationS).Labeled(timeAxisTitle, humanize.Seconds)
+func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
+	x := chart.Linear(run.Experiment.DurationS).Labeled(timeAxisTitle, humanize.Seconds)
 	var throughputs, latencies, tails []chart.Series
 	var events []chart.Rule
-	for _, t := range r.Run.TrialsOf(variant, results.TrialMeasured) {
+	for _, t := range run.TrialsOf(variant, results.TrialMeasured) {
 		if len(analysis.Window(t)) < minChartPoints {
 			continue
 		}

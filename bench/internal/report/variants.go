@@ -9,8 +9,87 @@ import (
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
+
+// variantsSection lists all measured variants on the page, each with its details.
+func variantsSection(r *Report) doc.Section {
+	list := measuredVariants(r, r.Findings.Chart == nil)
+	if len(list.Groups) == 0 {
+		return doc.Section{}
+	}
+	help := "Values are medians with their 95% CI, or with min–max if there are fewer than six repetitions. " +
+		"Latencies at a fixed rate are estimated over all trials instead, and an SLO search shows those of one trial. " +
+		"Expand a row for its latency breakdown, resource usage and time series."
+	if list.PlotTitle != "" {
+		help += " In the dot plot, the dashed line is the baseline, and a filled dot is significantly better " +
+			"than every other variant. Its axis does not always start at zero."
+	}
+	sideCurves := curveSections(r, true)
+	return doc.Section{ID: "variants", Title: "Variants", Detail: doc.Full, Blocks: []doc.Block{
+		expandableTable(r, list),
+		doc.Paragraph{Text: help, Tone: doc.Soft},
+		doc.Properties{Layout: doc.Legend, Items: Legend(r)},
+		doc.Fold{Title: fmt.Sprintf("Curves (%d)", len(sideCurves)), Blocks: doc.Blocks(sideCurves)},
+	}}
+}
+
+// referencesTable lists the variants that are measured only for reference, such as the echo server
+// and the A/A controls.
+func referencesTable(r *Report) doc.ExpandableTable {
+	var group variantGroup
+	for i := range r.Summary.Variants {
+		if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleMeasured {
+			group.Rows = append(group.Rows, variantRow{VariantSummary: v})
+		}
+	}
+	if len(group.Rows) == 0 {
+		return doc.ExpandableTable{}
+	}
+	list := newVariantList(r)
+	list.Groups = []variantGroup{group}
+	return expandableTable(r, list)
+}
+
+func expandableTable(r *Report, list variantList) doc.ExpandableTable {
+	t := doc.ExpandableTable{Subject: "variant", PlotTitle: list.PlotTitle}
+	for _, c := range list.Columns {
+		t.Columns = append(t.Columns, doc.Column{Heading: c.Name, Hint: c.Title})
+	}
+	for _, group := range list.Groups {
+		rows := doc.RowGroup{Title: group.Title}
+		if group.Plot != nil {
+			rows.Axis = group.Plot.AxisHTML()
+		}
+		for _, v := range group.Rows {
+			row := doc.Row{
+				ID:      v.Variant.ID,
+				Name:    v.Name,
+				Remark:  annotation(r, v.VariantSummary),
+				Details: variantDetails(r, v.VariantSummary, list.detailColumns),
+			}
+			if group.Plot != nil {
+				row.Plot = group.Plot.DotHTML(v.Plotted)
+			}
+			if group.Title == "" {
+				row.Name = r.FullName(v.VariantSummary)
+			}
+			if v.Variant.Baseline && (rows.Title != "" || rows.Axis != "") {
+				row.Badge = "baseline"
+			}
+			if v.Best {
+				row.Highlight = "significantly better than every other variant"
+			}
+			for _, c := range list.Columns {
+				row.Cells = append(row.Cells, doc.Cell(c.cell(v.VariantSummary)))
+			}
+			rows.Rows = append(rows.Rows, row)
+		}
+		t.Groups = append(t.Groups, rows)
+	}
+	return t
+}
 
 // variantList holds variants with their columns. expandableTable converts it for the page, and
 // variantsTable for the brief report.
@@ -38,9 +117,9 @@ type variantRow struct {
 	Plotted     stats.Estimate    // its dot in the group's Plot, or zero
 }
 
-func (r *Report) newVariantList() variantList {
+func newVariantList(r *Report) variantList {
 	var list variantList
-	for _, c := range r.columns() {
+	for _, c := range shownColumns(r) {
 		if c.section == "" {
 			list.Columns = append(list.Columns, c)
 		} else {
@@ -52,11 +131,11 @@ func (r *Report) newVariantList() variantList {
 
 // measuredVariants lists the measured variants, grouped by result. Variants that are compared with
 // nothing share the first group. With a dot plot, each group is sorted from best to worst.
-func (r *Report) measuredVariants(withPlot bool) variantList {
-	list := r.newVariantList()
+func measuredVariants(r *Report, withPlot bool) variantList {
+	list := newVariantList(r)
 	var ungrouped variantGroup
 	for i := range r.Summary.Results {
-		group := r.newVariantGroup(&r.Summary.Results[i])
+		group := newVariantGroup(r, &r.Summary.Results[i])
 		if len(group.Rows) == 1 {
 			ungrouped.Rows = append(ungrouped.Rows, group.Rows...)
 			continue
@@ -73,7 +152,7 @@ func (r *Report) measuredVariants(withPlot bool) variantList {
 	return list
 }
 
-func (r *Report) newVariantGroup(result *analysis.Result) variantGroup {
+func newVariantGroup(r *Report, result *analysis.Result) variantGroup {
 	group := variantGroup{Title: r.FormatConditions(result.Conditions)}
 	comparedAxes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		_, isCondition := result.Conditions[axis]
@@ -96,109 +175,37 @@ func (r *Report) newVariantGroup(result *analysis.Result) variantGroup {
 	return group
 }
 
-// variantsTable returns the measured variants as a table for the terminal, with as many columns as
-// fit. It omits those that curves show. If there are more than maxVariants others, it shows only
-// baselines and recommended variants.
-func (r *Report) variantsTable(maxVariants int) doc.Table {
-	list := r.measuredVariants(false)
-	// The number of keys merely follows from the value size.
-	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
-	hasLimits := list.Columns[len(list.Columns)-1].Key == limitKey
-	useSubheadings := slices.ContainsFunc(axes, r.hasLongValues) || hasLimits && len(axes) > 0
-	if useSubheadings {
-		axes = nil
-	}
-	// See joinTable for these.
-	columns := slices.DeleteFunc(list.Columns, func(c column) bool { return slices.Contains(joinMetrics, c.Key) })
-	if len(r.Summary.Results) <= analysis.MaxDetailedResults { // the conclusions state the deltas
-		columns = slices.DeleteFunc(columns, func(c column) bool { return c.Key == deltaKey })
-	}
-
-	headings := []string{columns[0].Name, r.rangeHeading(columns[0].Key)}
-	for _, c := range columns[1:] {
-		headings = append(headings, c.Name)
-	}
-	t := doc.Table{Columns: slices.Concat(doc.TextColumns(axes...), doc.TextColumns("variant"), doc.NumberColumns(headings...))}
-	if hasLimits {
-		t.Columns[len(t.Columns)-1].Numeric = false
-	}
-
-	total := 0
-	for i := range list.Groups {
-		group := &list.Groups[i]
-		group.Rows = slices.DeleteFunc(group.Rows, func(row variantRow) bool { return r.isLeftToCurves(row.Variant.ID) })
-		total += len(group.Rows)
-	}
-	omitted := false
-	fewSamples := map[string]bool{} // by column heading
-	for _, group := range list.Groups {
-		for i, row := range group.Rows {
-			if useSubheadings && (i == 0 || group.Title == "") {
-				t.AddRow(r.FormatConditions(row.Conditions))
-			}
-			if total > maxVariants && i > 0 && !row.Recommended {
-				omitted = true
-				continue
-			}
-			t.AddRow(row.plainCells(axes, columns, fewSamples)...)
-		}
-	}
-	if hasLimits { // make room for its text
-		moveSettingToHeading(&t, len(axes))
-	}
-	t.Fit(len(axes) + 2) // the conditions, the name and the primary metric
-
-	if omitted {
-		t.Notes = append(t.Notes,
-			fmt.Sprintf("Only baselines and recommended variants are shown; the HTML report has all %d.",
-				len(r.Run.MeasuredVariants())))
-	}
-	if slices.ContainsFunc(t.Headings(), func(heading string) bool { return fewSamples[heading] }) {
-		t.Notes = append(t.Notes, FewSamplesNote)
-	}
-	return t
-}
-
-// plainCells returns the row's conditions, name and values. The first value is followed by its
-// range. It adds the name of each column whose value carries the FewSamplesMark to fewSamples.
-func (row *variantRow) plainCells(axes []string, columns []column, fewSamples map[string]bool) []string {
-	var cells []string
-	for _, axis := range axes {
-		cells = append(cells, phrase.SettingValue(axis, row.Conditions[axis]))
-	}
-	cells = append(cells, row.Name)
-	for i := range columns {
-		var value Cell
-		if columns[i].Key == limitKey {
-			cells = append(cells, LimitCell(row.VariantSummary).Text)
-			continue
-		}
-		if !row.Failed {
-			value = columns[i].cell(row.VariantSummary)
-		}
-		if value.FewSamples {
-			fewSamples[columns[i].Name] = true
-		}
-		cells = append(cells, value.PlainText())
-		if i == 0 {
-			cells = append(cells, cmp.Or(value.Range, doc.Missing))
-		}
-	}
-	return cells
-}
-
-// hasLongValues reports whether a condition, such as events, is too wide for a column of its own.
-func (r *Report) hasLongValues(axis string) bool {
-	return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
-		return len(result.Conditions[axis]) > doc.TextWidth/4
-	})
-}
-
-// rangeHeading labels the intervals that the measured variants have for a metric.
-func (r *Report) rangeHeading(metric string) string {
+// addDotPlot sorts the group's rows by a column, from best to worst, and plots it on one axis.
+func (g *variantGroup) addDotPlot(c *column) {
 	var estimates []stats.Estimate
-	for _, variant := range r.Run.MeasuredVariants() {
-		estimates = append(estimates, r.Variant(variant.ID).Metrics[metric])
+	baseline := 0.0
+	for i := range g.Rows {
+		row := &g.Rows[i]
+		if e := row.Metrics[c.Key]; !row.Failed && !analysis.IsFailedLatency(c.Key, e.Center) {
+			row.Plotted = e // a failure has no position
+		}
+		estimates = append(estimates, row.Plotted)
+		if row.Variant.Baseline {
+			baseline = row.Plotted.Center
+		}
 	}
-	return phrase.IntervalHeading(estimates)
+
+	slices.SortStableFunc(g.Rows, func(a, b variantRow) int {
+		valueA := a.Plotted.Center
+		valueB := b.Plotted.Center
+		switch {
+		// The recommendation rests on paired ratios, which may order two close medians differently.
+		case a.Recommended && !b.Recommended:
+			return -1
+		case b.Recommended && !a.Recommended:
+			return 1
+		case c.HigherIsBetter, valueA == 0, valueB == 0: // failures go last
+			return cmp.Compare(valueB, valueA)
+		}
+		return cmp.Compare(valueA, valueB)
+	})
+
+	if len(g.Rows) > 1 && g.Rows[1].Plotted.Center != 0 { // a single dot has nothing to be compared with
+		g.Plot = chart.NewDotPlot(estimates, baseline, c.format)
+	}
 }

@@ -9,17 +9,17 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// warnings returns one line for each warning of the run, the most serious first.
-func (r *Report) warnings() []string {
+// formatWarnings returns one line for each warning of the run, the most serious first.
+func formatWarnings(r *Report) []string {
 	var lines []string
 	for i := range r.Summary.Warnings {
-		lines = append(lines, r.formatWarning(&r.Summary.Warnings[i]))
+		lines = append(lines, formatWarning(r, &r.Summary.Warnings[i]))
 	}
 	return lines
 }
 
 // formatWarning says what is wrong and, where there is one, names the remedy.
-func (r *Report) formatWarning(w *analysis.Warning) string {
+func formatWarning(r *Report, w *analysis.Warning) string {
 	switch w.Kind {
 	case analysis.WarnWarmupIncomplete, analysis.WarnSpeedup, analysis.WarnCensored:
 		return phrase.Incomparable(w)
@@ -54,7 +54,7 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 		return fmt.Sprintf("%s outperformed the echo server, which was probably disturbed; ignore the %s column",
 			w.Name, results.MetricByKey(results.MetricEchoFraction).Name)
 	case analysis.WarnDrift:
-		return phrase.Join(": ", w.Name, r.formatDrift(w))
+		return phrase.Join(": ", w.Name, formatDrift(r.Run, w))
 	case analysis.WarnRun:
 	}
 	return w.Message
@@ -80,18 +80,18 @@ func formatLag(w *analysis.Warning) string {
 		share, humanize.Plural(len(w.Trials), "trial"))
 }
 
-func (r *Report) formatDrift(w *analysis.Warning) string {
+func formatDrift(run *results.Run, w *analysis.Warning) string {
 	return fmt.Sprintf("no steady state: speed changed by %s (%s) in the second half of the trials; %s",
-		phrase.Delta(w.Estimate), phrase.CI(w.Estimate), r.driftRemedy(w))
+		phrase.Delta(w.Estimate), phrase.CI(w.Estimate), driftRemedy(run, w))
 }
 
 // driftRemedy suggests a longer warm-up for trials that sped up, and longer trials otherwise.
-func (r *Report) driftRemedy(w *analysis.Warning) string {
+func driftRemedy(run *results.Run, w *analysis.Warning) string {
 	flag := "--duration"
 	if w.Estimate.Center > 1 {
 		flag = "--warmup"
 	}
-	return fmt.Sprintf("try %s %v", flag, phrase.SuggestedDuration(2*r.Run.Experiment.DurationS))
+	return fmt.Sprintf("try %s %v", flag, phrase.SuggestedDuration(2*run.Experiment.DurationS))
 }
 
 // ShortWarning words a warning as a report does, but fits those that a noisy machine causes into a
@@ -106,9 +106,9 @@ func ShortWarning(r *Report, w *analysis.Warning) string {
 	case analysis.WarnLag:
 		return formatLag(w)
 	case analysis.WarnDrift:
-		drift := fmt.Sprintf("speed changed by %s within the trials; %s", phrase.Delta(w.Estimate), r.driftRemedy(w))
+		drift := fmt.Sprintf("speed changed by %s within the trials; %s", phrase.Delta(w.Estimate), driftRemedy(r.Run, w))
 		return phrase.Join(": ", w.Name, drift)
 	default:
-		return r.formatWarning(w)
+		return formatWarning(r, w)
 	}
 }

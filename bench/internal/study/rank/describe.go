@@ -29,7 +29,7 @@ func DescribeBaseline(r *report.Report, result *analysis.Result) string {
 	for _, metric := range metrics {
 		if e := v.Metrics[metric]; e.Center > 0 {
 			value := phrase.Metric(metric, e)
-			if report.MetricCell(v, metric).FewSamples {
+			if report.MetricCell(v, metric).FewSamples() {
 				value += " (few samples)"
 			}
 			values = append(values, value)

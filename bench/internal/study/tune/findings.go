@@ -162,7 +162,7 @@ func confirmationTable(r *report.Report) doc.Table {
 	fewSamples := false
 	format := func(metric, variant string, value stats.Estimate) string {
 		text := phrase.Estimate(results.MetricByKey(metric), value)
-		if report.MetricCell(r.Variant(variant), metric).FewSamples {
+		if report.MetricCell(r.Variant(variant), metric).FewSamples() {
 			fewSamples = true
 			text += report.FewSamplesMark
 		}

@@ -1,0 +1,134 @@
+package report
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// BarWidth is the length of the longest bar of a curve in the terminal, in characters.
+const BarWidth = 12
+
+// curveTablesSection has a table for each curve that the brief report shows.
+func curveTablesSection(r *Report, maxVariants int) doc.Section {
+	var blocks []doc.Block
+	curves := BriefCurves(r)
+	if omitted := len(r.Summary.Curves) - len(curves); omitted > 0 {
+		blocks = doc.Paragraphs(referToPage(omitted, "curve"))
+	}
+	fewSamples := false
+	for i := range curves {
+		blocks = append(blocks, doc.Section{Blocks: []doc.Block{curveTable(r, &curves[i])}})
+		fewSamples = fewSamples || curveHasFewSamples(&r.Summary, &curves[i])
+	}
+	explainsMark := func(t doc.Table) bool { return slices.Contains(t.Notes, FewSamplesNote) }
+	if fewSamples && !slices.ContainsFunc(resultTables(r, maxVariants), explainsMark) {
+		blocks = append(blocks, doc.Paragraph{Text: FewSamplesNote})
+	}
+	return doc.InBrief(blocks...)
+}
+
+// BriefCurves returns the curves that the terminal shows, or none if they are too many.
+func BriefCurves(r *Report) []analysis.Curve {
+	curves := slices.DeleteFunc(slices.Clone(r.Summary.Curves), func(c analysis.Curve) bool { return isSideCurve(&r.Summary, &c) })
+	if len(curves) > analysis.MaxDetailedResults {
+		return nil
+	}
+	return curves
+}
+
+// isLeftToCurves reports whether the terminal's table of variants can omit a variant, because a
+// curve shows it. If its result also has variants that no curve shows, the table keeps the baseline
+// and the best of each curve to compare them with.
+func isLeftToCurves(r *Report, id string) bool {
+	curves := BriefCurves(r)
+	isOffCurves := func(id string) bool {
+		return !slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Point(id) != nil })
+	}
+	isBest := slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Best == id })
+	isNeeded := func(result analysis.Result) bool {
+		isReference := result.Baseline == id || isBest && slices.Contains(result.Variants, id)
+		return isReference && slices.ContainsFunc(result.Variants, isOffCurves)
+	}
+	return !isOffCurves(id) && !slices.ContainsFunc(r.Summary.Results, isNeeded)
+}
+
+// curveTable returns a curve as a table for the terminal, with a bar for the primary metric.
+func curveTable(r *Report, c *analysis.Curve) doc.Table {
+	primary := columnOf(c.Metrics[0])
+	// A curve whose points are compared with a baseline shows these intervals instead of its band.
+	baseline := CurveBaseline(r, c)
+	heading := bandHeading(c, primary.Key)
+	if baseline != "" {
+		heading = "vs baseline [" + phrase.CILabel + "]"
+	}
+	t := doc.Table{
+		Title:   curveTitle(r.Run, c),
+		Notes:   curveNotes(r, c),
+		Columns: slices.Concat(doc.NumberColumns(c.Setting, primary.Name), doc.TextColumns(""), doc.NumberColumns(heading)),
+	}
+	for _, metric := range c.Metrics[1:] {
+		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
+	}
+	ceilings := []string{results.MetricEchoFraction, results.MetricTCPFraction}
+	for _, metric := range ceilings {
+		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
+	}
+
+	longest := 0.0
+	for _, p := range c.Points {
+		longest = max(longest, PlottedValue(&p, primary.Key))
+	}
+	for _, p := range c.Points {
+		// The cells show the curve's estimates, and are marked like those of the variant.
+		v := *r.Variant(p.Variant)
+		v.Metrics = maps.Clone(p.Metrics)
+		for _, metric := range ceilings {
+			v.Metrics[metric] = r.Variant(p.Variant).Metrics[metric]
+		}
+
+		value := primary.cell(&v)
+		interval := value.Range
+		switch delta := deltaCell(&v); {
+		case p.Variant == baseline:
+			interval = "baseline"
+		case baseline != "":
+			interval = phrase.Join(" ", delta.Text, delta.Range)
+		}
+		bar := doc.Bar(PlottedValue(&p, primary.Key), longest, BarWidth)
+		row := []string{phrase.SettingValue(c.Setting, p.Value), value.PlainText(), bar, cmp.Or(interval, doc.Missing)}
+		for _, metric := range slices.Concat(c.Metrics[1:], ceilings) {
+			row = append(row, columnOf(metric).cell(&v).PlainText())
+		}
+		t.AddRow(row...)
+	}
+	t.Fit(2)
+	return t
+}
+
+// curveNotes returns the conclusion of a curve, unless the report leads with it, and its causes.
+func curveNotes(r *Report, c *analysis.Curve) []string {
+	text := ConcludeCurve(c)
+	states := func(other doc.Conclusion) bool { return strings.HasSuffix(other.Text, text) }
+	leads := slices.ContainsFunc(r.Conclusions(), states)
+	if text == "" || leads {
+		return ExplainCurve(r, c)
+	}
+	return append([]string{text}, ExplainCurve(r, c)...)
+}
+
+// bandHeading labels the intervals of one metric of a curve as what they are.
+func bandHeading(c *analysis.Curve, metric string) string {
+	var estimates []stats.Estimate
+	for _, p := range c.Points {
+		estimates = append(estimates, p.Metrics[metric])
+	}
+	return phrase.IntervalHeading(estimates)
+}
