@@ -29,8 +29,12 @@ func everyBlock(s func(string) string) Document {
 		Title:   s("Throughput"),
 		Columns: []Column{{Heading: s("variant")}, {Heading: s("ops/s"), Numeric: true}, {Heading: s("verdict")}},
 		Groups:  []ColumnGroup{{First: 1, Heading: s("loopback")}},
-		Rows:    [][]string{{s("small values")}, {s("tls=off"), s("31k"), s("baseline")}, {s("tls=on"), Missing, s("failed")}},
-		Notes:   []string{s("A note below the table.")},
+		Rows: [][]string{
+			{s("small values")},
+			{s("tls=off"), s("31k"), s("baseline")},
+			{s("tls=on"), Missing, s("failed")},
+		},
+		Notes: []string{s("A note below the table.")},
 	}
 	variants := ExpandableTable{
 		Subject:   s("variant"),

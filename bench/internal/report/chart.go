@@ -28,7 +28,9 @@ func IfReadable(c *chart.Chart) *chart.Chart {
 }
 
 // LineChart plots the series that have points, on a y axis that covers all of their error bars.
-func LineChart(title string, x chart.Axis, all []chart.Series, yTitle string, formatY func(float64) string) *chart.Chart {
+func LineChart(
+	title string, x chart.Axis, all []chart.Series, yTitle string, formatY func(float64) string,
+) *chart.Chart {
 	c := &chart.Chart{Title: title, X: x}
 	for _, s := range all {
 		slices.SortStableFunc(s.Points, func(a, b chart.Point) int { return cmp.Compare(a.X, b.X) })

@@ -107,7 +107,8 @@ func TestBestNeedsSignificantLead(t *testing.T) {
 // limit.
 func TestSearchOfSixVariants(t *testing.T) {
 	b := runtest.NewBuilder(5, results.ExperimentInfo{
-		Name: "search", Question: "Which rate?", Axes: []string{"clients"}, Metric: results.MetricP99, Repetitions: 3, DurationS: 1,
+		Name: "search", Question: "Which rate?", Axes: []string{"clients"},
+		Metric: results.MetricP99, Repetitions: 3, DurationS: 1,
 	})
 	b.Run.SLO = &results.SLO{Metric: results.MetricP99, LimitNs: 10e6}
 	for i := range 6 {

@@ -119,6 +119,8 @@ func formatFoundShare(fraction float64) string {
 	return fmt.Sprintf("%g%%", math.Floor(1000*fraction)/10)
 }
 
+// ReadBackCheck says how many acknowledged keys were read back. It returns "" if none was, or if
+// any was lost.
 func ReadBackCheck(trials []results.Trial) string {
 	var acknowledged, verified int
 	var exception, caveat string

@@ -34,11 +34,12 @@ func curveSections(r *Report, side bool) []doc.Section {
 			}
 		}
 		if len(charts) > 0 {
+			notes := slices.Insert(ExplainCurve(r, c), 0, ConcludeCurve(c))
 			sections = append(sections, doc.Section{
 				ID:     CurveID(i),
 				Detail: doc.Full,
 				Title:  curveTitle(r.Run, c),
-				Blocks: slices.Concat(doc.Paragraphs(ConcludeCurve(c)), doc.Paragraphs(ExplainCurve(r, c)...), curveCharts(charts)),
+				Blocks: append(doc.Paragraphs(notes...), curveCharts(charts)...),
 			})
 		}
 	}

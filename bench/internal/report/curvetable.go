@@ -37,7 +37,8 @@ func curveTablesSection(r *Report, maxVariants int) doc.Section {
 
 // BriefCurves returns the curves that the terminal shows, or none if they are too many.
 func BriefCurves(r *Report) []analysis.Curve {
-	curves := slices.DeleteFunc(slices.Clone(r.Summary.Curves), func(c analysis.Curve) bool { return isSideCurve(&r.Summary, &c) })
+	isSide := func(c analysis.Curve) bool { return isSideCurve(&r.Summary, &c) }
+	curves := slices.DeleteFunc(slices.Clone(r.Summary.Curves), isSide)
 	if len(curves) > analysis.MaxDetailedResults {
 		return nil
 	}

@@ -9,7 +9,8 @@ import (
 // variantDetails returns what the page shows when a variant's row is expanded.
 func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []doc.Block {
 	var metrics doc.Columns
-	for _, title := range []string{sectionOperations, sectionStageMeans, sectionStageTails, sectionMore, sectionResources} {
+	titles := []string{sectionOperations, sectionStageMeans, sectionStageTails, sectionMore, sectionResources}
+	for _, title := range titles {
 		list := doc.Properties{Title: title}
 		for _, c := range columns {
 			if value := c.cell(v); c.section == title && value.Text != "" {

@@ -70,7 +70,7 @@ func newJSONDocument(r *Report) jsonDocument {
 	for _, c := range r.Conclusions() {
 		conclusions = append(conclusions, c.String())
 	}
-	doc := jsonDocument{
+	out := jsonDocument{
 		Schema:     jsonSchema,
 		Run:        r.Run.ID,
 		Experiment: r.Run.Experiment.Name,
@@ -90,13 +90,17 @@ func newJSONDocument(r *Report) jsonDocument {
 		if result.Attribution != nil {
 			entry.Explanation = formatAttribution(r, result.Attribution)
 		}
-		doc.Results = append(doc.Results, entry)
+		out.Results = append(out.Results, entry)
 	}
 	for _, c := range r.Summary.Curves {
-		doc.Curves = append(doc.Curves, jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: ExplainCurve(r, &c)})
+		out.Curves = append(out.Curves, jsonCurve{
+			Curve:      c,
+			Conclusion: ConcludeCurve(&c), Explanations: ExplainCurve(r,
+				&c),
+		})
 	}
 	for _, w := range r.Summary.Warnings {
-		doc.Warnings = append(doc.Warnings, jsonWarning{Warning: w, Text: formatWarning(r, &w)})
+		out.Warnings = append(out.Warnings, jsonWarning{Warning: w, Text: formatWarning(r, &w)})
 	}
-	return doc
+	return out
 }

@@ -244,7 +244,8 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 	}
 	c.X = x.Labeled("latency", humanize.Latency[float64])
 	c.Y = chart.Linear(highest).Labeled("share of "+requests, humanize.Percent)
-	for _, metric := range []*results.Metric{results.MetricByKey(results.MetricP50), results.MetricByKey(results.MetricP99)} {
+	for _, key := range []string{results.MetricP50, results.MetricP99} {
+		metric := results.MetricByKey(key)
 		if latency := quantile(metric.Quantile); hasSamplesFor(h, metric) {
 			c.Callouts = append(c.Callouts, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
 		}

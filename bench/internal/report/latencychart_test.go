@@ -32,7 +32,9 @@ func uniformHistogram(n int, longest time.Duration, failed uint64) *results.Hist
 // uniformReport has one variant for each of the given latencies, of which the first is the baseline.
 // Each of its four trials has 2,500 latencies that are spread evenly up to that one.
 func uniformReport(longest ...time.Duration) *Report {
-	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "uniform", Axes: []string{"codec"}, Repetitions: 4, DurationS: 1})
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Name: "uniform", Axes: []string{"codec"}, Repetitions: 4, DurationS: 1,
+	})
 	for i, latency := range longest {
 		v := b.AddMeasured(1e9/latency.Seconds()/1e8, float64(latency)/2, fmt.Sprint("codec=c", i))
 		v.Baseline = i == 0
@@ -163,7 +165,9 @@ func TestHistogramsOfDamagedLogs(t *testing.T) {
 }
 
 func TestSaturationChart(t *testing.T) {
-	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "load", Axes: []string{"clients"}, Repetitions: 4, DurationS: 1})
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Name: "load", Axes: []string{"clients"}, Repetitions: 4, DurationS: 1,
+	})
 	b.AddMeasured(41e3, 3e6, "clients=256")
 	b.AddMeasured(4e3, 2e5, "clients=1")
 	b.AddMeasured(40e3, 1e6, "clients=16")

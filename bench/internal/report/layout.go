@@ -31,8 +31,9 @@ func Sections(r *Report) []doc.Section { return runSections(r, 1) }
 // nothing to say.
 func runSections(r *Report, numRuns int) []doc.Section {
 	maxRows := maxTableRows / numRuns
+	change := ChangeSinceLastRun(r) // reads other runs from the disk
 	return slices.Concat(
-		[]doc.Section{resultSection(r)},
+		[]doc.Section{resultSection(r, change)},
 		r.Findings.Lead,
 		[]doc.Section{timelinesSection(r)},
 		curveSections(r, false),
@@ -44,7 +45,7 @@ func runSections(r *Report, numRuns int) []doc.Section {
 			operationsSection(r, maxRows),
 			curveTablesSection(r, maxRows),
 			tcpSection(r),
-			remarksSection(r, numRuns == 1),
+			remarksSection(r, change, numRuns == 1),
 			profilesSection(r),
 		},
 	)

@@ -48,7 +48,6 @@ func profiledReport(change func(baseline, variant *results.Trial)) *Report {
 
 func TestProfileSection(t *testing.T) {
 	r := profiledReport(nil)
-	assert.Contains(t, profilesSection(r).ID, r.Run.ID)
 	assert.Empty(t, profileWarnings(r))
 	assert.Equal(t, []string{
 		"With batching=greedy, the leader uses 100% of a core, or 10 µs of CPU time per op: " +

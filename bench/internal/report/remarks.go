@@ -11,14 +11,14 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// remarksSection follows the tables of the brief report with what helps to read them. If withReason
-// is set, it also explains the first conclusion.
-func remarksSection(r *Report, withReason bool) doc.Section {
+// remarksSection follows the tables of the brief report with what helps to read them, and with the
+// change since the last run. If withReason is set, it also explains the first conclusion.
+func remarksSection(r *Report, change string, withReason bool) doc.Section {
 	reason := ""
 	if conclusions := r.Conclusions(); withReason && len(conclusions) > 0 && len(conclusions[0].Reasons) > 0 {
 		reason = conclusions[0].Reasons[0]
 	}
-	return doc.InBrief(doc.Paragraphs(r.Findings.Caveat, fastPathNote(r), pairingNote(r), reason, ChangeSinceLastRun(r))...)
+	return doc.InBrief(doc.Paragraphs(r.Findings.Caveat, fastPathNote(r), pairingNote(r), reason, change)...)
 }
 
 // pairingNote explains why a change differs visibly from the ratio of the medians next to it. It

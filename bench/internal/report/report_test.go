@@ -152,7 +152,8 @@ func TestRanking(t *testing.T) {
 	}
 
 	page := html.UnescapeString(renderHTML(t, r))
-	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+experiment.Counterpart(nil, "raftkv", "batching"))
+	counterpart := experiment.Counterpart(nil, "raftkv", "batching")
+	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+counterpart)
 	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
 
 	r.Run.Variants[0].Config["peer-fast-path"] = "off"

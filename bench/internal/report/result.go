@@ -12,14 +12,15 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// resultSection leads a report with the conclusions, and with whatever limits them.
-func resultSection(r *Report) doc.Section {
+// resultSection leads a report with the conclusions, and with whatever limits them. change
+// compares the run with the last one.
+func resultSection(r *Report, change string) doc.Section {
 	return doc.Section{
 		ID:        "result",
 		Title:     "Result",
 		HideTitle: true,
 		Attached:  true,
-		Blocks:    []doc.Block{briefResult(r), fullResult(r)},
+		Blocks:    []doc.Block{briefResult(r), fullResult(r, change)},
 	}
 }
 
@@ -50,13 +51,13 @@ func referToPage(n int, noun string) string {
 }
 
 // fullResult also describes the run, which the brief report does once for all runs.
-func fullResult(r *Report) doc.Section {
+func fullResult(r *Report, change string) doc.Section {
 	conclusions := doc.Conclusions(r.Conclusions())
 	var noResult doc.Paragraph
 	if len(conclusions) == 0 {
 		noResult.Text = NoResult
 	}
-	if change := ChangeSinceLastRun(r); change != "" {
+	if change != "" {
 		since := doc.Conclusion{Conditions: []string{"since the last run"}, Text: change}
 		conclusions = append(slices.Clip(conclusions), since)
 	}

@@ -40,7 +40,8 @@ func loadLines(r *Report, setting string) []loadLine {
 	load := func(v *analysis.VariantSummary) float64 { return analysis.LoadValue(v.Variant.Config[setting]) }
 	var lines []loadLine
 	for _, v := range WorkingVariants(r) {
-		if p99 := v.Metrics[results.MetricP99].Center; load(v) <= 0 || p99 <= 0 || analysis.IsFailedLatency(results.MetricP99, p99) {
+		p99 := v.Metrics[results.MetricP99].Center
+		if load(v) <= 0 || p99 <= 0 || analysis.IsFailedLatency(results.MetricP99, p99) {
 			continue
 		}
 		name := phrase.Settings(v.Variant.Params, others)

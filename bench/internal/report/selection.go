@@ -45,9 +45,10 @@ func resultOf(summary *analysis.Summary, v *analysis.VariantSummary) *analysis.R
 	return &analysis.Result{}
 }
 
-// selectVariants chooses at most chart.MaxSeries of the variants that have the data for a chart. If there
-// are more, it prefers those that ran under the conditions of the baseline, and among these the
-// baseline, the best, and then those whose latency differs most. It returns nil if there are none.
+// selectVariants chooses at most chart.MaxSeries of the variants that have the data for a chart. If
+// there are more, it prefers those that ran under the conditions of the baseline, and among these
+// the baseline, the best, and then those whose latency differs most. It returns nil if there are
+// none.
 func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *selection {
 	all := slices.DeleteFunc(WorkingVariants(r), func(v *analysis.VariantSummary) bool { return !hasData(v) })
 	if len(all) == 0 {
@@ -59,7 +60,8 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 
 	isOutside := func(v *analysis.VariantSummary) bool { return resultOf(&r.Summary, v) != result }
 	candidates := all
-	if group := slices.DeleteFunc(slices.Clone(all), isOutside); len(all) > chart.MaxSeries && len(group) >= minGroupVariants {
+	group := slices.DeleteFunc(slices.Clone(all), isOutside)
+	if len(all) > chart.MaxSeries && len(group) >= minGroupVariants {
 		candidates = group
 	}
 	chosen := []*analysis.VariantSummary{reference}

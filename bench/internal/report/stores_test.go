@@ -68,5 +68,6 @@ func TestStoresHeadlineNamesServers(t *testing.T) {
 		}
 	}
 	Analyze(r)
-	assert.Regexp(t, `raftkv \(grpc-server=grpc-go\) reaches .*: raftkv \(grpc-server=inline\) 2\.\d\dx`, r.Findings.Headline)
+	assert.Regexp(t, `raftkv \(grpc-server=grpc-go\) reaches .*: raftkv \(grpc-server=inline\) 2\.\d\dx`,
+		r.Findings.Headline)
 }

@@ -29,7 +29,7 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 	return []doc.Table{variantsTable(r, maxVariants)}
 }
 
-// variantsTable returns the measured variants as a table for the terminal, with as many columns as
+// variantsTable returns the measured variants for the brief report, with as many columns as
 // fit. It omits those that curves show. If there are more than maxVariants others, it shows only
 // baselines and recommended variants.
 func variantsTable(r *Report, maxVariants int) doc.Table {
@@ -37,7 +37,7 @@ func variantsTable(r *Report, maxVariants int) doc.Table {
 	// The number of keys merely follows from the value size.
 	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
 	hasLimits := list.Columns[len(list.Columns)-1].Key == limitKey
-	useSubheadings := slices.ContainsFunc(axes, func(axis string) bool { return hasLongValues(&r.Summary, axis) }) || hasLimits && len(axes) > 0
+	useSubheadings := hasLongValues(r.Summary.Results, axes) || hasLimits && len(axes) > 0
 	if useSubheadings {
 		axes = nil
 	}
@@ -51,7 +51,9 @@ func variantsTable(r *Report, maxVariants int) doc.Table {
 	for _, c := range columns[1:] {
 		headings = append(headings, c.Name)
 	}
-	t := doc.Table{Columns: slices.Concat(doc.TextColumns(axes...), doc.TextColumns("variant"), doc.NumberColumns(headings...))}
+	t := doc.Table{Columns: slices.Concat(
+		doc.TextColumns(axes...), doc.TextColumns("variant"), doc.NumberColumns(headings...),
+	)}
 	if hasLimits {
 		t.Columns[len(t.Columns)-1].Numeric = false
 	}
@@ -120,10 +122,11 @@ func (row *variantRow) plainCells(axes []string, columns []column, fewSamples ma
 	return cells
 }
 
-// hasLongValues reports whether a condition, such as events, is too wide for a column of its own.
-func hasLongValues(summary *analysis.Summary, axis string) bool {
-	return slices.ContainsFunc(summary.Results, func(result analysis.Result) bool {
-		return len(result.Conditions[axis]) > doc.TextWidth/4
+// hasLongValues reports whether one of some conditions, such as events, is too wide for a column of
+// its own.
+func hasLongValues(all []analysis.Result, axes []string) bool {
+	return slices.ContainsFunc(all, func(result analysis.Result) bool {
+		return slices.ContainsFunc(axes, func(axis string) bool { return len(result.Conditions[axis]) > doc.TextWidth/4 })
 	})
 }
 

@@ -1,6 +1,8 @@
 package report
 
 import (
+	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -83,4 +86,19 @@ func TestFixedRateIsShown(t *testing.T) {
 func TestRangeHeading(t *testing.T) {
 	require.Equal(t, "min–max", rangeHeading(throughputReport(), results.MetricThroughput), "four repetitions")
 	require.Equal(t, phrase.CILabel, rangeHeading(rankingReport(), results.MetricThroughput), "eight repetitions")
+}
+
+func TestMarkdownGolden(t *testing.T) {
+	golden.Check(t, filepath.Join("testdata", "comparison.md.golden"), render(t, Digest(chunkSizeReport()).WriteMarkdown))
+}
+
+// The brief report counts the failures that it leaves to the page.
+func TestBriefReportIsAbridged(t *testing.T) {
+	r := chunkSizeReport()
+	for i := range maxNotes + 2 {
+		r.Findings.Failures = append(r.Findings.Failures[:i], fmt.Sprint("failure ", i+1))
+	}
+	outputs := renderBoth(t, r)
+	assert.Contains(t, outputs["text"], "! failure 4 ! The HTML report has 2 more failures.")
+	assert.Contains(t, outputs["HTML"], "<li>failure 6</li>")
 }
