@@ -7,7 +7,8 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Analyzer holds the samples of a run, and compares its variants. It is not safe for concurrent use.
+// Analyzer holds the samples of a run, and compares its variants. It is not safe for concurrent
+// use.
 type Analyzer struct {
 	// Run is the analyzed run, which may be incomplete. The Analyzer does not modify it.
 	Run *results.Run
@@ -61,7 +62,8 @@ func (a *Analyzer) NewSummary(all []Result) Summary {
 	return summary
 }
 
-// Samples returns the samples of the variant with the given ID, or nil if the run has no such variant.
+// Samples returns the samples of the variant with the given ID, or nil if the run has no such
+// variant.
 func (a *Analyzer) Samples(id string) *Samples { return a.samples[id] }
 
 // Companion returns the variant with the given role that was measured alongside a baseline, such
@@ -80,7 +82,7 @@ func (a *Analyzer) addEchoFraction(v *Samples) {
 	for _, id := range v.Variant.EchoIDs {
 		echo := a.samples[id]
 		if echo != nil && echo.Trials > 0 && echo.Variant.Params["target"] == results.TargetEcho {
-			v.values[results.MetricEchoFraction] = divide(v.values[results.MetricThroughput], echo.values[results.MetricThroughput])
+			v.values[results.MetricEchoFraction] = relativeThroughput(v, echo)
 		}
 	}
 }
@@ -88,8 +90,12 @@ func (a *Analyzer) addEchoFraction(v *Samples) {
 // addTCPFraction records a variant's throughput relative to plain TCP under the same load.
 func (a *Analyzer) addTCPFraction(v *Samples) {
 	if tcp := a.samples[v.Variant.TCPID]; tcp != nil && tcp.Trials > 0 {
-		v.values[results.MetricTCPFraction] = divide(v.values[results.MetricThroughput], tcp.values[results.MetricThroughput])
+		v.values[results.MetricTCPFraction] = relativeThroughput(v, tcp)
 	}
+}
+
+func relativeThroughput(v, reference *Samples) []float64 {
+	return divide(v.values[results.MetricThroughput], reference.values[results.MetricThroughput])
 }
 
 // summarizeVariant estimates a variant's metrics. It reuses the comparison from the variant's

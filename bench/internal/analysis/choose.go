@@ -20,8 +20,8 @@ func (a *Analyzer) Choose(r *Result) {
 	a.ChooseAmongValid(r)
 }
 
-// ChooseAmongValid is like [Analyzer.Choose], but a comparison that has a warning does not keep it from
-// recommending another variant.
+// ChooseAmongValid is like [Analyzer.Choose], but a comparison that has a warning does not keep it
+// from recommending another variant.
 func (a *Analyzer) ChooseAmongValid(r *Result) {
 	working := a.withValues(r)
 	r.Kind = a.classify(r, working)

@@ -202,10 +202,10 @@ func (a *Analyzer) compareAcrossLoads(groups []Result) []Comparison {
 	return append(rows, *mean)
 }
 
-// Geomean combines the comparisons of one change under several loads. It takes the geometric mean of
-// their ratios within each repetition, which is more precise than any single load, and also returns
-// these means. The comparison is nil unless there are at least two rows, all valid and all of the same
-// change and metric.
+// Geomean combines the comparisons of one change under several loads. It takes the geometric mean
+// of their ratios within each repetition, which is more precise than any single load, and also
+// returns these means. The comparison is nil unless there are at least two rows, all valid and all
+// of the same change and metric.
 func (a *Analyzer) Geomean(rows []Comparison) (mean *Comparison, means []float64) {
 	incompatible := func(c Comparison) bool {
 		return c.Metric != rows[0].Metric || c.Name != rows[0].Name || !c.isValid()

@@ -6,8 +6,9 @@
 // doubt the numbers. Comparisons are paired by repetition, which cancels the drift of the machine.
 // An ordered setting with three or more values also gets a [Curve], with its plateau and slopes.
 //
-// The package does not know which kind of run it has. A study that needs other conclusions creates an
-// [Analyzer], and passes it a function that judges each result, or works with its [Samples] directly.
+// The package does not know which kind of run it has. A study that needs other conclusions creates
+// an [Analyzer], and passes it a function that judges each result, or works with its [Samples]
+// directly.
 //
 // The only input is the content of run.json, so a newer build can analyze an older run again.
 // Nothing here does I/O. All results are typed values; the studies and package report word them.

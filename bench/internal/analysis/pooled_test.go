@@ -28,7 +28,8 @@ func TestPooledPercentile(t *testing.T) {
 			var trials []results.Latency
 			var timeSeries [][]results.Point
 			for range 4 {
-				latencies := new(runtest.Queue).Simulate(random, runtest.DefaultCapacity*utilization, 2*time.Second, seconds*time.Second)
+				rate := runtest.DefaultCapacity * utilization
+				latencies := new(runtest.Queue).Simulate(random, rate, 2*time.Second, seconds*time.Second)
 				var points []results.Point
 				for second := range slices.Chunk(latencies, len(latencies)/seconds) {
 					second = slices.Sorted(slices.Values(second))

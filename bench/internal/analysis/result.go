@@ -138,8 +138,8 @@ func (r *Result) SortComparisons() { slices.SortStableFunc(r.Comparisons, orderC
 // Results returns one Result for each group of variants that ran under the same conditions.
 //
 // It compares the variants of each group with their baseline. If a group has several variants and
-// enough repetitions, judge draws the conclusion: it sets Kind, and may change Best and the order of
-// the comparisons. [Analyzer.Choose] is the usual judge.
+// enough repetitions, judge draws the conclusion: it sets Kind, and may change Best and the order
+// of the comparisons. [Analyzer.Choose] is the usual judge.
 func (a *Analyzer) Results(judge func(*Result)) []Result {
 	var all []Result
 	for _, v := range a.Run.MeasuredVariants() {

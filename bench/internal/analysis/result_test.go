@@ -89,8 +89,12 @@ func TestNoAdviceFromWideIntervals(t *testing.T) {
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayGain}),
 			runtest.TwoLoads(runtest.Quiet, runtest.MayGain),
 		},
-		analysis.KeepBaseline: {runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayLose})},
-		analysis.LoadSweep:    {runtest.WithMetric(results.MetricP99, runtest.TwoLoads(runtest.Quiet, runtest.Scaled(0.5, runtest.Quiet)))},
+		analysis.KeepBaseline: {
+			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayLose}),
+		},
+		analysis.LoadSweep: {
+			runtest.WithMetric(results.MetricP99, runtest.TwoLoads(runtest.Quiet, runtest.Scaled(0.5, runtest.Quiet))),
+		},
 	} {
 		for i, run := range runs {
 			assert.Equal(t, want, firstResult(run).Kind, i)

@@ -215,8 +215,8 @@ func (s *Samples) errorRate(op string) float64 {
 }
 
 // ErrorRates returns a variant's error rate in each repetition, for one operation type or for
-// [results.AllOperations]. A trial that failed or is invalid has an error rate of 1 if countUnusable is
-// set, and of NaN otherwise.
+// [results.AllOperations]. A trial that failed or is invalid has an error rate of 1 if
+// countUnusable is set, and of NaN otherwise.
 func ErrorRates(run *results.Run, variantID, op string, countUnusable bool) []float64 {
 	rates := sampleTable{}
 	for _, t := range run.TrialsOf(variantID, results.TrialMeasured) {

@@ -91,6 +91,6 @@ func Direction(metric string) stats.Direction {
 	return stats.Direction(results.MetricByKey(metric).HigherIsBetter)
 }
 
-// ExperimentKind classifies an experiment by what it varies and what it measures. The studies define
-// its values.
+// ExperimentKind classifies an experiment by what it varies and what it measures. The studies
+// define its values.
 type ExperimentKind string

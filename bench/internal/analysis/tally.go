@@ -7,8 +7,8 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// The metrics of a variant describe its successful operations. This file counts what they leave out:
-// operations that failed, writes that were lost, and reads that missed.
+// The metrics of a variant describe its successful operations. This file counts what they leave
+// out: operations that failed, writes that were lost, and reads that missed.
 
 // minNotableFailureShare is the share of failed operations from which a conclusion must mention them.
 // A smaller share is only a warning, and may exclude a variant from a comparison.

@@ -5,8 +5,8 @@ import (
 	"raftlab/bench/internal/doc/chart"
 )
 
-// Findings is what a study makes of a run, in words. It is everything in a report that depends on the
-// kind of the run, so no section has to ask which study ran. Every field is optional.
+// Findings is what a study makes of a run, in words. It is everything in a report that depends on
+// the kind of the run, so no section has to ask which study ran. Every field is optional.
 type Findings struct {
 	// Verdict says whether the run passed a test. It precedes everything, and replaces all other
 	// conclusions.
@@ -29,7 +29,8 @@ type Findings struct {
 	Tables []doc.Table
 	// Chart is the first chart of the page. It replaces the dot plot in the table of variants.
 	Chart *chart.Chart
-	// Metric is the key of the first column in the table of variants, if it is not that of the results.
+	// Metric is the key of the first column in the table of variants, if it is not that of the
+	// results.
 	Metric string
 	// Annotations holds the small print below the name of a variant on the page, by its ID.
 	Annotations map[string]string

@@ -1,5 +1,5 @@
-// Package study defines what a kind of run is. Each kind is a package below this one, and package all
-// decides which of them a run is. No other package needs to know.
+// Package study defines what a kind of run is. Each kind is a package below this one, and package
+// all decides which of them a run is. No other package needs to know.
 package study
 
 import (
@@ -14,8 +14,8 @@ import (
 // Study is one kind of run, such as a ranking of settings or a regression gate. A new study embeds
 // compare.Study, and replaces the methods in which it differs.
 //
-// The methods that take a run depend only on what the run has recorded, so a newer build can evaluate
-// an older run again. They do not modify the run.
+// The methods that take a run depend only on what the run has recorded, so a newer build can
+// evaluate an older run again. They do not modify the run.
 type Study interface {
 	// Summarize analyzes the run of a, which may be incomplete. It may change a.Confidence.
 	Summarize(a *analysis.Analyzer) analysis.Summary

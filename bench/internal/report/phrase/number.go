@@ -143,8 +143,8 @@ func CI(ratio stats.Estimate) string { return CILabel + " " + DeltaBounds(ratio)
 // Count formats a number of things: "12.3k".
 func Count[T int | uint64](n T) string { return humanize.Count(float64(n)) }
 
-// SuggestedDuration rounds a number of seconds for use in a flag. A window that was fitted to a time
-// budget is not a round number.
+// SuggestedDuration rounds a number of seconds for use in a flag. A window that was fitted to a
+// time budget is not a round number.
 func SuggestedDuration(seconds float64) time.Duration {
 	const step = 100 * time.Millisecond
 	return max(step, time.Duration(seconds*float64(time.Second)).Round(step))

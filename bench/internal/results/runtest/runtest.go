@@ -23,7 +23,7 @@ var (
 	Quiet = []float64{1000, 1002, 998, 1001, 999, 1000}
 	Noisy = []float64{1000, 1300, 800, 1100, 900, 1050}
 
-	// Relative to Quiet, the intervals of these are [-14%, +16%] and [-27%, +5%].
+	// MayGain and MayLose have wide intervals relative to Quiet: [-15%, +15%] and [-26%, +2%].
 	MayGain = []float64{1130, 870, 1130, 870, 1130, 870}
 	MayLose = []float64{1000, 760, 1000, 760, 1000, 760}
 )

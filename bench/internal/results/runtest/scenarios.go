@@ -32,7 +32,7 @@ func WithSizes(metric string) *results.Run {
 // Drifting returns a run of two variants with six repetitions. The speed of each variant changes
 // by the given fraction over ten intervals, and the noise of adjacent intervals is correlated.
 func Drifting(drift map[string]float64, rate string) *results.Run {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // reproducible test data
 	run := &results.Run{Variants: []results.Variant{Variant("v01", "a=1", ""), Variant("v02", "a=2", "v01")}}
 	for i := range run.Variants {
 		v := &run.Variants[i]
@@ -72,7 +72,7 @@ func Timeouts(errorRates []float64) *results.Run {
 		Variants:   variants,
 		Experiment: results.ExperimentInfo{Metric: results.MetricAuto, Margin: 0.05, Axes: []string{"attempt-timeout"}},
 	}
-	random := rand.New(rand.NewPCG(21, 22))
+	random := rand.New(rand.NewPCG(21, 22)) //nolint:gosec // reproducible test data
 	const operations = 2000
 	addTrial := func(id string, repetition int, minLatencyNs, errorRate float64) {
 		failed := int(errorRate * operations)
@@ -95,7 +95,7 @@ func Timeouts(errorRates []float64) *results.Run {
 // Curve returns a comparison of variants with the given mean throughputs. The machine drifts
 // between its six repetitions, and each trial has the given relative noise.
 func Curve(seed uint64, noise float64, opsPerS map[string]float64) *results.Run {
-	random := rand.New(rand.NewPCG(seed, 1))
+	random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // reproducible test data
 	byName := Throughputs{}
 	for _, name := range slices.Sorted(maps.Keys(opsPerS)) {
 		for _, speed := range Noisy {
@@ -106,8 +106,8 @@ func Curve(seed uint64, noise float64, opsPerS map[string]float64) *results.Run 
 }
 
 // SixLoads compares two builds under six loads, of which the new build is 15% faster on average. A
-// repetition that is fast under one load is slow under the next. first, if it is not nil, replaces the
-// new build's throughputs under the first load.
+// repetition that is fast under one load is slow under the next. first, if it is not nil, replaces
+// the new build's throughputs under the first load.
 func SixLoads(first []float64) *results.Run {
 	before := Throughputs{}
 	after := Throughputs{}
@@ -125,8 +125,8 @@ func SixLoads(first []float64) *results.Run {
 	return TwoBuilds(Of(before), Of(after))
 }
 
-// Downtime returns a run of one variant that is down for the given time in each of 40 repetitions. If
-// censored is set, that time is only a lower bound.
+// Downtime returns a run of one variant that is down for the given time in each of 40 repetitions.
+// If censored is set, that time is only a lower bound.
 func Downtime(d time.Duration, censored bool) *results.Run {
 	run := WithMetric(results.MetricDowntime, OneLoad(slices.Repeat([]float64{1000}, 40)))
 	return EditTrials(run, "", func(t *results.Trial) {

@@ -13,8 +13,8 @@ func Load(dir string, targets *driver.Registry) (*report.Report, error) {
 	return load(dir, targets, true)
 }
 
-// LoadBrief is like [Load] for a caller that shows no charts. It does not restore the histograms of an
-// older run, which takes seconds.
+// LoadBrief is like [Load] for a caller that shows no charts. It does not restore the histograms of
+// an older run, which takes seconds.
 func LoadBrief(dir string, targets *driver.Registry) (*report.Report, error) {
 	return load(dir, targets, false)
 }

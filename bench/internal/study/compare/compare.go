@@ -1,5 +1,6 @@
-// Package compare is the default study. It measures every variant in each repetition, and says which
-// one to use under each set of conditions. The other studies embed [Study] and replace what differs.
+// Package compare is the default study. It measures every variant in each repetition, and says
+// which one to use under each set of conditions. The other studies embed [Study] and replace what
+// differs.
 package compare
 
 import "raftlab/bench/internal/analysis"

@@ -16,8 +16,8 @@ import (
 // noAlternative is the evidence for a variant that is the only one that works.
 const noAlternative = "no other variant handles this load"
 
-// Conclude states a result of one of the kinds that package analysis defines: first what to do, then
-// the evidence.
+// Conclude states a result of one of the kinds that package analysis defines: first what to do,
+// then the evidence.
 func Conclude(r *report.Report, result *analysis.Result) string {
 	switch result.Kind {
 	case analysis.Inconclusive:
@@ -38,7 +38,8 @@ func Conclude(r *report.Report, result *analysis.Result) string {
 }
 
 // qualify completes the conclusion of a result, or replaces it with that of its curve. It names the
-// variants that stall or reject the values, but not other failures, which a report lists separately.
+// variants that stall or reject the values, but not other failures, which a report lists
+// separately.
 func qualify(r *report.Report, result *analysis.Result, text string) string {
 	if curve := r.CurveOf(result); curve != nil {
 		text = report.ConcludeCurve(curve)
@@ -65,8 +66,8 @@ func concludeNoData(result *analysis.Result) string {
 	return fmt.Sprintf("No variant has a value for %s.", quantity)
 }
 
-// ConcludeInconclusive says why a result is inconclusive. If the reason is that its intervals are too
-// wide, it also states the given comparisons.
+// ConcludeInconclusive says why a result is inconclusive. If the reason is that its intervals are
+// too wide, it also states the given comparisons.
 func ConcludeInconclusive(r *report.Report, result *analysis.Result, comparisons []analysis.Comparison) string {
 	switch {
 	case result.Warning() != nil:

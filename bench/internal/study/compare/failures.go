@@ -67,7 +67,8 @@ func concludeLimits(r *report.Report, result *analysis.Result) string {
 	}
 	var clauses []string
 	for _, limit := range limits {
-		clauses = append(clauses, humanize.ShortList(names[limit], phrase.MaxNamed)+" "+phrase.Limit(&limit, len(names[limit])))
+		subject := humanize.ShortList(names[limit], phrase.MaxNamed)
+		clauses = append(clauses, subject+" "+phrase.Limit(&limit, len(names[limit])))
 	}
 	return strings.Join(clauses, "; ") + "."
 }

@@ -14,9 +14,10 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// LoadsTable compares one change with its baseline under each load, and on average. It has a row for
-// each of Summary.Loads, and the verdict is its last column. The detail of a problem is too long for a
-// cell, so it gets a note, unless it is the one that the conclusion has already explained.
+// LoadsTable compares one change with its baseline under each load, and on average. It has a row
+// for each of Summary.Loads, and the verdict is its last column. The detail of a problem is too
+// long for a cell, so it gets a note, unless it is the one that the conclusion has already
+// explained.
 func LoadsTable(r *report.Report, explained string) doc.Table {
 	rows := r.Summary.Loads
 	t := doc.Table{Columns: slices.Concat(

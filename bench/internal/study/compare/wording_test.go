@@ -42,7 +42,8 @@ func TestWording(t *testing.T) {
 		"inconclusive: wide intervals":             pair(runtest.Quiet, runtest.MayGain),
 		"inconclusive: too few repetitions":        pair(runtest.Quiet[:3], twice[:3]),
 		"inconclusive: a variant was not measured": pair(runtest.Quiet, nil),
-		"inconclusive: a lower bound":              runtest.TwoBuilds(runtest.Downtime(time.Second, false), runtest.Downtime(time.Minute, true)),
+		"inconclusive: a lower bound": runtest.TwoBuilds(
+			runtest.Downtime(time.Second, false), runtest.Downtime(time.Minute, true)),
 		"inconclusive: only one size class differs": runtest.EditTrials(runtest.WithSizes(results.MetricP99), "v02",
 			func(t *results.Trial) {
 				t.Response["large"] = results.Latency{Count: 10, P99Ns: int64(1e5 * runtest.Noisy[t.Repetition-1])}

@@ -9,8 +9,8 @@ import (
 	"raftlab/bench/internal/results/runtest"
 )
 
-// Failing the slow operations improves the percentiles of the rest. That must neither win a comparison
-// nor pass a gate.
+// Failing the slow operations improves the percentiles of the rest. That must neither win a
+// comparison nor pass a gate.
 func TestTimeoutsDoNotWin(t *testing.T) {
 	for name, tt := range map[string]struct {
 		errorRates []float64

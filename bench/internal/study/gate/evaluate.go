@@ -53,8 +53,9 @@ type evaluator struct {
 	uncorrected float64 // the confidence level without the correction for the number of rows
 }
 
-// newEvaluator raises the confidence level of a to that of the gate's rows. A gate that may stop early
-// has recorded a higher level for its interim analysis, so that 95% holds for the run as a whole.
+// newEvaluator raises the confidence level of a to that of the gate's rows. A gate that may stop
+// early has recorded a higher level for its interim analysis, so that 95% holds for the run as a
+// whole.
 func newEvaluator(a *analysis.Analyzer) *evaluator {
 	info := &a.Run.Experiment
 	e := &evaluator{analyzer: a, limit: info.MaxRegression, uncorrected: cmp.Or(info.Confidence, stats.Confidence)}
@@ -155,7 +156,12 @@ func (e *evaluator) countRows() int {
 
 // evaluateRow compares a variant with its baseline by one metric and by their failures.
 func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) analysis.Comparison {
-	row := analysis.Comparison{Variant: v.Variant.ID, Baseline: baseline.Variant.ID, Metric: metric, Gate: analysis.GateInconclusive}
+	row := analysis.Comparison{
+		Variant:  v.Variant.ID,
+		Baseline: baseline.Variant.ID,
+		Metric:   metric,
+		Gate:     analysis.GateInconclusive,
+	}
 	row.Load, row.Name = analysis.SplitSettings(e.analyzer.Run.Experiment.Axes, &v.Variant, &baseline.Variant)
 	percentileFailed := v.PercentileFailed(metric)
 	baselinePercentileFailed := baseline.PercentileFailed(metric)

@@ -20,28 +20,31 @@ import (
 	"raftlab/bench/internal/study/gate"
 )
 
+var quiet, noisy = runtest.Quiet, runtest.Noisy
+
 func TestEvaluateGate(t *testing.T) {
 	// withOutcome returns a run in which the given repetitions have no result.
 	withOutcome := func(outcome results.Outcome, repetitions ...int) *results.Run {
-		run := runtest.OneLoad(runtest.Quiet)
+		run := runtest.OneLoad(quiet)
 		for _, repetition := range repetitions {
 			run.Trials[repetition-1].Downgrade(outcome, "slow start")
 		}
 		return run
 	}
 	withTrials := func(change func(i int, t *results.Trial)) *results.Run {
-		run := runtest.OneLoad(runtest.Quiet)
+		run := runtest.OneLoad(quiet)
 		for i := range run.Trials {
 			change(i, &run.Trials[i])
 		}
 		return run
 	}
-	good := runtest.OneLoad(runtest.Quiet)
+	atSpeed := func(factor float64) *results.Run { return runtest.OneLoad(runtest.Scaled(factor, quiet)) }
+	good := runtest.OneLoad(quiet)
 	broken := withOutcome(results.OutcomeFailed, 1, 2, 3, 4, 5, 6)
 	failsTwice := withOutcome(results.OutcomeFailed, 5, 6)
 	stallsOnce := withOutcome(results.OutcomeFailed, 6)
 	stallsOnce.Trials[5].Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 1024}
-	halfBroken := runtest.TwoLoads(runtest.Quiet, runtest.Quiet)
+	halfBroken := runtest.TwoLoads(quiet, quiet)
 	runtest.FailVariant(halfBroken, "v01", "")
 	withErrors := withTrials(func(_ int, t *results.Trial) { t.Errors = t.Operations / 10 })
 	otherNoise := []float64{1300, 900, 1000, 800, 1100, 1050}
@@ -58,16 +61,16 @@ func TestEvaluateGate(t *testing.T) {
 		want          string  // the status of each row, then that of the gate
 	}{
 		{name: "identical", before: good, after: good, want: passed},
-		{name: "10% slower", before: good, after: runtest.OneLoad(runtest.Scaled(0.9, runtest.Quiet)), want: regression},
+		{name: "10% slower", before: good, after: atSpeed(0.9), want: regression},
 		{
 			name:   "significantly slower, but possibly within the limit",
 			before: good, after: runtest.OneLoad([]float64{930, 995, 940, 995, 955, 975}), want: inconclusive,
 		},
-		{name: "10% faster", before: good, after: runtest.OneLoad(runtest.Scaled(1.1, runtest.Quiet)), want: passed},
-		{name: "10% slower, within the limit", before: good, after: runtest.OneLoad(runtest.Scaled(0.9, runtest.Quiet)), limit: 0.2, want: passed},
-		{name: "shared noise", before: runtest.OneLoad(runtest.Noisy), after: runtest.OneLoad(runtest.Noisy), want: passed},
-		{name: "independent noise", before: runtest.OneLoad(runtest.Noisy), after: runtest.OneLoad(otherNoise), want: inconclusive},
-		{name: "too few repetitions", before: runtest.OneLoad(runtest.Quiet[:3]), after: good, want: inconclusive},
+		{name: "10% faster", before: good, after: atSpeed(1.1), want: passed},
+		{name: "10% slower, within the limit", before: good, after: atSpeed(0.9), limit: 0.2, want: passed},
+		{name: "shared noise", before: runtest.OneLoad(noisy), after: runtest.OneLoad(noisy), want: passed},
+		{name: "independent noise", before: runtest.OneLoad(noisy), after: runtest.OneLoad(otherNoise), want: inconclusive},
+		{name: "too few repetitions", before: runtest.OneLoad(quiet[:3]), after: good, want: inconclusive},
 		{name: "no longer works", before: good, after: broken, want: regression},
 		{name: "works now", before: broken, after: good, want: "passed not compared"},
 		{name: "never worked", before: broken, after: broken, want: "inconclusive not compared"},
@@ -88,7 +91,7 @@ func TestEvaluateGate(t *testing.T) {
 		{name: "a stall in the last trial", before: good, after: stallsOnce, want: inconclusive},
 		{name: "a stall in the baseline", before: stallsOnce, after: good, want: passed},
 		{name: "two failed trials", before: good, after: failsTwice, want: inconclusive},
-		{name: "slower, with two failed trials", before: runtest.OneLoad(runtest.Scaled(2, runtest.Quiet)), after: failsTwice, want: regression},
+		{name: "slower, with two failed trials", before: atSpeed(2), after: failsTwice, want: regression},
 		{
 			name:   "failed trials on both sides",
 			before: withOutcome(results.OutcomeFailed, 1, 2), after: withOutcome(results.OutcomeFailed, 1, 2), want: passed,
@@ -101,12 +104,12 @@ func TestEvaluateGate(t *testing.T) {
 		{name: "the same error rate", before: withErrors, after: withErrors, want: passed},
 		{
 			name:   "one of two loads is slower",
-			before: runtest.TwoLoads(runtest.Quiet, runtest.Noisy), after: runtest.TwoLoads(runtest.Scaled(0.9, runtest.Quiet), otherNoise),
+			before: runtest.TwoLoads(quiet, noisy), after: runtest.TwoLoads(runtest.Scaled(0.9, quiet), otherNoise),
 			want: "regression inconclusive inconclusive regression",
 		},
 		{ // Each load is too noisy on its own, and a precise average says nothing about a single load.
 			name:   "only the average passes",
-			before: runtest.TwoLoads(runtest.Quiet, runtest.Quiet),
+			before: runtest.TwoLoads(quiet, quiet),
 			after:  runtest.TwoLoads(slices.Repeat([]float64{1100, 900}, 3), slices.Repeat([]float64{900, 1100}, 3)),
 			want:   "inconclusive inconclusive passed inconclusive",
 		},
@@ -129,7 +132,7 @@ func TestGateViolations(t *testing.T) {
 		"v01-new": analysis.GateRegression,
 	} {
 		for _, kind := range []string{results.TrialMeasured, results.TrialProfile} {
-			run := runtest.TwoBuilds(runtest.OneLoad(runtest.Quiet), runtest.OneLoad(runtest.Quiet))
+			run := runtest.TwoBuilds(runtest.OneLoad(quiet), runtest.OneLoad(quiet))
 			run.Trials = append(run.Trials, results.Trial{Variant: id, Kind: kind, Repetition: 7, Violations: lostWrite})
 			g := evaluate(run, 0.05)
 			assert.Equal(t, want, g.Status, "%s trial of %s", kind, id)
@@ -143,7 +146,7 @@ func TestGateViolations(t *testing.T) {
 
 // A violation of the old build under one load does not excuse the new build under another.
 func TestGateViolationsByLoad(t *testing.T) {
-	run := runtest.TwoBuilds(runtest.TwoLoads(runtest.Quiet, runtest.Quiet), runtest.TwoLoads(runtest.Quiet, runtest.Quiet))
+	run := runtest.TwoBuilds(runtest.TwoLoads(quiet, quiet), runtest.TwoLoads(quiet, quiet))
 	for _, id := range []string{"v01-old", "v02-new"} {
 		run.Trials = append(run.Trials, results.Trial{Variant: id, Violations: []string{"key 7 is missing"}})
 	}
@@ -151,12 +154,12 @@ func TestGateViolationsByLoad(t *testing.T) {
 }
 
 func TestGateCorrectsForMultipleComparisons(t *testing.T) {
-	single := evaluate(runtest.TwoBuilds(runtest.OneLoad(runtest.Quiet), runtest.OneLoad(runtest.Quiet)), 0.05)
+	single := evaluate(runtest.TwoBuilds(runtest.OneLoad(quiet), runtest.OneLoad(quiet)), 0.05)
 	assert.Equal(t, 0.95, single.Rows[0].Ratio.Confidence)
 
 	loads := runtest.Throughputs{}
 	for i := range 20 {
-		loads[fmt.Sprintf("clients=%d", i)] = runtest.Quiet
+		loads[fmt.Sprintf("clients=%d", i)] = quiet
 	}
 	many := evaluate(runtest.TwoBuilds(runtest.Of(loads), runtest.Of(loads)), 0.05)
 	assert.Len(t, many.Rows, 21)
@@ -165,7 +168,7 @@ func TestGateCorrectsForMultipleComparisons(t *testing.T) {
 
 // Slow starts count against the build that has them, whether higher or lower values are better.
 func TestGateSlowStarts(t *testing.T) {
-	steady := slices.Repeat(runtest.Quiet, 20)
+	steady := slices.Repeat(quiet, 20)
 	sometimesSlow := slices.Clone(steady)
 	for i := 0; i < len(steady); i += 10 {
 		sometimesSlow[i] /= 2

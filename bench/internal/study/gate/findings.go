@@ -93,8 +93,8 @@ func formatVerdict(g *Result) string {
 	return text + "Raise --repetitions or use a quieter machine."
 }
 
-// decisiveRow returns the row that formatVerdict cites as the reason for a gate's status, or nil. It
-// cites the geometric mean only if no single load is a regression.
+// decisiveRow returns the row that formatVerdict cites as the reason for a gate's status, or nil.
+// It cites the geometric mean only if no single load is a regression.
 func decisiveRow(g *Result) *analysis.Comparison {
 	if len(g.Violations) > 0 || g.Status == analysis.GatePassed {
 		return nil

@@ -21,12 +21,15 @@ func TestWording(t *testing.T) {
 		"regression: a violation": against(runtest.EditTrials(runtest.OneLoad(runtest.Quiet), "", func(t *results.Trial) {
 			t.Violations = []string{"key 7 is missing"}
 		})),
-		"regression: slow starts":   runtest.TwoBuilds(steady, runtest.OneLoad(slices.Repeat(slices.Concat(runtest.Quiet, []float64{500}), 17))),
-		"regression: a lower bound": runtest.TwoBuilds(runtest.Downtime(time.Second, false), runtest.Downtime(time.Minute, true)),
-		"inconclusive":              against(runtest.OneLoad(runtest.MayGain)),
-		"inconclusive: errors":      runtest.Timeouts([]float64{0.03, 0, 0.03, 0}),
-		"not compared":              runtest.FailVariant(against(runtest.OneLoad(runtest.Quiet)), "v01-old", "unknown flag"),
-		"a ranking":                 runtest.Ranking(runtest.Throughputs{"v00": runtest.Quiet, "a=1": runtest.Scaled(0.5, runtest.Quiet)}, "a=1"),
+		"regression: slow starts": runtest.TwoBuilds(steady,
+			runtest.OneLoad(slices.Repeat(slices.Concat(runtest.Quiet, []float64{500}), 17))),
+		"regression: a lower bound": runtest.TwoBuilds(
+			runtest.Downtime(time.Second, false), runtest.Downtime(time.Minute, true)),
+		"inconclusive":         against(runtest.OneLoad(runtest.MayGain)),
+		"inconclusive: errors": runtest.Timeouts([]float64{0.03, 0, 0.03, 0}),
+		"not compared":         runtest.FailVariant(against(runtest.OneLoad(runtest.Quiet)), "v01-old", "unknown flag"),
+		"a ranking": runtest.Ranking(
+			runtest.Throughputs{"v00": runtest.Quiet, "a=1": runtest.Scaled(0.5, runtest.Quiet)}, "a=1"),
 	}
 	for _, run := range runs {
 		run.Experiment.MaxRegression = 0.05

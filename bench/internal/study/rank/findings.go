@@ -63,8 +63,8 @@ func annotations(r *report.Report) map[string]string {
 	return byID
 }
 
-// describeCode says what the Go code of a ranking's best variant stands for. Each variant has only the
-// setting that it changes, so the compared settings are those of all variants.
+// describeCode says what the Go code of a ranking's best variant stands for. Each variant has only
+// the setting that it changes, so the compared settings are those of all variants.
 func describeCode(r *report.Report, result *analysis.Result, f *report.Finding) {
 	if result.Best == result.Baseline {
 		f.BestName = "the defaults"

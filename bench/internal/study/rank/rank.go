@@ -10,8 +10,8 @@ import (
 	"raftlab/bench/internal/study/compare"
 )
 
-// The kinds of a ranking's summary and results. The comparisons of such a result are in the order of
-// their effects.
+// The kinds of a ranking's summary and results. The comparisons of such a result are in the order
+// of their effects.
 const (
 	Kind       analysis.ExperimentKind = "ranking"
 	ResultKind analysis.ResultKind     = "ranking"
@@ -31,8 +31,9 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	return summary
 }
 
-// judge returns the function that concludes a result. There is nothing to rank if the baseline did not
-// work, or if the result compares builds. A warning about one setting says nothing about the others.
+// judge returns the function that concludes a result. There is nothing to rank if the baseline did
+// not work, or if the result compares builds. A warning about one setting says nothing about the
+// others.
 func judge(a *analysis.Analyzer) func(*analysis.Result) {
 	return func(r *analysis.Result) {
 		if a.Samples(r.Baseline).Variant.Baseline && !a.VariesIn(r, results.ServerBinKey) {

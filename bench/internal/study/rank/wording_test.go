@@ -9,8 +9,8 @@ import (
 	"raftlab/bench/internal/study/studytest"
 )
 
-// improving returns a ranking of settings that all help, the first most of all. If there are several, it
-// also has their combination.
+// improving returns a ranking of settings that all help, the first most of all. If there are
+// several, it also has their combination.
 func improving(settings ...string) *results.Run {
 	byID := runtest.Throughputs{"v00": runtest.Quiet, "v99": runtest.Scaled(3, runtest.Quiet)}
 	for i, setting := range settings {

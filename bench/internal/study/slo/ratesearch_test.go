@@ -16,8 +16,10 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/slo"
+	"raftlab/internal/cli"
 )
 
 // searchQueue runs a whole rate search against the server. If generatorLags is set, every open-loop
@@ -424,4 +426,23 @@ func TestRateSearchChoosesClients(t *testing.T) {
 		assert.Equal(t, tt.clients, search.Clients(), name)
 		assert.Equal(t, tt.clientBound, search.Result().ClientBound, name)
 	}
+}
+
+// The worst outcome of any variant decides.
+func TestOutcome(t *testing.T) {
+	run := &results.Run{SLO: &results.SLO{}}
+	add := func(outcome results.SearchOutcome) error {
+		run.SLO.Rates = append(run.SLO.Rates, results.SearchResult{Outcome: outcome})
+		return slo.Study{}.Outcome(run, nil)
+	}
+	var exit *cli.ExitError
+	require.NoError(t, add(results.SearchFound))
+	require.ErrorAs(t, add(results.SearchInconclusive), &exit)
+	assert.Equal(t, study.ExitInconclusive, exit.Code)
+	require.ErrorAs(t, add(results.SearchMissed), &exit)
+	assert.Equal(t, study.ExitMissed, exit.Code)
+
+	err := add(results.SearchFailed)
+	require.Error(t, err)
+	assert.NotErrorAs(t, err, &exit, "it is a plain failure")
 }

@@ -21,7 +21,8 @@ const (
 // Study searches for the highest rate that meets an SLO.
 type Study struct{ compare.Study }
 
-// CheckMeasured implements [study.Study]. A search that found no rate still has its trials to report.
+// CheckMeasured implements [study.Study]. A search that found no rate still has its trials to
+// report.
 func (Study) CheckMeasured(run *results.Run, _ *analysis.Summary) error {
 	return compare.CheckOperations(run)
 }

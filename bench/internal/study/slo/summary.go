@@ -8,8 +8,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// Summarize implements [study.Study]. There is one result for each variant. The metrics of a variant
-// are the rate that was found, and the latencies that were measured at about that rate.
+// Summarize implements [study.Study]. There is one result for each variant. The metrics of a
+// variant are the rate that was found, and the latencies that were measured at about that rate.
 func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	run := a.Run
 	summary := a.NewSummary(nil)

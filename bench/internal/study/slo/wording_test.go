@@ -9,7 +9,8 @@ import (
 	"raftlab/bench/internal/study/studytest"
 )
 
-// openLoop returns a trial of a search for p99<10ms, in which a fraction of the operations took 50 ms.
+// openLoop returns a trial of a search for p99<10ms, in which a fraction of the operations took 50
+// ms.
 func openLoop(rate, slow float64) results.Trial {
 	operations := uint64(6 * rate)
 	latency := results.Latency{Count: operations, P99Ns: 1e6, MaxNs: 2e6}

@@ -37,7 +37,7 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 		Margin:      experiment.Margin,
 		Repetitions: e.Measure.Repetitions,
 	}}
-	random := rand.New(rand.NewPCG(seed, 1))
+	random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // reproducible test data
 	for _, planned := range matrix.Variants {
 		v := planned.Variant
 		v.Config = maps.Clone(v.Config)

@@ -158,7 +158,10 @@ func sections(r *report.Report, confirmation doc.Table) []doc.Section {
 
 // confirmationTable shows the confirmation of a tuning run. Its notes say what was searched.
 func confirmationTable(r *report.Report) doc.Table {
-	t := doc.Table{Columns: slices.Concat(doc.TextColumns("metric"), doc.NumberColumns("start", "tuned", "change", phrase.CILabel))}
+	t := doc.Table{Columns: slices.Concat(
+		doc.TextColumns("metric"),
+		doc.NumberColumns("start", "tuned", "change", phrase.CILabel),
+	)}
 	fewSamples := false
 	format := func(metric, variant string, value stats.Estimate) string {
 		text := phrase.Estimate(results.MetricByKey(metric), value)

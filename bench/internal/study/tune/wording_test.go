@@ -28,8 +28,8 @@ func TestWording(t *testing.T) {
 		"nothing better":                {Verdict: results.TuningNothingBetter, BestPlausibleRatio: 1.035, Stages: stages},
 		"nothing better: no bound":      {Verdict: results.TuningNothingBetter},
 		"nothing better: misses an SLO": {Verdict: results.TuningNothingBetter, SLO: objective, StartMissesSLO: true},
-		// A configuration that was much faster, but shares a change with one that lost a write, is outside
-		// the bound.
+		// A configuration that was much faster, but shares a change with one that lost a write, is
+		// outside the bound.
 		"nothing better: exclusions": {
 			Verdict:            results.TuningNothingBetter,
 			BestPlausibleRatio: 1.035,
