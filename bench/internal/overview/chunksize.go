@@ -27,7 +27,12 @@ func chunkSizeSections(r *report.Report) []doc.Section {
 			list = append(list, s)
 		}
 	}
-	return append(list, doc.Section{Detail: doc.Full, Blocks: []doc.Block{detailsLink(r)}})
+	last := &list[len(list)-1]
+	if last.Detail != doc.Full { // no curve has enough points for a chart
+		return append(list, doc.InFull(detailsLink(r)))
+	}
+	last.Blocks = append(last.Blocks, detailsLink(r))
+	return list
 }
 
 // describeProfiledTransfer says what the profiles of the run are about.
