@@ -81,7 +81,7 @@ func (a *Analyzer) Companion(baselineID, role string) *Samples {
 func (a *Analyzer) addEchoFraction(v *Samples) {
 	for _, id := range v.Variant.EchoIDs {
 		echo := a.samples[id]
-		if echo != nil && echo.Trials > 0 && echo.Variant.Params["target"] == results.TargetEcho {
+		if echo != nil && echo.Trials > 0 && echo.Variant.Target().IsEcho() {
 			v.values[results.MetricEchoFraction] = relativeThroughput(v, echo)
 		}
 	}

@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -42,10 +41,9 @@ func newGrouping(run *results.Run) *grouping {
 // ComparesStores reports whether a run measures different stores. The direct, echo and tcp targets
 // don't count, since they are only parts of raftkv.
 func ComparesStores(run *results.Run) bool {
-	stores := map[string]bool{}
+	stores := map[results.RecordedTarget]bool{}
 	for _, v := range run.MeasuredVariants() {
-		target := cmp.Or(settingOf(v, "target"), results.TargetRaftkv)
-		if !slices.Contains([]string{results.TargetDirect, results.TargetEcho, results.TargetTCP}, target) {
+		if target := v.Target(); target.IsStore() {
 			stores[target] = true
 		}
 	}

@@ -111,8 +111,7 @@ func GoCode(variants ...*results.Variant) (string, error) {
 // started raftkv nodes for it. This program may not even know another target.
 func recordedSettings(v *results.Variant) (s Settings, ok bool, err error) {
 	s = DefaultSettings(NewRegistry())
-	knownTarget := s.Set("target", cmp.Or(v.Config["target"], s.Target)) == nil
-	if !knownTarget || s.Driver() == nil {
+	if !v.Target().RunsNodes() {
 		return s, false, nil
 	}
 	for key, value := range v.Config {

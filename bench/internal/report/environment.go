@@ -135,9 +135,8 @@ func StorageNote(reports []*Report) string {
 }
 
 func describeStorage(v *results.Variant) string {
-	isRaftkv := slices.Contains([]string{"", results.TargetRaftkv, results.TargetDirect}, v.Config["target"])
 	switch {
-	case !isRaftkv || isExternal(v): // its storage settings are unknown
+	case !v.Target().RunsNodes() || isExternal(v): // its storage settings are unknown
 		return ""
 	case v.Config["storage"] == "memory":
 		return "Storage is in memory (no fsync)."

@@ -77,9 +77,7 @@ func bestVariants(r *Report) (variants []*results.Variant, omitted []string) {
 // favorsRaftkv reports whether a result's best variant runs raftkv, and is significantly better
 // than the variants of all other targets. A run of a single target always favors that target.
 func favorsRaftkv(r *Report, result *analysis.Result) bool {
-	isRaftkv := func(target string) bool {
-		return target == "" || target == results.TargetRaftkv || target == results.TargetDirect
-	}
+	isRaftkv := func(target string) bool { return results.TargetOf(target).RunsNodes() }
 	isOther := func(id string) bool { return !isRaftkv(r.Variant(id).Variant.Params["target"]) }
 	targets := r.ValuesOf("target")
 	switch {

@@ -1,5 +1,7 @@
 package results
 
+import "cmp"
+
 // Values of the target setting that are built into raftlab. They are defined here so that code that
 // only reads a run does not link the servers.
 const (
@@ -8,6 +10,33 @@ const (
 	TargetEcho   = "echo"   // the echo server
 	TargetTCP    = "tcp"    // the plain-TCP reference
 )
+
+// RecordedTarget is the value of the target setting in a recorded run. Its methods are the one place
+// where code that reads a run tells targets apart: that code cannot ask a driver, because the program
+// may not know the target.
+type RecordedTarget string
+
+// TargetOf returns the target for a recorded value of the target setting. Older runs have none, and
+// measured raftkv.
+func TargetOf(value string) RecordedTarget { return RecordedTarget(cmp.Or(value, TargetRaftkv)) }
+
+// Target returns the variant's target.
+func (v *Variant) Target() RecordedTarget {
+	return TargetOf(cmp.Or(v.Params["target"], v.Config["target"]))
+}
+
+// IsRaftkv reports whether the target is raftkv as its users run it, behind gRPC.
+func (t RecordedTarget) IsRaftkv() bool { return t == TargetRaftkv }
+
+// RunsNodes reports whether the servers were raftkv nodes, however the clients called them.
+func (t RecordedTarget) RunsNodes() bool { return t == TargetRaftkv || t == TargetDirect }
+
+// IsEcho reports whether the target is the echo server.
+func (t RecordedTarget) IsEcho() bool { return t == TargetEcho }
+
+// IsStore reports whether the target is a store in its own right, and not a part of raftkv's work
+// that is measured for reference.
+func (t RecordedTarget) IsStore() bool { return t != TargetDirect && t != TargetEcho && t != TargetTCP }
 
 // Values of the calls setting, which selects how the load generator calls raftkv.
 const (

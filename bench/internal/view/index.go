@@ -152,8 +152,8 @@ func status(r *report.Report) doc.Block {
 // workload summarizes what a run measured: its targets, and the settings that they share.
 func workload(r *report.Report) string {
 	targets := r.ValuesOf("target")
-	if i := slices.Index(targets, ""); i >= 0 {
-		targets[i] = results.TargetRaftkv
+	for i, target := range targets {
+		targets[i] = string(results.TargetOf(target))
 	}
 	var settings []string
 	for _, s := range report.FixedSettings(r) {

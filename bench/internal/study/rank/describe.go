@@ -1,7 +1,6 @@
 package rank
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -70,10 +69,10 @@ func DescribeChange(r *report.Report, c *analysis.Comparison) (before, counterpa
 	}
 	baseline := r.Variant(r.Variant(c.Variant).Variant.BaselineID)
 	before = baseline.Variant.Config[name]
-	target := cmp.Or(baseline.Variant.Config["target"], results.TargetRaftkv)
+	target := baseline.Variant.Target()
 	zeroIsAuto := slices.Contains([]string{"gomaxprocs", "grpc-window", "grpc-write-buffer"}, name)
-	if before == "0" && zeroIsAuto && target == results.TargetRaftkv {
+	if before == "0" && zeroIsAuto && target.IsRaftkv() {
 		before = "auto"
 	}
-	return before, experiment.Counterpart(r.Targets, target, name)
+	return before, experiment.Counterpart(r.Targets, string(target), name)
 }

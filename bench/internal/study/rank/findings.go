@@ -223,6 +223,6 @@ func restoresDefault(r *report.Report, c *analysis.Comparison) bool {
 	defaults := experiment.DefaultSettings(r.Targets)
 	resolved := defaults // with "auto" replaced by what it means
 	resolved.Node = defaults.Node.Effective()
-	isRaftkv := v.Config["target"] == "" || v.Config["target"] == results.TargetRaftkv
-	return isRaftkv && name != "" && slices.Contains([]string{defaults.Get(name), resolved.Get(name)}, v.Params[name])
+	isDefault := slices.Contains([]string{defaults.Get(name), resolved.Get(name)}, v.Params[name])
+	return v.Target().IsRaftkv() && name != "" && isDefault
 }

@@ -119,8 +119,9 @@ func serverOptions(r *report.Report) []doc.Property {
 	if t.Verdict != results.TuningImproved {
 		return nil
 	}
-	server := r.Variant(results.StartID).Variant.Config["target"]
-	if server == results.TargetRaftkv {
+	target := r.Variant(results.StartID).Variant.Target()
+	server := string(target)
+	if target.IsRaftkv() {
 		server = "raftkv serve"
 	}
 	var options []doc.Property
