@@ -7,9 +7,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
 )
 
@@ -20,4 +22,12 @@ func TestReportComparesEachSizeClass(t *testing.T) {
 	require.NoError(t, report.Digest(r).WriteText(&text))
 	assert.Contains(t, text.String(), "p99 vs baseline")
 	assert.Regexp(t, `lanes=b\n +small .* 2 ms.* (2\.0x|\+100%) +\[.*\n +large .* 100 ms.* equivalent`, text.String())
+}
+
+// The main table has no room for the interval of the median, but the details of each type have.
+func TestMedianOfAnOperationTypeHasItsInterval(t *testing.T) {
+	e := stats.Estimate{Center: 2e6, Lo: 1e6, Hi: 3e6, Confidence: stats.Confidence, N: 6}
+	v := &analysis.VariantSummary{Metrics: map[string]stats.Estimate{results.MetricP50: e, "put-" + results.MetricP50: e}}
+	assert.Empty(t, MetricCell(v, results.MetricP50).Range)
+	assert.Equal(t, "1–3 ms", MetricCell(v, "put-"+results.MetricP50).Range)
 }

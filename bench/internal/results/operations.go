@@ -248,6 +248,7 @@ func operationPercentile(op operationType, m Metric) Metric {
 	m.Name = op.name + "-" + m.Name
 	m.Title += " of " + op.plural
 	m.Quantity = op.name + " " + m.Quantity
+	m.HideInterval = false // the details of a variant have the room
 	m.Value = func(t *Trial) (float64, bool) {
 		l, ok := t.Response[op.name]
 		return float64(l.atQuantile(m.Quantile)), ok
