@@ -33,7 +33,7 @@ func runSections(r *Report, numRuns int) []doc.Section {
 	maxRows := maxTableRows / numRuns
 	change := ChangeSinceLastRun(r) // reads other runs from the disk
 	return slices.Concat(
-		[]doc.Section{resultSection(r, change)},
+		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r, change)},
 		r.Findings.Lead,
 		[]doc.Section{timelinesSection(r)},
 		curveSections(r, false),

@@ -62,7 +62,6 @@ func fullResult(r *Report, change string) doc.Section {
 		conclusions = append(slices.Clip(conclusions), since)
 	}
 	return doc.InFull(
-		Violations(r.Run),
 		noResult,
 		conclusions,
 		Shortfalls(r),
