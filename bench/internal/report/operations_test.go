@@ -28,6 +28,6 @@ func TestReportComparesEachSizeClass(t *testing.T) {
 func TestMedianOfAnOperationTypeHasItsInterval(t *testing.T) {
 	e := stats.Estimate{Center: 2e6, Lo: 1e6, Hi: 3e6, Confidence: stats.Confidence, N: 6}
 	v := &analysis.VariantSummary{Metrics: map[string]stats.Estimate{results.MetricP50: e, "put-" + results.MetricP50: e}}
-	assert.Empty(t, MetricCell(v, results.MetricP50).Range)
-	assert.Equal(t, "1–3 ms", MetricCell(v, "put-"+results.MetricP50).Range)
+	assert.Empty(t, report.MetricCell(v, results.MetricP50).Range)
+	assert.Equal(t, "1–3 ms", report.MetricCell(v, "put-"+results.MetricP50).Range)
 }
