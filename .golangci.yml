@@ -239,7 +239,7 @@ linters:
         runner:
           list-mode: lax
           files:
-            - "${base-path}/bench/internal/runner/*.go"
+            - "${base-path}/bench/internal/lab/*.go"
             - "!$test"
           deny:
             - {pkg: raftlab/bench/internal/report, desc: running is independent of reporting}

@@ -13,8 +13,8 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/runner"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
 	"raftlab/internal/selfprofile"
@@ -60,9 +60,9 @@ type runFlags struct {
 	maxRegression   string
 
 	// The remaining fields are derived from the flags.
-	slo             *results.SLO        // nil without --slo
-	regressionLimit float64             // 0 without --max-regression
-	space           *runner.SpaceBudget // shared by all experiments of the command
+	slo             *results.SLO     // nil without --slo
+	regressionLimit float64          // 0 without --max-regression
+	space           *external.Budget // shared by all experiments of the command
 }
 
 func (f *runFlags) register(flags *pflag.FlagSet) {
@@ -238,6 +238,9 @@ func (f *runFlags) applyProfileTrials(m *experiment.Measure, changed func(flag s
 		}
 		m.ProfileVariants = f.profileVariants
 	}
+	if !hasProfiles {
+		m.ProfileDuration = 0
+	}
 	return nil
 }
 
@@ -338,12 +341,12 @@ func parseFraction(flag, value string) (float64, error) {
 }
 
 // spaceBudget returns the storage budget that all experiments of the command share.
-func (f *runFlags) spaceBudget() (*runner.SpaceBudget, error) {
+func (f *runFlags) spaceBudget() (*external.Budget, error) {
 	if f.overwrites && len(f.endpoints) == 0 {
 		return nil, cli.Usagef("--overwrites-in-place has no effect without --endpoints")
 	}
 	if f.quota == "" {
-		return &runner.SpaceBudget{OverwritesInPlace: f.overwrites}, nil
+		return &external.Budget{OverwritesInPlace: f.overwrites}, nil
 	}
 	if len(f.endpoints) == 0 {
 		return nil, cli.Usagef("--quota %s has no effect without --endpoints", f.quota)
@@ -352,5 +355,5 @@ func (f *runFlags) spaceBudget() (*runner.SpaceBudget, error) {
 	if err != nil || quota <= 0 {
 		return nil, cli.Usagef("--quota %q is not a positive size, such as 8GiB", f.quota)
 	}
-	return &runner.SpaceBudget{Quota: int64(quota), OverwritesInPlace: f.overwrites}, nil
+	return &external.Budget{Quota: int64(quota), OverwritesInPlace: f.overwrites}, nil
 }

@@ -15,7 +15,6 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/runner"
 	"raftlab/internal/cli"
 )
 
@@ -81,24 +80,25 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 	_, _ = fmt.Fprintf(stderr, "Running %d experiments in about %v, into %s\n", len(plans), remaining, dir)
 
 	var errs []error
-	for i, opts := range plans {
+	for i, p := range plans {
 		if err := cmd.Context().Err(); err != nil { // interrupted after the last trial of the previous part
 			errs = append(errs, err)
 			break
 		}
 		path := filepath.Join(dir, overviewParts[i].dir)
-		if opts.Dir, err = results.CreateRunDir(path); err != nil {
+		if p.lab.Dir, err = results.CreateRunDir(path); err != nil {
 			errs = append(errs, err)
 			break
 		}
-		progress := runner.NewProgressPrinter(stderr, opts.Dir)
-		name := fmt.Sprintf("%d/%d %s", i+1, len(plans), opts.Experiment.Name)
-		progress.BeginPart(name, durations[i], remaining-durations[i])
+		progress := newProgressPrinter(stderr, p.lab.Dir)
+		name := fmt.Sprintf("%d/%d %s", i+1, len(plans), p.session.Experiment.Name)
+		progress.beginPart(name, durations[i], remaining-durations[i])
 		remaining -= durations[i]
 
-		r, err := f.execute(cmd, opts, progress)
+		runErr := p.execute(cmd.Context(), progress)
+		r, err := finish(path, p.session.Run, f.targets, f.verify, runErr)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", opts.Experiment.Name, err))
+			errs = append(errs, fmt.Errorf("%s: %w", p.session.Experiment.Name, err))
 		}
 		if r == nil || errors.Is(err, context.Canceled) {
 			break
@@ -109,18 +109,17 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 
 // planOverview prepares all experiments of an overview and estimates their durations, so that
 // mistakes are found before anything runs.
-func (f *runFlags) planOverview(cmd *cobra.Command) (plans []*runner.Options, durations []time.Duration, err error) {
+func (f *runFlags) planOverview(cmd *cobra.Command) (plans []*preparedRun, durations []time.Duration, err error) {
 	if f.space, err = f.spaceBudget(); err != nil {
 		return nil, nil, err
 	}
 	for _, part := range overviewParts {
-		opts, err := new(*f).runnerOptions(cmd, part.experiment)
+		p, err := new(*f).prepareNamed(cmd, part.experiment)
 		if err != nil {
 			return nil, nil, err
 		}
-		opts.AdaptRepetitions()
-		_, duration := runner.Estimate(*opts)
-		plans = append(plans, opts)
+		_, duration := p.session.Estimate()
+		plans = append(plans, p)
 		durations = append(durations, duration)
 	}
 	return plans, durations, nil

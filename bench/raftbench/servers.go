@@ -3,42 +3,55 @@ package raftbench
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"os"
 	"slices"
+	"strings"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/runner"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 )
 
-// findServers locates the raftkv binary of each variant and records its build in opts.
-func findServers(ctx context.Context, opts *runner.Options, targets *driver.Registry) error {
+// findServers locates the raftkv binary of each variant and records its build.
+func (p *preparedRun) findServers(ctx context.Context, targets *driver.Registry) error {
+	m := p.session.Matrix
 	builds := map[string]process.Build{} // by the value of server-bin
-	for i := range opts.Matrix.Variants {
-		v := &opts.Matrix.Variants[i]
+	for i := range m.Variants {
+		v := &m.Variants[i]
 		if !v.Settings.StartsServer() {
 			continue
 		}
 
 		serverBin := v.Settings.Cluster.ServerBin
 		if _, known := builds[serverBin]; !known {
-			path, build, err := findServer(ctx, serverBin, opts.Build, targets)
+			path, build, err := findServer(ctx, serverBin, process.CurrentBuild(), targets)
 			if err != nil {
 				return err
 			}
 			builds[serverBin] = build
-			if !slices.Contains(opts.Matrix.Axes, results.ServerBinKey) {
-				opts.ServerBin = path
-				opts.ServerInfo = build.String()
-				opts.ServerVersion = build.Version
+			if !slices.Contains(m.Axes, results.ServerBinKey) {
+				p.useServer(path, build)
 			}
 		}
 		v.Server = builds[serverBin].String()
 	}
 	return nil
+}
+
+// useServer makes a binary or an image the raftkv of all variants that name none.
+func (p *preparedRun) useServer(path string, build process.Build) {
+	p.lab.ServerBin = path
+	env := &p.session.Run.Environment
+	// A relative path makes the records of different machines comparable.
+	workDir, _ := os.Getwd()
+	env.ServerBin = strings.TrimPrefix(path, workDir+"/")
+	env.ServerInfo = build.String()
+	env.ServerVersion = build.Version
 }
 
 // findServer returns the path and the build of the raftkv binary that serverBin names. If serverBin
@@ -81,27 +94,31 @@ func readBuild(ctx context.Context, path string) (process.Build, error) {
 	return build, nil
 }
 
-// startPods starts the Kubernetes pods of a run and returns a function that deletes them. It does
+// startPods starts the Kubernetes pods of the run and returns a function that deletes them. It does
 // nothing if image is empty.
-func startPods(ctx context.Context, image string, opts *runner.Options) (stop func() error, err error) {
+func (p *preparedRun) startPods(ctx context.Context, image string) (stop func() error, err error) {
 	if image == "" {
 		return func() error { return nil }, nil
 	}
 
 	// The image has the same build as this program, because the load generator rejects any other.
-	build := opts.Build.String()
-	opts.ServerBin = image
-	opts.ServerInfo = build
-	opts.ServerVersion = opts.Build.Version
+	build := process.CurrentBuild()
 	maxNodes := 0
-	for i := range opts.Matrix.Variants {
-		v := &opts.Matrix.Variants[i]
-		v.Server = build
+	for i := range p.session.Matrix.Variants {
+		v := &p.session.Matrix.Variants[i]
+		v.Server = build.String()
 		maxNodes = max(maxNodes, v.Settings.Cluster.Nodes)
 	}
 
-	if opts.Pods, err = kube.Start(ctx, opts.ID, image, maxNodes); err != nil {
+	run := p.session.Run
+	pods, err := kube.Start(ctx, run.ID, image, maxNodes)
+	if err != nil {
 		return nil, err
 	}
-	return opts.Pods.Close, nil
+	if run.Environment, err = lab.PodEnvironment(ctx, pods); err != nil {
+		return nil, errors.Join(err, pods.Close())
+	}
+	p.lab.Pods = pods
+	p.useServer(image, build)
+	return pods.Close, nil
 }

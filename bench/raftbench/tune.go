@@ -19,8 +19,9 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/runner"
+	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/tune"
 	"raftlab/bench/internal/study/tune/search"
 	"raftlab/bench/internal/study/tune/space"
 	"raftlab/internal/cli"
@@ -111,22 +112,19 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	opts, err := f.optionsFor(cmd, e, tuning.Space.Matrix, reproduceCommand(cmd, ""))
+	command := slices.Replace(reproduceCommand(cmd, ""), 1, 3, cmd.Name()) // instead of "run" and an experiment
+	run := f.newRun(cmd, e, tuning.Space.Matrix, command)
+	p, err := f.prepare(cmd.Context(), study.NewSession(tuning, run, e, tuning.Space.Matrix))
 	if err != nil {
 		return err
 	}
-	opts.Command = slices.Replace(opts.Command, 1, 3, cmd.Name()) // instead of "run" and an experiment
 
-	dir := f.newRunPath(e.Name, opts.ID)
-	if opts.Dir, err = results.CreateRunDir(dir); err != nil {
+	dir := f.newRunPath(e.Name, run.ID)
+	if p.lab.Dir, err = results.CreateRunDir(dir); err != nil {
 		return err
 	}
-	printTuningPlan(cmd.ErrOrStderr(), opts, tuning)
-	progress := runner.NewProgressPrinter(cmd.ErrOrStderr(), opts.Dir)
-	opts.Progress = progress.Show
-	opts.Notify = progress.Notify
-	run, runErr := runner.Tune(cmd.Context(), *opts, tuning)
-	progress.Clear()
+	printTuningPlan(cmd.ErrOrStderr(), p, tuning)
+	runErr := p.execute(cmd.Context(), newProgressPrinter(cmd.ErrOrStderr(), p.lab.Dir))
 
 	// If the search failed before it knew anything, the report would add nothing to the error.
 	if runErr != nil && cmd.Context().Err() == nil && len(run.Tuning.Changes) == 0 {
@@ -148,7 +146,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 	if err := errors.Join(runErr, saveErr, writeErr); err != nil {
 		return err
 	}
-	return all.For(run).Outcome(run, &r.Summary)
+	return tuning.Outcome(run, &r.Summary)
 }
 
 // discardRun removes the record of a run that has no result, so that the command can be repeated with
@@ -162,8 +160,8 @@ func (f *tuneFlags) discardRun(dir string) {
 }
 
 // plan turns the flags into an experiment, a search space and a goal.
-func (f *tuneFlags) plan(cmd *cobra.Command) (*experiment.Experiment, runner.TuneOptions, error) {
-	tuning := runner.TuneOptions{Budget: f.budget}
+func (f *tuneFlags) plan(cmd *cobra.Command) (*experiment.Experiment, tune.Study, error) {
+	tuning := tune.Study{Budget: f.budget}
 	switch {
 	case len(f.endpoints) > 0:
 		return nil, tuning, cli.Usagef("tune has to start servers with different settings, so it cannot use --endpoints; " +
@@ -252,19 +250,19 @@ func chooseGoal(e *experiment.Experiment, slo *results.SLO) (err error) {
 }
 
 // printTuningPlan tells the user what the search may change and how long it will take.
-func printTuningPlan(w io.Writer, opts *runner.Options, tuning runner.TuneOptions) {
+func printTuningPlan(w io.Writer, p *preparedRun, tuning tune.Study) {
 	var settings []string
 	values := 0
 	for _, axis := range tuning.Space.Axes {
 		settings = append(settings, axis.Key)
 		values += len(axis.Values) - 1
 	}
-	_, _ = fmt.Fprintf(w, "%s: %s\n", opts.Experiment.Name, opts.Experiment.Question)
+	_, _ = fmt.Fprintf(w, "%s: %s\n", p.session.Experiment.Name, p.session.Experiment.Question)
 	_, _ = fmt.Fprintf(w, "%s of %s, at most about %v; seed %d; run directory %s\n",
 		humanize.Plural(values, "other value"), humanize.Plural(len(settings), "setting"),
-		tuning.Budget, opts.Seed, opts.Dir.Path)
+		tuning.Budget, p.session.Run.Seed, p.lab.Dir.Path)
 	_, _ = fmt.Fprintf(w, "may change %s\n", strings.Join(settings, ", "))
-	for _, note := range opts.Matrix.Notes {
+	for _, note := range p.session.Matrix.Notes {
 		_, _ = fmt.Fprintln(w, note)
 	}
 }

@@ -251,6 +251,26 @@ func (m *Matrix) AddCombined(baseline int, params map[string]string) (*Variant, 
 	return &m.Variants[i], nil
 }
 
+// Variant returns the variant with the given ID, or nil. The pointer is valid until a variant is added.
+func (m *Matrix) Variant(id string) *Variant {
+	i := slices.IndexFunc(m.Variants, func(v Variant) bool { return v.ID == id })
+	if i < 0 {
+		return nil
+	}
+	return &m.Variants[i]
+}
+
+// Measured returns the variants with results.RoleMeasured, which excludes ceilings and A/A controls.
+func (m *Matrix) Measured() []*Variant {
+	var measured []*Variant
+	for i := range m.Variants {
+		if v := &m.Variants[i]; v.Role == results.RoleMeasured {
+			measured = append(measured, v)
+		}
+	}
+	return measured
+}
+
 // HasEvents reports whether any variant injects faults or other events.
 func (m *Matrix) HasEvents() bool {
 	return slices.ContainsFunc(m.Variants, func(v Variant) bool { return len(v.Settings.Events) > 0 })

@@ -21,7 +21,7 @@ import (
 	"raftlab/bench/cluster"
 	_ "raftlab/bench/internal/clustertest"
 	_ "raftlab/bench/internal/report"
-	_ "raftlab/bench/internal/runner"
+	_ "raftlab/bench/internal/study/all"
 	_ "raftlab/bench/target"
 	_ "raftlab/internal/clienttest"
 	"raftlab/internal/testutil"

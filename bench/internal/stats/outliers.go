@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -32,12 +33,12 @@ func CountOutliers(variant, baseline []float64) OutlierCounts {
 		return OutlierCounts{}
 	}
 
-	median := upperMedian(logs)
+	median := UpperMedian(logs)
 	var deviations []float64
 	for _, x := range logs {
 		deviations = append(deviations, math.Abs(x-median))
 	}
-	limit := max(math.Log(minOutlierFactor), minOutlierMADs*upperMedian(deviations))
+	limit := max(math.Log(minOutlierFactor), minOutlierMADs*UpperMedian(deviations))
 
 	counts := OutlierCounts{Repetitions: len(logs)}
 	for _, x := range logs {
@@ -51,7 +52,9 @@ func CountOutliers(variant, baseline []float64) OutlierCounts {
 	return counts
 }
 
-func upperMedian(values []float64) float64 {
+// UpperMedian returns the middle one of values, or the larger of the two in the middle. values must
+// not be empty.
+func UpperMedian[T cmp.Ordered](values []T) T {
 	return slices.Sorted(slices.Values(values))[len(values)/2]
 }
 

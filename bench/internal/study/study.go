@@ -17,6 +17,10 @@ import (
 // The methods that take a run depend only on what the run has recorded, so a newer build can
 // evaluate an older run again. They do not modify the run.
 type Study interface {
+	// Schedule returns the schedule of a run that is about to start. It may adapt the measurement
+	// options of the session's experiment, as far as the user has not chosen them.
+	Schedule(s *Session) Schedule
+
 	// Summarize analyzes the run of a, which may be incomplete. It may change a.Confidence.
 	Summarize(a *analysis.Analyzer) analysis.Summary
 	// Findings puts the analysis into words. Every field of r but Findings is set.

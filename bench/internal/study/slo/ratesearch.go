@@ -9,12 +9,10 @@ import (
 	"gonum.org/v1/gonum/floats"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
-
-// ClientGrowthFactor multiplies the number of clients whenever they may be what limits a search.
-const ClientGrowthFactor = 4
 
 const (
 	// wideInterval is the relative half-width above which an interval's center says little.
@@ -179,7 +177,7 @@ func (s *RateSearch) maybeAddClients() {
 		r.ClientBound = true
 	default:
 		s.previousClients = r.Clients
-		r.Clients = min(ClientGrowthFactor*r.Clients, s.maxClients)
+		r.Clients = min(lab.ClientGrowthFactor*r.Clients, s.maxClients)
 	}
 }
 

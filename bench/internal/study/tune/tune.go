@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
+	"raftlab/bench/internal/study/tune/space"
 )
 
 // The kinds of a tuning run's summary and of its only result.
@@ -19,7 +20,18 @@ const (
 )
 
 // Study searches for the best configuration.
-type Study struct{ compare.Study }
+type Study struct {
+	compare.Study
+
+	// The other fields are needed only to schedule a run. The run records them.
+
+	// Space is the set of configurations to search.
+	Space *space.Space
+	// Budget is the time that the whole run should take.
+	Budget time.Duration
+	// SLO, if not nil, is a limit on the latency in a closed loop that a configuration must meet.
+	SLO *results.SLO
+}
 
 // CheckMeasured implements [study.Study].
 func (s Study) CheckMeasured(run *results.Run, summary *analysis.Summary) error {

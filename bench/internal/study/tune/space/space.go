@@ -110,7 +110,6 @@ func (s *Space) setStart(e *experiment.Experiment) error {
 		return results.Usagef("tune measures a healthy cluster; remove events=%q", s.start.Events)
 	}
 
-	e.OneAtATime = true
 	s.Matrix = m
 	m.Variants = []experiment.Variant{s.Variant(nil, results.StartID)}
 	m.Variants[0].Baseline = true

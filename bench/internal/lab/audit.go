@@ -1,0 +1,143 @@
+package lab
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+const (
+	// maxLagFraction is the highest acceptable lag of the load generator, as a fraction of an open
+	// loop's p99 latency. Above it, the trial measures the load generator more than the target. A
+	// generator that shares its cores with the nodes commonly reaches 10% to 20% at any rate, so a
+	// stricter limit would leave few trials, and mostly those in which the machine was quiet.
+	maxLagFraction = 0.5
+	// maxDowntimeLagFraction is the highest acceptable lag as a fraction of a measured downtime.
+	maxDowntimeLagFraction = 0.1
+)
+
+// ClientGrowthFactor is the factor by which to raise the number of clients if they limit an open loop.
+const ClientGrowthFactor = 4
+
+// audit adds warnings about anything that makes the trial's metrics doubtful. It invalidates the
+// trial if a get or a scan did not find a key that had been written.
+func (t *trial) audit(rec *load.Recording) {
+	r := &t.result
+	s := &t.variant.Settings
+	if s.Load.Rate > 0 && r.Kind != results.TrialProfile {
+		auditLag(r, time.Duration(rec.Lag().ValueAtPercentile(99)), t.planner.experiment.Metric, t.batch.Policy.StrictLag)
+	}
+	if advice := clientLimitAdvice(r, s); advice != "" && r.Kind == results.TrialMeasured {
+		r.Warn(advice)
+	}
+	if r.Counters["elections_won"] > 0 && len(r.Events) == 0 {
+		r.Warn("a leader election occurred during the measurement window")
+	}
+	if r.Counters == nil && len(r.Events) == 0 {
+		r.Warn("counters are missing because a node exited or did not respond")
+	}
+	if r.Errors > 0 {
+		summary := strings.Join(slices.Sorted(maps.Keys(r.ErrorsByCode)), ", ")
+		if r.ErrorsByCode[codes.Unknown.String()] > 0 || r.BackedOff {
+			summary += ", such as " + rec.FirstError
+		}
+		r.Warn("operations failed: " + summary)
+	}
+	if r.Errors == 0 && rec.CountSliceErrors > 0 {
+		r.Warn("operations failed in short slices, which the error count does not cover: " + rec.FirstError)
+	}
+	if r.Unfinished > 0 {
+		r.Warn(formatUnfinished(r.Unfinished))
+	}
+	planned := t.batch.Window.Seconds()
+	if r.Kind == results.TrialMeasured && r.WindowS < planned/2 && !t.batch.usesShortSlices() {
+		r.Warn(fmt.Sprintf("only %.2g s of %.2g s were measured, because some operations took longer than a time slice: "+
+			"use a longer --duration", r.WindowS, planned))
+	}
+
+	staleReads := s.Client.Read == "stale" || s.Driver().StaleReads
+	mustFindKeys := !staleReads && !s.Driver().Stateless && r.LossExcuse == ""
+	if mustFindKeys && rec.NotFound > 0 {
+		violation := fmt.Sprintf("%d gets did not find a key that had been written", rec.NotFound)
+		r.Violations = append(r.Violations, violation)
+		r.Downgrade(results.OutcomeInvalid, violation)
+	}
+	if mustFindKeys && rec.EmptyScans > 0 {
+		violation := fmt.Sprintf("%d scans returned nothing, although their first key had been written", rec.EmptyScans)
+		r.Violations = append(r.Violations, violation)
+		r.Downgrade(results.OutcomeInvalid, violation)
+	}
+}
+
+// clientLimitAdvice returns advice if the operations of an open loop had to wait for a free client,
+// and "" otherwise. Each client has one operation in flight, so too few clients limit the
+// throughput just as a slow target does. Only a run with more clients can tell the two apart.
+func clientLimitAdvice(r *results.Trial, s *experiment.Settings) string {
+	const (
+		// minUtilization is the utilization of the clients from which it is likely that all of them
+		// are busy at once, even if the target never stalls.
+		minUtilization = 0.25
+		// minWaitFactor is how much waiting for a client must raise the p99 latency to matter.
+		minWaitFactor = 1.25
+	)
+	service := r.Service["all"]
+	inFlight := s.Load.Rate * service.MeanNs / float64(time.Second) // by Little's law
+	utilization := inFlight / float64(s.Load.Clients)
+	waited := float64(r.Response["all"].P99Ns) > minWaitFactor*float64(service.P99Ns)
+	if len(s.Events) > 0 || utilization < minUtilization || (utilization < 1 && !waited) {
+		return ""
+	}
+	return fmt.Sprintf("operations waited for a free client, so the bottleneck may be clients=%d and not the target: "+
+		"try --set clients=%d", s.Load.Clients, ClientGrowthFactor*s.Load.Clients)
+}
+
+// auditLag records how much the p99 lag of the load generator has distorted the trial's result,
+// and marks the trial as late if that is too much.
+//
+// Response times include the lag, and service times do not. If their p99 values are close, the lag
+// affected only operations outside the tail and did no harm. An experiment that measures downtime
+// requires only that the downtime be much longer than the lag.
+func auditLag(r *results.Trial, lag time.Duration, primaryMetric string, isStrict bool) {
+	response := time.Duration(r.Response["all"].P99Ns)
+	service := time.Duration(r.Service["all"].P99Ns)
+	distortion := min(lag, response-service)
+	if distortion <= 0 {
+		return
+	}
+	fraction := float64(distortion) / float64(response)
+	markLate := func(limit float64, metric string) {
+		r.Downgrade(results.OutcomeLate, fmt.Sprintf("the load generator fell behind its schedule: "+
+			"its p99 lag of %s exceeds %.0f%% of %s", humanize.Latency(lag), 100*limit, metric))
+	}
+
+	switch primaryMetric {
+	case results.MetricCatchUp: // it is timed independently of the load
+	case results.MetricDowntime:
+		if fraction <= results.NotableLagFraction {
+			return
+		}
+		r.Warn("the load generator lagged too much for accurate latencies; downtime is checked separately")
+		if downtime := time.Duration(r.DowntimeNs); float64(lag) > maxDowntimeLagFraction*float64(downtime) {
+			markLate(maxDowntimeLagFraction, "the downtime of "+humanize.Latency(downtime))
+		}
+	default:
+		r.LagFraction = fraction
+		limit := maxLagFraction
+		if isStrict {
+			limit = results.NotableLagFraction
+		}
+		if fraction > limit {
+			markLate(limit, fmt.Sprintf("the p99 response time of %s (p99 service time: %s)",
+				humanize.Latency(response), humanize.Latency(service)))
+		}
+	}
+}

@@ -1,0 +1,225 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/external"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
+)
+
+// assertWarning asserts that the warnings contain want, or that there are none if want is empty.
+func assertWarning(t *testing.T, want, name string, warnings ...string) {
+	t.Helper()
+	got := strings.Join(warnings, "\n")
+	assert.Equal(t, want == "", got == "", "%s: %s", name, got)
+	assert.Contains(t, got, want, name)
+}
+
+func TestAuditMachine(t *testing.T) {
+	for name, c := range map[string]struct {
+		times    cpuTimes
+		external bool
+		want     string
+	}{
+		"quiet": {times: cpuTimes{total: 100, stolen: 1, programs: 90, own: 85}},
+		"steal": {times: cpuTimes{total: 100, stolen: 10, programs: 90, own: 85}, want: "10.0%"},
+		"busy": {
+			times: cpuTimes{total: 100, programs: 90, own: 50},
+			want:  "the machine was busy: other programs used 40% of the CPU time",
+		},
+		"external":    {times: cpuTimes{total: 100, programs: 90, own: 50}, external: true},
+		"unavailable": {times: cpuTimes{own: 5}},
+		// This happens because the two clocks have different resolutions.
+		"own exceeds all programs": {times: cpuTimes{total: 100, programs: 90, own: 100}},
+	} {
+		assertWarning(t, c.want, name, c.times.audit(c.external)...)
+	}
+}
+
+// The CPU time of a child process counts as the run's own once the child has exited.
+func TestCPUMonitorCountsChildren(t *testing.T) {
+	testutil.SkipIfShort(t)
+	start := readCPUTimes()
+	child := exec.CommandContext(t.Context(), "sh", "-c", "i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done")
+	require.NoError(t, child.Run())
+	got := readCPUTimes().since(start)
+	used := child.ProcessState.UserTime() + child.ProcessState.SystemTime()
+	assert.GreaterOrEqual(t, got.own, used.Seconds())
+	assert.Positive(t, got.programs)
+	assert.GreaterOrEqual(t, got.total+1e-6, got.programs) // a saturated machine makes them equal, up to rounding
+}
+
+// The run's own CPU time is not background load.
+func TestBackgroundFraction(t *testing.T) {
+	assert.InDelta(t, 0.2, (&cpuTimes{total: 10, stolen: 1, programs: 6, own: 5}).backgroundFraction(), 1e-9)
+	assert.InDelta(t, 0.1, (&cpuTimes{total: 10, stolen: 1, programs: 6, own: 7}).backgroundFraction(), 1e-9)
+}
+
+// A trial warns about anything that makes its metrics doubtful, and is invalid if a get missed a
+// key that had been written.
+func TestAuditTrial(t *testing.T) {
+	for name, c := range map[string]struct {
+		seen          results.Trial
+		missing       uint64
+		shortErrors   uint64
+		want, problem string
+	}{
+		"clean": {seen: results.Trial{Counters: map[string]uint64{}}},
+		"election": {
+			seen: results.Trial{Counters: map[string]uint64{"elections_won": 1}},
+			want: "a leader election occurred",
+		},
+		"unplanned exit": {want: "a node exited"},
+		"planned exit":   {seen: results.Trial{Events: []results.Event{{Action: experiment.ActionKill}}}},
+		"unfinished operations": {
+			seen: results.Trial{Counters: map[string]uint64{}, Unfinished: 2},
+			want: "2 operations still had no response 2s after",
+		},
+		"missing keys": {
+			seen:    results.Trial{Counters: map[string]uint64{}},
+			missing: 3,
+			problem: "3 gets did not find a key that had been written",
+		},
+		"errors": {
+			seen: results.Trial{Counters: map[string]uint64{}, Errors: 1, ErrorsByCode: map[string]uint64{"Unknown": 1}},
+			want: "operations failed: Unknown, such as a bug",
+		},
+		"errors in short slices": {
+			seen:        results.Trial{Counters: map[string]uint64{}},
+			shortErrors: 1,
+			want:        "operations failed in short slices, which the error count does not cover: a bug",
+		},
+	} {
+		tr := newTestTrial(newTestPlanner(t, ""), 0, 1)
+		tr.result = c.seen
+		measured := &tr.result
+		tr.audit(&load.Recording{NotFound: c.missing, CountSliceErrors: c.shortErrors, FirstError: "a bug"})
+		assertWarning(t, c.want, name, measured.Warning)
+		assertWarning(t, c.problem, name, measured.Problem)
+		assert.Equal(t, c.missing > 0, len(measured.Violations) > 0, "%s: a missing key is a violation", name)
+	}
+}
+
+// The lag is compared with the p99 latency, or with the downtime if that is the experiment's
+// metric.
+func TestAuditLag(t *testing.T) {
+	const us = int64(time.Microsecond)
+	for _, c := range []struct {
+		lag, response, service, downtime int64
+		isStrict                         bool
+		fraction                         float64
+		want                             string
+	}{
+		{lag: 1000, response: 10_000, service: 10_000},
+		{lag: 2000, response: 10_000, service: 3000, fraction: 0.2},
+		{lag: 6000, response: 10_000, service: 5000, fraction: 0.5}, // only part of the lag reaches the tail
+		{
+			lag: 6000, response: 10_000, service: 4900, fraction: 0.51,
+			want: "lag of 6 ms exceeds 50% of the p99 response time of 10 ms (p99 service time: 4.9 ms)",
+		},
+		{lag: 1000, response: 10_000, service: 3000, isStrict: true, fraction: 0.1},
+		{lag: 2000, response: 10_000, service: 3000, isStrict: true, fraction: 0.2, want: "exceeds 10% of the p99"},
+		{lag: 500, response: 1000, downtime: 6000},
+		{lag: 1001, response: 1000, downtime: 5999, want: "lag of 1 ms exceeds 10% of the downtime of 6 ms"},
+	} {
+		measured := &results.Trial{
+			Outcome:    results.OutcomeOK,
+			DowntimeNs: c.downtime * us,
+			Response:   map[string]results.Latency{"all": {P99Ns: c.response * us}},
+			Service:    map[string]results.Latency{"all": {P99Ns: c.service * us}},
+		}
+		primaryMetric := results.MetricP99
+		if c.downtime > 0 {
+			primaryMetric = results.MetricDowntime
+		}
+		auditLag(measured, time.Duration(c.lag*us), primaryMetric, c.isStrict)
+		assert.InDelta(t, c.fraction, measured.LagFraction, 1e-9)
+		assert.Equal(t, c.want != "", measured.Outcome == results.OutcomeLate)
+		assertWarning(t, c.want, "", measured.Problem)
+	}
+}
+
+// hangingTarget responds to the first operation and blocks all others.
+type hangingTarget struct{ calls atomic.Int64 }
+
+func (s *hangingTarget) Open(context.Context, int) (load.Sender, error) { return s.Do, nil }
+
+func (s *hangingTarget) Do(ctx context.Context, _ *load.Op) load.Result {
+	if s.calls.Add(1) == 1 {
+		return load.Result{}
+	}
+	<-ctx.Done()
+	return load.Result{Err: ctx.Err()}
+}
+
+// In the percentiles, unfinished operations count as slower than all others.
+func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
+	rec, err := load.Run(t.Context(), load.Config{
+		Clients: 2, Keys: 10, ValueSize: 8,
+		Duration: 500 * time.Millisecond, DrainTimeout: time.Millisecond,
+	}, &hangingTarget{}, nil)
+	require.NoError(t, err)
+	var trial results.Trial
+	evaluateLoad(&trial, rec, nil)
+	assert.EqualValues(t, 1, trial.Operations)
+	assert.EqualValues(t, 2, trial.Unfinished)
+	assert.Equal(t, results.FailedLatencyNs, trial.Response["all"].P50Ns)
+	assert.Equal(t, trial.Response["all"], trial.Response["put"], "all operations were puts")
+}
+
+// Only suspended servers have stages that can outlast the slowest operation.
+func TestMaxStageDuration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const latency = 261 * time.Millisecond
+		cfg := load.Config{Clients: 1, Keys: 1, Duration: time.Second}
+		rec, err := load.Run(timer.WithFakeTime(t.Context()), cfg, fixedLatencyTarget(latency), nil)
+		require.NoError(t, err)
+		assert.Zero(t, (&measurement{load: rec}).maxStageDuration())
+		assert.InEpsilon(t, latency, (&measurement{load: rec, wasSuspended: true}).maxStageDuration(), 0.01)
+	})
+}
+
+// fixedLatencyTarget is a target that responds after a fixed time.
+type fixedLatencyTarget time.Duration
+
+func (d fixedLatencyTarget) Open(context.Context, int) (load.Sender, error) {
+	return func(context.Context, *load.Op) load.Result {
+		time.Sleep(time.Duration(d))
+		return load.Result{}
+	}, nil
+}
+
+func TestValueSizeIsBlamedOnlyWithEvidence(t *testing.T) {
+	cfg := load.Config{Keys: 100, ValueSize: 100, Large: load.LargeValues{Size: 1 << 20, Ratio: 0.1}}
+	errReset := errors.New("connection reset by peer")
+	cause := errors.New("no progress")
+	blame := func(outcomes ...error) error {
+		return blameValueSize(cause, cfg, func(load.Config) error {
+			outcome := outcomes[0]
+			outcomes = outcomes[1:]
+			return outcome
+		})
+	}
+	err := blame(nil, errReset, nil)
+	require.ErrorContains(t, err, "not one of 1MiB")
+	assert.True(t, load.IsPermanent(err))
+
+	assert.Equal(t, cause, blame(errReset), "the server is down")
+	assert.Equal(t, cause, blame(nil, nil), "it has come up")
+	assert.Equal(t, cause, blame(nil, errReset, errReset), "it has gone down again")
+	assert.Equal(t, cause, blame(nil, external.ErrSpaceLimit), "the value was never sent")
+}

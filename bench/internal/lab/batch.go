@@ -1,0 +1,138 @@
+package lab
+
+import (
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/lab/profile"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// Job asks for one trial.
+type Job struct {
+	// Variant is the configuration to measure. The lab corrects its Config where the servers or the
+	// load turn out to differ from it.
+	Variant *experiment.Variant
+	// Kind and Repetition are recorded in the trial. Each repetition has different keys and values.
+	Kind       string
+	Repetition int
+	// Rate replaces the variant's rate in a job of kind results.TrialSearch. It is in operations per
+	// second, or 0 for a closed loop.
+	Rate float64
+	// Profile, if not nil, makes the trial take profiles. Its window replaces that of the batch.
+	Profile *profile.Plan
+	// Failure, if not empty, is a problem that makes the trial pointless. The trial is recorded as
+	// having failed with it, and no cluster is started.
+	Failure string
+}
+
+// Batch is a set of trials that are measured together.
+type Batch struct {
+	// Jobs must not be empty. Several jobs require a Slicing other than Whole; see [Planner.Split].
+	Jobs []Job
+	// Upcoming holds the jobs of the batches that will follow, as far as they may share clusters with
+	// this one. The lab may start their clusters ahead, or pass a cluster on to them. If it is empty,
+	// no cluster outlives the batch.
+	Upcoming [][]Job
+
+	// Window is the time for which each trial is measured.
+	Window time.Duration
+	// AdjustWindow, if not nil, is called with the number of working clusters once these are ready.
+	// Its result replaces Window.
+	AdjustWindow func(clusters int) time.Duration
+	// Slicing says how the windows are divided. A batch with a single job is measured in one piece.
+	Slicing Slicing
+	// Policy holds the remaining choices, which are usually the same for a whole run.
+	Policy Policy
+
+	// Seed determines the operations of the load, together with the repetition of a job.
+	Seed uint64
+	// Position determines the order of the slices, together with Seed. It should differ between
+	// batches, as the number of earlier trials does.
+	Position int
+
+	// Report, if not nil, is called at the start of each trial and after each interval. Calls never
+	// overlap, and a slow call delays the trial. The keys of an external store may be deleted after
+	// Measure has returned, which is reported too.
+	Report func(Activity)
+}
+
+// Slicing says how the trials of a batch share the machine.
+type Slicing int
+
+const (
+	// Whole gives a trial one uninterrupted window.
+	Whole Slicing = iota
+	// Long interleaves the trials in slices of 20 response times.
+	Long
+	// Medium is like Long with 8 response times, which averages more of the machine's noise out. It
+	// suits variants that all have the same load.
+	Medium
+	// Short spends most of the time in slices of 6 response times, which give the most precise ratios
+	// to the baseline. It requires [SupportsShortSlices] and variants that all have the same load.
+	Short
+	// Racing is like Short for variants without a baseline, of which only the fastest matter. It
+	// spends little time on slow ones.
+	Racing
+)
+
+// Policy holds the choices in which studies differ. The zero value suits a comparison of a few
+// variants.
+type Policy struct {
+	// StableMemory limits the memory of each node to what it needs in a steady state, so that garbage
+	// collection is part of even a short trial. Short slices imply it.
+	StableMemory bool
+	// SharedWarmup warms a variant up for as long as its baseline, unless the user asked for one of
+	// the settings in which they differ. Observing a warm-up takes 8 s or more, which is too long for
+	// dozens of variants.
+	SharedWarmup bool
+	// EqualWarmup gives every variant the longest warm-up of any, so that their servers have the same
+	// uptime and a similar amount of data.
+	EqualWarmup bool
+
+	// StrictLag lowers the lag of the load generator from which a trial counts as late to
+	// results.NotableLagFraction. Otherwise such a lag only causes a warning in the report.
+	StrictLag bool
+	// BriefReadBack reads back as few keys after a whole window as after interleaved slices.
+	BriefReadBack bool
+	// Limits, if not nil, makes each trial count the operations that exceed these latency limits.
+	Limits *results.SLO
+
+	// ToleratesStalls keeps measuring a variant whose replication stalls, because a lower load may
+	// work.
+	ToleratesStalls bool
+	// ToleratesFailedStarts keeps the run going however many clusters in a row fail to start.
+	ToleratesFailedStarts bool
+}
+
+// usesShortSlices reports whether the batch is measured in short slices.
+func (b *Batch) usesShortSlices() bool {
+	return len(b.Jobs) > 1 && (b.Slicing == Short || b.Slicing == Racing)
+}
+
+// Activity is what a trial is doing.
+type Activity struct {
+	// Job is the job of the trial.
+	Job Job
+	// Interval is the most recent interval of its load. It is zero at the start of a trial.
+	Interval load.Interval
+	// Keys is set while the trial loads or deletes its keys. Interval then counts keys.
+	Keys *KeyProgress
+}
+
+// KeyProgress is the progress of loading or deleting a trial's keys.
+type KeyProgress struct {
+	// Action is "loading" or "deleting".
+	Action string
+	// Done and Total are numbers of keys.
+	Done, Total int
+	// Elapsed is the time since the action started.
+	Elapsed time.Duration
+}
+
+// String formats the progress like "1.2M of 10M".
+func (k *KeyProgress) String() string {
+	return humanize.Count(float64(k.Done)) + " of " + humanize.Count(float64(k.Total))
+}

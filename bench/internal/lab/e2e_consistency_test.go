@@ -1,0 +1,162 @@
+package lab_test
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+	"raftlab/internal/testutil"
+)
+
+// replicatedStore has a replica that never catches up.
+type replicatedStore struct {
+	values    sync.Map
+	staleGets atomic.Int64
+}
+
+func (s *replicatedStore) Put(_ context.Context, key, value []byte) error {
+	s.values.Store(string(key), bytes.Clone(value))
+	return nil
+}
+
+func (s *replicatedStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+	stored, found := s.values.Load(string(key))
+	value, _ := stored.([]byte)
+	return value, found, nil
+}
+
+func (s *replicatedStore) GetStale(context.Context, []byte) ([]byte, bool, error) {
+	s.staleGets.Add(1)
+	return nil, false, nil
+}
+
+func (s *replicatedStore) Notes() []string { return []string{"the endpoint is a follower"} }
+
+func (s *replicatedStore) Close() error { return nil }
+
+func staleConsistency(any) string { return "stale" }
+
+// Stale gets are not violations, and acknowledged keys are still read back with consistent gets.
+func TestStaleGets(t *testing.T) {
+	store := &replicatedStore{}
+	var conns int
+	addSystem(t, target.System{
+		Consistency:   staleConsistency,
+		SupportsConns: true,
+		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
+			conns = c.Conns
+			return store, nil
+		},
+	})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, keys: 10, clients: 4, conns: 3}\n"+
+		"measure: {warmup: 0s, duration: 200ms, repetitions: 2, profile-duration: 0s}\n", nil)
+	assert.Empty(t, run.Violations())
+	assert.Positive(t, run.Trials[0].VerifiedKeys+run.Trials[1].VerifiedKeys)
+	assert.Positive(t, store.staleGets.Load())
+	assert.Equal(t, 3, conns)
+	assert.Equal(t, 0, slices.Index(run.Warnings, "the endpoint is a follower"))
+	assert.NotContains(t, run.Warnings[1:], "the endpoint is a follower")
+}
+
+// forgetfulStore acknowledges every put and stores none.
+type forgetfulStore struct{}
+
+func (forgetfulStore) Put(context.Context, []byte, []byte) error         { return nil }
+func (forgetfulStore) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
+func (forgetfulStore) Close() error                                      { return nil }
+
+// Lost writes are counted after a kill with storage=memory, whether or not they break a promise.
+func TestLostWritesAreCountedAfterAKill(t *testing.T) {
+	for nodes, isViolation := range map[string]bool{"1": false, "3": true} {
+		addSystem(t, target.System{
+			Connect: func(context.Context, target.Connection) (target.Client, error) { return forgetfulStore{}, nil },
+			Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
+				servers := &target.Servers{Leader: func(context.Context) (int, error) { return c.Nodes, nil }}
+				for range c.Nodes {
+					addr := cluster.FreeAddress()
+					p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
+					if err != nil {
+						return servers, err
+					}
+					servers.Endpoints = append(servers.Endpoints, addr)
+					servers.Processes = append(servers.Processes, p)
+				}
+				return servers, nil
+			},
+		})
+		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, storage: memory, "+
+			"nodes: "+nodes+", op: put, rate: 200, keys: 2, clients: 1, events: kill 1 at 0s}\n"+
+			"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n",
+			func(o *options) { o.Verify = true })
+		trial := &run.Trials[0]
+		assert.Equal(t, 2, trial.LostKeys, trial.Unverified)
+		require.NotNil(t, trial.Histories)
+		assert.Equal(t, 2, trial.Histories.Nonlinearizable)
+		assert.Equal(t, isViolation, len(trial.Violations) > 0, "%s nodes", nodes)
+	}
+}
+
+func TestUncheckedWritesAreAnnounced(t *testing.T) {
+	var notices, beforeConnect []string
+	var once sync.Once
+	addSystem(t, target.System{
+		StaleReads: true,
+		Connect: func(context.Context, target.Connection) (target.Client, error) {
+			once.Do(func() { beforeConnect = notices })
+			return forgetfulStore{}, nil
+		},
+	})
+	_, _, err := tryExecute(t, "fixed: {target: mystore, op: put, clients: 1, rate: 100}\n"+
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}",
+		func(o *options) { o.notify = func(notice string) { notices = append(notices, notice) } })
+	require.NoError(t, err)
+	assert.Contains(t, strings.Join(beforeConnect, "\n"), "its acknowledged writes are not checked")
+}
+
+// Failed trials have acknowledged writes too. These are read back, and their histories are checked.
+func TestTrialsThatFailAreVerified(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for name, c := range map[string]struct {
+		fields, warmup, events, problem string
+	}{
+		// One client completes about 5 ops/s, but 1,000 ops/s are due.
+		"overloaded": {"rate: 1000, clients: 1, link-delay: 100ms", "0s", "none", "cannot sustain 1000 ops/s"},
+		// The backlog of the warm-up takes up the whole window.
+		"late": {"rate: 1000, clients: 1, link-delay: 100ms", "500ms", "none", "cannot sustain 1000 ops/s"},
+		// Expand would reject this plan.
+		"a failed event": {"clients: 2", "0s", "pause 3 at 0s for 1ms", "not supported in this topology"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			plan, err := experiment.ParsePlan(c.events)
+			require.NoError(t, err)
+			source := "name: x\nceiling: none\nfixed: {keys: 10, " + c.fields + "}\n" +
+				"measure: {warmup: " + c.warmup + ", duration: 1s, repetitions: 1, profile-duration: 0s}\n"
+			run := execute(t, source, func(o *options) {
+				o.Verify = true
+				o.matrix.Variants[0].Settings.Events = plan
+			})
+			trial := &run.Trials[0]
+			require.NotEqual(t, results.OutcomeOK, trial.Outcome)
+			require.Contains(t, trial.Problem, c.problem)
+			assert.NotZero(t, trial.AckedKeys)
+			assert.EqualValues(t, trial.AckedKeys, trial.VerifiedKeys)
+			assert.Empty(t, trial.Unverified)
+			assert.Empty(t, trial.Violations)
+			if trial.Histories == nil || trial.Histories.Operations < trial.Histories.Keys || trial.Histories.Keys == 0 {
+				t.Errorf("histories %+v", trial.Histories)
+			}
+		})
+	}
+}

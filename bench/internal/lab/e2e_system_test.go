@@ -1,0 +1,391 @@
+package lab_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+	"raftlab/internal/testutil"
+)
+
+// If the functions of a user-defined system return nil or invalid values, the trial reports it.
+func TestSystemReturnsNothing(t *testing.T) {
+	const invalidProcess = "target mystore: server process 1 has no PID, or includes this program"
+	for _, c := range []struct {
+		servers *target.Servers
+		problem string
+	}{
+		{nil, "target mystore: System.Start returned neither servers nor an error"},
+		{&target.Servers{Processes: []*cluster.Process{nil}}, invalidProcess},
+		{&target.Servers{Processes: []*cluster.Process{{PID: os.Getpid()}}}, invalidProcess},
+		{
+			&target.Servers{Endpoints: []string{"127.0.0.1:1"}},
+			"target mystore: System.Connect returned neither a client nor an error",
+		},
+	} {
+		addSystem(t, target.System{
+			StartTimeout: 100 * time.Millisecond,
+			Start:        func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
+			Connect:      func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
+		})
+		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, keys: 10}\n"+
+			"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
+		assert.Contains(t, run.Trials[0].Problem, c.problem)
+	}
+}
+
+// slowStore is an in-memory store that serves one operation every 5 ms.
+type slowStore struct {
+	sync.Mutex
+	values map[string][]byte
+}
+
+func (s *slowStore) Put(_ context.Context, key, value []byte) error {
+	s.Lock()
+	defer s.Unlock()
+	time.Sleep(5 * time.Millisecond)
+	s.values[string(key)] = bytes.Clone(value)
+	return nil
+}
+
+func (s *slowStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+	s.Lock()
+	defer s.Unlock()
+	time.Sleep(5 * time.Millisecond)
+	value, found := s.values[string(key)]
+	return value, found, nil
+}
+
+func (s *slowStore) Close() error { return nil }
+
+// A built-in experiment adapts to a store with a throughput of 200 ops/s: it lowers the number of
+// keys and the rate, and warns about both.
+func TestSlowSystem(t *testing.T) {
+	addSystem(t, target.System{})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
+		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n", asBuiltIn)
+	assert.NotEqual(t, results.OutcomeFailed, run.Trials[0].Outcome, run.Trials[0].Problem)
+	for setting, limit := range map[string]float64{"keys": 1000, "rate": 50} {
+		value, err := strconv.ParseFloat(run.Variants[0].Config[setting], 64)
+		require.NoError(t, err)
+		assert.LessOrEqual(t, value, limit, setting)
+	}
+	warnings := strings.Join(run.Warnings, "\n")
+	assert.Contains(t, warnings, "rate=2000 was lowered to "+run.Variants[0].Config["rate"])
+	assert.Contains(t, warnings, "keys=100000 was lowered to ")
+}
+
+// asBuiltIn makes the values of an experiment count as defaults that the user did not set.
+func asBuiltIn(o *options) {
+	o.experiment.InFile = nil
+	o.experiment.Measure.FixedWarmup = false
+}
+
+// A rate from the user's experiment file is kept, even if the store cannot sustain it.
+func TestExplicitRateIsKept(t *testing.T) {
+	addSystem(t, target.System{})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
+		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
+	assert.Equal(t, "600", run.Variants[0].Config["rate"])
+}
+
+// flakyStore has the shortcomings of many real services: every hundredth call fails, it limits the
+// number of calls in flight, and gets return the value from before the last put.
+type flakyStore struct {
+	slowStore
+	calls, inFlight atomic.Int64
+}
+
+func (s *flakyStore) call() (func(), error) {
+	release := func() { s.inFlight.Add(-1) }
+	if s.inFlight.Add(1) > 4 || s.calls.Add(1)%100 == 0 {
+		return release, errors.New("try again later")
+	}
+	time.Sleep(100 * time.Microsecond)
+	return release, nil
+}
+
+func (s *flakyStore) Put(_ context.Context, key, value []byte) error {
+	release, err := s.call()
+	defer release()
+	if err == nil {
+		s.Lock()
+		defer s.Unlock()
+		latest := "new " + string(key)
+		s.values[string(key)] = s.values[latest]
+		s.values[latest] = bytes.Clone(value)
+	}
+	return err
+}
+
+func (s *flakyStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+	release, err := s.call()
+	defer release()
+	s.Lock()
+	defer s.Unlock()
+	return s.values[string(key)], s.values[string(key)] != nil, err
+}
+
+// Occasional errors, a concurrency limit and declared stale reads do not invalidate a trial.
+// Undeclared stale reads are violations.
+func TestFlakySystem(t *testing.T) {
+	store := &flakyStore{slowStore: slowStore{values: map[string][]byte{}}}
+	measure := func(stale bool) *results.Trial {
+		addSystem(t, target.System{
+			StaleReads: stale, Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
+		})
+		return &execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, clients: 4, keys: 200}\n"+
+			"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n", nil).Trials[0]
+	}
+	trial := measure(true)
+	assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+	assert.Zero(t, trial.VerifiedKeys)
+	trial = measure(false)
+	assert.Empty(t, trial.Unverified)
+	assert.NotEmpty(t, trial.Violations)
+	assert.Contains(t, trial.Warning, "set System.StaleReads")
+}
+
+// If a system implements Observe, the results include its counters and stages, and "kill leader"
+// finds its leader.
+func TestObservedSystem(t *testing.T) {
+	var seen atomic.Uint64
+	servers := &target.Servers{Endpoints: []string{"one", "two"}}
+	addSystem(t, target.System{
+		Start: func(context.Context, target.Cluster) (*target.Servers, error) { return servers, nil },
+		Observe: func(_ context.Context, c target.Connection) (*target.Observation, error) {
+			n := seen.Add(1)
+			return &target.Observation{
+				IsLeader: c.Endpoints[0] == "two", Counters: map[string]uint64{"wal_fsyncs": n},
+				Stages: []target.Stage{{Name: "validate", Total: time.Duration(n) * 500, Count: n}},
+			}, nil
+		},
+	})
+	started, err := targets.Lookup("mystore").Start(t.Context(), driver.StartConfig{})
+	require.NoError(t, err)
+	leader, err := started.Cluster.Leader(t.Context())
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, leader.ID)
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\n"+
+		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
+	trial := &run.Trials[0]
+	assert.Positive(t, trial.Counters["wal_fsyncs"], "%+v", trial)
+	stages := analysis.CustomStages(run)
+	assert.Equal(t, "validate", stages[0].Name())
+	metrics := analysis.Summarize(run).Variants[0].Metrics
+	assert.InDelta(t, 500, metrics[stages[0].MeanKey()].Center, 0)
+	assert.Contains(t, metrics, "write/unaccounted/mean")
+}
+
+// A run records the environment of its servers without secrets, and warns that they do not inherit
+// GOGC from the shell.
+func TestServerEnvironmentIsRecorded(t *testing.T) {
+	t.Setenv("GOGC", "77")
+	addSystem(t, target.System{Start: func(ctx context.Context, _ target.Cluster) (*target.Servers, error) {
+		addr := cluster.FreeAddress()
+		p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
+		return &target.Servers{Endpoints: []string{addr}, Processes: []*cluster.Process{p}}, err
+	}})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, op: put}\n"+
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
+	recorded := run.Variants[0].ServerEnv
+	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))
+	assert.Contains(t, recorded, generatorEnv, "the name without its value")
+	assert.NotContains(t, recorded, "GOGC=77")
+	assert.Regexp(t, "servers don't inherit GOGC=77", run.Warnings)
+}
+
+// Each variant's settings are passed to the user-defined Start and Connect.
+func TestSettingsReachTheSystem(t *testing.T) {
+	type settings struct {
+		Shards int `setting:"shards" max:"100" usage:"parts"`
+	}
+	started := map[int]bool{}
+	connected := map[int]bool{}
+	addSystem(t, target.System{
+		Settings: &settings{Shards: 4},
+		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
+			started[c.Settings.(*settings).Shards] = true
+			return &target.Servers{Endpoints: []string{"here"}}, nil
+		},
+		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
+			connected[c.Settings.(*settings).Shards] = true
+			return &slowStore{values: map[string][]byte{}}, nil
+		},
+	})
+	execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nvary: {shards: [5, 7]}\n"+briefMeasure, nil)
+	assert.Equal(t, map[int]bool{5: true, 7: true}, started)
+	assert.Equal(t, started, connected)
+}
+
+// The results omit settings that the servers do not support, and Start learns which settings were
+// set explicitly.
+func TestUnsupportedSettings(t *testing.T) {
+	type settings struct {
+		Shards int `setting:"shards"`
+		Cache  int `setting:"cache"`
+	}
+	var explicit []string
+	addSystem(t, target.System{
+		Settings: &settings{Shards: 1, Cache: 1},
+		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
+			explicit = c.Explicit
+			return &target.Servers{Endpoints: []string{"here"}, Unsupported: []string{"cache"}}, nil
+		},
+	})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, shards: 1, clients: 1}\n"+
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
+	assert.Contains(t, explicit, "shards")
+	assert.NotContains(t, explicit, "cache")
+	config := run.Variants[0].Config
+	assert.Equal(t, "1", config["shards"])
+	assert.NotContains(t, config, "cache")
+}
+
+const briefMeasure = "measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n"
+
+// notedStore has a note about its connection, and allows two streams on it.
+type notedStore struct {
+	*slowStore
+
+	puts *atomic.Int64
+}
+
+func (notedStore) Notes() []string  { return []string{"two leaders"} }
+func (notedStore) StreamLimit() int { return 2 }
+
+func (s notedStore) Put(ctx context.Context, key, value []byte) error {
+	s.puts.Add(1)
+	return s.slowStore.Put(ctx, key, value)
+}
+
+func TestConnectionNotesPrecedeTheLoad(t *testing.T) {
+	store := notedStore{slowStore: &slowStore{values: map[string][]byte{}}, puts: new(atomic.Int64)}
+	addSystem(t, target.System{
+		Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
+	})
+	var putsAtNote []int64
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: external, op: put, clients: 1}\n"+
+		briefMeasure, func(o *options) {
+		o.Endpoints = []string{"127.0.0.1:1"}
+		o.notify = func(note string) {
+			if note == "two leaders" {
+				putsAtNote = append(putsAtNote, store.puts.Load())
+			}
+		}
+	})
+	assert.Equal(t, []int64{0}, putsAtNote)
+	assert.Contains(t, run.Warnings, "two leaders")
+}
+
+func TestStreamLimitIsNoted(t *testing.T) {
+	for settings, want := range map[string]string{
+		"clients: 5":           "opened more as needed, up to 3 for clients=5",
+		"clients: 5, conns: 2": "conns=2 limits clients=5 to 4 calls in flight",
+		"clients: 4, conns: 2": "",
+	} {
+		addSystem(t, target.System{
+			SupportsConns: true,
+			Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
+				assert.Equal(t, strings.Contains(settings, "conns"), c.ConnsFixed, settings)
+				return notedStore{slowStore: &slowStore{values: map[string][]byte{}}, puts: new(atomic.Int64)}, nil
+			},
+		})
+		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: put, "+settings+"}\n"+briefMeasure, nil)
+		warnings := strings.Join(run.Warnings, "\n")
+		assert.Contains(t, warnings, want)
+		assert.Equal(t, want != "", strings.Contains(warnings, "concurrent streams"), settings)
+	}
+}
+
+var errReset = errors.New("connection reset by peer")
+
+// limitedStore fails a put of more than 1 KiB without saying why.
+type limitedStore struct{ *slowStore }
+
+func (s limitedStore) Put(ctx context.Context, key, value []byte) error {
+	if len(value) > 1<<10 {
+		return errReset
+	}
+	return s.slowStore.Put(ctx, key, value)
+}
+
+// A value above the server's limit fails only its own variant, and not as a slow start.
+func TestValueAboveMessageLimit(t *testing.T) {
+	addSystem(t, target.System{Connect: func(context.Context, target.Connection) (target.Client, error) {
+		return limitedStore{&slowStore{values: map[string][]byte{}}}, nil
+	}})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: put, clients: 1}\n"+
+		"vary: {value-size: [100, 2KiB]}\n"+
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
+	for _, trial := range run.TrialsOf("v01", results.TrialMeasured) {
+		assert.NotContains(t, trial.Problem, "accepts a value")
+	}
+	problem := run.TrialsOf("v02", results.TrialMeasured)[0].Problem
+	assert.Contains(t, problem, "accepts a value of 8 bytes but not one of 2KiB")
+	assert.Contains(t, problem, errReset.Error())
+	assert.NotContains(t, problem, "start.timeout")
+}
+
+// coldStore fails all puts for 200 ms after its start, and is slow for the rest of its first
+// second.
+type coldStore struct {
+	slowStore
+	began time.Time
+}
+
+func (s *coldStore) Put(ctx context.Context, key, value []byte) error {
+	switch age := time.Since(s.began); {
+	case age < 200*time.Millisecond:
+		return errors.New("not ready")
+	case age < time.Second:
+		time.Sleep(20 * time.Millisecond)
+	}
+	return s.slowStore.Put(ctx, key, value)
+}
+
+// Each repetition restarts the store, and measures it only once it is serving and has reached a
+// steady state.
+func TestColdSystem(t *testing.T) {
+	testutil.SkipIfShort(t)
+	lab.SetWarmupInterval(t, 150*time.Millisecond)
+	var store *coldStore
+	var ages []time.Duration
+	addSystem(t, target.System{
+		Start: func(context.Context, target.Cluster) (*target.Servers, error) {
+			store = &coldStore{slowStore: slowStore{values: map[string][]byte{}}, began: time.Now()}
+			return &target.Servers{Endpoints: []string{"here"}, Close: func() error {
+				ages = append(ages, time.Since(store.began))
+				return nil
+			}}, nil
+		},
+		Connect: func(context.Context, target.Connection) (target.Client, error) {
+			if time.Since(store.began) < 100*time.Millisecond {
+				return nil, errors.New("connection refused")
+			}
+			return store, nil
+		},
+	})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: put, keys: 10, clients: 2}\n"+
+		"measure: {warmup: 50ms, duration: 100ms, repetitions: 3, profile-duration: 0s}\n", asBuiltIn)
+	for _, trial := range run.Trials {
+		assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+	}
+	assert.Greater(t, ages[2], time.Second, "the store was measured before its steady state")
+}

@@ -1,0 +1,114 @@
+package lab
+
+import (
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/fault"
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/transport"
+)
+
+// measurement is what has been recorded during the window of a trial.
+type measurement struct {
+	load          *load.Recording
+	before, after testbed.Sample  // taken at both ends of the window
+	events        *fault.Injector // nil if no events were planned
+	wasSuspended  bool            // the servers were suspended between time slices
+}
+
+// evaluate computes the trial's metrics.
+func (t *trial) evaluate(m *measurement) {
+	r := &t.result
+	s := &t.variant.Settings
+	evaluateLoad(r, m.load, t.batch.Policy.Limits)
+	if !s.Driver().Stateless { // an echo server stores nothing
+		r.Reads = results.NewReads(m.load)
+		for _, revision := range m.load.AckedRevisions {
+			if revision > 0 {
+				r.AckedKeys++
+			}
+		}
+	}
+
+	if s.Cluster.Topology != cluster.External && !m.after.At.IsZero() {
+		r.UptimeS = m.after.At.Sub(r.Started).Seconds()
+	}
+	r.Processes, r.Counters = m.after.Since(m.before)
+	if t.launch.isUsed {
+		omitPeakMemory(r, t.launch.bed)
+	}
+	if mayExceedLimit(s, t.launch.bed) && r.Counters != nil {
+		r.Oversized = oversizedAppends(s, m.after)
+	}
+	r.Stages = m.after.StagesSince(m.before, m.maxStageDuration())
+
+	if m.events != nil {
+		m.events.Record(r)
+	}
+	fault.MeasureDowntime(r, m.load, t.variant.ReportedOperations())
+	r.IncludeOverrun(m.load)
+}
+
+// evaluateLoad computes the metrics that the clients observed. limits may be nil.
+func evaluateLoad(r *results.Trial, rec *load.Recording, limits *results.SLO) {
+	r.WindowS = rec.Window().Seconds()
+	r.Operations = rec.Operations
+	r.Errors = rec.Errors
+	r.ErrorsByCode = rec.ErrorsByCode
+	r.ShortSliceErrors = rec.CountSliceErrors
+	r.BackedOff = rec.BackedOff
+	r.Unfinished = rec.Unfinished
+	r.OpsPerS = rec.OpsPerSecond()
+	if rec.Operations > 0 {
+		r.BytesPerS = r.OpsPerS * float64(rec.ValueBytes) / float64(rec.Operations)
+	}
+	r.SetLatencies(rec, limits)
+	for _, iv := range rec.Intervals {
+		r.Series = append(r.Series, results.Point{
+			OffsetS:    iv.Offset.Seconds(),
+			Operations: iv.Operations,
+			Errors:     iv.Errors,
+			P50Ns:      int64(iv.P50),
+			P99Ns:      int64(iv.P99),
+			MaxNs:      int64(iv.Max),
+		})
+	}
+}
+
+// maxStageDuration returns the longest plausible duration in the nodes' histograms, or 0 if there
+// is no limit.
+//
+// A follower outside the quorum may still be receiving an entry when its cluster is suspended
+// between two time slices. Its clock keeps running, so that stage appears to last as long as the
+// slices of all other clusters. No operation of the load spans a suspension, so a stage that takes
+// longer than the slowest operation cannot be part of any operation.
+func (m *measurement) maxStageDuration() time.Duration {
+	if !m.wasSuspended {
+		return 0
+	}
+	return time.Duration(m.load.ServiceAll().Max())
+}
+
+// omitPeakMemory removes the peak memory of the servers from a trial that has reused them, because
+// an earlier trial may have caused it.
+func omitPeakMemory(r *results.Trial, bed *testbed.Testbed) {
+	for name := range bed.PIDs() {
+		if p, ok := r.Processes[name]; ok {
+			p.RSSBytes = 0
+			r.Processes[name] = p
+		}
+	}
+}
+
+// oversizedAppends returns the totals of all nodes at the end of the window.
+func oversizedAppends(s *experiment.Settings, end testbed.Sample) *results.OversizedAppends {
+	total := &results.OversizedAppends{Dropped: end.Total(results.CounterDroppedTooLarge)}
+	if s.Node.Chunking == transport.ChunkingReactive {
+		total.Retried = end.Total(results.CounterRejectedTooLarge)
+	}
+	return total
+}

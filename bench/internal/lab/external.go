@@ -1,0 +1,56 @@
+package lab
+
+import (
+	"context"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/remote"
+)
+
+// usesExternalStore reports whether a variant writes to a store that others may be using.
+func usesExternalStore(s *experiment.Settings) bool {
+	return s.Cluster.Topology == cluster.External && !s.Driver().Stateless
+}
+
+// storeClient implements external.Client with the load generator of a trial.
+type storeClient struct{ trial *trial }
+
+func (c storeClient) Run(ctx context.Context, task *remote.Task) (*remote.Result, error) {
+	return c.trial.generator.Run(ctx, task)
+}
+
+func (c storeClient) Load() load.Config { return c.trial.loadConfig() }
+
+func (c storeClient) Target() load.Target { return c.trial.generator.target }
+
+func (c storeClient) ReadSpace(ctx context.Context) (*remote.Result, error) {
+	t := c.trial
+	ctx, cancel := context.WithTimeout(ctx, startTimeout(&t.variant.Settings))
+	defer cancel()
+	return c.Run(ctx, t.newBulkTask(remote.ReadSpace, t.loadConfig()))
+}
+
+func (c storeClient) Delete(ctx context.Context, keys load.KeySet) error {
+	t := c.trial
+	cfg := t.loadConfig()
+	cfg.Keys = keys.End()
+	cfg.Subset = keys
+	task := t.newBulkTask(remote.Delete, cfg)
+	task.Load.Clients = max(task.Load.Clients, bulkClients(&t.variant.Settings, keys.Len(), 0))
+	task.Load.StallTimeout = drainTimeout
+	task.OnInterval = t.keyReporter("deleting", keys.Len())
+	_, err := c.Run(ctx, task)
+	return err
+}
+
+func (c storeClient) Reconnect(ctx context.Context) (disconnect func() error, err error) {
+	t := c.trial
+	g, err := openGenerator(ctx, t.config, t.variant.Settings.Driver(), t.options, t.notes)
+	if err != nil {
+		return nil, err
+	}
+	t.generator = g
+	return g.close, nil
+}

@@ -1,0 +1,53 @@
+package lab
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/results"
+)
+
+// maxFailedStarts is the number of consecutive trials that may fail to start before the run stops.
+const maxFailedStarts = 3
+
+// failures remembers what has failed in a run, so that it is not tried over and over.
+type failures struct {
+	matrix *experiment.Matrix
+
+	permanent map[string]string // errors that no retry can fix, by variant ID
+	starts    int               // number of consecutive trials, of any variant, that failed to start
+	pilots    map[string]bool   // the warm-up keys whose pilot has failed
+}
+
+// known returns the problem that makes a job pointless, or "".
+func (f *failures) known(j Job) string { return cmp.Or(f.permanent[j.Variant.ID], j.Failure) }
+
+// checkAll returns an error if every measured variant has failed permanently.
+func (f *failures) checkAll() error {
+	var first error
+	for _, v := range f.matrix.Measured() {
+		message, failed := f.permanent[v.ID]
+		if !failed {
+			return nil
+		}
+		first = cmp.Or(first, fmt.Errorf("every variant failed with a permanent error: %s", message))
+	}
+	return first
+}
+
+// limitOf returns the message-size limit that explains the error of a trial, or nil.
+func limitOf(s *experiment.Settings, err error) *results.Limit {
+	if stall, ok := errors.AsType[*testbed.StallError](err); ok {
+		return &results.Limit{Kind: results.LimitStalls, Bytes: stall.Limit}
+	}
+	if s.HasOversizedValues() && status.Code(err) == codes.InvalidArgument {
+		return &results.Limit{Kind: results.LimitRejectsValues, Bytes: s.MaxValueSize()}
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package fault
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+)
+
+// The traffic of a catch-up is the increase of one leader's counters for that node. Without them it
+// is unknown, and not zero.
+func TestCatchUpTraffic(t *testing.T) {
+	status := func(term uint64, counters map[string]uint64) *clusterv1.StatusResponse {
+		peers := []*clusterv1.PeerTransport{{Id: 2, Counters: map[string]uint64{"append_chunks_sent": 1000}}}
+		if counters != nil {
+			peers = append(peers, &clusterv1.PeerTransport{Id: 4, Counters: counters})
+		}
+		return &clusterv1.StatusResponse{Term: term, Transport: peers}
+	}
+	early := map[string]uint64{"append_chunks_sent": 3, "entry_resent_bytes": 10}
+	late := map[string]uint64{"append_chunks_sent": 8, "entry_resent_bytes": 50}
+
+	for name, tt := range map[string]struct {
+		before, after *clusterv1.StatusResponse
+		want          *results.CatchUpTraffic
+	}{
+		"join": {
+			before: status(1, nil),
+			after:  status(1, late),
+			want:   &results.CatchUpTraffic{Messages: 8, ResentBytes: 50},
+		},
+		"restart": {
+			before: status(1, early),
+			after:  status(1, late),
+			want:   &results.CatchUpTraffic{Messages: 5, ResentBytes: 40},
+		},
+		"another leader": {before: status(1, early), after: status(2, late)},
+		"older build":    {before: status(1, nil), after: status(1, map[string]uint64{"messages_sent": 8})},
+	} {
+		var inj Injector
+		inj.recordTraffic(trafficInStatus(tt.before, 4), trafficInStatus(tt.after, 4))
+		var trial results.Trial
+		inj.Record(&trial)
+		assert.Equal(t, tt.want, trial.CatchUpTraffic, name)
+	}
+}

@@ -1,0 +1,195 @@
+package fault
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// openLoopCompletions returns the completions of an open loop against a server that responds
+// immediately, except during stalls. Operations that are due in a stall complete when it ends.
+func openLoopCompletions(window time.Duration, stalls ...[2]time.Duration) []load.Completion {
+	var all []load.Completion
+	for due := time.Duration(0); due < window; due += time.Millisecond {
+		end := due + 200*time.Microsecond
+		for _, s := range stalls {
+			if end >= s[0] && end < s[1] {
+				end = s[1]
+			}
+		}
+		all = append(all, completion(load.SmallPut, due, end))
+	}
+	return all
+}
+
+func completion(class load.Class, sent, end time.Duration) load.Completion {
+	return load.Completion{End: end, ServiceUs: uint32((end - sent).Microseconds()), Class: class}
+}
+
+func newRecording(completions []load.Completion) *load.Recording {
+	slices.SortStableFunc(completions, func(a, b load.Completion) int { return cmp.Compare(a.End, b.End) })
+	return &load.Recording{
+		Config:     load.Config{MaxCompletions: 1 << 20, RecoveryTimeout: 30 * time.Second},
+		Operations: uint64(len(completions)), Completions: completions,
+	}
+}
+
+const ms = time.Millisecond
+
+func TestMeasureDowntime(t *testing.T) {
+	kill := results.Event{OffsetS: 1, Action: experiment.ActionKill}
+	restart := results.Event{OffsetS: 3, Action: experiment.ActionRestart}
+	for name, c := range map[string]struct {
+		stalls   [][2]time.Duration
+		events   []results.Event
+		downtime time.Duration
+	}{
+		"one stall": {
+			stalls:   [][2]time.Duration{{1000 * ms, 1500 * ms}},
+			events:   []results.Event{kill},
+			downtime: 500 * ms,
+		},
+		"operations in flight at the event": {
+			stalls:   [][2]time.Duration{{996 * ms, 1500 * ms}},
+			events:   []results.Event{kill},
+			downtime: 504 * ms,
+		},
+		"no stall": {events: []results.Event{kill}, downtime: ms},
+		"longer of two stalls": {
+			stalls:   [][2]time.Duration{{1000 * ms, 1100 * ms}, {3000 * ms, 3700 * ms}},
+			events:   []results.Event{kill, restart},
+			downtime: 700 * ms,
+		},
+		"recovery before the restart": {
+			stalls:   [][2]time.Duration{{1000 * ms, 1700 * ms}},
+			events:   []results.Event{kill, restart},
+			downtime: 700 * ms,
+		},
+		"recovery after the window": {
+			stalls:   [][2]time.Duration{{1000 * ms, 6000 * ms}},
+			events:   []results.Event{kill},
+			downtime: 5000 * ms,
+		},
+		"stall before the event": {
+			stalls:   [][2]time.Duration{{200 * ms, 800 * ms}},
+			events:   []results.Event{kill},
+			downtime: ms,
+		},
+		"no planned event": {
+			stalls:   [][2]time.Duration{{200 * ms, 800 * ms}},
+			events:   []results.Event{{OffsetS: 0.9}},
+			downtime: 600 * ms,
+		},
+	} {
+		trial := results.Trial{WindowS: 5, Events: c.events}
+		rec := newRecording(openLoopCompletions(5*time.Second+ms, c.stalls...))
+		MeasureDowntime(&trial, rec, nil)
+		assert.Empty(t, trial.CensoredMetrics, name)
+		assert.InDelta(t, c.downtime+ms, trial.DowntimeNs, float64(ms), name)
+		if c.downtime > ms {
+			start := time.Duration(trial.DowntimeStartS * float64(time.Second))
+			startsNear := func(stall [2]time.Duration) bool { return (stall[0] - start).Abs() <= 2*ms }
+			assert.True(t, slices.ContainsFunc(c.stalls, startsNear), "%s: starts at %v", name, start)
+		}
+	}
+}
+
+// If the cluster never recovers, the time that the trial waited is a lower bound of its downtime.
+func TestDowntimeIsCensored(t *testing.T) {
+	abandoned := completion(load.SmallPut, 1200*ms, 32*time.Second)
+	abandoned.Failed = true
+	completions := append(openLoopCompletions(1200*ms), abandoned)
+	for _, events := range [][]results.Event{
+		nil,
+		{{Action: experiment.ActionKill, OffsetS: 1}},
+		{{Action: experiment.ActionKill, OffsetS: 1}, {Action: experiment.ActionPause, OffsetS: 1.5}},
+	} {
+		trial := results.Trial{WindowS: 2, Events: events}
+		MeasureDowntime(&trial, newRecording(completions), nil)
+		assert.True(t, trial.Censored(results.MetricDowntime))
+		assert.InDelta(t, 30800*ms, trial.DowntimeNs, float64(ms), "%d events", len(events))
+	}
+}
+
+func TestDowntimeOfEachOperationType(t *testing.T) {
+	// series returns operations that are sent at regular intervals, and take 1 ms.
+	series := func(class load.Class, from, until, interval time.Duration, failed bool) (all []load.Completion) {
+		for sent := from; sent < until; sent += interval {
+			c := completion(class, sent, sent+ms)
+			c.Failed = failed
+			all = append(all, c)
+		}
+		return all
+	}
+	gets := func(from, until time.Duration) []load.Completion {
+		return series(load.SmallGet, from, until, 2*ms, false)
+	}
+	puts := func(from, until time.Duration) []load.Completion {
+		return series(load.SmallPut, from, until, 2*ms, false)
+	}
+	rejected := func(from, until time.Duration) []load.Completion {
+		return series(load.SmallPut, from, until, 2*ms, true)
+	}
+	const end = 5010 * ms
+	for name, c := range map[string]struct {
+		completions [][]load.Completion
+		put, get    time.Duration
+		censored    []string
+	}{
+		"puts are rejected": {
+			completions: [][]load.Completion{gets(0, end), puts(0, 1000*ms), rejected(1000*ms, 3700*ms), puts(3700*ms, end)},
+			put:         2700 * ms,
+		},
+		"all clients wait for puts beyond the window": {
+			completions: [][]load.Completion{
+				gets(0, 1200*ms), puts(0, 1000*ms), {completion(load.SmallPut, 1000*ms, 9000*ms)}, gets(9000*ms, 9010*ms),
+			},
+			put: 8000 * ms,
+			get: 7800 * ms,
+		},
+		"puts never recover": {
+			completions: [][]load.Completion{gets(0, end), puts(0, 1000*ms), rejected(1000*ms, 35*time.Second)},
+			put:         34 * time.Second,
+			censored:    []string{"put-downtime-ns", results.MetricDowntime},
+		},
+		"the only client waits for a get": {
+			completions: [][]load.Completion{
+				puts(0, 1000*ms), {completion(load.SmallGet, 1000*ms, 2500*ms)}, puts(2500*ms, end), gets(2501*ms, end),
+			},
+			put: 1500 * ms,
+			get: 1500 * ms,
+		},
+		"nothing recovers": {
+			completions: [][]load.Completion{gets(0, 1000*ms), puts(0, 1000*ms), rejected(1000*ms, 35*time.Second)},
+			put:         34 * time.Second,
+			get:         34 * time.Second,
+			censored:    []string{"put-downtime-ns", "get-downtime-ns", results.MetricDowntime},
+		},
+		"puts are rare": {completions: [][]load.Completion{gets(0, end), series(load.SmallPut, 0, end, time.Second, false)}},
+	} {
+		trial := results.Trial{WindowS: 5, Events: []results.Event{{OffsetS: 1, Action: experiment.ActionKill}}}
+		MeasureDowntime(&trial, newRecording(slices.Concat(c.completions...)), []string{"put", "get"})
+		assert.InDelta(t, c.put, trial.DowntimeByOperation["put"], float64(3*ms), name)
+		assert.InDelta(t, c.get, trial.DowntimeByOperation["get"], float64(3*ms), name)
+		assert.InDelta(t, max(c.put, c.get), trial.DowntimeNs, float64(3*ms), name)
+		assert.Equal(t, c.censored, trial.CensoredMetrics, name)
+	}
+}
+
+// A stall that outlasts the window of a closed loop is reported as the maximum latency.
+func TestOverrunIsTheMaximum(t *testing.T) {
+	var tr results.Trial
+	tr.Response = map[string]results.Latency{"put": {MaxNs: 5}, "get": {MaxNs: 7}, "all": {MaxNs: 7}}
+	tr.Service = map[string]results.Latency{}
+	var rec load.Recording
+	rec.MaxOverrun[load.SmallPut] = 900
+	tr.IncludeOverrun(&rec)
+	assert.Equal(t, map[string]results.Latency{"put": {MaxNs: 900}, "get": {MaxNs: 7}, "all": {MaxNs: 900}}, tr.Response)
+}

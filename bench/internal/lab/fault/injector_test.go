@@ -1,0 +1,295 @@
+package fault
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+	"raftlab/kv/node"
+	"raftlab/transport"
+)
+
+func newTestbed(c *cluster.Cluster) *testbed.Testbed {
+	return &testbed.Testbed{Nodes: c, Observe: builtin.Monitor(c).Observe}
+}
+
+// The steps of a plan are executed in order. A fault that is active when the window ends is undone.
+func TestEvents(t *testing.T) {
+	cfg := node.DefaultConfig()
+	cfg.Storage = node.StorageWAL
+	cfg.LinkDelay = time.Millisecond
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess, Node: cfg, DataRoot: t.TempDir()})
+	first, err := c.Leader(ctx)
+	require.NoError(t, err)
+	plan, err := experiment.ParsePlan("transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; " +
+		"slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
+	require.NoError(t, err)
+	window, end := context.WithCancel(ctx)
+	inj := Start(window, window, time.Now(), newTestbed(c), &experiment.Settings{Events: plan, Node: cfg})
+	// Poll for the last step, so that a slow machine only delays the test.
+	partitioned := func() bool {
+		inj.mu.Lock()
+		defer inj.mu.Unlock()
+		for _, event := range inj.events {
+			if event.Action == experiment.ActionPartition {
+				return true
+			}
+		}
+		return false
+	}
+	for !partitioned() {
+		select {
+		case <-inj.done:
+			t.Fatalf("the last step was not executed: %v", inj.err)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+	end()
+	<-inj.done
+	require.NoError(t, inj.err)
+	var trial results.Trial
+	inj.Record(&trial)
+	var actions []string
+	for _, event := range trial.Events {
+		if event.Action != "" {
+			actions = append(actions, event.Action)
+		}
+		if event.Action == experiment.ActionTransferLeadership && event.Node != first.ID {
+			t.Errorf("node %d transferred leadership, but node %d was the leader", event.Node, first.ID)
+		}
+	}
+	got := strings.Join(actions, " ")
+	assert.Equal(t, "transfer-leadership kill restart slow partition", got, "executed %s: %+v", got, trial.Events)
+	assert.Len(t, c.Nodes(), 3)
+	for _, n := range c.Nodes() {
+		st, err := c.Status(ctx, n)
+		require.NoError(t, err)
+		for _, p := range st.GetTransport() {
+			assert.EqualValues(t, time.Millisecond, p.GetCounters()["link_delay_nanos"], "from node %d to %d", n.ID, p.GetId())
+		}
+	}
+	_, err = c.Leader(ctx)
+	assert.NoError(t, err)
+}
+
+// The trial records the time until another node became the leader.
+func TestElectionIsTimed(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	plan, err := experiment.ParsePlan("kill leader at 0s")
+	require.NoError(t, err)
+	inj := Start(t.Context(), t.Context(), time.Now(), newTestbed(c), &experiment.Settings{Events: plan})
+	<-inj.done
+	var trial results.Trial
+	inj.Record(&trial)
+	require.Len(t, trial.Events, 2, "%+v", trial)
+	assert.Regexp(t, "^node . became the leader$", trial.Events[1].Description)
+	assert.NotEqual(t, trial.Events[0].Node, trial.Events[1].Node)
+	assert.Positive(t, trial.LeaderlessNs)
+}
+
+// The injector waits for an election that outlasts the window. If the wait times out, the election
+// time is a lower bound.
+func TestElectionAfterTheWindow(t *testing.T) {
+	for _, awaited := range []bool{true, false} {
+		c := clustertest.Start(t, cluster.Config{})
+		text := "kill leader at 0s"
+		if !awaited {
+			text = "kill follower at 0s; kill leader at 1ms"
+		}
+		plan, err := experiment.ParsePlan(text)
+		require.NoError(t, err)
+		window, endWindow := context.WithCancel(t.Context())
+		recovery, endRecovery := context.WithCancel(t.Context())
+		inj := Start(window, recovery, time.Now(), newTestbed(c), &experiment.Settings{Events: plan})
+		require.Eventually(t, func() bool { return len(c.Nodes()) == 3-len(plan) }, time.Minute, time.Millisecond)
+		endWindow()
+		if !awaited {
+			endRecovery()
+		}
+		<-inj.done
+		endRecovery()
+		var trial results.Trial
+		inj.Record(&trial)
+		assert.Positive(t, trial.LeaderlessNs)
+		assert.Equal(t, !awaited, trial.Censored(results.MetricLeaderless))
+	}
+}
+
+// If a node never catches up, the catch-up time is a lower bound, even if a later node catches up
+// quickly.
+func TestCatchUpIsCensored(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	leader, err := c.Leader(t.Context())
+	require.NoError(t, err)
+	behind := c.Node(leader.ID%3 + 1)
+	b := &testbed.Testbed{Nodes: c, Observe: func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+		if n == behind {
+			return &target.Observation{}, nil
+		}
+		return &target.Observation{Applied: 10}, nil
+	}}
+	canceled, end := context.WithCancel(t.Context())
+	end()
+	inj := &Injector{bed: b, recovery: canceled}
+	inj.timeCatchUp(canceled, experiment.ActionRestart, time.Now().Add(-time.Hour), behind, nil)
+	inj.pollers.Wait()
+	inj.recovery = t.Context()
+	inj.timeCatchUp(t.Context(), experiment.ActionRestart, time.Now(), leader, nil)
+	inj.pollers.Wait()
+	var trial results.Trial
+	inj.Record(&trial)
+	assert.GreaterOrEqual(t, trial.CatchUpS, 3600.0)
+	assert.True(t, trial.Censored(results.MetricCatchUp))
+}
+
+// The rates of a join are the leader's data divided by the catch-up time, and bounds if that is one.
+func TestJoinRates(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	leader, err := c.Leader(t.Context())
+	require.NoError(t, err)
+	ended, end := context.WithCancel(t.Context())
+	end()
+
+	catchUp := func(window context.Context, action string, keys uint64, times ...time.Duration) *results.Trial {
+		b := &testbed.Testbed{Nodes: c, Observe: func(context.Context, *cluster.Node) (*target.Observation, error) {
+			return &target.Observation{Applied: 10, Keys: keys}, nil
+		}}
+		inj := &Injector{bed: b, valueSize: 256, recovery: t.Context()}
+		for _, elapsed := range times {
+			inj.timeCatchUp(window, action, time.Now().Add(-elapsed), leader, nil)
+			inj.pollers.Wait()
+		}
+		trial := new(results.Trial)
+		inj.Record(trial)
+		return trial
+	}
+
+	trial := catchUp(t.Context(), experiment.ActionJoin, 1000, 0, 5*time.Second, 0)
+	assert.Equal(t, &results.Join{Keys: 1000, ValueBytes: 256_000, Seconds: trial.CatchUpS}, trial.Join)
+	assert.Empty(t, trial.CensoredMetrics)
+
+	trial = catchUp(ended, experiment.ActionJoin, 1000, 0)
+	assert.NotNil(t, trial.Join)
+	assert.True(t, trial.Censored(results.MetricJoinBytes))
+	assert.True(t, trial.Censored(results.MetricJoinKeys))
+
+	assert.Nil(t, catchUp(t.Context(), experiment.ActionRestart, 1000, 0).Join, "a restarted node")
+	assert.Nil(t, catchUp(t.Context(), experiment.ActionJoin, 0, 0).Join, "an empty store")
+}
+
+// A store that does not report its applied writes has no catch-up time, not even a lower bound.
+func TestCatchUpIsUnknown(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	observe := func(context.Context, *cluster.Node) (*target.Observation, error) { return &target.Observation{}, nil }
+	canceled, end := context.WithCancel(t.Context())
+	end()
+	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	inj := &Injector{bed: &testbed.Testbed{Nodes: c, Observe: observe}, recovery: recovery}
+	inj.timeCatchUp(canceled, experiment.ActionRestart, time.Now(), c.Node(1), nil)
+	inj.pollers.Wait()
+	assert.Zero(t, inj.catchUpTime)
+}
+
+// The error of a failed step names the step.
+func TestEventsFail(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c := clustertest.Start(t, cluster.Config{})
+	plan, err := experiment.ParsePlan("pause leader at 0s for 1ms")
+	require.NoError(t, err)
+	inj := Start(ctx, ctx, time.Now(), newTestbed(c), &experiment.Settings{Events: plan})
+	<-inj.done
+	assert.Regexp(t, `^event "pause leader at 0s for 1ms": not supported in this topology`, inj.err)
+}
+
+// A fault that starts late, as it may on a busy machine, still lasts as long as planned.
+func TestLateFaultKeepsItsDuration(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	plan, err := experiment.ParsePlan("partition leader at 0s for 100ms")
+	require.NoError(t, err)
+	inj := Start(t.Context(), t.Context(), time.Now().Add(-time.Second), newTestbed(c), &experiment.Settings{Events: plan})
+	<-inj.done
+	require.NoError(t, inj.err)
+	require.Len(t, inj.events, 2)
+	assert.GreaterOrEqual(t, inj.events[1].OffsetS-inj.events[0].OffsetS, 0.1)
+}
+
+// Steps that would start after the window are skipped, which invalidates a measured trial. A step
+// that selects a node by ID does not wait for a leader.
+func TestEventsMissed(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	plan, err := experiment.ParsePlan("kill 1 at 0s; transfer-leadership at 1ms")
+	require.NoError(t, err)
+	canceled, end := context.WithCancel(t.Context())
+	end()
+	inj := Start(canceled, canceled, time.Now(), newTestbed(c), &experiment.Settings{Events: plan})
+	<-inj.done
+	assert.NoError(t, inj.err)
+	assert.Len(t, c.Nodes(), 3)
+	trial := results.Trial{Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
+	inj.Record(&trial)
+	want := `the window ended before events "kill 1 at 0s" and "transfer-leadership at 1ms"`
+	require.NotEqual(t, results.OutcomeOK, trial.Outcome)
+	require.Equal(t, want, trial.Problem)
+	profile := results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeOK}
+	inj.Record(&profile)
+	assert.Equal(t, results.OutcomeOK, profile.Outcome, "profiling trial: %q", profile.Problem)
+	_, err = inj.selectNode(canceled, experiment.NodeLeader)
+	assert.Error(t, err, "selected the leader although the context is done")
+	n, err := inj.selectNode(canceled, "2")
+	require.NoError(t, err, "node 2")
+	require.EqualValues(t, 2, n.ID)
+	_, err = inj.selectNode(canceled, "7")
+	require.EqualError(t, err, "node 7 does not exist or has exited")
+}
+
+// The delay of a slow node is added to the base delay of its links. A partition blocks both
+// directions. Undoing either step restores the base configuration.
+func TestFaultsOnTopOfTheLinks(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	baseFaults := transport.Faults{Delay: 20 * time.Millisecond}
+	for step, want := range map[string]transport.Faults{
+		"slow 3 by 5ms at 0s for 1h": {Delay: 25 * time.Millisecond},
+		"partition 3 at 0s for 1h":   {Delay: 20 * time.Millisecond, Partition: true},
+	} {
+		plan, err := experiment.ParsePlan(step)
+		require.NoError(t, err)
+		inj := &Injector{
+			bed:         newTestbed(c),
+			plan:        plan,
+			baseFaults:  baseFaults,
+			windowStart: time.Now(),
+			undo:        map[int]func(context.Context) error{},
+		}
+		assertFaults := func(want transport.Faults) {
+			for _, n := range c.Nodes() {
+				st, err := c.Status(t.Context(), n)
+				require.NoError(t, err)
+				for _, p := range st.GetTransport() {
+					if n.ID == 3 || p.GetId() == 3 {
+						assert.EqualValues(t, want.Delay, p.GetCounters()["link_delay_nanos"], "%s: node %d to %d", step, n.ID, p.GetId())
+						assert.Equal(t, want.Partition, strings.HasPrefix(p.GetProblem(), "partition"), "%s: %v", step, p)
+					}
+				}
+			}
+		}
+		require.NoError(t, inj.startStep(t.Context(), 0))
+		assertFaults(want)
+		require.NoError(t, inj.undoStep(t.Context(), 0))
+		assertFaults(baseFaults)
+	}
+}

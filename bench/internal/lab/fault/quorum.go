@@ -1,0 +1,80 @@
+package fault
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/kv/node"
+)
+
+// minRecoveryTimeout is the minimum time that a trial waits after its window for a cluster to
+// recover from planned events.
+const minRecoveryTimeout = 30 * time.Second
+
+// Kills returns how many nodes a variant's events kill, and how many of them stay down.
+func Kills(s *experiment.Settings) (killed, down int) {
+	for _, step := range s.Events {
+		switch step.Action {
+		case experiment.ActionKill:
+			killed++
+			down++
+		case experiment.ActionRestart:
+			down--
+		}
+	}
+	return killed, down
+}
+
+// LosesQuorum reports whether a variant's events leave fewer nodes running than a quorum needs.
+func LosesQuorum(s *experiment.Settings) bool {
+	_, down := Kills(s)
+	return down > 0 && !hasQuorum(s.Cluster.Nodes, down)
+}
+
+func hasQuorum(nodes, down int) bool { return 2*down < nodes }
+
+// RecoveryTimeout returns how long to wait after the window for the cluster to recover from a
+// variant's events. It returns 0 if the cluster cannot recover, because it has no quorum.
+func RecoveryTimeout(s *experiment.Settings) time.Duration {
+	if LosesQuorum(s) {
+		return 0
+	}
+	// An election takes up to two election timeouts, and each split vote repeats it.
+	electionTimeout := s.Node.Tick * time.Duration(s.Node.ElectionTicks)
+	return max(minRecoveryTimeout, 6*electionTimeout)
+}
+
+// RestoreQuorum restarts the killed nodes if the remaining ones are not a quorum. With
+// storage=memory, that is impossible for a store that rejects nodes that have lost their data.
+func RestoreQuorum(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) error {
+	if s.Cluster.Topology == cluster.External {
+		return nil
+	}
+	var down []uint64
+	for id := uint64(1); id <= uint64(s.Cluster.Nodes); id++ { // nodes with higher IDs are learners
+		if bed.Nodes.Node(id).Exited() {
+			down = append(down, id)
+		}
+	}
+	if hasQuorum(s.Cluster.Nodes, len(down)) {
+		return nil
+	}
+	if s.Node.Storage != node.StorageWAL && s.Driver().PreventsAmnesia {
+		return fmt.Errorf("no quorum: %d of %d nodes are running", s.Cluster.Nodes-len(down), s.Cluster.Nodes)
+	}
+
+	for _, id := range down {
+		if _, err := bed.Nodes.Restart(ctx, id); err != nil {
+			return err
+		}
+	}
+	if bed.Observe == nil { // the store may be unable to report its leader
+		return nil
+	}
+	_, err := bed.Nodes.Leader(ctx)
+	return err
+}

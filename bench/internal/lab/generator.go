@@ -1,0 +1,207 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"runtime/pprof"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/dial"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// generator is the load generator of a trial, which is either this process or a remote one.
+type generator struct {
+	driver *driver.Driver
+	notes  notebook
+
+	target driver.Client // the connections of the measured load; nil for a remote generator
+
+	addr   string // of a remote generator, or ""
+	client *remote.Client
+	conn   *grpc.ClientConn // for its resource usage
+
+	closers []func() error
+}
+
+// openGenerator connects a load generator to a target. If it fails, nothing is left open.
+func openGenerator(
+	ctx context.Context, cfg *Config, d *driver.Driver, options driver.Options, notes notebook,
+) (*generator, error) {
+	g := &generator{driver: d, notes: notes, addr: cfg.Generator}
+	if err := g.connect(ctx, cfg.Pods, options); err != nil {
+		return nil, errors.Join(err, g.close())
+	}
+	return g, nil
+}
+
+func (g *generator) connect(ctx context.Context, pods *kube.Pods, options driver.Options) (err error) {
+	if pods != nil {
+		var stop func()
+		if g.addr, stop, err = pods.ForwardGenerator(ctx); err != nil {
+			return err
+		}
+		g.onClose(stop)
+	}
+	if g.addr == "" {
+		g.target, err = g.openTarget(options)
+		return err
+	}
+
+	if g.client, err = remote.Dial(ctx, g.addr); err != nil {
+		return err
+	}
+	g.closers = append(g.closers, g.client.Close)
+	if g.conn, err = dial.To(g.addr); err != nil {
+		return err
+	}
+	g.closers = append(g.closers, g.conn.Close)
+	return nil
+}
+
+// openTarget opens connections from this process. They stay open until the generator is closed.
+func (g *generator) openTarget(options driver.Options) (tgt driver.Client, err error) {
+	// The goroutines of the connections are part of the load generator.
+	asGenerator(context.Background(), func(context.Context) { tgt, err = g.driver.NewClient(options) })
+	if err == nil {
+		g.closers = append(g.closers, func() error {
+			g.notes.warnFirst(driver.Notes(tgt, options))
+			return tgt.Close()
+		})
+	}
+	return tgt, err
+}
+
+// Run implements remote.Generator.
+func (g *generator) Run(ctx context.Context, task *remote.Task) (result *remote.Result, err error) {
+	if g.client != nil {
+		return g.client.Run(ctx, task)
+	}
+	// Unmeasured tasks get a client of their own, with their own options. A client that infers
+	// revisions must be reused instead, because only it remembers the values that were put.
+	tgt := g.target
+	if task.Kind != remote.Measure && g.driver.ReportsRevisions {
+		if tgt, err = g.openTarget(task.Options); err != nil {
+			return &remote.Result{}, err
+		}
+	}
+	asGenerator(ctx, func(ctx context.Context) { result, err = task.Run(ctx, tgt) })
+	return result, err
+}
+
+// newSession starts a load that runs in time slices, until the generator is closed. It requires a
+// generator in this process.
+func (g *generator) newSession(ctx context.Context, cfg load.Config) (session *load.Session, err error) {
+	if g.target == nil {
+		return nil, load.Permanent(errors.New("the load of a remote generator cannot be interleaved"))
+	}
+	asGenerator(ctx, func(ctx context.Context) { session, err = load.NewSession(ctx, cfg, g.target) })
+	if err == nil {
+		g.onClose(session.Close)
+	}
+	return session, err
+}
+
+// usage returns the resource usage of a remote generator, or nil if there is none or it does not
+// respond.
+func (g *generator) usage(ctx context.Context) *labv1.UsageResponse {
+	if g.conn == nil {
+		return nil
+	}
+	usage, _ := labv1.NewLabClient(g.conn).Usage(ctx, &labv1.UsageRequest{})
+	return usage
+}
+
+// onClose registers a cleanup function that cannot fail.
+func (g *generator) onClose(cleanup func()) {
+	g.closers = append(g.closers, func() error {
+		cleanup()
+		return nil
+	})
+}
+
+// close runs the closers in reverse order of registration.
+func (g *generator) close() error {
+	var errs []error
+	for _, closer := range slices.Backward(g.closers) {
+		errs = append(errs, closer())
+	}
+	g.closers = nil
+	return errors.Join(errs...)
+}
+
+// asGenerator calls fn with a pprof label that attributes it, and the goroutines that it starts, to
+// the load generator. In-process nodes use the same label key.
+func asGenerator(ctx context.Context, fn func(context.Context)) {
+	pprof.Do(ctx, pprof.Labels("node", results.ProcessGenerator), fn)
+}
+
+// clientOptions returns the options with which the load generator connects to a variant's nodes.
+func clientOptions(v *experiment.Variant, nodes *cluster.Cluster) driver.Options {
+	s := &v.Settings
+	opts := s.Client
+	opts.ConnsFixed = v.HasFixedConns()
+	opts.Clients = s.Load.Clients
+	opts.Node = s.Node
+	opts.Endpoints = nodes.Endpoints()
+	opts.Certificate = nodes.Certificate()
+	opts.SystemSettings = s.SystemSettings()
+	opts.External = s.Cluster.Topology == cluster.External
+	for _, n := range nodes.Nodes() {
+		if local := n.Local(); local != nil {
+			opts.LocalNodes = append(opts.LocalNodes, local)
+		}
+	}
+	return opts
+}
+
+// configureRuntime applies a batch's Go runtime settings to this process, and returns a function
+// that restores them. The memory limit and GOMAXPROCS apply only if the nodes run in this process,
+// because the load generator must not be the bottleneck.
+func configureRuntime(jobs []Job) (restore func()) {
+	s := &jobs[0].Variant.Settings
+	cfg := s.Node
+	if s.InProcess() {
+		return cfg.ConfigureRuntime()
+	}
+
+	maxRate := 0.0
+	for _, j := range jobs {
+		maxRate = max(maxRate, j.Rate, j.Variant.Settings.Load.Rate)
+	}
+	cfg.MemoryLimit = 0
+	cfg.GOMAXPROCS = 0
+	restoreProcs := remote.RaiseGOMAXPROCS(maxRate)
+	restoreSettings := cfg.ConfigureRuntime()
+	return func() {
+		restoreSettings()
+		restoreProcs()
+	}
+}
+
+// PodEnvironment returns the environment of the pod that runs the load generator.
+func PodEnvironment(ctx context.Context, pods *kube.Pods) (results.Environment, error) {
+	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
+	defer cancel()
+	addr, stop, err := pods.ForwardGenerator(ctx)
+	if err != nil {
+		return results.Environment{}, err
+	}
+	defer stop()
+	client, err := remote.Dial(ctx, addr)
+	if err != nil {
+		return results.Environment{}, err
+	}
+	env := client.Environment
+	env.Machines = pods.NumHosts()
+	return env, client.Close()
+}

@@ -1,0 +1,185 @@
+package lab
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// The speed of a shared machine drifts between two consecutive trials by more than the effect of a
+// typical setting. The clusters of a batch are therefore up at the same time, and the load moves
+// between them in short time slices, in random order, so that the drift affects all of them alike.
+// Idle clusters are suspended, because their heartbeats would take CPU time from the one under
+// load.
+
+const (
+	// minSliceLength is the minimum length of a time slice, unless the whole window is shorter.
+	minSliceLength = 100 * time.Millisecond
+	// minSlices is the number of slices that a trial gets even if operations are so slow that only
+	// a few of them fit into one.
+	minSlices = 4
+
+	// The first operations of a slice all start at once and find cold caches. A slice therefore
+	// skips skipLatencies times the mean latency, but at least minSkip, and then measures for
+	// sliceLatencies times the mean latency.
+	skipLatencies  = 3
+	sliceLatencies = 20
+	minSkip        = 15 * time.Millisecond
+
+	// Medium slices still hold more response times than short ones, and last minSliceLength, because
+	// that is the period of much background work: etcd commits its database, and Valkey runs its
+	// housekeeping, every 100 ms.
+	mediumSkipLatencies  = 2
+	mediumSliceLatencies = 8
+)
+
+// measureInterleaved starts and warms up the clusters of a batch, interleaves the load between them,
+// and evaluates the trials.
+func (l *Lab) measureInterleaved(ctx context.Context, b *Batch) (_ []results.Trial, err error) {
+	var trials []*slicedTrial
+	for _, j := range b.Jobs {
+		trials = append(trials, newSlicedTrial(l.newTrial(b, j), l.planner.suspendsIdleServers()))
+	}
+	defer func() {
+		for _, t := range trials {
+			err = errors.Join(err, t.trial.close(ctx))
+		}
+	}()
+	if err := l.warmUp(ctx, trials); err != nil {
+		return nil, err
+	}
+
+	runnable := runnableTrials(trials)
+	b.adjustWindow(len(runnable))
+	order := rand.New(rand.NewPCG(b.Seed, uint64(b.Position))) //nolint:gosec // the order must be reproducible
+	if b.usesShortSlices() {
+		err = runShortSlices(ctx, b, runnable, order)
+	} else {
+		err = runSlices(ctx, b, runnable, l.sliceLatency(b, runnable), order)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return l.finishInterleaved(ctx, b, trials)
+}
+
+// warmUp opens the trials and warms their clusters up, one after another.
+func (l *Lab) warmUp(ctx context.Context, trials []*slicedTrial) error {
+	for _, t := range trials {
+		if err := l.open(ctx, t.trial); err != nil {
+			return err
+		}
+		t.failIfError(ctx, t.warmUp)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+
+	var remaining []time.Duration
+	for _, t := range runnableTrials(trials) {
+		remaining = append(remaining, t.remainingHeapWarmup())
+	}
+	if l.planner.warmsUpHeaps(remaining) {
+		for _, t := range trials {
+			t.failIfError(ctx, t.warmUpHeap)
+		}
+	}
+	return nil
+}
+
+// finishInterleaved evaluates and verifies the trials of a batch after their last slice.
+func (l *Lab) finishInterleaved(ctx context.Context, b *Batch, trials []*slicedTrial) ([]results.Trial, error) {
+	var finished []results.Trial
+	shortSlices := map[string][]stats.Slice{} // by variant ID
+	for _, t := range trials {
+		var measureErr error
+		if t.trial.isRunnable() {
+			if l.failures.checkAll() != nil { // t is a ceiling, whose slices have been skipped
+				continue
+			}
+			measureErr = t.evaluate(ctx)
+			l.machine.idleServerCPU += t.idleServerCPU
+		}
+		if err := l.finish(ctx, t.trial, measureErr); err != nil {
+			return finished, err
+		}
+		finished = append(finished, t.trial.result)
+		shortSlices[t.trial.variant.ID] = t.shortSlices
+	}
+	if b.usesShortSlices() {
+		l.shortSliceBatches++
+		applyShortSlices(l.shortSliceBatches, finished, shortSlices)
+	}
+	return finished, nil
+}
+
+func runnableTrials(trials []*slicedTrial) []*slicedTrial {
+	return slices.DeleteFunc(slices.Clone(trials), func(t *slicedTrial) bool { return !t.trial.isRunnable() })
+}
+
+// sliceLatency returns the latency to which the slices of a batch are scaled, or 0 if it is unknown.
+func (l *Lab) sliceLatency(b *Batch, trials []*slicedTrial) time.Duration {
+	latency := medianLatency(trials)
+	if b.Slicing != Medium || len(trials) == 0 {
+		return latency
+	}
+	// The brief warm-up of fresh clusters overstates their latency, which would leave too few slices.
+	steady := l.planner.steadyLatency(&trials[0].trial.variant, b.Policy)
+	return cmp.Or(min(latency, steady), latency)
+}
+
+// medianLatency returns the median of the trials' mean latencies, or 0 if none is known.
+func medianLatency(trials []*slicedTrial) time.Duration {
+	var latencies []time.Duration
+	for _, t := range trials {
+		if t.meanLatency > 0 {
+			latencies = append(latencies, t.meanLatency)
+		}
+	}
+	if len(latencies) == 0 {
+		return 0
+	}
+	return stats.UpperMedian(latencies)
+}
+
+// runSlices gives each trial one time slice per round, in random order, until each has been
+// measured for the batch's window.
+func runSlices(ctx context.Context, b *Batch, trials []*slicedTrial, latency time.Duration, order *rand.Rand) error {
+	skip, length, rounds := planSlices(b.Slicing, b.Window, latency)
+	for range rounds {
+		order.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
+		for _, t := range trials {
+			if !t.canRunSlice() {
+				continue
+			}
+			if _, err := t.runSlice(ctx, t.session.RunSlice, skip, length); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// planSlices returns the unmeasured and the measured time of each long or medium slice, and the
+// number of slices that make up a window. All trials of a batch get the same slices, scaled to their
+// typical latency.
+func planSlices(slicing Slicing, window, latency time.Duration) (skip, length time.Duration, rounds int) {
+	skip = skipLatencies * latency
+	length = sliceLatencies * latency
+	if slicing == Medium {
+		skip = mediumSkipLatencies * latency
+		length = mediumSliceLatencies * latency
+	}
+	length = min(length, window/minSlices)
+	length = min(max(length, minSliceLength), window)
+	rounds = max(1, int(math.Round(float64(window)/float64(length))))
+	length = window / time.Duration(rounds)
+	return max(minSkip, min(skip, length/4)), length, rounds
+}

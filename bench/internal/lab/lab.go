@@ -1,0 +1,222 @@
+package lab
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"time"
+
+	"raftlab/bench/internal/lab/external"
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
+)
+
+// Config configures a [Lab].
+type Config struct {
+	// Site says where the servers run. Its Dir also receives histograms, profiles and histories.
+	testbed.Site
+	// Space limits how much the run writes to Endpoints. The runs of one command share it. If it is
+	// nil, the run has a budget of its own.
+	Space *external.Budget
+	// Generator is the address of a `raftbench generator` process. If it is empty, the load comes
+	// from Pods, or else from this process. A remote load cannot be interleaved.
+	Generator string
+	// Verify records the histories of a sample of keys in each measured trial, and checks them for
+	// linearizability.
+	Verify bool
+}
+
+// Listener receives the news of a [Lab]. Calls overlap neither each other nor those of Batch.Report.
+type Listener interface {
+	// Notify receives messages that the user needs even if the run never produces a report, such as
+	// the prefix of its keys.
+	Notify(message string)
+	// CostsChanged says that the planner has learned something, such as "etcd took 1.1s to start".
+	CostsChanged(reason string)
+}
+
+// Lab measures the batches of one run. Call Open before the first batch, and Close after the last.
+// It is not safe for concurrent use.
+type Lab struct {
+	config   Config
+	planner  *Planner
+	listener Listener
+
+	notes    notebook
+	failures failures
+	spares   []*launch // clusters that wait for their trials
+	store    *external.Store
+	defaults loweredDefaults
+
+	machine           machineMonitor
+	shortSliceBatches int
+}
+
+// New returns a lab for the planner's experiment, and tells the user how to clean up after it.
+//
+// The lab records the conditions of the measurements in run: its warnings, server notes, server
+// versions, key prefix and background load, and each variant's environment and warm-up. It does not
+// add the trials, and does not save the run.
+func New(cfg Config, planner *Planner, run *results.Run, listener Listener) *Lab {
+	budget := cmp.Or(cfg.Space, &external.Budget{})
+	l := &Lab{
+		config:   cfg,
+		planner:  planner,
+		listener: listener,
+		notes:    notebook{run: run},
+		failures: failures{matrix: planner.matrix, permanent: map[string]string{}, pilots: map[string]bool{}},
+		store:    external.NewStore(run.ID, cfg.Endpoints, planner.matrix, budget, listener.Notify),
+		defaults: loweredDefaults{notes: notebook{run: run}, reported: map[string]bool{}},
+	}
+	if len(cfg.Endpoints) > 0 {
+		l.notes.warn("the cluster is not restarted between trials, " +
+			"so its existing data and any other load affect the results")
+		run.KeyPrefix = l.store.Prefix()
+		l.store.Announce()
+	}
+	if kind := process.Profiling(); kind != "" {
+		l.notes.warn("--profile " + kind + " slows this process down in every trial; omit it for results that you compare")
+	}
+	if cfg.Pods != nil && cfg.Pods.Colocated() {
+		l.notes.warn(cfg.Pods.ColocationWarning())
+	}
+	return l
+}
+
+// Open checks that an external store behaves as its target says, and starts to watch the machine.
+// If it fails, Close must not be called.
+func (l *Lab) Open(ctx context.Context) error {
+	if err := l.store.Check(ctx); err != nil {
+		return err
+	}
+	l.machine.start = readCPUTimes()
+	return nil
+}
+
+// Close stops the remaining clusters, deletes the run's keys from an external store even if ctx is
+// done, and records how busy the machine was.
+func (l *Lab) Close(ctx context.Context) {
+	l.closeSpares(anySpare)
+	// These warnings go first, because they are the only ones that require action.
+	l.notes.warnFirst(l.store.CleanUp(ctx))
+	if l.config.Pods == nil {
+		l.machine.audit(l.notes, len(l.config.Endpoints) > 0)
+	}
+}
+
+// Measure runs the trials of a batch, and returns them in the order of the jobs.
+//
+// The failure of a single trial is recorded in that trial. Measure returns an error only if the run
+// cannot continue, for example because every variant has failed permanently, and then also returns
+// the trials that it has completed. If ctx is done, it discards the trials in progress and returns
+// ctx.Err().
+func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
+	if len(b.Upcoming) == 0 {
+		defer l.closeSpares(anySpare)
+	}
+	defer configureRuntime(b.Jobs)()
+	if err := l.provideClusters(ctx, &b); err != nil {
+		return nil, err
+	}
+
+	measure := l.measureInterleaved
+	if len(b.Jobs) == 1 {
+		measure = l.measureWhole
+	}
+	trials, err := measure(ctx, &b)
+	return trials, cmp.Or(err, l.failures.checkAll())
+}
+
+// open starts the servers and the load generator of a trial, preloads its keys, and waits for a
+// steady state. If that fails, it marks the trial as failed. It returns an error only if the run
+// must stop.
+func (l *Lab) open(ctx context.Context, t *trial) error {
+	t.result.Started = time.Now() // the trial may have waited for the others in its batch
+	t.report(load.Interval{})
+	if problem := l.failures.known(t.job); problem != "" {
+		t.result.Downgrade(results.OutcomeFailed, problem)
+		return nil
+	}
+
+	if t.launch = l.claimSpare(t.job); t.launch != nil {
+		t.result.Started = t.launch.began
+	}
+	err := l.prepare(ctx, t)
+	if err == nil {
+		l.failures.starts = 0
+		return nil
+	}
+	err = errors.Join(err, t.close(ctx))
+	switch {
+	case errors.As(err, new(*results.UsageError)):
+		return fmt.Errorf("%s: %w", t.variant.Name, err)
+	case errors.Is(err, external.ErrSpaceLimit):
+		return err
+	case load.IsPermanent(err), t.batch.Policy.ToleratesFailedStarts: // the other variants may still start
+		l.failures.starts = 0
+	default:
+		if l.failures.starts++; l.failures.starts == maxFailedStarts {
+			return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w",
+				maxFailedStarts, t.variant.Name, err)
+		}
+	}
+	t.fail(err)
+	return nil
+}
+
+// prepare does everything that precedes a trial's own warm-up.
+func (l *Lab) prepare(ctx context.Context, t *trial) error {
+	defer runtime.GC() // so that this trial does not pay for the garbage of the previous one
+	s := &t.variant.Settings
+	startCtx, cancel := context.WithTimeout(ctx, startTimeout(s))
+	defer cancel()
+
+	if t.launch == nil {
+		t.launch = l.startCluster(startCtx, t.batch, t.job)
+	}
+	if err := t.launch.explain(startCtx); err != nil {
+		return err
+	}
+	l.notes.describeServers(&t.variant, t.launch.bed)
+	if err := t.unlessServerExits(startCtx, t.connect); err != nil {
+		return err
+	}
+	if reason := l.planner.observeStart(t.job.Variant, time.Since(t.launch.began)); reason != "" {
+		l.listener.CostsChanged(reason)
+	}
+
+	if usesExternalStore(s) {
+		t.keys = l.store.Claim(ctx, s, storeClient{trial: t})
+	}
+	preload := func(ctx context.Context) error { return t.preload(ctx, &l.defaults) }
+	if err := t.unlessServerExits(ctx, preload); err != nil {
+		return err
+	}
+	return l.ensureWarm(ctx, t)
+}
+
+// finish closes a trial and completes its result. measureErr is the error that the measurement
+// returned, if any. It returns an error only if the run must stop, and the trial then has no result.
+func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
+	if measureErr == nil {
+		l.passOnCluster(ctx, t)
+	}
+	err := errors.Join(measureErr, t.close(ctx))
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, external.ErrSpaceLimit):
+		return err
+	case errors.As(err, new(*results.UsageError)): // without a preload, an invalid --quota surfaces only now
+		return err
+	case load.IsPermanent(err):
+		t.fail(err)
+	case err != nil:
+		t.result.Downgrade(results.OutcomeInvalid, err.Error())
+	}
+	return nil
+}

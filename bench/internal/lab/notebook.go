@@ -1,0 +1,105 @@
+package lab
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/subprocess"
+)
+
+// notebook writes the conditions of the measurements into the record of the run.
+type notebook struct{ run *results.Run }
+
+func (n notebook) warn(warnings ...string) { n.run.Warnings = append(n.run.Warnings, warnings...) }
+
+// warnOnce adds a warning unless it is already there.
+func (n notebook) warnOnce(warning string) {
+	if !slices.Contains(n.run.Warnings, warning) {
+		n.warn(warning)
+	}
+}
+
+// warnFirst puts warnings before all others, without duplicates, because a terminal shows only the
+// first few. It is for those that require action or change the meaning of the results.
+func (n notebook) warnFirst(warnings []string) {
+	for _, warning := range slices.Backward(warnings) {
+		if !slices.Contains(n.run.Warnings, warning) {
+			n.run.Warnings = slices.Insert(n.run.Warnings, 0, warning)
+		}
+	}
+}
+
+// variant returns the record of a variant, or nil if the run does not list it. The baseline's record
+// also stands for an unlisted variant that has the same settings.
+func (n notebook) variant(v *experiment.Variant) *results.Variant {
+	for i := range n.run.Variants {
+		if listed := &n.run.Variants[i]; listed.ID == v.ID {
+			return listed
+		}
+	}
+	i := slices.IndexFunc(n.run.Variants, func(listed results.Variant) bool { return listed.ID == v.BaselineID })
+	if i < 0 || len(v.Params) > 0 {
+		return nil
+	}
+	return &n.run.Variants[i]
+}
+
+// describeServers records what a trial's servers have turned out to be, and corrects its variant
+// where they differ from it.
+func (n notebook) describeServers(v *experiment.Variant, bed *testbed.Testbed) {
+	if processes := len(bed.Servers.Processes); processes > 0 { // a store without replication starts only one
+		v.Config["nodes"] = strconv.Itoa(processes)
+	}
+	for _, name := range bed.Servers.Unsupported {
+		delete(v.Config, name)
+	}
+	v.Settings.Cluster.Nodes = len(bed.Nodes.Nodes())
+
+	n.warnFirst(bed.Nodes.Notes())
+	n.recordServerNotes(v.Settings.Driver(), bed)
+	n.recordEnvironment(v, bed.Environment())
+	n.recordVersion(v.Settings.Target, bed.Servers.Version)
+}
+
+// recordServerNotes records the limits of the store's durability and replication, once per run.
+func (n notebook) recordServerNotes(d *driver.Driver, bed *testbed.Testbed) {
+	notes := bed.Servers.Notes
+	if d.AsyncReplication && len(bed.Nodes.Nodes()) > 1 {
+		notes = append(slices.Clip(notes), d.Name+" replicates asynchronously, so a failover may lose acknowledged writes")
+	}
+	for _, note := range notes {
+		if !slices.Contains(n.run.ServerNotes, note) {
+			n.run.ServerNotes = append(n.run.ServerNotes, note)
+		}
+	}
+}
+
+// recordEnvironment records the environment variables of a variant's server processes. It warns if
+// the shell has variables that the user probably intended for the servers.
+func (n notebook) recordEnvironment(v *experiment.Variant, variables []string) {
+	if len(variables) == 0 {
+		return
+	}
+	if listed := n.variant(v); listed != nil {
+		listed.ServerEnv = variables
+	}
+	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
+		n.warnOnce(fmt.Sprintf("servers don't inherit %s from the shell: use a setting such as --set gogc=400",
+			strings.Join(withheld, " ")))
+	}
+}
+
+// recordVersion adds the version of a store to the run's list of server versions.
+func (n notebook) recordVersion(store, version string) {
+	env := &n.run.Environment
+	entry := store + " " + version
+	if version != "" && !strings.Contains(env.ServerInfo, entry) {
+		env.ServerInfo = strings.TrimPrefix(env.ServerInfo+", "+entry, ", ")
+	}
+}

@@ -1,0 +1,151 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/lab/fault"
+	"raftlab/bench/internal/lab/verify"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/results"
+)
+
+const (
+	// defaultReadBackTime is the time that a trial spends on reading back keys that have no history.
+	defaultReadBackTime = time.Second
+	// BriefReadBackTime replaces it in interleaved trials and with Policy.BriefReadBack.
+	BriefReadBackTime = 100 * time.Millisecond
+	// historyCheckTimeout limits the linearizability check of all histories of a trial.
+	historyCheckTimeout = 10 * time.Second
+)
+
+// decideOutcome sets the outcome of an evaluated trial and writes its latency histograms. It reads
+// acknowledged writes back even if the trial failed, because failed trials are the likeliest to
+// lose writes.
+func (t *trial) decideOutcome(ctx context.Context, rec *load.Recording) error {
+	t.result.LossExcuse = verify.LossExcuse(&t.variant.Settings)
+
+	// With planned events, a stall is expected and may last beyond the window.
+	unexpectedStall := t.isStalled() && len(t.variant.Settings.Events) == 0
+	if t.result.Operations == 0 || unexpectedStall {
+		t.result.Downgrade(results.OutcomeFailed, t.describeFailure(ctx, rec))
+		return t.checkWrites(ctx, rec)
+	}
+
+	if t.result.Kind == results.TrialMeasured {
+		t.result.Hlog = fmt.Sprintf("%s-r%d.hlog", t.result.Variant, t.result.Repetition)
+		if err := t.config.Dir.CreateFile(t.result.Hlog, rec.WriteHlog); err != nil {
+			return err
+		}
+	}
+	t.audit(rec)
+	return t.checkWrites(ctx, rec)
+}
+
+// isStalled reports whether the target stopped responding or fell behind: at least half of the
+// clients are still waiting, or more than 1% of the operations are unfinished. A smaller number of
+// unfinished operations merely counts as failed operations.
+func (t *trial) isStalled() bool {
+	halfOfClients := 2*t.result.Unfinished >= uint64(t.variant.Settings.Load.Clients)
+	overOnePercent := 100*t.result.Unfinished > t.result.Operations
+	return t.result.Unfinished > 0 && (halfOfClients || overOnePercent)
+}
+
+func formatUnfinished(operations uint64) string {
+	return fmt.Sprintf("%s still had no response %v after the window",
+		humanize.Plural(int(operations), "operation"), backlogTimeout)
+}
+
+// describeFailure explains, as far as it is known, why the trial's window failed.
+func (t *trial) describeFailure(ctx context.Context, rec *load.Recording) string {
+	cfg := &t.variant.Settings.Load
+	problem := formatUnfinished(rec.Unfinished)
+	switch {
+	case rec.Operations+rec.WarmupOperations == 0, rec.Operations == 0 && cfg.Rate == 0:
+		problem = "no operation was acknowledged"
+	case cfg.Rate > 0: // an open loop may have spent the whole window on the backlog of its warm-up
+		problem = fmt.Sprintf("cannot sustain %s ops/s with %s: %s",
+			experiment.FormatNumber(cfg.Rate), humanize.Plural(cfg.Clients, "client"), problem)
+		if advice := clientLimitAdvice(&t.result, &t.variant.Settings); advice != "" {
+			problem += "; " + advice
+		}
+	}
+
+	if rec.Errors > 0 {
+		var counts []string
+		for _, code := range slices.Sorted(maps.Keys(rec.ErrorsByCode)) {
+			counts = append(counts, fmt.Sprintf("%s %d", code, rec.ErrorsByCode[code]))
+		}
+		problem += " (" + strings.Join(counts, ", ") + "): " + rec.FirstError
+	}
+	return t.launch.bed.AppendProblem(ctx, problem)
+}
+
+// checkWrites reads acknowledged keys back and checks the histories, including these reads, for
+// linearizability. If the cluster does not respond, the trial is marked as unverified, and also as
+// invalid unless it has planned events.
+func (t *trial) checkWrites(ctx context.Context, rec *load.Recording) error {
+	nothingToCheck := t.result.AckedKeys == 0 && len(rec.Histories) == 0
+	d := t.variant.Settings.Driver()
+	if d.Stateless || d.StaleReads || nothingToCheck {
+		return nil
+	}
+	if t.variant.Settings.Client.Read == "stale" { // stale reads need not be linearizable
+		isRead := func(a load.Access) bool { return a.Kind != load.Put }
+		for i := range rec.Histories {
+			rec.Histories[i].Accesses = slices.DeleteFunc(rec.Histories[i].Accesses, isRead)
+		}
+	}
+
+	if err := t.readBack(ctx, rec); err != nil {
+		t.result.Unverified = err.Error()
+		if len(t.variant.Settings.Events) == 0 {
+			t.result.Downgrade(results.OutcomeInvalid, "acknowledged writes could not be read back: "+t.result.Unverified)
+		}
+	}
+	if rec.Config.SampledKeys == 0 {
+		return nil
+	}
+
+	if !d.ReportsRevisions {
+		for i := range rec.Histories {
+			for j := range rec.Histories[i].Accesses {
+				rec.Histories[i].Accesses[j].Revision = load.NoRevision
+			}
+		}
+	}
+	return verify.Histories(&t.result, t.config.Dir, rec, historyCheckTimeout)
+}
+
+// readBack reads acknowledged keys back, and records their number and any lost writes in the trial.
+func (t *trial) readBack(ctx context.Context, rec *load.Recording) error {
+	restoreCtx, cancelRestore := context.WithTimeout(ctx, defaultStartTimeout)
+	defer cancelRestore()
+	if err := fault.RestoreQuorum(restoreCtx, t.launch.bed, &t.variant.Settings); err != nil {
+		return err
+	}
+	task := t.newBulkTask(remote.ReadBack, rec.Config)
+	task.Keys, task.MinKeys = verify.KeysToRead(rec)
+	task.Since = rec.Start
+	task.TimeLimit = defaultReadBackTime
+	if len(t.batch.Jobs) > 1 || t.batch.Policy.BriefReadBack {
+		task.TimeLimit = BriefReadBackTime
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout+t.throttle.TimeFor(task.MinKeys)+t.throttle.Allowance())
+	defer cancel()
+	result, err := t.run(ctx, task)
+	verify.Readings(&t.result, rec, result.Readings)
+	if len(t.result.Violations) > 0 && !t.variant.Settings.Driver().ReportsRevisions {
+		t.result.Warn("if this target may serve stale reads or does not store values, set System.StaleReads, " +
+			"or stale-reads in its file")
+	}
+	return err
+}

@@ -1,0 +1,158 @@
+package lab
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
+)
+
+// maxBatchSize is the maximum number of clusters that are up at the same time. gRPC closes a
+// connection that has been unresponsive for 15 s, so every suspended cluster must get a time slice
+// before then.
+const maxBatchSize = 24
+
+// Planner knows what the trials of an experiment need: which of them fit into one batch, how their
+// clusters are started and warmed up, and how long all that takes. At first it relies on typical
+// values, which the [Lab] replaces with what it observes. It is not safe for concurrent use.
+type Planner struct {
+	experiment *experiment.Experiment
+	matrix     *experiment.Matrix
+	memory     setting.Size // available to all nodes of a batch
+
+	startTimes         map[string]time.Duration  // of the first cluster, by target; only for other stores
+	needsFreshClusters map[string]bool           // the targets whose keys could not be deleted
+	warmups            map[string]warmupEstimate // by warmupKey
+	pilotTime          time.Duration             // spent on pilot clusters so far
+}
+
+// NewPlanner returns a planner for an experiment. memoryBytes is the memory of this machine or
+// container, or 0 if it is unknown.
+func NewPlanner(e *experiment.Experiment, m *experiment.Matrix, memoryBytes uint64) *Planner {
+	return &Planner{
+		experiment:         e,
+		matrix:             m,
+		memory:             memoryForNodes(memoryBytes),
+		startTimes:         map[string]time.Duration{},
+		needsFreshClusters: map[string]bool{},
+		warmups:            map[string]warmupEstimate{},
+	}
+}
+
+// memoryForNodes returns how much of the total memory the nodes may use. Besides the load
+// generator's share, it reserves a quarter for the operating system and for processes that
+// overshoot their limits.
+func memoryForNodes(totalBytes uint64) setting.Size {
+	const generatorMemory = 128 << 20
+	if totalBytes == 0 { // unknown
+		return math.MaxInt64
+	}
+	return max(1, setting.Size(totalBytes)*3/4-generatorMemory)
+}
+
+// CheckMemory returns a *results.UsageError if the nodes of any variant would not fit into memory,
+// even with no other cluster running.
+func (p *Planner) CheckMemory() error {
+	for i := range p.matrix.Variants {
+		v := &p.matrix.Variants[i]
+		if nodes, required := requiredResources(Job{Variant: v}); required > p.memory {
+			remedy := "reduce value-size, clients or keys"
+			if v.Settings.HasInserts() {
+				remedy += ", or limit the inserts with a rate or a shorter --duration"
+			}
+			return results.Usagef(
+				"%s: %s need about %d MiB of memory, but only %d MiB are available on this machine or container; %s",
+				v.Name, humanize.Plural(nodes, "node"), required>>20, p.memory>>20, remedy)
+		}
+	}
+	return nil
+}
+
+// requiredResources returns the number of nodes that jobs start on this machine, and the memory that
+// they need in total.
+func requiredResources(jobs ...Job) (nodes int, memory setting.Size) {
+	for _, j := range jobs {
+		n, perNode := j.Variant.Settings.LocalNodes()
+		nodes += n
+		memory += setting.Size(n) * perNode
+	}
+	return nodes, memory
+}
+
+// nodeMemory returns the memory limit for the nodes of a variant in a batch, which applies unless its
+// settings have one.
+func (p *Planner) nodeMemory(b *Batch, s *experiment.Settings) setting.Size {
+	nodes, _ := requiredResources(b.Jobs...)
+	limit := p.memory / setting.Size(max(1, nodes))
+	isStable := b.Policy.StableMemory || b.usesShortSlices()
+	if isStable && !s.HasInserts() { // with inserts, the final size is a guess
+		return min(limit, s.StableMemoryLimit())
+	}
+	return limit
+}
+
+// CanInterleave reports whether the trials of the experiment can share a batch. They cannot if each
+// one needs the whole machine, or if this process cannot suspend their nodes.
+func (p *Planner) CanInterleave() bool {
+	if p.experiment.Metric == results.MetricMemoryRatio || p.matrix.HasEvents() {
+		return false
+	}
+	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {
+		// An open loop measures tail latency, which needs an uninterrupted window: queues take time
+		// to build up, and servers do periodic work.
+		return v.Settings.Cluster.Topology != cluster.Processes || v.Settings.Load.Rate > 0
+	})
+}
+
+// Split divides jobs that should be measured together into sets of similar size, as few as the
+// slicing and the memory allow. Each set can be a batch.
+func (p *Planner) Split(jobs []Job, slicing Slicing) [][]Job {
+	parts := len(jobs)
+	if slicing != Whole {
+		_, required := requiredResources(jobs...)
+		parts = min(parts, max(ceilDiv(len(jobs), maxBatchSize), int(ceilDiv(required, p.memory))))
+	}
+	return slices.Collect(slices.Chunk(jobs, ceilDiv(len(jobs), parts)))
+}
+
+func ceilDiv[T int | setting.Size](a, b T) T { return (a-1)/b + 1 }
+
+// MaxClusters returns how many clusters of a variant fit into one batch. It may be 0.
+func (p *Planner) MaxClusters(v *experiment.Variant) int {
+	_, required := requiredResources(Job{Variant: v})
+	return int(min(p.memory/max(1, required), maxBatchSize))
+}
+
+// suspendsIdleServers reports whether servers are suspended between their time slices. Other stores
+// keep running by default. If any target does, all do, because a server that was not suspended is
+// faster at the start of a slice.
+func (p *Planner) suspendsIdleServers() bool {
+	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {
+		return !v.Settings.Driver().SuspendWhenIdle
+	})
+}
+
+// maxRate returns the requests per second that no phase of a variant's trials may exceed, or 0 if
+// there is no such limit. The default rate of a built-in experiment is not a limit.
+func (p *Planner) maxRate(s *experiment.Settings) float64 {
+	if s.Cluster.Topology != cluster.External || !p.experiment.IsExplicit("rate") {
+		return 0
+	}
+	return s.Load.Rate
+}
+
+// needsPreload reports whether the load reads keys, or the user has asked for a number of them.
+func (p *Planner) needsPreload(s *experiment.Settings) bool {
+	onlyWrites := s.Op == "put" || s.Op == "insert"
+	return !onlyWrites || p.hasExplicitKeys(s)
+}
+
+// hasExplicitKeys reports whether the user or a YCSB workload has determined the number of keys.
+func (p *Planner) hasExplicitKeys(s *experiment.Settings) bool {
+	return p.experiment.IsExplicit("keys") || s.HasWorkload()
+}

@@ -1,0 +1,117 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+)
+
+// newTestPlanner returns a planner for an experiment of the built-in targets.
+func newTestPlanner(t *testing.T, source string) *Planner {
+	t.Helper()
+	e, err := experiment.Parse([]byte("name: x\nceiling: none\n"+source), "x.yaml", experiment.NewRegistry())
+	require.NoError(t, err)
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	return NewPlanner(e, m, 0)
+}
+
+// newTestTrial returns a trial of a variant that has not been started.
+func newTestTrial(p *Planner, variant, repetition int) *trial {
+	j := Job{Variant: &p.matrix.Variants[variant], Repetition: repetition}
+	return (&Lab{planner: p}).newTrial(&Batch{Jobs: []Job{j}, Seed: 5}, j)
+}
+
+// Trials run one at a time if their nodes cannot be suspended or if they need the whole machine.
+func TestCanInterleave(t *testing.T) {
+	for source, want := range map[string]bool{
+		"fixed: {topology: processes}":                                       true,
+		"vary: {topology: [processes, in-process]}":                          false,
+		"fixed: {topology: processes, rate: 100}":                            false,
+		"fixed: {topology: processes, events: kill leader at 1s}":            false,
+		"fixed: {topology: processes}\nmetric: " + results.MetricMemoryRatio: false,
+	} {
+		assert.Equal(t, want, newTestPlanner(t, source).CanInterleave(), source)
+	}
+}
+
+// If one target keeps running between its time slices, all targets do.
+func TestKeepsIdleServersRunning(t *testing.T) {
+	targets := driver.NewRegistry(nil, builtin.Raftkv(),
+		driver.FromSystem(target.System{Name: "busy", SuspendWhenIdle: true}),
+		driver.FromSystem(target.System{Name: "store"}))
+	p := &Planner{matrix: &experiment.Matrix{}}
+	for _, name := range []string{"raftkv", "busy", "store"} {
+		assert.True(t, p.suspendsIdleServers(), "before %s", name)
+		s := experiment.DefaultSettings(targets)
+		s.Target = name
+		p.matrix.Variants = append(p.matrix.Variants, experiment.Variant{Settings: s})
+	}
+	assert.False(t, p.suspendsIdleServers())
+}
+
+// All variants of a repetition receive the same operations, and the next repetition has different
+// ones.
+func TestSeedPerRepetition(t *testing.T) {
+	p := newTestPlanner(t, "vary: {clients: [1, 2]}")
+	seed := func(variant, repetition int) uint64 { return newTestTrial(p, variant, repetition).loadConfig().Seed }
+	assert.Equal(t, seed(0, 1), seed(1, 1))
+	assert.NotEqual(t, seed(1, 1), seed(1, 2))
+}
+
+// The cost of a plan follows the ways in which the lab saves slow starts.
+func TestCostOfSlowStarts(t *testing.T) {
+	targets := experiment.NewRegistry()
+	require.NoError(t, targets.AddSystem(target.System{
+		Name:    "mystore",
+		Start:   func(context.Context, target.Cluster) (*target.Servers, error) { return nil, errors.ErrUnsupported },
+		Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, errors.ErrUnsupported },
+	}))
+	const (
+		loads    = "fixed: {target: mystore, topology: processes}\nvary: {clients: [1, 2, 3]}"
+		failover = "metric: downtime\nfixed: {target: mystore, topology: processes, rate: 100, events: kill 1 at 1s}\n" +
+			"vary: {clients: [1, 2, 3]}"
+	)
+	for name, tt := range map[string]struct {
+		source     string
+		startTime  time.Duration
+		looksAhead bool
+		starts     time.Duration
+	}{
+		"fast starts":          {source: loads, startTime: time.Second, looksAhead: true, starts: 3},
+		"a reused cluster":     {source: loads, startTime: time.Minute, looksAhead: true, starts: 1},
+		"nothing upcoming":     {source: loads, startTime: time.Minute, starts: 3},
+		"two started together": {source: failover, startTime: time.Minute, looksAhead: true, starts: 2},
+	} {
+		e, err := experiment.Parse([]byte("name: x\nceiling: none\n"+tt.source), "x.yaml", targets)
+		require.NoError(t, err)
+		e.Measure.FixedWarmup = true
+		m, err := experiment.Expand(e)
+		require.NoError(t, err)
+		p := NewPlanner(e, m, 0)
+		p.observeStart(&m.Variants[0], tt.startTime)
+
+		var jobs [][]Job
+		for _, v := range m.Measured() {
+			jobs = append(jobs, []Job{{Variant: v}})
+		}
+		var plan []Batch
+		for i := range jobs {
+			plan = append(plan, Batch{Jobs: jobs[i]})
+			if tt.looksAhead {
+				plan[i].Upcoming = jobs[i+1:]
+			}
+		}
+		assert.Equal(t, tt.starts*tt.startTime, p.startCost(plan), name)
+	}
+}

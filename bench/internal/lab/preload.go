@@ -1,0 +1,146 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/remote"
+)
+
+const (
+	// preloadTimeLimit limits the preload of another store, unless the user set the number of keys.
+	preloadTimeLimit = 3 * time.Second
+	// fullNodeGraceSeconds is how long a preload may stall before a full node makes it fail. Within
+	// that time, a garbage collection or a snapshot may free up space.
+	fullNodeGraceSeconds = 6
+)
+
+// preload writes the keys that the load will read, or that the user explicitly asked for.
+//
+// The defaults of the built-in experiments are sized for raftkv. If another store is too slow for
+// them, preload lowers the number of keys and the rate, unless the user set those.
+func (t *trial) preload(ctx context.Context, defaults *loweredDefaults) error {
+	s := &t.variant.Settings
+	if s.Driver().Stateless || !t.planner.needsPreload(s) {
+		return nil
+	}
+
+	task := t.newBulkTask(remote.Preload, t.loadConfig())
+	task.Load.Clients = min(task.Load.Clients, 16)
+	explicitKeys := t.planner.hasExplicitKeys(s)
+	mayBeSlow := !s.Driver().SupportsBatching
+	pacedTime := t.throttle.TimeFor(s.Load.Keys)
+	switch {
+	case explicitKeys:
+		task.Load.Clients = max(task.Load.Clients, bulkClients(s, s.Load.Keys, s.MeanValueSize()))
+	case mayBeSlow:
+		task.TimeLimit = preloadTimeLimit + pacedTime
+	}
+
+	keys, loadRate, err := t.provideKeys(ctx, task)
+	if err != nil {
+		return err
+	}
+	if isCostly := explicitKeys || (pacedTime > 0 && keys == s.Load.Keys); isCostly && t.keys != nil {
+		t.keys.LoadRate = loadRate
+	}
+	if !mayBeSlow {
+		return nil
+	}
+	defaults.limitKeys(&t.variant, keys)
+	if s.Load.Rate > 0 && t.job.Rate == 0 && !t.planner.experiment.IsExplicit("rate") {
+		defaults.limitRate(&t.variant, loadRate)
+	}
+	return nil
+}
+
+// provideKeys runs a preload task, unless the previous trial has retained the keys. It returns their
+// number, and the keys per second at which they were written.
+func (t *trial) provideKeys(ctx context.Context, task *remote.Task) (keys int, loadRate float64, err error) {
+	if t.keys != nil && t.keys.LoadRate > 0 {
+		return task.Load.Keys, t.keys.LoadRate, nil
+	}
+	start := time.Now()
+	if keys, err = t.writeKeys(ctx, task); err != nil {
+		return 0, 0, blameValueSize(err, task.Load, func(cfg load.Config) error {
+			_, err := t.writeKeys(ctx, t.newTask(remote.Preload, cfg))
+			return err
+		})
+	}
+	return keys, float64(keys) / time.Since(start).Seconds(), nil
+}
+
+// writeKeys runs a preload task and returns the number of keys written. It has no overall timeout,
+// and fails only if it stops making progress.
+func (t *trial) writeKeys(ctx context.Context, task *remote.Task) (int, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	report := t.keyReporter("loading", task.Load.Keys)
+	idleSeconds := 0
+	task.Load.StallTimeout = startTimeout(&t.variant.Settings)
+	task.OnInterval = func(iv load.Interval) {
+		report(iv)
+		idleSeconds++
+		if iv.Operations > 0 {
+			idleSeconds = 0
+		}
+		// raftkv's client silently retries puts that a full node rejects, so ask the nodes.
+		if idleSeconds >= fullNodeGraceSeconds {
+			if err := t.launch.bed.CheckFull(ctx); err != nil {
+				cancel(load.Permanent(fmt.Errorf("preload: %w", err)))
+			}
+		}
+	}
+
+	result, err := t.run(ctx, task)
+	if cause := context.Cause(ctx); err != nil && load.IsPermanent(cause) {
+		err = cause
+	}
+	return result.KeysWritten, err
+}
+
+// loweredDefaults adapts the default load of a run to a store that is too slow for it.
+type loweredDefaults struct {
+	notes    notebook
+	rate     float64         // replaces a default rate that is too high; 0 if unknown
+	reported map[string]bool // the defaults, as name=value, that have been warned about
+}
+
+// limitKeys restricts a variant's load to the keys that the preload has written.
+func (d *loweredDefaults) limitKeys(v *experiment.Variant, written int) {
+	cfg := &v.Settings.Load
+	if written < cfg.Keys {
+		d.warn(v, "keys="+strconv.Itoa(cfg.Keys), strconv.Itoa(written))
+	}
+	cfg.Keys = written
+	v.Config["keys"] = strconv.Itoa(written)
+}
+
+// limitRate lowers the rate of a variant's open loop to a quarter of the throughput of the preload.
+// The first trial that gets here determines the limit for the whole run.
+func (d *loweredDefaults) limitRate(v *experiment.Variant, preloadRate float64) {
+	cfg := &v.Settings.Load
+	if d.rate == 0 {
+		d.rate = max(1, min(cfg.Rate, math.Floor(preloadRate/4)))
+	}
+	if d.rate < cfg.Rate {
+		d.warn(v, "rate="+experiment.FormatNumber(cfg.Rate), experiment.FormatNumber(d.rate))
+		cfg.Rate = d.rate
+	}
+	v.Config["rate"] = experiment.FormatNumber(cfg.Rate)
+}
+
+// warn warns, once per run and default, that a default was lowered.
+func (d *loweredDefaults) warn(v *experiment.Variant, original, lowered string) {
+	if d.reported[original] {
+		return
+	}
+	d.reported[original] = true
+	d.notes.warn(fmt.Sprintf("%s was lowered to %s because target %s is too slow for the default; "+
+		"use --set %s to keep it", original, lowered, v.Settings.Target, original))
+}

@@ -1,0 +1,303 @@
+package lab
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/kv/node"
+)
+
+// Nearly all the noise of a comparison comes from the machine, whose speed changes within tens of
+// milliseconds. The shorter the slices, the more of it is common to all clusters and cancels out.
+// But short slices distort absolute results: they moved throughput by -8% to +22%. So each trial
+// spends a fifth of its time in long slices, which give its latencies and the absolute level of
+// throughput, and the rest in short slices, which give the ratios between the variants.
+
+const (
+	// MinShortSlicesWindow is the shortest window that has room for both kinds of slices.
+	MinShortSlicesWindow = time.Second
+	// longSlicesFraction is the fraction of a trial's duration that its long slices take together.
+	longSlicesFraction = 0.2
+	minLongSlices      = 2
+	// maxLongSliceLength limits how long the other clusters stay suspended; see maxBatchSize.
+	maxLongSliceLength = 400 * time.Millisecond
+
+	// A short slice is measured in multiples of its own cluster's mean latency. If it held fewer
+	// response times of a slow cluster than of a fast one, the slow one would look faster than it is.
+	shortSkipLatencies  = 2
+	shortSliceLatencies = 6
+	minShortSkip        = 5 * time.Millisecond
+	minShortSliceLength = 15 * time.Millisecond
+
+	// A few clients with slow operations build up no queues, so their slices skip nothing, and are
+	// just long enough for each client to start two operations.
+	maxSparseClients     = 4
+	minSparseLatency     = 10 * time.Millisecond
+	sparseSliceLatencies = 1.5
+
+	// minShortRounds is the number of rounds that every trial takes part in, however slow it is.
+	minShortRounds = 4
+	// largeEffectShare is the fraction of the later rounds that a variant with a large effect gets.
+	largeEffectShare = 1.0 / 3
+
+	// minRacingRounds replaces minShortRounds in a race, which meets clusters whose slices last seconds.
+	minRacingRounds = 2
+	// minCompetitiveRatio is the fraction of the best throughput from which a cluster takes part in
+	// every round of a race.
+	minCompetitiveRatio = 0.5
+	// From minSlowLatency on, a slice of a race holds fewer response times, so that one slow cluster
+	// cannot use up the budget. It still holds more than the long slices of such a cluster do.
+	minSlowLatency     = 150 * time.Millisecond
+	slowSkipLatencies  = 1
+	slowSliceLatencies = 3
+)
+
+// SupportsShortSlices reports whether short slices are known to give the same ratios of throughput as
+// long ones for a variant. That is so only for raftkv with its log in memory and without simulated
+// links.
+func SupportsShortSlices(s *experiment.Settings) bool {
+	hasLinks := s.Node.LinkDelay > 0 || s.Node.LinkBandwidth > 0 || s.Node.LinkDrop > 0
+	isLocal := s.Cluster.Topology == cluster.Processes && s.Node.Storage != node.StorageWAL && !hasLinks
+	// A mixed load is also compared by the latency of each kind of operation.
+	isMixed := s.Op == "mixed" || s.LargeValueSize > 0
+	// With inserts, a faster variant would soon have more keys than the others.
+	return s.Driver().RunsNodes && isLocal && !isMixed && !s.HasInserts()
+}
+
+// runShortSlices interleaves trials in short slices, and a few long ones, until the batch has used
+// its window for each trial.
+func runShortSlices(ctx context.Context, b *Batch, all []*slicedTrial, order *rand.Rand) error {
+	trials, longRound := splitByShortSlices(all)
+	longLength, longSlices := planLongSlices(b.Window, medianLatency(trials))
+	budget := time.Duration((1 - longSlicesFraction) * float64(b.Window) * float64(len(trials)))
+	isSparse := len(trials) > 0 && trials[0].trial.variant.Settings.Load.Clients <= maxSparseClients &&
+		medianLatency(trials) >= minSparseLatency
+	minRounds := minShortRounds
+	if b.Slicing == Racing {
+		minRounds = minRacingRounds
+	}
+
+	var spent time.Duration
+	longRounds := 0
+	for round := 0; round < minRounds || spent < budget; round++ {
+		// The long rounds are spread evenly over the batch's time.
+		if longRounds < longSlices && spent*time.Duration(2*longSlices) >= budget*time.Duration(2*longRounds+1) {
+			longRounds++
+			if err := runLongRound(ctx, longRound, order, longLength); err != nil {
+				return err
+			}
+		}
+
+		active := slices.DeleteFunc(slices.Clone(trials), func(t *slicedTrial) bool { return !t.canRunSlice() })
+		if len(active) == 0 {
+			break
+		}
+		shares := slices.Repeat([]float64{1}, len(active))
+		if round >= minRounds {
+			shares = adaptiveShares(b.Slicing, active)
+		}
+		start := time.Now()
+		for _, t := range scheduleRound(active, shares, order) {
+			skip, length := shortSliceTimes(b.Slicing, t.meanLatency, isSparse)
+			if err := t.runShortSlice(ctx, skip, length); err != nil {
+				return err
+			}
+		}
+		spent += time.Since(start)
+	}
+	for ; longRounds < longSlices; longRounds++ { // a few slow rounds may have used up the budget
+		if err := runLongRound(ctx, longRound, order, longLength); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// splitByShortSlices returns the trials of a batch that get short slices, and the slices of a long
+// round. A plain-TCP reference spends all of its time in long slices, so it has several per round.
+// It is thus compared with the absolute level of the others, which comes from the same rounds.
+func splitByShortSlices(all []*slicedTrial) (short, longRound []*slicedTrial) {
+	for _, t := range all {
+		if t.trial.variant.Role == results.RoleTCP {
+			longRound = append(longRound, slices.Repeat([]*slicedTrial{t}, 1/longSlicesFraction)...)
+			continue
+		}
+		short = append(short, t)
+		longRound = append(longRound, t)
+	}
+	return short, longRound
+}
+
+// planLongSlices returns the length and the number of the long slices of a trial that is otherwise
+// measured in short ones. Only slow operations make a slice exceed maxLongSliceLength.
+func planLongSlices(duration, latency time.Duration) (length time.Duration, count int) {
+	total := time.Duration(longSlicesFraction * float64(duration))
+	limit := max(maxLongSliceLength, sliceLatencies*latency)
+	count = max(minLongSlices, int(math.Ceil(float64(total)/float64(limit))))
+	return total / time.Duration(count), count
+}
+
+// runLongRound gives each element of trials one long slice, in random order.
+func runLongRound(ctx context.Context, trials []*slicedTrial, order *rand.Rand, length time.Duration) error {
+	for _, i := range order.Perm(len(trials)) {
+		t := trials[i]
+		if !t.canRunSlice() {
+			continue
+		}
+		skip := max(minSkip, min(skipLatencies*t.meanLatency, length/4))
+		if _, err := t.runSlice(ctx, t.session.RunSlice, skip, length); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scheduleRound returns the short slices of one round in random order. A trial may get none, one or
+// several, so that over many rounds each gets its share.
+func scheduleRound(trials []*slicedTrial, shares []float64, order *rand.Rand) []*slicedTrial {
+	var schedule []*slicedTrial
+	for i, t := range trials {
+		for t.sliceCredit += shares[i]; t.sliceCredit >= 1; t.sliceCredit-- {
+			schedule = append(schedule, t)
+		}
+	}
+	order.Shuffle(len(schedule), func(i, j int) { schedule[i], schedule[j] = schedule[j], schedule[i] })
+	return schedule
+}
+
+// adaptiveShares returns the mean number of slices per round for each trial, given the slices so far.
+func adaptiveShares(slicing Slicing, trials []*slicedTrial) []float64 {
+	var rates []float64
+	var isReference []bool
+	for _, t := range trials {
+		rates = append(rates, t.shortSliceRate())
+		isReference = append(isReference, t.trial.variant.Baseline || t.trial.variant.Role == results.RoleAA)
+	}
+	if slicing == Racing {
+		return racingShares(rates)
+	}
+	return comparisonShares(rates, isReference)
+}
+
+// comparisonShares returns the share of each trial, given its throughput so far and whether it is the
+// baseline or its A/A control.
+//
+// Every comparison inherits the noise of the baseline, so for k variants the references together
+// get √k slices, which minimizes the variance of the comparisons (Dunnett, 1955). Large effects
+// leave most of their time to the small ones, if there are any.
+func comparisonShares(rates []float64, isReference []bool) []float64 {
+	shares := slices.Repeat([]float64{1}, len(rates))
+	var references, referenceRate, smallEffects float64
+	for i, rate := range rates {
+		if isReference[i] {
+			references++
+			referenceRate += rate
+		}
+	}
+	if references == 0 {
+		return shares
+	}
+	isLarge := func(i int) bool { return stats.IsLargeEffect(rates[i] / (referenceRate / references)) }
+	for i := range rates {
+		if !isReference[i] && !isLarge(i) {
+			smallEffects++
+		}
+	}
+
+	for i := range shares {
+		switch {
+		case isReference[i]:
+			shares[i] = max(1, math.Sqrt(smallEffects)/references)
+		case isLarge(i) && smallEffects > 0:
+			shares[i] = largeEffectShare
+		}
+	}
+	return shares
+}
+
+// racingShares returns the share of each trial in a race, given its throughput so far. A slice takes
+// time in proportion to its cluster's latency, so clusters that are far slower than the best get fewer.
+func racingShares(rates []float64) []float64 {
+	shares := slices.Repeat([]float64{1}, len(rates))
+	if best := slices.Max(rates); best > 0 {
+		for i, rate := range rates {
+			shares[i] = min(1, rate/best/minCompetitiveRatio)
+		}
+	}
+	return shares
+}
+
+// shortSliceTimes returns the unmeasured and the measured time of a short slice.
+func shortSliceTimes(slicing Slicing, meanLatency time.Duration, isSparse bool) (skip, length time.Duration) {
+	switch {
+	case isSparse:
+		return 0, max(minShortSliceLength, time.Duration(sparseSliceLatencies*float64(meanLatency)))
+	case slicing == Racing && meanLatency >= minSlowLatency:
+		return slowSkipLatencies * meanLatency, slowSliceLatencies * meanLatency
+	}
+	return max(minShortSkip, shortSkipLatencies*meanLatency), max(minShortSliceLength, shortSliceLatencies*meanLatency)
+}
+
+// runShortSlice runs one short slice, and updates the mean latency that the next one is scaled to.
+func (t *slicedTrial) runShortSlice(ctx context.Context, skip, length time.Duration) error {
+	if !t.canRunSlice() {
+		return nil
+	}
+	iv, err := t.runSlice(ctx, t.session.CountSlice, skip, length)
+	if err != nil || iv.Length <= 0 {
+		return err
+	}
+	t.shortSlices = append(t.shortSlices, stats.Slice{Operations: float64(iv.Operations), Seconds: iv.Length.Seconds()})
+
+	// One stall must not make the following slices long, so the first slices don't count on their own.
+	if rate := t.shortSliceRate(); rate > 0 && len(t.shortSlices) >= minShortRounds {
+		t.meanLatency = time.Duration(float64(t.trial.variant.Settings.Load.Clients) / rate * float64(time.Second))
+	}
+	return nil
+}
+
+// shortSliceRate returns the throughput of the short slices so far, in operations per second.
+func (t *slicedTrial) shortSliceRate() float64 {
+	var operations, seconds float64
+	for _, s := range t.shortSlices {
+		operations += s.Operations
+		seconds += s.Seconds
+	}
+	return operations / max(seconds, math.SmallestNonzeroFloat64)
+}
+
+// applyShortSlices replaces the throughput of a batch's evaluated trials with that of their short
+// slices, multiplied by one factor for the whole batch. The factor makes the geometric mean equal
+// to that of the long slices, and leaves the ratios between the trials as they are.
+func applyShortSlices(group int, trials []results.Trial, slicesByVariant map[string][]stats.Slice) {
+	var valid []*results.Trial
+	var shortSlices [][]stats.Slice
+	for i := range trials {
+		t := &trials[i]
+		own := slicesByVariant[t.Variant]
+		hasOperations := slices.ContainsFunc(own, func(s stats.Slice) bool { return s.Operations > 0 })
+		if t.Outcome == results.OutcomeOK && t.OpsPerS > 0 && len(own) >= 2 && hasOperations {
+			valid = append(valid, t)
+			shortSlices = append(shortSlices, own)
+		}
+	}
+
+	rates, logVariances := stats.SliceRates(shortSlices)
+	logFactor := 0.0
+	for i, t := range valid {
+		logFactor += math.Log(t.OpsPerS/rates[i]) / float64(len(valid))
+	}
+	for i, t := range valid {
+		throughput := rates[i] * math.Exp(logFactor)
+		t.BytesPerS *= throughput / t.OpsPerS
+		t.OpsPerS = throughput
+		t.ShortSlices = &results.ShortSlices{Group: group, Count: len(shortSlices[i]), LogVariance: logVariances[i]}
+	}
+}

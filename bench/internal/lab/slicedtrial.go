@@ -1,0 +1,201 @@
+package lab
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"syscall"
+	"time"
+
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/internal/process"
+)
+
+// slicedTrial runs the load of a trial in time slices.
+type slicedTrial struct {
+	trial    *trial
+	suspends bool // the servers are suspended between the slices
+
+	session *load.Session
+	before  testbed.Sample // taken after the warm-up
+	// generatorUsage is the resource usage of this process during the trial's slices.
+	generatorUsage results.Process
+	// serverCPU holds the CPU seconds that each server used during the trial's slices, and
+	// idleServerCPU what all of them used in between. Both are empty if the servers are suspended.
+	serverCPU     map[string]float64
+	idleServerCPU float64
+	// warmupOperations is the number of operations before the first slice.
+	warmupOperations uint64
+	// meanLatency is the mean latency during the warm-up or, later, the short slices. It is 0 if it
+	// is unknown.
+	meanLatency time.Duration
+	// shortSlices holds the short slices so far, and sliceCredit the fraction of another one that
+	// the trial is entitled to; see scheduleRound.
+	shortSlices []stats.Slice
+	sliceCredit float64
+}
+
+func newSlicedTrial(t *trial, suspends bool) *slicedTrial {
+	return &slicedTrial{trial: t, suspends: suspends, serverCPU: map[string]float64{}}
+}
+
+// failIfError runs a step of a trial that is still runnable. If the step fails, so does the trial.
+func (t *slicedTrial) failIfError(ctx context.Context, step func(context.Context) error) {
+	if !t.trial.isRunnable() {
+		return
+	}
+	if err := step(ctx); err != nil {
+		t.trial.fail(errors.Join(err, t.trial.close(ctx)))
+	}
+}
+
+// warmUp connects the clients, runs the warm-up, and suspends the cluster.
+func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
+	cfg := t.trial.loadConfig()
+	if t.session, err = t.trial.generator.newSession(ctx, cfg); err != nil {
+		return err
+	}
+	return t.runWarmup(ctx, cfg.Warmup)
+}
+
+// runWarmup runs the load for a time without measuring it, and then suspends the cluster.
+func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) error {
+	alive, cancel := t.trial.watch(ctx, false)
+	defer cancel()
+	start := time.Now()
+	warmup, err := t.session.RunSlice(alive, duration, 0)
+	switch {
+	case err != nil:
+		return cmp.Or(context.Cause(alive), err)
+	case t.session.Stalled:
+		problem := fmt.Sprintf("an operation got no response within %v", drainTimeout)
+		return errors.New(t.trial.launch.bed.AppendProblem(ctx, problem))
+	}
+
+	t.warmupOperations += warmup.Operations
+	if warmup.Operations > 0 { // by Little's law
+		clients := t.trial.variant.Settings.Load.Clients
+		t.meanLatency = time.Since(start) * time.Duration(clients) / time.Duration(warmup.Operations)
+	}
+	t.before = t.trial.sample(ctx)
+	return t.signal(syscall.SIGSTOP)
+}
+
+// signal suspends or resumes the trial's servers, unless idle servers keep running. A server that
+// has exited is not an error here: the trial's own checks report it, and the other trials continue.
+func (t *slicedTrial) signal(sig syscall.Signal) error {
+	if !t.suspends {
+		return nil
+	}
+	return t.trial.launch.bed.Nodes.Signal(sig)
+}
+
+// canRunSlice reports whether another slice of the trial would measure anything.
+func (t *slicedTrial) canRunSlice() bool {
+	return t.trial.isRunnable() && !t.session.Stalled && t.trial.failures.checkAll() == nil
+}
+
+// sliceFunc is the RunSlice or the CountSlice method of a load.Session.
+type sliceFunc func(ctx context.Context, skip, length time.Duration) (load.Interval, error)
+
+// runSlice resumes the trial's servers, runs its load for one slice, and suspends them again. It
+// returns an error only if the run must stop.
+func (t *slicedTrial) runSlice(
+	ctx context.Context, run sliceFunc, skip, length time.Duration,
+) (load.Interval, error) {
+	if err := t.signal(syscall.SIGCONT); err != nil {
+		return load.Interval{}, err
+	}
+	alive, cancel := t.trial.watch(ctx, false)
+	defer cancel()
+
+	t.accumulateServerCPU(-1)
+	before := process.Usage(nil)
+	var suspendErr error
+	t.session.OnSliceEnd = func() {
+		after := process.Usage(nil)
+		used := testbed.UsageBetween(before, after)
+		t.generatorUsage.CPUS += used.CPUS
+		t.generatorUsage.AllocBytes += used.AllocBytes
+		t.generatorUsage.AllocCount += used.AllocCount
+		t.accumulateServerCPU(1)
+		suspendErr = t.signal(syscall.SIGSTOP)
+	}
+	iv, err := run(alive, skip, length)
+
+	switch {
+	case ctx.Err() == nil && alive.Err() != nil: // a server has exited, or replication has stalled
+		t.trial.fail(errors.Join(context.Cause(alive), t.trial.close(ctx)))
+		return load.Interval{}, nil
+	case load.IsPermanent(err):
+		t.trial.fail(errors.Join(err, t.trial.close(ctx)))
+		return load.Interval{}, nil
+	case err != nil:
+		return load.Interval{}, err
+	}
+	t.trial.report(iv)
+	return iv, suspendErr
+}
+
+// accumulateServerCPU adds each server's total CPU time, multiplied by sign, to serverCPU. Calling
+// it with -1 before a slice and with 1 after it adds the CPU time of that slice.
+func (t *slicedTrial) accumulateServerCPU(sign float64) {
+	if t.suspends {
+		return
+	}
+	for name, used := range t.trial.launch.bed.CPUTimes() {
+		t.serverCPU[name] += sign * used.Seconds()
+	}
+}
+
+// evaluate resumes the servers after the last slice, and evaluates and verifies the trial.
+func (t *slicedTrial) evaluate(ctx context.Context) error {
+	if err := t.signal(syscall.SIGCONT); err != nil {
+		return err
+	}
+	m := &measurement{load: t.session.Recording(), before: t.before, wasSuspended: t.suspends}
+	m.after = t.trial.sample(ctx)
+	// gRPC may have closed a connection while the node was suspended, and needs a retry to reconnect.
+	for retries := 0; m.after.Nodes() < m.before.Nodes() && retries < 3; retries++ {
+		m.after = t.trial.sample(ctx)
+	}
+	t.trial.evaluate(m)
+	t.attributeUsage(&t.trial.result, m.load)
+	return t.trial.decideOutcome(ctx, m.load)
+}
+
+// attributeUsage reduces the trial's resource usage and counters to the part that its measured
+// operations caused. It removes what was used during the slices of other trials, and then the
+// proportion of the operations that were skipped at the start of each slice.
+func (t *slicedTrial) attributeUsage(r *results.Trial, rec *load.Recording) {
+	self := r.Processes[results.ProcessGenerator]
+	self.CPUS = t.generatorUsage.CPUS
+	self.AllocBytes = t.generatorUsage.AllocBytes
+	self.AllocCount = t.generatorUsage.AllocCount
+	r.Processes[results.ProcessGenerator] = self
+
+	measuredFraction := 1.0
+	if rec.Operations > 0 {
+		skipped := rec.WarmupOperations - t.warmupOperations
+		measuredFraction = float64(rec.Operations) / float64(rec.Operations+skipped)
+	}
+	scale := func(n uint64) uint64 { return uint64(math.Round(measuredFraction * float64(n))) }
+	for name, p := range r.Processes {
+		if cpuInSlices, ok := t.serverCPU[name]; ok && !p.Unavailable {
+			t.idleServerCPU += p.CPUS - cpuInSlices
+			p.CPUS = cpuInSlices
+		}
+		p.CPUS *= measuredFraction
+		p.AllocBytes = scale(p.AllocBytes)
+		p.AllocCount = scale(p.AllocCount)
+		r.Processes[name] = p
+	}
+	for name, n := range r.Counters {
+		r.Counters[name] = scale(n)
+	}
+}

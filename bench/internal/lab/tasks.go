@@ -1,0 +1,109 @@
+package lab
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/fault"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/results"
+)
+
+// historyKeys is the number of keys per trial whose history is recorded with Config.Verify.
+const historyKeys = 64
+
+// run executes a task on the trial's load generator.
+func (t *trial) run(ctx context.Context, task *remote.Task) (*remote.Result, error) {
+	if t.keys != nil {
+		return t.keys.Run(ctx, task)
+	}
+	return t.generator.Run(ctx, task)
+}
+
+// loadConfig returns the configuration of the trial's measured load.
+func (t *trial) loadConfig() load.Config {
+	s := &t.variant.Settings
+	measure := t.planner.experiment.Measure
+	measure.Duration = t.batch.Window
+	cfg := s.LoadConfig()
+	if t.keys != nil {
+		cfg.KeyPrefix = t.keys.Prefix()
+	}
+	cfg.Throttle = t.throttle
+	cfg.InsertedKeys = t.insertedKeys
+	// Each repetition has different keys and values, so that the confidence interval across
+	// repetitions includes their effect.
+	cfg.Seed = t.batch.Seed + uint64(t.job.Repetition)
+
+	cfg.Warmup = measure.Warmup + t.extraWarmup
+	cfg.Duration = measure.Duration
+	if plan := t.job.Profile; plan != nil {
+		cfg.Warmup += plan.HeapWarmup
+		cfg.Duration = plan.Window
+	}
+	cfg.Interval = measure.SeriesInterval()
+	cfg.DrainTimeout = drainTimeout
+	cfg.BacklogTimeout = backlogTimeout
+
+	if t.planner.matrix.HasEvents() {
+		cfg.DrainTimeout = backlogTimeout // an event may take the cluster down permanently
+		cfg.RecoveryTimeout = cmp.Or(fault.RecoveryTimeout(s), backlogTimeout)
+		cfg.MaxCompletions = 4 << 20 // 64 MiB
+	}
+	if t.config.Verify && t.job.Kind == results.TrialMeasured {
+		cfg.SampledKeys = historyKeys
+	}
+	return cfg
+}
+
+// newTask returns a task that uses the variant's target with the variant's client settings.
+func (t *trial) newTask(kind remote.Kind, cfg load.Config) *remote.Task {
+	return &remote.Task{Kind: kind, Target: t.variant.Settings.Target, Options: t.options, Load: cfg}
+}
+
+// newBulkTask returns an unmeasured task, such as a preload, that uses the fastest client settings
+// that the target supports.
+func (t *trial) newBulkTask(kind remote.Kind, cfg load.Config) *remote.Task {
+	const (
+		maxClients       = 256
+		maxBytesInFlight = 16 << 20
+	)
+	s := &t.variant.Settings
+	cfg.Clients = max(1, min(maxClients, maxBytesInFlight/(s.MeanValueSize()+1)))
+	task := t.newTask(kind, cfg)
+	if s.Driver().SupportsBatching {
+		task.Options = task.Options.Batched()
+	} else { // the store may not accept more clients than the measured load has
+		task.Load.Clients = min(task.Load.Clients, s.Load.Clients)
+	}
+	return task
+}
+
+// bulkClients returns the number of clients needed to write or delete a data set at the store's
+// full throughput. For a small data set, it is lower than the number of clients of the measured
+// load, which the store is known to accept.
+func bulkClients(s *experiment.Settings, keys, valueSize int) int {
+	const (
+		keysPerClient    = 1000
+		maxBytesInFlight = 8 << 20
+	)
+	if s.Driver().Evicts && usesExternalStore(s) { // the budget has room only for the measured clients
+		return 0
+	}
+	maxClients := 256
+	if s.Driver().SupportsBatching { // with client-side batching, clients are cheap
+		maxClients = 2048
+	}
+	return min(keys/keysPerClient, maxClients, maxBytesInFlight/(valueSize+1))
+}
+
+// emptyStore deletes all keys that the trial may have written. It gives up after the timeout.
+func (t *trial) emptyStore(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_, err := t.run(ctx, t.newBulkTask(remote.Delete, t.loadConfig()))
+	return err
+}

@@ -1,0 +1,170 @@
+package testbed
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/subprocess"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// Sample is a snapshot of the cumulative counters of all processes and nodes of a trial.
+type Sample struct {
+	// At is the time of the snapshot. It is zero if none was taken.
+	At time.Time
+	// Usage holds the resource usage by process name. The caller may add further processes.
+	Usage map[string]*labv1.UsageResponse
+
+	counters map[*cluster.Node]map[string]uint64 // a restarted node has a different key
+	stages   map[uint64]*nodeStages              // by node ID
+}
+
+// Sample queries all servers concurrently. Those that do not respond are missing from the result.
+func (b *Testbed) Sample(ctx context.Context) Sample {
+	if b.isExternal { // one of the endpoints may be frozen
+		const timeout = 5 * time.Second
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	s := Sample{
+		At:       time.Now(),
+		Usage:    map[string]*labv1.UsageResponse{},
+		counters: map[*cluster.Node]map[string]uint64{},
+		stages:   map[uint64]*nodeStages{},
+	}
+	if b.Observe != nil {
+		var mu sync.Mutex
+		var wg sync.WaitGroup
+		for _, n := range b.Nodes.Nodes() {
+			wg.Go(func() {
+				status, err := b.Observe(ctx, n)
+				mu.Lock()
+				defer mu.Unlock()
+				if status != nil && status.Usage != nil {
+					s.Usage[NodeName(n.ID)] = status.Usage
+				}
+				if err == nil {
+					s.counters[n] = status.Counters
+					s.stages[n.ID] = newNodeStages(status)
+				}
+			})
+		}
+		wg.Wait()
+	}
+	for name, pid := range b.PIDs() {
+		if usage := processUsage(pid); usage != nil {
+			s.Usage[name] = usage
+		}
+	}
+	return s
+}
+
+// CPUTimes returns the CPU time that each server has used so far, by process name.
+func (b *Testbed) CPUTimes() map[string]time.Duration {
+	times := map[string]time.Duration{}
+	for _, n := range b.Nodes.Nodes() {
+		times[NodeName(n.ID)] = cpuTime(subprocess.Tree(n.PID))
+	}
+	return times
+}
+
+// Nodes returns the number of nodes that responded.
+func (s Sample) Nodes() int { return len(s.counters) }
+
+// Total returns the sum of a counter over all nodes that responded.
+func (s Sample) Total(counter string) uint64 {
+	var total uint64
+	for _, counters := range s.counters {
+		total += counters[counter]
+	}
+	return total
+}
+
+// StagesSince summarizes the stages of the writes since an earlier sample. It returns nil if no node
+// responded to one of the samples. Durations above maxDuration are discarded, unless it is 0.
+func (s Sample) StagesSince(before Sample, maxDuration time.Duration) *results.Stages {
+	return stagesBetween(before.stages, s.stages, maxDuration)
+}
+
+// Since returns the resource usage of each process since an earlier sample, and the increase of the
+// counters summed over all nodes.
+//
+// If a node has exited, restarted or stopped responding, its process is marked as unavailable and
+// the counters are nil, because their sums would be too low.
+func (s Sample) Since(before Sample) (map[string]results.Process, map[string]uint64) {
+	processes := map[string]results.Process{}
+	for name := range before.Usage {
+		processes[name] = results.Process{Unavailable: true}
+	}
+	for name, end := range s.Usage {
+		start, ok := before.Usage[name]
+		if !ok {
+			processes[name] = results.Process{Unavailable: true}
+			continue
+		}
+		processes[name] = UsageBetween(start, end)
+	}
+
+	counters := map[string]uint64{}
+	for n, values := range s.counters {
+		for name, value := range values {
+			counters[name] += CounterDelta(value, before.counters[n][name])
+		}
+	}
+	for n := range before.counters {
+		if s.counters[n] != nil {
+			continue
+		}
+		counters = nil
+		if name := NodeName(n.ID); before.Usage[name] != nil {
+			processes[name] = results.Process{Unavailable: true} // the usage may be that of the restarted process
+		}
+	}
+	return processes, counters
+}
+
+// UsageBetween returns what a process has used between two readings, and its memory at the second.
+func UsageBetween(start, end *labv1.UsageResponse) results.Process {
+	return results.Process{
+		CPUS:       float64(CounterDelta(cpuNanos(end), cpuNanos(start))) / 1e9,
+		RSSBytes:   end.GetPeakRssBytes(),
+		HeapBytes:  end.GetHeapLiveBytes(),
+		AllocBytes: CounterDelta(end.GetAllocatedBytes(), start.GetAllocatedBytes()),
+		AllocCount: CounterDelta(end.GetAllocatedObjects(), start.GetAllocatedObjects()),
+	}
+}
+
+// CounterDelta returns the increase of a counter. It returns 0 if the counter went down, as it does
+// when a worker process that it included has exited.
+func CounterDelta(after, before uint64) uint64 { return after - min(after, before) }
+
+func cpuNanos(u *labv1.UsageResponse) uint64 { return u.GetCpuUserNanos() + u.GetCpuSystemNanos() }
+
+// processUsage reads the CPU time and the memory of a process tree (see subprocess.Tree) from
+// /proc, for servers that have no debug port. It returns nil if all members of the tree have
+// exited.
+func processUsage(pid int) *labv1.UsageResponse {
+	tree := subprocess.Tree(pid)
+	if len(tree) == 0 {
+		return nil
+	}
+	return &labv1.UsageResponse{CpuUserNanos: uint64(cpuTime(tree)), PeakRssBytes: subprocess.Memory(tree)}
+}
+
+// cpuTime returns the CPU time that a process tree has used, including its members that have
+// exited.
+func cpuTime(tree []procfs.ProcStat) (total time.Duration) {
+	const ticksPerSecond = 100 // USER_HZ, as package procfs also assumes
+	for _, member := range tree {
+		ownTicks := time.Duration(member.UTime + member.STime)
+		exitedChildrenTicks := time.Duration(member.CUTime + member.CSTime)
+		total += (ownTicks + exitedChildrenTicks) * time.Second / ticksPerSecond
+	}
+	return total
+}

@@ -1,0 +1,211 @@
+// Package testbed starts the servers that a trial measures, and observes them: their counters, the
+// stages of their writes, their resource usage, and whether they exit or stop replicating.
+package testbed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/subprocess"
+	"raftlab/bench/target"
+	"raftlab/kv/setting"
+	"raftlab/transport/auth"
+)
+
+// Site says where servers run and from which programs. It is the same for all trials of a run.
+type Site struct {
+	// Dir is the run directory, which provides the temporary directories for the servers' data.
+	Dir *results.RunDir
+	// ServerBin is the path of the raftkv binary for topology=processes, unless a variant names
+	// another one.
+	ServerBin string
+	// SelfBin is the path of the raftbench binary, which runs the echo server for topology=processes.
+	SelfBin string
+	// Endpoints holds the addresses of an external cluster.
+	Endpoints []string
+	// Certificate is the client certificate for Endpoints, or nil for plaintext.
+	Certificate *auth.Certificate
+	// Pods starts the nodes and the load generator for topology=kubernetes.
+	Pods *kube.Pods
+}
+
+// Spec describes the servers of one trial.
+type Spec struct {
+	// Settings are those of the trial's variant.
+	Settings *experiment.Settings
+	// Explicit names the settings that the user or the experiment set.
+	Explicit []string
+	// MemoryLimit applies to each node process whose settings have no limit.
+	MemoryLimit setting.Size
+}
+
+// Testbed is a running cluster. Its methods are safe for concurrent use, except for Close.
+type Testbed struct {
+	// Nodes controls the servers.
+	Nodes *cluster.Cluster
+	// Observe is nil if the nodes do not report their state.
+	Observe driver.ObserveFunc
+	// Servers is what the driver has reported about the servers.
+	Servers target.Servers
+	// HasStatus reports that the servers are raftkv nodes that run with the variant's settings, so
+	// that Nodes.Status describes their replication.
+	HasStatus bool
+
+	isExternal bool
+	dataDir    *results.TempDir
+}
+
+// Start starts the servers, or attaches to an external cluster. ctx bounds only the start. If it
+// fails, nothing is left running. Several testbeds may start concurrently.
+func Start(ctx context.Context, site *Site, spec Spec) (*Testbed, error) {
+	dataDir, err := site.Dir.CreateTempDir()
+	if err != nil {
+		return nil, err
+	}
+	s := spec.Settings
+	isExternal := s.Cluster.Topology == cluster.External
+	b := &Testbed{HasStatus: s.Driver().RunsNodes && !isExternal, isExternal: isExternal, dataDir: dataDir}
+	if err := b.start(ctx, site, spec); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+func (b *Testbed) start(ctx context.Context, site *Site, spec Spec) error {
+	cfg, err := clusterConfig(site, spec, b.dataDir.Path)
+	if err != nil {
+		return err
+	}
+	s := spec.Settings
+	servers, err := s.Driver().Start(ctx, driver.StartConfig{
+		Cluster:     cfg,
+		Settings:    s.SystemSettings(),
+		Explicit:    spec.Explicit,
+		Pods:        site.Pods,
+		Executable:  site.SelfBin,
+		ValueSize:   int(math.Round(s.ValueSize.Mean())),
+		Clients:     s.Load.Clients,
+		LargeValues: s.LargeValues(),
+	})
+	if servers != nil { // they must be stopped even after an error
+		b.Nodes = servers.Cluster
+		b.Observe = servers.Observe
+		b.Servers = servers.Servers
+	}
+	return err
+}
+
+// clusterConfig returns the configuration of a cluster that keeps its data in dataDir.
+func clusterConfig(site *Site, spec Spec, dataDir string) (cluster.Config, error) {
+	cfg := spec.Settings.Cluster
+	cfg.Node = spec.Settings.Node
+	cfg.DataRoot = dataDir
+	cfg.Endpoints = site.Endpoints
+	cfg.Certificate = site.Certificate
+	if cfg.Topology == cluster.Processes {
+		cfg.Node.MemoryLimit = cmp.Or(cfg.Node.MemoryLimit, spec.MemoryLimit)
+	}
+
+	if cfg.ServerBin == "" {
+		cfg.ServerBin = site.ServerBin
+		return cfg, nil
+	}
+	var err error
+	cfg.ServerBin, err = subprocess.CopyProgram(cfg.ServerBin, dataDir)
+	return cfg, err
+}
+
+// Close stops the servers and removes their data. It must be called only once.
+func (b *Testbed) Close() error {
+	var errs []error
+	if b.Nodes != nil {
+		errs = append(errs, b.Nodes.Close())
+	}
+	if b.Servers.Close != nil {
+		errs = append(errs, b.Servers.Close())
+	}
+	return errors.Join(append(errs, b.dataDir.Remove())...)
+}
+
+// NodeName returns the process name under which a node appears in the results.
+func NodeName(id uint64) string { return fmt.Sprintf("node%d", id) }
+
+// PIDs returns the processes whose usage is read from /proc, by process name.
+func (b *Testbed) PIDs() map[string]int {
+	pids := map[string]int{}
+	for i, p := range b.Servers.Processes {
+		pids[NodeName(uint64(i)+1)] = p.PID
+	}
+	return pids
+}
+
+// PprofAddrs returns the addresses at which the servers serve pprof, by process name.
+func (b *Testbed) PprofAddrs() map[string]string {
+	addrs := map[string]string{}
+	for i, addr := range b.Servers.PprofAddrs {
+		addrs[NodeName(uint64(i)+1)] = addr
+	}
+	return addrs
+}
+
+// Environment returns the sorted environment variables of the server processes.
+func (b *Testbed) Environment() []string {
+	var variables []string
+	for _, n := range b.Nodes.Nodes() {
+		variables = append(variables, n.Environment()...)
+	}
+	slices.Sort(variables)
+	return slices.Compact(variables)
+}
+
+// CancelOnExit calls cancel with the reason if a server exits before ctx is done. It returns at once
+// and watches in the background.
+func (b *Testbed) CancelOnExit(ctx context.Context, cancel context.CancelCauseFunc) {
+	for _, n := range b.Nodes.Nodes() {
+		go func() {
+			select {
+			case <-n.Done():
+				cancel(n.ExitError())
+			case <-ctx.Done():
+			}
+		}()
+	}
+}
+
+// AppendProblem appends the first problem that any node reports about itself to a message.
+func (b *Testbed) AppendProblem(ctx context.Context, message string) string {
+	if b.Observe == nil {
+		return message
+	}
+	for _, n := range b.Nodes.Nodes() {
+		if status, err := b.Observe(ctx, n); err == nil && status.Problem != "" {
+			return message + ": " + status.Problem
+		}
+	}
+	return message
+}
+
+// CheckFull returns an error if any node reports that it has no space for further writes.
+func (b *Testbed) CheckFull(ctx context.Context) error {
+	if b.Observe == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, n := range b.Nodes.Nodes() {
+		if status, err := b.Observe(ctx, n); err == nil && status.Full {
+			return errors.New(status.Problem)
+		}
+	}
+	return nil
+}

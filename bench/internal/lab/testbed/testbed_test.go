@@ -1,0 +1,111 @@
+package testbed
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// Gauges are excluded from the counters, because the difference between two readings of a gauge
+// says nothing about the time in between.
+func TestCountersExcludeGauges(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	seen, err := builtin.Monitor(c).Observe(t.Context(), c.Node(1))
+	require.NoError(t, err)
+	counters := seen.Counters
+	for name, isCounter := range map[string]bool{
+		"proposals":              true,
+		results.CounterWireBytes: true,
+		"admitted_bytes":         false,
+		"commit_index":           false,
+	} {
+		_, has := counters[name]
+		assert.Equal(t, isCounter, has, name)
+	}
+}
+
+// If a node exited or restarted, its usage and the sums of all counters are unknown.
+func TestSampleSince(t *testing.T) {
+	node1 := &cluster.Node{ID: 1}
+	node2 := &cluster.Node{ID: 2}
+	restartedNode2 := &cluster.Node{ID: 2}
+	used := func(bytes uint64) *labv1.UsageResponse { return &labv1.UsageResponse{AllocatedBytes: bytes} }
+	count := func(n uint64) map[string]uint64 { return map[string]uint64{"wal_fsyncs": n} }
+	before := Sample{
+		Usage:    map[string]*labv1.UsageResponse{"node1": used(10), "node2": used(20), results.ProcessGenerator: used(30)},
+		counters: map[*cluster.Node]map[string]uint64{node1: count(1), node2: count(2)},
+	}
+	for _, c := range []struct {
+		name     string
+		after    Sample
+		node2    results.Process
+		counters map[string]uint64
+	}{
+		{"both kept running", Sample{
+			Usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(26), results.ProcessGenerator: used(37)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4), node2: count(6)},
+		}, results.Process{AllocBytes: 6}, count(7)},
+		{"a worker process exited", Sample{
+			Usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(19), results.ProcessGenerator: used(37)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4), node2: count(6)},
+		}, results.Process{}, count(7)},
+		{"one node exited", Sample{
+			Usage:    map[string]*labv1.UsageResponse{"node1": used(15), results.ProcessGenerator: used(37)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4)},
+		}, results.Process{Unavailable: true}, nil},
+		{"one node restarted", Sample{
+			Usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(5), results.ProcessGenerator: used(37)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4), restartedNode2: count(1)},
+		}, results.Process{Unavailable: true}, nil},
+	} {
+		processes, counters := c.after.Since(before)
+		want := map[string]results.Process{
+			"node1":                  {AllocBytes: 5},
+			"node2":                  c.node2,
+			results.ProcessGenerator: {AllocBytes: 7},
+		}
+		if diff := cmp.Diff(want, processes); diff != "" {
+			t.Errorf("%s: processes (-want +got):\n%s", c.name, diff)
+		}
+		if diff := cmp.Diff(c.counters, counters); diff != "" {
+			t.Errorf("%s: counters (-want +got):\n%s", c.name, diff)
+		}
+	}
+}
+
+func TestSampleOmitsAFrozenEndpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := Testbed{isExternal: true}
+		b.Nodes = cluster.Adopt([]string{"healthy", "frozen"}, nil, nil)
+		b.Observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
+			if n.Addr == "frozen" {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return &target.Observation{}, nil
+		}
+		assert.Equal(t, 1, b.Sample(t.Context()).Nodes())
+	})
+}
+
+// A node that exits unexpectedly cancels the trial, and the cause names the node.
+func TestCancelOnExit(t *testing.T) {
+	b := Testbed{Nodes: clustertest.Start(t, cluster.Config{})}
+	alive, cancel := context.WithCancelCause(t.Context())
+	b.CancelOnExit(alive, cancel)
+	require.NoError(t, alive.Err())
+	require.NoError(t, b.Nodes.Node(2).Kill())
+	<-alive.Done()
+	assert.EqualError(t, context.Cause(alive), "node 2 exited")
+}

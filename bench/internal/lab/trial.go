@@ -1,0 +1,235 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/external"
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
+	"raftlab/internal/timer"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+	"raftlab/transport"
+)
+
+const (
+	// drainTimeout is how long a trial waits for operations in flight after its window. It is
+	// generous, because a single response may be very late.
+	drainTimeout = 10 * time.Second
+	// backlogTimeout replaces drainTimeout if an open loop is behind its schedule. A target that
+	// cannot sustain the rate will not catch up, however long the trial waits.
+	backlogTimeout = 2 * time.Second
+)
+
+// trial is a trial in progress: its result, its servers and its load generator.
+type trial struct {
+	job     Job
+	batch   *Batch
+	variant experiment.Variant // a copy of the job's, which the trial adapts to its servers
+	result  results.Trial
+
+	// These belong to the lab, and are shared by all trials.
+	config   *Config
+	planner  *Planner
+	notes    notebook
+	failures *failures
+
+	// These belong to the trial until it is closed.
+	launch    *launch           // nil until the servers have been started
+	generator *generator        // nil until it has connected
+	keys      *external.DataSet // nil unless others may be using the store
+	isClosed  bool
+
+	throttle     *load.Throttle // nil unless the store is external
+	options      driver.Options // how the load generator connects
+	insertedKeys int            // by the loads that preceded the measured one
+	extraWarmup  time.Duration  // time that the servers need to reach a steady state
+}
+
+func (l *Lab) newTrial(b *Batch, j Job) *trial {
+	t := &trial{
+		job:     j,
+		batch:   b,
+		variant: *j.Variant,
+		result: results.Trial{
+			Variant:    j.Variant.ID,
+			Repetition: j.Repetition,
+			Kind:       j.Kind,
+			Rate:       j.Rate,
+			Outcome:    results.OutcomeOK,
+		},
+		config:   &l.config,
+		planner:  l.planner,
+		notes:    l.notes,
+		failures: &l.failures,
+	}
+	s := &t.variant.Settings
+	if s.Cluster.Topology == cluster.External {
+		t.throttle = l.store.Throttle(l.planner.maxRate(s))
+	}
+	if j.Kind == results.TrialSearch {
+		s.Load.Rate = j.Rate
+		t.result.Clients = s.Load.Clients
+	}
+	return t
+}
+
+// close releases the trial's keys, its load generator and its servers. Further calls do nothing.
+func (t *trial) close(ctx context.Context) error {
+	if t.isClosed {
+		return nil
+	}
+	t.isClosed = true
+	var errs []error
+	if t.keys != nil {
+		t.keys.Release(ctx, len(t.result.Violations) == 0)
+	}
+	if t.generator != nil {
+		errs = append(errs, t.generator.close())
+	}
+	if t.launch != nil {
+		errs = append(errs, t.launch.close())
+	}
+	return errors.Join(errs...)
+}
+
+// fail marks the trial as failed. If the error is permanent, the variant is not tried again.
+func (t *trial) fail(err error) {
+	t.result.Downgrade(results.OutcomeFailed, err.Error())
+	if load.IsPermanent(err) {
+		t.result.Limit = limitOf(&t.variant.Settings, err)
+		t.failures.permanent[t.variant.ID] = err.Error()
+	}
+}
+
+// isRunnable reports whether the trial has not failed so far.
+func (t *trial) isRunnable() bool { return t.result.Outcome != results.OutcomeFailed }
+
+// report reports an interval of the trial's load.
+func (t *trial) report(iv load.Interval) {
+	if t.batch.Report != nil {
+		t.batch.Report(Activity{Job: t.job, Interval: iv})
+	}
+}
+
+// keyReporter returns an interval callback that reports the progress of loading or deleting total
+// keys.
+func (t *trial) keyReporter(action string, total int) func(load.Interval) {
+	done := 0
+	return func(iv load.Interval) {
+		done += int(iv.Operations)
+		if t.batch.Report != nil {
+			keys := &KeyProgress{Action: action, Done: done, Total: total, Elapsed: iv.Offset + iv.Length}
+			t.batch.Report(Activity{Job: t.job, Interval: iv, Keys: keys})
+		}
+	}
+}
+
+// connect connects the load generator to servers that have just started.
+func (t *trial) connect(ctx context.Context) (err error) {
+	s := &t.variant.Settings
+	t.options = clientOptions(&t.variant, t.launch.bed.Nodes)
+	if !s.Driver().ReadyOnStart && !usesExternalStore(s) {
+		if err := t.waitUntilServing(ctx); err != nil {
+			return err
+		}
+	}
+	t.generator, err = openGenerator(ctx, t.config, s.Driver(), t.options, t.notes)
+	return err
+}
+
+// waitUntilServing blocks until servers that have just started acknowledge a put. Their ports may
+// accept connections long before that.
+func (t *trial) waitUntilServing(ctx context.Context) error {
+	put := func(cfg load.Config) error {
+		task := t.newTask(remote.Preload, cfg)
+		tgt, err := t.variant.Settings.Driver().NewClient(task.Options)
+		if err != nil {
+			return load.Permanent(err)
+		}
+		_, err = task.Run(ctx, tgt)
+		return errors.Join(err, tgt.Close())
+	}
+	var lastErr error
+	for {
+		err := put(singlePut(t.loadConfig()))
+		if err != nil {
+			err = blameValueSize(err, t.loadConfig(), put)
+		}
+		if err == nil || load.IsPermanent(err) {
+			return err
+		}
+		if lastErr == nil || ctx.Err() == nil { // after the deadline, err says only that time is up
+			lastErr = err
+		}
+		// If the previous trial also failed to start, do not wait for the whole timeout again.
+		if t.failures.starts > 0 || timer.Sleep(ctx, 100*time.Millisecond) != nil {
+			return fmt.Errorf("target %s is not responding: %w; %s", t.variant.Settings.Target, lastErr, startTimeoutAdvice)
+		}
+	}
+}
+
+// watch returns a context that is canceled when a server exits, with the reason as its cause, unless
+// exits are planned. The context is also canceled if replication stalls.
+func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, context.CancelFunc) {
+	alive, cancel := context.WithCancelCause(ctx)
+	bed := t.launch.bed
+	if mayExceedLimit(&t.variant.Settings, bed) && !t.batch.Policy.ToleratesStalls {
+		bed.CancelOnStall(alive, cancel, t.planner.experiment.Metric == results.MetricCatchUp)
+	}
+	if !exitsPlanned {
+		bed.CancelOnExit(alive, cancel)
+	}
+	return alive, func() { cancel(nil) }
+}
+
+// mayExceedLimit reports whether the leader can build a message that a follower does not accept.
+func mayExceedLimit(s *experiment.Settings, bed *testbed.Testbed) bool {
+	return bed.HasStatus && s.Node.Chunking != transport.ChunkingFragment
+}
+
+// unlessServerExits calls fn with a context that is canceled when a server exits. If fn fails for
+// that reason, it returns the cause of the exit instead of fn's error.
+func (t *trial) unlessServerExits(ctx context.Context, fn func(context.Context) error) error {
+	alive, cancel := t.watch(ctx, false)
+	defer cancel()
+	err := fn(alive)
+	if err != nil && ctx.Err() == nil && alive.Err() != nil {
+		return context.Cause(alive)
+	}
+	return err
+}
+
+// selfName returns the name of this process in the results, or "" if it has no part in the trial.
+func (t *trial) selfName() string {
+	switch {
+	case t.variant.Settings.InProcess():
+		return results.ProcessShared
+	case t.generator.addr != "":
+		return ""
+	}
+	return results.ProcessGenerator
+}
+
+// sample reads the counters of the servers, of the load generator and of this process.
+func (t *trial) sample(ctx context.Context) testbed.Sample {
+	ownUsage := process.Usage(nil)
+	generatorUsage := make(chan *labv1.UsageResponse, 1)
+	go func() { generatorUsage <- t.generator.usage(ctx) }()
+	s := t.launch.bed.Sample(ctx)
+	if usage := <-generatorUsage; usage != nil {
+		s.Usage[results.ProcessGenerator] = usage
+	}
+	if name := t.selfName(); name != "" {
+		s.Usage[name] = ownUsage
+	}
+	return s
+}

@@ -1,0 +1,123 @@
+// Package verify checks that a store has kept its promises in a trial: that the writes which it
+// acknowledged can be read back, and that the histories of a sample of keys are linearizable.
+package verify
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"time"
+
+	"raftlab/bench/internal/history"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// maxVisualizations is the maximum number of nonlinearizable histories per trial that are saved as
+// HTML. All of them are saved as JSON.
+const maxVisualizations = 3
+
+// KeysToRead returns the indexes of the keys to read back. The first minKeys of them have a history
+// and must be read. The other acknowledged keys follow in random order, so that a read-back that
+// runs out of time has checked a random sample.
+func KeysToRead(rec *load.Recording) (keys []int, minKeys int) {
+	histories := historiesByKey(rec)
+	var others []int
+	for key, revision := range rec.AckedRevisions {
+		switch {
+		case histories[key] != nil:
+			keys = append(keys, key)
+		case revision > 0:
+			others = append(others, key)
+		}
+	}
+	random := rand.New(rand.NewPCG(rec.Config.Seed, 0)) //nolint:gosec // the sample must be reproducible
+	random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	return append(keys, others...), len(keys)
+}
+
+// Readings counts the keys that were read back at a lower revision than was acknowledged. Each
+// is a violation, unless the trial has a LossExcuse. It also appends the reads to the histories of
+// their keys.
+func Readings(t *results.Trial, rec *load.Recording, readings []load.Reading) {
+	histories := historiesByKey(rec)
+	var lost []string
+	for _, reading := range readings {
+		acked := rec.AckedRevisions[reading.Key]
+		if acked > 0 {
+			t.VerifiedKeys++
+		}
+		if reading.Revision < acked {
+			key := rec.Config.AppendKey(nil, reading.Key)
+			lost = append(lost, fmt.Sprintf("key %s %s", key, describeLostWrite(reading, acked)))
+		}
+		if h := histories[reading.Key]; h != nil {
+			h.Accesses = append(h.Accesses, reading.Access)
+		}
+	}
+	t.LostKeys = len(lost)
+	if len(lost) > 0 && t.LossExcuse == "" {
+		t.Violations = append(t.Violations, lost...)
+		t.Downgrade(results.OutcomeInvalid,
+			fmt.Sprintf("%d acknowledged writes were lost; for example, %s", len(lost), lost[0]))
+	}
+}
+
+func describeLostWrite(reading load.Reading, ackedRevision uint64) string {
+	switch {
+	case reading.Revision > 0:
+		return fmt.Sprintf("is at revision %d, but revision %d was acknowledged", reading.Revision, ackedRevision)
+	case reading.Found: // the store does not report revisions
+		return "has an older value than the one that was acknowledged"
+	default:
+		return "is missing, but a put of it was acknowledged"
+	}
+}
+
+func historiesByKey(rec *load.Recording) map[int]*load.History {
+	histories := map[int]*load.History{}
+	for i := range rec.Histories {
+		histories[rec.Histories[i].Key] = &rec.Histories[i]
+	}
+	return histories
+}
+
+// Histories records in the trial whether its histories are linearizable, and saves those that
+// are not in the run directory. These are violations, unless the trial has a LossExcuse.
+func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeout time.Duration) error {
+	result := history.Check(rec.Histories, timeout)
+	check := &results.HistoryCheck{
+		Keys:            result.Keys,
+		Operations:      result.Operations,
+		Indeterminate:   result.UnknownOutcomes,
+		Inconclusive:    len(result.TimedOut),
+		Nonlinearizable: len(result.Violations),
+	}
+	t.Histories = check
+	if check.Inconclusive > 0 {
+		t.Warn(fmt.Sprintf("%d of %d histories could not be checked within %v", check.Inconclusive, check.Keys, timeout))
+	}
+
+	for i, index := range result.Violations {
+		h := rec.Histories[index]
+		name := fmt.Sprintf("histories/%s-r%d-key%d", t.Variant, t.Repetition, h.Key)
+		err := dir.CreateFile(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
+		check.Files = append(check.Files, name+".json")
+		if err == nil && i < maxVisualizations {
+			err = dir.CreateFile(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
+			check.Files = append(check.Files, name+".html")
+		}
+		if err != nil {
+			return err
+		}
+		if t.LossExcuse != "" {
+			continue
+		}
+		violation := fmt.Sprintf("key %s: its %d operations are not linearizable (%s.json)",
+			rec.Config.AppendKey(nil, h.Key), len(h.Accesses), name)
+		t.Violations = append(t.Violations, violation)
+		t.Downgrade(results.OutcomeInvalid, violation)
+	}
+	return nil
+}

@@ -1,0 +1,51 @@
+package study_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/compare"
+	"raftlab/bench/internal/study/labtest"
+	"raftlab/bench/target"
+)
+
+func TestBuildIsAudited(t *testing.T) {
+	for want, env := range map[string]results.Environment{
+		`^$`:                  {Dirty: "unknown"},
+		"uncommitted changes": {Dirty: "true"},
+		"race detector":       {Race: true},
+	} {
+		s := newSession(t, twoVariants+"measure: {repetitions: 4}")
+		s.Run.Environment = env
+		new(labtest.Lab).Run(t, s)
+		assert.Regexp(t, want, strings.Join(s.Run.Warnings, "\n"))
+	}
+}
+
+func TestGetsOfDifferentConsistency(t *testing.T) {
+	targets := experiment.NewRegistry()
+	require.NoError(t, targets.AddSystem(target.System{
+		Name:        "mystore",
+		Consistency: func(any) string { return "stale" },
+		Start:       func(context.Context, target.Cluster) (*target.Servers, error) { return nil, errors.ErrUnsupported },
+		Connect:     func(context.Context, target.Connection) (target.Client, error) { return nil, errors.ErrUnsupported },
+	}))
+	const warning = "the compared targets differ in read consistency: " +
+		"mystore uses the equivalent of read=stale, raftkv of read=linearizable"
+	for fixed, differs := range map[string]bool{"op: put": false, "op: get, read: stale": false, "op: get": true} {
+		source := "fixed: {" + fixed + "}\nvary: {target: [raftkv, mystore]}\nbaseline: {target: raftkv}\n"
+		e, m := labtest.Expand(t, source, targets)
+		s := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m)
+		new(labtest.Lab).Run(t, s)
+		assert.Equal(t, differs, slices.Contains(s.Run.Warnings, warning), fixed)
+	}
+}

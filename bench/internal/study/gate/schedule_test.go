@@ -1,0 +1,55 @@
+package gate_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/labtest"
+)
+
+func newGate(t *testing.T, repetitions int) *study.Session {
+	t.Helper()
+	e, m := labtest.Expand(t, "ceiling: none\nfixed: {topology: processes}\nvary: {batching: [greedy, none]}\n"+
+		fmt.Sprintf("baseline: {batching: greedy}\nmeasure: {repetitions: %d, profile-duration: 0s}", repetitions), nil)
+	run := study.NewRun(e, m)
+	run.Experiment.MaxRegression = 0.02
+	return study.NewSession(all.For(run), run, e, m)
+}
+
+// A gate stops as soon as its result is conclusive. It uses no short slices, although a comparison of
+// the same variants would.
+func TestGateStopsEarly(t *testing.T) {
+	for baselineSpeedup, want := range map[float64]int{1.5: 8, 1: 20} {
+		s := newGate(t, 20)
+		l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+			trial.OpsPerS = 1000 + 100*float64(j.Repetition%3)
+			if j.Variant.Baseline {
+				trial.OpsPerS = 1100 * baselineSpeedup
+			}
+		}}
+		l.Run(t, s)
+		assert.Equal(t, want, s.Run.Experiment.Repetitions, "the baseline is %vx as fast", baselineSpeedup)
+		assert.Len(t, l.Batches, want)
+		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
+		assert.Equal(t, lab.Long, l.Batches[0].Slicing)
+		assert.Equal(t, lab.Policy{EqualWarmup: true, StrictLag: true}, l.Batches[0].Policy)
+	}
+}
+
+// A gate keeps trying a variant after consecutive failures, because they may be transient.
+func TestGateContinuesAfterFailures(t *testing.T) {
+	s := newGate(t, 4)
+	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+		if !j.Variant.Baseline && j.Repetition <= results.MaxConsecutiveFailures {
+			trial.Downgrade(results.OutcomeFailed, "no leader")
+		}
+	}}
+	l.Run(t, s)
+	assert.Empty(t, s.Run.FailedVariants())
+}

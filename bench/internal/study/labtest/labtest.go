@@ -1,0 +1,121 @@
+// Package labtest runs studies against a fake lab in virtual time.
+package labtest
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+)
+
+// Lab is a study.Lab that starts nothing. Each batch takes as long as the planner expects.
+type Lab struct {
+	// Complete, if not nil, modifies the trial of a job. The trial is valid, and has a throughput of
+	// 1000 ops/s. Complete may sleep to make it take longer.
+	Complete func(j lab.Job, t *results.Trial)
+
+	// Batches are the batches that have been measured, with their final windows.
+	Batches []lab.Batch
+	// Notices and Progress are what the user has been shown.
+	Notices  []string
+	Progress []study.Progress
+
+	planner *lab.Planner
+}
+
+// Expand returns the experiment with the given YAML source, or else the built-in one with that name.
+// The registry may be nil.
+func Expand(t *testing.T, source string, targets *driver.Registry) (*experiment.Experiment, *experiment.Matrix) {
+	t.Helper()
+	targets = cmp.Or(targets, experiment.NewRegistry())
+	var e *experiment.Experiment
+	var err error
+	if slices.Contains(experiment.Names(), source) {
+		e, err = experiment.Load(source, targets)
+	} else {
+		e, err = experiment.Parse([]byte("name: x\n"+source), "x.yaml", targets)
+		require.NoError(t, err)
+		e.Measure.FixedDuration = e.IsExplicit("duration")
+		e.Measure.FixedRepetitions = e.IsExplicit("repetitions")
+	}
+	require.NoError(t, err)
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	return e, m
+}
+
+// NewSession schedules a study for an experiment of the built-in targets; see [Expand].
+func NewSession(t *testing.T, s study.Study, source string) *study.Session {
+	t.Helper()
+	e, m := Expand(t, source, nil)
+	return study.NewSession(s, study.NewRun(e, m), e, m)
+}
+
+// Run runs a session to its end, and fails the test if it returns an error.
+func (l *Lab) Run(t *testing.T, s *study.Session) {
+	t.Helper()
+	l.planner = s.Planner
+	dir, err := results.CreateRunDir(t.TempDir())
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) { require.NoError(t, s.Simulate(t.Context(), l, dir, l)) })
+}
+
+// Measure implements study.Lab.
+func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
+	if b.AdjustWindow != nil {
+		b.Window = b.AdjustWindow(len(b.Jobs))
+	}
+	b.Jobs = slices.Clone(b.Jobs)
+	l.Batches = append(l.Batches, b)
+	b.Report(lab.Activity{Job: b.Jobs[0]})
+	time.Sleep(l.planner.Cost([]lab.Batch{b}))
+
+	var trials []results.Trial
+	for _, j := range b.Jobs {
+		t := results.Trial{
+			Variant:    j.Variant.ID,
+			Repetition: j.Repetition,
+			Kind:       j.Kind,
+			Rate:       j.Rate,
+			Outcome:    results.OutcomeOK,
+			WindowS:    b.Window.Seconds(),
+			Operations: 1000,
+			OpsPerS:    1000,
+		}
+		if j.Failure != "" {
+			t.Downgrade(results.OutcomeFailed, j.Failure)
+		} else if l.Complete != nil {
+			l.Complete(j, &t)
+		}
+		trials = append(trials, t)
+	}
+	return trials, nil
+}
+
+// Calibrate implements study.Lab.
+func (l *Lab) Calibrate(context.Context, lab.Batch) error { return nil }
+
+// Show implements study.Observer.
+func (l *Lab) Show(p *study.Progress) { l.Progress = append(l.Progress, *p) }
+
+// Notify implements study.Observer.
+func (l *Lab) Notify(message string) { l.Notices = append(l.Notices, message) }
+
+// Jobs returns all jobs that have been measured, in order.
+func (l *Lab) Jobs() []lab.Job {
+	var jobs []lab.Job
+	for _, b := range l.Batches {
+		jobs = append(jobs, b.Jobs...)
+	}
+	return jobs
+}

@@ -1,0 +1,169 @@
+package study
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"regexp"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/lab/profile"
+	"raftlab/bench/internal/results"
+)
+
+const (
+	// samplesPerCPUSecond is the rate of Go's CPU profiler.
+	samplesPerCPUSecond = 100
+	// sampleMargin allows for the tenth of the CPU time that the profiler misses, and for a leader that
+	// is less busy in the profile trial than it was before.
+	sampleMargin = 1.35
+
+	// The typical number of cores that a leader keeps busy, on a machine with two.
+	busyLeaderCores    = 0.7
+	waitingLeaderCores = 0.35 // it waits for a simulated link, or for the next request of an open loop
+
+	// maxProfileNameLength limits the part of a directory's name that describes the variant.
+	maxProfileNameLength = 48
+)
+
+// profileCount returns the number of profile trials that the run plans.
+func (r *Repetitions) profileCount() int {
+	measure := &r.Session.Experiment.Measure
+	if measure.ProfileDuration == 0 {
+		return 0
+	}
+	variants := len(r.Session.Matrix.Measured())
+	if measure.ProfileVariants == experiment.ProfileAll {
+		return variants
+	}
+	// These metrics time a single event. It is too short for a profile, and not bound by the CPU.
+	timesEvent := r.Session.Experiment.Metric == results.MetricDowntime || r.Session.Experiment.Metric == results.MetricCatchUp
+	if timesEvent && !measure.FixedProfileDuration {
+		return 0
+	}
+	return min(variants, 2)
+}
+
+// profileWindow returns the whole number of seconds for which to profile a variant whose leader keeps
+// the given number of cores busy. cores is 0 if that is unknown.
+func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.Duration {
+	measure := &r.Session.Experiment.Measure
+	if measure.FixedProfileDuration {
+		return measure.ProfileDuration.Truncate(time.Second)
+	}
+	seconds := measure.Duration.Seconds()
+	switch {
+	case len(v.Settings.Events) > 0: // they are timed for this window, so a longer one would dilute them
+	case cores == 0:
+		seconds = min(seconds, measure.ProfileDuration.Seconds())
+	default:
+		// A short run stays short: a pair of profiles takes no longer than all measurements.
+		measuring := seconds * float64(measure.Repetitions*len(r.Session.Matrix.Measured()))
+		needed := sampleMargin * results.MinProfileSamples / samplesPerCPUSecond / cores
+		seconds = min(needed, math.Floor(measuring/2), measure.ProfileDuration.Seconds())
+	}
+	return time.Duration(max(1, math.Ceil(seconds))) * time.Second
+}
+
+// estimateProfiles returns the expected duration of each profile trial, before it is known which
+// variants they are for and how busy their leaders are.
+func (r *Repetitions) estimateProfiles() []time.Duration {
+	count := r.profileCount()
+	if count == 0 {
+		return nil
+	}
+	variants := r.Session.Matrix.Measured()
+	var total time.Duration
+	for _, v := range variants {
+		s := &v.Settings
+		cores := busyLeaderCores
+		if s.Node.LinkDelay > 0 || s.Node.LinkBandwidth > 0 || s.Load.Rate > 0 {
+			cores = waitingLeaderCores
+		}
+		total += r.profileCost(v, r.profileWindow(v, cores))
+	}
+	return slices.Repeat([]time.Duration{total / time.Duration(len(variants))}, count)
+}
+
+func (r *Repetitions) profileCost(v *experiment.Variant, window time.Duration) time.Duration {
+	planner := r.Session.Planner
+	return planner.StartTime(lab.Job{Variant: v}) + planner.TrialTime(v, window, r.Policy)
+}
+
+// profileJobs returns the profile trials that the results so far call for: a baseline and the variant
+// that differs most from it, or else all variants that work.
+func (r *Repetitions) profileJobs() []lab.Job {
+	if r.profileCount() == 0 {
+		return nil
+	}
+	s := r.Session
+	summary := s.Summarize()
+	ids := analysis.MostDifferent(s.Run, &summary)
+	if s.Experiment.Measure.ProfileVariants == experiment.ProfileAll {
+		ids = nil
+		for _, v := range summary.Variants {
+			if v.Variant.Role == results.RoleMeasured && v.Worked() {
+				ids = append(ids, v.Variant.ID)
+			}
+		}
+	}
+
+	var jobs []lab.Job
+	for _, id := range ids {
+		i := slices.IndexFunc(summary.Variants, func(v analysis.VariantSummary) bool { return v.Variant.ID == id })
+		measured := &summary.Variants[i]
+		v := s.Matrix.Variant(id)
+		jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialProfile, Profile: &profile.Plan{
+			Dir:    profileDir(measured),
+			Window: r.profileWindow(v, analysis.LeaderCores(s.Run, id)),
+			// Without this warm-up, the profile of large values would be dominated by page faults.
+			HeapWarmup: s.Planner.HeapWarmup(&v.Settings, measured.Metrics[results.MetricThroughput].Center),
+		}})
+	}
+	return jobs
+}
+
+// unsafeInPath matches what a shell or a file system might not accept in a name.
+var unsafeInPath = regexp.MustCompile(`[^\w=.-]+`)
+
+// profileDir returns the directory for a variant's profiles, such as pprof/v02-batching=none.
+func profileDir(v *analysis.VariantSummary) string {
+	name := v.Name
+	switch {
+	case name != "":
+	case v.Variant.Baseline:
+		name = "baseline"
+	default:
+		name = v.Variant.Name
+	}
+	name = unsafeInPath.ReplaceAllString(name, ",")
+	return "pprof/" + v.Variant.ID + "-" + name[:min(len(name), maxProfileNameLength)]
+}
+
+// Profile measures and records the trials that take profiles. They come after all repetitions, whose
+// results select the variants.
+func (r *Repetitions) Profile(ctx context.Context) error {
+	s := r.Session
+	jobs := r.profileJobs()
+	s.clock.profiles = nil
+	for _, j := range jobs {
+		s.clock.profiles = append(s.clock.profiles, r.profileCost(j.Variant, j.Profile.HeapWarmup+j.Profile.Window))
+	}
+	s.Expect(0)
+
+	for _, j := range jobs {
+		// A profile should show as much garbage collection as the measured trials had.
+		policy := r.Policy
+		policy.StableMemory = policy.StableMemory || r.HasShortSlices(j.Variant)
+		trials, err := s.Measure(ctx, s.NewBatch([]lab.Job{j}, lab.Whole, policy))
+		if err := cmp.Or(err, s.Record(trials)); err != nil {
+			return err
+		}
+		s.clock.profiles = s.clock.profiles[1:]
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package study_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/labtest"
+)
+
+func TestProfileJobs(t *testing.T) {
+	for measure, want := range map[string]map[string]time.Duration{
+		"duration: 10s": {"pprof/v01-batching=greedy": 5 * time.Second, "pprof/v03-batching=none": 9 * time.Second},
+		"duration: 1s":  {"pprof/v01-batching=greedy": 5 * time.Second, "pprof/v03-batching=none": 6 * time.Second},
+		"duration: 10s, profile-variants: all": {
+			"pprof/v01-batching=greedy": 5 * time.Second,
+			"pprof/v02-batching=linger": 20 * time.Second,
+			"pprof/v03-batching=none":   9 * time.Second,
+		},
+		"profile-duration: 1m": {"pprof/v01-batching=greedy": time.Minute, "pprof/v03-batching=none": time.Minute},
+		"profile-duration: 0s": {},
+	} {
+		s := newSession(t, "ceiling: none\nfixed: {topology: processes}\nvary: {batching: [greedy, linger, none]}\n"+
+			"baseline: {batching: greedy}\nmeasure: {repetitions: 4, "+measure+"}\n")
+		assert.Len(t, s.Plan().Profiles, len(want), measure)
+
+		opsPerS := map[string]float64{"greedy": 1000, "linger": 900, "none": 100}
+		cores := map[string]float64{"greedy": 1, "linger": 0.1, "none": 0.5}
+		got := map[string]time.Duration{}
+		l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+			if j.Profile != nil {
+				got[j.Profile.Dir] = j.Profile.Window
+			}
+			batching := j.Variant.Params["batching"]
+			trial.OpsPerS = opsPerS[batching]
+			trial.Stages = &results.Stages{Leader: 2}
+			trial.Processes = map[string]results.Process{"node1": {CPUS: 2}, "node2": {CPUS: cores[batching] * trial.WindowS}}
+		}}
+		l.Run(t, s)
+		assert.Equal(t, want, got, measure)
+		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned, measure)
+		if len(want) > 0 {
+			assert.True(t, l.Batches[len(l.Batches)-1].Policy.StableMemory, "as in the short slices of the measured trials")
+		}
+	}
+}
+
+// Every built-in experiment takes profiles, unless it times a single event.
+func TestBuiltinExperimentsTakeProfiles(t *testing.T) {
+	for name, want := range map[string]int{
+		"small-values": 2, "chunk-size-short": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
+	} {
+		assert.Len(t, newSession(t, name).Plan().Profiles, want, name)
+	}
+}

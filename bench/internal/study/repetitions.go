@@ -1,0 +1,209 @@
+package study
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+)
+
+// maxRetries is the maximum number of batches that one run measures a second time.
+const maxRetries = 2
+
+// Repetitions is the schedule of a randomized block design. Each repetition measures every variant
+// once, in a random order that is derived from the run's seed. Variants that are compared with each
+// other share a batch where possible, and no cluster outlives its repetition. Extra trials then take
+// the profiles.
+//
+// A study that decides during the run how much to measure embeds Repetitions, and replaces Run.
+type Repetitions struct {
+	// Session is the run.
+	Session *Session
+	// Policy applies to all batches.
+	Policy lab.Policy
+	// Slicing is that of variants that get no short slices. It is lab.Whole if the experiment's trials
+	// cannot be interleaved.
+	Slicing lab.Slicing
+	// NoShortSlices rules short slices out. Otherwise they are used wherever they are known to give the
+	// same ratios as long ones.
+	NoShortSlices bool
+	// KeepsTrying measures a variant in every repetition, however often it has failed.
+	KeepsTrying bool
+
+	retries int
+}
+
+// NewRepetitions returns the schedule that follows the measurement options of the experiment.
+func NewRepetitions(s *Session) *Repetitions {
+	r := &Repetitions{Session: s, Policy: s.DefaultPolicy(), Slicing: lab.Whole}
+	if s.Planner.CanInterleave() {
+		r.Slicing = lab.Long
+	}
+	return r
+}
+
+// Plan implements Schedule.
+func (r *Repetitions) Plan() Plan {
+	plan := Plan{Profiles: r.estimateProfiles(), Interleaved: r.Slicing != lab.Whole}
+	repetitions := r.Session.Experiment.Measure.Repetitions
+	for n := 1; n <= repetitions; n++ {
+		plan.Batches = append(plan.Batches, r.Repetition(n, nil)...)
+	}
+	if needed := r.minRepetitions(); repetitions < needed {
+		plan.Warnings = []string{
+			fmt.Sprintf("confidence intervals need at least %d repetitions, but this run has %d", needed, repetitions),
+		}
+	}
+	return plan
+}
+
+// Run implements Schedule.
+func (r *Repetitions) Run(ctx context.Context) error {
+	for n := 1; n <= r.Session.Experiment.Measure.Repetitions; n++ {
+		if err := r.Measure(ctx, r.Repetition(n, nil)); err != nil {
+			return err
+		}
+	}
+	return r.Profile(ctx)
+}
+
+// Repetition returns the batches of the repetition with the given number, counted from 1. It omits
+// the variants whose IDs are in omitted.
+func (r *Repetitions) Repetition(n int, omitted map[string]bool) []lab.Batch {
+	variants := r.Session.Matrix.Variants
+	setOf := comparisonSets(r.Session.Matrix)
+	var sets [][]*experiment.Variant // in the order of their first members
+	position := map[int]int{}        // in sets, by the number of a set
+	for _, i := range experiment.ShuffledOrder(r.Session.Run.Seed, n, len(variants)) {
+		if omitted[variants[i].ID] {
+			continue
+		}
+		if _, exists := position[setOf[i]]; !exists || r.Slicing == lab.Whole {
+			position[setOf[i]] = len(sets)
+			sets = append(sets, nil)
+		}
+		set := &sets[position[setOf[i]]]
+		*set = append(*set, &variants[i])
+	}
+	return r.Batches(n, sets...)
+}
+
+// Batches returns batches that measure the given variants in one repetition. The variants of each set
+// share a batch as far as that is possible.
+func (r *Repetitions) Batches(repetition int, sets ...[]*experiment.Variant) []lab.Batch {
+	short := r.shortSliceVariants()
+	var batches []lab.Batch
+	var upcoming [][]lab.Job
+	for _, set := range sets {
+		var jobs []lab.Job
+		for _, v := range set {
+			jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialMeasured, Repetition: repetition})
+		}
+		slicing := r.Slicing
+		if short[set[0].ID] {
+			slicing = lab.Short
+		}
+		for _, part := range r.Session.Planner.Split(jobs, slicing) {
+			batches = append(batches, r.Session.NewBatch(part, slicing, r.Policy))
+			upcoming = append(upcoming, part)
+		}
+	}
+	for i := range batches {
+		batches[i].Upcoming = upcoming[i+1:]
+	}
+	return batches
+}
+
+// Measure measures and records the batches of one repetition.
+func (r *Repetitions) Measure(ctx context.Context, batches []lab.Batch) error {
+	for i := range batches {
+		first := len(r.Session.Run.Trials)
+		err := r.measureFirst(ctx, batches[i:])
+		if err == nil && r.discardForRetry(first) {
+			err = r.measureFirst(ctx, batches[i:])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureFirst measures and records the first of the batches that remain in a repetition.
+func (r *Repetitions) measureFirst(ctx context.Context, batches []lab.Batch) error {
+	s := r.Session
+	if !r.KeepsTrying && batches[0].Jobs[0].Repetition > results.MaxConsecutiveFailures {
+		// The later batches share their jobs with Upcoming, so their clusters are not started ahead either.
+		failed := s.Run.FailedVariants()
+		for _, b := range batches {
+			for i := range b.Jobs {
+				b.Jobs[i].Failure = failed[b.Jobs[i].Variant.ID]
+			}
+		}
+	}
+	trials, err := s.Measure(ctx, batches[0])
+	return cmp.Or(err, s.Record(trials))
+}
+
+// discardForRetry reports whether the batch whose trials start at index firstTrial should be
+// measured again because one of them is invalid. If so, it discards the batch's valid trials and
+// keeps the invalid ones for the record.
+//
+// A single stall of the machine should not make a run inconclusive. A consistency violation, on the
+// other hand, is a result, and is never retried.
+func (r *Repetitions) discardForRetry(firstTrial int) bool {
+	run := r.Session.Run
+	var invalid []results.Trial
+	for _, t := range run.Trials[firstTrial:] {
+		if len(t.Violations) > 0 {
+			return false
+		}
+		if t.Kind == results.TrialMeasured && (t.Outcome == results.OutcomeInvalid || t.Outcome == results.OutcomeLate) {
+			invalid = append(invalid, t)
+		}
+	}
+	if len(invalid) == 0 || r.retries == maxRetries {
+		return false
+	}
+	r.retries++
+	run.Trials = slices.Concat(run.Trials[:firstTrial], invalid)
+	run.TrialsPlanned += len(invalid)
+	return true
+}
+
+// comparisonSets partitions the variants into sets that are compared with each other: a baseline,
+// the variants that refer to it, and their ceilings. It returns the number of each variant's set.
+//
+// A plain-TCP reference joins only the first set that refers to it. If it merged several, they might
+// no longer qualify for short slices.
+func comparisonSets(m *experiment.Matrix) []int {
+	setOf := make([]int, len(m.Variants))
+	for i := range setOf {
+		setOf[i] = i
+	}
+
+	merge := func(from, to int) {
+		for i := range setOf {
+			if setOf[i] == from {
+				setOf[i] = to
+			}
+		}
+	}
+	for j, other := range m.Variants {
+		if i := slices.IndexFunc(m.Variants, func(v experiment.Variant) bool { return v.TCPID == other.ID }); i >= 0 {
+			merge(setOf[j], setOf[i])
+		}
+	}
+	for i, v := range m.Variants {
+		for j, other := range m.Variants {
+			if other.ID == v.BaselineID || slices.Contains(v.EchoIDs, other.ID) {
+				merge(setOf[i], setOf[j])
+			}
+		}
+	}
+	return setOf
+}

@@ -1,0 +1,179 @@
+package study_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/compare"
+	"raftlab/bench/internal/study/labtest"
+)
+
+const twoVariants = "ceiling: none\nvary: {clients: [1, 2]}\n"
+
+func newSession(t *testing.T, source string) *study.Session {
+	t.Helper()
+	return labtest.NewSession(t, compare.Study{}, source)
+}
+
+// Variants that are compared share a batch: a baseline, its A/A control, its alternatives and their
+// echo servers. A batch looks ahead only within its repetition.
+func TestComparedVariantsShareABatch(t *testing.T) {
+	s := newSession(t, "fixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
+		"baseline: {calls: unary}\nmeasure: {repetitions: 2, profile-duration: 0s}\n")
+	var l labtest.Lab
+	l.Run(t, s)
+
+	var got []string
+	for i, b := range l.Batches {
+		var members []string
+		for _, j := range b.Jobs {
+			members = append(members, fmt.Sprintf("%s%s", j.Variant.Params["clients"], j.Variant.Role[:1]))
+		}
+		slices.Sort(members)
+		got = append(got, fmt.Sprintf("%d: %s", b.Jobs[0].Repetition, strings.Join(members, " ")))
+		assert.Len(t, b.Upcoming, 1-i%2)
+	}
+	assert.ElementsMatch(t, []string{"1: 1a 1e 1m 1m", "1: 8e 8m 8m", "2: 1a 1e 1m 1m", "2: 8e 8m 8m"}, got)
+	assert.True(t, s.Run.Complete)
+	assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
+	assert.Equal(t, []string{"confidence intervals need at least 4 repetitions, but this run has 2"}, s.Run.Warnings)
+}
+
+// Batches are as large as the memory allows, and a load that is too large for even one cluster is
+// rejected.
+func TestScheduleFitsMemory(t *testing.T) {
+	for _, tt := range []struct {
+		experiment, size string
+		gib              float64
+		batches          int // per repetition, or 0 for an error
+	}{
+		{experiment: "small-values", size: "256", gib: 16, batches: 1},
+		{experiment: "small-values", size: "256", gib: 2, batches: 3},
+		{experiment: "small-values", size: "256", gib: 1, batches: 7},
+		{experiment: "settings", size: "1MiB", gib: 16, batches: 1},
+		{experiment: "settings", size: "4MiB", gib: 1, batches: 11},
+		{experiment: "quick", size: "256", gib: 1, batches: 6},
+		{experiment: "quick", size: "64MiB", gib: 1},
+	} {
+		e, m := expandWith(t, tt.experiment, "value-size="+tt.size)
+		run := study.NewRun(e, m)
+		run.Environment.MemoryBytes = uint64(tt.gib * (1 << 30))
+		s := study.NewSession(compare.Study{}, run, e, m)
+		if tt.batches == 0 {
+			assert.ErrorContains(t, s.Planner.CheckMemory(), "need about", "%+v", tt)
+			continue
+		}
+		assert.NoError(t, s.Planner.CheckMemory(), "%+v", tt)
+		assert.Len(t, s.Plan().Batches, tt.batches*e.Measure.Repetitions, "%+v", tt)
+	}
+}
+
+// expandWith expands a built-in experiment with settings of the form name=value.
+func expandWith(t *testing.T, name string, settings ...string) (*experiment.Experiment, *experiment.Matrix) {
+	t.Helper()
+	e, err := experiment.Load(name, experiment.NewRegistry())
+	require.NoError(t, err)
+	for _, setting := range settings {
+		key, value, _ := strings.Cut(setting, "=")
+		require.NoError(t, e.Set(key, value))
+	}
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	return e, m
+}
+
+// A batch with an invalid trial is retried, twice per run at most. The invalid trial stays on record,
+// and the others of its batch are discarded. A consistency violation is never retried.
+func TestRetry(t *testing.T) {
+	for name, tt := range map[string]struct {
+		outcome    results.Outcome
+		violations []string
+		times      int // that the trial of the first variant has the outcome
+		retries    int
+	}{
+		"valid":          {outcome: results.OutcomeOK, times: 1},
+		"late":           {outcome: results.OutcomeLate, times: 1, retries: 1},
+		"invalid":        {outcome: results.OutcomeInvalid, times: 1, retries: 1},
+		"always invalid": {outcome: results.OutcomeInvalid, times: 100, retries: 2},
+		"a lost write":   {outcome: results.OutcomeInvalid, violations: []string{"lost"}, times: 1},
+	} {
+		s := newSession(t, twoVariants+"fixed: {topology: processes}\nbaseline: {clients: 1}\n"+
+			"measure: {repetitions: 4, profile-duration: 0s}")
+		left := tt.times
+		l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+			if j.Variant.ID == "v01" && left > 0 {
+				left--
+				trial.Outcome = tt.outcome
+				trial.Violations = tt.violations
+			}
+		}}
+		l.Run(t, s)
+		assert.Len(t, l.Batches, 4+tt.retries, name)
+		assert.Len(t, s.Run.TrialsOf("v01", results.TrialMeasured), 4+tt.retries, name)
+		assert.Len(t, s.Run.TrialsOf("v02", results.TrialMeasured), 4, name)
+		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned, name)
+	}
+}
+
+// A variant that has failed twice in a row is not started again.
+func TestFailedVariantIsGivenUp(t *testing.T) {
+	s := newSession(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}")
+	starts := map[string]int{}
+	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+		if starts[j.Variant.ID]++; j.Variant.ID == "v02" {
+			trial.Downgrade(results.OutcomeFailed, "no leader")
+		}
+	}}
+	l.Run(t, s)
+	assert.Equal(t, map[string]int{"v01": 4, "v02": results.MaxConsecutiveFailures}, starts)
+	assert.Equal(t, map[string]string{"v02": "no leader"}, s.Run.FailedVariants())
+}
+
+// The time left starts at the estimate, and then follows the trials.
+func TestTimeLeft(t *testing.T) {
+	s := newSession(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}")
+	trials, estimate := s.Estimate()
+	l := labtest.Lab{Complete: func(lab.Job, *results.Trial) { time.Sleep(time.Minute) }}
+	l.Run(t, s)
+	assert.Equal(t, study.Status{Planned: trials, Remaining: estimate}, l.Progress[0].Status)
+	last := l.Progress[len(l.Progress)-1]
+	assert.Equal(t, trials-1, last.Done)
+	assert.InDelta(t, time.Minute+estimate/time.Duration(trials), last.Remaining, float64(time.Second))
+}
+
+func TestEstimateIncludesPreload(t *testing.T) {
+	estimateWith := func(keys string) (int, time.Duration) {
+		e, m := expandWith(t, "snapshot", "value-size=256", "keys="+keys)
+		e.Measure.ProfileDuration = 0
+		return study.NewSession(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
+	}
+	trials, few := estimateWith("1000")
+	_, many := estimateWith("1500000")
+	assert.InEpsilon(t, 10.0, (many-few).Seconds()/float64(trials), 0.1, "seconds per trial")
+}
+
+// Each built-in experiment stays within the time that its documentation gives for two cores, and has
+// enough repetitions as it is written.
+func TestEstimatesOfBuiltinExperiments(t *testing.T) {
+	maxSeconds := map[string]float64{
+		"quick": 150, "chunk-size": 360, "chunk-size-short": 150, "reads": 100, "wan": 130, "failover": 300,
+	}
+	for name, limit := range maxSeconds {
+		e, m := expandWith(t, name)
+		e.Measure.FixedRepetitions = true
+		s := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m)
+		_, duration := s.Estimate()
+		assert.LessOrEqual(t, duration.Seconds(), limit, name)
+		assert.Empty(t, s.Plan().Warnings, name)
+	}
+}

@@ -1,0 +1,50 @@
+package study
+
+import (
+	"context"
+	"time"
+
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+)
+
+// Schedule decides what one run measures, and in which order.
+type Schedule interface {
+	// Plan returns the longest course that the run can take, given what is known now. It may be
+	// called at any time, and changes nothing.
+	Plan() Plan
+	// Run measures batches in the session's lab and records their trials, until the study has its
+	// result. It returns an error only if the run cannot continue.
+	Run(ctx context.Context) error
+}
+
+// Plan is what a schedule intends to measure.
+type Plan struct {
+	// Batches are all batches from the start of the run, without those that take profiles. A schedule
+	// that keeps to a budget of its own has none.
+	Batches []lab.Batch
+	// Profiles holds the expected duration of each trial that takes profiles.
+	Profiles []time.Duration
+	// Interleaved reports that the variants of a comparison share batches.
+	Interleaved bool
+	// Note, if not empty, tells the user why the run may end before its estimated duration.
+	Note string
+	// Warnings say what the plan cannot show. They are recorded with the run.
+	Warnings []string
+}
+
+// Lab is what a schedule needs from a [lab.Lab], which documents the methods. Package labtest has one
+// that runs in virtual time.
+type Lab interface {
+	Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error)
+	Calibrate(ctx context.Context, b lab.Batch) error
+}
+
+// CountTrials returns the number of trials in the batches.
+func CountTrials(batches ...lab.Batch) int {
+	n := 0
+	for _, b := range batches {
+		n += len(b.Jobs)
+	}
+	return n
+}

@@ -1,0 +1,108 @@
+package slo
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+)
+
+// schedule finds, for each variant, the highest rate that meets the SLO. Each round runs one trial of
+// every variant whose search is not finished, in random order.
+type schedule struct {
+	session *study.Session
+	policy  lab.Policy
+}
+
+// Schedule implements study.Study.
+func (Study) Schedule(s *study.Session) study.Schedule {
+	policy := s.DefaultPolicy()
+	policy.Limits = s.Run.SLO
+	policy.BriefReadBack = true   // a search has many trials
+	policy.ToleratesStalls = true // a stall only shows that one load is too high
+	return &schedule{session: s, policy: policy}
+}
+
+// Plan implements study.Schedule.
+func (s *schedule) Plan() study.Plan {
+	m := s.session.Matrix
+	slo := s.session.Run.SLO
+	plan := study.Plan{Note: fmt.Sprintf("searching for the highest rate with %s; the run may finish early", slo)}
+	for round := range slo.MaxTrials + 1 {
+		for _, i := range experiment.ShuffledOrder(s.session.Run.Seed, round+1, len(m.Variants)) {
+			plan.Batches = append(plan.Batches, s.newBatch(&m.Variants[i], round+1, 0))
+		}
+	}
+	// Each time a search adds clients, it runs another closed-loop trial.
+	for i := range m.Variants {
+		v := &m.Variants[i]
+		for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= lab.ClientGrowthFactor {
+			plan.Batches = append(plan.Batches, s.newBatch(v, 0, 0))
+		}
+	}
+	return plan
+}
+
+func (s *schedule) newBatch(v *experiment.Variant, round int, rate float64) lab.Batch {
+	job := lab.Job{Variant: v, Kind: results.TrialSearch, Repetition: round, Rate: rate}
+	return s.session.NewBatch([]lab.Job{job}, lab.Whole, s.policy)
+}
+
+// Run implements study.Schedule.
+func (s *schedule) Run(ctx context.Context) error {
+	run := s.session.Run
+	variants := s.session.Matrix.Variants
+	searches := map[string]*RateSearch{}
+	for i := range variants {
+		v := &variants[i]
+		searches[v.ID] = NewRateSearch(run.SLO, &v.Variant)
+		searches[v.ID].AllowClients(v.Settings.Load.Clients, s.session.Matrix.MaxSearchClients(v))
+	}
+
+	for round := 0; ; round++ {
+		var batches []lab.Batch
+		for _, i := range experiment.ShuffledOrder(run.Seed, round, len(variants)) {
+			if rate, more := searches[variants[i].ID].Next(); more {
+				batches = append(batches, s.newBatch(&variants[i], round, rate))
+			}
+		}
+		// For the progress display, assume that these variants take part in all remaining rounds.
+		s.session.Expect(len(batches) * (1 + max(0, run.SLO.MaxTrials-round)))
+		if len(batches) == 0 {
+			return nil
+		}
+
+		done := len(run.Trials)
+		for _, b := range batches {
+			if err := s.measure(ctx, b); err != nil {
+				return err
+			}
+		}
+		for _, t := range run.Trials[done:] {
+			searches[t.Variant].Observe(&t)
+		}
+		for i := range variants {
+			variants[i].SetClients(searches[variants[i].ID].Clients())
+		}
+		run.SLO.Rates = []results.SearchResult{}
+		for _, v := range run.MeasuredVariants() {
+			run.SLO.Rates = append(run.SLO.Rates, searches[v.ID].Result())
+		}
+	}
+}
+
+// measure measures a batch, and records its trial together with whether it met the SLO.
+func (s *schedule) measure(ctx context.Context, b lab.Batch) error {
+	trials, err := s.session.Measure(ctx, b)
+	for i := range trials {
+		t := &trials[i]
+		if met, err := s.session.Run.SLO.Met(t); err == nil && t.Rate > 0 {
+			t.Met = &met
+		}
+	}
+	return cmp.Or(err, s.session.Record(trials))
+}

@@ -1,0 +1,80 @@
+package slo_test
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/labtest"
+)
+
+func newSearch(t *testing.T, source string) *study.Session {
+	t.Helper()
+	e, _ := labtest.Expand(t, source, nil)
+	objective, err := results.ParseSLO("p99<10ms")
+	require.NoError(t, err)
+	require.NoError(t, experiment.PrepareSearch(e, objective, false, false))
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	run := study.NewRun(e, m)
+	run.SLO = objective
+	return study.NewSession(all.For(run), run, e, m)
+}
+
+func TestEstimateOfSearch(t *testing.T) {
+	s := newSearch(t, "vary: {clients: [1, 2]}")
+	trials, local := s.Estimate()
+	assert.Equal(t, 66, trials)
+	assert.InDelta(t, 290, local.Seconds(), 190)
+
+	for i := range s.Matrix.Variants {
+		s.Matrix.Variants[i].Settings.Cluster.Topology = cluster.Kubernetes
+	}
+	_, inPods := s.Estimate()
+	assert.Greater(t, inPods-local, 66*3*time.Second, "each trial needs new pods")
+}
+
+// Each variant is searched on its own, in whole windows, until its limit is bracketed.
+func TestSearchFindsTheRateOfEachVariant(t *testing.T) {
+	s := newSearch(t, "fixed: {topology: processes, op: put, clients: 64}\nvary: {batching: [greedy, none]}")
+	maxRate := map[string]float64{"v01": 6000, "v02": 2000}
+	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+		limit := maxRate[j.Variant.ID]
+		trial.OpsPerS = cmp.Or(j.Rate, 1.5*limit)
+		trial.Operations = uint64(trial.OpsPerS * trial.WindowS)
+		latency := results.Latency{Count: trial.Operations, P99Ns: int64(time.Millisecond)}
+		trial.OverLimit = make([]uint64, len(s.Run.SLO.Limits()))
+		if trial.OpsPerS > limit {
+			latency.P99Ns = int64(time.Second)
+			trial.OverLimit = slices.Repeat([]uint64{trial.Operations / 2}, len(trial.OverLimit))
+		}
+		trial.Response = runtest.Overall(latency)
+	}}
+	l.Run(t, s)
+
+	for _, b := range l.Batches {
+		assert.Equal(t, lab.Whole, b.Slicing)
+		assert.Equal(t, lab.Policy{Limits: s.Run.SLO, BriefReadBack: true, ToleratesStalls: true}, b.Policy)
+	}
+	for _, trial := range s.Run.Trials {
+		if assert.Equal(t, trial.Rate > 0, trial.Met != nil) && trial.Met != nil {
+			assert.Equal(t, trial.Rate <= maxRate[trial.Variant], *trial.Met)
+		}
+	}
+	assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
+	require.Len(t, s.Run.SLO.Rates, 2)
+	for _, found := range s.Run.SLO.Rates {
+		assert.InEpsilon(t, maxRate[found.Variant], found.Rate.Center, 0.1)
+	}
+}

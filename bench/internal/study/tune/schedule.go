@@ -1,0 +1,197 @@
+package tune
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/tune/search"
+	"raftlab/bench/internal/study/tune/space"
+)
+
+const (
+	// maxStageClusters limits a stage. More clusters would each wait too long for their next slice.
+	maxStageClusters = 16
+	// minStageClusters is what package search requires. If fewer fit into memory, a stage is split.
+	minStageClusters = 4
+
+	// The shortest measurements of one cluster. A latency percentile needs more time than throughput.
+	minThroughputMeasurement = 400 * time.Millisecond
+	minSLOMeasurement        = time.Second
+	minOpenLoopMeasurement   = 2 * time.Second
+	// minTailOperations is the number of operations of an open loop that must exceed its percentile.
+	minTailOperations = 3
+	// minOpenLoopWarmup lets the queues of an open loop build up.
+	minOpenLoopWarmup = 500 * time.Millisecond
+)
+
+// schedule lets package search choose the configurations, stage by stage, and measures each stage as
+// one batch. The run's variants are the starting configuration and the best one, and its trials are
+// those of the confirmation.
+type schedule struct {
+	session *study.Session
+	space   *space.Space
+	budget  time.Duration
+	record  *results.Tuning
+	metric  *results.Metric
+
+	policy         lab.Policy
+	slicing        lab.Slicing
+	minMeasurement time.Duration
+
+	deadline      time.Time
+	clusters      int            // number of clusters so far
+	confirmations []confirmation // in order
+}
+
+// confirmation holds the trials of a stage that measured one configuration beside the starting one.
+type confirmation struct {
+	config       search.Config
+	start, tuned []results.Trial
+}
+
+// Schedule implements study.Study. It searches for the best configuration by the experiment's metric,
+// which must be throughput or a latency percentile, and confirms it on fresh clusters. The session's
+// matrix must be that of t.Space.
+func (t Study) Schedule(session *study.Session) study.Schedule {
+	e := session.Experiment
+	s := &schedule{
+		session: session,
+		space:   t.Space,
+		budget:  t.Budget,
+		metric:  results.MetricByKey(e.Metric),
+		// A search may well try several values in a row that do not work.
+		policy:         lab.Policy{StableMemory: true, SharedWarmup: true, ToleratesFailedStarts: true},
+		minMeasurement: minThroughputMeasurement,
+		record: &results.Tuning{
+			Verdict:    results.TuningUnconfirmed,
+			Changes:    []results.SettingChange{},
+			SLO:        t.SLO,
+			BudgetS:    t.Budget.Seconds(),
+			Guarantees: t.Space.Guarantees,
+			Stages:     []results.TuningStage{},
+		},
+	}
+	for _, axis := range t.Space.Axes {
+		s.record.Searched = append(s.record.Searched, results.SearchedSetting{Name: axis.Key, Values: axis.Values})
+	}
+	session.Run.Tuning = s.record
+	s.slicing = s.chooseSlicing()
+
+	switch rate := s.start().Settings.Load.Rate; {
+	case rate > 0:
+		s.minMeasurement = openLoopMeasurement(rate, s.metric.Quantile)
+		e.Measure.Extend(minOpenLoopWarmup, 0)
+	case t.SLO != nil:
+		s.minMeasurement = minSLOMeasurement
+	}
+	if e.Measure.FixedDuration {
+		s.minMeasurement = e.Measure.Duration
+	}
+	e.Measure.Repetitions = stats.MinRepetitions
+	return s
+}
+
+// start returns the starting configuration.
+func (s *schedule) start() *experiment.Variant { return &s.session.Matrix.Variants[0] }
+
+func (s *schedule) chooseSlicing() lab.Slicing {
+	// Short slices give no latencies.
+	allowsShort := s.record.SLO == nil && s.session.Experiment.Measure.Slices != experiment.LongSlices
+	switch {
+	case !s.session.Planner.CanInterleave():
+		return lab.Whole
+	case allowsShort && lab.SupportsShortSlices(&s.start().Settings):
+		return lab.Racing
+	case lab.StartsStore(s.start()):
+		return lab.Medium
+	}
+	return lab.Long
+}
+
+// openLoopMeasurement returns the shortest time in which an open loop can measure a quantile. Lower
+// quantiles get as much time as the p99, and the maximum as much as the p99.9.
+func openLoopMeasurement(rate, quantile float64) time.Duration {
+	operations := math.Round(minTailOperations / (1 - min(max(quantile, 0.99), 0.999)))
+	return max(minOpenLoopMeasurement, time.Duration(operations/rate*float64(time.Second)))
+}
+
+// Plan implements study.Schedule. The search keeps to its budget, so the plan has no batches.
+func (s *schedule) Plan() study.Plan { return study.Plan{Interleaved: s.slicing != lab.Whole} }
+
+// Run implements study.Schedule. If ctx is done or the search cannot continue, it still records what
+// is known so far.
+func (s *schedule) Run(ctx context.Context) error {
+	s.deadline = s.session.Run.Started.Add(s.budget)
+	result, err := s.search(ctx)
+	err = cmp.Or(ctx.Err(), err)
+	if result.Verdict != search.Unconfirmed && result.Verdict != "" {
+		err = nil // an interrupt after the confirmation changes nothing
+	}
+	return cmp.Or(err, s.recordResult(&result))
+}
+
+// search determines the warm-up of the target, and spends the rest of the budget on the search.
+func (s *schedule) search(ctx context.Context) (search.Result, error) {
+	if err := s.determineWarmup(ctx); err != nil {
+		return search.Result{}, err
+	}
+
+	configs := search.Space{
+		Valid: func(config search.Config) bool { return s.space.Valid(config) },
+		Hints: []search.Config{s.space.Defaults()},
+	}
+	for _, axis := range s.space.Axes {
+		configs.Settings = append(configs.Settings, search.Setting{Name: axis.Key, Values: axis.Values})
+	}
+
+	planner := s.session.Planner
+	maxClusters := maxStageClusters
+	startTime := planner.StartTime(lab.Job{Variant: s.start()})
+	if s.slicing != lab.Whole { // the clusters of a stage are started together, and share the memory
+		maxClusters = min(max(planner.MaxClusters(s.start()), minStageClusters), maxStageClusters)
+		startTime /= time.Duration(maxClusters)
+	}
+
+	result, err := search.Search(ctx, configs, search.Options{
+		Budget:          max(time.Until(s.deadline), time.Nanosecond),
+		Seed:            s.session.Run.Seed,
+		MaxClusters:     maxClusters,
+		ClusterOverhead: startTime + planner.TrialTime(s.start(), 0, s.policy),
+		MinMeasurement:  s.minMeasurement,
+	}, s)
+	if tooShort, ok := errors.AsType[*search.BudgetError](err); ok {
+		// The user's budget also includes the time before the search.
+		tooShort.Budget = s.budget
+		tooShort.Needed = (tooShort.Needed + time.Since(s.session.Run.Started)).Truncate(time.Second) + time.Second
+		err = &results.UsageError{Err: tooShort}
+	}
+	return result, err
+}
+
+// determineWarmup observes how long the starting configuration takes to reach a steady state. All
+// configurations are then warmed up for that long.
+func (s *schedule) determineWarmup(ctx context.Context) error {
+	if !s.session.Planner.DetectsWarmup(s.start(), s.policy) {
+		return nil
+	}
+	s.session.Notify("determining the warm-up of " + s.start().Settings.Target)
+	b := s.session.NewBatch([]lab.Job{{Variant: s.start(), Kind: results.TrialTuning}}, lab.Whole, s.policy)
+	b.Report = s.reporter(1, 0, 1)
+	return s.session.Lab.Calibrate(ctx, b)
+}
+
+// reporter returns the Report function for a batch with the given number of jobs, which follows done
+// of the planned trials of its stage.
+func (s *schedule) reporter(jobs, done, planned int) func(lab.Activity) {
+	return s.session.Reporter(jobs, func() study.Status {
+		return study.Status{Done: done, Planned: planned, Remaining: max(0, time.Until(s.deadline))}
+	})
+}

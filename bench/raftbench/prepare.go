@@ -1,0 +1,108 @@
+package raftbench
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/lab/verify"
+	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/all"
+	"raftlab/internal/cli"
+	"raftlab/internal/process"
+)
+
+// preparedRun is a run that has been checked and scheduled, and has neither started nor written
+// anything. It needs only its directory, in lab.Dir.
+type preparedRun struct {
+	session *study.Session
+	lab     lab.Config
+}
+
+// prepareNamed expands an experiment and prepares its run.
+func (f *runFlags) prepareNamed(cmd *cobra.Command, name string) (*preparedRun, error) {
+	e, m, err := f.expand(cmd, name)
+	if err != nil {
+		return nil, err
+	}
+	run := f.newRun(cmd, e, m, reproduceCommand(cmd, name))
+	return f.prepare(cmd.Context(), study.NewSession(all.For(run), run, e, m))
+}
+
+// newRun returns the record of a run with the given command line. Its flags select its study.
+func (f *runFlags) newRun(
+	cmd *cobra.Command, e *experiment.Experiment, m *experiment.Matrix, command []string,
+) *results.Run {
+	run := study.NewRun(e, m)
+	run.ID = newRunID()
+	run.Command = command
+	run.Environment = remote.Environment(process.CurrentBuild())
+	run.SLO = f.slo
+	run.Experiment.MaxRegression = f.regressionLimit
+	run.Seed = f.seed
+	if !cmd.Flags().Changed("seed") {
+		run.Seed = uint64(rand.Uint32()) //nolint:gosec // not a secret; 32 bits are easy to retype
+	}
+	return run
+}
+
+// prepare checks that this machine can run a session, and finds the programs that it needs.
+func (f *runFlags) prepare(ctx context.Context, session *study.Session) (_ *preparedRun, err error) {
+	p := &preparedRun{session: session, lab: lab.Config{Space: f.space, Verify: f.verify}}
+	p.lab.Endpoints = f.endpoints
+	if err := session.Planner.CheckMemory(); err != nil {
+		return nil, err
+	}
+	if f.verify {
+		if err := verify.Possible(session.Matrix); err != nil {
+			return nil, err
+		}
+	}
+
+	if len(f.endpoints) > 0 {
+		if p.lab.Certificate, err = cli.LoadCertificate(f.tls); err != nil {
+			return nil, err
+		}
+	}
+	if p.lab.SelfBin, err = os.Executable(); err != nil {
+		return nil, err
+	}
+	if err := checkTargetFiles(session.Matrix); err != nil {
+		return nil, err
+	}
+	return p, p.findServers(ctx, f.targets)
+}
+
+// printPlan tells the user what is about to be measured and how long it will take.
+func (p *preparedRun) printPlan(w io.Writer) {
+	s := p.session
+	if note := s.Plan().Note; note != "" {
+		_, _ = fmt.Fprintln(w, note)
+	}
+	trials, duration := s.Estimate()
+	_, _ = fmt.Fprintf(w, "%s: %s\n", s.Experiment.Name, s.Experiment.Question)
+	_, _ = fmt.Fprintf(w, "%s, %s, about %v; seed %d; run directory %s\n",
+		humanize.Plural(len(s.Matrix.Variants), "variant"), humanize.Plural(trials, "trial"),
+		duration, s.Run.Seed, p.lab.Dir.Path)
+	for _, skipped := range s.Matrix.Skipped {
+		_, _ = fmt.Fprintf(w, "skipped %s\n", skipped)
+	}
+	for _, note := range s.Matrix.Notes {
+		_, _ = fmt.Fprintln(w, note)
+	}
+}
+
+// execute runs the session, and returns what [study.Session.Execute] does.
+func (p *preparedRun) execute(ctx context.Context, progress *progressPrinter) error {
+	defer progress.clear()
+	return p.session.Execute(ctx, p.lab, progress)
+}

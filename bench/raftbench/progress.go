@@ -1,0 +1,154 @@
+package raftbench
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/term"
+
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+)
+
+const (
+	// keyLogInterval is the time between two log lines about loading or deleting keys.
+	keyLogInterval = 10 * time.Second
+	// eraseLine moves the cursor to the start of the line and erases the line.
+	eraseLine = "\r\x1b[K"
+)
+
+// progressPrinter displays the progress of a run about once per second. It keeps a status line
+// up to date if its output is a terminal, and always writes the progress to the run directory,
+// where other processes can watch it. An output that is not a terminal receives only a line every
+// ten seconds while keys are loaded or deleted.
+//
+// A progressPrinter is not safe for concurrent use.
+type progressPrinter struct {
+	out      io.Writer
+	terminal io.Writer // out if that is a terminal, and io.Discard otherwise
+	fd       int       // file descriptor of the terminal
+	dir      *results.RunDir
+
+	part  string        // see beginPart
+	later time.Duration // estimated duration of the parts after this one
+
+	lastKeyLog time.Time // when the last line about keys was logged
+	lastUpdate time.Time // when the status line was last updated
+	lastTrial  int       // Progress.Done at that time
+}
+
+// newProgressPrinter returns a progressPrinter that writes to w and to the run directory.
+func newProgressPrinter(w io.Writer, dir *results.RunDir) *progressPrinter {
+	pp := &progressPrinter{out: w, terminal: io.Discard, dir: dir, lastTrial: -1}
+	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		pp.terminal = w
+		pp.fd = int(f.Fd())
+	}
+	return pp
+}
+
+// beginPart declares that the run is one part of a longer job. duration is its estimated duration,
+// and later that of the parts after it, which the time left then includes. An output that is not a
+// terminal receives a line with the name and the time left.
+func (pp *progressPrinter) beginPart(name string, duration, later time.Duration) {
+	pp.part = name
+	pp.later = later
+	if pp.terminal == io.Discard {
+		pp.Notify(fmt.Sprintf("experiment %s, %v left", name, duration+later))
+	}
+}
+
+// Show displays p. It skips the update if it has displayed the same trial within the last second.
+// Write errors are ignored, because a closed terminal or a missing status must not stop the run.
+func (pp *progressPrinter) Show(p *study.Progress) {
+	logsKeys := p.Keys != nil && pp.terminal == io.Discard
+	if logsKeys && min(p.Keys.Elapsed, time.Since(pp.lastKeyLog)) >= keyLogInterval {
+		pp.lastKeyLog = time.Now()
+		pp.Notify(fmt.Sprintf("%s keys: %s", p.Keys.Action, p.Keys))
+	}
+	if time.Since(pp.lastUpdate) < time.Second && p.Done == pp.lastTrial && p.Keys == nil {
+		return
+	}
+	pp.lastUpdate = time.Now()
+	pp.lastTrial = p.Done
+
+	whole := *p
+	whole.Remaining += pp.later
+	fields := progressFields(&whole)
+	if pp.part != "" {
+		fields = slices.Insert(fields, 0, [2]string{"experiment", pp.part})
+	}
+	_ = pp.dir.WriteProgress(fields)
+
+	width, _, err := term.GetSize(pp.fd)
+	if err != nil || width <= 0 {
+		width = 80
+	}
+	var line []rune
+	for _, field := range fields {
+		line = append(line, []rune(field[0]+" "+field[1]+"  ")...)
+	}
+	_, _ = fmt.Fprint(pp.terminal, eraseLine+string(line[:min(len(line), width-1)]))
+}
+
+// Notify erases the status line and prints a permanent line in its place.
+func (pp *progressPrinter) Notify(line string) {
+	pp.clear()
+	_, _ = fmt.Fprintln(pp.out, line)
+}
+
+// clear erases the status line.
+func (pp *progressPrinter) clear() {
+	_, _ = fmt.Fprint(pp.terminal, eraseLine)
+}
+
+// progressFields returns the progress as pairs of label and value. The important ones come first, because a
+// narrow terminal truncates the line.
+func progressFields(p *study.Progress) [][2]string {
+	trials := [2]string{"trial", fmt.Sprintf("%d of %d", p.Done+1, p.Planned)}
+	if p.Running > 1 {
+		trials = [2]string{"trials", fmt.Sprintf("%d-%d of %d", p.Done+1, p.Done+p.Running, p.Planned)}
+	}
+	variant := [2]string{"variant", p.Job.Variant.Name}
+	if p.Job.Kind == results.TrialProfile {
+		variant[0] = "profiling"
+	}
+	if p.Job.Rate > 0 {
+		variant[1] += " at " + humanize.Count(p.Job.Rate) + " ops/s"
+	}
+
+	const unknown = "–" // a trial that has just started has no measurements yet
+	throughput := unknown
+	p50 := unknown
+	p99 := unknown
+	if iv := &p.Interval; iv.Length > 0 {
+		throughput = humanize.Count(float64(iv.Operations) / iv.Length.Seconds())
+		if iv.P50 > 0 {
+			p50 = humanize.Latency(iv.P50)
+			p99 = humanize.Latency(iv.P99)
+		}
+	}
+
+	if p.Keys != nil {
+		return [][2]string{
+			trials,
+			{p.Keys.Action + " keys", p.Keys.String()},
+			{"keys/s", throughput},
+			variant,
+		}
+	}
+	return [][2]string{
+		trials,
+		{"ETA", p.Remaining.Round(time.Second).String()},
+		{"ops/s", throughput},
+		{"p50", p50},
+		{"p99", p99},
+		{"errors", strconv.FormatUint(p.Errors, 10)},
+		variant,
+	}
+}

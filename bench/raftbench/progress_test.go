@@ -1,0 +1,53 @@
+package raftbench
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+)
+
+// The time left covers the experiments that follow, on a terminal and in a log.
+func TestProgressOfOnePart(t *testing.T) {
+	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	require.NoError(t, err)
+	defer dir.Close()
+
+	var log, terminal strings.Builder
+	printer := newProgressPrinter(&log, dir)
+	printer.beginPart("1/3 throughput", time.Minute, 3*time.Minute)
+	assert.Equal(t, "experiment 1/3 throughput, 4m0s left\n", log.String())
+
+	printer.terminal = &terminal
+	printer.Show(&study.Progress{
+		Status:   study.Status{Planned: 8, Remaining: 50 * time.Second},
+		Activity: lab.Activity{Job: lab.Job{Variant: &experiment.Variant{}}},
+	})
+	assert.Contains(t, terminal.String(), "experiment 1/3 throughput  trial 1 of 8  ETA 3m50s")
+}
+
+func TestProgressFields(t *testing.T) {
+	variant := &experiment.Variant{Variant: results.Variant{Name: "clients=1"}}
+	p := &study.Progress{Status: study.Status{Done: 2, Planned: 9, Remaining: 61 * time.Second}, Running: 1}
+	p.Job = lab.Job{Variant: variant, Kind: results.TrialProfile, Rate: 500}
+	p.Interval = load.Interval{Length: 500 * time.Millisecond, Operations: 1000, P50: 123456, P99: 2 * time.Millisecond}
+	assert.Equal(t,
+		"[[trial 3 of 9] [ETA 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0] [profiling clients=1 at 500 ops/s]]",
+		fmt.Sprint(progressFields(p)))
+
+	p = &study.Progress{Status: study.Status{Done: 2, Planned: 9}, Running: 3, Errors: 2}
+	p.Job.Variant = variant
+	assert.Equal(t,
+		"[[trials 3-5 of 9] [ETA 0s] [ops/s –] [p50 –] [p99 –] [errors 2] [variant clients=1]]",
+		fmt.Sprint(progressFields(p)))
+}
