@@ -129,7 +129,8 @@ func TestNoRankingWithoutWorkingBaseline(t *testing.T) {
 }
 
 func TestNoRankingWithTwoBaselines(t *testing.T) {
-	run := twoChanges(runtest.Scaled(0.5, quiet), quiet)
+	byID := runtest.Throughputs{"v00": quiet, "a=1": runtest.Scaled(0.5, quiet), "a=2": quiet}
+	run := runtest.Ranking(byID, "a=1", "a=2")
 	run.Variants[2].Baseline = true
 	assert.NotEqual(t, rank.ResultKind, firstResult(run).Kind)
 }
