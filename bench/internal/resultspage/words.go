@@ -160,7 +160,7 @@ func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 		}
 	case slices.Contains(compared, "calls") && slices.Contains(compared, "grpc-server"):
 		return []doc.Property{
-			{Name: "client", Value: phrase.Calls(v.Config["calls"]).Label},
+			{Name: "client", Value: phrase.Calls(v.Config["calls"]).Tag},
 			{Name: "server", Value: v.Config["grpc-server"]},
 			{Name: "between nodes", Value: peerPaths[v.Config["peer-fast-path"]]},
 		}

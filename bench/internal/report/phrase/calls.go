@@ -9,7 +9,8 @@ import (
 // CallMode has the words for one value of the calls setting.
 type CallMode struct {
 	Value       string // of the setting
-	Label       string // for a table cell
+	Tag         string // for a column that is headed "client", and for a chart
+	Label       string // for any other table cell
 	Noun        string // completes "with ..."
 	Client      string // names the client alone, for a sentence that is about clients
 	Description string // for a legend
@@ -19,6 +20,7 @@ type CallMode struct {
 var CallModes = []CallMode{
 	{
 		Value:       results.CallsUnary,
+		Tag:         "grpc-go",
 		Label:       "unary, grpc-go",
 		Noun:        "unary RPCs (grpc-go client)",
 		Client:      "the stock grpc-go client",
@@ -26,6 +28,7 @@ var CallModes = []CallMode{
 	},
 	{
 		Value:       results.CallsUnaryRaw,
+		Tag:         "raw HTTP/2",
 		Label:       "unary, raw HTTP/2",
 		Noun:        "unary RPCs (raw HTTP/2 client)",
 		Client:      "raftlab's raw HTTP/2 client",
@@ -33,6 +36,7 @@ var CallModes = []CallMode{
 	},
 	{
 		Value:  results.CallsBatched,
+		Tag:    "batching",
 		Label:  "batched stream",
 		Noun:   "client-side batching",
 		Client: "client-side batching",
