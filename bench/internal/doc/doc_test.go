@@ -18,7 +18,7 @@ import (
 type fakeFigure string
 
 func (f fakeFigure) HTML() template.HTML {
-	return template.HTML("<figure>" + template.HTMLEscapeString(string(f)) + "</figure>") //nolint:gosec // escaped
+	return template.HTML("<figure>" + template.HTMLEscapeString(string(f)) + "</figure>")
 }
 
 func (f fakeFigure) Summary() (title, takeaway string) { return string(f), "It rises." }

@@ -217,15 +217,16 @@ func (t *terminal) columnGroups(groups []ColumnGroup, widths []int) {
 	if len(groups) == 0 {
 		return
 	}
-	line := t.margin
+	var line strings.Builder
+	line.WriteString(t.margin)
 	for _, group := range groups {
 		start := len(t.margin) + columnGap
-		for _, width := range widths[:group.First] {
-			start += width + columnGap
+		for _, w := range widths[:group.First] {
+			start += w + columnGap
 		}
-		line += spaces(max(columnGap, start-width(line))) + Sanitize(group.Heading)
+		line.WriteString(spaces(max(columnGap, start-width(line.String()))) + Sanitize(group.Heading))
 	}
-	t.line(line)
+	t.line(line.String())
 }
 
 // row writes one aligned row. If the last column holds text, it wraps within that column.
@@ -235,20 +236,21 @@ func (t *terminal) row(cells []string, columns []Column, widths []int) {
 		t.line(t.margin + gap + Sanitize(cells[0]))
 		return
 	}
-	line := t.margin
+	var line strings.Builder
+	line.WriteString(t.margin)
 	for i, cell := range cells {
 		padding := spaces(widths[i] - width(cell))
 		switch {
 		case columns[i].Numeric:
-			line += gap + padding + Sanitize(cell)
+			line.WriteString(gap + padding + Sanitize(cell))
 		case i < len(cells)-1:
-			line += gap + Sanitize(cell) + padding
+			line.WriteString(gap + Sanitize(cell) + padding)
 		default:
-			t.wrap(line+gap, cell)
+			t.wrap(line.String()+gap, cell)
 			return
 		}
 	}
-	t.line(strings.TrimRight(line, " "))
+	t.line(strings.TrimRight(line.String(), " "))
 }
 
 // headingRows returns the headings as the terminal shows them, aligned at the bottom.

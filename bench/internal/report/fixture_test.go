@@ -33,8 +33,6 @@ func newReport(run *results.Run) *Report {
 	return r
 }
 
-func loadReport(dir string) (*Report, error) { return Load(dir, experiment.NewRegistry()) }
-
 func render(t *testing.T, write func(io.Writer) error) string {
 	t.Helper()
 	var b bytes.Buffer
