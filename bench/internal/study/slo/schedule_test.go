@@ -2,6 +2,7 @@ package slo_test
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -45,7 +46,7 @@ func TestEstimateOfSearch(t *testing.T) {
 	assert.Greater(t, inPods-local, 66*3*time.Second, "each trial needs new pods")
 }
 
-// Each variant is searched on its own, in whole windows, until its limit is bracketed.
+// Each variant is searched on its own, in whole windows, until its rate is known.
 func TestSearchFindsTheRateOfEachVariant(t *testing.T) {
 	s := newSearch(t, "fixed: {topology: processes, op: put, clients: 64}\nvary: {batching: [greedy, none]}")
 	maxRate := map[string]float64{"v01": 6000, "v02": 2000}
@@ -54,10 +55,10 @@ func TestSearchFindsTheRateOfEachVariant(t *testing.T) {
 		trial.OpsPerS = cmp.Or(j.Rate, 1.5*limit)
 		trial.Operations = uint64(trial.OpsPerS * trial.WindowS)
 		latency := results.Latency{Count: trial.Operations, P99Ns: int64(time.Millisecond)}
-		trial.OverLimit = make([]uint64, len(s.Run.SLO.Limits()))
+		slowFraction := min(1, 0.01*math.Pow(trial.OpsPerS/limit, 3))
+		trial.OverLimit = slices.Repeat([]uint64{uint64(slowFraction * float64(trial.Operations))}, len(s.Run.SLO.Limits()))
 		if trial.OpsPerS > limit {
 			latency.P99Ns = int64(time.Second)
-			trial.OverLimit = slices.Repeat([]uint64{trial.Operations / 2}, len(trial.OverLimit))
 		}
 		trial.Response = runtest.Overall(latency)
 	}}
