@@ -29,7 +29,7 @@ type Builder struct {
 func NewBuilder(seed uint64, info results.ExperimentInfo) *Builder {
 	start := time.Date(2026, 11, 23, 10, 30, 0, 0, time.UTC)
 	return &Builder{
-		random:  rand.New(rand.NewPCG(seed, 1)),
+		random:  rand.New(rand.NewPCG(seed, 1)), //nolint:gosec // reproducible test data
 		OpsPerS: map[string]float64{},
 		P50Ns:   map[string]float64{},
 		Run: &results.Run{
