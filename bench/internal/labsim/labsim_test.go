@@ -76,8 +76,11 @@ func TestMain(m *testing.M) {
 	cli.IgnoreSIGPIPE()
 	testutil.ConfigureForSimulation()
 	// In fake time, goroutines mostly take turns, and waking another thread for each costs more than
-	// it gains.
+	// it gains. The variable keeps open loops from raising the number again.
 	runtime.GOMAXPROCS(1)
+	if err := os.Setenv("GOMAXPROCS", "1"); err != nil {
+		panic(err)
+	}
 	os.Exit(m.Run())
 }
 
