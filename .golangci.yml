@@ -236,20 +236,47 @@ linters:
             - raftlab/bench/internal/results
             - raftlab/bench/internal/stats
             - raftlab/kv/setting
-        runner:
+        lab:
           list-mode: lax
           files:
-            - "${base-path}/bench/internal/lab/*.go"
+            - "${base-path}/bench/internal/lab/**"
             - "!$test"
           deny:
-            - {pkg: raftlab/bench/internal/report, desc: running is independent of reporting}
+            - {pkg: raftlab/bench/internal/analysis, desc: the lab measures and draws no conclusions}
+            - {pkg: raftlab/bench/internal/report, desc: measuring is independent of reporting}
+            - {pkg: raftlab/bench/internal/doc, desc: measuring is independent of reporting}
+            - {pkg: raftlab/bench/internal/builtin, desc: the lab asks a driver for its capabilities}
+        studies:
+          list-mode: lax
+          files:
+            - "${base-path}/bench/internal/**"
+            - "!${base-path}/bench/internal/study/**"
+            - "!${base-path}/bench/internal/overview/*.go"
+            - "!${base-path}/bench/internal/resultspage/*.go"
+            - "!${base-path}/bench/internal/view/*.go"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/bench/internal/study, desc: this package must not know which study is running}
         report:
           list-mode: lax
           files:
-            - "${base-path}/bench/internal/report/*.go"
+            - "${base-path}/bench/internal/report/**"
+            - "${base-path}/bench/internal/overview/*.go"
+            - "${base-path}/bench/internal/resultspage/*.go"
+            - "${base-path}/bench/internal/view/*.go"
             - "!$test"
           deny:
-            - {pkg: raftlab/bench/internal/runner, desc: a report is built from recorded results}
+            - {pkg: raftlab/bench/internal/lab, desc: a report is built from recorded results}
+        doc:
+          list-mode: lax
+          files:
+            - "${base-path}/bench/internal/doc/**"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/, desc: a document knows nothing about runs}
+          allow:
+            - raftlab/bench/internal/humanize
+            - raftlab/bench/internal/stats
   exclusions:
     generated: lax
     rules:

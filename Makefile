@@ -59,8 +59,9 @@ test-kubernetes: build ## test IMAGE=REF in the Kubernetes cluster of the curren
 test race: export RAPID_SEED ?= 1
 
 # These packages run without the race detector, which would make them many times slower. labsim
-# simulates long runs of the runner, whose own tests use the detector. The others start no goroutines.
-NO_RACE := $(addprefix raftlab/bench/internal/,labsim analysis stats experiment)
+# simulates long runs of the lab, whose own tests use the detector. The others start no goroutines.
+NO_RACE := $(addprefix raftlab/bench/internal/,labsim analysis stats experiment) \
+	$(shell $(GO) list ./bench/internal/study/...)
 # In alphabetical order this slow package would start last, and leave the other cores idle.
 RACE_FIRST := raftlab/kv/node
 

@@ -31,7 +31,7 @@ func requireCPUProfile(t *testing.T, dir string) {
 	require.NoError(t, err)
 }
 
-// With --profile cpu, the runner captures all profiles of its own process except that of the CPU.
+// With --profile cpu, the lab captures all profiles of its own process except that of the CPU.
 func TestRunProfilesItself(t *testing.T) {
 	testutil.SkipIfShort(t)
 	file := experimentFile(t, selfProfileExperiment)

@@ -25,7 +25,7 @@ type Warning struct {
 	Estimate stats.Estimate `json:"estimate,omitzero"`
 	// Loss is the evidence for WarnLostWrites.
 	Loss Loss `json:"loss,omitzero"`
-	// Message is the text that the runner recorded.
+	// Message is the text that the lab recorded.
 	Message string `json:"message,omitempty"`
 }
 
@@ -58,7 +58,7 @@ const (
 	// WarnMisses means that too many gets and scans did not find their key. Estimate.Center is the
 	// fraction that did.
 	WarnMisses WarningKind = "misses"
-	// WarnTrial means that the runner recorded Message for Trials.
+	// WarnTrial means that the lab recorded Message for Trials.
 	WarnTrial WarningKind = "trial"
 	// WarnControlDiffers means that an A/A control differs significantly from its baseline, by the
 	// ratio Estimate.
@@ -71,7 +71,7 @@ const (
 	WarnFasterThanEcho WarningKind = "faster-than-echo"
 	// WarnDrift means that the speed changed within the trials. Estimate is the [Drift].
 	WarnDrift WarningKind = "drift"
-	// WarnRun means that the runner recorded Message for the whole run.
+	// WarnRun means that the lab recorded Message for the whole run.
 	WarnRun WarningKind = "run"
 )
 
@@ -189,7 +189,7 @@ func checkLag(run *results.Run) []Warning {
 	return []Warning{warning}
 }
 
-// checkTrials returns the messages that the runner recorded for single trials. Trials with the
+// checkTrials returns the messages that the lab recorded for single trials. Trials with the
 // same message share one warning.
 func checkTrials(run *results.Run) []Warning {
 	var readBack, others []Warning

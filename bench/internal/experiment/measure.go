@@ -37,7 +37,7 @@ type Measure struct {
 	Repetitions int `setting:"repetitions" min:"1" max:"1000" usage:"number of times to measure each variant; most comparisons need at least 4 for a confidence interval"`
 	// FixedDuration and FixedRepetitions report that the user chose Duration and Repetitions.
 	FixedDuration, FixedRepetitions bool
-	// Slices is LongSlices to interleave all variants in long time slices. Otherwise the runner uses
+	// Slices is LongSlices to interleave all variants in long time slices. Otherwise a study uses
 	// short slices wherever they are known to give the same ratios.
 	Slices string `setting:"slices" values:"auto,long" usage:"length of the time slices in which variants are interleaved. auto: short slices, which give narrower confidence intervals, for throughput comparisons of raftkv with storage=memory; long: always long slices"`
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.

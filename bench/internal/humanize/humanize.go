@@ -1,6 +1,6 @@
 // Package humanize formats numbers and lists for people to read.
 //
-// The runner's progress lines and the reports share it, so a value looks the same in both.
+// The progress lines and the reports share it, so a value looks the same in both.
 package humanize
 
 import (

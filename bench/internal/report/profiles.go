@@ -276,12 +276,12 @@ func formatCPUChange(ns, scaleNs float64) string {
 	return formatCPUTime(ns, scaleNs)
 }
 
-// profileFilePattern matches the names that the runner gives to profiles. pprof would fetch other
+// profileFilePattern matches the names that the lab gives to profiles. pprof would fetch other
 // names from the network if there is no such file.
 var profileFilePattern = regexp.MustCompile(`^pprof/\w[\w=.,-]*/\w[\w-]*/[\w-]+\.pb\.gz$`)
 
 // profilePath returns the path of a file in a profile's directory. It returns "" if the run has no
-// directory, or if it recorded a name that the runner would not have chosen.
+// directory, or if it recorded a name that the lab would not have chosen.
 func profilePath(runDir, dir, file string) string {
 	if runDir == "" || !profileFilePattern.MatchString(dir+"/"+file) {
 		return ""

@@ -4,6 +4,6 @@
 // docs/reports.md lists all files. [Run] is the content of run.json, and [Metrics] lists the
 // metrics that can be computed from each of its trials.
 //
-// The runner calls [CreateRunDir] once and [RunDir.WriteRun] after every trial. Readers locate a
+// A run calls [CreateRunDir] once and [RunDir.WriteRun] after every batch. Readers locate a
 // run with [FindRun] or [ListRuns] and load it with [ReadRun], even while it is in progress.
 package results

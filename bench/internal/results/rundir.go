@@ -23,7 +23,7 @@ const (
 )
 
 // RunDir is the directory of a run that is in progress. run.json is replaced atomically after every
-// trial, so an interrupted run remains readable and is marked as incomplete.
+// batch of trials, so an interrupted run remains readable and is marked as incomplete.
 type RunDir struct {
 	// Path is the path of the directory.
 	Path string

@@ -35,7 +35,7 @@ func downtimeHeadline(r *report.Report, result *analysis.Result) string {
 
 // formatLeaderless returns a clause with the part of the downtime in which there was no leader. It
 // returns "" if the election took longer than the downtime, and so was not a part of it: stale
-// reads need no leader, and clients may find the new leader before the runner's next poll does.
+// reads need no leader, and clients may find the new leader before the lab's next poll does.
 func formatLeaderless(v *analysis.VariantSummary) string {
 	leaderless := v.Metrics[results.MetricLeaderless]
 	if leaderless.Center == 0 || leaderless.Center > v.Metrics[results.MetricDowntime].Center {

@@ -219,7 +219,7 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 	}
 }
 
-// simulateGate runs a 2% gate with interim analyses, as the runner does. speeds is the new build's
+// simulateGate runs a 2% gate with interim analyses, as the schedule does. speeds is the new build's
 // throughput relative to the old one under each load, and noise is a trial's standard deviation.
 func simulateGate(seed uint64, speeds []float64, noise float64) (status analysis.GateStatus, repetitions int) {
 	random := rand.New(rand.NewPCG(seed, 1))
