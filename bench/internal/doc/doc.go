@@ -81,6 +81,24 @@ func Select(sections []Section, ids ...string) []Section {
 	return selected
 }
 
+// First returns the first block of type B in some sections or their subsections that has something
+// to show. It reports whether there is one.
+func First[B Block](sections ...Section) (B, bool) {
+	for _, s := range sections {
+		for _, b := range s.Blocks {
+			if nested, ok := b.(Section); ok {
+				if found, ok := First[B](nested); ok {
+					return found, true
+				}
+			} else if found, ok := b.(B); ok && !found.isEmpty(Full) {
+				return found, true
+			}
+		}
+	}
+	var none B
+	return none, false
+}
+
 // Blocks converts a list of one type of block, such as sections or tables.
 func Blocks[B Block](list []B) []Block {
 	blocks := make([]Block, len(list))

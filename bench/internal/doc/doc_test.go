@@ -128,3 +128,13 @@ func TestNoFormatPassesOnMarkup(t *testing.T) {
 	code := regexp.MustCompile("(?s)```.*?```|`[^`]*`")
 	assert.NotRegexp(t, "[<\x1b\u009b\r]", code.ReplaceAllString(outputs["md"], ""))
 }
+
+func TestFirstSkipsEmptyBlocks(t *testing.T) {
+	section := Section{Blocks: []Block{Paragraph{}, Code("a"), InBrief(Paragraph{Text: "b"}), Paragraph{Text: "c"}}}
+	paragraph, ok := First[Paragraph](Section{}, section)
+	assert.True(t, ok)
+	assert.Equal(t, "b", paragraph.Text)
+
+	_, ok = First[Table](section)
+	assert.False(t, ok)
+}

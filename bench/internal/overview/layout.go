@@ -16,9 +16,16 @@ import (
 // maxLines leaves five lines of a 60-line screen for the progress of `make bench`.
 const maxLines = 55
 
-// sections lists the sections of the overview that precede its checks, in the order of every
+// The IDs of the sections that other documents select from [Overview.Sections], in addition to
+// [report.ResultID].
+const (
+	ThroughputID = "throughput"
+	SettingsID   = "settings"
+)
+
+// Sections lists the sections of the overview that precede its checks, in the order of every
 // format.
-func sections(o *Overview) []doc.Section {
+func (o *Overview) Sections() []doc.Section {
 	list := []doc.Section{resultSection(o)}
 	if r := o.Throughput; r != nil {
 		list = append(list, throughputSection(r), histogramSection(r))
@@ -43,7 +50,7 @@ func (o *Overview) Page() doc.Document {
 		Name:     "Overview · raftlab",
 		Preface:  []doc.Block{doc.Paragraph{Text: header(o.Reports()), Tone: doc.Soft}},
 		Title:    "Raft over gRPC: throughput, latency and chunk sizes",
-		Sections: append(sections(o), fullChecks(o)),
+		Sections: append(o.Sections(), fullChecks(o)),
 	}
 }
 
@@ -51,7 +58,7 @@ func (o *Overview) Page() doc.Document {
 // its text takes at most 55 lines, and leaves the warnings that don't fit to the page.
 func (o *Overview) Digest() doc.Document {
 	d := doc.Document{Preface: doc.Paragraphs(header(o.Reports())), Compact: true}
-	body := slices.Clip(sections(o))
+	body := slices.Clip(o.Sections())
 	lines := warnings(o.Reports())
 	for shown := len(lines); ; shown-- {
 		d.Sections = append(body, briefChecks(o, lines[:shown], len(lines)-shown))
@@ -70,9 +77,10 @@ func resultSection(o *Overview) doc.Section {
 		}
 	}
 	if r := o.Throughput; r != nil {
-		throughput, latency := ConcludeThroughput(r)
-		add("Throughput", throughput)
-		add("Latency", latency)
+		if v := featuredVariant(r); v != nil {
+			add("Throughput", describeThroughput(r, v))
+			add("Latency", describeLatency(r, v))
+		}
 	}
 	if r := o.ChunkSize; r != nil {
 		add("Chunk size", strings.Join(curvesTable(r).Notes, " "))
@@ -95,7 +103,7 @@ func resultSection(o *Overview) doc.Section {
 	cpu, _ := report.CPUNote(o.Reports())
 	caveats.Text = phrase.Join(" ", cpu, caveats.LinkText)
 	blocks = append(blocks, conclusions, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
-	return doc.Section{ID: "result", Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
+	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
 
 // detailsLink links to the page of one run.

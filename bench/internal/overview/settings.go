@@ -24,8 +24,8 @@ func settingsSection(r *report.Report) doc.Section {
 			legend.Items = append(legend.Items, doc.Property{Name: s.Name, Value: s.Usage})
 		}
 	}
-	t := SettingsTable(r)
-	section := doc.Section{ID: "settings", Title: "Settings", Blocks: []doc.Block{
+	t := settingsTable(r)
+	section := doc.Section{ID: SettingsID, Title: "Settings", Blocks: []doc.Block{
 		t,
 		doc.InFull(legend, detailsLink(r)),
 	}}
@@ -47,8 +47,8 @@ func leaderCPUSection(r *report.Report) doc.Section {
 	}
 }
 
-// SettingsTable has a row for each change of a setting, with its effect and its verdict.
-func SettingsTable(r *report.Report) doc.Table {
+// settingsTable has a row for each change of a setting, with its effect and its verdict.
+func settingsTable(r *report.Report) doc.Table {
 	if len(r.Summary.Results) == 0 || r.Summary.Results[0].Baseline == "" {
 		return doc.Table{}
 	}

@@ -20,13 +20,10 @@ import (
 
 // throughputSection has the run's charts of latency, and a row for each of its variants.
 func throughputSection(r *report.Report) doc.Section {
-	var charts []doc.Block
-	for _, s := range doc.Select(report.Sections(r), report.LatencyID) {
-		charts = append(charts, s.Blocks...)
-	}
-	return doc.Section{ID: "throughput", Title: "Throughput and latency", Blocks: []doc.Block{
-		doc.InFull(charts...),
-		ThroughputTable(r),
+	charts, _ := doc.First[doc.Charts](doc.Select(report.Sections(r), report.LatencyID)...)
+	return doc.Section{ID: ThroughputID, Title: "Throughput and latency", Blocks: []doc.Block{
+		doc.InFull(charts),
+		throughputTable(r),
 		doc.InFull(doc.Properties{Layout: doc.Legend, Items: report.Legend(r)}, detailsLink(r)),
 	}}
 }
@@ -45,16 +42,6 @@ func histogramSection(r *report.Report) doc.Section {
 	t.Title = fmt.Sprintf("%s, %s (%s): %s",
 		config["op"], humanize.Plural(clientsOf(v), "client"), phrase.Calls(config["calls"]).Label, t.Title)
 	return doc.Section{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{t}}
-}
-
-// ConcludeThroughput states the throughput and the latency of the run [results.OverviewThroughput].
-// Both are empty if its baselines failed.
-func ConcludeThroughput(r *report.Report) (throughput, latency string) {
-	v := featuredVariant(r)
-	if v == nil {
-		return "", ""
-	}
-	return describeThroughput(r, v), describeLatency(r, v)
 }
 
 // describeThroughput gives the throughput of the featured variant, and of those that are compared
@@ -107,8 +94,8 @@ func describeLatency(r *report.Report, featured *analysis.VariantSummary) string
 	return text
 }
 
-// ThroughputTable has a row for each variant of the run [results.OverviewThroughput] that worked.
-func ThroughputTable(r *report.Report) doc.Table {
+// throughputTable has a row for each variant of the run [results.OverviewThroughput] that worked.
+func throughputTable(r *report.Report) doc.Table {
 	latencies := []string{results.MetricP50, results.MetricP99, results.MetricP999}
 	variants := report.WorkingVariants(r)
 	var rates []stats.Estimate

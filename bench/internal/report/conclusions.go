@@ -18,7 +18,7 @@ import (
 func (r *Report) Conclusions() []doc.Conclusion {
 	switch f := &r.Findings; {
 	case f.Verdict != "":
-		return []doc.Conclusion{{Text: phrase.Join(" ", f.Verdict, FailedShare(r.Run))}}
+		return []doc.Conclusion{{Text: phrase.Join(" ", f.Verdict, failedShare(r.Run))}}
 	case f.Headline != "":
 		return leadWithFailures(r.Run, []doc.Conclusion{{Text: f.Headline}})
 	}
@@ -69,7 +69,7 @@ func hasComparisons(result analysis.Result) bool { return len(result.Comparisons
 
 // leadWithFailures starts the first conclusion with the share of failed operations, if that is large.
 func leadWithFailures(run *results.Run, conclusions []doc.Conclusion) []doc.Conclusion {
-	lead := FailedShare(run)
+	lead := failedShare(run)
 	switch {
 	case lead == "":
 		return conclusions
@@ -80,8 +80,8 @@ func leadWithFailures(run *results.Run, conclusions []doc.Conclusion) []doc.Conc
 	return slices.Insert(conclusions, 0, doc.Conclusion{Text: lead})
 }
 
-// FailedShare states the highest share of failed operations. It returns "" if none is notable.
-func FailedShare(run *results.Run) string {
+// failedShare states the highest share of failed operations. It returns "" if none is notable.
+func failedShare(run *results.Run) string {
 	all := analysis.NotableFailures(run)
 	if len(all) == 0 {
 		return ""

@@ -77,8 +77,8 @@ func formatCurveValues(c *analysis.Curve, values []string) string {
 	return humanize.List(append([]string{phrase.Setting(c.Setting, values[0])}, values[1:]...))
 }
 
-// ExplainCurve returns one sentence for each slope of a curve, and one for a saturated link.
-func ExplainCurve(r *Report, c *analysis.Curve) []string {
+// explainCurve returns one sentence for each slope of a curve, and one for a saturated link.
+func explainCurve(r *Report, c *analysis.Curve) []string {
 	var sentences []string
 	for i := range c.Slopes {
 		slope := &c.Slopes[i]

@@ -34,7 +34,7 @@ func curveSections(r *Report, side bool) []doc.Section {
 			}
 		}
 		if len(charts) > 0 {
-			notes := slices.Insert(ExplainCurve(r, c), 0, ConcludeCurve(c))
+			notes := slices.Insert(explainCurve(r, c), 0, ConcludeCurve(c))
 			sections = append(sections, doc.Section{
 				ID:     CurveID(i),
 				Detail: doc.Full,

@@ -120,9 +120,9 @@ func curveNotes(r *Report, c *analysis.Curve) []string {
 	states := func(other doc.Conclusion) bool { return strings.HasSuffix(other.Text, text) }
 	leads := slices.ContainsFunc(r.Conclusions(), states)
 	if text == "" || leads {
-		return ExplainCurve(r, c)
+		return explainCurve(r, c)
 	}
-	return append([]string{text}, ExplainCurve(r, c)...)
+	return append([]string{text}, explainCurve(r, c)...)
 }
 
 // bandHeading labels the intervals of one metric of a curve as what they are.

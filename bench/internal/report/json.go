@@ -95,7 +95,7 @@ func newJSONDocument(r *Report) jsonDocument {
 	for _, c := range r.Summary.Curves {
 		out.Curves = append(out.Curves, jsonCurve{
 			Curve:      c,
-			Conclusion: ConcludeCurve(&c), Explanations: ExplainCurve(r,
+			Conclusion: ConcludeCurve(&c), Explanations: explainCurve(r,
 				&c),
 		})
 	}

@@ -16,6 +16,7 @@ const (
 
 // The IDs of the sections that other documents select from [Sections]. See also [CurveID].
 const (
+	ResultID   = "result"
 	LatencyID  = "latency"
 	ProfilesID = "profiles"
 )

@@ -16,7 +16,7 @@ import (
 // compares the run with the last one.
 func resultSection(r *Report, change string) doc.Section {
 	return doc.Section{
-		ID:        "result",
+		ID:        ResultID,
 		Title:     "Result",
 		HideTitle: true,
 		Attached:  true,

@@ -9,7 +9,6 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -78,7 +77,10 @@ func (e excerpt) Warnings() []string {
 			warnings = append(warnings, plainWarning(r, w))
 		}
 	}
-	return escapeAll(warnings)
+	for i, warning := range warnings {
+		warnings[i] = doc.EscapeMarkdown(warning)
+	}
+	return warnings
 }
 
 // plainWarning words a warning for a reader who has neither the trials nor their names.
@@ -104,44 +106,6 @@ func plainWarning(r *report.Report, w *analysis.Warning) string {
 	default:
 		return report.ShortWarning(r, w)
 	}
-}
-
-// Conclusions returns the run's headline, or else the conclusion of each comparison together with
-// the causes that its curve shows. A large share of failed operations comes first.
-func (e excerpt) Conclusions() []string {
-	r := e.r
-	var conclusions []string
-	if failures := report.FailedShare(r.Run); failures != "" {
-		conclusions = append(conclusions, doc.EscapeMarkdown(failures))
-	}
-	if headline := r.Findings.Headline; headline != "" {
-		return append(conclusions, doc.EscapeMarkdown(headline))
-	}
-	for i := range r.Summary.Results {
-		result := &r.Summary.Results[i]
-		if len(result.Variants) == 1 && len(r.Summary.Results) > 1 { // the table has its value
-			continue
-		}
-		sentences := []string{r.Findings.Results[i].Conclusion}
-		if curve := r.CurveOf(result); curve != nil {
-			sentences = append(sentences, report.ExplainCurve(r, curve)...)
-		}
-		text := doc.EscapeMarkdown(strings.Join(sentences, " "))
-		if title := resultTitle(r, result); title != "" {
-			text = "**" + doc.EscapeMarkdown(title) + ".** " + text
-		}
-		conclusions = append(conclusions, text)
-	}
-	return conclusions
-}
-
-// ThroughputConclusions is like Conclusions for the throughput run of an overview.
-func (e excerpt) ThroughputConclusions() []string {
-	throughput, latency := overview.ConcludeThroughput(e.r)
-	if throughput == "" {
-		return nil
-	}
-	return escapeAll([]string{throughput, latency})
 }
 
 // Value returns a metric of one variant with its unit, such as "12.3k ops/s".
@@ -248,12 +212,4 @@ func metricNamed(heading string) (*results.Metric, error) {
 		return nil, fmt.Errorf("there is no metric %q", heading)
 	}
 	return &results.Metrics[i], nil
-}
-
-func escapeAll(texts []string) []string {
-	var escaped []string
-	for _, text := range texts {
-		escaped = append(escaped, doc.EscapeMarkdown(text))
-	}
-	return escaped
 }

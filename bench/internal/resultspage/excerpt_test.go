@@ -92,7 +92,9 @@ func TestExcerptSelectsOneVariant(t *testing.T) {
 	assert.Equal(t, "23.8k ops/s", value)
 	change, err := e.Change("ops/s", "target=nats, clients=64")
 	require.NoError(t, err)
-	assert.Contains(t, e.Conclusions()[0], "nats "+change)
+	conclusion, err := e.Conclusion()
+	require.NoError(t, err)
+	assert.Contains(t, conclusion, "nats "+change)
 
 	_, err = e.Value("ops/s", "target=nats")
 	require.ErrorContains(t, err, "matches 3 variants")

@@ -1,9 +1,13 @@
 // Command resultspage writes docs/results.md and its charts from the runs that .ci/results
 // recorded. Run it with `make results-page`.
 //
-// The text of the page is in results.md.tmpl, and every figure comes from the runs. The command
-// fails unless all runs are complete and were measured on the same machine with the same clean
-// commit.
+// The prose of the page is in results.md.tmpl, and every figure comes from the runs. Conclusions and
+// tables that a report or the overview has are selected from its sections by ID. The other tables
+// are the page's own, because they describe loads in words and have only the metrics that the prose
+// discusses.
+//
+// The command fails unless all runs are complete and were measured on the same machine with the same
+// clean commit.
 package main
 
 import (

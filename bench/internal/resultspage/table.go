@@ -10,12 +10,10 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/study/rank"
 )
 
 // variantGroup holds variants that a table or a bar chart shows together.
@@ -235,25 +233,4 @@ func changeCell(r *report.Report, row *variantRow, metric string) string {
 		return formatChange(r, c)
 	}
 	return doc.Missing
-}
-
-// ThroughputTable returns the table of the throughput run of an overview.
-func (e excerpt) ThroughputTable() (string, error) { return bareTable(overview.ThroughputTable(e.r)) }
-
-// RankingTable returns the table of a run that changes one setting at a time, and describes its
-// baseline.
-func (e excerpt) RankingTable() (string, error) {
-	table, err := bareTable(overview.SettingsTable(e.r))
-	if err != nil {
-		return "", err
-	}
-	return table + "\n\n" + doc.EscapeMarkdown(rank.DescribeBaseline(e.r, &e.r.Summary.Results[0])) + ".", nil
-}
-
-// bareTable formats a table without its title and notes, which the text of the page replaces.
-func bareTable(t doc.Table) (string, error) {
-	if len(t.Rows) == 0 {
-		return "", errNoResults
-	}
-	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
 }
