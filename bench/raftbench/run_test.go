@@ -273,6 +273,9 @@ func TestRunSeveralExperiments(t *testing.T) {
 	registerSystem(t, &target.System{
 		Name:  "broken",
 		Start: func(context.Context, target.Cluster) (*target.Servers, error) { return nil, errors.New("no server") },
+		Connect: func(context.Context, target.Connection) (target.Client, error) {
+			return nil, errors.New("no client")
+		},
 	})
 	const source = `
 name: x
