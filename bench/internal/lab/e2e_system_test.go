@@ -79,7 +79,8 @@ func (s *slowStore) Close() error { return nil }
 func TestSlowSystem(t *testing.T) {
 	addSystem(t, target.System{})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
-		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n", asBuiltIn)
+		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n",
+		func(o *options) { o.experiment.InFile = nil }) // its settings count as defaults
 	assert.NotEqual(t, results.OutcomeFailed, run.Trials[0].Outcome, run.Trials[0].Problem)
 	for setting, limit := range map[string]float64{"keys": 1000, "rate": 50} {
 		value, err := strconv.ParseFloat(run.Variants[0].Config[setting], 64)
