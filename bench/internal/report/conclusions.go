@@ -88,12 +88,11 @@ func failedShare(run *results.Run) string {
 	}
 	worst := slices.MaxFunc(all, func(a, b analysis.Failures) int { return cmp.Compare(a.Share, b.Share) })
 	text := humanize.Percent(worst.Share) + " of the operations failed"
-	variants := run.MeasuredVariants()
-	variant := variants[slices.IndexFunc(variants, func(v *results.Variant) bool { return v.ID == worst.Variant })]
+	variant := run.Variant(worst.Variant)
 	if worst.BackedOff && variant.Rate() > 0 { // an open loop drops what is due during a pause
 		text += " or were not sent"
 	}
-	if len(variants) > 1 {
+	if len(run.MeasuredVariants()) > 1 {
 		text += " with " + variant.Name
 	}
 	if len(all) > 1 {

@@ -126,6 +126,14 @@ type Environment struct {
 // the echo server's throughput instead of 35%.
 func (r *Run) Noisy() bool { return r.BackgroundCPU > 0.1 }
 
+// Variant returns the variant with the given ID, or an empty one if there is none.
+func (r *Run) Variant(id string) *Variant {
+	if i := slices.IndexFunc(r.Variants, func(v Variant) bool { return v.ID == id }); i >= 0 {
+		return &r.Variants[i]
+	}
+	return &Variant{ID: id}
+}
+
 // MeasuredVariants returns the variants with RoleMeasured, which excludes ceilings and A/A
 // controls.
 func (r *Run) MeasuredVariants() []*Variant {
@@ -153,9 +161,7 @@ func (r *Run) TrialsOf(variantID, kind string) []*Trial {
 
 // IsCeiling reports whether the variant with the given ID is an echo server or the plain-TCP
 // reference, whose success says nothing about the cluster.
-func (r *Run) IsCeiling(variantID string) bool {
-	return slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.ID == variantID && v.IsCeiling() })
-}
+func (r *Run) IsCeiling(variantID string) bool { return r.Variant(variantID).IsCeiling() }
 
 // ClusterTrials returns the measured trials, except those of ceilings.
 func (r *Run) ClusterTrials() []*Trial {
@@ -180,10 +186,7 @@ func (r *Run) Violations(variantIDs ...string) []string {
 
 // TrialName identifies a trial in messages, by the name of its variant and its repetition.
 func (r *Run) TrialName(t *Trial) string {
-	name := t.Variant
-	if i := slices.IndexFunc(r.Variants, func(v Variant) bool { return v.ID == t.Variant }); i >= 0 {
-		name = cmp.Or(r.Variants[i].Name, name)
-	}
+	name := cmp.Or(r.Variant(t.Variant).Name, t.Variant)
 	if t.Kind == TrialProfile {
 		return name + " with profiles"
 	}
