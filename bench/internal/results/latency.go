@@ -61,12 +61,6 @@ func (l Latency) atQuantile(quantile float64) int64 {
 	return 0
 }
 
-// ResponsePercentile returns the trial's response time in nanoseconds according to the latency
-// metric with the given key.
-func (t *Trial) ResponsePercentile(metric string) float64 {
-	return t.Response[MetricByKey(metric).Operation()].percentile(metric)
-}
-
 // SetLatencies fills in t.Response and t.Service from a recording, both for all operations and for
 // each operation type that occurred. If slo is not nil, it also counts the operations that exceeded
 // each of its limits.

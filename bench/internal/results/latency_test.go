@@ -33,7 +33,7 @@ func TestLatencyPercentiles(t *testing.T) {
 		want += 1e6
 		got, _ := m.Value(trial)
 		assert.InEpsilon(t, want, got, 0.01, m.Name)
-		assert.InEpsilon(t, want, trial.ResponsePercentile(m.Key), 0.01, m.Name)
+		assert.InEpsilon(t, want, responseTime(t, trial, m.Key), 0.01, m.Name)
 	}
 	assert.Equal(t, 5e6, want, "there should be five percentiles")
 }
@@ -111,9 +111,9 @@ func TestLatenciesByOperation(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			trial := mixedTrial(t, tt.put)
-			assert.InEpsilon(t, 1e6, trial.ResponsePercentile("p99-latency-ns"), 0.01)
-			assert.InEpsilon(t, 1e6, trial.ResponsePercentile("get-max-latency-ns"), 0.01)
-			assert.InEpsilon(t, tt.wantP99, trial.ResponsePercentile("put-p99-latency-ns"), 0.01)
+			assert.InEpsilon(t, 1e6, responseTime(t, &trial, "p99-latency-ns"), 0.01)
+			assert.InEpsilon(t, 1e6, responseTime(t, &trial, "get-max-latency-ns"), 0.01)
+			assert.InEpsilon(t, tt.wantP99, responseTime(t, &trial, "put-p99-latency-ns"), 0.01)
 
 			puts, failedPuts := trial.Counts("put")
 			assert.Equal(t, tt.wantFailed, failedPuts > 0)
@@ -130,4 +130,12 @@ func TestLatenciesByOperation(t *testing.T) {
 			}
 		})
 	}
+}
+
+// responseTime returns a trial's value of the latency metric with the given key.
+func responseTime(t *testing.T, trial *Trial, metric string) float64 {
+	t.Helper()
+	value, ok := MetricByKey(metric).Value(trial)
+	assert.True(t, ok, metric)
+	return value
 }

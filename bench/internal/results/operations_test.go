@@ -100,9 +100,9 @@ func TestLatenciesBySize(t *testing.T) {
 	trial := Trial{Outcome: OutcomeOK, WindowS: 2, Operations: rec.Operations, Errors: rec.Errors}
 	trial.SetLatencies(&rec, &SLO{LimitNs: 100e6})
 
-	assert.InEpsilon(t, 1e6, trial.ResponsePercentile("p99-latency-ns"), 0.01)
-	assert.InEpsilon(t, 1e6, trial.ResponsePercentile("small-max-latency-ns"), 0.01)
-	assert.InEpsilon(t, 200e6, trial.ResponsePercentile("large-get-p50-latency-ns"), 0.01)
+	assert.InEpsilon(t, 1e6, responseTime(t, &trial, "p99-latency-ns"), 0.01)
+	assert.InEpsilon(t, 1e6, responseTime(t, &trial, "small-max-latency-ns"), 0.01)
+	assert.InEpsilon(t, 200e6, responseTime(t, &trial, "large-get-p50-latency-ns"), 0.01)
 	assert.EqualValues(t, 3980, trial.Response["small"].Count)
 	assert.Equal(t, rec.Errors, trial.Response["large-put"].Failed)
 	assert.EqualValues(t, 20, trial.CountOverLimit("large", 0))
