@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // elements parses a page and returns all its elements.
@@ -183,7 +184,7 @@ func openInBrowser(t *testing.T, page, windowSize string) string {
 // In a browser, the page is at most five screens tall and never wider than the window, and no table
 // needs scrolling. A row expands when it is clicked, or when the URL's fragment names it.
 func TestChromium(t *testing.T) {
-	skipIfShort(t)
+	testutil.SkipIfShort(t)
 	const probe = `<script>addEventListener("load", () => {
   const found = document.body.dataset;
   const details = document.querySelector("tr.more");

@@ -25,6 +25,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
+	"raftlab/internal/testutil"
 )
 
 var (
@@ -43,13 +44,6 @@ func visibleText(page string) string {
 		}
 	}
 	return text.String()
-}
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("skipping a test that takes seconds in short mode")
-	}
 }
 
 // Each kind of experiment has the same conclusion in the terminal, on the page and in JSON, and no
@@ -209,7 +203,7 @@ func TestJSONIsReproducible(t *testing.T) {
 
 // The best settings of several runs form one file that compiles. It says which were compared.
 func TestGoOfSeveralRuns(t *testing.T) {
-	skipIfShort(t)
+	testutil.SkipIfShort(t)
 	chunkSize := chunkSizeReport()
 	for _, v := range chunkSize.Run.Variants { // so that the code of the two runs differs
 		v.Config["tick"] = "20ms"

@@ -17,16 +17,10 @@ import (
 	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/gate"
+	"raftlab/internal/testutil"
 )
 
 // These tests simulate many runs to check that the error rates are what the reports claim.
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("skipping a simulation that takes seconds in short mode")
-	}
-}
 
 // recordedPairs returns real throughputs of two trials of the same variant in the same repetition,
 // as measured by `make aa`.
@@ -53,7 +47,7 @@ func recordedPairs(t *testing.T) [][2]float64 {
 // significant verdict or fail a gate. That must hold for the 4 and 6 repetitions that experiments
 // use, as well as for more.
 func TestFalsePositiveRate(t *testing.T) {
-	skipIfShort(t)
+	testutil.SkipIfShort(t)
 	const runs = 1000
 	pairs := recordedPairs(t)
 	for _, repetitions := range []int{4, 6, 10, 20} {
@@ -101,7 +95,7 @@ func TestFalsePositiveRate(t *testing.T) {
 // its throughput. Identical builds must pass at least 85% of the time, builds that are 3% slower at
 // most 1% of the time, and builds with one start in ten at half speed at most 5% of the time.
 func TestGateErrorRates(t *testing.T) {
-	skipIfShort(t)
+	testutil.SkipIfShort(t)
 	runs := runtest.Simulations("RAFTLAB_GATES", 400)
 	for _, tt := range []struct {
 		speed       float64 // of the new build
@@ -152,7 +146,7 @@ func TestGateErrorRates(t *testing.T) {
 // In rankings of 16 settings that have no effect, resampled from real trials, at most one run in 20
 // reports any significant difference.
 func TestFamilyWiseErrorRate(t *testing.T) {
-	skipIfShort(t)
+	testutil.SkipIfShort(t)
 	const (
 		runs     = 1000
 		settings = 16
