@@ -65,21 +65,12 @@ func curvesTable(r *report.Report) doc.Table {
 		variant := &r.Variant(c.Points[0].Variant).Variant
 		name, conditions := describeTransfer(variant)
 		primary := results.MetricByKey(c.Metrics[0])
-		baseline := report.CurveBaseline(r, c)
 		t.Groups = append(t.Groups, doc.ColumnGroup{First: len(t.Columns), Heading: name + ", " + conditions})
 		t.Columns = slices.Concat(t.Columns,
 			doc.NumberColumns(primary.Name), doc.TextColumns(""), doc.NumberColumns("change", phrase.CILabel))
 
-		longest := 0.0
-		for _, p := range c.Points {
-			longest = max(longest, report.PlottedValue(&p, primary.Key))
-		}
 		for j, row := range t.Rows {
-			cells := []string{doc.Missing, "", "", ""}
-			if k := slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == row[0] }); k >= 0 {
-				cells = curveCells(r, &c.Points[k], primary, baseline, longest)
-			}
-			t.Rows[j] = append(row, cells...)
+			t.Rows[j] = append(row, curveCells(r, c, row[0])...)
 		}
 		if conclusion := report.ConcludeCurveBriefly(r, c); conclusion != "" {
 			if variant.Config["peer-transport"] != "unary" {
@@ -91,17 +82,18 @@ func curvesTable(r *report.Report) doc.Table {
 	return t
 }
 
-// curveCells returns the value of a point, its bar, and its change and interval against a baseline.
-func curveCells(
-	r *report.Report, p *analysis.CurvePoint, primary *results.Metric, baseline string, longest float64,
-) []string {
-	value := report.PlottedValue(p, primary.Key)
-	if value == 0 {
+// curveCells returns a curve's result at one value of its setting: the primary metric, its bar, and
+// its change and interval against the baseline.
+func curveCells(r *report.Report, c *analysis.Curve, value string) []string {
+	i := slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == value })
+	if i < 0 || report.PlottedValue(&c.Points[i], c.Metrics[0]) == 0 {
 		return []string{doc.Missing, "", "", ""}
 	}
-	cells := []string{phrase.Value(primary, value), doc.Bar(value, longest, report.BarWidth)}
+	p := &c.Points[i]
+	primary := results.MetricByKey(c.Metrics[0])
+	cells := []string{phrase.Value(primary, p.Metrics[primary.Key].Center), report.CurveBar(c, p)}
 	switch ratio := r.Variant(p.Variant).Ratio; {
-	case p.Variant == baseline:
+	case p.Variant == report.CurveBaseline(r, c):
 		return append(cells, "", "baseline")
 	case ratio.N == 0:
 		return append(cells, "", "")

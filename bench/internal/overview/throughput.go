@@ -153,9 +153,8 @@ func formatThousands(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
 // formatMilliseconds formats a latency percentile of all repetitions together, so that it agrees
 // with the histogram. It omits the unit, and any percentile with fewer than ten slower operations.
 func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
-	const minSlowerSamples = 10
 	quantile := results.MetricByKey(metric).Quantile
-	if v.Latency == nil || float64(v.Latency.Count())*(1-quantile) < minSlowerSamples {
+	if v.Latency == nil || float64(v.Latency.Count())*(1-quantile) < report.MinSlowerSamples {
 		return doc.Missing
 	}
 	latency := v.Latency.Quantile(quantile)

@@ -112,6 +112,15 @@ func shownColumns(r *Report) []column {
 	return slices.Concat(slices.DeleteFunc(slices.Clone(columns), isTrailing), slices.DeleteFunc(columns, isLeading))
 }
 
+// numberColumns returns the columns of a table for the metrics with the given keys.
+func numberColumns(metrics ...string) []doc.Column {
+	var columns []doc.Column
+	for _, metric := range metrics {
+		columns = append(columns, doc.Column{Heading: columnOf(metric).Name, Numeric: true})
+	}
+	return columns
+}
+
 func (c *column) format(value float64) string { return phrase.Value(&c.Metric, value) }
 
 // FewSamplesMark follows a percentile that rests on too few samples. FewSamplesNote explains it.
@@ -167,8 +176,8 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 	return out
 }
 
-// minSlowerSamples is the number of samples that must exceed a percentile for it to be reliable.
-const minSlowerSamples = 10
+// MinSlowerSamples is the number of samples that must exceed a percentile for it to be reliable.
+const MinSlowerSamples = 10
 
 // hasFewSamples reports whether the column is a percentile that fewer than ten operations of an
 // average trial exceed.
@@ -180,7 +189,7 @@ func (c *column) hasFewSamples(v *analysis.VariantSummary) bool {
 	if counts, ok := v.Operations[c.Operation()]; ok {
 		samples = counts.Samples
 	}
-	return float64(samples)/float64(max(v.Trials, 1)) < minSlowerSamples/(1-c.Quantile)
+	return float64(samples)/float64(max(v.Trials, 1)) < MinSlowerSamples/(1-c.Quantile)
 }
 
 var verdictTones = map[stats.Verdict]doc.Tone{stats.Better: doc.Better, stats.Worse: doc.Worse}

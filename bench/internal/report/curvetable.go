@@ -13,9 +13,6 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// BarWidth is the length of the longest bar of a curve in the terminal, in characters.
-const BarWidth = 12
-
 // curveTablesSection has a table for each curve that the brief report shows.
 func curveTablesSection(r *Report, maxVariants int) doc.Section {
 	var blocks []doc.Block
@@ -75,18 +72,10 @@ func curveTable(r *Report, c *analysis.Curve) doc.Table {
 		Notes:   curveNotes(r, c),
 		Columns: slices.Concat(doc.NumberColumns(c.Setting, primary.Name), doc.TextColumns(""), doc.NumberColumns(heading)),
 	}
-	for _, metric := range c.Metrics[1:] {
-		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
-	}
 	ceilings := []string{results.MetricEchoFraction, results.MetricTCPFraction}
-	for _, metric := range ceilings {
-		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
-	}
+	others := slices.Concat(c.Metrics[1:], ceilings)
+	t.Columns = append(t.Columns, numberColumns(others...)...)
 
-	longest := 0.0
-	for _, p := range c.Points {
-		longest = max(longest, PlottedValue(&p, primary.Key))
-	}
 	for _, p := range c.Points {
 		// The cells show the curve's estimates, and are marked like those of the variant.
 		v := *r.Variant(p.Variant)
@@ -103,15 +92,26 @@ func curveTable(r *Report, c *analysis.Curve) doc.Table {
 		case baseline != "":
 			interval = phrase.Join(" ", delta.Text, delta.Range)
 		}
-		bar := doc.Bar(PlottedValue(&p, primary.Key), longest, BarWidth)
+		bar := CurveBar(c, &p)
 		row := []string{phrase.SettingValue(c.Setting, p.Value), value.PlainText(), bar, cmp.Or(interval, doc.Missing)}
-		for _, metric := range slices.Concat(c.Metrics[1:], ceilings) {
+		for _, metric := range others {
 			row = append(row, columnOf(metric).cell(&v).PlainText())
 		}
 		t.AddRow(row...)
 	}
 	t.Fit(2)
 	return t
+}
+
+// CurveBar draws a point's value of the primary metric for a table, relative to the highest of its
+// curve.
+func CurveBar(c *analysis.Curve, point *analysis.CurvePoint) string {
+	const maxWidth = 12 // in characters
+	longest := 0.0
+	for _, p := range c.Points {
+		longest = max(longest, PlottedValue(&p, c.Metrics[0]))
+	}
+	return doc.Bar(PlottedValue(point, c.Metrics[0]), longest, maxWidth)
 }
 
 // curveNotes returns the conclusion of a curve, unless the report leads with it, and its causes.

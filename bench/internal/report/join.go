@@ -15,9 +15,7 @@ var joinMetrics = []string{results.MetricJoinBytes, results.MetricJoinKeys}
 func joinTable(r *Report, maxVariants int) doc.Table {
 	metrics := append([]string{results.MetricCatchUp}, joinMetrics...)
 	t := doc.Table{Title: "Catch-up of the joining node", Columns: doc.TextColumns("variant")}
-	for _, metric := range metrics {
-		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
-	}
+	t.Columns = append(t.Columns, numberColumns(metrics...)...)
 
 	variants := 0
 	for _, group := range measuredVariants(r, false).Groups {

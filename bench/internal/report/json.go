@@ -93,11 +93,7 @@ func newJSONDocument(r *Report) jsonDocument {
 		out.Results = append(out.Results, entry)
 	}
 	for _, c := range r.Summary.Curves {
-		out.Curves = append(out.Curves, jsonCurve{
-			Curve:      c,
-			Conclusion: ConcludeCurve(&c), Explanations: explainCurve(r,
-				&c),
-		})
+		out.Curves = append(out.Curves, jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: explainCurve(r, &c)})
 	}
 	for _, w := range r.Summary.Warnings {
 		out.Warnings = append(out.Warnings, jsonWarning{Warning: w, Text: formatWarning(r, &w)})

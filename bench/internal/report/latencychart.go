@@ -170,7 +170,7 @@ func formatNines(nines float64) string {
 
 // hasSamplesFor reports whether a histogram has enough samples for a reliable percentile.
 func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
-	return math.Round(float64(h.Count()+h.Failed)*(1-metric.Quantile)) >= minSlowerSamples
+	return math.Round(float64(h.Count()+h.Failed)*(1-metric.Quantile)) >= MinSlowerSamples
 }
 
 // describeTails compares the variants at p99, or at a lower percentile if some variant has too few

@@ -12,9 +12,7 @@ import (
 func tcpSection(r *Report) doc.Section {
 	metrics := []string{results.MetricBytesPerSecond, results.MetricThroughput, results.MetricP50, results.MetricP99}
 	t := doc.Table{Title: "Ceiling: the same values over plain TCP", Columns: doc.TextColumns("load")}
-	for _, metric := range metrics {
-		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
-	}
+	t.Columns = append(t.Columns, numberColumns(metrics...)...)
 	// The number of keys means nothing to servers that store none.
 	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return axis == "target" || axis == "keys" })
 	for i := range r.Summary.Variants {

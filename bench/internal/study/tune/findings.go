@@ -143,7 +143,7 @@ func serverOptions(r *report.Report) []doc.Property {
 }
 
 // sections returns the options to paste, for the brief report and for the page, which adds the
-// confirmation. It returns nil for other runs.
+// confirmation.
 func sections(r *report.Report, confirmation doc.Table) []doc.Section {
 	var options []doc.Block
 	for _, o := range serverOptions(r) {
