@@ -19,6 +19,7 @@ func TestMarkdownShowsTextAsItIs(t *testing.T) {
 		"<b>bold</b>":           "&lt;b>bold&lt;/b>",
 		"a [link](x) ![i](x)":   `a [link]\(x) ![i]\(x)`,
 		"two\n\nparagraphs\x1b": "two  paragraphs?",
+		"a\u2028b\u202ec":       "a b?c",
 
 		// What GitHub would link or replace becomes code.
 		"ask @someone about #12 or GH-12":       "ask `@someone` about `#12` or `GH-12`",

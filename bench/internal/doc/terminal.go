@@ -291,13 +291,14 @@ func width(text string) int { return utf8.RuneCountInString(text) }
 
 func spaces(n int) string { return strings.Repeat(" ", n) }
 
-// Sanitize makes a string safe to print as one line, by replacing all control characters.
+// Sanitize makes a string safe to print as one line, by replacing all control characters. They
+// include those for bidirectional text, which could reorder the figures that follow the string.
 func Sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
-		case r == '\n' || r == '\t' || r == '\r':
+		case r == '\n' || r == '\t' || r == '\r' || unicode.In(r, unicode.Zl, unicode.Zp):
 			return ' '
-		case unicode.IsControl(r) || r == utf8.RuneError:
+		case unicode.In(r, unicode.Cc, unicode.Bidi_Control) || r == utf8.RuneError:
 			return '?'
 		}
 		return r
