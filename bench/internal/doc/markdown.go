@@ -18,7 +18,12 @@ func (d Document) WriteMarkdown(w io.Writer) error {
 	m.blocks(d.Preface, 2)
 	m.heading(1, d.Title)
 	m.blocks(d.Intro, 2)
-	m.blocks(Blocks(d.Sections), 2)
+	for i, s := range shown(Blocks(d.Sections), Brief) {
+		if i > 0 && s.(Section).visibleTitle() == "" { // it would seem to continue the one before it
+			m.add("---")
+		}
+		m.block(s, 2)
+	}
 	// The output is often appended to a file, whose last paragraph must not continue.
 	_, err := io.WriteString(w, "\n"+m.String()+"\n")
 	return err

@@ -44,6 +44,11 @@ func TestMarkdownCodeCannotBeEnded(t *testing.T) {
 	assert.Equal(t, "- Run: `` a` <b> ``", Markdown(Commands{Items: []Command{{Purpose: "Run", Line: "a`\n<b>"}}}))
 }
 
+func TestMarkdownSeparatesUntitledSections(t *testing.T) {
+	d := Document{Sections: []Section{{Title: "A", Blocks: Paragraphs("a")}, {}, {Blocks: Paragraphs("b")}}}
+	assert.Equal(t, "\n## A\n\na\n\n---\n\nb\n", render(t, d.WriteMarkdown))
+}
+
 func TestMarkdownOmitsEmptyColumns(t *testing.T) {
 	table := Table{Columns: append(TextColumns("a", "b"), NumberColumns("c")...), Rows: [][]string{{"x", Missing, "1"}}}
 	assert.Equal(t, "| a | c |\n| --- | --: |\n| x | 1 |", Markdown(table))
