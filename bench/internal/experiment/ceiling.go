@@ -28,7 +28,7 @@ func (m *Matrix) addCeilings() {
 		case s.Load.Rate > 0 || s.isExternal():
 			// At a fixed rate, throughput says nothing about the capacity of a server.
 		case !s.Driver().CallsNodesOverGRPC():
-		case s.HasScans() || s.LoadConfig().RMWRatio > 0:
+		case s.hasScans() || s.LoadConfig().RMWRatio > 0:
 			// A ceiling moves one value in one request per operation.
 		case m.experiment.MeasureTCP && hasLargeValues && s.isLocal() && !hasSimulatedLinks(&s.Node):
 			s.Target = results.TargetTCP

@@ -146,7 +146,7 @@ func (s *Settings) requirements() []requirement {
 		require(splitsMessages || sendsSnapshots, "gRPC between nodes and chunking=raft or chunking=fragment", "chunk-size"),
 		require(sendsSnapshots, `an event that makes a follower fall behind, such as "join at 1s"`, "snapshot-rate"),
 		require(startsNodes && s.footprint().hasScansOfSeveralPages(), needsLongScans, "scan-pin-time"),
-		require(s.HasScans(), needsScans, "scan-length", "scan-length-distribution"),
+		require(s.hasScans(), needsScans, "scan-length", "scan-length-distribution"),
 		require(s.Op != "insert", "operations on existing keys", "key-distribution"),
 	}
 }

@@ -50,8 +50,8 @@ func (s *Settings) LargeValues() load.LargeValues {
 // MeanValueSize returns the mean size in bytes of the values of all operations.
 func (s *Settings) MeanValueSize() int { return s.footprint().meanValueSize() }
 
-// HasScans reports whether the workload includes scans.
-func (s *Settings) HasScans() bool { return s.LoadConfig().ScanRatio > 0 }
+// hasScans reports whether the workload includes scans.
+func (s *Settings) hasScans() bool { return s.LoadConfig().ScanRatio > 0 }
 
 // HasInserts reports whether the workload includes inserts, so that its data set keeps growing.
 func (s *Settings) HasInserts() bool { return s.LoadConfig().InsertRatio > 0 }
