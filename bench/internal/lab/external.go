@@ -46,11 +46,8 @@ func (c storeClient) Delete(ctx context.Context, keys load.KeySet) error {
 }
 
 func (c storeClient) Reconnect(ctx context.Context) (disconnect func() error, err error) {
-	t := c.trial
-	g, err := openGenerator(ctx, t.config, t.variant.Settings.Driver(), t.options, t.notes)
-	if err != nil {
+	if err := c.trial.openGenerator(ctx); err != nil {
 		return nil, err
 	}
-	t.generator = g
-	return g.close, nil
+	return c.trial.generator.close, nil
 }

@@ -8,9 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
@@ -31,17 +29,6 @@ type generator struct {
 	conn   *grpc.ClientConn // for its resource usage
 
 	closers []func() error
-}
-
-// openGenerator connects a load generator to a target. If it fails, nothing is left open.
-func openGenerator(
-	ctx context.Context, cfg *Config, d *driver.Driver, options driver.Options, notes notebook,
-) (*generator, error) {
-	g := &generator{driver: d, notes: notes, addr: cfg.Generator}
-	if err := g.connect(ctx, cfg.Pods, options); err != nil {
-		return nil, errors.Join(err, g.close())
-	}
-	return g, nil
 }
 
 func (g *generator) connect(ctx context.Context, pods *kube.Pods, options driver.Options) (err error) {
@@ -143,25 +130,6 @@ func (g *generator) close() error {
 // the load generator. In-process nodes use the same label key.
 func asGenerator(ctx context.Context, fn func(context.Context)) {
 	pprof.Do(ctx, pprof.Labels("node", results.ProcessGenerator), fn)
-}
-
-// clientOptions returns the options with which the load generator connects to a variant's nodes.
-func clientOptions(v *experiment.Variant, nodes *cluster.Cluster) driver.Options {
-	s := &v.Settings
-	opts := s.Client
-	opts.ConnsFixed = v.HasFixedConns()
-	opts.Clients = s.Load.Clients
-	opts.Node = s.Node
-	opts.Endpoints = nodes.Endpoints()
-	opts.Certificate = nodes.Certificate()
-	opts.SystemSettings = s.SystemSettings()
-	opts.External = s.Cluster.Topology == cluster.External
-	for _, n := range nodes.Nodes() {
-		if local := n.Local(); local != nil {
-			opts.LocalNodes = append(opts.LocalNodes, local)
-		}
-	}
-	return opts
 }
 
 // configureRuntime applies a batch's Go runtime settings to this process, and returns a function

@@ -29,7 +29,7 @@ func newTestPlanner(t *testing.T, source string) *Planner {
 // newTestTrial returns a trial of a variant that has not been started.
 func newTestTrial(p *Planner, variant, repetition int) *trial {
 	j := Job{Variant: &p.matrix.Variants[variant], Repetition: repetition}
-	return (&Lab{planner: p}).newTrial(&Batch{Jobs: []Job{j}, Seed: 5}, j)
+	return (&Lab{planner: p, notes: notebook{run: &results.Run{}}}).newTrial(&Batch{Jobs: []Job{j}, Seed: 5}, j)
 }
 
 // Trials run one at a time if their nodes cannot be suspended or if they need the whole machine.

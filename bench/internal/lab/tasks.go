@@ -5,6 +5,8 @@ import (
 	"context"
 	"time"
 
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/load"
@@ -59,9 +61,30 @@ func (t *trial) loadConfig() load.Config {
 	return cfg
 }
 
+// clientOptions returns the options with which the load generator connects to the nodes that are
+// running now. Events may have killed, restarted or added nodes since the start.
+func (t *trial) clientOptions() driver.Options {
+	s := &t.variant.Settings
+	nodes := t.launch.bed.Nodes
+	opts := s.Client
+	opts.ConnsFixed = t.variant.HasFixedConns()
+	opts.Clients = s.Load.Clients
+	opts.Node = s.Node
+	opts.Endpoints = nodes.Endpoints()
+	opts.Certificate = nodes.Certificate()
+	opts.SystemSettings = s.SystemSettings()
+	opts.External = s.Cluster.Topology == cluster.External
+	for _, n := range nodes.Nodes() {
+		if local := n.Local(); local != nil {
+			opts.LocalNodes = append(opts.LocalNodes, local)
+		}
+	}
+	return opts
+}
+
 // newTask returns a task that uses the variant's target with the variant's client settings.
 func (t *trial) newTask(kind remote.Kind, cfg load.Config) *remote.Task {
-	return &remote.Task{Kind: kind, Target: t.variant.Settings.Target, Options: t.options, Load: cfg}
+	return &remote.Task{Kind: kind, Target: t.variant.Settings.Target, Options: t.clientOptions(), Load: cfg}
 }
 
 // newBulkTask returns an unmeasured task, such as a preload, that uses the fastest client settings

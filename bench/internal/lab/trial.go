@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/lab/testbed"
@@ -49,7 +48,6 @@ type trial struct {
 	isClosed  bool
 
 	throttle     *load.Throttle // nil unless the store is external
-	options      driver.Options // how the load generator connects
 	insertedKeys int            // by the loads that preceded the measured one
 	extraWarmup  time.Duration  // time that the servers need to reach a steady state
 }
@@ -134,16 +132,25 @@ func (t *trial) keyReporter(action string, total int) func(load.Interval) {
 }
 
 // connect connects the load generator to servers that have just started.
-func (t *trial) connect(ctx context.Context) (err error) {
+func (t *trial) connect(ctx context.Context) error {
 	s := &t.variant.Settings
-	t.options = clientOptions(&t.variant, t.launch.bed.Nodes)
 	if !s.Driver().ReadyOnStart && !usesExternalStore(s) {
 		if err := t.waitUntilServing(ctx); err != nil {
 			return err
 		}
 	}
-	t.generator, err = openGenerator(ctx, t.config, s.Driver(), t.options, t.notes)
-	return err
+	return t.openGenerator(ctx)
+}
+
+// openGenerator connects a new load generator to the trial's servers. If it fails, nothing is left
+// open.
+func (t *trial) openGenerator(ctx context.Context) error {
+	g := &generator{driver: t.variant.Settings.Driver(), notes: t.notes, addr: t.config.Generator}
+	if err := g.connect(ctx, t.config.Pods, t.clientOptions()); err != nil {
+		return errors.Join(err, g.close())
+	}
+	t.generator = g
+	return nil
 }
 
 // waitUntilServing blocks until servers that have just started acknowledge a put. Their ports may
