@@ -145,6 +145,7 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 	if t.launch = l.claimSpare(t.job); t.launch != nil {
 		t.result.Started = t.launch.began
 	}
+	t.failsFast = l.failures.starts > 0
 	err := l.prepare(ctx, t)
 	if err == nil {
 		l.failures.starts = 0

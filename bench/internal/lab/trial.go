@@ -47,6 +47,7 @@ type trial struct {
 	keys      *external.DataSet // nil unless others may be using the store
 	isClosed  bool
 
+	failsFast    bool           // the previous trial failed to start, so this one does not wait for the whole timeout
 	throttle     *load.Throttle // nil unless the store is external
 	insertedKeys int            // by the loads that preceded the measured one
 	extraWarmup  time.Duration  // time that the servers need to reach a steady state
@@ -177,8 +178,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 		if lastErr == nil || ctx.Err() == nil { // after the deadline, err says only that time is up
 			lastErr = err
 		}
-		// If the previous trial also failed to start, do not wait for the whole timeout again.
-		if t.failures.starts > 0 || timer.Sleep(ctx, 100*time.Millisecond) != nil {
+		if t.failsFast || timer.Sleep(ctx, 100*time.Millisecond) != nil {
 			return fmt.Errorf("target %s is not responding: %w; %s", t.variant.Settings.Target, lastErr, startTimeoutAdvice)
 		}
 	}
