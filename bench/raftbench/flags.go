@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/slo"
 	"raftlab/internal/cli"
 	"raftlab/internal/selfprofile"
 	"raftlab/kv/setting"
@@ -219,7 +220,7 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	if f.slo, err = results.ParseSLO(f.sloText); err != nil {
 		return err
 	}
-	return experiment.PrepareSearch(e, f.slo, explicitDuration, explicitRepetitions)
+	return slo.Prepare(e, f.slo, explicitDuration, explicitRepetitions)
 }
 
 // applyProfileTrials applies --profile-duration and --profile-variants.

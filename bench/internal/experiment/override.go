@@ -166,32 +166,3 @@ func (e *Experiment) SetExternal() error {
 	})
 	return nil
 }
-
-// PrepareSearch implements --slo: it leaves the choice of rates to the search, and removes the
-// baseline, the ceilings and the profile trials.
-//
-// Unless explicitWindow is set, it extends the measurement window to many times the latency limit.
-// If explicitRepetitions is set, the number of repetitions limits the trials of the search. It
-// returns a *results.UsageError if the user chose a rate.
-func PrepareSearch(e *Experiment, slo *results.SLO, explicitWindow, explicitRepetitions bool) error {
-	if e.HasRate() && e.IsExplicit("rate") {
-		return results.Usagef("rate cannot be set together with --slo, which searches for the rate; remove one of them")
-	}
-	if err := e.Set("rate", "auto"); err != nil {
-		return err
-	}
-
-	e.Baseline = nil
-	e.MeasureEcho = false
-	e.MeasureTCP = false
-	e.Metric = slo.Metric
-	e.Measure.ProfileDuration = 0
-	if !explicitWindow {
-		e.Measure.Extend(slo.TrialDurations(e.Measure.Warmup, max(e.Measure.Duration, results.MinSearchWindow)))
-	}
-	if explicitRepetitions {
-		slo.MaxTrials = e.Measure.Repetitions
-	}
-	e.Measure.Repetitions = slo.MaxTrials
-	return nil
-}

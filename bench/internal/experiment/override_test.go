@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -137,25 +136,4 @@ func TestVarySetsBaseline(t *testing.T) {
 			assert.Equal(t, tt.baseline, fmt.Sprint(e.Baseline))
 		})
 	}
-}
-
-func TestPrepareSearch(t *testing.T) {
-	e := parse(t, "name: x\nvary: {clients: [1, 2], rate: [100, 200]}\nbaseline: {clients: 1}\n"+
-		"measure: {duration: 500ms, repetitions: 5}\n")
-	slo, err := results.ParseSLO("p99<10ms")
-	require.NoError(t, err)
-
-	// The search has no fixed rates, no A/A control and no echo servers.
-	require.NoError(t, PrepareSearch(e, slo, false, false))
-	assert.Equal(t, "axes clients\nv01 clients=1\nv02 clients=2\n", formatMatrix(mustExpand(t, e)))
-	assert.Equal(t, 6*time.Second, e.Measure.Duration)
-	assert.Equal(t, 32, slo.MaxTrials)
-
-	// An explicit window and number of repetitions are kept.
-	e.Measure.Duration = 500 * time.Millisecond
-	e.Measure.Repetitions = 7
-	slo.Metric = "max-latency-ns"
-	require.NoError(t, PrepareSearch(e, slo, true, true))
-	assert.Equal(t, 500*time.Millisecond, e.Measure.Duration)
-	assert.Equal(t, 7, slo.MaxTrials)
 }

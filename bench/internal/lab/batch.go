@@ -18,8 +18,8 @@ type Job struct {
 	// Kind and Repetition are recorded in the trial. Each repetition has different keys and values.
 	Kind       string
 	Repetition int
-	// Rate replaces the variant's rate in a job of kind results.TrialSearch. It is in operations per
-	// second, or 0 for a closed loop.
+	// Rate, if not 0, replaces the variant's rate, and is recorded in the trial. It is in operations
+	// per second.
 	Rate float64
 	// Profile, if not nil, makes the trial take profiles. Its window replaces that of the batch.
 	Profile *profile.Plan

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,10 +75,7 @@ func (l *Lab) newTrial(b *Batch, j Job) *trial {
 	if s.Cluster.Topology == cluster.External {
 		t.throttle = l.store.Throttle(l.planner.maxRate(s))
 	}
-	if j.Kind == results.TrialSearch {
-		s.Load.Rate = j.Rate
-		t.result.Clients = s.Load.Clients
-	}
+	s.Load.Rate = cmp.Or(j.Rate, s.Load.Rate)
 	return t
 }
 

@@ -18,6 +18,35 @@ type schedule struct {
 	policy  lab.Policy
 }
 
+// Prepare adapts an experiment to a search before it is expanded. It leaves the choice of rates to
+// the search, and removes the baseline, the ceilings and the profile trials.
+//
+// Unless explicitWindow is set, it extends the measurement window to many times the latency limit.
+// If explicitRepetitions is set, the number of repetitions limits the trials of the search. It
+// returns a *results.UsageError if the user chose a rate.
+func Prepare(e *experiment.Experiment, slo *results.SLO, explicitWindow, explicitRepetitions bool) error {
+	if e.HasRate() && e.IsExplicit("rate") {
+		return results.Usagef("rate cannot be set together with --slo, which searches for the rate; remove one of them")
+	}
+	if err := e.Set("rate", "auto"); err != nil {
+		return err
+	}
+
+	e.Baseline = nil
+	e.MeasureEcho = false
+	e.MeasureTCP = false
+	e.Metric = slo.Metric
+	e.Measure.ProfileDuration = 0
+	if !explicitWindow {
+		e.Measure.Extend(slo.TrialDurations(e.Measure.Warmup, max(e.Measure.Duration, results.MinSearchWindow)))
+	}
+	if explicitRepetitions {
+		slo.MaxTrials = e.Measure.Repetitions
+	}
+	e.Measure.Repetitions = slo.MaxTrials
+	return nil
+}
+
 // Schedule implements study.Study.
 func (Study) Schedule(s *study.Session) study.Schedule {
 	policy := s.DefaultPolicy()
@@ -95,11 +124,12 @@ func (s *schedule) Run(ctx context.Context) error {
 	}
 }
 
-// measure measures a batch, and records its trial together with whether it met the SLO.
+// measure measures a batch, and records its trial with its clients and whether it met the SLO.
 func (s *schedule) measure(ctx context.Context, b lab.Batch) error {
 	trials, err := s.session.Measure(ctx, b)
 	for i := range trials {
 		t := &trials[i]
+		t.Clients = b.Jobs[i].Variant.Settings.Load.Clients
 		if met, err := s.session.Run.SLO.Met(t); err == nil && t.Rate > 0 {
 			t.Met = &met
 		}

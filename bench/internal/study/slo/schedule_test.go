@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/labtest"
+	"raftlab/bench/internal/study/slo"
 )
 
 func newSearch(t *testing.T, source string) *study.Session {
@@ -25,12 +26,39 @@ func newSearch(t *testing.T, source string) *study.Session {
 	e, _ := labtest.Expand(t, source, nil)
 	objective, err := results.ParseSLO("p99<10ms")
 	require.NoError(t, err)
-	require.NoError(t, experiment.PrepareSearch(e, objective, false, false))
+	require.NoError(t, slo.Prepare(e, objective, false, false))
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 	run := study.NewRun(e, m)
 	run.SLO = objective
 	return study.NewSession(all.For(run), run, e, m)
+}
+
+func TestPrepare(t *testing.T) {
+	e, err := experiment.Parse([]byte("name: x\nvary: {clients: [1, 2], rate: [100, 200]}\nbaseline: {clients: 1}\n"+
+		"measure: {duration: 500ms, repetitions: 5}\n"), "x.yaml", experiment.NewRegistry())
+	require.NoError(t, err)
+	e.InFile = nil // as in a built-in experiment, whose rates the user has not chosen
+	objective, err := results.ParseSLO("p99<10ms")
+	require.NoError(t, err)
+
+	// The search has no fixed rates, no A/A control and no echo servers.
+	require.NoError(t, slo.Prepare(e, objective, false, false))
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"clients"}, m.Axes)
+	require.Len(t, m.Variants, 2)
+	assert.Zero(t, m.Variants[0].Settings.Load.Rate, "a job without a rate is a closed loop")
+	assert.Equal(t, 6*time.Second, e.Measure.Duration)
+	assert.Equal(t, 32, objective.MaxTrials)
+
+	// An explicit window and number of repetitions are kept.
+	e.Measure.Duration = 500 * time.Millisecond
+	e.Measure.Repetitions = 7
+	objective.Metric = "max-latency-ns"
+	require.NoError(t, slo.Prepare(e, objective, true, true))
+	assert.Equal(t, 500*time.Millisecond, e.Measure.Duration)
+	assert.Equal(t, 7, objective.MaxTrials)
 }
 
 func TestEstimateOfSearch(t *testing.T) {
@@ -69,6 +97,7 @@ func TestSearchFindsTheRateOfEachVariant(t *testing.T) {
 		assert.Equal(t, lab.Policy{Limits: s.Run.SLO, BriefReadBack: true, ToleratesStalls: true}, b.Policy)
 	}
 	for _, trial := range s.Run.Trials {
+		assert.GreaterOrEqual(t, trial.Clients, 64)
 		if assert.Equal(t, trial.Rate > 0, trial.Met != nil) && trial.Met != nil {
 			assert.Equal(t, trial.Rate <= maxRate[trial.Variant], *trial.Met)
 		}
