@@ -63,7 +63,7 @@ func (f *runFlags) prepare(ctx context.Context, session *study.Session) (_ *prep
 		return nil, err
 	}
 	if f.verify {
-		if err := verify.Possible(session.Matrix); err != nil {
+		if err := verify.CheckPossible(session.Matrix); err != nil {
 			return nil, err
 		}
 	}

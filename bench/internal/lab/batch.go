@@ -78,6 +78,8 @@ const (
 	Racing
 )
 
+func (s Slicing) isShort() bool { return s == Short || s == Racing }
+
 // Policy holds the choices in which studies differ. The zero value suits a comparison of a few
 // variants.
 type Policy struct {
@@ -108,8 +110,13 @@ type Policy struct {
 }
 
 // usesShortSlices reports whether the batch is measured in short slices.
-func (b *Batch) usesShortSlices() bool {
-	return len(b.Jobs) > 1 && (b.Slicing == Short || b.Slicing == Racing)
+func (b *Batch) usesShortSlices() bool { return len(b.Jobs) > 1 && b.Slicing.isShort() }
+
+// adjustWindow lets the study change the window, now that the given number of clusters are ready.
+func (b *Batch) adjustWindow(clusters int) {
+	if b.AdjustWindow != nil && clusters > 0 {
+		b.Window = b.AdjustWindow(clusters)
+	}
 }
 
 // Activity is what a trial is doing.

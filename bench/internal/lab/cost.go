@@ -213,7 +213,7 @@ func (p *Planner) interleavingCost(b *Batch, v *experiment.Variant) time.Duratio
 		switchTime = storeSwitchTime
 	}
 	skip, length, rounds := planSlices(b.Slicing, b.Window, latency)
-	if b.Slicing == Short || b.Slicing == Racing { // the short slices keep to their budget
+	if b.Slicing.isShort() { // the short slices keep to their budget
 		_, rounds = planLongSlices(b.Window, latency)
 	}
 	// A slice waits for an operation that starts after its skipped part, however long that takes.

@@ -8,7 +8,7 @@
 //
 // A trial measures one variant once. It gets a cluster, preloads keys, warms up until the servers
 // reach a steady state, measures a window, drains the operations in flight, and reads acknowledged
-// keys back. Lab.open, in trial order, is the place to start reading.
+// keys back. To follow a trial through the code, start at [Lab.Measure].
 //
 // # Interleaving
 //

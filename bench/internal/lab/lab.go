@@ -53,24 +53,26 @@ type Lab struct {
 	defaults loweredDefaults
 
 	machine           machineMonitor
-	shortSliceBatches int
+	shortSliceBatches int // so far
 }
 
-// New returns a lab for the planner's experiment, and tells the user how to clean up after it.
+// New returns a lab for the planner's experiment. If that uses an external store, New tells the user
+// how to delete the run's keys, before any of them is written.
 //
 // The lab records the conditions of the measurements in run: its warnings, server notes, server
 // versions, key prefix and background load, and each variant's environment and warm-up. It does not
 // add the trials, and does not save the run.
 func New(cfg Config, planner *Planner, run *results.Run, listener Listener) *Lab {
 	budget := cmp.Or(cfg.Space, &external.Budget{})
+	notes := notebook{run: run}
 	l := &Lab{
 		config:   cfg,
 		planner:  planner,
 		listener: listener,
-		notes:    notebook{run: run},
+		notes:    notes,
 		failures: failures{matrix: planner.matrix, permanent: map[string]string{}, pilots: map[string]bool{}},
 		store:    external.NewStore(run.ID, cfg.Endpoints, planner.matrix, budget, listener.Notify),
-		defaults: loweredDefaults{notes: notebook{run: run}, reported: map[string]bool{}},
+		defaults: loweredDefaults{notes: notes, reported: map[string]bool{}},
 	}
 	if len(cfg.Endpoints) > 0 {
 		l.notes.warn("the cluster is not restarted between trials, " +

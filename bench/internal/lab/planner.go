@@ -137,6 +137,11 @@ func (p *Planner) suspendsIdleServers() bool {
 	})
 }
 
+// measuresDowntime reports whether the experiment's result is the downtime that its events cause.
+func (p *Planner) measuresDowntime() bool {
+	return p.experiment.Metric == results.MetricDowntime && p.matrix.HasEvents()
+}
+
 // maxRate returns the requests per second that no phase of a variant's trials may exceed, or 0 if
 // there is no such limit. The default rate of a built-in experiment is not a limit.
 func (p *Planner) maxRate(s *experiment.Settings) float64 {

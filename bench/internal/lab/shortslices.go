@@ -275,7 +275,8 @@ func (t *slicedTrial) shortSliceRate() float64 {
 
 // applyShortSlices replaces the throughput of a batch's evaluated trials with that of their short
 // slices, multiplied by one factor for the whole batch. The factor makes the geometric mean equal
-// to that of the long slices, and leaves the ratios between the trials as they are.
+// to that of the long slices, and leaves the ratios between the trials as they are. group identifies
+// the batch in the record.
 func applyShortSlices(group int, trials []results.Trial, slicesByVariant map[string][]stats.Slice) {
 	var valid []*results.Trial
 	var shortSlices [][]stats.Slice

@@ -50,8 +50,13 @@ func (t *slicedTrial) failIfError(ctx context.Context, step func(context.Context
 		return
 	}
 	if err := step(ctx); err != nil {
-		t.trial.fail(errors.Join(err, t.trial.close(ctx)))
+		t.abandon(ctx, err)
 	}
+}
+
+// abandon fails the trial and stops its servers, while the others in its batch continue.
+func (t *slicedTrial) abandon(ctx context.Context, err error) {
+	t.trial.fail(errors.Join(err, t.trial.close(ctx)))
 }
 
 // warmUp connects the clients, runs the warm-up, and suspends the cluster.
@@ -130,10 +135,10 @@ func (t *slicedTrial) runSlice(
 
 	switch {
 	case ctx.Err() == nil && alive.Err() != nil: // a server has exited, or replication has stalled
-		t.trial.fail(errors.Join(context.Cause(alive), t.trial.close(ctx)))
+		t.abandon(ctx, context.Cause(alive))
 		return load.Interval{}, nil
 	case load.IsPermanent(err):
-		t.trial.fail(errors.Join(err, t.trial.close(ctx)))
+		t.abandon(ctx, err)
 		return load.Interval{}, nil
 	case err != nil:
 		return load.Interval{}, err

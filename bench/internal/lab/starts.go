@@ -88,9 +88,7 @@ func (p *Planner) startsSlowly(j Job) bool {
 // startsAhead reports whether a job's cluster may be started together with those of earlier trials,
 // although the trials run one at a time. Idle clusters would show in the tail latency of another
 // trial, but not in its downtime.
-func (p *Planner) startsAhead(j Job) bool {
-	return p.experiment.Metric == results.MetricDowntime && p.matrix.HasEvents() && p.startsSlowly(j)
-}
+func (p *Planner) startsAhead(j Job) bool { return p.measuresDowntime() && p.startsSlowly(j) }
 
 // observeStart records how long a variant's store took to start, if it is the first of its kind. It
 // then describes the finding, and otherwise returns "".

@@ -29,7 +29,7 @@ func (t *trial) run(ctx context.Context, task *remote.Task) (*remote.Result, err
 func (t *trial) loadConfig() load.Config {
 	s := &t.variant.Settings
 	measure := t.planner.experiment.Measure
-	measure.Duration = t.batch.Window
+	measure.Duration = t.batch.Window // the intervals of the series depend on it
 	cfg := s.LoadConfig()
 	if t.keys != nil {
 		cfg.KeyPrefix = t.keys.Prefix()

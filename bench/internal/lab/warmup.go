@@ -60,7 +60,7 @@ func (p *Planner) warmupKey(v *experiment.Variant, policy Policy) string {
 		return ""
 	case s.Cluster.Topology == cluster.External: // all variants use the same servers
 		return s.Target
-	case p.experiment.Metric == results.MetricDowntime && p.matrix.HasEvents(): // it depends on timeouts, and hardly on speed
+	case p.measuresDowntime(): // it depends on timeouts, and hardly on speed
 		return s.Target
 	case v.Role == results.RoleAA: // an A/A control is identical to its baseline
 		return v.BaselineID

@@ -30,13 +30,6 @@ func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, erro
 	return []results.Trial{t.result}, nil
 }
 
-// adjustWindow lets the study change the window, now that the given number of clusters are ready.
-func (b *Batch) adjustWindow(clusters int) {
-	if b.AdjustWindow != nil && clusters > 0 {
-		b.Window = b.AdjustWindow(clusters)
-	}
-}
-
 // measureWindow runs the load, injects the planned events, collects profiles if the job asks for
 // them, and evaluates the result.
 func (t *trial) measureWindow(ctx context.Context) (err error) {

@@ -47,6 +47,6 @@ func auditReads(m *experiment.Matrix) []string {
 
 // hasKnownConsistency reports whether the read setting describes the gets of a variant's target.
 func hasKnownConsistency(s *experiment.Settings) bool {
-	system := s.Driver()
-	return system.Consistency != nil || system.SelectsConsistency
+	d := s.Driver()
+	return d.Consistency != nil || d.SelectsConsistency
 }

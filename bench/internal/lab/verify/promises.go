@@ -15,14 +15,14 @@ import (
 // LossExcuse says why a variant's store is allowed to lose acknowledged writes. It returns "" if the
 // store promises to keep them, so that a loss is a consistency violation.
 func LossExcuse(s *experiment.Settings) string {
-	system := s.Driver()
-	if system.AsyncReplication && len(s.Events) > 0 && s.Cluster.Nodes > 1 {
+	d := s.Driver()
+	if d.AsyncReplication && len(s.Events) > 0 && s.Cluster.Nodes > 1 {
 		return s.Target + " replicates asynchronously"
 	}
 	// A majority of the nodes has each write, unless a node comes back without its data.
 	killed, down := fault.Kills(s)
 	majorityRemembers := killed == down && !fault.LosesQuorum(s)
-	if killed == 0 || majorityRemembers || system.PreventsAmnesia || s.Node.Storage == node.StorageWAL {
+	if killed == 0 || majorityRemembers || d.PreventsAmnesia || s.Node.Storage == node.StorageWAL {
 		return ""
 	}
 	return "nodes were killed with storage=memory"
@@ -38,12 +38,12 @@ func UncheckedWrites(m *experiment.Matrix) []string {
 	var notices []string
 	for i := range m.Variants {
 		s := &m.Variants[i].Settings
-		system := s.Driver()
+		d := s.Driver()
 		var notice string
 		switch {
-		case system.StaleReads:
+		case d.StaleReads:
 			notice = staleReadsReason(s.Target) + ", so its acknowledged writes are not checked"
-		case fault.LosesQuorum(s) && system.PreventsAmnesia && s.Node.Storage != node.StorageWAL:
+		case fault.LosesQuorum(s) && d.PreventsAmnesia && s.Node.Storage != node.StorageWAL:
 			notice = fmt.Sprintf("events=%q leaves no quorum with storage=memory, so acknowledged writes cannot be "+
 				"read back; use storage=wal to check them", s.Events)
 		}
@@ -54,16 +54,16 @@ func UncheckedWrites(m *experiment.Matrix) []string {
 	return notices
 }
 
-// Possible returns a *results.UsageError if the histories of none of the variants can be checked.
-func Possible(m *experiment.Matrix) error {
+// CheckPossible returns a *results.UsageError if the histories of none of the variants can be checked.
+func CheckPossible(m *experiment.Matrix) error {
 	var reason string
 	for _, v := range m.Variants {
-		switch system := v.Settings.Driver(); {
+		switch d := v.Settings.Driver(); {
 		case v.IsCeiling():
-		case system.Stateless:
-			reason = fmt.Sprintf("target %s stores nothing", system.Name)
-		case system.StaleReads:
-			reason = staleReadsReason(system.Name)
+		case d.Stateless:
+			reason = fmt.Sprintf("target %s stores nothing", d.Name)
+		case d.StaleReads:
+			reason = staleReadsReason(d.Name)
 		default:
 			return nil
 		}

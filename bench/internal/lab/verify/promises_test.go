@@ -59,7 +59,7 @@ func TestWhatCannotBeChecked(t *testing.T) {
 	stale := target.System{StaleReads: true}
 	assert.Regexp(t, "leaves no quorum", UncheckedWrites(expand(t, stale, "storage: memory, "+killsMost)))
 	assert.Empty(t, UncheckedWrites(expand(t, stale, "storage: wal, "+killsMost)))
-	require.NoError(t, Possible(expand(t, stale, "target: raftkv")))
-	assert.ErrorContains(t, Possible(expand(t, stale, "target: echo")), "target echo stores nothing")
-	assert.ErrorAs(t, Possible(expand(t, stale, "target: mystore")), new(*results.UsageError))
+	require.NoError(t, CheckPossible(expand(t, stale, "target: raftkv")))
+	assert.ErrorContains(t, CheckPossible(expand(t, stale, "target: echo")), "target echo stores nothing")
+	assert.ErrorAs(t, CheckPossible(expand(t, stale, "target: mystore")), new(*results.UsageError))
 }
