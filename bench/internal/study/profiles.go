@@ -41,7 +41,8 @@ func (r *Repetitions) profileCount() int {
 		return variants
 	}
 	// These metrics time a single event. It is too short for a profile, and not bound by the CPU.
-	timesEvent := r.Session.Experiment.Metric == results.MetricDowntime || r.Session.Experiment.Metric == results.MetricCatchUp
+	metric := r.Session.Experiment.Metric
+	timesEvent := metric == results.MetricDowntime || metric == results.MetricCatchUp
 	if timesEvent && !measure.FixedProfileDuration {
 		return 0
 	}
@@ -114,8 +115,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 
 	var jobs []lab.Job
 	for _, id := range ids {
-		i := slices.IndexFunc(summary.Variants, func(v analysis.VariantSummary) bool { return v.Variant.ID == id })
-		measured := &summary.Variants[i]
+		measured := summary.Variant(id)
 		v := s.Matrix.Variant(id)
 		jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialProfile, Profile: &profile.Plan{
 			Dir:    profileDir(measured),

@@ -49,16 +49,17 @@ func (s *Session) Estimate() (trials int, duration time.Duration) {
 }
 
 // Duration returns the expected duration of a plan with its profiles, rounded to seconds.
-func (s *Session) Duration(plan Plan) time.Duration {
-	duration := s.cost(&plan)
-	for _, d := range plan.Profiles {
-		duration += d
-	}
-	return duration.Round(time.Second)
-}
+func (s *Session) Duration(plan Plan) time.Duration { return s.newClock(plan).announced }
 
-func (s *Session) cost(plan *Plan) time.Duration {
-	return s.Planner.Cost(plan.Batches).Round(time.Second)
+// newClock estimates the duration of a plan.
+func (s *Session) newClock(plan Plan) clock {
+	c := clock{planned: s.Planner.Cost(plan.Batches).Round(time.Second), profiles: plan.Profiles}
+	total := c.planned
+	for _, d := range plan.Profiles {
+		total += d
+	}
+	c.announced = total.Round(time.Second)
+	return c
 }
 
 // TimeLeft returns what remains of the estimated duration, without the profiles. It may be negative.
@@ -105,13 +106,13 @@ func (s *Session) CostsChanged(reason string) {
 		s.Run.Experiment.DurationS = s.Experiment.Measure.Duration.Seconds()
 	}
 	c := &s.clock
-	plan := s.Plan()
-	c.planned = s.cost(&plan)
+	revised := s.newClock(s.Plan())
+	c.planned = revised.planned
 	if len(s.Run.Trials) == 0 { // later, the profiles may already be in progress
-		c.profiles = plan.Profiles
+		c.profiles = revised.profiles
 	}
 
-	total := s.Duration(plan)
+	total := revised.announced
 	change := (total - c.announced).Abs()
 	if change >= minChange && change.Seconds() >= minRelativeChange*c.announced.Seconds() {
 		s.Notify(fmt.Sprintf("%s, so the run will take about %v instead of %v", reason, total, c.announced))

@@ -114,7 +114,7 @@ func (s *Session) begin(dir *results.RunDir, observer Observer) {
 	s.Dir = dir
 	s.observer = observer
 	plan := s.Plan()
-	s.clock = clock{planned: s.cost(&plan), profiles: plan.Profiles, announced: s.Duration(plan)}
+	s.clock = s.newClock(plan)
 
 	run := s.Run
 	run.Started = time.Now()
@@ -130,7 +130,8 @@ func (s *Session) begin(dir *results.RunDir, observer Observer) {
 	for _, notice := range unchecked {
 		s.Notify(notice)
 	}
-	run.Warnings = slices.Concat(s.Matrix.Notes, unchecked, auditReads(s.Matrix), auditBuild(&run.Environment), plan.Warnings)
+	run.Warnings = slices.Concat(
+		s.Matrix.Notes, unchecked, auditReads(s.Matrix), auditBuild(&run.Environment), plan.Warnings)
 }
 
 // end saves the record of a run whose schedule has returned err.
@@ -143,7 +144,8 @@ func (s *Session) end(err error) error {
 
 // NewBatch returns a batch of jobs with the experiment's window and the run's seed.
 func (s *Session) NewBatch(jobs []lab.Job, slicing lab.Slicing, policy lab.Policy) lab.Batch {
-	return lab.Batch{Jobs: jobs, Window: s.Experiment.Measure.Duration, Slicing: slicing, Policy: policy, Seed: s.Run.Seed}
+	window := s.Experiment.Measure.Duration
+	return lab.Batch{Jobs: jobs, Window: window, Slicing: slicing, Policy: policy, Seed: s.Run.Seed}
 }
 
 // DefaultPolicy returns the policy that suits the design of the experiment. Changing one setting at a
@@ -156,7 +158,7 @@ func (s *Session) DefaultPolicy() lab.Policy {
 // what [lab.Lab.Measure] does. The caller passes the trials to [Session.Record], even after an error.
 func (s *Session) Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error) {
 	b.Window = s.Experiment.Measure.Duration
-	b.AdjustWindow = func(int) time.Duration {
+	b.AdjustWindow = func(int) time.Duration { // starting the clusters may have caused a refit
 		s.Refit = nil
 		return s.Experiment.Measure.Duration
 	}
