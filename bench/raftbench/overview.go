@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -86,11 +85,11 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 			break
 		}
 		path := filepath.Join(dir, overviewParts[i].dir)
-		if p.lab.Dir, err = results.CreateRunDir(path); err != nil {
+		progress, err := p.createDir(path, stderr)
+		if err != nil {
 			errs = append(errs, err)
 			break
 		}
-		progress := newProgressPrinter(stderr, p.lab.Dir)
 		name := fmt.Sprintf("%d/%d %s", i+1, len(plans), p.session.Experiment.Name)
 		progress.beginPart(name, durations[i], remaining-durations[i])
 		remaining -= durations[i]
@@ -133,10 +132,5 @@ func (f *runFlags) reportOverview(stdout, stderr io.Writer, dir string) error {
 	}
 	saveErr := o.Save()
 	f.linkLatest(stderr, dir)
-
-	// A closed stdout is not a failure, because the directory also holds the report.
-	if err := o.Digest().WriteText(stdout); !errors.Is(err, syscall.EPIPE) {
-		return errors.Join(saveErr, err)
-	}
-	return saveErr
+	return errors.Join(saveErr, printDigest(stdout, o.Digest()))
 }

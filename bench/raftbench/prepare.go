@@ -22,10 +22,10 @@ import (
 )
 
 // preparedRun is a run that has been checked and scheduled, and has neither started nor written
-// anything. It needs only its directory, in lab.Dir.
+// anything. It needs only its directory; see [preparedRun.createDir].
 type preparedRun struct {
 	session *study.Session
-	lab     lab.Config
+	config  lab.Config
 }
 
 // prepareNamed expands an experiment and prepares its run.
@@ -34,7 +34,7 @@ func (f *runFlags) prepareNamed(cmd *cobra.Command, name string) (*preparedRun, 
 	if err != nil {
 		return nil, err
 	}
-	run := f.newRun(cmd, e, m, reproduceCommand(cmd, name))
+	run := f.newRun(cmd, e, m, reproduceCommand(cmd, "run", name))
 	return f.prepare(cmd.Context(), study.NewSession(all.For(run), run, e, m))
 }
 
@@ -57,8 +57,8 @@ func (f *runFlags) newRun(
 
 // prepare checks that this machine can run a session, and finds the programs that it needs.
 func (f *runFlags) prepare(ctx context.Context, session *study.Session) (_ *preparedRun, err error) {
-	p := &preparedRun{session: session, lab: lab.Config{Space: f.space, Verify: f.verify}}
-	p.lab.Endpoints = f.endpoints
+	p := &preparedRun{session: session, config: lab.Config{Space: f.space, Verify: f.verify}}
+	p.config.Endpoints = f.endpoints
 	if err := session.Planner.CheckMemory(); err != nil {
 		return nil, err
 	}
@@ -69,17 +69,28 @@ func (f *runFlags) prepare(ctx context.Context, session *study.Session) (_ *prep
 	}
 
 	if len(f.endpoints) > 0 {
-		if p.lab.Certificate, err = cli.LoadCertificate(f.tls); err != nil {
+		if p.config.Certificate, err = cli.LoadCertificate(f.tls); err != nil {
 			return nil, err
 		}
 	}
-	if p.lab.SelfBin, err = os.Executable(); err != nil {
+	if p.config.SelfBin, err = os.Executable(); err != nil {
 		return nil, err
 	}
 	if err := checkTargetFiles(session.Matrix); err != nil {
 		return nil, err
 	}
 	return p, p.findServers(ctx, f.targets)
+}
+
+// createDir creates the directory of the run, and returns a printer that reports the progress there
+// and on stderr.
+func (p *preparedRun) createDir(path string, stderr io.Writer) (*progressPrinter, error) {
+	dir, err := results.CreateRunDir(path)
+	if err != nil {
+		return nil, err
+	}
+	p.config.Dir = dir
+	return newProgressPrinter(stderr, dir), nil
 }
 
 // printPlan tells the user what is about to be measured and how long it will take.
@@ -92,7 +103,7 @@ func (p *preparedRun) printPlan(w io.Writer) {
 	_, _ = fmt.Fprintf(w, "%s: %s\n", s.Experiment.Name, s.Experiment.Question)
 	_, _ = fmt.Fprintf(w, "%s, %s, about %v; seed %d; run directory %s\n",
 		humanize.Plural(len(s.Matrix.Variants), "variant"), humanize.Plural(trials, "trial"),
-		duration, s.Run.Seed, p.lab.Dir.Path)
+		duration, s.Run.Seed, p.config.Dir.Path)
 	for _, skipped := range s.Matrix.Skipped {
 		_, _ = fmt.Fprintf(w, "skipped %s\n", skipped)
 	}
@@ -104,5 +115,5 @@ func (p *preparedRun) printPlan(w io.Writer) {
 // execute runs the session, and returns what [study.Session.Execute] does.
 func (p *preparedRun) execute(ctx context.Context, progress *progressPrinter) error {
 	defer progress.clear()
-	return p.session.Execute(ctx, p.lab, progress)
+	return p.session.Execute(ctx, p.config, progress)
 }

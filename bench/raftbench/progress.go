@@ -107,8 +107,8 @@ func (pp *progressPrinter) clear() {
 	_, _ = fmt.Fprint(pp.terminal, eraseLine)
 }
 
-// progressFields returns the progress as pairs of label and value. The important ones come first, because a
-// narrow terminal truncates the line.
+// progressFields returns the progress as pairs of label and value. The important ones come first,
+// because a narrow terminal truncates the line.
 func progressFields(p *study.Progress) [][2]string {
 	trials := [2]string{"trial", fmt.Sprintf("%d of %d", p.Done+1, p.Planned)}
 	if p.Running > 1 {

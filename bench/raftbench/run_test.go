@@ -304,7 +304,7 @@ func TestReproduceCommand(t *testing.T) {
 	)
 	cmd := newRunCommand(experiment.NewRegistry())
 	require.NoError(t, cmd.ParseFlags(strings.Fields(args)))
-	assert.Equal(t, want, strings.Join(reproduceCommand(cmd, "quick")[1:], " "))
+	assert.Equal(t, want, strings.Join(reproduceCommand(cmd, "run", "quick")[1:], " "))
 }
 
 // A run completes and saves its report even if nobody reads its output.
@@ -405,7 +405,7 @@ func TestReproducedFlagsKeepTheirValues(t *testing.T) {
 	original := newRunCommand(experiment.NewRegistry())
 	require.NoError(t, original.ParseFlags(args))
 	pasted := newRunCommand(experiment.NewRegistry())
-	require.NoError(t, pasted.ParseFlags(reproduceCommand(original, "quick")[3:]))
+	require.NoError(t, pasted.ParseFlags(reproduceCommand(original, "run", "quick")[3:]))
 	assert.Empty(t, pasted.Flags().Args())
 	original.Flags().Visit(func(flag *pflag.Flag) {
 		assert.Equal(t, flag.Value.String(), pasted.Flag(flag.Name).Value.String(), flag.Name)

@@ -45,7 +45,7 @@ func (p *preparedRun) findServers(ctx context.Context, targets *driver.Registry)
 
 // useServer makes a binary or an image the raftkv of all variants that name none.
 func (p *preparedRun) useServer(path string, build process.Build) {
-	p.lab.ServerBin = path
+	p.config.ServerBin = path
 	env := &p.session.Run.Environment
 	// A relative path makes the records of different machines comparable.
 	workDir, _ := os.Getwd()
@@ -118,7 +118,7 @@ func (p *preparedRun) startPods(ctx context.Context, image string) (stop func() 
 	if run.Environment, err = lab.PodEnvironment(ctx, pods); err != nil {
 		return nil, errors.Join(err, pods.Close())
 	}
-	p.lab.Pods = pods
+	p.config.Pods = pods
 	p.useServer(image, build)
 	return pods.Close, nil
 }

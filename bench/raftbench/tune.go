@@ -6,9 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -112,19 +110,19 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	command := slices.Replace(reproduceCommand(cmd, ""), 1, 3, cmd.Name()) // instead of "run" and an experiment
-	run := f.newRun(cmd, e, tuning.Space.Matrix, command)
+	run := f.newRun(cmd, e, tuning.Space.Matrix, reproduceCommand(cmd, "tune"))
 	p, err := f.prepare(cmd.Context(), study.NewSession(tuning, run, e, tuning.Space.Matrix))
 	if err != nil {
 		return err
 	}
 
 	dir := f.newRunPath(e.Name, run.ID)
-	if p.lab.Dir, err = results.CreateRunDir(dir); err != nil {
+	progress, err := p.createDir(dir, cmd.ErrOrStderr())
+	if err != nil {
 		return err
 	}
 	printTuningPlan(cmd.ErrOrStderr(), p, tuning)
-	runErr := p.execute(cmd.Context(), newProgressPrinter(cmd.ErrOrStderr(), p.lab.Dir))
+	runErr := p.execute(cmd.Context(), progress)
 
 	// If the search failed before it knew anything, the report would add nothing to the error.
 	if runErr != nil && cmd.Context().Err() == nil && len(run.Tuning.Changes) == 0 {
@@ -139,11 +137,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 	}
 	saveErr := r.Save()
 	f.linkLatest(cmd.ErrOrStderr(), dir)
-	writeErr := report.Digest(r).WriteText(cmd.OutOrStdout())
-	if errors.Is(writeErr, syscall.EPIPE) { // the run directory also holds the report
-		writeErr = nil
-	}
-	if err := errors.Join(runErr, saveErr, writeErr); err != nil {
+	if err := errors.Join(runErr, saveErr, printDigest(cmd.OutOrStdout(), report.Digest(r))); err != nil {
 		return err
 	}
 	return tuning.Outcome(run, &r.Summary)
@@ -260,7 +254,7 @@ func printTuningPlan(w io.Writer, p *preparedRun, tuning tune.Study) {
 	_, _ = fmt.Fprintf(w, "%s: %s\n", p.session.Experiment.Name, p.session.Experiment.Question)
 	_, _ = fmt.Fprintf(w, "%s of %s, at most about %v; seed %d; run directory %s\n",
 		humanize.Plural(values, "other value"), humanize.Plural(len(settings), "setting"),
-		tuning.Budget, p.session.Run.Seed, p.lab.Dir.Path)
+		tuning.Budget, p.session.Run.Seed, p.config.Dir.Path)
 	_, _ = fmt.Fprintf(w, "may change %s\n", strings.Join(settings, ", "))
 	for _, note := range p.session.Matrix.Notes {
 		_, _ = fmt.Fprintln(w, note)
