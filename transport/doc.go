@@ -58,7 +58,8 @@
 //
 // With [PeerTransportStream], a lane pipelines its frames on one long-lived stream, and the
 // receiver acknowledges them cumulatively. With [PeerTransportUnary], a lane waits for the response
-// to each frame, which limits it to one frame per round trip.
+// to each frame, which limits it to one frame per round trip. Heartbeats may come faster than that,
+// so those that are waiting in the queue are merged into one.
 //
 // HTTP/2 flow control bounds the bytes in flight on a stream, so a lane's throughput is at most
 // [Config.GRPCWindow] per round trip. When the window is full, the lane's goroutine blocks and its

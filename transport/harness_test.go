@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,8 @@ import (
 
 // fakeNode is a Handler that records what the transport reports to it.
 type fakeNode struct {
+	stepDelay atomic.Int64 // nanoseconds that Step takes
+
 	mu       sync.Mutex
 	identity Identity
 
@@ -77,6 +80,7 @@ func (n *fakeNode) Identity() Identity {
 }
 
 func (n *fakeNode) Step(cluster uint64, m *pb.Message) (err error) {
+	time.Sleep(time.Duration(n.stepDelay.Load()))
 	n.withLock(func() {
 		if n.identity.ClusterID != 0 && cluster != n.identity.ClusterID {
 			err = errWrongCluster(n.identity, cluster)

@@ -104,6 +104,30 @@ func (q *sendQueue) enqueue(m queuedMessage) (firstOverflow bool) {
 	return firstOverflow
 }
 
+// mergeHeartbeat combines a heartbeat or heartbeat response with a pending one of the same type and
+// term. It returns false if m is another kind of message or there is no such predecessor.
+//
+// The later message takes the place of the earlier one, because it has the newer commit index and
+// also confirms the earlier ReadIndex rounds. A message without a context confirms none, so it
+// never replaces one that has a context. To Raft, either case looks like a lost message.
+func (q *sendQueue) mergeHeartbeat(m *pb.Message) bool {
+	if m.GetType() != pb.MsgHeartbeat && m.GetType() != pb.MsgHeartbeatResp {
+		return false
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	i := slices.IndexFunc(q.pending, func(queued queuedMessage) bool {
+		return queued.message.GetType() == m.GetType() && queued.message.GetTerm() == m.GetTerm()
+	})
+	if i < 0 {
+		return false
+	}
+	if earlier := &q.pending[i]; len(m.GetContext()) > 0 || len(earlier.message.GetContext()) == 0 {
+		earlier.message = m // size stays what was acquired, which is off by a context at most
+	}
+	return true
+}
+
 func (q *sendQueue) signal() {
 	select {
 	case q.ready <- struct{}{}:

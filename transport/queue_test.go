@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -146,4 +147,55 @@ func TestBackoffResets(t *testing.T) {
 			synctest.Wait()
 		}
 	})
+}
+
+// With peer-transport=unary, a lane sends one message per round trip. Raft may produce heartbeats
+// and their responses faster than that, and they must not pile up in front of other messages.
+func TestHeartbeatsDoNotPileUpOnUnaryLanes(t *testing.T) {
+	const tick, roundTrip = 100 * time.Millisecond, 300 * time.Millisecond
+	for _, kind := range []pb.MessageType{pb.MsgHeartbeat, pb.MsgHeartbeatResp} {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := startPairInMemory(t, Config{PeerTransport: PeerTransportUnary, Lanes: LanesShared})
+			b.stepDelay.Store(int64(roundTrip))
+			for range 100 {
+				m := heartbeat(1, 2)
+				m.Type = kind.Enum()
+				a.transport.Send([]*pb.Message{m})
+				time.Sleep(tick)
+			}
+			start := time.Now()
+			write := appendMessage(0, 10)
+			a.transport.Send([]*pb.Message{write})
+			b.waitForEntries(t, write)
+			assert.Less(t, time.Since(start), 4*roundTrip, "delay of an append behind %v", kind)
+		})
+	}
+}
+
+func TestQueueMergesHeartbeats(t *testing.T) {
+	message := func(kind pb.MessageType, term uint64, context string) *pb.Message {
+		return &pb.Message{Type: kind.Enum(), Term: new(term), Context: []byte(context)}
+	}
+	periodic := message(pb.MsgHeartbeatResp, 3, "")
+	nextPeriodic := message(pb.MsgHeartbeatResp, 3, "")
+	read := message(pb.MsgHeartbeatResp, 3, "round 1")
+	nextRead := message(pb.MsgHeartbeatResp, 3, "round 2")
+	ack := message(pb.MsgAppResp, 3, "")
+	for name, test := range map[string]struct {
+		queued, next *pb.Message
+		want         *pb.Message // nil if they are not merged
+	}{
+		"periodic":            {queued: periodic, next: nextPeriodic, want: nextPeriodic},
+		"read after periodic": {queued: periodic, next: read, want: read},
+		"periodic after read": {queued: read, next: periodic, want: read},
+		"later read":          {queued: read, next: nextRead, want: nextRead},
+		"another term":        {queued: periodic, next: message(pb.MsgHeartbeatResp, 4, "")},
+		"another type":        {queued: periodic, next: message(pb.MsgHeartbeat, 3, "")},
+		"not a heartbeat":     {queued: ack, next: ack},
+	} {
+		q := newSendQueue(1000, new(peerCounters))
+		q.enqueue(queuedMessage{message: test.queued, size: 10})
+		assert.Equal(t, test.want != nil, q.mergeHeartbeat(test.next), name)
+		assert.Same(t, cmp.Or(test.want, test.queued), q.dequeueAll()[0].message, name)
+	}
 }

@@ -66,6 +66,7 @@ func TestDeliveredMessagesOwnTheirMemory(t *testing.T) {
 					for i, size := range sizes {
 						sent = append(sent, appendMessage(3*uint64(i), size, 100, i))
 						beat := heartbeat(1, 2)
+						beat.Term = new(uint64(1 + i)) // a unary lane merges the heartbeats of one term
 						beat.Context = randomBytes(8, uint64(i))
 						a.transport.Send([]*pb.Message{sent[i], beat})
 					}
