@@ -94,7 +94,7 @@
 // protocol version, cluster ID, node ID, incarnation and receive limit. The incarnation changes
 // when a node loses its data. Such a node may have forgotten its vote, so both sides reject the
 // connection. A connection carries the messages of one cluster, and fails if its node joins
-// another.
+// another. A node that is in no cluster yet accepts handshakes from one cluster at a time.
 //
 // When a connection breaks, the lane drops its queued messages, reports the peer once, and
 // reconnects with exponential backoff of up to one second. A connection that dies silently is

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -39,6 +40,9 @@ func (s service) Hello(ctx context.Context, req *transportv1.HelloRequest) (*tra
 	fatal, err := checkHelloRequest(self, member, req)
 	if fatal {
 		s.handler.ReportRejected(err)
+	}
+	if err == nil && self.ClusterID == 0 {
+		err = s.claim.acquire(self.NodeID, req.GetClusterId())
 	}
 	if err != nil {
 		return nil, s.reject(req.GetFrom(), err)
@@ -141,6 +145,36 @@ func errDataLost(id uint64) error {
 			"--storage wal and --data-dir. Otherwise remove node %d and add it again under a new ID. "+
 			"If a majority lost its data, raftkv cluster status explains how to recover what remains",
 		id, id)
+}
+
+// claimTime is how long a cluster has a new node to itself. It needs only a few round trips to send
+// its first entries, which bind the node for good.
+const claimTime = 10 * time.Second
+
+// clusterClaim lets a node that is in no cluster yet talk to one cluster at a time. Handshakes and
+// peers are identified by node ID, which is unique only within a cluster. Two clusters that add the
+// node at once would keep replacing each other's, and neither would get its log through.
+type clusterClaim struct {
+	mu        sync.Mutex
+	clusterID uint64
+	expires   time.Time
+}
+
+// acquire returns an Unavailable error if another cluster has claimed the node within claimTime. A
+// claim is never extended, so a cluster that fails to add the node can't lock out the others.
+func (c *clusterClaim) acquire(nodeID, clusterID uint64) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if clusterID == c.clusterID {
+		return nil
+	}
+	now := time.Now()
+	if now.Before(c.expires) {
+		return status.Errorf(codes.Unavailable, "node %d is being added to cluster %016x", nodeID, c.clusterID)
+	}
+	c.clusterID = clusterID
+	c.expires = now.Add(claimTime)
+	return nil
 }
 
 // handshakeTable remembers the handshakes of incoming connections. A frame names only its sender

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -11,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
 
 	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
@@ -337,4 +339,40 @@ func TestJoiningNodeRespondsToNonMember(t *testing.T) {
 	b.withLock(func() { b.identity.ClusterID = a.peer().ClusterID })
 	b.transport.SetPeers([]Peer{{ClusterID: a.peer().ClusterID, ID: 3, Address: a.address}})
 	assert.Len(t, b.transport.PeerStats(), 1)
+}
+
+// Two clusters add the same new node, and their leaders have the same ID. The second one must not
+// invalidate the connections of the first, or neither would ever get its log to the node.
+func TestNewNodeTalksToOneClusterAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := newFakeNode(2)
+		node.identity.ClusterID = 0
+		s := startServerOn(t, node, Config{}, bufconn.Listen(1<<16))
+		// The cluster ID doubles as the incarnation and the epoch of that cluster's leader.
+		hello := func(clusterID uint64) error {
+			_, err := service{Transport: s.transport}.Hello(t.Context(), &transportv1.HelloRequest{
+				Protocol:          ProtocolVersion,
+				ClusterId:         clusterID,
+				From:              1,
+				FromIncarnation:   clusterID,
+				To:                2,
+				ReceiveLimitBytes: 4096,
+				Epoch:             clusterID,
+			})
+			return err
+		}
+		require.NoError(t, hello(77))
+		time.Sleep(claimTime / 2)
+		assert.Equal(t, codes.Unavailable, status.Code(hello(78)))
+		_, err := s.transport.checkEnvelope(t.Context(), &frame{From: 1, To: 2, Epoch: 77})
+		require.NoError(t, err, "a frame from the first cluster")
+		require.NoError(t, hello(77), "another connection from the first cluster")
+
+		time.Sleep(claimTime / 2)
+		require.NoError(t, hello(78), "the first cluster has had its chance")
+		require.ErrorContains(t, hello(77), "node 2 is being added to cluster 000000000000004e")
+
+		node.withLock(func() { node.identity.ClusterID = 77 })
+		require.NoError(t, hello(77), "the cluster that the node has joined")
+	})
 }

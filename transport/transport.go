@@ -27,6 +27,7 @@ type Transport struct {
 	inbound     inboundSnapshots
 	fastPath    fastPathReceiver
 	order       laneOrder
+	claim       clusterClaim
 
 	// peersMu guards the next three fields and serializes updates of peers.
 	peersMu sync.Mutex
