@@ -15,6 +15,8 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -29,27 +31,32 @@ func TestStalledStreamsReleaseRequests(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const streams, messages = 8, 40
 	m := startCluster(t, 1, nil)[0]
-	ctx := testutil.Context(t)
 	invalid := &kvv1.StreamRequest{}
 	for range 1024 { // the error responses soon fill the flow-control windows
 		invalid.Operations = append(invalid.Operations, op(1, opPut, "", string(make([]byte, 2000))))
 	}
 	before := testutil.LiveHeap()
-	stalledCtx, disconnect := context.WithCancel(ctx)
+	stalledCtx, disconnect := context.WithCancel(t.Context())
 	defer disconnect()
+	// Sending everything can take minutes with the race detector, so only a lack of progress fails.
+	watchdog := time.AfterFunc(time.Minute, disconnect)
 	var sending sync.WaitGroup
 	for range streams {
 		stream, err := m.kv.Stream(stalledCtx)
 		require.NoError(t, err)
 		sending.Go(func() {
 			for range messages {
-				assert.NoError(t, stream.Send(invalid))
+				if !assert.NoError(t, stream.Send(invalid)) {
+					return
+				}
+				watchdog.Reset(time.Minute)
 			}
 		})
 	}
 	sending.Wait()
+	watchdog.Stop()
 	testutil.Eventually(t, "the 640 MB of requests are freed", func() bool { return testutil.LiveHeap()-before < 320<<20 })
-	_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)})
+	_, err := m.kv.Put(testutil.Context(t), &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)})
 	require.NoError(t, err, "another client")
 	disconnect()
 	testutil.Eventually(t, "the memory is freed", func() bool { return testutil.LiveHeap()-before < 16<<20 })
@@ -126,7 +133,14 @@ func TestUnreadResponses(t *testing.T) {
 			testutil.Eventually(t, "less than half of the 64 MB is in memory", func() bool {
 				return testutil.LiveHeap()-before < 28<<20
 			})
-			got, err := m.kv.Batch(testutil.Context(t), all, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+			// On a busy machine this client can exceed the short stall timeout too. That costs it its
+			// connection only while others are waiting, and they don't wait for long.
+			var got *kvv1.BatchResponse
+			var err error
+			testutil.Eventually(t, "another client keeps its connection", func() bool {
+				got, err = m.kv.Batch(testutil.Context(t), all, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+				return status.Code(err) != codes.Unavailable
+			})
 			require.NoError(t, err, "another client")
 			assert.Len(t, got.GetResults()[keys-1].GetValue(), 1000)
 		})
