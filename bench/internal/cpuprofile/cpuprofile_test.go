@@ -53,7 +53,7 @@ func TestSummarize(t *testing.T) {
 }
 
 func TestLayers(t *testing.T) {
-	const handler = " raftlab/kv/node.(*service).Put google.golang.org/grpc.(*Server).handleStream"
+	const handler = " raftlab/kv/internal/kvservice.(*Service).Put google.golang.org/grpc.(*Server).handleStream"
 	for stack, want := range map[string]results.Layer{
 		"runtime.memmove" + handler:                               results.LayerStore,
 		"runtime.futex runtime.mallocgc" + handler:                results.LayerMemory,
