@@ -63,8 +63,8 @@ func (s *Service) check(ctx context.Context, connection target.Connection, key [
 // with the one that accepted the put.
 func (c *client) checkPut(ctx context.Context, key, value []byte) error {
 	var errs []error
-	for range c.endpoints {
-		endpoint := c.connection.Endpoints[c.current.Load()]
+	for range c.nodes.endpoints {
+		endpoint := c.nodes.connection.Endpoints[c.current.Load()]
 		err := c.Put(ctx, key, value)
 		if err == nil {
 			c.service.checked.Store(endpoint)
@@ -76,7 +76,7 @@ func (c *client) checkPut(ctx context.Context, key, value []byte) error {
 		}
 	}
 	if _, closed := errors.AsType[noResponseError](errs[0]); closed {
-		return c.unreachableError(errs)
+		return c.nodes.unreachableError(errs)
 	}
 	return errors.Join(errs...)
 }
@@ -106,7 +106,7 @@ func (c *client) checkGet(ctx context.Context, key, want []byte) error {
 // describeMismatch explains why a get did not return the value that was put.
 func (c *client) describeMismatch(r reply, want []byte) string {
 	get, put, valueAt := c.service.key("get"), c.service.key("put"), c.service.key("value-at")
-	response := c.secrets.Redact(string(r.data))
+	response := c.nodes.secrets.Redact(string(r.data))
 	switch {
 	case !r.found && response == "":
 		return fmt.Sprintf("%s does not find the key that %s has just written: check that both calls "+

@@ -17,7 +17,8 @@ import (
 // client implements target.Client. It calls only the endpoints that it was given, and sends all
 // operations except stale gets to one of them, preferably the leader.
 type client struct {
-	*nodes
+	service *Service
+	nodes   *nodes
 
 	put, get, staleGet, delete, deletePrefix, scan call // nil if the description lacks them
 	base64Values                                   bool
@@ -56,7 +57,7 @@ func (s *Service) newClient(ctx context.Context, connection target.Connection) (
 	if err != nil {
 		return nil, err
 	}
-	c := &client{nodes: n}
+	c := &client{service: s, nodes: n}
 	c.lifetime, c.stop = context.WithCancel(context.WithoutCancel(ctx))
 	if err := c.prepare(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -66,25 +67,25 @@ func (s *Service) newClient(ctx context.Context, connection target.Connection) (
 
 // prepare logs in, compiles the calls and chooses an endpoint.
 func (c *client) prepare(ctx context.Context) (err error) {
-	if c.attemptTimeout, err = attemptTimeout(c.connection.Settings); err != nil {
+	if c.attemptTimeout, err = attemptTimeout(c.nodes.connection.Settings); err != nil {
 		return err
 	}
-	if err := c.logIn(ctx); err != nil {
+	if err := c.nodes.logIn(ctx); err != nil {
 		return err
 	}
 	d := c.service.description
 	_, c.base64Values = d.valuePath()
 	compiled := []*call{&c.put, &c.get, &c.staleGet, &c.delete, &c.deletePrefix, &c.scan}
 	for i, operation := range d.operations() {
-		if *compiled[i], err = c.compile(ctx, operation.text, operation.purpose); err != nil {
+		if *compiled[i], err = c.nodes.compile(ctx, operation.text, operation.purpose); err != nil {
 			return err
 		}
 	}
-	if c.traits.numericKeys {
+	if c.nodes.traits.numericKeys {
 		if c.scan != nil || c.deletePrefix != nil {
 			return target.Permanent(errors.New("numeric keys have no prefix, so they rule out scan and delete-prefix"))
 		}
-		if c.connection.External {
+		if c.nodes.connection.External {
 			c.addNote("keys are sent as numbers from %d to %d, which are derived from the run's key prefix",
 				uint64(minKeyNumber), uint64(2*minKeyNumber))
 		}
@@ -94,7 +95,7 @@ func (c *client) prepare(ctx context.Context) (err error) {
 		return c.chooseLeader(ctx)
 	}
 	checked, _ := c.service.checked.Load().(string)
-	c.current.Store(int64(max(0, slices.Index(c.connection.Endpoints, checked))))
+	c.current.Store(int64(max(0, slices.Index(c.nodes.connection.Endpoints, checked))))
 	return nil
 }
 
@@ -125,18 +126,18 @@ func (c *client) Notes() []string { return c.notes }
 
 // StreamLimit implements target.StreamLimiter.
 func (c *client) StreamLimit() int {
-	return c.session.Load().links[c.current.Load()].grpc.StreamLimit()
+	return c.nodes.session.Load().links[c.current.Load()].grpc.StreamLimit()
 }
 
 // NeedsText implements target.TextClient.
-func (c *client) NeedsText() bool { return c.traits.textValues }
+func (c *client) NeedsText() bool { return c.nodes.traits.textValues }
 
 // Close implements target.Client.
 func (c *client) Close() error {
 	c.stop()
 	c.searching.Lock() // waits for a search to end
 	defer c.searching.Unlock()
-	c.close()
+	c.nodes.close()
 	return nil
 }
 
@@ -147,15 +148,15 @@ func (c *client) attempt(ctx context.Context, node int, op call, a arguments, ti
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	r, err := c.send(ctx, node, op, a)
-	return r, c.explain(err, len(a.value))
+	r, err := c.nodes.send(ctx, node, op, a)
+	return r, c.nodes.explain(err, len(a.value))
 }
 
 // do makes one call to the current endpoint. If it fails, later calls may go to another.
 func (c *client) do(ctx context.Context, op call, a arguments, timeout time.Duration) (reply, error) {
 	node := c.current.Load()
 	r, err := c.attempt(ctx, int(node), op, a, timeout)
-	if err != nil && len(c.endpoints) > 1 && !load.IsRejection(err) && !errors.Is(ctx.Err(), context.Canceled) {
+	if err != nil && len(c.nodes.endpoints) > 1 && !load.IsRejection(err) && !errors.Is(ctx.Err(), context.Canceled) {
 		c.failOver(node) //nolint:contextcheck // the search serves all callers
 	}
 	return r, err
@@ -185,10 +186,10 @@ func (c *client) GetStale(ctx context.Context, key []byte) (value []byte, found 
 	if c.staleGet == nil {
 		return nil, false, c.missingCall(purposeStaleGet)
 	}
-	first := int(c.next.Add(1) % uint64(len(c.endpoints)))
+	first := int(c.next.Add(1) % uint64(len(c.nodes.endpoints)))
 	var r reply
-	for i := range c.endpoints {
-		r, err = c.attempt(ctx, (first+i)%len(c.endpoints), c.staleGet, arguments{key: key}, c.attemptTimeout)
+	for i := range c.nodes.endpoints {
+		r, err = c.attempt(ctx, (first+i)%len(c.nodes.endpoints), c.staleGet, arguments{key: key}, c.attemptTimeout)
 		if err == nil || load.IsRejection(err) || ctx.Err() != nil {
 			break
 		}

@@ -193,7 +193,7 @@ func TestExpiredConnectionIsReplaced(t *testing.T) {
 	c := newFixture(t, rawCalls, server.Listener.Addr().String()).client()
 	require.NoError(t, c.Put(t.Context(), []byte("k"), nil))
 	server.CloseClientConnections()
-	idle := c.session.Load().links[0].http.idle[0]
+	idle := c.nodes.session.Load().links[0].http.idle[0]
 	idle.lastUsed = idle.lastUsed.Add(-2 * minIdleTimeout)
 	require.NoError(t, c.Put(t.Context(), []byte("k"), nil))
 }

@@ -200,7 +200,7 @@ func (c *client) chooseLeader(ctx context.Context) (err error) {
 	if c.finder, err = newLeaderFinder(ctx, c.nodes); err != nil {
 		return err
 	}
-	external := c.connection.External
+	external := c.nodes.connection.External
 	state, err := c.finder.find(ctx, external)
 	if err != nil {
 		return err
@@ -226,8 +226,8 @@ func (c *client) settleClaims(ctx context.Context, known int) int {
 		var names []string
 		for _, node := range leaders {
 			name := fmt.Sprint("node ", node+1) // its port differs from trial to trial
-			if c.connection.External {
-				name = c.connection.Endpoints[node]
+			if c.nodes.connection.External {
+				name = c.nodes.connection.Endpoints[node]
 			}
 			names = append(names, name)
 		}
@@ -270,7 +270,7 @@ func (f *leaderFinder) isOneNode(ctx context.Context, nodes []int) bool {
 // leader is known, operations stay with the old one, because a replica might serve stale values.
 func (c *client) failOver(failed int64) {
 	if c.finder == nil {
-		c.current.CompareAndSwap(failed, (failed+1)%int64(len(c.endpoints)))
+		c.current.CompareAndSwap(failed, (failed+1)%int64(len(c.nodes.endpoints)))
 		return
 	}
 	if c.current.Load() != failed || !c.searching.TryLock() {
@@ -289,7 +289,7 @@ func (c *client) failOver(failed int64) {
 // and serves its status.
 func (c *client) noteEndpoint(ctx context.Context, state nodeState) error {
 	d := c.service.description
-	proxyCall, err := c.compile(ctx, d.Member.Proxy.Call, query("member.proxy.call"))
+	proxyCall, err := c.nodes.compile(ctx, d.Member.Proxy.Call, query("member.proxy.call"))
 	if err != nil {
 		return err
 	}
@@ -297,11 +297,11 @@ func (c *client) noteEndpoint(ctx context.Context, state nodeState) error {
 	defer cancel()
 	var isProxy bool
 	if proxyCall != nil {
-		text, err := c.text(ctx, state.node, proxyCall)
+		text, err := c.nodes.text(ctx, state.node, proxyCall)
 		isProxy = err == nil && c.service.patterns.match(d.Member.Proxy.Match, text)
 	}
 
-	name := c.connection.Endpoints[state.node]
+	name := c.nodes.connection.Endpoints[state.node]
 	const extraHop = "puts and linearizable gets include a hop to the leader"
 	switch {
 	case isProxy:
@@ -315,7 +315,7 @@ func (c *client) noteEndpoint(ctx context.Context, state nodeState) error {
 		c.addNote("endpoint %s is not the leader: %s", name, extraHop)
 	}
 	if c.finder.status != nil {
-		if _, err := c.statusText(ctx, state.node, c.finder.status); err != nil {
+		if _, err := c.nodes.statusText(ctx, state.node, c.finder.status); err != nil {
 			c.addNote("endpoint %s serves no metrics, so the report lacks its CPU time, counters and stages", name)
 		}
 	}

@@ -32,7 +32,7 @@ func (c *client) Space(ctx context.Context) (target.Space, error) {
 	calls := make([]call, len(sources))
 	for i, source := range sources {
 		var err error
-		if calls[i], err = c.compile(ctx, source.Call, query("space.call")); err != nil {
+		if calls[i], err = c.nodes.compile(ctx, source.Call, query("space.call")); err != nil {
 			return target.Space{}, err
 		}
 		if source.Call.Value == c.service.description.Status.Call.Value {
@@ -40,7 +40,7 @@ func (c *client) Space(ctx context.Context) (target.Space, error) {
 		}
 	}
 
-	spaces := make([]nodeSpace, len(c.endpoints))
+	spaces := make([]nodeSpace, len(c.nodes.endpoints))
 	var probes sync.WaitGroup
 	for node := range spaces {
 		probes.Go(func() { spaces[node] = c.nodeSpace(ctx, node, calls) })
@@ -54,7 +54,7 @@ func (c *client) Space(ctx context.Context) (target.Space, error) {
 		evictions += s.Evictions
 		if s.source == nil {
 			// Avoid %w, which would make a denied call permanent even though puts may be permitted.
-			errs = append(errs, fmt.Errorf("endpoint %s: %s", c.connection.Endpoints[node], s.err.Error()))
+			errs = append(errs, fmt.Errorf("endpoint %s: %s", c.nodes.connection.Endpoints[node], s.err.Error()))
 		}
 	}
 	spaces = slices.DeleteFunc(spaces, func(s nodeSpace) bool { return s.source == nil })
@@ -69,7 +69,7 @@ func (c *client) Space(ctx context.Context) (target.Space, error) {
 	if revision > 0 {
 		names["revision"] = strconv.FormatInt(revision, 10)
 	}
-	advice, err := c.scope.with(names).expand(fullest.source.Advice.Value, nil)
+	advice, err := c.nodes.scope.with(names).expand(fullest.source.Advice.Value, nil)
 	fullest.Advice = strings.TrimSpace(advice)
 	return fullest.Space, err
 }
@@ -85,7 +85,7 @@ func (c *client) nodeSpace(ctx context.Context, node int, calls []call) (result 
 		if result.Quota > 0 && !source.countsEvictions() {
 			continue
 		}
-		text, err := c.text(ctx, node, calls[i])
+		text, err := c.nodes.text(ctx, node, calls[i])
 		if err == nil && patterns.first(source.Used, text) == "" {
 			err = source.Used.Errorf("the response has nothing at space.used, which is %s", source.Used)
 		}
