@@ -167,7 +167,8 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 		{fields: "topology: external}", wantKeys: 10_000},
 		{fields: "topology: processes, rate: 50}", wantKeys: 10_000},
 	} {
-		e, err := experiment.Parse([]byte("name: x\nceiling: none\nfixed: {target: mystore, op: get, "+c.fields), "x.yaml", targets)
+		source := "name: x\nceiling: none\nfixed: {target: mystore, op: get, " + c.fields
+		e, err := experiment.Parse([]byte(source), "x.yaml", targets)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)

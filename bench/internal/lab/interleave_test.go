@@ -137,7 +137,8 @@ func TestScheduleRound(t *testing.T) {
 	for slicing, want := range map[Slicing][]float64{Short: {30, 30, 10}, Racing: {30, 30, 3}} {
 		var trials []*slicedTrial
 		for _, opsPerS := range []float64{100, 90, 5} {
-			trials = append(trials, &slicedTrial{trial: new(trial), shortSlices: []stats.Slice{{Operations: opsPerS, Seconds: 1}}})
+			measured := []stats.Slice{{Operations: opsPerS, Seconds: 1}}
+			trials = append(trials, &slicedTrial{trial: new(trial), shortSlices: measured})
 		}
 		trials[0].trial.variant.Baseline = true
 

@@ -2,7 +2,6 @@ package slo_test
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"testing"
 	"time"
@@ -83,7 +82,8 @@ func TestSearchFindsTheRateOfEachVariant(t *testing.T) {
 		trial.OpsPerS = cmp.Or(j.Rate, 1.5*limit)
 		trial.Operations = uint64(trial.OpsPerS * trial.WindowS)
 		latency := results.Latency{Count: trial.Operations, P99Ns: int64(time.Millisecond)}
-		slowFraction := min(1, 0.01*math.Pow(trial.OpsPerS/limit, 3))
+		utilization := trial.OpsPerS / limit
+		slowFraction := min(1, 0.01*utilization*utilization*utilization)
 		trial.OverLimit = slices.Repeat([]uint64{uint64(slowFraction * float64(trial.Operations))}, len(s.Run.SLO.Limits()))
 		if trial.OpsPerS > limit {
 			latency.P99Ns = int64(time.Second)
