@@ -78,6 +78,8 @@ type Config struct {
 
 	// Warmup is how long the load runs before the measurement window.
 	Warmup time.Duration
+	// TimesWarmup gives the intervals of the warm-up percentiles too.
+	TimesWarmup bool `json:",omitempty"`
 	// Duration is the length of the measurement window.
 	Duration time.Duration
 	// Interval is the resolution of the time series. The default is one second.

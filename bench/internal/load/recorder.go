@@ -27,6 +27,7 @@ type counts struct {
 
 	warmupOperations uint64
 	warmupErrors     uint64
+	warmupResponse   *Histogram // nil without Config.TimesWarmup
 }
 
 func newCounts(cfg *Config) *counts {
@@ -47,6 +48,9 @@ func newCounts(cfg *Config) *counts {
 	}
 	if openLoop {
 		c.lag = newTagged(lagTag)
+	}
+	if cfg.TimesWarmup {
+		c.warmupResponse = NewHistogram()
 	}
 	return c
 }
@@ -69,6 +73,9 @@ func (c *counts) add(other *counts) {
 	c.valueBytes += other.valueBytes
 	c.warmupOperations += other.warmupOperations
 	c.warmupErrors += other.warmupErrors
+	if c.warmupResponse != nil {
+		c.warmupResponse.Add(other.warmupResponse)
+	}
 }
 
 // reset zeroes all counts but keeps the memory of the histograms.
@@ -76,7 +83,17 @@ func (c *counts) reset() {
 	for _, h := range c.byTag {
 		h.reset()
 	}
-	*c = counts{response: c.response, service: c.service, lag: c.lag, byTag: c.byTag}
+	c.resetWarmup()
+	*c = counts{response: c.response, service: c.service, lag: c.lag, byTag: c.byTag, warmupResponse: c.warmupResponse}
+}
+
+// resetWarmup zeroes only the counts of the warm-up.
+func (c *counts) resetWarmup() {
+	c.warmupOperations = 0
+	c.warmupErrors = 0
+	if c.warmupResponse != nil {
+		c.warmupResponse.reset()
+	}
 }
 
 func (c *counts) totalErrors() uint64 {
@@ -183,13 +200,17 @@ func (s *shard) recordCompletion(c Completion) {
 }
 
 // recordWarmup counts an operation that belongs to the warm-up.
-func (s *shard) recordWarmup(result *Result) {
+func (s *shard) recordWarmup(result *Result, response time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	c := s.active
 	if result.Err != nil {
-		s.active.warmupErrors++
-	} else {
-		s.active.warmupOperations++
+		c.warmupErrors++
+		return
+	}
+	c.warmupOperations++
+	if c.warmupResponse != nil {
+		c.warmupResponse.Record(response, 1)
 	}
 }
 

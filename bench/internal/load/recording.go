@@ -86,8 +86,8 @@ type Interval struct {
 	Offset time.Duration
 	// Length is the duration of the interval.
 	Length time.Duration
-	// Warmup marks an interval of the warm-up. Such intervals have no percentiles, and are passed to
-	// Run's callback but not recorded.
+	// Warmup marks an interval of the warm-up. Such intervals are passed to Run's callback but not
+	// recorded, and have percentiles only with Config.TimesWarmup.
 	Warmup bool
 	// Drain marks the interval that follows the window of an open loop.
 	Drain bool
@@ -100,6 +100,12 @@ type Interval struct {
 
 // BeginsWindow reports whether the measurement window begins at the end of this interval.
 func (iv Interval) BeginsWindow() bool { return iv.Warmup && iv.Offset+iv.Length == 0 }
+
+func (iv *Interval) setPercentiles(h *Histogram) {
+	iv.P50 = time.Duration(h.ValueAtPercentile(50))
+	iv.P99 = time.Duration(h.ValueAtPercentile(99))
+	iv.Max = time.Duration(h.Max())
+}
 
 func (iv Interval) isEmptyDrain() bool { return iv.Drain && iv.Operations+iv.Errors == 0 }
 
@@ -168,9 +174,7 @@ func (r *Recording) addInterval(iv *Interval, c *counts) {
 		if uint64(all.TotalCount()) < iv.Operations { // merging allocates, so skip it if possible
 			all = merge(&c.response, AllClasses)
 		}
-		iv.P50 = time.Duration(all.ValueAtPercentile(50))
-		iv.P99 = time.Duration(all.ValueAtPercentile(99))
-		iv.Max = time.Duration(all.Max())
+		iv.setPercentiles(all)
 	}
 	r.Intervals = append(r.Intervals, *iv)
 

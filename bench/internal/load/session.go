@@ -138,11 +138,13 @@ func (s *Session) endInterval(iv Interval) Interval {
 	if iv.Warmup {
 		iv.Operations = c.warmupOperations
 		iv.Errors = c.warmupErrors
+		if c.warmupResponse != nil && iv.Operations > 0 {
+			iv.setPercentiles(c.warmupResponse)
+		}
 		s.recording.counts.warmupOperations += c.warmupOperations
 		// This goroutine wakes up some microseconds after the warm-up has ended, so c may already
 		// hold operations of the window. They stay in c and become part of the first interval.
-		c.warmupOperations = 0
-		c.warmupErrors = 0
+		c.resetWarmup()
 		return iv
 	}
 
