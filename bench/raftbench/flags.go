@@ -41,6 +41,7 @@ type runFlags struct {
 	vary            []string
 	duration        time.Duration
 	warmup          time.Duration
+	sustain         time.Duration
 	repetitions     int
 	seed            uint64
 	out             string
@@ -81,6 +82,10 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 			"for other stores, until latency is steady, up to 30s)")
 	flags.IntVar(&f.repetitions, "repetitions", 0,
 		"number of times to measure each variant; most comparisons need at least 4 for an interval"+fromExperiment)
+	flags.DurationVar(&f.sustain, "sustain", 0,
+		"check the result by running the baseline and the best candidate alone and without pause, each for this long; "+
+			"with one variant, show its throughput, p99 latency, memory and disk use over time "+
+			"(default: 50s with --max-regression or --slo, and otherwise 0, which means no check)")
 	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the order of trials (default: random)")
 	flags.StringVar(&f.out, "out", "", "record the run in `DIR` (default: "+runsRoot+"/DATE-EXPERIMENT-ID)")
 
@@ -101,8 +106,9 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 		"check the histories of a sample of keys for linearizability; "+
 			"exits with 1 on a violation, and with 4 if no history could be checked")
 	flags.StringVar(&f.slices, "slices", "",
-		"time slices in which variants are interleaved, `auto|long`: auto uses short slices, which give "+
-			"narrower confidence intervals, for throughput comparisons of raftkv with storage=memory"+fromExperiment)
+		"time slices in which variants are interleaved, `auto|long|off`: auto uses short slices, which give "+
+			"narrower confidence intervals, for throughput comparisons of raftkv with storage=memory; "+
+			"off runs each trial alone and without pause"+fromExperiment)
 	flags.BoolVar(&f.noProfiles, "no-profiles", false, "skip the extra trials that capture pprof profiles")
 	flags.DurationVar(&f.profileDuration, "profile-duration", 0,
 		"length of the trials that capture pprof profiles, in whole seconds "+
@@ -155,7 +161,7 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 
 	e.Question = strings.Replace(e.Question, "does raftkv", "does "+describeTargets(m), 1)
 	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m), f.service.checkGets(m),
-		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m))
+		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m), checkSustain(e, m))
 }
 
 // describeTargets names what an experiment measures, for use as the subject of its question.
@@ -186,6 +192,10 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	}
 	if changed("repetitions") {
 		e.Measure.Repetitions = f.repetitions
+	}
+	if changed("sustain") {
+		e.Measure.Sustain = f.sustain
+		e.Measure.FixedSustain = true
 	}
 	explicitDuration := changed("duration") || e.IsExplicit("duration")
 	explicitRepetitions := changed("repetitions") || e.IsExplicit("repetitions")

@@ -27,14 +27,23 @@ func finish(
 	err := errors.Join(runErr, saveErr)
 
 	// A violation takes precedence over everything else, even if the run did not complete.
-	if violations := run.Violations(); len(violations) > 0 {
-		count := humanize.Plural(len(violations), "consistency violation")
-		return r, errors.Join(study.Exitf(exitFailed, "found %s; the first: %s", count, violations[0]), err)
+	if violation := checkViolations(run); violation != nil {
+		return r, errors.Join(violation, err)
 	}
 	if err != nil {
 		return r, err
 	}
 	return r, checkOutcome(run, verify)
+}
+
+// checkViolations returns an error if any recorded trial has a consistency violation.
+func checkViolations(run *results.Run) error {
+	violations := run.Violations()
+	if len(violations) == 0 {
+		return nil
+	}
+	count := humanize.Plural(len(violations), "consistency violation")
+	return study.Exitf(exitFailed, "found %s; the first: %s", count, violations[0])
 }
 
 // checkOutcome returns an error unless a run that has ended normally achieved the purpose of its study.

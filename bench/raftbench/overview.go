@@ -28,7 +28,7 @@ var overviewParts = []struct {
 }
 
 // overviewFlags are the flags of the run command that also apply to an overview.
-var overviewFlags = []string{"duration", "warmup", "repetitions", "seed", "out", "no-profiles"}
+var overviewFlags = []string{"duration", "warmup", "repetitions", "sustain", "seed", "out", "no-profiles"}
 
 func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 	f := &runFlags{targets: targets}

@@ -115,8 +115,11 @@ func progressFields(p *study.Progress) [][2]string {
 		trials = [2]string{"trials", fmt.Sprintf("%d-%d of %d", p.Done+1, p.Done+p.Running, p.Planned)}
 	}
 	variant := [2]string{"variant", p.Job.Variant.Name}
-	if p.Job.Kind == results.TrialProfile {
+	switch p.Job.Kind {
+	case results.TrialProfile:
 		variant[0] = "profiling"
+	case results.TrialSustained:
+		variant[0] = "sustaining"
 	}
 	if p.Job.Rate > 0 {
 		variant[1] += " at " + humanize.Count(p.Job.Rate) + " ops/s"

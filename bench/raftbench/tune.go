@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +33,7 @@ const tuneDescription = "Search for the best configuration of a store, and confi
 	"that was found to achieve the gain. " +
 	"The changes are printed as server options, and the gain with a 95% confidence interval. " +
 	`The search tries the values that "run settings" ranks, and the target's defaults.` + "\n\n" +
+	"The result is then checked under sustained load, and withdrawn if that contradicts it.\n\n" +
 	"Settings that affect a guarantee, such as durability, read consistency, TLS and election timeouts, never " +
 	"change. A configuration that causes errors is excluded. If it loses a write, so are all its changes.\n\n" +
 	"With --set target=FILE.yaml, the run executes the shell commands in that file: " +
@@ -83,6 +85,9 @@ func (f *tuneFlags) register(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.candidates, "vary", nil,
 		"replace a setting's candidate values with `SETTING=A,B,...`; the starting value is always included")
 	flags.DurationVar(&f.budget, "budget", defaultBudget, "time for the whole search, including the confirmation")
+	flags.DurationVar(&f.sustain, "sustain", experiment.DefaultSustain,
+		"check the result by running the starting and the best configuration alone and without pause, "+
+			"each for this long, in addition to --budget (0: no check)")
 	flags.StringVar(&f.metric, "metric", "",
 		"`METRIC` to improve: ops/s or MB/s for throughput, or a latency percentile such as p99, "+
 			"which requires --set rate=N (default: ops/s, or p99 if a rate is set)")
@@ -140,7 +145,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 	if err := errors.Join(runErr, saveErr, printDigest(cmd.OutOrStdout(), report.Digest(r))); err != nil {
 		return err
 	}
-	return tuning.Outcome(run, &r.Summary)
+	return cmp.Or(checkViolations(run), tuning.Outcome(run, &r.Summary))
 }
 
 // discardRun removes the record of a run that has no result, so that the command can be repeated with
@@ -197,7 +202,7 @@ func (f *tuneFlags) plan(cmd *cobra.Command) (*experiment.Experiment, tune.Study
 	if tuning.SLO != nil {
 		limited = tuning.SLO.Metric
 	}
-	return e, tuning, checkOperation(limited, tuning.Space.Matrix)
+	return e, tuning, cmp.Or(checkOperation(limited, tuning.Space.Matrix), checkSustain(e, tuning.Space.Matrix))
 }
 
 // variedAxes parses the arguments of --vary. Unlike in the run command, --set may name the same setting.
@@ -251,10 +256,11 @@ func printTuningPlan(w io.Writer, p *preparedRun, tuning tune.Study) {
 		settings = append(settings, axis.Key)
 		values += len(axis.Values) - 1
 	}
+	duration := tuning.Budget + study.MaxSustained*p.session.Experiment.Measure.Sustain
 	_, _ = fmt.Fprintf(w, "%s: %s\n", p.session.Experiment.Name, p.session.Experiment.Question)
 	_, _ = fmt.Fprintf(w, "%s of %s, at most about %v; seed %d; run directory %s\n",
 		humanize.Plural(values, "other value"), humanize.Plural(len(settings), "setting"),
-		tuning.Budget, p.session.Run.Seed, p.config.Dir.Path)
+		duration, p.session.Run.Seed, p.config.Dir.Path)
 	_, _ = fmt.Fprintf(w, "may change %s\n", strings.Join(settings, ", "))
 	for _, note := range p.session.Matrix.Notes {
 		_, _ = fmt.Fprintln(w, note)

@@ -133,7 +133,7 @@ func TestDocumentedCommands(t *testing.T) {
 	shorten := strings.NewReplacer(
 		// Without --warmup, each variant would run for at least 8 s. If a flag is
 		// repeated, the last value wins.
-		"run ", "run --repetitions 1 --no-profiles --warmup 100ms --duration 100ms ",
+		"run ", "run --sustain 0 --repetitions 1 --no-profiles --warmup 100ms --duration 100ms ",
 		"failover", "failover --set 'events=kill leader at 200ms' --duration 2s",
 		"--max-regression 5%", "--max-regression 5% --repetitions 4",
 		"OLD,NEW", "bin/etcd,./bin/../bin/etcd",

@@ -18,11 +18,14 @@ type Analyzer struct {
 
 	groups  *grouping
 	samples map[string]*Samples // by variant ID
+
+	controlRatios map[[2]string]stats.Estimate // by the ID of an A/A control and a metric; filled on demand
 }
 
 // New collects the samples of a run.
 func New(run *results.Run) *Analyzer {
 	a := &Analyzer{Run: run, Confidence: confidence, groups: newGrouping(run), samples: map[string]*Samples{}}
+	a.controlRatios = map[[2]string]stats.Estimate{}
 	failed := run.FailedVariants()
 	for i := range run.Variants {
 		v := &run.Variants[i]
@@ -42,9 +45,19 @@ func Summarize(run *results.Run) Summary {
 	return a.SummarizeBy(a.Choose)
 }
 
-// SummarizeBy is like [Summarize], but leaves the conclusions to judge; see [Analyzer.Results].
+// SummarizeBy is like [Summarize], but leaves the conclusions to judge; see [Analyzer.Results]. If
+// the sustained check contradicts them, it withdraws the comparisons concerned and judges again.
 func (a *Analyzer) SummarizeBy(judge func(*Result)) Summary {
-	summary := a.NewSummary(a.Results(judge))
+	all := a.Results(judge)
+	check := a.checkResults(all)
+	if check != nil && check.Outcome == Contradicted {
+		a.withdraw(check)
+		all = a.Results(judge)
+	}
+	summary := a.NewSummary(all)
+	if check != nil {
+		summary.Sustained = []Sustained{*check}
+	}
 	summary.Loads = a.compareAcrossLoads(summary.Results)
 	summary.Curves = a.findCurves()
 	return summary

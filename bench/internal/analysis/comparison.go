@@ -142,19 +142,61 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 		comparisons = append(comparisons, c)
 	}
 
-	estimateRatios := a.pairedRatios
-	if isPooled(metric, baseline) {
-		estimateRatios = a.pooledRatios
-	}
-	ratios := estimateRatios(metric, level, baseline, valid)
+	ratios := a.ratios(metric, level, baseline, valid)
 	for i := range comparisons {
 		if c := &comparisons[i]; c.isValid() {
 			c.Ratio = ratios[0]
 			c.Verdict = c.Ratio.Verdict(Direction(metric))
 			ratios = ratios[1:]
+			a.applyControl(c)
 		}
 	}
 	return comparisons
+}
+
+// ratios compares variants with a baseline by the method that suits their slices. The intervals hold
+// simultaneously at the given confidence level.
+func (a *Analyzer) ratios(metric string, level float64, baseline *Samples, variants []*Samples) []stats.Estimate {
+	if isPooled(metric, baseline) {
+		return a.pooledRatios(metric, level, baseline, variants)
+	}
+	return a.pairedRatios(metric, level, baseline, variants)
+}
+
+// maxControlFactor is the difference between identical clusters from which an A/A control that cannot
+// rule it out is far from equivalent.
+const maxControlFactor = 1.5
+
+// applyControl withdraws a verdict if the A/A control is far from equivalent. Whatever sets identical
+// clusters apart may have caused the result, and their mean hides that from its interval. Only a
+// difference that exceeds anything that the control allows still stands.
+func (a *Analyzer) applyControl(c *Comparison) {
+	v := a.samples[c.Variant]
+	baseline := a.samples[cmp.Or(v.Variant.BaselineID, v.Variant.ID)]
+	if baseline == nil || c.Verdict == stats.Inconclusive {
+		return
+	}
+	control := a.Companion(baseline.Variant.ID, results.RoleAA)
+	if control == nil || control == v || control.IsCensored(c.Metric) {
+		return
+	}
+	key := [2]string{control.Variant.ID, c.Metric}
+	noise, isKnown := a.controlRatios[key]
+	if !isKnown {
+		noise = a.ratios(c.Metric, confidence, baseline, []*Samples{control})[0]
+		a.controlRatios[key] = noise
+	}
+	if !noise.HasInterval() {
+		return
+	}
+
+	differs := max(noise.Lo, 1/noise.Hi) > 1+stats.EquivalenceMargin
+	isFar := differs || noise.MaxFactor() > maxControlFactor
+	if isFar && max(c.Ratio.Lo, 1/c.Ratio.Hi) <= noise.MaxFactor() {
+		c.Warning = &Warning{Kind: WarnControlFar, Variants: []string{control.Variant.ID}, Metric: c.Metric, Estimate: noise}
+		c.Ratio = stats.Estimate{}
+		c.Verdict = stats.Inconclusive
+	}
 }
 
 // pairedRatios compares variants with a baseline within each repetition. The intervals hold

@@ -28,11 +28,6 @@ const (
 // like a trend.
 func Drift(run *results.Run) stats.Estimate { return variantDrift(run, "", confidence) }
 
-// IsSteady reports whether the whole confidence interval of a [Drift] is close to 1.
-func IsSteady(drift stats.Estimate) bool {
-	return drift.HasInterval() && drift.MaxFactor() <= 1+steadyMargin
-}
-
 // variantDrift returns the Drift of one variant, or of all variants if id is empty.
 func variantDrift(run *results.Run, id string, level float64) stats.Estimate {
 	openLoop := map[string]bool{} // by variant ID

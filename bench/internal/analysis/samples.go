@@ -47,6 +47,7 @@ type Samples struct {
 	timeSeries       [][]results.Point               // of each valid trial
 	shortSliceTrials []*results.Trial                // the valid trials that were measured in short slices
 	censoredMetrics  []string                        // metrics for which some trial has only a bound
+	isContradicted   bool                            // by the sustained check
 
 	slowestWriteNs   float64 // over the trials that recorded stages
 	impossibleStages []Stage // stages that took longer than the slowest write of some trial

@@ -27,6 +27,9 @@ type Summary struct {
 	Profiles *Profiles `json:"profiles,omitempty"`
 	// TuningEffects is set if a tuning run has measured its best configuration beside the starting one.
 	TuningEffects []TuningEffect `json:"tuning_effects,omitempty"`
+	// Sustained has the result of the sustained check, if the run has begun one. An SLO search has one
+	// entry for each variant that it checks.
+	Sustained []Sustained `json:"sustained,omitempty"`
 	// Gate is the outcome of a regression gate. It is empty for other runs.
 	Gate GateStatus `json:"-"`
 	// Warnings are the reasons to doubt the metrics, the most serious first.
@@ -40,6 +43,14 @@ func (s *Summary) Variant(id string) *VariantSummary {
 		return &VariantSummary{Variant: results.Variant{ID: id}}
 	}
 	return &s.Variants[i]
+}
+
+// Contradiction returns the first sustained check that contradicts the short trials, or nil.
+func (s *Summary) Contradiction() *Sustained {
+	if i := slices.IndexFunc(s.Sustained, func(c Sustained) bool { return c.Outcome == Contradicted }); i >= 0 {
+		return &s.Sustained[i]
+	}
+	return nil
 }
 
 // VariantSummary holds the metrics of one variant over all repetitions.

@@ -39,9 +39,19 @@ const (
 	WarnLostWrites WarningKind = "lost-writes"
 	// WarnWarmupIncomplete means that a variant was still speeding up when its warm-up ended.
 	WarnWarmupIncomplete WarningKind = "warmup-incomplete"
+	// WarnSlowingDown means that a variant was still slowing down when its warm-up ended.
+	WarnSlowingDown WarningKind = "slowing-down"
 	// WarnSpeedup means that a variant sped up by the factor Estimate within its trials, and more
 	// than the variant it is compared with.
 	WarnSpeedup WarningKind = "speedup"
+	// WarnSlowdown is like WarnSpeedup for a variant that slowed down. Estimate is below 1.
+	WarnSlowdown WarningKind = "slowdown"
+	// WarnContradicted means that the sustained check contradicts the short trials of a variant, or of
+	// one that shares a change with it.
+	WarnContradicted WarningKind = "contradicted"
+	// WarnControlFar means that Estimate, the ratio of an A/A control to its baseline, is so far from
+	// equivalent that it could account for the result of a comparison.
+	WarnControlFar WarningKind = "control-far"
 	// WarnCensored means that Estimate is only a lower bound for a variant's Metric.
 	WarnCensored WarningKind = "censored"
 	// WarnCoordinatedOmission means that the primary Metric is a latency percentile from a closed
@@ -61,7 +71,7 @@ const (
 	// WarnTrial means that the lab recorded Message for Trials.
 	WarnTrial WarningKind = "trial"
 	// WarnControlDiffers means that an A/A control differs significantly from its baseline, by the
-	// ratio Estimate.
+	// ratio Estimate, and is not equivalent to it.
 	WarnControlDiffers WarningKind = "control-differs"
 	// WarnControlInconclusive means that Estimate, the ratio of an A/A control to its baseline, is
 	// too imprecise to show that they are equivalent.
@@ -116,6 +126,9 @@ func checkEach(run *results.Run, variants []*results.Variant, check variantCheck
 
 // checkWarmup warns if a variant was measured before it reached a steady state.
 func checkWarmup(_ *results.Run, v *results.Variant) (Warning, bool) {
+	if v.SlowingDown {
+		return Warning{Kind: WarnSlowingDown}, true
+	}
 	return Warning{Kind: WarnWarmupIncomplete}, v.WarmupIncomplete
 }
 
@@ -233,7 +246,7 @@ func checkReferences(variants []VariantSummary) []Warning {
 	var warnings []Warning
 	for i := range variants {
 		v := &variants[i]
-		if v.Variant.Role == results.RoleAA && v.Ratio.Significant() {
+		if v.Variant.Role == results.RoleAA && v.Ratio.Significant() && !v.Ratio.Equivalent() {
 			warnings = append(warnings, controlWarning(WarnControlDiffers, v))
 		}
 		// The echo server uses grpc-go, so the cheaper inline server may legitimately beat it.
@@ -250,7 +263,7 @@ func checkReferences(variants []VariantSummary) []Warning {
 }
 
 // WorstControl returns the A/A control that agrees worst with its baseline: one that differs
-// significantly, or else the one whose interval extends farthest from 1. It returns nil if no
+// significantly and is not equivalent, or else the one whose interval extends farthest from 1. It returns nil if no
 // control has an interval.
 func WorstControl(variants []VariantSummary) *VariantSummary {
 	deviation := func(e stats.Estimate) float64 { return max(e.Hi-1, 1-e.Lo) }
@@ -259,7 +272,7 @@ func WorstControl(variants []VariantSummary) *VariantSummary {
 		v := &variants[i]
 		switch {
 		case v.Variant.Role != results.RoleAA || !v.Ratio.HasInterval():
-		case v.Ratio.Significant():
+		case v.Ratio.Significant() && !v.Ratio.Equivalent():
 			return v
 		case worst == nil || deviation(v.Ratio) > deviation(worst.Ratio):
 			worst = v
@@ -272,11 +285,20 @@ func WorstControl(variants []VariantSummary) *VariantSummary {
 // baseline's, or nil if it can.
 func CheckComparable(metric string, v, baseline *Samples) *Warning {
 	return cmp.Or(
+		checkContradicted(v),
+		checkContradicted(baseline),
 		checkCensored(metric, v),
 		checkCensored(metric, baseline),
 		checkWarm(v, baseline),
 		checkWarm(baseline, v),
 	)
+}
+
+func checkContradicted(v *Samples) *Warning {
+	if !v.isContradicted {
+		return nil
+	}
+	return &Warning{Kind: WarnContradicted, Variants: []string{v.Variant.ID}, Name: v.Name}
 }
 
 // checkCensored warns if a variant's metric is only a lower bound.
@@ -294,19 +316,29 @@ func checkCensored(metric string, v *Samples) *Warning {
 	}
 }
 
-// checkWarm warns if a variant was not warm when it was measured: either its warm-up timed out, or
-// it sped up significantly within its trials, and more than the other variant did.
+// checkWarm warns if a variant was not in a steady state when it was measured: either its warm-up timed
+// out, or its speed changed significantly within its trials, and more than that of the other variant.
 func checkWarm(v, other *Samples) *Warning {
-	ids := []string{v.Variant.ID}
-	if v.Variant.WarmupIncomplete {
-		return &Warning{Kind: WarnWarmupIncomplete, Variants: ids, Name: v.Name}
+	w, isIncomplete := checkWarmup(nil, &v.Variant)
+	w.Variants = []string{v.Variant.ID}
+	w.Name = v.Name
+	if isIncomplete {
+		return &w
 	}
-	speedup := stats.PairedRatio(v.halves[secondHalf], v.halves[firstHalf], confidence)
-	if speedup.Lo <= 1+steadyMargin {
+
+	const directions = 2
+	level := stats.PerComparisonConfidence(confidence, directions)
+	w.Estimate = stats.PairedRatio(v.halves[secondHalf], v.halves[firstHalf], level)
+	relative := stats.PairedRatio(v.speedups(), other.speedups(), level)
+	switch {
+	case !w.Estimate.HasInterval() || !relative.HasInterval():
+		return nil
+	case w.Estimate.Lo > 1+steadyMargin && relative.Lo > 1:
+		w.Kind = WarnSpeedup
+	case 1/w.Estimate.Hi > 1+steadyMargin && relative.Hi < 1:
+		w.Kind = WarnSlowdown
+	default:
 		return nil
 	}
-	if stats.PairedRatio(v.speedups(), other.speedups(), confidence).Lo <= 1 {
-		return nil
-	}
-	return &Warning{Kind: WarnSpeedup, Variants: ids, Name: v.Name, Estimate: speedup}
+	return &w
 }

@@ -48,7 +48,7 @@ func TestDrift(t *testing.T) {
 		t.Run("rate="+rate, func(t *testing.T) {
 			steady := runtest.Drifting(nil, rate)
 			assert.Empty(t, analysis.Summarize(steady).Warnings)
-			assert.True(t, analysis.IsSteady(analysis.Drift(steady)))
+			assert.True(t, analysis.Drift(steady).Equivalent())
 
 			rising := runtest.Drifting(map[string]float64{"v01": 0.5, "v02": 0.5}, rate)
 			warnings := analysis.Summarize(rising).Warnings
@@ -56,7 +56,6 @@ func TestDrift(t *testing.T) {
 			assert.Equal(t, analysis.WarnDrift, warnings[0].Kind)
 			assert.Empty(t, warnings[0].Variants, "the whole run is affected")
 			assert.InDelta(t, 1.25, warnings[0].Estimate.Center, 0.05)
-			assert.False(t, analysis.IsSteady(analysis.Drift(rising)))
 			assert.Greater(t, analysis.Drift(rising).Center, 1.1)
 		})
 	}

@@ -218,7 +218,7 @@ func (m *Matrix) add(c candidate, role string) int {
 	m.Variants = append(m.Variants, Variant{
 		Variant: results.Variant{
 			ID:       variantID(index),
-			Name:     cmp.Or(strings.Join(nameParts, "/"), "default"),
+			Name:     cmp.Or(strings.Join(nameParts, "/"), unnamed),
 			Role:     role,
 			Baseline: role == results.RoleMeasured && m.isBaseline(settings),
 			Params:   params,
@@ -301,3 +301,18 @@ func (m *Matrix) skip(params map[string]string, reason string) {
 
 // variantID returns the ID of the variant at an index of Matrix.Variants.
 func variantID(index int) string { return fmt.Sprintf("v%02d", index+1) }
+
+// NameOf returns what to call a variant in a message. An A/A control goes by its baseline, and a variant
+// without any settings of its own by its target.
+func (m *Matrix) NameOf(v *Variant) string {
+	if v.Role == results.RoleAA {
+		v = m.Variant(v.BaselineID)
+	}
+	if v.Name == unnamed {
+		return v.Settings.Target
+	}
+	return v.Name
+}
+
+// unnamed is the name of the only variant of an experiment without axes.
+const unnamed = "default"

@@ -68,6 +68,7 @@ func Parse(source []byte, file string, targets *driver.Registry) (*Experiment, e
 		e.InFile = append(e.InFile, f.Key)
 	}
 	e.Measure.FixedWarmup = e.IsExplicit("warmup")
+	e.Measure.FixedSustain = e.IsExplicit("sustain")
 	e.Measure.FixedProfileDuration = e.IsExplicit("profile-duration")
 	return e, nil
 }

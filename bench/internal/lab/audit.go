@@ -60,8 +60,8 @@ func (t *trial) audit(rec *load.Recording) {
 	}
 	planned := t.batch.Window.Seconds()
 	if r.Kind == results.TrialMeasured && r.WindowS < planned/2 && !t.batch.usesShortSlices() {
-		r.Warn(fmt.Sprintf("only %.2g s of %.2g s were measured, because some operations took longer than a time slice: "+
-			"use a longer --duration", r.WindowS, planned))
+		r.WarnTooShort(fmt.Sprintf("only %.2g s of %.2g s were measured, because some operations took longer than a "+
+			"time slice", r.WindowS, planned))
 	}
 
 	staleReads := s.Client.Read == "stale" || s.Driver().StaleReads

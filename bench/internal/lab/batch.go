@@ -42,7 +42,8 @@ type Batch struct {
 	// AdjustWindow, if not nil, is called with the number of working clusters once these are ready.
 	// Its result replaces Window.
 	AdjustWindow func(clusters int) time.Duration
-	// Slicing says how the windows are divided. A batch with a single job is measured in one piece.
+	// Slicing says how the windows are divided. A batch with a single job is measured in one piece, and
+	// so are the jobs of a batch in which slices have turned out to mislead; see deferredwork.go.
 	Slicing Slicing
 	// Policy holds the remaining choices, which are usually the same for a whole run.
 	Policy Policy
@@ -76,6 +77,10 @@ const (
 	// Racing is like Short for variants without a baseline, of which only the fastest matter. It
 	// spends little time on slow ones.
 	Racing
+	// Sustained runs the jobs one after another, each alone and without pause for the batch's window,
+	// and measures the second half of that time. Its jobs must be of kind results.TrialSustained. If
+	// storage is short, all of them get a shorter window, or none is measured.
+	Sustained
 )
 
 func (s Slicing) isShort() bool { return s == Short || s == Racing }
@@ -107,6 +112,18 @@ type Policy struct {
 	ToleratesStalls bool
 	// ToleratesFailedStarts keeps the run going however many clusters in a row fail to start.
 	ToleratesFailedStarts bool
+}
+
+// alone returns a batch that measures one of b's jobs on a cluster of its own.
+func (b *Batch) alone(j Job) *Batch {
+	single := *b
+	single.Jobs = []Job{j}
+	single.Upcoming = nil
+	single.AdjustWindow = nil
+	if b.Slicing != Sustained {
+		single.Slicing = Whole
+	}
+	return &single
 }
 
 // usesShortSlices reports whether the batch is measured in short slices.

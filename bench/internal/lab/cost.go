@@ -39,11 +39,27 @@ const (
 
 // Cost returns how long the lab is expected to take for a list of batches, from the start of the run.
 func (p *Planner) Cost(plan []Batch) time.Duration {
-	total := p.calibrationCost(plan) + p.startCost(plan) + p.pacingCost(plan)
+	plan = p.asMeasured(plan)
+	total := p.discardedTime + p.calibrationCost(plan) + p.startCost(plan) + p.pacingCost(plan)
 	for i := range plan {
 		total += p.batchCost(&plan[i])
 	}
 	return total
+}
+
+// asMeasured returns a plan in which each job that will be measured alone has a batch of its own.
+func (p *Planner) asMeasured(plan []Batch) []Batch {
+	var batches []Batch
+	for _, b := range plan {
+		if b.Slicing != Sustained && !p.slicesMislead(&b) {
+			batches = append(batches, b)
+			continue
+		}
+		for _, j := range b.Jobs {
+			batches = append(batches, *b.alone(j))
+		}
+	}
+	return batches
 }
 
 // StartTime returns how long jobs are expected to wait for other stores that they start together. The
@@ -151,7 +167,7 @@ func (p *Planner) batchCost(b *Batch) time.Duration {
 			continue
 		}
 		total += p.TrialTime(j.Variant, b.Window, b.Policy)
-		if b.Slicing != Whole {
+		if b.Slicing != Whole && b.Slicing != Sustained {
 			total += p.interleavingCost(b, j.Variant) + heapWarmups[i]
 		}
 	}

@@ -17,6 +17,12 @@
 // an uninterrupted window, such as one with an open loop or with injected faults, is a batch of its
 // own; see window.go.
 //
+// # Sustained load
+//
+// Slices give a store time to catch up on deferred work, and short trials end before it has deferred
+// much. The lab stops interleaving a variant whose slices disagree with its pilot; see deferredwork.go.
+// A study checks the rest with a batch of long trials; see sustained.go.
+//
 // # Starts
 //
 // Some stores take more than ten seconds to start, so the clusters of a batch are started together.

@@ -29,6 +29,7 @@ import (
 type meteredStore struct {
 	inPlace bool
 	quota   int64
+	putTime time.Duration
 	onPut   func(puts int) error // called with the lock held
 
 	mu          sync.Mutex
@@ -40,6 +41,7 @@ type meteredStore struct {
 }
 
 func (s *meteredStore) Put(_ context.Context, key, value []byte) error {
+	time.Sleep(s.putTime)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.puts++
@@ -102,7 +104,11 @@ func addStore(t *testing.T, s *meteredStore) {
 	}
 	addSystem(t, target.System{
 		DeleteCommand: "del PREFIX at ENDPOINTS",
-		Connect:       func(context.Context, target.Connection) (target.Client, error) { return client, nil },
+		Start: func(context.Context, target.Cluster) (*target.Servers, error) {
+			s.used = 0 // a fresh cluster
+			return &target.Servers{Endpoints: []string{"here"}}, nil
+		},
+		Connect: func(context.Context, target.Connection) (target.Client, error) { return client, nil },
 	})
 }
 

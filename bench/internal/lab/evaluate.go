@@ -3,7 +3,6 @@ package lab
 import (
 	"time"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/lab/testbed"
@@ -34,9 +33,7 @@ func (t *trial) evaluate(m *measurement) {
 		}
 	}
 
-	if s.Cluster.Topology != cluster.External && !m.after.At.IsZero() {
-		r.UptimeS = m.after.At.Sub(r.Started).Seconds()
-	}
+	r.LoadS = t.loadTime.Seconds()
 	r.Processes, r.Counters = m.after.Since(m.before)
 	if t.launch.isUsed {
 		omitPeakMemory(r, t.launch.bed)

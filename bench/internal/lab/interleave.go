@@ -43,6 +43,9 @@ const (
 // measureInterleaved starts and warms up the clusters of a batch, interleaves the load between them,
 // and evaluates the trials.
 func (l *Lab) measureInterleaved(ctx context.Context, b *Batch) (_ []results.Trial, err error) {
+	if err := l.provideClusters(ctx, b); err != nil {
+		return nil, err
+	}
 	var trials []*slicedTrial
 	for _, j := range b.Jobs {
 		trials = append(trials, newSlicedTrial(l.newTrial(b, j), l.planner.suspendsIdleServers()))

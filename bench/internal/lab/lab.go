@@ -115,21 +115,26 @@ func (l *Lab) Close(ctx context.Context) {
 // The failure of a single trial is recorded in that trial. Measure returns an error only if the run
 // cannot continue, for example because every variant has failed permanently, and then also returns
 // the trials that it has completed. If ctx is done, it discards the trials in progress and returns
-// ctx.Err().
+// ctx.Err(). Only a sustained trial is then returned too, with its timeline.
 func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	if len(b.Upcoming) == 0 {
 		defer l.closeSpares(anySpare)
 	}
 	defer configureRuntime(b.Jobs)()
-	if err := l.provideClusters(ctx, &b); err != nil {
-		return nil, err
-	}
 
-	measure := l.measureInterleaved
-	if len(b.Jobs) == 1 {
+	measure := l.measureTogether
+	switch {
+	case b.Slicing == Sustained:
+		measure = l.measureSustained
+	case len(b.Jobs) == 1:
 		measure = l.measureWhole
+	case l.planner.slicesMislead(&b):
+		measure = l.measureInTurn
 	}
 	trials, err := measure(ctx, &b)
+	if b.Slicing == Sustained { // its failures don't take away from the results so far
+		return trials, err
+	}
 	return trials, cmp.Or(err, l.failures.checkAll())
 }
 

@@ -29,6 +29,8 @@ type Planner struct {
 	needsFreshClusters map[string]bool           // the targets whose keys could not be deleted
 	warmups            map[string]warmupEstimate // by warmupKey
 	pilotTime          time.Duration             // spent on pilot clusters so far
+	discardedTime      time.Duration             // spent on batches whose slices misled
+	misleadsInSlices   map[string]bool           // by warmupKey, for those that have been checked
 }
 
 // NewPlanner returns a planner for an experiment. memoryBytes is the memory of this machine or
@@ -41,6 +43,7 @@ func NewPlanner(e *experiment.Experiment, m *experiment.Matrix, memoryBytes uint
 		startTimes:         map[string]time.Duration{},
 		needsFreshClusters: map[string]bool{},
 		warmups:            map[string]warmupEstimate{},
+		misleadsInSlices:   map[string]bool{},
 	}
 }
 
@@ -96,10 +99,12 @@ func (p *Planner) nodeMemory(b *Batch, s *experiment.Settings) setting.Size {
 	return limit
 }
 
-// CanInterleave reports whether the trials of the experiment can share a batch. They cannot if each
-// one needs the whole machine, or if this process cannot suspend their nodes.
+// CanInterleave reports whether the trials of the experiment can share a batch. They cannot if the
+// user has ruled it out, if each one needs the whole machine, or if this process cannot suspend their
+// nodes.
 func (p *Planner) CanInterleave() bool {
-	if p.experiment.Metric == results.MetricMemoryRatio || p.matrix.HasEvents() {
+	e := p.experiment
+	if e.Measure.Slices == experiment.NoSlices || e.Metric == results.MetricMemoryRatio || p.matrix.HasEvents() {
 		return false
 	}
 	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {

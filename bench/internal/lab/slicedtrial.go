@@ -82,6 +82,7 @@ func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) err
 		return errors.New(t.trial.launch.bed.AppendProblem(ctx, problem))
 	}
 
+	t.trial.loadTime += time.Since(start)
 	t.warmupOperations += warmup.Operations
 	if warmup.Operations > 0 { // by Little's law
 		clients := t.trial.variant.Settings.Load.Clients
@@ -122,7 +123,9 @@ func (t *slicedTrial) runSlice(
 	t.accumulateServerCPU(-1)
 	before := process.Usage(nil)
 	var suspendErr error
+	start := time.Now()
 	t.session.OnSliceEnd = func() {
+		t.trial.loadTime += time.Since(start)
 		after := process.Usage(nil)
 		used := testbed.UsageBetween(before, after)
 		t.generatorUsage.CPUS += used.CPUS

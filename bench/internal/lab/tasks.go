@@ -47,6 +47,11 @@ func (t *trial) loadConfig() load.Config {
 		cfg.Duration = plan.Window
 	}
 	cfg.Interval = measure.SeriesInterval()
+	if t.batch.Slicing == Sustained {
+		cfg.Duration /= 2
+		cfg.Warmup = max(cfg.Warmup, cfg.Duration)
+		cfg.TimesWarmup = true
+	}
 	cfg.DrainTimeout = drainTimeout
 	cfg.BacklogTimeout = backlogTimeout
 
@@ -55,7 +60,7 @@ func (t *trial) loadConfig() load.Config {
 		cfg.RecoveryTimeout = cmp.Or(fault.RecoveryTimeout(s), backlogTimeout)
 		cfg.MaxCompletions = 4 << 20 // 64 MiB
 	}
-	if t.config.Verify && t.job.Kind == results.TrialMeasured {
+	if t.config.Verify && (t.job.Kind == results.TrialMeasured || t.job.Kind == results.TrialSustained) {
 		cfg.SampledKeys = historyKeys
 	}
 	return cfg

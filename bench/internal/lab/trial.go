@@ -52,6 +52,8 @@ type trial struct {
 	throttle     *load.Throttle // nil unless the store is external
 	insertedKeys int            // by the loads that preceded the measured one
 	extraWarmup  time.Duration  // time that the servers need to reach a steady state
+	loadTime     time.Duration  // for which the servers have been under load, not counting the preload
+	timeline     *timeline      // nil unless the trial is a sustained one
 }
 
 func (l *Lab) newTrial(b *Batch, j Job) *trial {

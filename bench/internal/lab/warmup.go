@@ -37,8 +37,22 @@ var warmupInterval = 500 * time.Millisecond
 type warmupEstimate struct {
 	durations   []time.Duration // one for each start that was observed
 	spent       time.Duration   // on observing them
-	latency     time.Duration   // the median at the end of the last observation
-	neverSteady bool            // in all of these starts, latency was still falling when the observation ended
+	neverSteady bool            // in all of these starts, latency was still changing when the observation ended
+
+	last   observation       // of the last of these starts
+	config map[string]string // the settings of its variant
+}
+
+// observation is what steady-state detection has seen of one start.
+type observation struct {
+	warmup    time.Duration // until the steady state began
+	isSteady  bool          // it began within the first half of the observation
+	slowsDown bool          // latency was lower before than in the steady state
+	tolerance float64       // the relative change of latency that counts as noise
+
+	firstHalf time.Duration // of the observation; the remaining fields describe its second half
+	latency   time.Duration // the median
+	opsPerS   float64
 }
 
 // isConclusive reports whether enough starts have been observed. Noise can look like a slow start,
@@ -92,6 +106,9 @@ func (p *Planner) extraWarmup(v *experiment.Variant, policy Policy) time.Duratio
 	for other, estimate := range p.warmups {
 		if estimate.isConclusive() && (other == key || policy.EqualWarmup) {
 			extra = max(extra, slices.Min(estimate.durations))
+			if p.misleadsInSlices[other] { // a backlog can fill up too early for the detection to notice
+				extra = max(extra, estimate.last.firstHalf)
+			}
 		}
 	}
 	return extra
@@ -99,7 +116,7 @@ func (p *Planner) extraWarmup(v *experiment.Variant, policy Policy) time.Duratio
 
 // steadyLatency returns the median latency of a variant in its steady state, or 0 if it is unknown.
 func (p *Planner) steadyLatency(v *experiment.Variant, policy Policy) time.Duration {
-	return p.warmups[p.warmupKey(v, policy)].latency
+	return p.warmups[p.warmupKey(v, policy)].last.latency
 }
 
 // Calibrate determines the warm-up of a batch's first job on pilot clusters, and measures nothing
@@ -142,7 +159,7 @@ func (l *Lab) runPilot(ctx context.Context, b *Batch, j Job) error {
 }
 
 // ensureWarm makes sure that a trial's servers are in a steady state when they are measured. The
-// first trials of a variant run the load until latency stops falling. Later trials skip the
+// first trials of a variant run the load until latency stops changing. Later trials skip the
 // detection, and extend their warm-up by the time that it took.
 func (l *Lab) ensureWarm(ctx context.Context, t *trial) error {
 	p := l.planner
@@ -172,6 +189,7 @@ func (l *Lab) ensureWarm(ctx context.Context, t *trial) error {
 	}
 	if listed := l.notes.variant(v); listed != nil {
 		listed.WarmupIncomplete = p.warmups[key].neverSteady
+		listed.SlowingDown = listed.WarmupIncomplete && p.warmups[key].last.slowsDown
 	}
 	return nil
 }
@@ -179,18 +197,20 @@ func (l *Lab) ensureWarm(ctx context.Context, t *trial) error {
 // observeWarmup runs a trial's load until it is steady, and adds the outcome to the estimate for key.
 func (l *Lab) observeWarmup(ctx context.Context, t *trial, key string) error {
 	began := time.Now()
-	duration, latency, steady, err := t.detectSteadyState(ctx)
+	observed, err := t.detectSteadyState(ctx)
 	if err != nil {
 		return err
 	}
-	if steady && t.keys != nil { // an external cluster stays warm for the following trials
-		duration = 0
+	// An external cluster stays warm for the following trials, but works off its backlog between them.
+	if observed.isSteady && !observed.slowsDown && t.keys != nil {
+		observed.warmup = 0
 	}
 
 	estimate := l.planner.warmups[key]
-	estimate.neverSteady = !steady && (len(estimate.durations) == 0 || estimate.neverSteady)
-	estimate.durations = append(estimate.durations, duration)
-	estimate.latency = latency
+	estimate.neverSteady = !observed.isSteady && (len(estimate.durations) == 0 || estimate.neverSteady)
+	estimate.durations = append(estimate.durations, observed.warmup)
+	estimate.last = observed
+	estimate.config = t.variant.Config
 	estimate.spent += time.Since(began)
 	l.planner.warmups[key] = estimate
 	if estimate.isConclusive() {
@@ -201,9 +221,8 @@ func (l *Lab) observeWarmup(ctx context.Context, t *trial, key string) error {
 }
 
 // detectSteadyState runs the load until the servers have been in a steady state for as long as they
-// took to reach it, and returns the time they took and their median latency. If that does not happen
-// within maxWarmupIntervals, steady is false.
-func (t *trial) detectSteadyState(ctx context.Context) (duration, latency time.Duration, steady bool, err error) {
+// took to reach it, or else for maxWarmupIntervals.
+func (t *trial) detectSteadyState(ctx context.Context) (observation, error) {
 	cfg := t.loadConfig()
 	cfg.Warmup = 0
 	cfg.Duration = 4 * warmupInterval
@@ -212,42 +231,79 @@ func (t *trial) detectSteadyState(ctx context.Context) (duration, latency time.D
 	cfg.MaxCompletions = 0
 	cfg.RecoveryTimeout = 0
 
-	var latencies []time.Duration // the median of each interval
+	var intervals []load.Interval
 	for {
 		result, err := t.run(ctx, t.newTask(remote.Measure, cfg))
 		if err != nil {
-			return 0, 0, false, err
+			return observation{}, err
 		}
+		t.loadTime += cfg.Duration
 		t.insertedKeys = result.Recording.InsertedKeys // the next load must insert other keys
 		cfg.InsertedKeys = t.insertedKeys
 		for _, iv := range result.Recording.Intervals {
 			if !iv.Drain {
-				latencies = append(latencies, cmp.Or(iv.P50, warmupInterval))
+				intervals = append(intervals, iv)
 			}
 		}
-		start := steadyStateStart(latencies)
-		steady = 2*start <= len(latencies)
-		if (steady && len(latencies) >= minWarmupIntervals) || len(latencies) >= maxWarmupIntervals {
-			return time.Duration(start) * warmupInterval, stats.UpperMedian(latencies[len(latencies)/2:]), steady, nil
+		observed := newObservation(intervals)
+		if (observed.isSteady && len(intervals) >= minWarmupIntervals) || len(intervals) >= maxWarmupIntervals {
+			return observed, nil
 		}
 	}
 }
 
-// steadyStateStart returns the number of intervals that precede the steady state. The steady level
-// is the median of the last quarter of the series, and the steady state starts where a moving
-// median of three intervals first comes within the tolerance of that level.
-func steadyStateStart(latencies []time.Duration) int {
-	// The median of the successive log ratios estimates the noise, and is robust to a level shift.
+// newObservation evaluates intervals of warmupInterval that begin with the first operation.
+func newObservation(intervals []load.Interval) observation {
+	half := len(intervals) / 2
+	var latencies []time.Duration
+	var lateOperations uint64
+	for i, iv := range intervals {
+		latencies = append(latencies, cmp.Or(iv.P50, warmupInterval))
+		if i >= half {
+			lateOperations += iv.Operations
+		}
+	}
+	o := observation{
+		tolerance: steadyTolerance(latencies),
+		firstHalf: time.Duration(half) * warmupInterval,
+		latency:   stats.UpperMedian(latencies[half:]),
+		opsPerS:   float64(lateOperations) / (time.Duration(len(intervals)-half) * warmupInterval).Seconds(),
+	}
+	start := steadyStateStart(latencies)
+	o.warmup = time.Duration(start) * warmupInterval
+	o.isSteady = start <= half
+	o.slowsDown = start > 0 && stats.UpperMedian(latencies[:3]) < o.latency
+	return o
+}
+
+// steadyTolerance returns the relative change of the latencies that counts as noise.
+func steadyTolerance(latencies []time.Duration) float64 {
+	// The median absolute deviation of the successive log ratios estimates the noise. It is robust to a
+	// level shift, and does not mistake a trend for noise.
 	var steps []float64
 	for i := range len(latencies) - 1 {
-		steps = append(steps, math.Abs(math.Log(float64(latencies[i+1])/float64(latencies[i]))))
+		steps = append(steps, math.Log(float64(latencies[i+1])/float64(latencies[i])))
 	}
-	tolerance := min(max(3*stats.UpperMedian(steps), minTolerance), maxTolerance)
-	threshold := float64(stats.UpperMedian(latencies[len(latencies)*3/4:])) * (1 + tolerance)
+	trend := stats.UpperMedian(steps)
+	for i := range steps {
+		steps[i] = math.Abs(steps[i] - trend)
+	}
+	return min(max(3*stats.UpperMedian(steps), minTolerance), maxTolerance)
+}
 
+// steadyStateStart returns the number of intervals that precede the steady state. The steady level
+// is the median of the last quarter of the series, and the steady state starts where a moving
+// median of three intervals first comes within the tolerance of that level, from above or below.
+func steadyStateStart(latencies []time.Duration) int {
+	tolerance := steadyTolerance(latencies)
+	level := float64(stats.UpperMedian(latencies[len(latencies)*3/4:]))
+	// Noise mostly adds latency, so a disturbance of the last quarter makes everything before it look
+	// fast. That side gets more room.
+	lowest := level / (1 + 2*tolerance)
+	highest := level * (1 + tolerance)
 	for i := range len(latencies) - 2 {
-		if float64(stats.UpperMedian(latencies[i:i+3])) <= threshold {
-			return i + min(i, 1) // the first of the three may still be slow
+		if median := float64(stats.UpperMedian(latencies[i : i+3])); median >= lowest && median <= highest {
+			return i + min(i, 1) // the first of the three may still be off
 		}
 	}
 	return len(latencies)

@@ -28,7 +28,11 @@ func TestSteadyStateStart(t *testing.T) {
 		},
 		"a small step": {slices.Concat(repeat(115, 10), repeat(100, 10)), 10},
 		"a late step":  {slices.Concat(repeat(300, 12), repeat(100, 4)), 12},
-		"slower":       {slices.Concat(repeat(100, 8), repeat(200, 8)), 0},
+		"slower":       {slices.Concat(repeat(100, 8), repeat(200, 8)), 8},
+		"slower and slower": {
+			[]time.Duration{100, 106, 112, 119, 126, 134, 142, 150, 159, 169, 179, 190, 201, 213, 226, 240}, 13,
+		},
+		"a disturbed end": {slices.Concat(repeat(100, 12), repeat(108, 4)), 0},
 	} {
 		assert.Equal(t, c.want, steadyStateStart(c.times), name)
 	}

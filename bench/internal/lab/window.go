@@ -15,6 +15,9 @@ import (
 
 // measureWhole measures the only job of a batch in one uninterrupted window.
 func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, error) {
+	if err := l.provideClusters(ctx, b); err != nil {
+		return nil, err
+	}
 	t := l.newTrial(b, b.Jobs[0])
 	if err := l.open(ctx, t); err != nil {
 		return nil, err
@@ -55,6 +58,9 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 			}
 			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &task.Load) })
 		}
+		if t.timeline != nil {
+			t.timeline.add(ctx, iv)
+		}
 		t.report(iv)
 	}
 
@@ -75,6 +81,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	}
 
 	m.load = result.Recording
+	t.loadTime += task.Load.Warmup + task.Load.Duration
 	t.evaluate(&m)
 	if profiler != nil {
 		profiler.Finish(ctx, &t.result)

@@ -43,7 +43,7 @@ func TestRateBeyondTheClients(t *testing.T) {
 	assert.NotContains(t, o.report(), "free client")
 }
 
-func TestCoordinatedOmissionAndUptime(t *testing.T) {
+func TestCoordinatedOmission(t *testing.T) {
 	const run = "quick --set op=put --set clients=4 --vary build=old,new --warmup 1s --duration 1s --repetitions 4 "
 	for flags, warns := range map[string]bool{
 		"--metric p99":                     true,
@@ -56,9 +56,6 @@ func TestCoordinatedOmissionAndUptime(t *testing.T) {
 			assert.Regexp(t, `coordinated omission.* --set rate=50`, o.report())
 		} else {
 			assert.NotContains(t, o.report(), "coordinated omission")
-		}
-		if strings.Contains(flags, "rate") { // the variants run sequentially
-			assert.Regexp(t, `Server uptime was 2(\.\d+)? s`, o.report())
 		}
 	}
 }

@@ -60,7 +60,7 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 		o.elapsed = time.Since(begin)
 		assert.Zero(t, current.running, "stores were left running")
 	})
-	files, _ := filepath.Glob("profiles/*/results.json")
+	files, _ := filepath.Glob("profiles/2*/results.json") // not the link to the latest run
 	for _, f := range files {
 		var a experimentResult
 		text, err := os.ReadFile(f)
@@ -196,7 +196,7 @@ func TestLab(t *testing.T) {
 			name:   "keys that take long to write",
 			args:   "quick --set op=get --set clients=4 --set keys=1500",
 			kind:   analysis.SingleVariant,
-			advice: "Server uptime was 3[0-9].* => Peak throughput: [0-9.]+ get ops/s",
+			advice: "=> Peak throughput: [0-9.]+ get ops/s. Short-run result: [12][.0-9]* s of load",
 		},
 		{
 			name:   "two experiments, the first is bad",

@@ -2,6 +2,7 @@ package labsim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,7 @@ type groundTruth struct {
 	SlowStartFraction float64            // fraction of the starts that have half the throughput
 	RoundTrip         time.Duration      // network round-trip time
 	PeriodicStall     time.Duration      // the store stalls for this long every 5 s
+	LateStall         time.Duration      // it stalls for this long at the end of every 15 s
 	DoublingKeys      float64            // number of stored keys at which the service time doubles
 	ErrorRate         float64            // fraction of the operations that fail
 	LosesWrites       string             // condition under which acknowledged writes are lost
@@ -60,6 +62,14 @@ type groundTruth struct {
 	Cold     string                   // condition under which the store is slow after each start
 	// ColdSlowdown returns the factor on the service time of such a store at a given uptime.
 	ColdSlowdown func(age time.Duration) float64
+
+	Defers string // condition under which the store defers work, in the ways of the following fields
+	// Backlog is the number of operations that the store acknowledges in a quarter of the time, before they
+	// wait for a background worker. That worker never rests, and has 80% of the store's throughput.
+	Backlog int
+	// Wear returns the factor on the service time after the given number of operations, or 0 if the
+	// operation fails.
+	Wear func(operations int) float64
 }
 
 // matches reports whether the settings meet a condition. No settings meet the empty condition.
@@ -162,6 +172,7 @@ func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 		throughput:  sim.throughputOf(settings) * math.Exp(sim.Spread*sim.random.NormFloat64()),
 	}
 	s.cold = settings.matches(sim.Cold)
+	s.defers = settings.matches(sim.Defers)
 	if sim.random.Float64() < sim.SlowStartFraction {
 		s.throughput /= 2
 	}
@@ -202,6 +213,10 @@ type store struct {
 	idleAt      time.Time // when it can serve the next operation
 	values      map[string][]byte
 
+	defers     bool
+	operations int
+	caughtUpAt time.Time // when the backlog will have been worked off
+
 	putDelay, getDelay time.Duration
 	putsFail           bool
 	gets               int
@@ -219,6 +234,10 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 	if since := s.idleAt.Sub(s.started) % every; since < s.PeriodicStall {
 		s.idleAt = s.idleAt.Add(s.PeriodicStall - since)
 	}
+	const lateEvery = 15 * time.Second
+	if left := lateEvery - s.idleAt.Sub(s.started)%lateEvery; left < s.LateStall {
+		s.idleAt = s.idleAt.Add(left)
+	}
 	took := 1 / s.throughput
 	if !s.Deterministic {
 		took *= s.random.ExpFloat64()
@@ -230,6 +249,18 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 		took *= 1 + float64(len(s.values))/s.DoublingKeys
 	}
 	failed := s.random.Float64() < s.ErrorRate
+	s.operations++
+	if s.defers && s.Wear != nil {
+		factor := s.Wear(s.operations)
+		failed = failed || factor == 0
+		took *= cmp.Or(factor, 1)
+	}
+	if s.defers && s.Backlog > 0 {
+		each := time.Duration(1.25 / s.throughput * float64(time.Second))
+		s.idleAt = later(s.idleAt, s.caughtUpAt.Add(-time.Duration(s.Backlog)*each))
+		s.caughtUpAt = later(s.caughtUpAt, s.idleAt).Add(each)
+		took /= 4
+	}
 	s.idleAt = s.idleAt.Add(time.Duration(took * float64(time.Second)))
 	wait := time.NewTimer(time.Until(s.idleAt.Add(s.RoundTrip / 2)))
 	s.mu.Unlock()
@@ -246,6 +277,13 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 	}
 	apply()
 	return nil
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 func (s *store) Put(ctx context.Context, key, value []byte) error {

@@ -1,12 +1,14 @@
 package overview
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
@@ -37,6 +39,7 @@ func briefChecks(o *Overview, shown []string, omitted int) doc.Section {
 		doc.Note{Severity: doc.Warning, Items: problems(o)},
 		doc.Note{Severity: doc.Passed, Text: strings.TrimSuffix(readBackCheck(o.Reports()), ".")},
 		doc.Note{Severity: doc.Warning, Items: caveats},
+		doc.Section{Attached: true, Blocks: doc.Paragraphs(reach(o)...)},
 		doc.Commands{Items: paths(o)},
 	}}
 }
@@ -54,12 +57,30 @@ func fullChecks(o *Overview) doc.Section {
 }
 
 // problems lists the variants that failed, and says which results are missing.
+// reach says how much time under load the results cover: in one line, or in one for each experiment if
+// they have been checked under sustained load.
+func reach(o *Overview) []string {
+	reports := o.Reports()
+	if !slices.ContainsFunc(reports, func(r *report.Report) bool { return len(r.Run.Sustained) > 0 }) {
+		return []string{fmt.Sprintf("Short-run results: each cluster was under load for %s; --sustain %v checks them.",
+			report.TimeUnderLoad(reports...), experiment.DefaultSustain)}
+	}
+	var lines []string
+	for _, r := range reports {
+		lines = append(lines, r.Run.Experiment.Name+": "+report.Reach(r))
+	}
+	return lines
+}
+
 func problems(o *Overview) []string {
 	var problems []string
 	for _, r := range o.Reports() {
 		prefix := r.Run.Experiment.Name + ": "
 		for _, failure := range r.Findings.Failures {
 			problems = append(problems, prefix+failure)
+		}
+		if r.Summary.Contradiction() != nil {
+			problems = append(problems, prefix+"DON'T RELY ON THESE RESULTS: "+r.Findings.Headline)
 		}
 		if note := r.Findings.Incomplete; note != "" {
 			problems = append(problems, prefix+"INCOMPLETE: "+note)

@@ -101,7 +101,7 @@ func resultSection(o *Overview) doc.Section {
 		caveats.LinkText = fmt.Sprintf("See the warnings about this run (%d).", n)
 	}
 	cpu, _ := report.CPUNote(o.Reports())
-	caveats.Text = phrase.Join(" ", cpu, caveats.LinkText)
+	caveats.Text = phrase.Join(" ", strings.Join(reach(o), " "), cpu, caveats.LinkText)
 	blocks = append(blocks, conclusions, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }

@@ -89,7 +89,7 @@ func passedChecks(r *Report) []string {
 	if len(r.Run.Violations()) == 0 && !slices.ContainsFunc(r.Summary.Warnings, isLoss) {
 		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
 	}
-	checks = append(checks, controlCheck(&r.Summary), steadyStateCheck(r.Run))
+	checks = append(checks, controlCheck(&r.Summary))
 	checks = slices.DeleteFunc(checks, func(check string) bool { return check == "" })
 	if len(checks) > 0 {
 		checks[0] = phrase.Join(" ", r.Findings.ChecksScope, checks[0])
@@ -172,17 +172,8 @@ func linearizabilityCheck(run *results.Run) string {
 
 func controlCheck(summary *analysis.Summary) string {
 	control := analysis.WorstControl(summary.Variants)
-	if control == nil || !control.Ratio.Equivalent() || control.Ratio.Significant() {
+	if control == nil || !control.Ratio.Equivalent() {
 		return ""
 	}
 	return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
-}
-
-func steadyStateCheck(run *results.Run) string {
-	drift := analysis.Drift(run)
-	if !analysis.IsSteady(drift) {
-		return ""
-	}
-	percent := math.Ceil(100 * max(drift.MaxFactor()-1, 0.01))
-	return fmt.Sprintf("Steady state: average drift within %.0f%%.", percent)
 }

@@ -99,10 +99,10 @@ func Machine(env results.Environment) []doc.Property {
 }
 
 // environmentNotes returns a sentence for each condition that a reader must know to interpret the
-// absolute numbers: durability, CPU contention, and server uptime.
+// absolute numbers: durability and CPU contention.
 func environmentNotes(reports ...*Report) []string {
 	cpu, _ := CPUNote(reports)
-	notes := slices.Concat([]string{StorageNote(reports)}, serverNotes(reports), []string{cpu, uptimeNote(reports)})
+	notes := slices.Concat([]string{StorageNote(reports)}, serverNotes(reports), []string{cpu})
 	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
 }
 
@@ -149,7 +149,12 @@ func describeStorage(v *results.Variant) string {
 // CPUNote gives the load generator's largest share of the CPU, and says if the runs were CPU-bound.
 // It returns "" if the share is unknown, as when the generator shares a process with the nodes.
 func CPUNote(reports []*Report) (note string, isCPUBound bool) {
-	const saturation = 0.9
+	const (
+		saturation = 0.9
+		// minOwnShare is the part of all cores that the measured processes must use themselves. On a busy
+		// machine, more CPU time would not help a store that mostly waits.
+		minOwnShare = 0.25
+	)
 	var generator, generatorWhenSaturated, background float64 // fractions of all cores
 	for _, r := range reports {
 		for _, v := range r.Summary.Variants {
@@ -161,7 +166,8 @@ func CPUNote(reports []*Report) (note string, isCPUBound bool) {
 			}
 			share := v.Metrics[analysis.MetricGeneratorCPU].Center
 			generator = max(generator, share)
-			if v.Metrics[analysis.MetricTotalCPU].Center > saturation && v.Variant.Rate() == 0 {
+			total := v.Metrics[analysis.MetricTotalCPU].Center
+			if total > saturation && total-r.Run.BackgroundCPU >= minOwnShare && v.Variant.Rate() == 0 {
 				generatorWhenSaturated = max(generatorWhenSaturated, share)
 			}
 		}
@@ -182,25 +188,4 @@ func CPUNote(reports []*Report) (note string, isCPUBound bool) {
 			humanize.Percent(share)), true
 	}
 	return fmt.Sprintf("The load generator used up to %s of the CPU.", humanize.Percent(share)), false
-}
-
-// uptimeNote says how long the servers had been running when their trials ended. It returns "" if
-// that is unknown.
-func uptimeNote(reports []*Report) string {
-	var uptimes []float64
-	for _, r := range reports {
-		for i := range r.Run.Trials {
-			if t := &r.Run.Trials[i]; t.UptimeS > 0 && t.Kind != results.TrialProfile {
-				uptimes = append(uptimes, t.UptimeS)
-			}
-		}
-	}
-	if len(uptimes) == 0 {
-		return ""
-	}
-	uptime := humanize.Seconds(slices.Max(uptimes))
-	if shortest := humanize.Seconds(slices.Min(uptimes)); shortest != uptime {
-		uptime = shortest + " to " + uptime
-	}
-	return "Server uptime was " + uptime + " when trials ended, so rarer periodic work is not captured."
 }

@@ -47,8 +47,21 @@ func TestEnvironmentNotes(t *testing.T) {
 	}, environmentNotes(r))
 
 	r.Run.BackgroundCPU = 0.9
+	Analyze(r)
 	assert.Contains(t, environmentNotes(r),
 		"CPU-bound: other programs used 90% of the CPU; expect higher throughput on an idle host.")
+
+	sleeping := topologyReport()
+	sleeping.Run.BackgroundCPU = 0.9
+	for _, trial := range sleeping.Run.Trials {
+		for name, process := range trial.Processes {
+			process.CPUS /= 20
+			trial.Processes[name] = process
+		}
+	}
+	Analyze(sleeping)
+	note, _ := CPUNote([]*Report{sleeping})
+	assert.Regexp(t, "^The load generator used up to 1", note, "a store that mostly waits is not CPU-bound")
 
 	for _, v := range r.Run.MeasuredVariants() {
 		v.Config["rate"] = "500"

@@ -1,6 +1,8 @@
 package report
 
 import (
+	"time"
+
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 )
@@ -19,6 +21,8 @@ type Findings struct {
 	Failures []string
 	// Incomplete says how far an interrupted run got.
 	Incomplete string
+	// Sustained states the outcome of each sustained check, unless the conclusions do.
+	Sustained []string
 	// Caveat says what the study cannot show.
 	Caveat string
 
@@ -42,6 +46,10 @@ type Findings struct {
 
 	// Repetitions is the number of repetitions to suggest, or 0 if more would change no result.
 	Repetitions int
+	// Duration is the window to suggest if a conclusion asks for a longer one, and otherwise 0.
+	Duration time.Duration
+	// NothingToSustain reports that the run has no result that a sustained check could test.
+	NothingToSustain bool
 	// Steps are the commands that continue this study.
 	Steps []doc.Command
 	// Provisional reports that the best variants are not yet worth printing as Go code.

@@ -22,7 +22,8 @@ type jsonDocument struct {
 	Run        string              `json:"run"`
 	Experiment string              `json:"experiment"`
 	Question   string              `json:"question"`
-	Conclusion string              `json:"conclusion"` // as in the report, one line per set of conditions
+	Conclusion string              `json:"conclusion"`      // as in the report, one line per set of conditions
+	Reach      string              `json:"reach,omitempty"` // the time under load that it covers, in words
 	Complete   bool                `json:"complete"`
 	Gate       analysis.GateStatus `json:"gate,omitempty"`
 	Violations []string            `json:"violations"`
@@ -76,6 +77,7 @@ func newJSONDocument(r *Report) jsonDocument {
 		Experiment: r.Run.Experiment.Name,
 		Question:   r.Run.Experiment.Question,
 		Conclusion: strings.Join(conclusions, "\n"),
+		Reach:      Reach(r),
 		Complete:   r.Run.Complete,
 		Gate:       r.Summary.Gate,
 		Violations: append([]string{}, r.Run.Violations()...),

@@ -36,6 +36,7 @@ func runSections(r *Report, numRuns int) []doc.Section {
 	return slices.Concat(
 		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r, change)},
 		r.Findings.Lead,
+		sustainedSections(r),
 		[]doc.Section{timelinesSection(r)},
 		curveSections(r, false),
 		[]doc.Section{latencySection(r)},

@@ -7,9 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 )
 
@@ -61,19 +64,14 @@ func nextSteps(reports ...*Report) []doc.Command {
 
 	var steps []doc.Command
 	for i, r := range reports {
-		repetitions := r.Findings.Repetitions
-		if repetitions == 0 {
-			continue
+		for _, step := range []doc.Command{rerunStep(r), sustainStep(r)} {
+			if len(reports) > 1 {
+				step.Purpose += fmt.Sprintf(" (experiment %d)", i+1)
+			}
+			if step.Line != "" {
+				steps = append(steps, step)
+			}
 		}
-		name := "Narrow the intervals"
-		if !r.Run.Complete { // nothing suggests that the planned repetitions are too few
-			name = "Repeat the full run"
-			repetitions = r.Run.Experiment.Repetitions
-		}
-		if len(reports) > 1 {
-			name += fmt.Sprintf(" of experiment %d", i+1)
-		}
-		steps = append(steps, doc.Command{Purpose: name, Line: r.RerunCommand("--repetitions", strconv.Itoa(repetitions))})
 	}
 
 	if len(reports) == 1 {
@@ -89,6 +87,50 @@ func nextSteps(reports ...*Report) []doc.Command {
 	return append(steps, doc.Command{Purpose: "List other experiments", Line: program + " list"})
 }
 
+// rerunStep returns the command that repeats a run with everything that its conclusions and warnings
+// ask for. It has no line if they ask for nothing.
+func rerunStep(r *Report) doc.Command {
+	if !r.Run.Complete && r.Findings.Repetitions > 0 { // nothing suggests that the plan was too small
+		line := r.RerunCommand("--repetitions", strconv.Itoa(r.Run.Experiment.Repetitions))
+		return doc.Command{Purpose: "Repeat the full run", Line: line}
+	}
+
+	lengths := map[string]time.Duration{"--duration": r.Findings.Duration}
+	if slices.ContainsFunc(r.Run.Trials, func(t results.Trial) bool { return t.TooShort }) {
+		lengths["--duration"] = max(lengths["--duration"], LongerWindow(r.Run))
+	}
+	warnings := slices.Clone(r.Summary.Warnings)
+	for _, v := range r.Summary.Variants {
+		if v.Warning != nil {
+			warnings = append(warnings, *v.Warning)
+		}
+	}
+	for i := range warnings {
+		flag, length := lengthRemedy(r.Run, &warnings[i])
+		lengths[flag] = max(lengths[flag], length)
+	}
+
+	var flags []string
+	for _, flag := range []string{"--warmup", "--duration"} {
+		if lengths[flag] > 0 {
+			flags = append(flags, flag, lengths[flag].String())
+		}
+	}
+	switch {
+	case len(flags) > 0: // more repetitions of trials that are too short would not help
+		return doc.Command{Purpose: "Run longer trials", Line: r.RerunCommand(flags...)}
+	case r.Findings.Repetitions > 0:
+		line := r.RerunCommand("--repetitions", strconv.Itoa(r.Findings.Repetitions))
+		return doc.Command{Purpose: "Narrow the intervals", Line: line}
+	}
+	return doc.Command{}
+}
+
+// LongerWindow returns the window to suggest for a run whose trials were too short.
+func LongerWindow(run *results.Run) time.Duration {
+	return phrase.SuggestedDuration(4 * run.Experiment.DurationS)
+}
+
 // Program returns the first word of the run's command line, quoted for a shell, or "" if the run did
 // not record it.
 func (r *Report) Program() string {
@@ -98,10 +140,14 @@ func (r *Report) Program() string {
 	return cli.ShellQuote(r.Run.Command[0])
 }
 
-// RerunCommand returns the run's command line with the given value for a flag. It drops --out, so
-// that the command writes to a new directory.
-func (r *Report) RerunCommand(flag, value string) string {
-	return strings.Join(append(CommandWithout(r, "--out", flag), flag, value), " ")
+// RerunCommand returns the run's command line with other values for some flags, which alternate with
+// their values in the arguments. It drops --out, so that the command writes to a new directory.
+func (r *Report) RerunCommand(flagsAndValues ...string) string {
+	dropped := []string{"--out"}
+	for pair := range slices.Chunk(flagsAndValues, 2) {
+		dropped = append(dropped, pair[0])
+	}
+	return strings.Join(append(CommandWithout(r, dropped...), flagsAndValues...), " ")
 }
 
 // CommandWithout returns the quoted words of the run's command, less some flags and their values.

@@ -33,6 +33,7 @@ func briefResult(r *Report) doc.Section {
 		failuresNote(failures),
 		doc.Note{Severity: doc.Warning, Text: moreFailures},
 		doc.Note{Severity: doc.Warning, Label: "INCOMPLETE:", Text: r.Findings.Incomplete},
+		doc.Paragraph{Text: Reach(r)},
 	)
 }
 
@@ -64,6 +65,7 @@ func fullResult(r *Report, change string) doc.Section {
 	return doc.InFull(
 		noResult,
 		conclusions,
+		doc.Paragraph{Text: Reach(r)},
 		Shortfalls(r),
 		doc.Paragraph{Text: r.Findings.Caveat},
 		doc.Paragraph{Text: formatHeader(r)},

@@ -2,6 +2,8 @@ package report
 
 import (
 	"fmt"
+	"math"
+	"time"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
@@ -21,7 +23,8 @@ func formatWarnings(r *Report) []string {
 // formatWarning says what is wrong and, where there is one, names the remedy.
 func formatWarning(r *Report, w *analysis.Warning) string {
 	switch w.Kind {
-	case analysis.WarnWarmupIncomplete, analysis.WarnSpeedup, analysis.WarnCensored:
+	case analysis.WarnWarmupIncomplete, analysis.WarnSlowingDown, analysis.WarnSpeedup, analysis.WarnSlowdown,
+		analysis.WarnCensored, analysis.WarnContradicted, analysis.WarnControlFar:
 		return phrase.Incomparable(w)
 	case analysis.WarnCoordinatedOmission:
 		rate := max(1, results.RoundRate(w.Estimate.Center/2))
@@ -85,13 +88,26 @@ func formatDrift(run *results.Run, w *analysis.Warning) string {
 		phrase.Delta(w.Estimate), phrase.CI(w.Estimate), driftRemedy(run, w))
 }
 
-// driftRemedy suggests a longer warm-up for trials that sped up, and longer trials otherwise.
 func driftRemedy(run *results.Run, w *analysis.Warning) string {
-	flag := "--duration"
-	if w.Estimate.Center > 1 {
-		flag = "--warmup"
+	flag, length := lengthRemedy(run, w)
+	return fmt.Sprintf("try %s %v", flag, length)
+}
+
+// lengthRemedy returns the flag that a warning asks to raise, --warmup or --duration, and a value for it.
+// It returns "" for any other warning.
+func lengthRemedy(run *results.Run, w *analysis.Warning) (flag string, length time.Duration) {
+	switch w.Kind {
+	case analysis.WarnWarmupIncomplete, analysis.WarnSlowingDown, analysis.WarnSpeedup, analysis.WarnSlowdown:
+		return "--warmup", phrase.SuggestedDuration(math.Ceil(2 * timeUnderLoad(run)))
+	case analysis.WarnDrift:
+		flag = "--duration"
+		if w.Estimate.Center > 1 {
+			flag = "--warmup"
+		}
+		return flag, phrase.SuggestedDuration(2 * run.Experiment.DurationS)
+	default:
+		return "", 0
 	}
-	return fmt.Sprintf("try %s %v", flag, phrase.SuggestedDuration(2*run.Experiment.DurationS))
 }
 
 // ShortWarning words a warning as a report does, but fits those that a noisy machine causes into a

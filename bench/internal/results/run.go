@@ -52,6 +52,9 @@ type Run struct {
 	Skipped []Skipped `json:"skipped"`
 	// Trials are the completed trials of all variants.
 	Trials []Trial `json:"trials"`
+	// Sustained holds the IDs of the variants that the sustained check runs, with the baseline first. It
+	// is empty until that check begins.
+	Sustained []string `json:"sustained,omitempty"`
 	// SLO holds the objective and the results of a rate search (--slo). It is nil for other runs.
 	SLO *SLO `json:"slo,omitempty"`
 	// Tuning holds the search and the result of the tune command. It is nil for other runs.
@@ -159,6 +162,14 @@ func (r *Run) TrialsOf(variantID, kind string) []*Trial {
 	return trials
 }
 
+// SustainedTrial returns the sustained trial of a variant, or nil if it has none.
+func (r *Run) SustainedTrial(variantID string) *Trial {
+	if trials := r.TrialsOf(variantID, TrialSustained); len(trials) > 0 {
+		return trials[0]
+	}
+	return nil
+}
+
 // IsCeiling reports whether the variant with the given ID is an echo server or the plain-TCP
 // reference, whose success says nothing about the cluster.
 func (r *Run) IsCeiling(variantID string) bool { return r.Variant(variantID).IsCeiling() }
@@ -187,8 +198,11 @@ func (r *Run) Violations(variantIDs ...string) []string {
 // TrialName identifies a trial in messages, by the name of its variant and its repetition.
 func (r *Run) TrialName(t *Trial) string {
 	name := cmp.Or(r.Variant(t.Variant).Name, t.Variant)
-	if t.Kind == TrialProfile {
+	switch t.Kind {
+	case TrialProfile:
 		return name + " with profiles"
+	case TrialSustained:
+		return name + " under sustained load"
 	}
 	return fmt.Sprintf("%s, repetition %d", name, t.Repetition)
 }

@@ -16,6 +16,9 @@ const (
 	// TrialSearch is one step in the search for the highest rate that meets an SLO. Its metrics
 	// apply only to the rate that it tried.
 	TrialSearch = "search"
+	// TrialSustained is an extra trial that runs alone and without pause for a long time, to check what
+	// the others have shown. Its window is the second half of its load.
+	TrialSustained = "sustained"
 )
 
 // Outcome says whether the results of a trial are valid.
@@ -44,9 +47,9 @@ const NotableLagFraction = 0.1
 type Trial struct {
 	// Variant is the ID of the variant.
 	Variant string `json:"variant"`
-	// Repetition counts from 1. It is 0 for a profile trial.
+	// Repetition counts from 1. It is 0 for a profile trial and for a sustained one.
 	Repetition int `json:"repetition"`
-	// Kind is TrialMeasured, TrialProfile or TrialSearch.
+	// Kind is TrialMeasured, TrialProfile, TrialSearch or TrialSustained.
 	Kind string `json:"kind"`
 	// Started is the wall-clock time at which the trial started.
 	Started time.Time `json:"started"`
@@ -58,8 +61,10 @@ type Trial struct {
 	Limit *Limit `json:"limit,omitempty"`
 	// Warning describes anomalies that do not invalidate the trial.
 	Warning string `json:"warning,omitempty"`
+	// TooShort reports that Warning asks for a longer window.
+	TooShort bool `json:"too_short,omitempty"`
 
-	// Rate is the request rate of a search trial in ops/s, or 0 if it ran in a closed loop.
+	// Rate is the request rate in ops/s if a search has chosen it, and otherwise 0.
 	Rate float64 `json:"rate,omitempty"`
 	// Met reports whether a search trial met the SLO. It is nil if that is unknown.
 	Met *bool `json:"met,omitempty"`
@@ -70,9 +75,9 @@ type Trial struct {
 	// OverLimitByOperation holds the same counts for each operation type.
 	OverLimitByOperation map[string][]uint64 `json:"over_limit_by_operation,omitempty"`
 
-	// UptimeS is how long the servers had been running at the end of the window, in seconds. It is
-	// 0 if the run did not start them.
-	UptimeS float64 `json:"uptime_s,omitempty"`
+	// LoadS is how long the servers had been under the trial's load at the end of the window, in
+	// seconds. It includes the warm-up, but not the time between slices. Version 0.1.0 did not record it.
+	LoadS float64 `json:"load_s,omitempty"`
 
 	// WindowS is the length of the measurement window in seconds.
 	WindowS float64 `json:"window_s"`
@@ -118,6 +123,11 @@ type Trial struct {
 
 	// Series is the time series of the window, with one point per interval.
 	Series []Point `json:"series,omitempty"`
+	// Timeline replaces Series in a sustained trial. It covers the whole load, even if the trial was
+	// stopped early.
+	Timeline []TimelinePoint `json:"timeline,omitempty"`
+	// Stopped reports that an interrupt or a lack of storage ended a sustained trial early.
+	Stopped bool `json:"stopped,omitempty"`
 
 	// Events lists the injected faults and their consequences.
 	Events []Event `json:"events,omitempty"`
@@ -199,6 +209,12 @@ func (t *Trial) Warn(warning string) {
 	t.Warning += warning
 }
 
+// WarnTooShort appends a warning that a longer window would resolve.
+func (t *Trial) WarnTooShort(warning string) {
+	t.Warn(warning + ": use a longer --duration")
+	t.TooShort = true
+}
+
 // Downgrade appends a problem to t.Problem and sets the outcome, unless it is already worse.
 func (t *Trial) Downgrade(outcome Outcome, problem string) {
 	bySeverity := []Outcome{OutcomeOK, OutcomeLate, OutcomeInvalid, OutcomeFailed}
@@ -264,6 +280,17 @@ type Point struct {
 	P50Ns      int64   `json:"p50_ns"`     // median latency
 	P99Ns      int64   `json:"p99_ns"`     // 99th percentile latency
 	MaxNs      int64   `json:"max_ns"`     // maximum latency
+}
+
+// TimelinePoint is one interval of a sustained trial. Memory and disk use are the totals of all servers
+// at the end of the interval. They are 0 unless the servers are processes that the run has started.
+type TimelinePoint struct {
+	EndS        float64 `json:"end_s"`                  // seconds since the load began
+	OpsPerS     float64 `json:"ops_per_s"`              // throughput
+	Errors      uint64  `json:"errors,omitempty"`       // operations that returned an error
+	P99Ns       int64   `json:"p99_ns"`                 // 99th percentile latency
+	MemoryBytes uint64  `json:"memory_bytes,omitempty"` // resident set size
+	DiskBytes   uint64  `json:"disk_bytes,omitempty"`   // allocated to the data directories
 }
 
 // Keys of Trial.Processes for processes other than servers.

@@ -27,6 +27,9 @@ const (
 	TuningImproved TuningVerdict = "improved"
 	// TuningNothingBetter means that no gain was confirmed.
 	TuningNothingBetter TuningVerdict = "nothing-better"
+	// TuningContradicted means that fresh clusters confirmed a gain, which sustained load then
+	// contradicted.
+	TuningContradicted TuningVerdict = "contradicted"
 	// TuningUnconfirmed means that the run has not completed its confirmation.
 	TuningUnconfirmed TuningVerdict = "unconfirmed"
 )
@@ -122,7 +125,9 @@ type TuningCluster struct {
 }
 
 // MissesSLO reports whether the run ended without a configuration that meets its SLO.
-func (t *Tuning) MissesSLO() bool { return t.StartMissesSLO && t.Verdict == TuningNothingBetter }
+func (t *Tuning) MissesSLO() bool {
+	return t.StartMissesSLO && (t.Verdict == TuningNothingBetter || t.Verdict == TuningContradicted)
+}
 
 // Coverage returns the number of different configurations that have a measurement, and whether
 // these are all combinations of the searched values.

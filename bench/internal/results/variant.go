@@ -50,8 +50,10 @@ type Variant struct {
 	// ServerEnv is the complete environment of the server processes that the run started. Each
 	// element is NAME=VALUE, or only NAME if the value may be a secret.
 	ServerEnv []string `json:"server_env,omitempty"`
-	// WarmupIncomplete reports that the store was still getting faster when the warm-up hit its time limit.
+	// WarmupIncomplete reports that the store was not yet steady when the warm-up hit its time limit. It
+	// was then still speeding up, unless SlowingDown is set.
 	WarmupIncomplete bool `json:"warmup_incomplete,omitempty"`
+	SlowingDown      bool `json:"slowing_down,omitempty"`
 	// EchoIDs are the IDs of the echo servers with the same workload.
 	EchoIDs []string `json:"echo_ids,omitempty"`
 	// TCPID is the ID of the plain-TCP reference with the same workload, if there is one.
@@ -71,6 +73,9 @@ func (v *Variant) Rate() float64 {
 	rate, _ := strconv.ParseFloat(v.Config["rate"], 64) // a missing rate means a closed loop
 	return rate
 }
+
+// HasEvents reports whether the variant's trials inject faults or other events.
+func (v *Variant) HasEvents() bool { return v.Config["events"] != "" && v.Config["events"] != "none" }
 
 // Workload returns the variant's YCSB workload, or "" if it has none.
 func (v *Variant) Workload() string {

@@ -2,6 +2,7 @@ package study
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"raftlab/bench/internal/lab"
@@ -35,34 +36,38 @@ type Status struct {
 
 // clock holds the estimated duration of a run.
 type clock struct {
-	planned    time.Duration   // without the profiles
+	planned    time.Duration   // without the extra trials
 	profiles   []time.Duration // for each trial that takes profiles and has not ended yet
+	sustained  []time.Duration // for each trial of the sustained check
 	announced  time.Duration   // for the whole run, as the user has last been told
 	batchStart time.Time       // of the current batch
 }
+
+// extras returns the expected duration of each trial that follows the planned batches.
+func (c *clock) extras() []time.Duration { return slices.Concat(c.profiles, c.sustained) }
 
 // Estimate returns the expected number of trials of the run and its duration, rounded to seconds. For
 // a schedule that may end early, both are upper bounds.
 func (s *Session) Estimate() (trials int, duration time.Duration) {
 	plan := s.Plan()
-	return CountTrials(plan.Batches...) + len(plan.Profiles), s.Duration(plan)
+	return CountTrials(plan.Batches...) + len(plan.Profiles) + len(plan.Sustained), s.Duration(plan)
 }
 
-// Duration returns the expected duration of a plan with its profiles, rounded to seconds.
+// Duration returns the expected duration of a plan with its extra trials, rounded to seconds.
 func (s *Session) Duration(plan Plan) time.Duration { return s.newClock(plan).announced }
 
 // newClock estimates the duration of a plan.
 func (s *Session) newClock(plan Plan) clock {
-	c := clock{planned: s.Planner.Cost(plan.Batches).Round(time.Second), profiles: plan.Profiles}
+	c := clock{planned: s.Planner.Cost(plan.Batches).Round(time.Second), profiles: plan.Profiles, sustained: plan.Sustained}
 	total := c.planned
-	for _, d := range plan.Profiles {
+	for _, d := range c.extras() {
 		total += d
 	}
 	c.announced = total.Round(time.Second)
 	return c
 }
 
-// TimeLeft returns what remains of the estimated duration, without the profiles. It may be negative.
+// TimeLeft returns what remains of the estimated duration, without the extra trials. It may be negative.
 func (s *Session) TimeLeft() time.Duration { return s.clock.planned - time.Since(s.Run.Started) }
 
 // status extrapolates the time until the run ends from the completed trials. Until there are any, it
@@ -73,9 +78,9 @@ func (s *Session) status() Status {
 	remaining := s.TimeLeft()
 	if done > 0 {
 		perTrial := max(0, c.batchStart.Sub(s.Run.Started)-s.Planner.PilotTime()) / time.Duration(done)
-		remaining = perTrial*time.Duration(s.Run.TrialsPlanned-done-len(c.profiles)) - time.Since(c.batchStart)
+		remaining = perTrial*time.Duration(s.Run.TrialsPlanned-done-len(c.extras())) - time.Since(c.batchStart)
 	}
-	for _, d := range c.profiles {
+	for _, d := range c.extras() {
 		remaining += d
 	}
 	return Status{Done: done, Planned: s.Run.TrialsPlanned, Remaining: max(0, remaining)}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
@@ -17,7 +18,7 @@ const maxRetries = 2
 // Repetitions is the schedule of a randomized block design. Each repetition measures every variant
 // once, in a random order that is derived from the run's seed. Variants that are compared with each
 // other share a batch where possible, and no cluster outlives its repetition. Extra trials then take
-// the profiles.
+// the profiles and check the result under sustained load.
 //
 // A study that decides during the run how much to measure embeds Repetitions, and replaces Run.
 type Repetitions struct {
@@ -49,6 +50,7 @@ func NewRepetitions(s *Session) *Repetitions {
 // Plan implements Schedule.
 func (r *Repetitions) Plan() Plan {
 	plan := Plan{Profiles: r.estimateProfiles(), Interleaved: r.Slicing != lab.Whole}
+	plan.Sustained = r.Session.EstimateSustained(r.Policy)
 	repetitions := r.Session.Experiment.Measure.Repetitions
 	for n := 1; n <= repetitions; n++ {
 		plan.Batches = append(plan.Batches, r.Repetition(n, nil)...)
@@ -68,7 +70,16 @@ func (r *Repetitions) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.Profile(ctx)
+	return r.Finish(ctx)
+}
+
+// Finish measures the extra trials that follow the repetitions: the profiles, and the sustained check of
+// the best candidate.
+func (r *Repetitions) Finish(ctx context.Context) error {
+	if err := r.Profile(ctx); err != nil || r.Session.Experiment.Measure.Sustain == 0 {
+		return err
+	}
+	return r.Sustain(ctx, analysis.ToSustain(new(r.Session.Summarize())))
 }
 
 // Repetition returns the batches of the repetition with the given number, counted from 1. It omits

@@ -20,11 +20,13 @@ type Schedule interface {
 
 // Plan is what a schedule intends to measure.
 type Plan struct {
-	// Batches are all batches from the start of the run, without those that take profiles. A schedule
+	// Batches are all batches from the start of the run, without the extra trials below. A schedule
 	// that keeps to a budget of its own has none.
 	Batches []lab.Batch
 	// Profiles holds the expected duration of each trial that takes profiles.
 	Profiles []time.Duration
+	// Sustained holds the expected duration of each trial of the sustained check.
+	Sustained []time.Duration
 	// Interleaved reports that the variants of a comparison share batches.
 	Interleaved bool
 	// Note, if not empty, tells the user why the run may end before its estimated duration.

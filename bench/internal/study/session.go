@@ -178,9 +178,9 @@ func (s *Session) Record(trials []results.Trial) error {
 	return s.Save()
 }
 
-// Expect records how many more trials the schedule intends to measure, besides its profiles.
+// Expect records how many more trials the schedule intends to measure, besides the extra ones.
 func (s *Session) Expect(trials int) {
-	s.Run.TrialsPlanned = len(s.Run.Trials) + trials + len(s.clock.profiles)
+	s.Run.TrialsPlanned = len(s.Run.Trials) + trials + len(s.clock.extras())
 }
 
 // Save writes the run to its directory.

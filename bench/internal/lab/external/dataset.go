@@ -43,6 +43,7 @@ type DataSet struct {
 	client   Client
 	prefix   string
 
+	isPreloaded bool
 	// written holds the keys that may exist.
 	written load.KeySet
 	// inDoubt holds those with a put whose outcome is unknown, so that the store may still apply it.
@@ -184,7 +185,8 @@ func (d *DataSet) runWithinBudget(ctx context.Context, task *remote.Task) (*remo
 	// The budget counts in the smallest puts and keys. A larger one counts as several.
 	putSize := budget.initial.PutSize(len(cfg.AppendKey(nil, 0)) + int(cfg.SmallSizes().Min()))
 	task.PutScale = remote.PutScale{Space: budget.initial, Unit: putSize}
-	weightedKeys := weighKeys(cfg, &task.PutScale)
+	preloadPuts := weighKeys(cfg, &task.PutScale)
+	weightedKeys := preloadPuts
 	if !isPreload && cfg.InsertRatio > 0 { // assume that every put adds a key
 		weightedKeys = int(maxCharge / putSize)
 	}
@@ -202,6 +204,15 @@ func (d *DataSet) runWithinBudget(ctx context.Context, task *remote.Task) (*remo
 	}
 	budget.acked = budget.acked || puts.Acknowledged
 	budget.charge(cfg.KeyPrefix, weightedKeys, putSize, puts.Sent)
+	if !isPreload && puts.Sent > 0 {
+		l := writeLoad{keys: weightedKeys, putSize: putSize}
+		l.putsPerSecond = float64(puts.Sent) / (cfg.Warmup + cfg.Duration).Seconds()
+		if d.isPreloaded {
+			l.preloadPuts = preloadPuts
+		}
+		d.store.writeLoads = append(d.store.writeLoads, l)
+	}
+	d.isPreloaded = d.isPreloaded || isPreload
 	d.written.AddAll(puts.Written)
 	d.inDoubt.AddAll(puts.InDoubt)
 	if puts.LimitReached {

@@ -42,6 +42,31 @@ type Store struct {
 	last           *DataSet   // that of the most recent trial
 	retained       *DataSet   // the one that the next trial may reuse
 	pendingDeletes []*DataSet // those that could not be deleted yet
+
+	writeLoads []writeLoad // the measured loads so far that have written
+}
+
+// writeLoad describes the puts of a load in the units of Budget.maxPuts.
+type writeLoad struct {
+	keys          int
+	preloadPuts   int
+	putSize       int64
+	putsPerSecond float64
+}
+
+// TimeLeft returns for how long each of the given number of trials can run within the space budget, if
+// they write as fast as any load so far. It returns limit if that is less.
+func (s *Store) TimeLeft(trials int, limit time.Duration) time.Duration {
+	const headroom = 0.8 // a warm store may be faster than it has been so far
+	seconds := limit.Seconds()
+	for _, l := range s.writeLoads {
+		puts := s.budget.maxPuts("", l.keys, l.putSize)/int64(trials) - int64(l.preloadPuts)
+		seconds = min(seconds, headroom*float64(max(0, puts))/l.putsPerSecond)
+	}
+	if seconds == limit.Seconds() {
+		return limit
+	}
+	return time.Duration(seconds) * time.Second
 }
 
 // NewStore returns the store at the endpoints, for a run with the given ID and variants. notify

@@ -148,7 +148,7 @@ func (inj *Injector) Record(t *results.Trial) {
 	t.LeaderlessNs = int64(inj.electionTime.duration)
 	if inj.catchUpTime.censored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
-		t.Warn("a node did not catch up under load, so the catch-up time is a lower bound: use a longer --duration")
+		t.WarnTooShort("a node did not catch up under load, so the catch-up time is a lower bound")
 	}
 	if inj.joinCensored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)

@@ -66,6 +66,15 @@ func Incomparable(w *analysis.Warning) string {
 	case analysis.WarnSpeedup:
 		return fmt.Sprintf("%s was not warmed up and sped up %.1fx during its trials; use a longer --warmup",
 			name, w.Estimate.Center)
+	case analysis.WarnSlowdown:
+		return fmt.Sprintf("%s was not in a steady state and slowed down by %s during its trials; use a longer --warmup",
+			name, humanize.Percent(1-w.Estimate.Center))
+	case analysis.WarnSlowingDown:
+		return name + " was still slowing down when its warm-up ended; use a longer --warmup"
+	case analysis.WarnContradicted:
+		return "the sustained check contradicts the short trials of " + name
+	case analysis.WarnControlFar:
+		return fmt.Sprintf("two identical clusters (the A/A control) differ too much for a verdict (%s)", CI(w.Estimate))
 	default: // WarnWarmupIncomplete
 		return name + " was still speeding up when its warm-up ended; use a longer --warmup"
 	}

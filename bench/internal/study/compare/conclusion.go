@@ -72,7 +72,7 @@ func ConcludeInconclusive(r *report.Report, result *analysis.Result, comparisons
 	switch {
 	case result.Warning() != nil:
 		return "Inconclusive: " + phrase.Incomparable(result.Warning()) + "."
-	case len(result.Variants) == 1:
+	case isTooShort(result):
 		return fmt.Sprintf("Inconclusive: the trials were too short (%s so far). Use a longer --duration.",
 			r.PrimaryValue(result, result.Best))
 	case result.Repetitions < result.MinRepetitions:

@@ -1,18 +1,22 @@
 package compare
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/stats"
 )
 
 // Findings implements [study.Study].
 func (Study) Findings(r *report.Report) report.Findings {
-	return NewFindings(r, func(result *analysis.Result) string { return Conclude(r, result) })
+	f := NewFindings(r, func(result *analysis.Result) string { return Conclude(r, result) })
+	AddSustained(r, &f)
+	return f
 }
 
 // NewFindings returns the findings of a comparison, in which conclude states each result. It adds
@@ -31,6 +35,9 @@ func NewFindings(r *report.Report, conclude func(*analysis.Result) string) repor
 		if needsMoreRepetitions(r, result) {
 			f.Repetitions = 3 * max(run.Experiment.Repetitions, stats.MinRepetitions)
 		}
+		if isTooShort(result) {
+			f.Duration = report.LongerWindow(run)
+		}
 	}
 	if !run.Complete {
 		f.Incomplete = fmt.Sprintf("The results cover %d of %d planned trials.", run.TrialsCompleted, run.TrialsPlanned)
@@ -42,6 +49,37 @@ func NewFindings(r *report.Report, conclude func(*analysis.Result) string) repor
 		f.Tables = []doc.Table{storesTable(r)}
 	}
 	return f
+}
+
+// isTooShort reports whether a result is inconclusive because the trials of its only variant were too short.
+func isTooShort(result *analysis.Result) bool {
+	return result.Kind == analysis.Inconclusive && len(result.Variants) == 1
+}
+
+// AddSustained adds the outcome of the sustained check. A contradiction casts doubt on all short trials of
+// the store, so it replaces every conclusion.
+func AddSustained(r *report.Report, f *report.Findings) {
+	f.NothingToSustain = analysis.ToSustain(&r.Summary) == nil
+	if len(r.Summary.Sustained) == 0 {
+		return
+	}
+	check := &r.Summary.Sustained[0]
+	text := report.DescribeSustained(r, check)
+	if check.Outcome != analysis.Contradicted {
+		f.Sustained = []string{text}
+		return
+	}
+	f.Headline = text
+	for i, result := range r.Summary.Results {
+		if slices.Contains(result.Variants, cmp.Or(check.Baseline, check.Variant)) {
+			f.Results[i].Conclusion = text
+		}
+	}
+	f.Provisional = true
+	f.Repetitions = 0
+	f.Duration = 0
+	line := r.RerunCommand(append(report.SteadyStateFlags(check), "--slices", experiment.NoSlices)...)
+	f.Steps = []doc.Command{{Purpose: "Measure the steady state", Line: line}}
 }
 
 // showsChanges reports whether the brief report states changes. The headlines for throughput and
@@ -80,7 +118,8 @@ func needsMoreRepetitions(r *report.Report, result *analysis.Result) bool {
 		return curve.Plateau == nil
 	}
 	if !result.Conclusive() {
-		return result.Warning() == nil // more repetitions don't resolve a warning
+		// More repetitions resolve no warning but that about noise.
+		return result.Warning() == nil || result.Warning().Kind == analysis.WarnControlFar
 	}
 	return result.Kind != analysis.UseBest && result.MaxPossibleGain() > r.Run.Experiment.Margin
 }

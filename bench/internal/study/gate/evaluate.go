@@ -30,6 +30,8 @@ type Result struct {
 	SlowStarts stats.OutlierCounts
 	// TooFewStarts reports whether some load had too few repetitions to rule out rare slow starts.
 	TooFewStarts bool
+	// Sustained is the result of the sustained check, or nil.
+	Sustained *analysis.Sustained
 }
 
 // NeedsRepetitions reports whether the gate is still open and more repetitions could decide it.
@@ -116,6 +118,7 @@ func (e *evaluator) evaluate() *Result {
 	default:
 		g.Status = analysis.GatePassed
 	}
+	e.applySustained(g)
 	return g
 }
 

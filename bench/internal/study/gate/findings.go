@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
@@ -27,7 +28,8 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		perLoad := *r
 		perLoad.Summary.Loads = nil // they are the gate's rows
 		f = s.Study.Findings(&perLoad)
-		f.Verdict = formatVerdict(g)
+		f.Verdict = formatVerdict(r, g)
+		f.NothingToSustain = toSustain(r.Run) == nil
 		f.Failures = nil // the table shows the problem of each row
 		compare.ShowLoads(&f, rowsTable(r, g))
 	}
@@ -61,13 +63,15 @@ func rowsTable(r *report.Report, g *Result) doc.Table {
 
 // formatVerdict states the outcome of a regression gate. The text begins with PASSED, REGRESSION,
 // INCONCLUSIVE or NOT COMPARED.
-func formatVerdict(g *Result) string {
+func formatVerdict(r *report.Report, g *Result) string {
 	loss := "a loss of more than " + humanize.Percent(g.MaxRegression)
 	row := decisiveRow(g)
 	switch {
 	case len(g.Violations) > 0:
 		violations := humanize.Plural(len(g.Violations), "consistency violation")
 		return fmt.Sprintf("REGRESSION: %s; the first: %s.", violations, g.Violations[0])
+	case g.Sustained != nil && g.Sustained.Outcome == analysis.Contradicted:
+		return strings.ToUpper(string(g.Status)) + ": " + report.DescribeSustained(r, g.Sustained)
 	case g.Status == analysis.GateRegression && row == nil:
 		return "REGRESSION: " + phrase.SlowStarts(g.SlowStarts) + "."
 	case g.Status == analysis.GateRegression:

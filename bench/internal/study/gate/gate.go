@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 )
@@ -24,6 +25,10 @@ func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 		summary.Gate = g.Status
 		summary.Loads = g.Rows
 		summary.Curves = nil
+		summary.Sustained = nil // the gate claims something else than the comparison does
+		if g.Sustained != nil {
+			summary.Sustained = []analysis.Sustained{*g.Sustained}
+		}
 	}
 	return summary
 }
@@ -33,14 +38,15 @@ func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
 	if err := s.Study.Outcome(run, summary); err != nil || summary.Gate == "" {
 		return err
 	}
+	r := &report.Report{Run: run, Summary: *summary}
 	switch g := Evaluate(run); g.Status {
 	case analysis.GatePassed:
 		return nil
 	case analysis.GateRegression:
-		return study.Exitf(study.ExitMissed, "%s", formatVerdict(g))
+		return study.Exitf(study.ExitMissed, "%s", formatVerdict(r, g))
 	case analysis.GateInconclusive:
-		return study.Exitf(study.ExitInconclusive, "%s", formatVerdict(g))
+		return study.Exitf(study.ExitInconclusive, "%s", formatVerdict(r, g))
 	default:
-		return errors.New(formatVerdict(g))
+		return errors.New(formatVerdict(r, g))
 	}
 }

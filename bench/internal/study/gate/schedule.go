@@ -23,6 +23,7 @@ func (Study) Schedule(s *study.Session) study.Schedule {
 	r.Policy.EqualWarmup = true
 	// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
 	r.Policy.StrictLag = true
+	s.SustainByDefault()
 	return schedule{Repetitions: r}
 }
 
@@ -44,7 +45,10 @@ func (s schedule) Run(ctx context.Context) error {
 			break
 		}
 	}
-	return s.Profile(ctx)
+	if err := s.Profile(ctx); err != nil {
+		return err
+	}
+	return s.Sustain(ctx, toSustain(s.Session.Run))
 }
 
 // isConclusive reports whether a gate can stop after the given number of repetitions. It records the

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
@@ -35,7 +36,8 @@ func TestGateStopsEarly(t *testing.T) {
 		}}
 		l.Run(t, s)
 		assert.Equal(t, want, s.Run.Experiment.Repetitions, "the baseline is %vx as fast", baselineSpeedup)
-		assert.Len(t, l.Batches, want)
+		require.Len(t, l.Batches, want+1)
+		assert.Equal(t, lab.Sustained, l.Batches[want].Slicing)
 		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
 		assert.Equal(t, lab.Long, l.Batches[0].Slicing)
 		assert.Equal(t, lab.Policy{EqualWarmup: true, StrictLag: true}, l.Batches[0].Policy)

@@ -30,6 +30,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 			return compare.Conclude(r, result)
 		}
 	})
+	compare.AddSustained(r, &f)
 	f.Annotations = annotations(r)
 	for i := range r.Summary.Results {
 		result := &r.Summary.Results[i]
@@ -43,7 +44,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	}
 	if r.Summary.Kind == Kind {
 		f.Caveat = `Each setting was changed by itself; the "tune" command searches their combinations.`
-		f.Steps = tuneSteps(r)
+		f.Steps = append(f.Steps, tuneSteps(r)...)
 		f.ShowsPairing = false // the table has no medians
 	}
 	return f

@@ -66,7 +66,7 @@ func (s *schedule) Run(ctx context.Context) error {
 	if err := s.confirm(ctx); err != nil {
 		return err
 	}
-	return s.Profile(ctx)
+	return s.Finish(ctx)
 }
 
 // eliminate returns the repetitions that replace the pending ones after the first done. They omit the

@@ -52,7 +52,9 @@ func fitWindow(r *study.Repetitions) {
 
 	measure.Repetitions = stats.MinRepetitions
 	for measure.Duration = maxStoreWindow; measure.Duration > minStoreWindow; measure.Duration -= step {
-		if r.Session.Duration(r.Plan()) <= storeRankingTime {
+		plan := r.Plan()
+		plan.Sustained = nil // it comes on top
+		if r.Session.Duration(plan) <= storeRankingTime {
 			return
 		}
 	}

@@ -2,8 +2,10 @@ package slo
 
 import (
 	"fmt"
+	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
@@ -15,9 +17,44 @@ import (
 // Findings implements [study.Study].
 func (Study) Findings(r *report.Report) report.Findings {
 	f := compare.NewFindings(r, func(result *analysis.Result) string { return concludeSearch(r, result) })
+	for i := range r.Summary.Results {
+		result := &r.Summary.Results[i]
+		if asksForLongerTrials(r, result) {
+			f.Duration = report.LongerWindow(r.Run)
+		}
+	}
+	f.NothingToSustain = !slices.ContainsFunc(r.Run.SLO.Rates, func(search results.SearchResult) bool {
+		return search.Outcome == results.SearchFound
+	})
+	for i := range r.Summary.Sustained {
+		check := &r.Summary.Sustained[i]
+		if check.Outcome != analysis.Contradicted {
+			f.Sustained = append(f.Sustained, describeSustained(r, check))
+			continue
+		}
+		f.Steps = []doc.Command{{Purpose: "Search in the steady state", Line: r.RerunCommand(report.SteadyStateFlags(check)...)}}
+	}
 	f.Metric = results.MetricThroughput // the rate that was found
 	f.Chart = searchChart(r, r.Run.SLO)
 	return f
+}
+
+// contradiction returns the sustained check of a result if it contradicts the search, and otherwise nil.
+func contradiction(r *report.Report, result *analysis.Result) *analysis.Sustained {
+	for i, check := range r.Summary.Sustained {
+		if check.Variant == result.Search.Variant && check.Outcome == analysis.Contradicted {
+			return &r.Summary.Sustained[i]
+		}
+	}
+	return nil
+}
+
+// asksForLongerTrials reports whether longer trials are the remedy for a search.
+func asksForLongerTrials(r *report.Report, result *analysis.Result) bool {
+	search := result.Search
+	isOpen := search.Outcome == results.SearchInconclusive && search.Rate.N > 0 && r.Run.Complete
+	hasEnoughTrials := 2*r.Run.SLO.MaxTrials >= results.DefaultMaxTrials
+	return isOpen && hasEnoughTrials && !result.Diagnosis.GeneratorLimited && contradiction(r, result) == nil
 }
 
 // concludeSearch states the outcome of the search for the highest rate that meets an SLO.
@@ -26,6 +63,11 @@ func concludeSearch(r *report.Report, result *analysis.Result) string {
 	search := result.Search
 	diagnosis := result.Diagnosis
 	tail := formatTailStage(diagnosis.Tail)
+
+	if check := contradiction(r, result); check != nil {
+		return fmt.Sprintf("No rate was confirmed for the SLO %s, although short trials met it up to %s ops/s. %s",
+			slo, formatRate(search.Rate.Center), describeSustained(r, check))
+	}
 
 	var text string
 	switch search.Outcome {
@@ -107,7 +149,7 @@ func explainOpenSearch(r *report.Report, search *results.SearchResult, diagnosis
 			formatMetTrials(search, diagnosis), upperBound)
 	}
 
-	remedy := fmt.Sprintf("Run longer trials with --duration %v.", phrase.SuggestedDuration(4*r.Run.Experiment.DurationS))
+	remedy := fmt.Sprintf("Run longer trials with --duration %v.", report.LongerWindow(r.Run))
 	if 2*r.Run.SLO.MaxTrials < results.DefaultMaxTrials {
 		remedy = fmt.Sprintf("Allow more trials with --repetitions %d.", results.DefaultMaxTrials)
 	}

@@ -53,6 +53,7 @@ func (Study) Schedule(s *study.Session) study.Schedule {
 	policy.Limits = s.Run.SLO
 	policy.BriefReadBack = true   // a search has many trials
 	policy.ToleratesStalls = true // a stall only shows that one load is too high
+	s.SustainByDefault()
 	return &schedule{session: s, policy: policy}
 }
 
@@ -61,6 +62,7 @@ func (s *schedule) Plan() study.Plan {
 	m := s.session.Matrix
 	slo := s.session.Run.SLO
 	plan := study.Plan{Note: fmt.Sprintf("searching for the highest rate with %s; the run may finish early", slo)}
+	plan.Sustained = s.session.EstimateSustained(s.policy)
 	for round := range slo.MaxTrials + 1 {
 		for _, i := range experiment.ShuffledOrder(s.session.Run.Seed, round+1, len(m.Variants)) {
 			plan.Batches = append(plan.Batches, s.newBatch(&m.Variants[i], round+1, 0))
@@ -102,7 +104,7 @@ func (s *schedule) Run(ctx context.Context) error {
 		// For the progress display, assume that these variants take part in all remaining rounds.
 		s.session.Expect(len(batches) * (1 + max(0, run.SLO.MaxTrials-round)))
 		if len(batches) == 0 {
-			return nil
+			return s.sustain(ctx)
 		}
 
 		done := len(run.Trials)

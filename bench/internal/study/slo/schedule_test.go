@@ -63,8 +63,8 @@ func TestPrepare(t *testing.T) {
 func TestEstimateOfSearch(t *testing.T) {
 	s := newSearch(t, "vary: {clients: [1, 2]}")
 	trials, local := s.Estimate()
-	assert.Equal(t, 66, trials)
-	assert.InDelta(t, 290, local.Seconds(), 190)
+	assert.Equal(t, 66+2, trials)
+	assert.InDelta(t, 290+100, local.Seconds(), 190)
 
 	for i := range s.Matrix.Variants {
 		s.Matrix.Variants[i].Settings.Cluster.Topology = cluster.Kubernetes
@@ -92,11 +92,16 @@ func TestSearchFindsTheRateOfEachVariant(t *testing.T) {
 	}}
 	l.Run(t, s)
 
-	for _, b := range l.Batches {
+	sustained := l.Batches[len(l.Batches)-1]
+	assert.Equal(t, lab.Sustained, sustained.Slicing)
+	for _, j := range sustained.Jobs {
+		assert.InEpsilon(t, 0.85*maxRate[j.Variant.ID], j.Rate, 0.1)
+	}
+	for _, b := range l.Batches[:len(l.Batches)-1] {
 		assert.Equal(t, lab.Whole, b.Slicing)
 		assert.Equal(t, lab.Policy{Limits: s.Run.SLO, BriefReadBack: true, ToleratesStalls: true}, b.Policy)
 	}
-	for _, trial := range s.Run.Trials {
+	for _, trial := range s.Run.TrialsOf("", results.TrialSearch) {
 		assert.GreaterOrEqual(t, trial.Clients, 64)
 		if assert.Equal(t, trial.Rate > 0, trial.Met != nil) && trial.Met != nil {
 			assert.Equal(t, trial.Rate <= maxRate[trial.Variant], *trial.Met)

@@ -29,6 +29,10 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 			Diagnosis:  diagnosis,
 		})
 
+		if check := checkSustained(run, &search); check != nil {
+			summary.Sustained = append(summary.Sustained, *check)
+		}
+
 		t := representativeTrial(run, &search)
 		if t == nil {
 			continue

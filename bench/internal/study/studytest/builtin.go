@@ -38,11 +38,16 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 		Repetitions: e.Measure.Repetitions,
 	}}
 	random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // reproducible test data
+	levels := map[string]float64{}
 	for _, planned := range matrix.Variants {
 		v := planned.Variant
 		v.Config = maps.Clone(v.Config)
 		run.Variants = append(run.Variants, v)
 		level := 1000 + 1000*random.Float64()
+		if v.Role == results.RoleAA {
+			level = levels[v.BaselineID]
+		}
+		levels[v.ID] = level
 		for repetition := 1; repetition <= e.Measure.Repetitions; repetition++ {
 			opsPerS := level * math.Exp(0.01*random.NormFloat64())
 			ns := int64(1e12 / opsPerS)

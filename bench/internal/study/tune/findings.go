@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
@@ -25,14 +26,20 @@ func (Study) Findings(r *report.Report) report.Findings {
 		finding.BestName = "the starting configuration, over which no gain was confirmed"
 	}
 	table := confirmationTable(r)
+	var sustained []string
+	if checks := r.Summary.Sustained; len(checks) > 0 && r.Summary.Contradiction() == nil {
+		sustained = []string{report.DescribeSustained(r, &checks[0])}
+	}
 	return report.Findings{
-		Results:     []report.Finding{finding},
-		Failures:    exclusions(r),
-		Lead:        sections(r, table),
-		Tables:      []doc.Table{table},
-		ChecksScope: "Confirmation only.", // other configurations of the search may have lost writes
-		Steps:       nextSteps(r),
-		Provisional: r.Run.Tuning.Verdict == results.TuningUnconfirmed, // the code would be that of the start
+		Sustained:        sustained,
+		NothingToSustain: !hasCandidate(r.Run.Tuning),
+		Results:          []report.Finding{finding},
+		Failures:         exclusions(r),
+		Lead:             sections(r, table),
+		Tables:           []doc.Table{table},
+		ChecksScope:      "Confirmation only.", // other configurations of the search may have lost writes
+		Steps:            nextSteps(r),
+		Provisional:      r.Run.Tuning.Verdict == results.TuningUnconfirmed, // the code would be that of the start
 	}
 }
 
@@ -58,7 +65,11 @@ func conclude(r *report.Report, result *analysis.Result) string {
 		effect += " (" + phrase.CI(t.Ratio) + ")"
 	}
 
-	switch {
+	switch contradiction := r.Summary.Contradiction(); {
+	case t.Verdict == results.TuningContradicted && contradiction != nil:
+		return "Keep the starting configuration. " + report.DescribeSustained(r, contradiction)
+	case contradiction != nil:
+		return "No gain was confirmed. " + report.DescribeSustained(r, contradiction)
 	case t.Verdict == results.TuningUnconfirmed && len(t.Stages) == 0:
 		return "UNCONFIRMED: the search has not finished its first stage, so nothing is known yet."
 	case t.Verdict == results.TuningUnconfirmed && name == "":
@@ -173,7 +184,7 @@ func confirmationTable(r *report.Report) doc.Table {
 		return text
 	}
 	if effects := r.Summary.TuningEffects; len(effects) > 0 {
-		t.Title = fmt.Sprintf("Confirmation on %d fresh clusters", len(r.Run.Trials))
+		t.Title = fmt.Sprintf("Confirmation on %d fresh clusters", len(r.Run.ClusterTrials()))
 		if r.Run.Tuning.Verdict != results.TuningImproved {
 			t.Title += " of the best candidate, " + r.Variant(results.TunedID).Variant.Name
 			t.Columns[2].Heading = "candidate"
@@ -235,18 +246,27 @@ func searchNotes(r *report.Report) []string {
 // nextSteps returns the commands that follow a tuning run.
 func nextSteps(r *report.Report) []doc.Command {
 	t := r.Run.Tuning
-	switch {
+	switch contradiction := r.Summary.Contradiction(); {
+	case contradiction != nil && r.Dir != "":
+		flags := append(report.SteadyStateFlags(contradiction), "--slices", experiment.NoSlices)
+		line := checkCommand(r) + " " + strings.Join(flags, " ")
+		return []doc.Command{{Purpose: "Measure the steady state", Line: line}}
 	case t.Verdict != results.TuningImproved && r.Run.Complete:
 		budget := fmt.Sprintf("%.0fm", math.Ceil(3*t.BudgetS/60))
 		return []doc.Command{{Purpose: "Search for longer", Line: r.RerunCommand("--budget", budget)}}
 	case r.Dir == "" || len(t.Changes) == 0:
 		return nil
 	}
-	check := r.Program() + " run " + cli.ShellQuote(filepath.Join(r.Dir, results.CheckFile))
+	check := checkCommand(r)
 	steps := []doc.Command{{Purpose: "Check the result", Line: check}}
 	if t.SLO != nil {
 		search := check + " --slo " + cli.ShellQuote(t.SLO.String())
 		steps = append(steps, doc.Command{Purpose: "Check it in an open loop", Line: search})
 	}
 	return steps
+}
+
+// checkCommand returns the command that compares the best configuration with the starting one.
+func checkCommand(r *report.Report) string {
+	return r.Program() + " run " + cli.ShellQuote(filepath.Join(r.Dir, results.CheckFile))
 }

@@ -96,6 +96,7 @@ func (t Study) Schedule(session *study.Session) study.Schedule {
 		s.minMeasurement = e.Measure.Duration
 	}
 	e.Measure.Repetitions = stats.MinRepetitions
+	session.SustainByDefault()
 	return s
 }
 
@@ -135,7 +136,24 @@ func (s *schedule) Run(ctx context.Context) error {
 	if result.Verdict != search.Unconfirmed && result.Verdict != "" {
 		err = nil // an interrupt after the confirmation changes nothing
 	}
-	return cmp.Or(err, s.recordResult(&result))
+	if err := cmp.Or(err, s.recordResult(&result)); err != nil {
+		return err
+	}
+	return s.sustain(ctx, result.Candidate)
+}
+
+// sustain checks a candidate whose confirmation is complete, and withdraws its gain if that is
+// contradicted. It takes no time from the budget.
+func (s *schedule) sustain(ctx context.Context, candidate search.Config) error {
+	if !hasCandidate(s.record) {
+		return nil
+	}
+	tuned := s.space.Variant(candidate, results.TunedID)
+	err := s.session.Sustain(ctx, s.policy, lab.Job{Variant: s.start()}, lab.Job{Variant: &tuned})
+	if summary := s.session.Summarize(); s.record.Verdict == results.TuningImproved && summary.Contradiction() != nil {
+		s.record.Verdict = results.TuningContradicted
+	}
+	return err
 }
 
 // search determines the warm-up of the target, and spends the rest of the budget on the search.

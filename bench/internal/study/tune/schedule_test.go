@@ -106,7 +106,7 @@ func TestTuningConfirmsTheBestConfiguration(t *testing.T) {
 	assert.Equal(t, results.TuningImproved, s.Run.Tuning.Verdict)
 	require.Len(t, s.Run.Tuning.Changes, 1)
 	assert.Equal(t, "lanes", s.Run.Tuning.Changes[0].Name)
-	assert.LessOrEqual(t, s.Run.Ended.Sub(s.Run.Started), budget)
+	assert.LessOrEqual(t, s.Run.Ended.Sub(s.Run.Started), budget+2*time.Minute, "the sustained check comes on top")
 	assert.Equal(t, lab.Racing, l.Batches[0].Slicing)
 	require.NotEmpty(t, s.Run.Trials)
 	for _, trial := range s.Run.Trials {

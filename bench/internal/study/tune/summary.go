@@ -1,7 +1,10 @@
 package tune
 
 import (
+	"fmt"
+
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -33,10 +36,42 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 
 	summary := a.NewSummary([]analysis.Result{result})
 	summary.Kind = Kind
+	if isCompared && len(run.Sustained) > 0 {
+		summary.Sustained = []analysis.Sustained{*checkSustained(a, &result.Comparisons[0])}
+	}
 	if isCompared && tuning.Ratio.HasInterval() {
 		summary.TuningEffects = tuningEffects(run, start, tuned)
 	}
 	return summary
+}
+
+// hasCandidate reports whether fresh clusters have compared a configuration with the starting one.
+func hasCandidate(t *results.Tuning) bool {
+	return len(t.Changes) > 0 && t.Ratio.HasInterval() && t.Verdict != results.TuningUnconfirmed
+}
+
+// checkSustained tests the verdict of the confirmation. With an SLO, the advice also depends on the
+// latency staying near its limit, and on nothing else if the starting configuration misses it.
+func checkSustained(a *analysis.Analyzer, c *analysis.Comparison) *analysis.Sustained {
+	tuning := a.Run.Tuning
+	if tuning.Verdict == results.TuningNothingBetter {
+		return a.CheckSustained(c, analysis.ClaimNotBetter)
+	}
+	check := a.CheckSustained(c, analysis.ClaimBetter)
+	if tuning.SLO == nil || check.Problem != "" {
+		return check
+	}
+
+	latency := tuning.SLO.Latency(a.Run.SustainedTrial(results.TunedID).Response)
+	byLatency := a.CheckSustainedLimit(tuning.SLO.Metric, results.TunedID, latency, float64(tuning.SLO.LimitNs))
+	if byLatency == analysis.Contradicted {
+		check.Problem = fmt.Sprintf("%s missed the SLO %s with %s in the second half of %s",
+			a.Run.Variant(results.TunedID).Name, tuning.SLO, humanize.Latency(latency), humanize.Seconds(check.DurationS))
+	}
+	if byLatency == analysis.Contradicted || tuning.StartMissesSLO {
+		check.Outcome = byLatency
+	}
+	return check
 }
 
 // tuningEffects compares the primary metric, and then the tail latency, CPU time and memory.

@@ -1,0 +1,278 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/doc/chart"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// maxTimelineRows is the number of rows into which the brief report condenses a timeline.
+const maxTimelineRows = 10
+
+// Reach says how much time under load the conclusions of a run cover: the outcome of its sustained
+// check, and the length of the trials of whatever that leaves out. It returns "" if there is nothing to
+// add to the conclusions.
+func Reach(r *Report) string {
+	checked := 0
+	if slices.ContainsFunc(r.Summary.Sustained, func(s analysis.Sustained) bool { return s.Outcome != analysis.NotChecked }) {
+		checked = len(r.Run.Sustained)
+	}
+	var note string
+	switch seconds := timeUnderLoad(r.Run); {
+	case seconds == 0:
+	case checked == 0 && seconds >= experiment.DefaultSustain.Seconds():
+		note = "Each cluster was under load for " + TimeUnderLoad(r) + "."
+	case checked == 0:
+		note = "Short-run result: " + TimeUnderLoad(r) + " of load per cluster misses work that a store defers for longer."
+	case checked < len(r.Run.MeasuredVariants()):
+		note = "The other variants were under load for " + TimeUnderLoad(r) + " per cluster."
+	}
+	return phrase.Join(" ", strings.Join(r.Findings.Sustained, " "), note)
+}
+
+// TimeUnderLoad formats the time for which the typical cluster of each run was under load, apart from a
+// sustained check: "1.3 s", or "1.3 s to 4 s".
+func TimeUnderLoad(reports ...*Report) string {
+	var times []float64
+	for _, r := range reports {
+		times = append(times, math.Round(10*timeUnderLoad(r.Run))/10)
+	}
+	length := humanize.Seconds(slices.Max(times))
+	if shortest := humanize.Seconds(slices.Min(times)); shortest != length {
+		return shortest + " to " + length
+	}
+	return length
+}
+
+// timeUnderLoad returns the seconds for which the typical cluster of a run was under load, or 0 if none
+// was. Version 0.1.0 recorded only the window, which is a lower bound.
+func timeUnderLoad(run *results.Run) float64 {
+	var times []float64
+	for _, t := range slices.Concat(run.ClusterTrials(), run.TrialsOf("", results.TrialSearch)) {
+		if t.Operations > 0 {
+			times = append(times, cmp.Or(t.LoadS, run.Experiment.DurationS))
+		}
+	}
+	if len(times) == 0 {
+		return 0
+	}
+	return stats.UpperMedian(times)
+}
+
+// sustainStep returns the command that adds a sustained check to a run. It has no line if the run has
+// one, or needs none.
+func sustainStep(r *Report) doc.Command {
+	seconds := timeUnderLoad(r.Run)
+	isShort := seconds > 0 && seconds < experiment.DefaultSustain.Seconds()
+	if !isShort || !r.Run.Complete || len(r.Run.Sustained) > 0 || r.Findings.NothingToSustain {
+		return doc.Command{}
+	}
+	line := r.RerunCommand("--sustain", experiment.DefaultSustain.String())
+	return doc.Command{Purpose: "Check under sustained load", Line: line}
+}
+
+// SteadyStateFlags returns the flags that give every trial the warm-up and the window of a sustained one.
+func SteadyStateFlags(s *analysis.Sustained) []string {
+	half := (time.Duration(math.Ceil(s.DurationS/2)) * time.Second).String()
+	return []string{"--warmup", half, "--duration", half}
+}
+
+// DescribeSustained states the outcome of a sustained check that compares a variant with its baseline or
+// with its own short trials.
+func DescribeSustained(r *Report, s *analysis.Sustained) string {
+	return SustainedSentence(s, describeSustainedValues(r, s))
+}
+
+// SustainedSentence states the outcome of a sustained check. evidence is a clause about its second half,
+// and is not used if the check has a problem.
+func SustainedSentence(s *analysis.Sustained, evidence string) string {
+	duration := humanize.Seconds(s.DurationS)
+	switch {
+	case s.Outcome == analysis.NotChecked:
+		return "The sustained check has no result: " + s.Problem + "."
+	case s.Problem != "":
+		return "The sustained check contradicted the short trials: " + s.Problem + "."
+	case s.Outcome == analysis.Held:
+		return fmt.Sprintf("Sustained check: held for %s. In the second half, %s.", duration, evidence)
+	case s.Outcome == analysis.Contradicted:
+		return fmt.Sprintf("The sustained check contradicted the short trials. In the second half of %s, %s.",
+			duration, evidence)
+	}
+	return fmt.Sprintf("Sustained check: %s. In the second half of %s, %s.", s.Outcome, duration, evidence)
+}
+
+func describeSustainedValues(r *Report, s *analysis.Sustained) string {
+	value := func(x float64) string { return phrase.Metric(s.Metric, stats.Estimate{Center: x}) }
+	change := fmt.Sprintf("%s, noise range %s", phrase.Delta(s.Ratio), phrase.DeltaBounds(s.Ratio))
+	v := r.Variant(s.Variant)
+	if s.Baseline == "" {
+		subject := "the store"
+		if len(r.Run.MeasuredVariants()) > 1 {
+			subject = v.Variant.Name
+		}
+		return fmt.Sprintf("%s had %s, against %s in the short trials (%s)",
+			subject, value(s.Value), value(s.Reference), change)
+	}
+
+	baseline := r.Variant(s.Baseline)
+	var load string
+	if len(r.Summary.Results) > 1 {
+		load, _ = analysis.SplitSettings(r.Run.Experiment.Axes, &v.Variant, &baseline.Variant)
+	}
+	text := fmt.Sprintf("%s had %s against %s with %s (%s)", phrase.Join(" at ", cmp.Or(v.Name, v.Variant.Name), load),
+		value(s.Value), value(s.Reference), phrase.OrBaseline(baseline.Name), change)
+	if s.Outcome == analysis.Contradicted {
+		text += "; the short trials showed " + phrase.Delta(s.Expected)
+	}
+	return text
+}
+
+// sustainedSections show the sustained trials over time. The brief report has only a long run of a
+// single variant, or else the one that contradicts the short trials.
+func sustainedSections(r *Report) []doc.Section {
+	trials := slices.DeleteFunc(r.Run.TrialsOf("", results.TrialSustained), func(t *results.Trial) bool {
+		return len(t.Timeline) == 0
+	})
+	if len(trials) == 0 {
+		return nil
+	}
+	charts := []doc.Block{figures(sustainedCharts(r, trials))}
+	sections := []doc.Section{{ID: "sustained", Title: "Sustained load", Detail: doc.Full, Blocks: charts}}
+
+	shown := r.Run.SustainedTrial(r.Run.Sustained[0])
+	if c := r.Summary.Contradiction(); c != nil {
+		shown = r.Run.SustainedTrial(c.Variant)
+	} else if len(r.Run.Sustained) > 1 {
+		shown = nil
+	}
+	if slices.Contains(trials, shown) {
+		sections = append(sections, doc.Section{Detail: doc.Brief, Blocks: []doc.Block{timelineTable(r, shown)}})
+	}
+	return sections
+}
+
+// timelineQuantity is one of the things that a timeline shows.
+type timelineQuantity struct {
+	title   string
+	axis    string
+	heading string
+	value   func(p *results.TimelinePoint) float64
+	format  func(float64) string
+	isRate  bool // a period is summarized by its mean, and not by its maximum
+}
+
+var timelineQuantities = []timelineQuantity{
+	{
+		title: "Throughput", axis: "throughput (ops/s)", heading: "ops/s", format: humanize.Count, isRate: true,
+		value: func(p *results.TimelinePoint) float64 { return p.OpsPerS },
+	},
+	{
+		title: "p99 latency", axis: "p99 latency", heading: "highest p99", format: humanize.Latency[float64],
+		value: func(p *results.TimelinePoint) float64 { return float64(p.P99Ns) },
+	},
+	{
+		title: "Memory use", axis: "RSS of all servers", heading: "memory", format: humanize.Bytes,
+		value: func(p *results.TimelinePoint) float64 { return float64(p.MemoryBytes) },
+	},
+	{
+		title: "Disk use", axis: "data of all servers", heading: "disk", format: humanize.Bytes,
+		value: func(p *results.TimelinePoint) float64 { return float64(p.DiskBytes) },
+	},
+}
+
+// over summarizes the quantity over a period.
+func (q *timelineQuantity) over(points []results.TimelinePoint) float64 {
+	var sum, highest float64
+	for i := range points {
+		sum += q.value(&points[i])
+		highest = max(highest, q.value(&points[i]))
+	}
+	if q.isRate {
+		return sum / float64(len(points))
+	}
+	return highest
+}
+
+// periods divides a timeline into at most maxTimelineRows parts.
+func periods(t *results.Trial) [][]results.TimelinePoint {
+	return slices.Collect(slices.Chunk(t.Timeline, (len(t.Timeline)-1)/maxTimelineRows+1))
+}
+
+func timelineTable(r *Report, t *results.Trial) doc.Table {
+	table := doc.Table{Title: "Sustained load over time", Columns: doc.NumberColumns("until")}
+	if len(r.Run.MeasuredVariants()) > 1 {
+		table.Title += ": " + r.Variant(t.Variant).Variant.Name
+	}
+	quantities := slices.DeleteFunc(slices.Clone(timelineQuantities), func(q timelineQuantity) bool {
+		return q.over(t.Timeline) == 0
+	})
+	for _, q := range quantities {
+		table.Columns = append(table.Columns, doc.NumberColumns(q.heading)...)
+	}
+	for _, period := range periods(t) {
+		row := []string{humanize.Seconds(period[len(period)-1].EndS)}
+		for _, q := range quantities {
+			row = append(row, q.format(q.over(period)))
+		}
+		table.AddRow(row...)
+	}
+	return table
+}
+
+// sustainedCharts returns a chart for each quantity that is known, with a line for each trial.
+func sustainedCharts(r *Report, trials []*results.Trial) []*chart.Chart {
+	var charts []*chart.Chart
+	for _, q := range timelineQuantities {
+		c := &chart.Chart{Title: q.title + " under sustained load"}
+		var end, top float64
+		var trends []string
+		for i, t := range trials {
+			series := chart.Series{Style: chart.Color(i)}
+			for j := range t.Timeline {
+				p := &t.Timeline[j]
+				if y := q.value(p); y > 0 || q.isRate {
+					series.Points = append(series.Points, chart.Point{X: p.EndS, Y: stats.Estimate{Center: y}})
+					top = max(top, y)
+				}
+				end = max(end, p.EndS)
+			}
+			if len(series.Points) == 0 {
+				continue
+			}
+			c.Series = append(c.Series, series)
+
+			parts := periods(t)
+			trend := fmt.Sprintf("from %s to %s", q.format(q.over(parts[0])), q.format(q.over(parts[len(parts)-1])))
+			if len(trials) > 1 {
+				name := phrase.OrBaseline(cmp.Or(r.Variant(t.Variant).Name, r.Variant(t.Variant).Variant.Name))
+				trend += " with " + name
+				c.Legend = append(c.Legend, chart.Key{Text: name, Sample: chart.PlainLine, Style: series.Style})
+			}
+			trends = append(trends, trend)
+		}
+		if top == 0 {
+			continue
+		}
+
+		c.X = chart.Linear(end).Labeled("time under load", humanize.Seconds)
+		c.Y = chart.Linear(top).Labeled(q.axis, q.format)
+		c.Takeaway = fmt.Sprintf("%s went %s.", q.title, humanize.List(trends))
+		if t := trials[0]; t.WindowS > 0 {
+			c.Rules = []chart.Rule{{X: t.LoadS - t.WindowS, Tooltip: "the second half begins"}}
+		}
+		charts = append(charts, c)
+	}
+	return charts
+}

@@ -1,0 +1,81 @@
+package gate
+
+import (
+	"cmp"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+)
+
+// toSustain returns the IDs of the baseline and the variant that a gate's sustained check runs: those of
+// the load that fails the gate, or else of the one that writes the most. It returns nil if the gate has
+// failed for a reason that sustained load cannot change, such as errors.
+func toSustain(run *results.Run) []string {
+	g := Evaluate(run)
+	if g == nil || len(g.Violations) > 0 {
+		return nil
+	}
+	rows := slices.DeleteFunc(slices.Clone(g.Rows), func(row analysis.Comparison) bool {
+		return row.Variant == "" || row.Ratio.N == 0 || run.Variant(row.Variant).HasEvents()
+	})
+	if g.Status == analysis.GateRegression {
+		decisive := decisiveRow(g)
+		if decisive == nil || decisive.Problem != nil {
+			return nil
+		}
+		if decisive.Load != analysis.Geomean {
+			rows = slices.DeleteFunc(rows, func(row analysis.Comparison) bool { return row.Variant != decisive.Variant })
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+
+	summary := analysis.New(run).NewSummary(nil)
+	row := slices.MaxFunc(rows, func(a, b analysis.Comparison) int {
+		return cmp.Compare(summary.Variant(a.Baseline).WriteLoad(), summary.Variant(b.Baseline).WriteLoad())
+	})
+	return []string{row.Baseline, row.Variant}
+}
+
+// applySustained evaluates the sustained check for each row of its variant, and sets g.Sustained to the
+// first that is contradicted, or else to the first of all. After a contradiction, the gate no longer
+// passes, and is a regression only if the sustained trials show one.
+func (e *evaluator) applySustained(g *Result) {
+	ids := e.analyzer.Run.Sustained
+	withinLimit := analysis.Claim{Speedup: 1 / (1 + g.MaxRegression)}
+	worse := analysis.Claim{Speedup: 1, IsUpperBound: true}
+	for i := range g.Rows {
+		row := &g.Rows[i]
+		if len(ids) < 2 || row.Variant != ids[1] {
+			continue
+		}
+		claim := withinLimit
+		if g.Status == analysis.GateRegression {
+			if row.Speedup() >= 1 { // the gate has failed because of another row
+				continue
+			}
+			claim = worse
+		}
+		check := e.analyzer.CheckSustained(row, claim)
+		g.Sustained = cmp.Or(g.Sustained, check)
+		if check.Outcome != analysis.Contradicted {
+			continue
+		}
+
+		g.Sustained = check
+		row.Problem = &analysis.Problem{Kind: analysis.ProblemContradicted}
+		row.Gate = analysis.GateInconclusive
+		row.MaxLoss = nil
+		sustained := analysis.Comparison{Metric: row.Metric, Ratio: check.Ratio}
+		isLoss := worse.SupportedBy(row.Metric, check.Ratio) && sustained.Speedup() < withinLimit.Speedup
+		if check.Problem != "" || isLoss {
+			row.Gate = analysis.GateRegression
+		}
+		if len(g.Violations) == 0 {
+			g.Status = row.Gate
+		}
+		return
+	}
+}
