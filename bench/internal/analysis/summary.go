@@ -97,6 +97,10 @@ const (
 	MetricTotalCPU     = "total-cpu"     // used by all processes, including unrelated ones
 )
 
+// MinCPUBoundShare is the part of all cores that the measured processes must use themselves to count as
+// CPU-bound. On a busy machine, more CPU time would not help a store that mostly waits.
+const MinCPUBoundShare = 0.25
+
 // Direction says whether higher or lower values of a metric are better.
 func Direction(metric string) stats.Direction {
 	return stats.Direction(results.MetricByKey(metric).HigherIsBetter)

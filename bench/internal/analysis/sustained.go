@@ -20,7 +20,11 @@ const (
 	sustainedSigmas = 3
 	// minSustainedNoise is the lowest standard deviation that is assumed for the logarithm of a value.
 	minSustainedNoise = 0.01
-	// noiseBlocks is the number of parts into which a window is divided to estimate its noise.
+	// minRobustSample is the number of trials from which their spread is estimated without outliers.
+	minRobustSample = 8
+	// maxHeldFactor is the widest noise range with which a single variant counts as having held.
+	maxHeldFactor = 1.5
+	// noiseBlocks is the number of parts into which half a trial is divided to estimate its noise.
 	noiseBlocks = 10
 )
 
@@ -55,13 +59,18 @@ type Sustained struct {
 	// variant's short trials.
 	Value     float64 `json:"value,omitempty"`
 	Reference float64 `json:"reference,omitempty"`
-	// Ratio is Value divided by Reference. Its interval spans three standard deviations of the noise.
+	// Ratio is Value divided by Reference. Its interval is the noise range, which spans three standard
+	// deviations and allows for changes in the machine's background load.
 	Ratio stats.Estimate `json:"ratio,omitzero"`
 	// Expected is the ratio to the baseline in the short trials.
 	Expected stats.Estimate `json:"expected,omitzero"`
 	// Problem says why there is no Ratio.
 	Problem string `json:"problem,omitempty"`
 }
+
+// Revises reports whether the conclusion held, but with a ratio that is clearly not that of the short
+// trials.
+func (s *Sustained) Revises() bool { return s.Outcome == Held && areDisjoint(s.Ratio, s.Expected) }
 
 // Claim is what a study has concluded about a variant. Its speedup is the ratio to the baseline,
 // oriented so that higher is better.
@@ -199,17 +208,24 @@ func (a *Analyzer) withdraw(s *Sustained) {
 func (a *Analyzer) CheckSustained(c *Comparison, claim Claim) *Sustained {
 	s := &Sustained{Outcome: NotChecked, Variant: c.Variant, Baseline: c.Baseline, Metric: c.Metric, Expected: c.Ratio}
 	var isUsable bool
-	if s.Reference, isUsable = a.sustainedValue(s, c.Baseline); !isUsable {
-		return s
+	favored, other := c.Variant, c.Baseline
+	if claim.IsUpperBound {
+		favored, other = other, favored
 	}
-	if s.Value, isUsable = a.sustainedValue(s, c.Variant); !isUsable {
-		if !claim.IsUpperBound && a.brokeDown(c.Variant) {
-			s.Outcome = Contradicted
+	values := map[string]float64{}
+	for _, id := range []string{favored, other} {
+		if values[id], isUsable = a.sustainedValue(s, id); !isUsable {
+			if a.brokeDown(favored) && !a.brokeDown(other) {
+				s.Outcome = Contradicted
+			}
+			return s
 		}
-		return s
 	}
+	s.Value = values[c.Variant]
+	s.Reference = values[c.Baseline]
 
 	s.Ratio = withNoise(s.Value/s.Reference, a.sustainedNoise(c.Metric, c.Baseline, c.Variant))
+	a.allowForBackground(s, a.Run.SustainedTrial(c.Baseline).BackgroundCPU)
 	switch {
 	case claim.SupportedBy(c.Metric, s.Ratio):
 		s.Outcome = Held
@@ -244,9 +260,14 @@ func (a *Analyzer) checkAlone(metric, id string) *Sustained {
 	}
 
 	s.Ratio = withNoise(s.Value/s.Reference, a.sustainedNoise(metric, id))
-	s.Outcome = Held
-	if s.Ratio.Significant() && max(s.Ratio.Center, 1/s.Ratio.Center) > 1+stats.EquivalenceMargin {
+	a.allowForBackground(s, a.Run.SustainedTrial(id).EarlierBackgroundCPU)
+	switch {
+	case s.Ratio.Significant() && max(s.Ratio.Center, 1/s.Ratio.Center) > 1+stats.EquivalenceMargin:
 		s.Outcome = Contradicted
+	case s.Ratio.MaxFactor() <= maxHeldFactor:
+		s.Outcome = Held
+	default:
+		s.Outcome = TooSmallToCheck
 	}
 	return s
 }
@@ -254,8 +275,7 @@ func (a *Analyzer) checkAlone(metric, id string) *Sustained {
 // sustainedValue returns a variant's value in its sustained trial. If there is none, it sets s.Problem.
 func (a *Analyzer) sustainedValue(s *Sustained, id string) (value float64, isUsable bool) {
 	t := a.Run.SustainedTrial(id)
-	if t == nil {
-		s.Problem = "the trial of " + a.Run.Variant(id).Name + " did not run"
+	if s.Problem = Unfinished(a.Run, t); s.Problem != "" {
 		return 0, false
 	}
 	s.DurationS = max(s.DurationS, t.LoadS)
@@ -270,19 +290,32 @@ func (a *Analyzer) sustainedValue(s *Sustained, id string) (value float64, isUsa
 	default:
 		return value, true
 	}
-	s.Problem = a.Run.Variant(id).Name + ": " + s.Problem
+	if s.Baseline != "" {
+		s.Problem = "with " + cmp.Or(a.samples[id].Name, "the baseline") + ", " + s.Problem
+	}
 	return 0, false
 }
 
-// brokeDown reports whether a variant failed under sustained load, or had more errors than in its short
-// trials. A start that fails says nothing about sustained load.
+// Unfinished says why a sustained trial, which may be nil, did not run to its end. It returns "" if it did.
+func Unfinished(run *results.Run, t *results.Trial) string {
+	switch {
+	case t != nil && !t.Stopped:
+		return ""
+	case !run.Complete:
+		return "it did not finish"
+	}
+	return "it did not fit into the storage limit"
+}
+
+// brokeDown reports whether a variant failed under sustained load, violated consistency, or had more errors
+// than in its short trials. A start that fails says nothing about sustained load.
 func (a *Analyzer) brokeDown(id string) bool {
 	t := a.Run.SustainedTrial(id)
 	if t == nil || t.Stopped || len(t.Timeline) == 0 {
 		return false
 	}
 	errorRate := float64(t.Failed()) / float64(max(1, t.Failed()+t.Operations))
-	return t.Outcome == results.OutcomeFailed ||
+	return t.Outcome == results.OutcomeFailed || len(t.Violations) > 0 ||
 		errorRate > a.samples[id].errorRate(results.AllOperations)+MaxExtraErrorRate
 }
 
@@ -303,34 +336,43 @@ func (a *Analyzer) sustainedNoise(metric string, ids ...string) float64 {
 			logs = append(logs, math.Log(value))
 		}
 	}
-	noise := minSustainedNoise
-	if len(logs) > 1 {
-		noise = max(noise, stat.StdDev(logs, nil))
-	}
+	noise := max(minSustainedNoise, spread(logs))
 
-	// The median of the successive differences is robust to the change that the check looks for. For
-	// normal noise, it is about one standard deviation.
-	var steps []float64
+	// Whatever begins in the course of a trial is what the check looks for, and not noise, so the calmer
+	// half of each trial counts.
 	for _, id := range ids {
-		levels := blockLevels(a.Run.SustainedTrial(id), results.IsLatency(metric))
-		for i := 1; i < len(levels); i++ {
-			steps = append(steps, math.Abs(math.Log(levels[i]/levels[i-1])))
-		}
-	}
-	if len(steps) > 0 {
-		noise = max(noise, stats.UpperMedian(steps))
+		timeline := a.Run.SustainedTrial(id).Timeline
+		half := len(timeline) / 2
+		byLatency := results.IsLatency(metric)
+		noise = max(noise, min(typicalStep(timeline[:half], byLatency), typicalStep(timeline[half:], byLatency)))
 	}
 	return noise
 }
 
-// blockLevels divides the window of a sustained trial into noiseBlocks parts, and returns the mean
-// throughput or p99 latency of each one that has operations.
-func blockLevels(t *results.Trial, byLatency bool) []float64 {
-	window := slices.DeleteFunc(slices.Clone(t.Timeline), func(p results.TimelinePoint) bool {
-		return p.EndS <= t.LoadS-t.WindowS
-	})
+// spread estimates the standard deviation of some values, or returns 0 if there are too few. In a large
+// sample it ignores outliers: a hiccup that halves a short trial hardly shows in a long one.
+func spread(values []float64) float64 {
+	const madToSigma = 1.4826
+	switch {
+	case len(values) < 2:
+		return 0
+	case len(values) < minRobustSample:
+		return stat.StdDev(values, nil)
+	}
+	median := stats.UpperMedian(values)
+	var deviations []float64
+	for _, value := range values {
+		deviations = append(deviations, math.Abs(value-median))
+	}
+	return madToSigma * stats.UpperMedian(deviations)
+}
+
+// typicalStep divides a part of a timeline into noiseBlocks blocks, and returns the median difference
+// between the logarithms of their successive throughputs or p99 latencies. For normal noise, that is about
+// one standard deviation.
+func typicalStep(points []results.TimelinePoint, byLatency bool) float64 {
 	var levels []float64
-	for block := range slices.Chunk(window, max(1, len(window)/noiseBlocks)) {
+	for block := range slices.Chunk(points, max(1, len(points)/noiseBlocks)) {
 		sum := 0.0
 		for _, p := range block {
 			if byLatency {
@@ -343,7 +385,14 @@ func blockLevels(t *results.Trial, byLatency bool) []float64 {
 			levels = append(levels, sum/float64(len(block)))
 		}
 	}
-	return levels
+	if len(levels) < 2 {
+		return 0
+	}
+	var steps []float64
+	for i := 1; i < len(levels); i++ {
+		steps = append(steps, math.Abs(math.Log(levels[i]/levels[i-1])))
+	}
+	return stats.UpperMedian(steps)
 }
 
 // withNoise returns the ratio of two values with the interval that their noise gives it.
@@ -351,6 +400,25 @@ func withNoise(ratio, noise float64) stats.Estimate {
 	factor := math.Exp(sustainedSigmas * math.Sqrt2 * noise)
 	level := math.Erf(sustainedSigmas / math.Sqrt2)
 	return stats.Estimate{Center: ratio, Lo: ratio / factor, Hi: ratio * factor, Confidence: level, N: 1}
+}
+
+// allowForBackground widens the noise range of a check by the factor by which other programs left more or
+// less CPU time to the variant than to its reference, which ran with the given background load. That makes
+// no difference to a store that mostly waits.
+func (a *Analyzer) allowForBackground(s *Sustained, reference float64) {
+	const minAvailable = 0.05
+	usesCPU := func(id string) bool {
+		return id != "" && a.samples[id].Estimate(MetricTotalCPU).Center-a.Run.BackgroundCPU >= MinCPUBoundShare
+	}
+	if !usesCPU(s.Variant) && !usesCPU(s.Baseline) {
+		return
+	}
+	factor := max(minAvailable, 1-a.Run.SustainedTrial(s.Variant).BackgroundCPU) / max(minAvailable, 1-reference)
+	if Direction(s.Metric) == stats.LowerIsBetter {
+		factor = 1 / factor
+	}
+	s.Ratio.Lo /= max(1, factor)
+	s.Ratio.Hi /= min(1, factor)
 }
 
 // areDisjoint reports whether two intervals have nothing in common. If expected has no interval, its

@@ -30,7 +30,8 @@ func addSustained(run *results.Run, id string, opsPerS, wobble float64) *results
 	t.WindowS = 10
 	for second := range 20 {
 		sign := float64(1 - second%2*2)
-		t.Timeline = append(t.Timeline, results.TimelinePoint{EndS: float64(second + 1), OpsPerS: opsPerS * (1 + sign*wobble)})
+		point := results.TimelinePoint{EndS: float64(second + 1), OpsPerS: opsPerS * (1 + sign*wobble)}
+		t.Timeline = append(t.Timeline, point)
 	}
 	run.Sustained = append(run.Sustained, id)
 	run.Trials = append(run.Trials, t)
@@ -51,12 +52,34 @@ func TestSustainedCheck(t *testing.T) {
 		{name: "a smaller gain", short: 3, sustained: 1.2, outcome: analysis.Held, kind: analysis.UseBest},
 		{name: "no gain", short: 1.5, sustained: 1, outcome: analysis.Contradicted, kind: analysis.Inconclusive},
 		{name: "noise", short: 1.5, sustained: 1, wobble: 0.1, outcome: analysis.TooSmallToCheck, kind: analysis.UseBest},
-		{name: "a loss despite noise", short: 2, sustained: 0.5, wobble: 0.1, outcome: analysis.Contradicted, kind: analysis.Inconclusive},
+		{
+			name: "a loss despite noise", short: 2, sustained: 0.5, wobble: 0.1,
+			outcome: analysis.Contradicted, kind: analysis.Inconclusive,
+		},
 		{name: "the same loss", short: 0.5, sustained: 0.5, outcome: analysis.Held, kind: analysis.KeepBaseline},
 		{name: "a late gain", short: 0.5, sustained: 1.5, outcome: analysis.Contradicted, kind: analysis.Inconclusive},
 		{
 			name: "errors", short: 1.5, sustained: 1.5, outcome: analysis.Contradicted, kind: analysis.Inconclusive,
 			edit: func(_, variant *results.Trial) { runtest.SetErrors(variant, 900, 100) },
+		},
+		{
+			name: "lost writes", short: 1.5, sustained: 1.5, outcome: analysis.Contradicted, kind: analysis.Inconclusive,
+			edit: func(_, variant *results.Trial) {
+				variant.Violations = []string{"a write was lost"}
+				variant.Downgrade(results.OutcomeInvalid, "a write was lost")
+			},
+		},
+		{
+			name: "late stalls", short: 1.5, sustained: 0.7, outcome: analysis.Contradicted, kind: analysis.Inconclusive,
+			edit: func(_, variant *results.Trial) {
+				for i := 10; i < 20; i += 2 {
+					variant.Timeline[i].OpsPerS = 1
+				}
+			},
+		},
+		{
+			name: "a kept failure", short: 0.5, sustained: 0.5, outcome: analysis.Contradicted, kind: analysis.Inconclusive,
+			edit: func(baseline, _ *results.Trial) { baseline.Downgrade(results.OutcomeFailed, "it exited") },
 		},
 		{
 			name: "a failed start", short: 1.5, sustained: 1.5, outcome: analysis.NotChecked, kind: analysis.UseBest,
@@ -82,6 +105,7 @@ func TestSustainedCheck(t *testing.T) {
 			summary := analysis.Summarize(run)
 			require.Len(t, summary.Sustained, 1)
 			assert.Equal(t, c.outcome, summary.Sustained[0].Outcome)
+			assert.Equal(t, c.name == "a smaller gain", summary.Sustained[0].Revises())
 			assert.Equal(t, c.kind, summary.Results[0].Kind)
 		})
 	}
@@ -118,4 +142,21 @@ func TestVariantThatSlowsDownIsNotCompared(t *testing.T) {
 	require.Equal(t, 1, i)
 	assert.Equal(t, analysis.WarnSlowdown, summary.Variants[i].Warning.Kind)
 	assert.Equal(t, stats.Inconclusive, summary.Variants[i].Verdict)
+}
+
+// A neighbor that takes half of the CPU time during one trial explains its loss, unless the store sleeps.
+func TestSustainedCheckAllowsForBackgroundLoad(t *testing.T) {
+	byCores := map[float64]analysis.SustainedOutcome{2: analysis.TooSmallToCheck, 0.1: analysis.Contradicted}
+	for cores, want := range byCores {
+		quiet := []float64{100, 101, 99, 100}
+		run := withControl(quiet, runtest.Scaled(1.2, quiet), quiet)
+		run.Environment.Cores = 2
+		for i := range run.Trials {
+			run.Trials[i].WindowS = 1
+			run.Trials[i].Processes = map[string]results.Process{"node1": {CPUS: cores}}
+		}
+		addSustained(run, "v01", 100, 0)
+		addSustained(run, "v02", 58, 0).BackgroundCPU = 0.5
+		assert.Equal(t, want, analysis.Summarize(run).Sustained[0].Outcome)
+	}
 }

@@ -8,35 +8,42 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 )
 
-// A store that defers work can catch up between its time slices, and then looks faster than it is.
-// The observation of its warm-up has run it alone and without pause, so the first slices of a variant
-// are compared with that. If the two differ widely, one more cluster is measured alone, because the
-// machine may merely have changed its speed. If that confirms the difference, all trials that share a
-// batch with the variant are measured one at a time, and it gets the warm-up that it had when it was
-// observed.
+// A store that defers work catches up between its time slices or its trials, and then looks faster than
+// it is. The observation of its warm-up has run it alone and without pause, so the first short trial of a
+// variant is compared with that. If the two differ widely, one more cluster is measured as it was
+// observed, because the machine may merely have changed its speed. If that confirms the difference, the
+// variant keeps that warm-up, and all trials that share a batch with it are measured one at a time.
 
-// measureTogether measures a batch interleaved, unless that turns out to mislead.
-func (l *Lab) measureTogether(ctx context.Context, b *Batch) ([]results.Trial, error) {
+// measureChecked measures a batch as its study has asked, unless that turns out to mislead.
+func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, error) {
+	measure := l.measureInterleaved
+	change := ", so it was measured without interleaving, as was anything compared with it"
+	if len(b.Jobs) == 1 {
+		measure = l.measureWhole
+		change = ", so its warm-up was extended"
+	}
 	began := time.Now()
 	pilotTime := l.planner.pilotTime
-	trials, err := l.measureInterleaved(ctx, b)
+	trials, err := measure(ctx, b)
 	hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
 	if err != nil || len(trials) < len(b.Jobs) || slices.ContainsFunc(trials, hasViolations) {
 		return trials, err // a violation is a result, and is never discarded
 	}
 	for i, j := range b.Jobs {
-		reason, err := l.checkSlices(ctx, b, j, &trials[i])
+		reason, err := l.checkShortTrial(ctx, b, j, &trials[i])
 		if err != nil {
 			return nil, err
 		}
 		if reason != "" {
 			l.planner.discardedTime += time.Since(began) - (l.planner.pilotTime - pilotTime)
-			l.notes.warnFirst([]string{reason + ", so it was measured without interleaving, as was anything compared with it"})
+			l.notes.warnFirst([]string{reason + change})
 			l.listener.CostsChanged(reason)
 			return l.measureInTurn(ctx, b)
 		}
@@ -44,29 +51,35 @@ func (l *Lab) measureTogether(ctx context.Context, b *Batch) ([]results.Trial, e
 	return trials, nil
 }
 
-// checkSlices decides whether slices mislead for a job's variant, if the given trial is the first one
-// that can be compared with an observation. If they do, it returns the evidence. It returns an error
-// only if the run must stop.
-func (l *Lab) checkSlices(ctx context.Context, b *Batch, j Job, sliced *results.Trial) (reason string, err error) {
+// checkShortTrial decides whether short trials mislead for a job's variant, if the given one is the first
+// that can be compared with an observation. If they do, it returns the evidence. It returns an error only
+// if the run must stop.
+func (l *Lab) checkShortTrial(ctx context.Context, b *Batch, j Job, short *results.Trial) (reason string, err error) {
 	p := l.planner
 	key := p.warmupKey(j.Variant, b.Policy)
 	estimate := p.warmups[key]
 	pilot := estimate.last
-	_, isChecked := p.misleadsInSlices[key]
-	isComparable := pilot.opsPerS > 0 && !estimate.neverSteady && maps.Equal(estimate.config, j.Variant.Config)
-	if isChecked || !isComparable || sliced.Outcome != results.OutcomeOK {
+	_, isChecked := p.shortTrialsMislead[key]
+	hasSameLoad := maps.Equal(estimate.config, j.Variant.Config) && j.Rate == 0 && j.Variant.Settings.Load.Rate == 0
+	isUndisturbed := short.Outcome == results.OutcomeOK && len(short.Events) == 0 && j.Profile == nil
+	// The window of such a trial was no earlier than that of the observation.
+	isLong := len(b.Jobs) == 1 && short.LoadS-short.WindowS >= pilot.firstHalf.Seconds()
+	if isChecked || pilot.opsPerS == 0 || estimate.neverSteady || !hasSameLoad || !isUndisturbed || isLong {
 		return "", nil
 	}
-	p.misleadsInSlices[key] = false
+	p.shortTrialsMislead[key] = false
 
 	// Both measurements have noise, so they may differ by twice the tolerance.
 	factor := 1 + 2*pilot.tolerance
-	isFaster := func(opsPerS float64) bool { return opsPerS > factor*sliced.OpsPerS }
-	isSlower := func(opsPerS float64) bool { return opsPerS < sliced.OpsPerS/factor }
+	isFaster := func(opsPerS float64) bool { return opsPerS > factor*short.OpsPerS }
+	isSlower := func(opsPerS float64) bool { return opsPerS < short.OpsPerS/factor }
 	if !isFaster(pilot.opsPerS) && !isSlower(pilot.opsPerS) {
 		return "", nil
 	}
 	alone, err := l.measureThroughput(ctx, b.alone(j), pilot.firstHalf)
+	if errors.Is(err, external.ErrSpaceLimit) {
+		return "", err
+	}
 	if err != nil { // the pilot stands, and the variant's own trials will record the failure
 		alone = pilot.opsPerS
 	}
@@ -75,9 +88,30 @@ func (l *Lab) checkSlices(ctx context.Context, b *Batch, j Job, sliced *results.
 		return "", ctx.Err()
 	}
 
-	p.misleadsInSlices[key] = true
-	return fmt.Sprintf("%s reached %s ops/s in time slices but %s ops/s alone and without pause",
-		p.matrix.NameOf(j.Variant), humanize.Count(sliced.OpsPerS), humanize.Count(alone)), nil
+	p.shortTrialsMislead[key] = true
+	format := "%s reached %s ops/s in time slices but %s ops/s alone and without pause"
+	if len(b.Jobs) == 1 {
+		format = "%s reached %s ops/s in a short trial but %s ops/s in a longer one"
+	}
+	return fmt.Sprintf(format, p.matrix.NameOf(j.Variant), humanize.Count(short.OpsPerS), humanize.Count(alone)), nil
+}
+
+// observesFixedWarmup reports whether the second half of a variant's next warm-up stands in for the
+// observation that a warm-up of the user's choice rules out.
+func (p *Planner) observesFixedWarmup(v *experiment.Variant, policy Policy) bool {
+	const minWarmup = time.Second
+	measure := &p.experiment.Measure
+	key := p.warmupKey(v, policy)
+	return measure.FixedWarmup && measure.Warmup >= minWarmup && key != "" && p.warmups[key].config == nil
+}
+
+// observeFixedWarmup records the mean latency of a closed loop at the end of such a warm-up.
+func (p *Planner) observeFixedWarmup(v *experiment.Variant, policy Policy, meanLatency time.Duration) {
+	if meanLatency > 0 {
+		opsPerS := float64(v.Settings.Load.Clients) / meanLatency.Seconds()
+		last := observation{tolerance: maxTolerance, opsPerS: opsPerS}
+		p.warmups[p.warmupKey(v, policy)] = warmupEstimate{last: last, config: v.Config}
+	}
 }
 
 // measureThroughput returns the throughput of a batch's only job in one uninterrupted window after at
@@ -99,7 +133,7 @@ func (l *Lab) measureThroughput(ctx context.Context, b *Batch, warmup time.Durat
 // slicesMislead reports whether a batch has several jobs, and one that must not be interleaved.
 func (p *Planner) slicesMislead(b *Batch) bool {
 	return len(b.Jobs) > 1 && slices.ContainsFunc(b.Jobs, func(j Job) bool {
-		return p.misleadsInSlices[p.warmupKey(j.Variant, b.Policy)]
+		return p.shortTrialsMislead[p.warmupKey(j.Variant, b.Policy)]
 	})
 }
 

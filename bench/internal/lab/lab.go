@@ -122,12 +122,10 @@ func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	}
 	defer configureRuntime(b.Jobs)()
 
-	measure := l.measureTogether
+	measure := l.measureChecked
 	switch {
 	case b.Slicing == Sustained:
 		measure = l.measureSustained
-	case len(b.Jobs) == 1:
-		measure = l.measureWhole
 	case l.planner.slicesMislead(&b):
 		measure = l.measureInTurn
 	}

@@ -29,8 +29,8 @@ type Planner struct {
 	needsFreshClusters map[string]bool           // the targets whose keys could not be deleted
 	warmups            map[string]warmupEstimate // by warmupKey
 	pilotTime          time.Duration             // spent on pilot clusters so far
-	discardedTime      time.Duration             // spent on batches whose slices misled
-	misleadsInSlices   map[string]bool           // by warmupKey, for those that have been checked
+	discardedTime      time.Duration             // spent on batches that turned out to mislead
+	shortTrialsMislead map[string]bool           // by warmupKey, for those that have been checked
 }
 
 // NewPlanner returns a planner for an experiment. memoryBytes is the memory of this machine or
@@ -43,7 +43,7 @@ func NewPlanner(e *experiment.Experiment, m *experiment.Matrix, memoryBytes uint
 		startTimes:         map[string]time.Duration{},
 		needsFreshClusters: map[string]bool{},
 		warmups:            map[string]warmupEstimate{},
-		misleadsInSlices:   map[string]bool{},
+		shortTrialsMislead: map[string]bool{},
 	}
 }
 

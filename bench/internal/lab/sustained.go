@@ -69,6 +69,7 @@ func (l *Lab) measureSustained(ctx context.Context, b *Batch) ([]results.Trial, 
 // sustain measures the only job of a sustained batch. If an error ends the trial early, it still
 // returns the trial with its timeline.
 func (l *Lab) sustain(ctx context.Context, b *Batch) (results.Trial, error) {
+	before := readCPUTimes()
 	t := l.newTrial(b, b.Jobs[0])
 	if err := l.open(ctx, t); err != nil || !t.isRunnable() {
 		return t.result, errors.Join(err, ctx.Err())
@@ -84,6 +85,10 @@ func (l *Lab) sustain(ctx context.Context, b *Batch) (results.Trial, error) {
 	r.Timeline = t.timeline.points
 	if n := len(r.Timeline); r.LoadS == 0 && n > 0 {
 		r.LoadS = r.Timeline[n-1].EndS
+	}
+	if len(l.config.Endpoints) == 0 && l.config.Pods == nil {
+		r.BackgroundCPU = readCPUTimes().since(before).backgroundFraction()
+		r.EarlierBackgroundCPU = before.since(l.machine.start).backgroundFraction()
 	}
 	if err == nil {
 		return *r, nil

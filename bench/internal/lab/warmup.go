@@ -106,7 +106,7 @@ func (p *Planner) extraWarmup(v *experiment.Variant, policy Policy) time.Duratio
 	for other, estimate := range p.warmups {
 		if estimate.isConclusive() && (other == key || policy.EqualWarmup) {
 			extra = max(extra, slices.Min(estimate.durations))
-			if p.misleadsInSlices[other] { // a backlog can fill up too early for the detection to notice
+			if p.shortTrialsMislead[other] { // a backlog can fill up too early for the detection to notice
 				extra = max(extra, estimate.last.firstHalf)
 			}
 		}

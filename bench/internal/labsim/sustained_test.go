@@ -77,6 +77,12 @@ func TestDeferredWork(t *testing.T) {
 			report: `=> Keep build=old: build=new lowers throughput \(-20%`,
 		},
 		{
+			name:   "a backlog without slices",
+			truth:  groundTruth{Backlog: 120},
+			args:   twoBuilds + " --slices off",
+			report: `=> Keep build=old: build=new lowers throughput \(-20%.* so its warm-up was extended`,
+		},
+		{
 			name:  "debt without a check",
 			truth: groundTruth{Wear: debt},
 			args:  twoBuilds,
@@ -88,7 +94,7 @@ func TestDeferredWork(t *testing.T) {
 			truth:   groundTruth{Wear: debt},
 			args:    twoBuilds + " --sustain 50s",
 			outcome: analysis.Contradicted,
-			report:  `=> The sustained check contradicted .* build=new had 50(\.\d)? ops/s against 100 ops/s with build=old \(-50%`,
+			report:  `=> The sustained check contr.* build=new had 50(\.\d)? ops/s against 100 ops/s with build=old \(-50%`,
 		},
 		{
 			name:    "debt in a ranking",
@@ -147,6 +153,19 @@ func TestDeferredWork(t *testing.T) {
 			args:    twoBuilds + " --sustain 50s",
 			outcome: analysis.Held,
 			report:  `=> Use build=new: .* Sustained check: held for 50 s`,
+		},
+		{
+			name:    "a gain that shrinks",
+			truth:   groundTruth{Wear: step(4000, 0.5, 0.8)},
+			args:    twoBuilds + " --sustain 50s",
+			outcome: analysis.Held,
+			report:  `=> Use build=new: .* Under sustained load, expect \+25% instead of \+100%`,
+		},
+		{
+			name:   "a backlog and a fixed warm-up",
+			truth:  groundTruth{Backlog: 100},
+			args:   twoBuilds + " --warmup 10s",
+			report: `=> Keep build=old: build=new lowers throughput \(-20%.* measured without interleaving`,
 		},
 		{
 			name:    "a gain within the noise",
@@ -215,7 +234,8 @@ func TestTimeOfTheChecks(t *testing.T) {
 	assert.Len(t, current.stores, 2+4*3, "a pilot for each build, and the trials of both and of the control")
 	assert.NotContains(t, o.report(), "without interleaving")
 
-	for _, args := range []string{twoBuilds + " --max-regression 20%", twoBuilds + " --vary cache=off,large --slo p99<200ms"} {
+	for _, flags := range []string{" --max-regression 20%", " --vary cache=off,large --slo p99<200ms"} {
+		args := twoBuilds + flags
 		added := runCommand(t, truth, 1, args).elapsed - runCommand(t, truth, 1, args+" --sustain 0").elapsed
 		assert.InDelta(t, 110, added.Seconds(), 10, args)
 	}
@@ -235,10 +255,18 @@ func TestInterruptedLongRunHasAReport(t *testing.T) {
 	const line = "raftbench run --out run --no-profiles --set target=sim --warmup 100ms --sustain 1h " + oneBuild
 	o := runIn(t, groundTruth{Throughput: 100, Deterministic: true}, 2*time.Minute, line)
 	assert.Equal(t, 130, o.code)
-	assert.Regexp(t, `The sustained check has no result: .*stopped.* Sustained load over time .* 1m\d+s 100 `, o.report())
+	assert.Regexp(t, `INCOMPLETE: The sustained check did not finish.* over time .* 1m\d+s 100 `, o.report())
 	page, err := os.ReadFile("run/report.html")
 	require.NoError(t, err)
 	assert.Contains(t, string(page), "Throughput under sustained load")
+}
+
+func TestInterruptedCheckPassesNoGate(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const line = "raftbench run --out run --set target=sim --warmup 100ms --max-regression 20% --sustain 1h " + twoBuilds
+	o := runIn(t, groundTruth{Throughput: 100, Deterministic: true}, 2*time.Minute, line)
+	assert.Equal(t, 130, o.code)
+	assert.Regexp(t, `=> INCONCLUSIVE: .* has no result: it did not finish.* Repeat the full run`, o.report())
 }
 
 // The suggested command has the flag that a conclusion or a warning asks for.
@@ -247,6 +275,7 @@ func TestSuggestedCommandHasTheRemedy(t *testing.T) {
 	assert.Regexp(t, `Use a longer --duration.* Run longer trials .* --duration 1m40s`, o.report())
 
 	slowing := func(age time.Duration) float64 { return 1 + age.Seconds()/5 }
-	o = runCommand(t, groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowing}, 1, twoBuilds)
+	truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowing}
+	o = runCommand(t, truth, 1, twoBuilds)
 	assert.Regexp(t, `=> Inconclusive: build=new was still slowing down .* Run longer trials .* --warmup \d`, o.report())
 }

@@ -50,7 +50,8 @@ func runIn(t *testing.T, truth groundTruth, timeout time.Duration, line string) 
 
 const (
 	tuneBudget  = 30 * time.Second
-	tuneCommand = "raftbench tune --out run --seed 1 --budget 30s --sustain 0 --warmup 100ms --set target=tuned --set clients=4 "
+	tuneCommand = "raftbench tune --out run --seed 1 --budget 30s --sustain 0 --warmup 100ms " +
+		"--set target=tuned --set clients=4 "
 )
 
 // together is a pair of settings that each cost 9%, and together gain 67%.

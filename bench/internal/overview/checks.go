@@ -56,7 +56,6 @@ func fullChecks(o *Overview) doc.Section {
 	}}
 }
 
-// problems lists the variants that failed, and says which results are missing.
 // reach says how much time under load the results cover: in one line, or in one for each experiment if
 // they have been checked under sustained load.
 func reach(o *Overview) []string {
@@ -72,6 +71,7 @@ func reach(o *Overview) []string {
 	return lines
 }
 
+// problems lists the variants that failed, and says which results are missing or contradicted.
 func problems(o *Overview) []string {
 	var problems []string
 	for _, r := range o.Reports() {

@@ -149,12 +149,7 @@ func describeStorage(v *results.Variant) string {
 // CPUNote gives the load generator's largest share of the CPU, and says if the runs were CPU-bound.
 // It returns "" if the share is unknown, as when the generator shares a process with the nodes.
 func CPUNote(reports []*Report) (note string, isCPUBound bool) {
-	const (
-		saturation = 0.9
-		// minOwnShare is the part of all cores that the measured processes must use themselves. On a busy
-		// machine, more CPU time would not help a store that mostly waits.
-		minOwnShare = 0.25
-	)
+	const saturation = 0.9
 	var generator, generatorWhenSaturated, background float64 // fractions of all cores
 	for _, r := range reports {
 		for _, v := range r.Summary.Variants {
@@ -167,7 +162,8 @@ func CPUNote(reports []*Report) (note string, isCPUBound bool) {
 			share := v.Metrics[analysis.MetricGeneratorCPU].Center
 			generator = max(generator, share)
 			total := v.Metrics[analysis.MetricTotalCPU].Center
-			if total > saturation && total-r.Run.BackgroundCPU >= minOwnShare && v.Variant.Rate() == 0 {
+			usesCPU := total-r.Run.BackgroundCPU >= analysis.MinCPUBoundShare
+			if total > saturation && usesCPU && v.Variant.Rate() == 0 {
 				generatorWhenSaturated = max(generatorWhenSaturated, share)
 			}
 		}

@@ -90,6 +90,9 @@ func nextSteps(reports ...*Report) []doc.Command {
 // rerunStep returns the command that repeats a run with everything that its conclusions and warnings
 // ask for. It has no line if they ask for nothing.
 func rerunStep(r *Report) doc.Command {
+	if !r.Run.Complete && len(r.Run.Sustained) > 0 {
+		return doc.Command{Purpose: "Repeat the full run", Line: r.RerunCommand()}
+	}
 	if !r.Run.Complete && r.Findings.Repetitions > 0 { // nothing suggests that the plan was too small
 		line := r.RerunCommand("--repetitions", strconv.Itoa(r.Run.Experiment.Repetitions))
 		return doc.Command{Purpose: "Repeat the full run", Line: line}

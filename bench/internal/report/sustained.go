@@ -21,23 +21,32 @@ import (
 // maxTimelineRows is the number of rows into which the brief report condenses a timeline.
 const maxTimelineRows = 10
 
+// UnfinishedCheck is [Findings.Incomplete] for a run that ended during its sustained check.
+const UnfinishedCheck = "The sustained check did not finish."
+
 // Reach says how much time under load the conclusions of a run cover: the outcome of its sustained
 // check, and the length of the trials of whatever that leaves out. It returns "" if there is nothing to
 // add to the conclusions.
 func Reach(r *Report) string {
 	checked := 0
-	if slices.ContainsFunc(r.Summary.Sustained, func(s analysis.Sustained) bool { return s.Outcome != analysis.NotChecked }) {
+	hasResult := func(s analysis.Sustained) bool { return s.Outcome != analysis.NotChecked }
+	if slices.ContainsFunc(r.Summary.Sustained, hasResult) {
 		checked = len(r.Run.Sustained)
 	}
 	var note string
 	switch seconds := timeUnderLoad(r.Run); {
 	case seconds == 0:
+	case r.Summary.Contradiction() != nil:
+		note = "Unless they say otherwise, the tables show the short trials: " + TimeUnderLoad(r) + " of load per cluster."
 	case checked == 0 && seconds >= experiment.DefaultSustain.Seconds():
 		note = "Each cluster was under load for " + TimeUnderLoad(r) + "."
 	case checked == 0:
 		note = "Short-run result: " + TimeUnderLoad(r) + " of load per cluster misses work that a store defers for longer."
 	case checked < len(r.Run.MeasuredVariants()):
 		note = "The other variants were under load for " + TimeUnderLoad(r) + " per cluster."
+	}
+	if !r.Run.Complete { // the report already says that the check did not finish
+		return note
 	}
 	return phrase.Join(" ", strings.Join(r.Findings.Sustained, " "), note)
 }
@@ -83,16 +92,25 @@ func sustainStep(r *Report) doc.Command {
 	return doc.Command{Purpose: "Check under sustained load", Line: line}
 }
 
-// SteadyStateFlags returns the flags that give every trial the warm-up and the window of a sustained one.
+// SteadyStateFlags returns the flags that give every trial the warm-up and the window of a sustained one,
+// which makes the check itself redundant.
 func SteadyStateFlags(s *analysis.Sustained) []string {
 	half := (time.Duration(math.Ceil(s.DurationS/2)) * time.Second).String()
-	return []string{"--warmup", half, "--duration", half}
+	return []string{"--warmup", half, "--duration", half, "--sustain", "0"}
 }
 
 // DescribeSustained states the outcome of a sustained check that compares a variant with its baseline or
 // with its own short trials.
 func DescribeSustained(r *Report, s *analysis.Sustained) string {
 	return SustainedSentence(s, describeSustainedValues(r, s))
+}
+
+// Revision returns the sentence that corrects the figure of a conclusion which has otherwise held, or "".
+func Revision(s *analysis.Sustained) string {
+	if !s.Revises() {
+		return ""
+	}
+	return fmt.Sprintf("Under sustained load, expect %s instead of %s.", phrase.Delta(s.Ratio), phrase.Delta(s.Expected))
 }
 
 // SustainedSentence states the outcome of a sustained check. evidence is a clause about its second half,
@@ -168,6 +186,7 @@ type timelineQuantity struct {
 	title   string
 	axis    string
 	heading string
+	unit    string // follows a formatted value in a sentence
 	value   func(p *results.TimelinePoint) float64
 	format  func(float64) string
 	isRate  bool // a period is summarized by its mean, and not by its maximum
@@ -175,7 +194,8 @@ type timelineQuantity struct {
 
 var timelineQuantities = []timelineQuantity{
 	{
-		title: "Throughput", axis: "throughput (ops/s)", heading: "ops/s", format: humanize.Count, isRate: true,
+		title: "Throughput", axis: "throughput (ops/s)", heading: "ops/s", unit: " ops/s",
+		format: humanize.Count, isRate: true,
 		value: func(p *results.TimelinePoint) float64 { return p.OpsPerS },
 	},
 	{
@@ -183,13 +203,21 @@ var timelineQuantities = []timelineQuantity{
 		value: func(p *results.TimelinePoint) float64 { return float64(p.P99Ns) },
 	},
 	{
-		title: "Memory use", axis: "RSS of all servers", heading: "memory", format: humanize.Bytes,
-		value: func(p *results.TimelinePoint) float64 { return float64(p.MemoryBytes) },
+		title: "Memory use", axis: "RSS of all servers", heading: "memory", format: formatMiB,
+		value: func(p *results.TimelinePoint) float64 { return float64(p.MemoryBytes) / (1 << 20) },
 	},
 	{
-		title: "Disk use", axis: "data of all servers", heading: "disk", format: humanize.Bytes,
-		value: func(p *results.TimelinePoint) float64 { return float64(p.DiskBytes) },
+		title: "Disk use", axis: "data of all servers", heading: "disk", format: formatMiB,
+		value: func(p *results.TimelinePoint) float64 { return float64(p.DiskBytes) / (1 << 20) },
 	},
+}
+
+// formatMiB formats a size in MiB, the unit in which the ticks of an axis are round numbers.
+func formatMiB(size float64) string {
+	if size < 1 {
+		return humanize.Bytes(size * (1 << 20))
+	}
+	return humanize.Number(size) + " MiB"
 }
 
 // over summarizes the quantity over a period.
@@ -254,7 +282,12 @@ func sustainedCharts(r *Report, trials []*results.Trial) []*chart.Chart {
 			c.Series = append(c.Series, series)
 
 			parts := periods(t)
-			trend := fmt.Sprintf("from %s to %s", q.format(q.over(parts[0])), q.format(q.over(parts[len(parts)-1])))
+			first := q.over(parts[0])
+			last := q.over(parts[len(parts)-1])
+			trend := fmt.Sprintf("from %s to %s%s", q.format(first), q.format(last), q.unit)
+			if peak := q.over(t.Timeline); !q.isRate && peak > max(first, last) {
+				trend += " (peak " + q.format(peak) + ")"
+			}
 			if len(trials) > 1 {
 				name := phrase.OrBaseline(cmp.Or(r.Variant(t.Variant).Name, r.Variant(t.Variant).Variant.Name))
 				trend += " with " + name
@@ -271,6 +304,7 @@ func sustainedCharts(r *Report, trials []*results.Trial) []*chart.Chart {
 		c.Takeaway = fmt.Sprintf("%s went %s.", q.title, humanize.List(trends))
 		if t := trials[0]; t.WindowS > 0 {
 			c.Rules = []chart.Rule{{X: t.LoadS - t.WindowS, Tooltip: "the second half begins"}}
+			c.AddCaption("The dotted line marks the start of the second half, which the check evaluates.")
 		}
 		charts = append(charts, c)
 	}

@@ -126,6 +126,11 @@ type Trial struct {
 	// Timeline replaces Series in a sustained trial. It covers the whole load, even if the trial was
 	// stopped early.
 	Timeline []TimelinePoint `json:"timeline,omitempty"`
+	// BackgroundCPU is like [Run.BackgroundCPU] for the time of a sustained trial, and
+	// EarlierBackgroundCPU for the part of the run that preceded it. Both are 0 at --endpoints, where
+	// other programs may be the store.
+	BackgroundCPU        float64 `json:"background_cpu,omitempty"`
+	EarlierBackgroundCPU float64 `json:"earlier_background_cpu,omitempty"`
 	// Stopped reports that an interrupt or a lack of storage ended a sustained trial early.
 	Stopped bool `json:"stopped,omitempty"`
 

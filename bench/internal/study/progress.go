@@ -58,7 +58,8 @@ func (s *Session) Duration(plan Plan) time.Duration { return s.newClock(plan).an
 
 // newClock estimates the duration of a plan.
 func (s *Session) newClock(plan Plan) clock {
-	c := clock{planned: s.Planner.Cost(plan.Batches).Round(time.Second), profiles: plan.Profiles, sustained: plan.Sustained}
+	c := clock{profiles: plan.Profiles, sustained: plan.Sustained}
+	c.planned = s.Planner.Cost(plan.Batches).Round(time.Second)
 	total := c.planned
 	for _, d := range c.extras() {
 		total += d

@@ -61,7 +61,7 @@ func (s *Session) Sustain(ctx context.Context, policy lab.Policy, jobs ...lab.Jo
 		s.clock.sustained = append(s.clock.sustained, s.sustainedCost(j.Variant, policy))
 	}
 	s.Expect(0)
-	s.Notify(fmt.Sprintf("sustained check: %v of load on %s", duration, humanize.List(names)))
+	s.Notify(fmt.Sprintf("sustained check: up to %v of load on %s", duration, humanize.List(names)))
 
 	b := s.NewBatch(jobs, lab.Sustained, policy)
 	b.Window = duration

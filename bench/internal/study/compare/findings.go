@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/stats"
 )
 
@@ -39,7 +40,11 @@ func NewFindings(r *report.Report, conclude func(*analysis.Result) string) repor
 			f.Duration = report.LongerWindow(run)
 		}
 	}
-	if !run.Complete {
+	switch {
+	case run.Complete:
+	case len(run.Sustained) > 0:
+		f.Incomplete = report.UnfinishedCheck
+	default:
 		f.Incomplete = fmt.Sprintf("The results cover %d of %d planned trials.", run.TrialsCompleted, run.TrialsPlanned)
 	}
 	switch {
@@ -65,21 +70,21 @@ func AddSustained(r *report.Report, f *report.Findings) {
 	}
 	check := &r.Summary.Sustained[0]
 	text := report.DescribeSustained(r, check)
+	conclusion := &f.Results[slices.IndexFunc(r.Summary.Results, func(result analysis.Result) bool {
+		return slices.Contains(result.Variants, cmp.Or(check.Baseline, check.Variant))
+	})].Conclusion
 	if check.Outcome != analysis.Contradicted {
 		f.Sustained = []string{text}
+		*conclusion = phrase.Join(" ", *conclusion, report.Revision(check))
 		return
 	}
 	f.Headline = text
-	for i, result := range r.Summary.Results {
-		if slices.Contains(result.Variants, cmp.Or(check.Baseline, check.Variant)) {
-			f.Results[i].Conclusion = text
-		}
-	}
+	*conclusion = text
 	f.Provisional = true
 	f.Repetitions = 0
 	f.Duration = 0
 	line := r.RerunCommand(append(report.SteadyStateFlags(check), "--slices", experiment.NoSlices)...)
-	f.Steps = []doc.Command{{Purpose: "Measure the steady state", Line: line}}
+	f.Steps = []doc.Command{{Purpose: "Use only long trials (slow)", Line: line}}
 }
 
 // showsChanges reports whether the brief report states changes. The headlines for throughput and

@@ -32,6 +32,8 @@ type Result struct {
 	TooFewStarts bool
 	// Sustained is the result of the sustained check, or nil.
 	Sustained *analysis.Sustained
+	// IsOverruled reports that Status is due to that check, which is contradicted or unfinished.
+	IsOverruled bool
 }
 
 // NeedsRepetitions reports whether the gate is still open and more repetitions could decide it.

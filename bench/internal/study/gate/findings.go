@@ -30,6 +30,10 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		f = s.Study.Findings(&perLoad)
 		f.Verdict = formatVerdict(r, g)
 		f.NothingToSustain = toSustain(r.Run) == nil
+		f.Sustained = nil
+		if g.Sustained != nil && !g.IsOverruled {
+			f.Sustained = []string{report.DescribeSustained(r, g.Sustained)}
+		}
 		f.Failures = nil // the table shows the problem of each row
 		compare.ShowLoads(&f, rowsTable(r, g))
 	}
@@ -70,7 +74,7 @@ func formatVerdict(r *report.Report, g *Result) string {
 	case len(g.Violations) > 0:
 		violations := humanize.Plural(len(g.Violations), "consistency violation")
 		return fmt.Sprintf("REGRESSION: %s; the first: %s.", violations, g.Violations[0])
-	case g.Sustained != nil && g.Sustained.Outcome == analysis.Contradicted:
+	case g.IsOverruled:
 		return strings.ToUpper(string(g.Status)) + ": " + report.DescribeSustained(r, g.Sustained)
 	case g.Status == analysis.GateRegression && row == nil:
 		return "REGRESSION: " + phrase.SlowStarts(g.SlowStarts) + "."

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // toSustain returns the IDs of the baseline and the variant that a gate's sustained check runs: those of
@@ -41,14 +42,20 @@ func toSustain(run *results.Run) []string {
 
 // applySustained evaluates the sustained check for each row of its variant, and sets g.Sustained to the
 // first that is contradicted, or else to the first of all. After a contradiction, the gate no longer
-// passes, and is a regression only if the sustained trials show one.
+// passes, and is a regression only if the sustained trials or another load show one.
 func (e *evaluator) applySustained(g *Result) {
 	ids := e.analyzer.Run.Sustained
 	withinLimit := analysis.Claim{Speedup: 1 / (1 + g.MaxRegression)}
 	worse := analysis.Claim{Speedup: 1, IsUpperBound: true}
+	if len(ids) < 2 {
+		return
+	}
+	failsElsewhere := len(g.Violations) > 0 || slices.ContainsFunc(g.Rows, func(row analysis.Comparison) bool {
+		return row.Gate == analysis.GateRegression && row.Variant != ids[1] && row.Load != analysis.Geomean
+	})
 	for i := range g.Rows {
 		row := &g.Rows[i]
-		if len(ids) < 2 || row.Variant != ids[1] {
+		if row.Variant != ids[1] {
 			continue
 		}
 		claim := withinLimit
@@ -67,15 +74,23 @@ func (e *evaluator) applySustained(g *Result) {
 		g.Sustained = check
 		row.Problem = &analysis.Problem{Kind: analysis.ProblemContradicted}
 		row.Gate = analysis.GateInconclusive
+		row.Verdict = stats.Inconclusive
+		row.Ratio = stats.Estimate{}
 		row.MaxLoss = nil
 		sustained := analysis.Comparison{Metric: row.Metric, Ratio: check.Ratio}
 		isLoss := worse.SupportedBy(row.Metric, check.Ratio) && sustained.Speedup() < withinLimit.Speedup
-		if check.Problem != "" || isLoss {
+		if claim == withinLimit && (check.Problem != "" || isLoss) {
 			row.Gate = analysis.GateRegression
+			row.Verdict = stats.Worse
 		}
-		if len(g.Violations) == 0 {
+		if !failsElsewhere {
 			g.Status = row.Gate
+			g.IsOverruled = true
 		}
 		return
+	}
+	if g.Incomplete && g.Status == analysis.GatePassed {
+		g.Status = analysis.GateInconclusive
+		g.IsOverruled = true
 	}
 }

@@ -32,7 +32,8 @@ func (Study) Findings(r *report.Report) report.Findings {
 			f.Sustained = append(f.Sustained, describeSustained(r, check))
 			continue
 		}
-		f.Steps = []doc.Command{{Purpose: "Search in the steady state", Line: r.RerunCommand(report.SteadyStateFlags(check)...)}}
+		line := r.RerunCommand(report.SteadyStateFlags(check)...)
+		f.Steps = []doc.Command{{Purpose: "Use only long trials (slow)", Line: line}}
 	}
 	f.Metric = results.MetricThroughput // the rate that was found
 	f.Chart = searchChart(r, r.Run.SLO)

@@ -18,6 +18,9 @@ const (
 	// sustainedRateFraction is the highest fraction of the rate that was found at which it is checked. At
 	// that rate itself, every other trial misses the SLO.
 	sustainedRateFraction = 0.9
+	// similarRateFactor is the factor by which the rate of a short trial may exceed the checked one, and
+	// still show how much a trial at that rate varies.
+	similarRateFactor = 1.1
 	// minClearBudgetUse is the multiple of the error budget from which a miss can contradict a search.
 	minClearBudgetUse = 2
 )
@@ -53,7 +56,7 @@ func (s *schedule) sustain(ctx context.Context) error {
 
 // checkSustained evaluates the sustained trial of a search, or returns nil if it has planned none. Slow
 // operations come in bursts, so a miss contradicts the search only if it is far beyond the error budget,
-// and worse than that of any short trial up to the rate that was found.
+// and worse than that of any short trial up to about the same rate.
 func checkSustained(run *results.Run, search *results.SearchResult) *analysis.Sustained {
 	if !slices.Contains(run.Sustained, search.Variant) {
 		return nil
@@ -61,8 +64,7 @@ func checkSustained(run *results.Run, search *results.SearchResult) *analysis.Su
 	slo := run.SLO
 	check := &analysis.Sustained{Outcome: analysis.NotChecked, Variant: search.Variant, Metric: slo.Metric}
 	t := run.SustainedTrial(search.Variant)
-	if t == nil {
-		check.Problem = "its trial did not run"
+	if check.Problem = analysis.Unfinished(run, t); check.Problem != "" {
 		return check
 	}
 	check.DurationS = t.LoadS
@@ -71,12 +73,12 @@ func checkSustained(run *results.Run, search *results.SearchResult) *analysis.Su
 
 	noise := minClearBudgetUse * slo.ErrorBudget()
 	for _, short := range run.TrialsOf(search.Variant, results.TrialSearch) {
-		if short.Met != nil && short.Rate <= search.Rate.Center {
+		if short.Met != nil && short.Rate <= similarRateFactor*t.Rate {
 			noise = max(noise, worstOverLimit(run, short))
 		}
 	}
 	switch met, err := slo.Met(t); {
-	case t.Outcome == results.OutcomeFailed && len(t.Timeline) > 0:
+	case t.Outcome == results.OutcomeFailed && len(t.Timeline) > 0, len(t.Violations) > 0:
 		check.Outcome = analysis.Contradicted
 		check.Problem = t.Problem
 	case err != nil:
@@ -105,7 +107,7 @@ func worstOverLimit(run *results.Run, t *results.Trial) float64 {
 // describeSustained states the outcome of the sustained check of one variant.
 func describeSustained(r *report.Report, check *analysis.Sustained) string {
 	t := r.Run.SustainedTrial(check.Variant)
-	if t == nil {
+	if check.Problem != "" {
 		return report.SustainedSentence(check, "")
 	}
 	load := "at " + formatRate(t.Rate) + " ops/s"

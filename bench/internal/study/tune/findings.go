@@ -27,10 +27,16 @@ func (Study) Findings(r *report.Report) report.Findings {
 	}
 	table := confirmationTable(r)
 	var sustained []string
+	var incomplete string
+	if !r.Run.Complete && len(r.Run.Sustained) > 0 {
+		incomplete = report.UnfinishedCheck
+	}
 	if checks := r.Summary.Sustained; len(checks) > 0 && r.Summary.Contradiction() == nil {
 		sustained = []string{report.DescribeSustained(r, &checks[0])}
+		finding.Conclusion = phrase.Join(" ", finding.Conclusion, report.Revision(&checks[0]))
 	}
 	return report.Findings{
+		Incomplete:       incomplete,
 		Sustained:        sustained,
 		NothingToSustain: !hasCandidate(r.Run.Tuning),
 		Results:          []report.Finding{finding},
@@ -250,7 +256,7 @@ func nextSteps(r *report.Report) []doc.Command {
 	case contradiction != nil && r.Dir != "":
 		flags := append(report.SteadyStateFlags(contradiction), "--slices", experiment.NoSlices)
 		line := checkCommand(r) + " " + strings.Join(flags, " ")
-		return []doc.Command{{Purpose: "Measure the steady state", Line: line}}
+		return []doc.Command{{Purpose: "Use only long trials (slow)", Line: line}}
 	case t.Verdict != results.TuningImproved && r.Run.Complete:
 		budget := fmt.Sprintf("%.0fm", math.Ceil(3*t.BudgetS/60))
 		return []doc.Command{{Purpose: "Search for longer", Line: r.RerunCommand("--budget", budget)}}
