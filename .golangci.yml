@@ -202,6 +202,7 @@ linters:
             - "${base-path}/internal/dial/*.go"
             - "${base-path}/internal/h2/*.go"
             - "${base-path}/internal/metric/*.go"
+            - "${base-path}/internal/shaper/*.go"
             - "${base-path}/internal/sharedfield/*.go"
             - "${base-path}/internal/timer/*.go"
             - "${base-path}/bench/internal/stats/*.go"

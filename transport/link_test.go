@@ -16,6 +16,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"pgregory.net/rapid"
 
+	"raftlab/internal/shaper"
 	"raftlab/internal/testutil"
 )
 
@@ -209,7 +210,7 @@ func TestLinkIsFairToHeartbeats(t *testing.T) {
 			require.NoError(t, err)
 			took := time.Since(start)
 			assert.GreaterOrEqual(t, took, 2*f.Delay)
-			assert.LessOrEqual(t, took, 2*f.Delay+maxLinkBacklog+5*linkQuantum)
+			assert.LessOrEqual(t, took, 2*f.Delay+shaper.MaxBacklog+5*shaper.Quantum)
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
@@ -223,7 +224,7 @@ func TestJitter(t *testing.T) {
 	shortest := time.Hour
 	longest := time.Duration(0)
 	for range 1000 {
-		took := state.arrivalTime(now).Sub(now)
+		took := state.ArrivalTime(now).Sub(now)
 		shortest = min(shortest, took)
 		longest = max(longest, took)
 	}

@@ -124,7 +124,7 @@ func (c *linkConn) Write(b []byte) (int, error) {
 			c.startDelayingWrites()
 		}
 
-		n, arrival, err := state.transmit(c.ctx, len(b)-written)
+		n, arrival, err := state.Transmit(c.ctx, len(b)-written)
 		if err != nil {
 			return written, net.ErrClosed
 		}
@@ -186,7 +186,7 @@ func (c *linkConn) readAhead(packets chan<- packet) {
 	for {
 		n, err := c.Conn.Read(buf)
 		state := c.link.state.Load()
-		p := packet{data: bytes.Clone(buf[:n]), readErr: err, state: state, arrival: state.arrivalTime(time.Now())}
+		p := packet{data: bytes.Clone(buf[:n]), readErr: err, state: state, arrival: state.ArrivalTime(time.Now())}
 		if !c.enqueue(packets, p) || err != nil {
 			return
 		}
@@ -211,7 +211,7 @@ func (c *linkConn) deliverOnArrival(packets <-chan packet, deliver func(packet))
 	for {
 		select {
 		case p := <-packets:
-			if p.state.sleepUntil(t, p.arrival) != nil {
+			if p.state.SleepUntil(t, p.arrival) != nil {
 				return
 			}
 			deliver(p)
