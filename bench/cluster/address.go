@@ -29,9 +29,9 @@ func claimPorts(ports ...int) bool {
 	return true
 }
 
-// FreeAddress returns a loopback address whose port is currently free, as is the port 1000 above it.
-// The ports are not reserved, so another program may take them before the caller does. This
-// program does not get them again within its next 1,000 calls.
+// FreeAddress returns a loopback address whose port is currently free for TCP and UDP, as is the
+// port 1000 above it. The ports are not reserved, so another program may take them before the caller
+// does. This program does not get them again within its next 1,000 calls.
 //
 // Both are below the ephemeral port range, where an outgoing connection could take the port of a
 // node that is about to restart. If no such port is free, FreeAddress returns "127.0.0.1:0".
@@ -51,8 +51,13 @@ func FreeAddress() string {
 }
 
 func isPortFree(port int) bool {
-	lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", loopbackAddress(port))
-	return err == nil && lis.Close() == nil
+	var config net.ListenConfig
+	udp, err := config.ListenPacket(context.Background(), "udp", loopbackAddress(port))
+	if err != nil || udp.Close() != nil {
+		return false
+	}
+	tcp, err := config.Listen(context.Background(), "tcp", loopbackAddress(port))
+	return err == nil && tcp.Close() == nil
 }
 
 func loopbackAddress(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }

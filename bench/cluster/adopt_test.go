@@ -29,7 +29,7 @@ func TestAdopt(t *testing.T) {
 	}
 	leaderID := 2
 	processes = append(processes, &cluster.Process{PID: os.Getpid()})
-	c := cluster.Adopt(nil, processes, func(context.Context) (int, error) { return leaderID, nil })
+	c := cluster.Adopt(nil, processes, cluster.Store{FindLeader: func(context.Context) (int, error) { return leaderID, nil }})
 	defer func() { assert.NoError(t, c.Close()) }()
 	leader, err := c.Leader(t.Context())
 	require.NoError(t, err)
@@ -63,7 +63,7 @@ func TestDaemonIsKilled(t *testing.T) {
 			serverBin, "serve", "--id", "1", "--addr", addr)
 		if err == nil { // it was listening before the launcher's exit was noticed
 			<-p.Done()
-			err = cluster.Adopt(nil, []*cluster.Process{p}, nil).Node(1).ExitError()
+			err = cluster.Adopt(nil, []*cluster.Process{p}, cluster.Store{}).Node(1).ExitError()
 		}
 		assert.ErrorContains(t, err, "start it so that it stays in the foreground")
 		_, err = new(net.Dialer).DialContext(t.Context(), "tcp", addr)
@@ -87,7 +87,7 @@ func TestServerBehindLauncherScript(t *testing.T) {
 		_, err = start()
 		assert.ErrorContains(t, err, "address "+addr+" is in use by another program")
 
-		n := cluster.Adopt(nil, []*cluster.Process{p}, nil).Node(1)
+		n := cluster.Adopt(nil, []*cluster.Process{p}, cluster.Store{}).Node(1)
 		require.NoError(t, n.Pause())
 		assert.Eventually(t, func() bool {
 			return !slices.ContainsFunc(subprocess.Tree(p.PID), func(s procfs.ProcStat) bool { return s.State != "T" })

@@ -55,7 +55,7 @@ func TestServersGetAMinimalEnvironment(t *testing.T) {
 		extraEnv := []string{"GOGC=400", "PASSWORD=secret"}
 		p, err := cluster.StartServerWithEnv(t.Context(), addr, extraEnv, serverBin, "serve", "--id", "1", "--addr", addr)
 		require.NoError(t, err)
-		c := cluster.Adopt([]string{addr}, []*cluster.Process{p}, nil)
+		c := cluster.Adopt([]string{addr}, []*cluster.Process{p}, cluster.Store{})
 		t.Cleanup(func() { assert.NoError(t, c.Close()) })
 		actual := []string{minimal[0], minimal[1], "GOGC=400", "PASSWORD=secret"}
 		recorded := []string{minimal[0], minimal[1], "GOGC=400", "PASSWORD"}

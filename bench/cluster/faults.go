@@ -49,12 +49,21 @@ func (c *Cluster) setRemoteFaults(ctx context.Context, n *Node, peers []uint64, 
 
 // SetFaultsAround replaces the faults on all links from and to n, for example to partition it from
 // the rest of the cluster. It skips nodes that have exited. It retries each node for about five
-// seconds, and returns the errors of [Cluster.SetFaults] for those that still fail.
+// seconds, and returns the errors of [Cluster.SetFaults] for those that still fail. For an adopted
+// cluster without [Store.Links], it returns [ErrUnsupported].
 func (c *Cluster) SetFaultsAround(ctx context.Context, n *Node, faults transport.Faults) error {
 	const (
 		maxRetries    = 500
 		retryInterval = 10 * time.Millisecond
 	)
+	if c.store != nil {
+		if c.store.Links == nil {
+			return ErrUnsupported
+		}
+		c.store.Links.SetFaultsAround(int(n.ID), faults)
+		return nil
+	}
+
 	var errs []error
 	for _, from := range c.Nodes() {
 		var peers []uint64
@@ -84,7 +93,7 @@ func (c *Cluster) Signal(sig syscall.Signal) error {
 			pids = append(pids, n.PID)
 		}
 	}
-	if c.adoptedLeader == nil { // raftkv never forks, so there is no need to scan for descendants
+	if c.store == nil { // raftkv never forks, so there is no need to scan for descendants
 		return subprocess.SignalGroups(sig, pids...)
 	}
 	return subprocess.SignalTree(sig, pids...)

@@ -36,7 +36,7 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 	var n *Node
 	var err error
 	if previous.child != nil && previous.child.server != nil {
-		n, err = restartAdopted(ctx, previous)
+		n, err = c.startAdopted(ctx, id, previous.Addr, previous.child.server)
 	} else {
 		n, err = c.startNode(ctx, id, previous, cfg.WithDefaults())
 	}
@@ -48,15 +48,6 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 	defer c.mu.Unlock()
 	c.nodes[c.indexLocked(id)] = n
 	return n, nil
-}
-
-// restartAdopted runs the command line of an adopted node again.
-func restartAdopted(ctx context.Context, previous *Node) (*Node, error) {
-	p, err := previous.child.server.Start(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &Node{ID: previous.ID, Addr: previous.Addr, PID: p.PID, child: p}, nil
 }
 
 // startNode starts a raftkv node on this host. If previous is not nil, the node reuses its

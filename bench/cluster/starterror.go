@@ -6,7 +6,7 @@ import (
 )
 
 // StartError reports that a server of [StartServer] exited, or ran out of time, before it listened.
-// Its message quotes the end of the server's standard error.
+// Its message quotes the end of the server's output.
 type StartError struct {
 	// Program names the server in the message. It is the base name of the executable, which a caller
 	// that starts the server through a shell may replace.
@@ -29,8 +29,11 @@ func (e *StartError) Error() string {
 // Unwrap returns the server's [Process.ExitError], or the error of the context.
 func (e *StartError) Unwrap() error { return e.err }
 
+// Process returns the server's process, which has exited.
+func (e *StartError) Process() *Process { return e.process }
+
 // LogHint returns a clause to append to an error message, which quotes the last lines of the process's
-// standard error. It returns "" if there are none.
+// output. It returns "" if there are none.
 func (p *Process) LogHint() string { return p.logHint(false) }
 
 // logHint implements LogHint. If lastIsQuoted is true, a log of one line needs no hint.
@@ -39,7 +42,7 @@ func (p *Process) logHint(lastIsQuoted bool) string {
 		maxLines      = 4
 		maxLineLength = 300
 	)
-	lines := p.stderr.LastLines(maxLines)
+	lines := p.output.LastLines(maxLines)
 	if len(lines) == 0 || len(lines) == 1 && lastIsQuoted {
 		return ""
 	}

@@ -159,9 +159,14 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 		}
 	}
 
-	e.Question = strings.Replace(e.Question, "does raftkv", "does "+describeTargets(m), 1)
+	e.Question = questionFor(e, m)
 	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m), f.service.checkGets(m),
 		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m), checkSustain(e, m))
+}
+
+// questionFor returns the question of an experiment, with the targets that it measures in place of raftkv.
+func questionFor(e *experiment.Experiment, m *experiment.Matrix) string {
+	return strings.Replace(e.Question, "does raftkv", "does "+describeTargets(m), 1)
 }
 
 // describeTargets names what an experiment measures, for use as the subject of its question.

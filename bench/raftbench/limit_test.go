@@ -61,5 +61,5 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1, profile-duration: 0s}
 func TestCatchUpNeedsEvent(t *testing.T) {
 	code, _, stderr := raftbench(t.Context(), "run", "quick", "--metric", "catch-up", "--out", newRunPath(t))
 	assert.Equal(t, exitUsage, code)
-	assert.Contains(t, stderr, "metric catch-up requires a node that joins or restarts")
+	assert.Contains(t, stderr, "metric catch-up requires a node that joins or returns")
 }

@@ -126,3 +126,11 @@ start:
 	assert.Contains(t, out, "weak replicates asynchronously, so a failover may lose acknowledged writes.")
 	assert.Contains(t, out, "0 lost. A lost write goes unnoticed if its key is written again.")
 }
+
+func TestListForAnotherStore(t *testing.T) {
+	code, stdout, stderr := raftbench(t.Context(), "list", "--set", "target=etcd")
+	require.Equal(t, exitDone, code, stderr)
+	applicable, others, _ := strings.Cut(stdout, "do not apply")
+	assert.Regexp(t, `\nwan +\d`, applicable)
+	assert.Regexp(t, `\nchunk-size +it has no setting chunk-size\n`, others)
+}

@@ -118,12 +118,11 @@ func checkCatchUp(metricKey string, m *experiment.Matrix) error {
 		return nil
 	}
 	for _, v := range m.Variants {
-		events := v.Settings.Events
-		if events.HasAction(experiment.ActionJoin) || events.HasAction(experiment.ActionRestart) {
+		if v.Settings.Events.HasCatchUp() {
 			return nil
 		}
 	}
-	return cli.Usagef(`metric catch-up requires a node that joins or restarts; use --set events="join at 100ms"`)
+	return cli.Usagef(`metric catch-up requires a node that joins or returns; use --set events="join at 100ms"`)
 }
 
 // checkSustain rejects a sustained check of an experiment with events.

@@ -82,7 +82,7 @@ func startSystem(t *testing.T, s store, c target.Cluster, defaults any) (*target
 	servers, err := startStore(t.Context(), s, c, defaults)
 	require.NotNil(t, servers, "%v", err)
 	t.Cleanup(func() {
-		assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
+		assert.NoError(t, cluster.Adopt(nil, servers.Processes, cluster.Store{}).Close())
 		assert.NoError(t, servers.Close())
 	})
 	return servers, err

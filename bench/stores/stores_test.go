@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -38,7 +39,7 @@ func TestSystems(t *testing.T) {
 				require.NoError(t, os.Mkdir(dir, 0o700))
 				servers, err := s.Start(t.Context(), target.Cluster{Nodes: 3, Durable: durable, Dir: dir, Settings: s.Settings})
 				require.NoError(t, err)
-				nodes := cluster.Adopt(nil, servers.Processes, nil)
+				nodes := cluster.Adopt(nil, servers.Processes, cluster.Store{})
 				stop := sync.OnceValue(func() error { return errors.Join(nodes.Close(), servers.Close()) })
 				defer func() { assert.NoError(t, stop()) }()
 				assert.Len(t, servers.Processes, 3)
@@ -85,7 +86,7 @@ func TestLeaderIsFoundWhileOldLeaderIsPaused(t *testing.T) {
 			defer cancel()
 			oldLeader, err := servers.Leader(ctx)
 			require.NoError(t, err)
-			require.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Nodes()[oldLeader-1].Pause())
+			require.NoError(t, cluster.Adopt(nil, servers.Processes, cluster.Store{}).Nodes()[oldLeader-1].Pause())
 			for leader := oldLeader; leader == oldLeader; {
 				leader, err = servers.Leader(ctx)
 				require.NoError(t, err)
@@ -125,10 +126,11 @@ func TestDocumentedCommands(t *testing.T) {
 	servers, err := etcd.Start(t.Context(), target.Cluster{Nodes: 3, Dir: t.TempDir(), Settings: etcd.Settings})
 	require.NoError(t, err)
 	defer func() {
-		assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
+		assert.NoError(t, cluster.Adopt(nil, servers.Processes, cluster.Store{}).Close())
 		assert.NoError(t, servers.Close())
 	}()
 	commands := regexp.MustCompile("(?m)^bin/raftbench run .* --set target=etcd .*").FindAllString(string(text), -1)
+	commands = slices.DeleteFunc(commands, regexp.MustCompile("wan|catch-up|link-").MatchString) // see links_test.go
 	require.Len(t, commands, 5)
 	shorten := strings.NewReplacer(
 		// Without --warmup, each variant would run for at least 8 s. If a flag is

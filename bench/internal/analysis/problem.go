@@ -74,7 +74,7 @@ const MaxExtraErrorRate = 0.01
 func (s *Samples) findProblem(metric string, baseline *Samples) *Problem {
 	switch {
 	case s.Limit != nil:
-		return &Problem{Kind: ProblemLimit, Limit: s.Limit}
+		return s.LimitProblem()
 	case s.Failed:
 		return s.ErrorProblem(ProblemFailed)
 	case s.Trials == 0:
@@ -97,6 +97,17 @@ func (s *Samples) findProblem(metric string, baseline *Samples) *Problem {
 func (s *Samples) ErrorProblem(kind ProblemKind) *Problem {
 	firstLine, _, _ := strings.Cut(s.Error, "\n")
 	return &Problem{Kind: kind, Error: firstLine}
+}
+
+// LimitProblem returns a problem that carries the variant's Limit. For a stalled follower, it also
+// carries the error, which names the node and quotes the servers.
+func (s *Samples) LimitProblem() *Problem {
+	p := &Problem{Kind: ProblemLimit}
+	if s.Limit.Kind == results.LimitFollowerStalls {
+		p = s.ErrorProblem(ProblemLimit)
+	}
+	p.Limit = s.Limit
+	return p
 }
 
 // ErrorRateProblem returns a problem that carries the error rate of an operation type.

@@ -68,6 +68,12 @@ const (
 	// WarnMisses means that too many gets and scans did not find their key. Estimate.Center is the
 	// fraction that did.
 	WarnMisses WarningKind = "misses"
+	// WarnRelayLatency means that the relay's own delay was a notable part of the median latency of
+	// Variants. Estimate.Center is the highest such fraction.
+	WarnRelayLatency WarningKind = "relay-latency"
+	// WarnRelayThroughput means that the relay was close to or at the most that it can forward for
+	// Variants.
+	WarnRelayThroughput WarningKind = "relay-throughput"
 	// WarnTrial means that the lab recorded Message for Trials.
 	WarnTrial WarningKind = "trial"
 	// WarnControlDiffers means that an A/A control differs significantly from its baseline, by the
@@ -98,6 +104,7 @@ func collectWarnings(run *results.Run, variants []VariantSummary) []Warning {
 		checkInvalidTrials(run),
 		checkLag(run),
 		checkEach(run, run.MeasuredVariants(), checkMisses),
+		checkRelay(run),
 		checkTrials(run),
 		checkReferences(variants),
 		checkDrift(run),

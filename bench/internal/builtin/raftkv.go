@@ -27,7 +27,6 @@ func Raftkv() *driver.Driver {
 			SteadyOnStart:      true,
 			SuspendWhenIdle:    true,
 			SupportsLinks:      true,
-			SupportsPartitions: true,
 			SupportsJoins:      true,
 			SupportsTransfers:  true,
 			ReportsHeap:        true,

@@ -30,11 +30,10 @@ type Capabilities struct {
 
 	// Conditions and faults. The nodes of every target can be killed, restarted and paused.
 
-	// SupportsLinks is true if the links between the nodes can delay, throttle and drop messages, as
-	// the link settings and the event slow ask.
+	// SupportsLinks is true if the links between the nodes can be delayed, throttled and partitioned.
 	SupportsLinks bool
-	// SupportsPartitions is true if a node can be partitioned from its peers.
-	SupportsPartitions bool
+	// NeedsRelay is true if that requires a relay between the nodes, which cannot drop single messages.
+	NeedsRelay bool
 	// SupportsJoins is true if a node can be added to the running cluster.
 	SupportsJoins bool
 	// SupportsTransfers is true if the leader can be told to transfer its leadership.

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/targetfile"
@@ -92,7 +93,8 @@ func (r *Registry) validate(system *target.System) error {
 		return fmt.Errorf("System.Settings must be a pointer to a struct, not %s", t)
 	}
 	for _, field := range setting.List(system.Settings) {
-		if slices.Contains(r.reserved, field.Name) {
+		isLinkSetting := system.SupportsRelay && strings.HasPrefix(field.Name, "link-") // the relay applies these
+		if slices.Contains(r.reserved, field.Name) || isLinkSetting {
 			return fmt.Errorf("the setting name %q is reserved by raftbench; choose another", field.Name)
 		}
 	}

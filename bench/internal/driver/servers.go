@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/relay"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 )
@@ -25,6 +26,9 @@ type StartConfig struct {
 	Settings any
 	// Explicit names the settings that the user or the experiment set, even if to their defaults.
 	Explicit []string
+	// Relay carries the traffic between the nodes of a target with NeedsRelay. It may be nil, and the
+	// caller closes it.
+	Relay *relay.Network
 	// Pods runs the servers in the kubernetes topology, and is nil in the others.
 	Pods *kube.Pods
 	// Executable is the path of this program, which also contains the servers of the stateless targets.
@@ -66,16 +70,20 @@ func (d *Driver) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 		err = errors.Join(err, fmt.Errorf("server process %d has no PID, or includes this program", i+1))
 		s.Processes = s.Processes[:i] // the valid ones must still be stopped
 	}
-	s.Cluster = cluster.Adopt(s.Endpoints, s.Processes, func(ctx context.Context) (int, error) {
-		switch {
-		case s.Leader != nil:
-			return s.Leader(ctx)
-		case len(s.Processes) == 1:
-			return 1, nil
+	store := cluster.Store{FindLeader: s.Leader, PrepareNode: s.PrepareNode}
+	if store.FindLeader == nil {
+		store.FindLeader = func(context.Context) (int, error) {
+			if len(s.Processes) == 1 {
+				return 1, nil
+			}
+			return 0, fmt.Errorf("target %s cannot identify its leader without Servers.Leader or System.Observe: "+
+				"select a node by its number, such as 1", d.Name)
 		}
-		return 0, fmt.Errorf("target %s cannot identify its leader without Servers.Leader or System.Observe: "+
-			"select a node by its number, such as 1", d.Name)
-	})
+	}
+	if cfg.Relay != nil {
+		store.Links = cfg.Relay
+	}
+	s.Cluster = cluster.Adopt(s.Endpoints, s.Processes, store)
 	return s, err
 }
 

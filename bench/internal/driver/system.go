@@ -23,6 +23,9 @@ func FromSystem(system target.System) *Driver {
 			ExternalOnly:     system.Start == nil,
 			OwnSettings:      true,
 			SuspendWhenIdle:  system.SuspendWhenIdle,
+			SupportsLinks:    system.SupportsRelay,
+			NeedsRelay:       system.SupportsRelay,
+			SupportsJoins:    system.SupportsJoins,
 			SupportsConns:    system.SupportsConns,
 			SupportsScans:    system.SupportsScans,
 			StaleReads:       system.StaleReads,
@@ -50,13 +53,17 @@ func (b systemBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, er
 	started := &target.Servers{Endpoints: cfg.Cluster.Endpoints}
 	var err error
 	if !external {
-		started, err = b.system.Start(ctx, target.Cluster{
+		c := target.Cluster{
 			Nodes:    cfg.Cluster.Nodes,
 			Durable:  cfg.Cluster.Node.Storage == node.StorageWAL,
 			Dir:      cfg.Cluster.DataRoot,
 			Settings: cfg.Settings,
 			Explicit: cfg.Explicit,
-		})
+		}
+		if cfg.Relay != nil {
+			c.Relay = cfg.Relay.Add
+		}
+		started, err = b.system.Start(ctx, c)
 	}
 	switch {
 	case started == nil && err == nil:

@@ -136,7 +136,7 @@ func TestEndpoints(t *testing.T) {
 		client := e.connect(t, connection)
 		leader, err := servers.Leader(t.Context())
 		require.NoError(t, err)
-		node := cluster.Adopt(nil, servers.Processes, nil).Nodes()[leader-1]
+		node := cluster.Adopt(nil, servers.Processes, cluster.Store{}).Nodes()[leader-1]
 		require.NoError(t, node.Pause())
 		eventually(t, func(ctx context.Context) error {
 			if next, err := servers.Leader(ctx); err != nil || next == leader {

@@ -93,7 +93,7 @@ func (e etcd) start(t *testing.T, c target.Cluster) (*target.Servers, error) {
 	servers, err := e.Start(testutil.ContextWithTimeout(t, time.Minute), c)
 	if servers != nil {
 		t.Cleanup(func() {
-			assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
+			assert.NoError(t, cluster.Adopt(nil, servers.Processes, cluster.Store{}).Close())
 			assert.NoError(t, servers.Close())
 		})
 	}

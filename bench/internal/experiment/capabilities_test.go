@@ -12,15 +12,16 @@ import (
 
 // A store gains a condition or an event by declaring the capability, and in no other way.
 func TestCapabilitiesEnableConditions(t *testing.T) {
-	type capabilities struct{ links, partitions, joins bool }
+	type capabilities struct{ links, joins bool }
 	for _, tt := range []struct {
 		key, value string
 		needs      capabilities
 		wantErr    string
 	}{
-		{key: "link-delay", value: "5ms", needs: capabilities{links: true}, wantErr: "applies only to raftkv"},
+		{key: "link-delay", value: "5ms", needs: capabilities{links: true}, wantErr: "without a relay"},
 		{key: "events", value: "slow leader by 5ms at 1s for 1ms", needs: capabilities{links: true}},
-		{key: "events", value: "partition leader at 1s for 1ms", needs: capabilities{partitions: true}},
+		{key: "events", value: "partition leader at 1s for 1ms", needs: capabilities{links: true}},
+		{key: "events", value: "reconnect at 1s", needs: capabilities{links: true}},
 		{key: "events", value: "join at 1s", needs: capabilities{joins: true}},
 	} {
 		expand := func(c capabilities) (*Matrix, error) {
@@ -28,7 +29,6 @@ func TestCapabilitiesEnableConditions(t *testing.T) {
 			require.NoError(t, targets.AddSystem(target.System{Name: "store", Start: stubStart, Connect: stubConnect}))
 			d := targets.Lookup("store")
 			d.SupportsLinks = c.links
-			d.SupportsPartitions = c.partitions
 			d.SupportsJoins = c.joins
 
 			e, err := Parse([]byte("name: x\nfixed: {target: store}"), "x.yaml", targets)
@@ -41,7 +41,7 @@ func TestCapabilitiesEnableConditions(t *testing.T) {
 		require.NoError(t, err, tt.value)
 		assert.Equal(t, tt.value, m.Variants[0].Config[tt.key])
 
-		_, err = expand(capabilities{links: !tt.needs.links, partitions: !tt.needs.partitions, joins: !tt.needs.joins})
+		_, err = expand(capabilities{links: !tt.needs.links, joins: !tt.needs.joins})
 		assert.ErrorContains(t, err, cmp.Or(tt.wantErr, "target=store supports only the events"), tt.value)
 	}
 }

@@ -46,7 +46,37 @@ func (f factorial) vary(axis Axis) error {
 	return nil
 }
 
-func (factorial) adaptTo(*driver.Driver) error { return nil }
+// adaptTo gives each setting that the experiment compares the values that the target declares for a
+// setting of the same name. The target's default becomes the baseline.
+func (f factorial) adaptTo(d *driver.Driver) error {
+	e := f.e
+	if d.Settings == nil {
+		return nil
+	}
+	for i, compared := range e.Baseline {
+		field, isDeclared := setting.Lookup(d.Settings, compared.Key)
+		values := field.Candidates
+		if len(values) == 0 {
+			values = field.Values
+		}
+		if !isDeclared || len(values) == 0 || e.IsExplicit(field.Name) {
+			continue
+		}
+		axis := Axis{Key: field.Name}
+		for _, value := range slices.Concat([]string{field.String()}, values) {
+			value, err := canonical(e.targets, field.Name, value)
+			if err != nil {
+				return &results.UsageError{Err: err}
+			}
+			if !slices.Contains(axis.Values, value) {
+				axis.Values = append(axis.Values, value)
+			}
+		}
+		e.Baseline[i].Value = axis.Values[0]
+		e.setAxis(axis)
+	}
+	return nil
+}
 
 func (f factorial) combinations(*Settings) []Fields {
 	var combinations []Fields

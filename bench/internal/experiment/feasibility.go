@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/relay"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 	"raftlab/transport"
@@ -30,6 +31,9 @@ func (s *Settings) infeasibleReason() string {
 	reason := cmp.Or(unsupportedTopologyReason(d, s.Cluster.Topology), s.infeasibleLoadReason())
 	if reason == "" && !d.Stateless {
 		reason = s.Events.infeasibleReason(d, &s.Cluster, s.Node.Storage)
+	}
+	if reason == "" && d.NeedsRelay && !s.isExternal() {
+		reason = infeasibleRelayReason(s, relay.IdentifiesSenders)
 	}
 	if reason == "" && s.startsNodes() {
 		reason = invalidNodeReason(s.Node)
@@ -150,10 +154,10 @@ func (p Plan) infeasibleReason(d *driver.Driver, cfg *cluster.Config, storage st
 			return "events require nodes that raftbench starts; remove --endpoints"
 		case cfg.Topology == cluster.Kubernetes && needsProcess:
 			// Kubernetes would replace a killed pod on its own.
-			return fmt.Sprintf("topology=kubernetes supports only the events %s, %s and %s",
-				ActionPartition, ActionSlow, ActionTransferLeadership)
+			return fmt.Sprintf("topology=kubernetes supports only the events %s, %s, %s and %s",
+				ActionPartition, ActionSlow, ActionReconnect, ActionTransferLeadership)
 		case !slices.Contains(actions, step.Action) && !d.Stateless: // which ignores all events
-			return fmt.Sprintf("target=%s supports only the events %s", d.Name, humanize.List(actions))
+			return fmt.Sprintf("target=%s supports only the events %s%s", d.Name, humanize.List(actions), howToSupport(step))
 		case step.Action == ActionPause && cfg.Topology != cluster.Processes:
 			return fmt.Sprintf("pausing a node requires topology=processes, not topology=%s", cfg.Topology)
 		case step.Action == ActionKill && d.CallsInProcess:
@@ -165,6 +169,8 @@ func (p Plan) infeasibleReason(d *driver.Driver, cfg *cluster.Config, storage st
 			return fmt.Sprintf("event %q refers to node %d, but nodes=%d", step, nodeID, cfg.Nodes)
 		case cfg.Nodes < 2 && (step.Node == NodeFollower || step.Action == ActionTransferLeadership):
 			return fmt.Sprintf("event %q requires a follower, but nodes=%d", step, cfg.Nodes)
+		case cfg.Nodes < 3 && step.Action == ActionReconnect:
+			return fmt.Sprintf("event %q requires a quorum without one follower, but nodes=%d", step, cfg.Nodes)
 		}
 	}
 	return ""
@@ -178,9 +184,21 @@ func supportedActions(c *driver.Capabilities) []string {
 			actions = append(actions, action)
 		}
 	}
-	add(ActionPartition, c.SupportsPartitions)
+	add(ActionPartition, c.SupportsLinks)
 	add(ActionSlow, c.SupportsLinks)
+	add(ActionReconnect, c.SupportsLinks)
 	add(ActionTransferLeadership, c.SupportsTransfers)
 	add(ActionJoin, c.SupportsJoins)
 	return actions
+}
+
+// howToSupport returns a clause that says what another store needs for a step, or "".
+func howToSupport(step Step) string {
+	switch {
+	case step.Action == ActionJoin:
+		return "; for " + step.Action + ", see docs/stores.md#adding-a-node"
+	case Plan{step}.ChangesLinks():
+		return "; for " + step.Action + ", see " + relayDocs
+	}
+	return ""
 }

@@ -142,6 +142,7 @@ func (m *Matrix) candidates() ([]candidate, error) {
 		}
 		candidates = append(candidates, c)
 	}
+	m.replaceJoins(candidates)
 	m.scaleToRate(candidates)
 	m.pinFastPath(candidates)
 	return candidates, nil

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"cmp"
 	"slices"
 
 	"raftlab/bench/cluster"
@@ -23,21 +24,63 @@ func (e *Experiment) Set(key, value string) error {
 	}
 
 	e.Overridden = append(e.Overridden, key)
-	e.removeSetting(key)
-	e.Fixed = append(e.Fixed, Field{Key: key, Value: value})
-	for i, f := range e.Baseline {
-		if f.Key == key {
-			e.Baseline[i].Value = value
-		}
-	}
-	e.GroupBy = slices.DeleteFunc(e.GroupBy, func(k string) bool { return k == key })
-
+	e.fix(Field{Key: key, Value: value})
 	if key != "target" {
 		return nil
+	}
+	if err := e.adaptToOtherStores([]string{value}); err != nil {
+		return err
 	}
 	d := e.targets.Lookup(value)
 	e.removeNamesakes(d)
 	return e.design().adaptTo(d)
+}
+
+// adaptation replaces the parts of an experiment that suit only raftkv, such as values that are larger
+// than most stores accept.
+type adaptation struct {
+	question string
+	fixed    Fields
+	measure  axisList
+}
+
+// adaptToOtherStores applies the experiment's adaptation if one of the named targets is another store.
+// It leaves the settings alone that a flag has chosen.
+func (e *Experiment) adaptToOtherStores(names []string) error {
+	a := e.forOtherStores
+	if a == nil || !slices.ContainsFunc(names, func(name string) bool { return e.targets.Lookup(name).OwnSettings }) {
+		return nil
+	}
+	e.forOtherStores = nil
+	e.Question = cmp.Or(a.question, e.Question)
+	for _, f := range a.fixed {
+		if !slices.Contains(e.Overridden, f.Key) {
+			e.fix(f)
+		}
+	}
+	return e.Measure.setAll(a.measure)
+}
+
+// namedTargets returns the values of the target setting that the experiment fixes or varies.
+func (e *Experiment) namedTargets() (names []string) {
+	for _, fields := range slices.Concat([]Fields{e.Fixed, e.Changes}, factorial{e}.combinations(nil)) {
+		for _, f := range fields {
+			if f.Key == "target" {
+				names = append(names, f.Value)
+			}
+		}
+	}
+	return names
+}
+
+// fix gives a setting the same value in all variants, and in the baseline.
+func (e *Experiment) fix(f Field) {
+	e.removeSetting(f.Key)
+	e.Fixed = append(e.Fixed, f)
+	if i := slices.IndexFunc(e.Baseline, hasKey(f.Key)); i >= 0 {
+		e.Baseline[i] = f
+	}
+	e.GroupBy = slices.DeleteFunc(e.GroupBy, func(key string) bool { return key == f.Key })
 }
 
 // removeNamesakes removes what a built-in experiment fixes or changes for raftkv's nodes, if a target
@@ -80,6 +123,11 @@ func (e *Experiment) SetVary(key string, values []string) error {
 		return results.Usagef("--vary: %w", err)
 	}
 	copy(values, axis.Values)
+	if key == "target" {
+		if err := e.adaptToOtherStores(axis.Values); err != nil {
+			return err
+		}
+	}
 	return e.design().vary(axis)
 }
 

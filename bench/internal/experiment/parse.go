@@ -30,12 +30,21 @@ type document struct {
 	Include    []axisList
 	Each       axisList
 	Ceiling    string
+
+	OtherStores *otherStores `yaml:"other-stores"`
+}
+
+// otherStores is the YAML representation of an adaptation.
+type otherStores struct {
+	Question string
+	Fixed    axisList
+	Measure  axisList
 }
 
 // documentKeys lists the top-level keys of a document, for error messages.
 var documentKeys = []string{
 	"name", "question", "subject", "fixed", "vary", "include", "each", "baseline", "group-by", "metric", "ceiling",
-	"measure",
+	"measure", "other-stores",
 }
 
 // ceilingAuto selects the plain-TCP reference where it applies, and the echo server elsewhere.
@@ -61,6 +70,9 @@ func Parse(source []byte, file string, targets *driver.Registry) (*Experiment, e
 
 	var raw struct{ Measure map[string]yaml.Node }
 	if err := yaml.Unmarshal(source, &raw); err != nil {
+		return nil, &results.UsageError{Where: file, Err: err}
+	}
+	if err := e.adaptToOtherStores(e.namedTargets()); err != nil {
 		return nil, &results.UsageError{Where: file, Err: err}
 	}
 	e.InFile = slices.Concat(e.axisKeys(), slices.Sorted(maps.Keys(raw.Measure)))
@@ -152,6 +164,15 @@ func (d *document) canonicalize() (err error) {
 			if list[i].Axis, err = newAxis(e.targets, entry.Key, entry.Values); err != nil {
 				return fmt.Errorf("line %d: %w", entry.line, err)
 			}
+		}
+	}
+	if other := d.OtherStores; other != nil {
+		e.forOtherStores = &adaptation{question: other.Question, measure: other.Measure}
+		if e.forOtherStores.fixed, err = other.Fixed.fields(e.targets); err != nil {
+			return err
+		}
+		if err := new(Measure).setAll(other.Measure); err != nil {
+			return err
 		}
 	}
 	e.Baseline, err = d.Baseline.fields(e.targets)
@@ -286,6 +307,10 @@ func (m *Measure) UnmarshalYAML(n *yaml.Node) error {
 	if err := entries.UnmarshalYAML(n); err != nil {
 		return err
 	}
+	return m.setAll(entries)
+}
+
+func (m *Measure) setAll(entries axisList) error {
 	for _, entry := range entries {
 		if err := m.set(entry.Key, entry.Values); err != nil {
 			return fmt.Errorf("line %d: %w", entry.line, err)

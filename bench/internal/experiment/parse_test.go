@@ -52,7 +52,7 @@ func TestParse(t *testing.T) {
 func TestParseErrors(t *testing.T) {
 	const (
 		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, each, baseline, group-by, metric, " +
-			"ceiling, measure"
+			"ceiling, measure, other-stores"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, sustain, interval, " +
 			"profile-duration, profile-variants"
 		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, memory/data, " +

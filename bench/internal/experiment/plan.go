@@ -43,6 +43,7 @@ const (
 	ActionSlow               = "slow"                // add a delay to a node's links
 	ActionTransferLeadership = "transfer-leadership" // make another node the leader
 	ActionJoin               = "join"                // add an empty node
+	ActionReconnect          = "reconnect"           // heal a follower that was partitioned before the keys were loaded
 )
 
 // The names that a Step can use instead of a node ID.
@@ -60,6 +61,7 @@ var stepSyntax = []string{
 	"slow NODE by TIME at TIME for TIME",
 	"transfer-leadership at TIME",
 	"join at TIME",
+	"reconnect at TIME",
 }
 
 const emptyPlan = "none"
@@ -168,6 +170,12 @@ func (p Plan) validateOrder() error {
 					step, linkFault, ActionSlow, ActionPartition)
 			}
 			linkFault = step
+		case ActionReconnect:
+			if linkFault.Action != "" {
+				return fmt.Errorf("has %q before %q, whose follower is partitioned from the start; "+
+					"faults of the links must not overlap", linkFault, step)
+			}
+			linkFault = step
 		}
 	}
 	return nil
@@ -214,6 +222,17 @@ func (p *Plan) UnmarshalText(text []byte) error {
 // HasAction reports whether any step performs one of the actions.
 func (p Plan) HasAction(actions ...string) bool {
 	return slices.ContainsFunc(p, func(s Step) bool { return slices.Contains(actions, s.Action) })
+}
+
+// ChangesLinks reports whether any step gives the links of one node faults of their own.
+func (p Plan) ChangesLinks() bool { return p.HasAction(ActionPartition, ActionSlow, ActionReconnect) }
+
+// HasBacklog reports whether a node has to catch up on all keys that were loaded before the window.
+func (p Plan) HasBacklog() bool { return p.HasAction(ActionJoin, ActionReconnect) }
+
+// HasCatchUp reports whether any step ends with a node that has to catch up.
+func (p Plan) HasCatchUp() bool {
+	return p.HasBacklog() || p.HasAction(ActionRestart, ActionPause, ActionPartition)
 }
 
 // Transition is the start or the end of a step.

@@ -108,7 +108,7 @@ func TestInfeasiblePlans(t *testing.T) {
 		},
 		{
 			source: "fixed: {topology: kubernetes, events: kill leader at 1s}",
-			want:   noVariant + "topology=kubernetes supports only the events partition, slow and transfer-leadership",
+			want:   noVariant + "topology=kubernetes supports only the events partition, slow, reconnect and transfer-leadership",
 		},
 		{
 			source: "fixed: {nodes: 1, events: transfer-leadership at 1s}",
@@ -183,7 +183,7 @@ func TestPlanProperties(t *testing.T) {
 		plan, err := ParsePlan(text)
 		if err != nil {
 			// Only a restart before a kill and overlapping link faults can be invalid.
-			require.Regexp(t, "restart|slow|partition", text, err)
+			require.Regexp(t, "restart|slow|partition|reconnect", text, err)
 			return
 		}
 		reparsed, err := ParsePlan(plan.String())

@@ -20,6 +20,7 @@ const (
 	needsManagedServers = "servers that raftbench starts"
 	needsClientGRPC     = "gRPC calls from clients"
 	needsPeerGRPC       = "gRPC between nodes"
+	needsRelay          = "a relay between the nodes; see " + relayDocs
 	needsFollowers      = "followers"
 	needsLongScans      = "scans of more than 1,000 keys or 1MiB"
 	needsScans          = "scans, which the workload does not include"
@@ -55,6 +56,12 @@ func (s *Settings) UnmetRequirement(key string) string {
 
 	_, isNodeSetting := setting.Lookup(&s.Node, key)
 	_, isClientSetting := setting.Lookup(&s.Client, key)
+	if d := s.Driver(); d.OwnSettings && !d.SupportsLinks && slices.Contains(linkSettings, key) {
+		if s.isExternal() {
+			return needsManagedServers
+		}
+		return needsRelay
+	}
 	if !s.Driver().ServesGRPC && !supportsRaftkvSetting(s.Driver(), key) {
 		configuresProcesses := key == "tls" || key == results.ServerBinKey
 		if isNodeSetting || isClientSetting || configuresProcesses && s.Driver().OwnSettings {
@@ -120,8 +127,7 @@ func (s *Settings) requirements() []requirement {
 
 		// A follower needs a snapshot only if an event makes it fall behind. Snapshots are sent in
 		// chunks of chunk-size.
-		sendsSnapshots = hasPeerGRPC &&
-			s.Events.HasAction(ActionJoin, ActionRestart, ActionPause, ActionPartition, ActionSlow)
+		sendsSnapshots = hasPeerGRPC && (s.Events.HasCatchUp() || s.Events.ChangesLinks())
 	)
 	require := func(met bool, description string, settings ...string) requirement {
 		return requirement{settings: settings, met: met, description: description}

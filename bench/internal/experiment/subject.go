@@ -15,6 +15,20 @@ import (
 // defaults mean that the condition is absent. Stores are comparable only under the same conditions.
 var conditionSettings = []string{"link-delay", "link-jitter", "link-bandwidth", "link-drop", "tls", "events"}
 
+// SubjectError says that an experiment would show nothing about its subject for a target.
+type SubjectError struct {
+	// Experiment and Target are names.
+	Experiment, Target string
+	// Reason says what the target lacks.
+	Reason string
+}
+
+// Error implements error.
+func (e *SubjectError) Error() string {
+	return fmt.Sprintf("experiment %s cannot answer its question for target=%s: %s; "+
+		`to measure this target anyway, use "run quick" with --set and --vary`, e.Experiment, e.Target, e.Reason)
+}
+
 // hasCondition reports whether key is one of the conditionSettings, and is turned on.
 func (c candidate) hasCondition(key string) bool {
 	field := Field{Key: key, Value: c.settings.Get(key)}
@@ -78,8 +92,7 @@ func (m *Matrix) checkTargets(targets []targetCandidates) error {
 
 	for _, t := range targets {
 		if reason := t.lostSubjectReason(e); reason != "" {
-			return results.Usagef("experiment %s cannot answer its question for target=%s: %s; "+
-				`to measure this target anyway, use "run quick" with --set and --vary`, e.Name, t.name, reason)
+			return &results.UsageError{Err: &SubjectError{Experiment: e.Name, Target: t.name, Reason: reason}}
 		}
 	}
 	for _, key := range conditionSettings {
@@ -116,6 +129,8 @@ func (t *targetCandidates) absenceReason(key string) string {
 	s := &t.feasible[0].settings
 	isOn := func(c candidate) bool { return c.hasCondition(key) }
 	switch {
+	case s.isRaftkvOnly(key) && s.Driver().OwnSettings:
+		return "it has no setting " + key
 	case !t.uses(key):
 		return fmt.Sprintf("%s has no effect without %s", key, s.UnmetRequirement(key))
 	case key == "topology" && s.isExternal():

@@ -58,9 +58,9 @@ func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 func TestLostSubject(t *testing.T) {
 	registerSystems(t)
 	for line, want := range map[string]string{
-		"wan target=mystore":      "for target=mystore: link-delay has no effect without target=raftkv;",
+		"wan target=mystore":      "for target=mystore: link-delay has no effect without a relay between the nodes;",
 		"wan nodes=1":             "for target=raftkv: link-delay has no effect without followers;",
-		"tls target=mystore":      "tls has no effect without target=raftkv;",
+		"tls target=mystore":      "it has no setting tls;",
 		"tls tls=off":             "every variant has tls=off;",
 		"reads op=put":            "read has no effect without op=get",
 		"topology target=mystore": "only topology=processes is feasible, because target=mystore requires",

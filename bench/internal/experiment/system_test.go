@@ -68,9 +68,10 @@ func TestExpandWithSystems(t *testing.T) {
 			wantErr: `--set read=stale applies only to raftkv; "show --fields" lists the settings of target=mystore`,
 		},
 		{
-			source:  mystore,
-			set:     "events=partition 1 at 0s for 1ms",
-			wantErr: "no variant is feasible: target=mystore supports only the events kill, restart and pause",
+			source: mystore,
+			set:    "events=partition 1 at 0s for 1ms",
+			wantErr: "no variant is feasible: target=mystore supports only the events kill, restart and pause; " +
+				"for partition, see " + relayDocs,
 		},
 		{
 			source: base,

@@ -89,3 +89,11 @@ func Plural(n int, noun string) string {
 	}
 	return fmt.Sprintf("%d %s", n, noun)
 }
+
+// Integer formats n exactly, with a comma between groups of three digits, as in "4,000".
+func Integer(n uint64) string {
+	if n < 1000 {
+		return strconv.FormatUint(n, 10)
+	}
+	return fmt.Sprintf("%s,%03d", Integer(n/1000), n%1000)
+}

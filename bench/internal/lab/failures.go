@@ -41,10 +41,13 @@ func (f *failures) checkAll() error {
 	return first
 }
 
-// limitOf returns the message-size limit that explains the error of a trial, or nil.
+// limitOf returns the limit that explains the error of a trial, or nil.
 func limitOf(s *experiment.Settings, err error) *results.Limit {
 	if stall, ok := errors.AsType[*testbed.StallError](err); ok {
 		return &results.Limit{Kind: results.LimitStalls, Bytes: stall.Limit}
+	}
+	if errors.As(err, new(*testbed.LagError)) {
+		return &results.Limit{Kind: results.LimitFollowerStalls}
 	}
 	if s.HasOversizedValues() && status.Code(err) == codes.InvalidArgument {
 		return &results.Limit{Kind: results.LimitRejectsValues, Bytes: s.MaxValueSize()}

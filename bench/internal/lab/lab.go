@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/lab/external"
+	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -171,6 +172,7 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		}
 	}
 	t.fail(err)
+	t.keepOutput()
 	return nil
 }
 
@@ -195,6 +197,9 @@ func (l *Lab) prepare(ctx context.Context, t *trial) error {
 		l.listener.CostsChanged(reason)
 	}
 
+	if err := fault.Prepare(startCtx, t.launch.bed, s); err != nil {
+		return err
+	}
 	if usesExternalStore(s) {
 		t.keys = l.store.Claim(ctx, s, storeClient{trial: t})
 	}
@@ -224,5 +229,6 @@ func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
 	case err != nil:
 		t.result.Downgrade(results.OutcomeInvalid, err.Error())
 	}
+	t.keepOutput()
 	return nil
 }

@@ -26,10 +26,21 @@ const (
 	historyCheckTimeout = 10 * time.Second
 )
 
-// decideOutcome sets the outcome of an evaluated trial and writes its latency histograms. It reads
-// acknowledged writes back even if the trial failed, because failed trials are the likeliest to
-// lose writes.
-func (t *trial) decideOutcome(ctx context.Context, rec *load.Recording) error {
+// decideOutcome sets the outcome of an evaluated trial, from what its clients have seen and from the state
+// in which it leaves the nodes.
+func (t *trial) decideOutcome(ctx context.Context, m *measurement) error {
+	if err := t.checkLoad(ctx, m.load); err != nil {
+		return err
+	}
+	if m.events != nil && m.events.Failed() || t.result.Kind == results.TrialProfile {
+		return nil
+	}
+	return t.checkNodes(ctx)
+}
+
+// checkLoad checks the operations of a trial and writes its latency histograms. It reads acknowledged
+// writes back even if the trial failed, because failed trials are the likeliest to lose writes.
+func (t *trial) checkLoad(ctx context.Context, rec *load.Recording) error {
 	t.result.LossExcuse = verify.LossExcuse(&t.variant.Settings)
 
 	// With planned events, a stall is expected and may last beyond the window.

@@ -36,7 +36,7 @@ func (t *trial) preload(ctx context.Context, defaults *loweredDefaults) error {
 	mayBeSlow := !s.Driver().SupportsBatching
 	pacedTime := t.throttle.TimeFor(s.Load.Keys)
 	switch {
-	case explicitKeys:
+	case explicitKeys, mayBeSlow && s.Events.HasBacklog(): // the backlog must be the same in every trial
 		task.Load.Clients = max(task.Load.Clients, bulkClients(s, s.Load.Keys, s.MeanValueSize()))
 	case mayBeSlow:
 		task.TimeLimit = preloadTimeLimit + pacedTime

@@ -187,7 +187,7 @@ func (t *slicedTrial) evaluate(ctx context.Context) error {
 	}
 	t.trial.evaluate(m)
 	t.attributeUsage(&t.trial.result, m.load)
-	return t.trial.decideOutcome(ctx, m.load)
+	return t.trial.decideOutcome(ctx, m)
 }
 
 // attributeUsage reduces the trial's resource usage and counters to the part that its measured
@@ -218,5 +218,9 @@ func (t *slicedTrial) attributeUsage(r *results.Trial, rec *load.Recording) {
 	}
 	for name, n := range r.Counters {
 		r.Counters[name] = scale(n)
+	}
+	if r.Relay != nil {
+		r.Relay.Bytes = scale(r.Relay.Bytes)
+		r.Relay.BusyS *= measuredFraction
 	}
 }

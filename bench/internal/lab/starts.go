@@ -152,7 +152,8 @@ func haveSameServers(x, y *experiment.Variant) bool {
 	a := &x.Settings
 	b := &y.Settings
 	sameStore := StartsStore(x) && StartsStore(y) && a.Target == b.Target
-	sameCluster := a.Cluster.Nodes == b.Cluster.Nodes && a.Node.Storage == b.Node.Storage
+	sameCluster := a.Cluster.Nodes == b.Cluster.Nodes && a.Node.Storage == b.Node.Storage &&
+		a.Node.Faults() == b.Node.Faults()
 	hasEvents := len(a.Events) > 0 || len(b.Events) > 0
 	return sameStore && sameCluster && !hasEvents && reflect.DeepEqual(a.SystemSettings(), b.SystemSettings())
 }

@@ -86,7 +86,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	if profiler != nil {
 		profiler.Finish(ctx, &t.result)
 	}
-	return t.decideOutcome(ctx, m.load)
+	return t.decideOutcome(ctx, &m)
 }
 
 // monitorWindow samples all counters at both ends of the window and injects the planned events in

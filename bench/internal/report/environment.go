@@ -99,10 +99,10 @@ func Machine(env results.Environment) []doc.Property {
 }
 
 // environmentNotes returns a sentence for each condition that a reader must know to interpret the
-// absolute numbers: durability and CPU contention.
+// absolute numbers: durability, relayed links and CPU contention.
 func environmentNotes(reports ...*Report) []string {
 	cpu, _ := CPUNote(reports)
-	notes := slices.Concat([]string{StorageNote(reports)}, serverNotes(reports), []string{cpu})
+	notes := slices.Concat([]string{StorageNote(reports)}, serverNotes(reports), []string{relayNote(reports), cpu})
 	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
 }
 

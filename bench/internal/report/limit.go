@@ -19,7 +19,7 @@ const LimitHeading = "at the limit"
 var limitColumn = column{Metric: results.Metric{
 	Key:   limitKey,
 	Name:  LimitHeading,
-	Title: "what happened to the appends or values that exceeded max-message-size",
+	Title: "what happened to the appends or values that exceeded max-message-size, or to a follower",
 }}
 
 // LimitCell describes what happened to a variant at the message-size limit. It is empty if no

@@ -43,6 +43,8 @@ func formatWarning(r *Report, w *analysis.Warning) string {
 	case analysis.WarnMisses:
 		return fmt.Sprintf("%s: only %s of the reads found their key, so the results partly measure misses; "+
 			"check whether the target serves stale reads or drops keys", w.Name, formatFoundShare(w.Estimate.Center))
+	case analysis.WarnRelayLatency, analysis.WarnRelayThroughput:
+		return formatRelayWarning(r, w)
 	case analysis.WarnTrial:
 		return humanize.ShortList(w.Trials, 1) + ": " + w.Message
 	case analysis.WarnControlDiffers:

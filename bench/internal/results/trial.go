@@ -57,7 +57,8 @@ type Trial struct {
 	Outcome Outcome `json:"outcome"`
 	// Problem explains an outcome other than OutcomeOK.
 	Problem string `json:"problem,omitempty"`
-	// Limit is set if the trial failed because the load exceeded the message-size limit.
+	// Limit is set if the trial failed because the load exceeded the message-size limit, or because a
+	// follower stalled.
 	Limit *Limit `json:"limit,omitempty"`
 	// Warning describes anomalies that do not invalidate the trial.
 	Warning string `json:"warning,omitempty"`
@@ -136,7 +137,7 @@ type Trial struct {
 
 	// Events lists the injected faults and their consequences.
 	Events []Event `json:"events,omitempty"`
-	// CatchUpS is the longest time that a joining or restarted node took to catch up, in seconds.
+	// CatchUpS is the longest time that a joining or returning node took to catch up, in seconds.
 	// For a joining node it counts from the request to add it. It is 0 if there was no such node.
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
 	// CatchUpTraffic is nil unless all these nodes caught up and the leader counted their traffic.
@@ -190,6 +191,11 @@ type Trial struct {
 	Oversized *OversizedAppends `json:"oversized_appends,omitempty"`
 	// Stages holds the histograms of the nodes. It is nil for echo servers and if no node responded.
 	Stages *Stages `json:"stages,omitempty"`
+	// Relay is nil unless the nodes reached each other through a relay.
+	Relay *Relay `json:"relay,omitempty"`
+	// Logs lists the files that hold the end of each server's output, relative to the run directory. Only a
+	// failed or invalid trial has them.
+	Logs []string `json:"logs,omitempty"`
 	// Hlog is the name of the HdrHistogram log, relative to the run directory.
 	Hlog string `json:"hlog,omitempty"`
 	// Profiles lists the names of the pprof files, relative to the run directory.

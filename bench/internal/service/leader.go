@@ -18,6 +18,9 @@ import (
 // what the search adds to a measured downtime.
 const pollInterval = 20 * time.Millisecond
 
+// successorTimeout limits the wait for a node that may have succeeded the leader, but is paused.
+const successorTimeout = 250 * time.Millisecond
+
 // role is what a node says about itself.
 type role int
 
@@ -37,7 +40,8 @@ func (r role) acceptsWrites() bool { return r >= roleUnknown }
 type nodeState struct {
 	node int
 	role role
-	err  error // why the node is not the leader
+	term uint64 // of a leader, if its status has one
+	err  error  // why the node is not the leader
 }
 
 // leaderFinder asks nodes for their roles.
@@ -85,9 +89,9 @@ func newLeaderFinder(ctx context.Context, n *nodes) (f *leaderFinder, err error)
 // the response, for example because the user lacks a permission.
 func isWithheld(err error) bool { return load.IsPermanent(err) && !isTLSError(err) }
 
-// ask returns the role of a node, and an error unless it is the leader. It has no timeout, because
-// a node under load may take long to respond.
-func (f *leaderFinder) ask(ctx context.Context, node int) (role, error) {
+// ask returns the state of a node. It has no timeout, because a node under load may take long to
+// respond.
+func (f *leaderFinder) ask(ctx context.Context, node int) nodeState {
 	d := f.service.description
 	patterns := f.service.patterns
 	if f.member != nil {
@@ -95,31 +99,31 @@ func (f *leaderFinder) ask(ctx context.Context, node int) (role, error) {
 		leader := patterns.first(d.Member.LeaderID, text)
 		switch {
 		case isWithheld(err) && d.Status.Leader.IsZero():
-			return roleUnknown, err
+			return nodeState{node: node, role: roleUnknown, err: err}
 		case isWithheld(err):
 		case err != nil:
-			return roleUnreachable, err
+			return nodeState{node: node, role: roleUnreachable, err: err}
 		case patterns.match(d.Member.Learner, text):
-			return roleLearner, errors.New("it is a learner, which does not accept writes")
+			return nodeState{node: node, role: roleLearner, err: errors.New("it is a learner, which does not accept writes")}
 		case leader == "" || leader == "0":
-			return roleLeaderless, errors.New("it has no leader")
+			return nodeState{node: node, role: roleLeaderless, err: errors.New("it has no leader")}
 		case leader == patterns.first(d.Member.ID, text):
-			return roleLeader, nil
+			return nodeState{node: node, role: roleLeader}
 		default:
-			return roleFollower, errors.New("it is a follower")
+			return nodeState{node: node, role: roleFollower, err: errors.New("it is a follower")}
 		}
 	}
 
 	text, err := f.text(ctx, node, f.status)
 	switch {
 	case err == nil && patterns.match(d.Status.Leader, text):
-		return roleLeader, nil
+		return nodeState{node: node, role: roleLeader, term: uint64(patterns.sum(d.Status.Term, text))}
 	case err == nil:
-		return roleFollower, fmt.Errorf("its status does not match %q", d.Status.Leader)
+		return nodeState{node: node, role: roleFollower, err: fmt.Errorf("its status does not match %q", d.Status.Leader)}
 	case f.member != nil || isWithheld(err) || !d.Status.Port.IsZero():
-		return roleUnknown, err
+		return nodeState{node: node, role: roleUnknown, err: err}
 	default:
-		return roleUnreachable, err
+		return nodeState{node: node, role: roleUnreachable, err: err}
 	}
 }
 
@@ -163,8 +167,8 @@ var errNoResponse = errors.New("it did not respond")
 // poll reports the state of a node again and again, until ctx is done.
 func (f *leaderFinder) poll(ctx context.Context, node int, updates chan<- nodeState) {
 	for {
-		state := nodeState{node: node}
-		if state.role, state.err = f.ask(ctx, node); ctx.Err() != nil {
+		state := f.ask(ctx, node)
+		if ctx.Err() != nil {
 			return
 		}
 		select {
@@ -246,7 +250,7 @@ func (f *leaderFinder) allLeaders(ctx context.Context, known int) (leaders []int
 	var wg sync.WaitGroup
 	for node := range roles {
 		if node != known {
-			wg.Go(func() { roles[node], _ = f.ask(ctx, node) })
+			wg.Go(func() { roles[node] = f.ask(ctx, node).role })
 		}
 	}
 	wg.Wait()
@@ -256,6 +260,30 @@ func (f *leaderFinder) allLeaders(ctx context.Context, known int) (leaders []int
 		}
 	}
 	return leaders
+}
+
+// findSuccessor returns a leader with a higher term than one at which an operation has failed, or else
+// that one. A leader that is partitioned from its peers may never learn that it has been deposed.
+func (f *leaderFinder) findSuccessor(ctx context.Context, leader nodeState) nodeState {
+	if leader.term == 0 {
+		return leader
+	}
+	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
+	defer cancel()
+	states := make([]nodeState, len(f.endpoints))
+	var wg sync.WaitGroup
+	for node := range states {
+		if node != leader.node {
+			wg.Go(func() { states[node] = f.ask(ctx, node) })
+		}
+	}
+	wg.Wait()
+	for _, state := range states {
+		if state.term > leader.term {
+			leader = state
+		}
+	}
+	return leader
 }
 
 // isOneNode reports whether several endpoints are known to lead to the same node, as a proxy may.
@@ -279,6 +307,9 @@ func (c *client) failOver(failed int64) {
 	go func() {
 		defer c.searching.Unlock()
 		if state, err := c.finder.find(c.lifetime, c.mayUseFollower); err == nil {
+			if state.role == roleLeader && state.node == int(failed) {
+				state = c.finder.findSuccessor(c.lifetime, state)
+			}
 			c.current.Store(int64(state.node))
 		}
 		_ = timer.Sleep(c.lifetime, pollInterval) // limits the rate of searches while operations fail

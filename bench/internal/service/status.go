@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -14,10 +13,15 @@ import (
 type statusCall struct{ call }
 
 func (c statusCall) send(ctx context.Context, to *link, a arguments) (reply, error) {
-	if to.status == nil {
-		return reply{}, target.Permanent(errors.New("the port of its status is unknown: use --set status-port=PORT"))
+	if to.status != nil {
+		return c.call.send(ctx, to.status, a)
 	}
-	return c.call.send(ctx, to.status, a)
+	// Only a run would choose the port, but the client port may serve the status too, as etcd's does.
+	r, err := c.call.send(ctx, to, a)
+	if err != nil {
+		err = fmt.Errorf("%w; if another port serves its status, use --set status-port=PORT", err)
+	}
+	return r, err
 }
 
 // compileStatus compiles Status.Call. Like compile, it returns nil if there is none.

@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"regexp"
 	"strings"
 	"sync"
 
@@ -8,6 +9,9 @@ import (
 )
 
 const maxTailSize = 16 << 10
+
+// colorPattern matches the escape sequences that some servers print even if their output is no terminal.
+var colorPattern = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 // Tail is an io.Writer that retains the last 16 KiB written to it. The zero value is ready to use,
 // and it is safe for concurrent use.
@@ -32,11 +36,11 @@ func (t *Tail) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// text returns the retained output without secrets.
-func (t *Tail) text() string {
+// String returns the retained output without secrets and without terminal colors.
+func (t *Tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := t.Secrets.Redact(string(t.buf))
+	text := t.Secrets.Redact(colorPattern.ReplaceAllString(string(t.buf), ""))
 	if t.isCut { // it may start with too little of a secret to recognize
 		text = text[min(len(text), secret.FragmentSize):]
 	}
@@ -45,14 +49,14 @@ func (t *Tail) text() string {
 
 // LastLine returns the last line that is not blank, or "" if there is none.
 func (t *Tail) LastLine() string {
-	text := strings.TrimSpace(t.text())
+	text := strings.TrimSpace(t.String())
 	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
 // LastLines returns up to n of the last lines that are not blank, without surrounding white space.
 func (t *Tail) LastLines(n int) []string {
 	var lines []string
-	for line := range strings.Lines(t.text()) {
+	for line := range strings.Lines(t.String()) {
 		if line = strings.TrimSpace(line); line != "" {
 			lines = append(lines, line)
 		}

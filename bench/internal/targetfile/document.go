@@ -49,6 +49,8 @@ type startConfig struct {
 	Storage storageConfig `yaml:"storage"`
 	// Setup runs once, when all nodes are listening.
 	Setup []setupStep `yaml:"setup"`
+	// Join says how to add a node to the running cluster. It is nil if that is impossible.
+	Join *joinConfig `yaml:"join"`
 	// Version is a shell script that prints the server's version.
 	Version service.Text `yaml:"version"`
 	// FlagCheck finds the flags that this version of the server lacks.
@@ -58,6 +60,16 @@ type startConfig struct {
 
 	SuspendWhenIdle bool          `yaml:"suspend-when-idle"`
 	Timeout         time.Duration `yaml:"timeout"`
+}
+
+// joinConfig says how to add an empty node. Its steps have the placeholders of that node.
+type joinConfig struct {
+	// Before runs before the node starts.
+	Before []setupStep `yaml:"before"`
+	// Command replaces startConfig.Command, unless it is empty.
+	Command service.Text `yaml:"command"`
+	// After runs once the node is listening.
+	After []setupStep `yaml:"after"`
 }
 
 // storageConfig has the text of ${storage} for each value of the setting storage.
@@ -72,7 +84,8 @@ type storageConfig struct {
 type setupStep struct {
 	Run  service.Text `yaml:"run"`
 	Call service.Text `yaml:"call"`
-	// Port replaces the client port as the destination of Call.
+	// Port is the destination of Call. The default is the client port of the node or, in a join, of the
+	// leader.
 	Port service.Text `yaml:"port"`
 	// Until is a regular expression that the output or the response must match.
 	Until service.Text `yaml:"until"`

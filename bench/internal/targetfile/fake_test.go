@@ -131,7 +131,7 @@ func startCluster(
 	if servers == nil {
 		return nil, nil, err
 	}
-	nodes := cluster.Adopt(servers.Endpoints, servers.Processes, servers.Leader)
+	nodes := cluster.Adopt(servers.Endpoints, servers.Processes, cluster.Store{FindLeader: servers.Leader})
 	t.Cleanup(func() {
 		assert.NoError(t, nodes.Close())
 		assert.NoError(t, servers.Close())

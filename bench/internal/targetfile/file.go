@@ -143,6 +143,8 @@ func (f *File) System() target.System {
 		system.Start = f.start
 		system.StartTimeout = start.Timeout
 		system.SuspendWhenIdle = start.SuspendWhenIdle
+		system.SupportsRelay = slices.ContainsFunc(start.placeholders(), isRelay)
+		system.SupportsJoins = start.Join != nil
 	}
 	return system
 }

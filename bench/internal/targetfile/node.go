@@ -13,19 +13,29 @@ import (
 )
 
 // nodePlaceholders are the placeholders under the key start, other than settings, environment
-// variables, ${port.NAME} and ${first.NAME}.
+// variables, and those with one of the prefixes below.
 var nodePlaceholders = []string{
-	"bin", "id", "nodes", "followers", "quorum", "dir", "here", "port", "peers", "flags", "storage",
+	"bin", "id", "nodes", "followers", "quorum", "dir", "here", "port", "relay", "peers", "flags", "storage",
 }
 
 const (
-	portPrefix  = "port."  // a further port of the node
-	firstPrefix = "first." // a placeholder of node 1
+	portPrefix   = "port."   // a further port of the node
+	relayPrefix  = "relay."  // the port at which the peers reach that port
+	firstPrefix  = "first."  // a placeholder of node 1
+	leaderPrefix = "leader." // a placeholder of the leader, for a node that joins
 )
 
+// withoutNode removes the prefix that makes a placeholder refer to another node.
+func withoutNode(name string) string {
+	if name, ok := strings.CutPrefix(name, leaderPrefix); ok {
+		return name
+	}
+	return strings.TrimPrefix(name, firstPrefix)
+}
+
 func isNodePlaceholder(name string) bool {
-	name = strings.TrimPrefix(name, firstPrefix)
-	return slices.Contains(nodePlaceholders, name) || isPort(name)
+	name = withoutNode(name)
+	return slices.Contains(nodePlaceholders, name) || isPort(name) || isRelay(name)
 }
 
 func isPort(name string) bool { return name == "port" || strings.HasPrefix(name, portPrefix) }
@@ -34,8 +44,10 @@ func isPort(name string) bool { return name == "port" || strings.HasPrefix(name,
 type node struct {
 	*deployment
 
-	id    int
-	ports map[string]string // by placeholder
+	id     int
+	ports  map[string]string // by placeholder
+	relays map[string]string // the values of the placeholders for which isRelay holds
+	leader *node             // when this node joined; nil for the initial ones
 }
 
 func (n *node) endpoint() string { return loopback + n.ports["port"] }
@@ -44,6 +56,12 @@ func (n *node) endpoint() string { return loopback + n.ports["port"] }
 func (n *node) lookup(name string) string {
 	if name, ok := strings.CutPrefix(name, firstPrefix); ok {
 		return n.nodes[0].lookup(name)
+	}
+	if name, ok := strings.CutPrefix(name, leaderPrefix); ok {
+		return n.leader.lookup(name)
+	}
+	if isRelay(name) {
+		return n.relays[name]
 	}
 	switch name {
 	case "bin":

@@ -28,7 +28,10 @@ func idleNode(t *testing.T, f *File, nodes int) *node {
 	d.Nodes = nodes
 	d.Settings = settingsOf(t, f)
 	d.applySettings()
-	require.NoError(t, d.createNodes())
+	for id := 1; id <= nodes; id++ {
+		_, err := d.addNode(id)
+		require.NoError(t, err)
+	}
 	return d.nodes[0]
 }
 
@@ -83,10 +86,10 @@ func TestValuesInSetupCallsAreEscaped(t *testing.T) {
 	var step setupStep
 	step.Call.Value = `POST /?q=${FAKE_VALUE} {"v": "${FAKE_VALUE}", "peers": [${peers}]}`
 	step.Until.Value = `^${FAKE_VALUE}\|\{"v": "a \\"b\\" \\u0026c=\$\{HOME\}", "peers": \["n1","n2"\]\}$`
-	require.NoError(t, n.try(testutil.Context(t), step))
+	require.NoError(t, n.try(testutil.Context(t), step, n))
 
 	t.Setenv("FAKE_VALUE", "${key}")
-	assert.ErrorContains(t, n.try(testutil.Context(t), step), "must not contain a placeholder")
+	assert.ErrorContains(t, n.try(testutil.Context(t), step, n), "must not contain a placeholder")
 }
 
 func TestQuorumIsAMajority(t *testing.T) {
@@ -158,7 +161,7 @@ func TestErrorsDoNotRevealPartsOfSecrets(t *testing.T) {
 			{Run: service.Text{Value: script}, Until: service.Text{Value: "accepted ${FAKE_TOKEN}"}},
 			{Call: service.Text{Value: "GET /"}, Port: port},
 		} {
-			check(n.try(testutil.Context(t), step))
+			check(n.try(testutil.Context(t), step, n))
 		}
 
 		f := mustLoad(t, fakeHead+fmt.Sprintf("  command: %q\n", script+"; exit 1; ${bin} ${port}"))

@@ -38,7 +38,7 @@ exec 4<&-; trap - HUP
 // script prepares a script of the file to run in the node's directory. All of its output goes to the
 // standard error, the end of which explains a failure.
 func (n *node) script(text service.Text) (string, error) {
-	s := script{isServer: text == n.config.Command}
+	s := script{isServer: slices.Contains(n.config.commands(), text)}
 	s.text = placeholder.ReplaceForShell(text.Value, func(name string) string {
 		if name == "peers" { // one word, whatever its entries contain
 			return s.refer(name, n.lookup(name))
@@ -63,20 +63,16 @@ func (n *node) environment(text service.Text) ([]string, error) {
 	return append(env, scriptVariable+"="+script), err
 }
 
-// startServer runs the node's command, and waits until the node listens.
-func (n *node) startServer(ctx context.Context) (*cluster.Process, error) {
-	env, err := n.environment(n.config.Command)
-	if err != nil {
-		return nil, err
-	}
-	server := cluster.Server{
+// server says how to run the node with a command.
+func (n *node) server(command service.Text) (cluster.Server, error) {
+	env, err := n.environment(command)
+	return cluster.Server{
 		Addr:    n.endpoint(),
 		Bin:     shell,
 		Args:    []string{"-ec", runScript},
 		Env:     env,
 		Secrets: n.file.secrets,
-	}
-	return server.Start(ctx)
+	}, err
 }
 
 // run runs a script to its end and returns its output. It leaves no process behind.

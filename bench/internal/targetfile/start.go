@@ -72,10 +72,12 @@ func (f *File) deploy(ctx context.Context, c target.Cluster) (*target.Servers, e
 	d.applySettings()
 	servers := &target.Servers{Notes: slices.Concat(d.storageNotes(), d.membershipNotes()), Close: d.close}
 
-	err := d.createNodes()
-	if err != nil {
-		return servers, err
+	for id := 1; id <= d.Nodes; id++ {
+		if _, err := d.addNode(id); err != nil {
+			return servers, err
+		}
 	}
+	var err error
 	if servers.Version, err = d.chooseBin(ctx); err != nil {
 		return servers, err
 	}
@@ -95,6 +97,11 @@ func (f *File) deploy(ctx context.Context, c target.Cluster) (*target.Servers, e
 	conn := target.Connection{Endpoints: servers.Endpoints, Settings: c.Settings}
 	if f.service.HasLeader() {
 		servers.Leader = func(ctx context.Context) (int, error) { return f.service.Leader(ctx, conn) }
+	}
+	if d.config.Join != nil {
+		servers.PrepareNode = func(ctx context.Context, id int) (*cluster.NewNode, error) {
+			return d.prepareNode(ctx, conn, id)
+		}
 	}
 	if servers.Processes, err = d.launch(ctx); err != nil {
 		return servers, err
@@ -116,25 +123,23 @@ func (d *deployment) membershipNotes() []string {
 		"probably independent servers, of which one gets the load; use --set nodes=1", d.file.Name, d.Nodes)}
 }
 
-// createNodes gives each node its directory and its ports.
-func (d *deployment) createNodes() error {
+// addNode gives the next node its directory, its ports and its relays.
+func (d *deployment) addNode(id int) (*node, error) {
+	if err := os.Mkdir(d.nodeDir(id), 0o700); err != nil {
+		return nil, err
+	}
 	placeholders := append(d.config.placeholders(), placeholder.NamesForShell(d.file.doc.Status.Port.Value)...)
-	for id := 1; id <= d.Nodes; id++ {
-		if err := os.Mkdir(d.nodeDir(id), 0o700); err != nil {
-			return err
-		}
-		n := &node{deployment: d, id: id, ports: map[string]string{}}
-		for _, name := range placeholders {
-			if isPort(name) && n.ports[name] == "" {
-				n.ports[name] = strings.TrimPrefix(cluster.FreeAddress(), loopback)
-			}
-		}
-		d.nodes = append(d.nodes, n)
-		for _, port := range n.ports { // a setup step may call any of them
-			d.file.running.Store(loopback+port, n)
+	n := &node{deployment: d, id: id, ports: map[string]string{}, relays: map[string]string{}}
+	for _, name := range placeholders {
+		if isPort(name) && n.ports[name] == "" {
+			n.ports[name] = strings.TrimPrefix(cluster.FreeAddress(), loopback)
 		}
 	}
-	return nil
+	d.nodes = append(d.nodes, n)
+	for _, port := range n.ports { // a setup step may call any of them
+		d.file.running.Store(loopback+port, n)
+	}
+	return n, n.startRelays(placeholders)
 }
 
 // close implements target.Servers.Close.
@@ -164,7 +169,7 @@ func (n *node) writeFiles() error {
 }
 
 // launch starts all nodes at once, because some servers listen only when they have a quorum. If it
-// fails, it returns the processes that did start.
+// fails, it still returns the processes, whose output may say why.
 func (d *deployment) launch(ctx context.Context) ([]*cluster.Process, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -174,10 +179,13 @@ func (d *deployment) launch(ctx context.Context) ([]*cluster.Process, error) {
 	var wg sync.WaitGroup
 	for i, n := range d.nodes {
 		wg.Go(func() {
-			var err error
-			processes[i], err = n.startServer(ctx)
+			server, err := n.server(d.config.Command)
+			if err == nil {
+				processes[i], err = server.Start(ctx)
+			}
 			if startErr, ok := errors.AsType[*cluster.StartError](err); ok {
 				startErr.Program = fmt.Sprint("node ", n.id) // instead of the shell
+				processes[i] = startErr.Process()
 			}
 			if err != nil {
 				once.Do(func() { firstErr = err })
@@ -228,24 +236,26 @@ func (d *deployment) setUp(ctx context.Context) error {
 			nodes = d.nodes
 		}
 		for _, n := range nodes {
-			if err := repeat(ctx, func() error { return n.try(ctx, step) }); err != nil {
+			if err := repeat(ctx, func() error { return n.try(ctx, step, n) }); err != nil {
 				return fmt.Errorf("%s: line %d: step %d of setup failed for node %d: %w",
-					d.file.origin, max(step.Run.Line, step.Call.Line), i+1, n.id, err)
+					d.file.origin, step.line(), i+1, n.id, err)
 			}
 		}
 	}
 	return nil
 }
 
-// try makes one attempt at a setup step.
-func (n *node) try(ctx context.Context, step setupStep) (err error) {
+func (s setupStep) line() int { return max(s.Run.Line, s.Call.Line) }
+
+// try makes one attempt at a step. A call that names no port goes to callee.
+func (n *node) try(ctx context.Context, step setupStep, callee *node) (err error) {
 	var output string
 	if step.Call.IsZero() {
 		if output, err = n.run(ctx, step.Run); load.IsPermanent(err) { // the script cannot take a value
 			return err
 		}
 	} else {
-		conn := target.Connection{Endpoints: []string{n.endpoint()}, Settings: n.Settings}
+		conn := target.Connection{Endpoints: []string{callee.endpoint()}, Settings: n.Settings}
 		if !step.Port.IsZero() {
 			conn.Endpoints[0] = loopback + n.expand(step.Port)
 		}

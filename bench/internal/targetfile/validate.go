@@ -25,20 +25,40 @@ func (c *startConfig) texts() []service.Text {
 	texts := []service.Text{c.Command, c.Peer, c.Storage.Memory, c.Storage.WAL, c.Version, c.FlagCheck.Run, c.Pprof}
 	texts = slices.AppendSeq(texts, maps.Values(c.Environment))
 	texts = slices.AppendSeq(texts, maps.Values(c.Files))
-	for _, step := range c.Setup {
-		texts = append(texts, step.Run, step.Call, step.Port, step.Until)
-	}
+	texts = slices.Concat(texts, stepTexts(c.Setup), c.Join.texts())
 	slices.SortStableFunc(texts, func(a, b service.Text) int { return cmp.Compare(a.Line, b.Line) })
 	return texts
 }
 
-// placeholders returns the names of all placeholders in the configuration, without the prefix
-// "first.".
+func (j *joinConfig) texts() []service.Text {
+	if j == nil {
+		return nil
+	}
+	return append(stepTexts(slices.Concat(j.Before, j.After)), j.Command)
+}
+
+func stepTexts(steps []setupStep) (texts []service.Text) {
+	for _, step := range steps {
+		texts = append(texts, step.Run, step.Call, step.Port, step.Until)
+	}
+	return texts
+}
+
+// commands returns the scripts that run a node.
+func (c *startConfig) commands() []service.Text {
+	if c.Join == nil || c.Join.Command.IsZero() {
+		return []service.Text{c.Command}
+	}
+	return []service.Text{c.Command, c.Join.Command}
+}
+
+// placeholders returns the names of all placeholders in the configuration, without the prefixes that
+// select another node.
 func (c *startConfig) placeholders() []string {
 	var names []string
 	for _, text := range c.texts() {
 		for _, name := range placeholder.NamesForShell(text.Value) {
-			names = append(names, strings.TrimPrefix(name, firstPrefix))
+			names = append(names, withoutNode(name))
 		}
 	}
 	return names
@@ -58,7 +78,8 @@ func (c *startConfig) variableValues() []string {
 // validateStart checks the key start, and that every setting has an effect.
 func (f *File) validateStart() error {
 	if c := f.doc.Start; c != nil {
-		err := cmp.Or(f.checkPlaceholders(), c.checkKeys(), c.checkSetup(), c.FlagCheck.validate(), c.checkScripts())
+		err := cmp.Or(f.checkPlaceholders(), c.checkKeys(), checkSteps("setup", c.Setup), c.Join.validate(),
+			c.FlagCheck.validate(), c.checkScripts())
 		if err != nil {
 			return err
 		}
@@ -77,13 +98,19 @@ func (f *File) checkPlaceholders() error {
 	for _, text := range c.texts() {
 		for _, name := range placeholder.NamesForShell(text.Value) {
 			at := f.locate(text, placeholder.Of(name))
-			bare := strings.TrimPrefix(name, firstPrefix)
+			bare := withoutNode(name)
 			isStorage := text == c.Storage.Memory || text == c.Storage.WAL
 			switch {
 			case bare == "bin" && c.Bin.IsZero(), bare == "peers" && c.Peer.IsZero():
 				return at.Errorf("${%s} requires the key %q in start", name, strings.TrimSuffix(bare, "s"))
 			case (bare == "peers" || bare == "storage") && text == c.Peer, bare == "storage" && isStorage:
 				return at.Errorf("${%s} must not be part of its own definition", name)
+			case strings.HasPrefix(name, leaderPrefix) && !slices.Contains(c.Join.texts(), text):
+				return at.Errorf("${%s} is available only under join", name)
+			case isRelay(bare):
+				if err := checkRelay(bare, c.placeholders()); err != nil {
+					return at.Errorf("%w", err)
+				}
 			case !isNodePlaceholder(name) && !slices.Contains(known, name) && !placeholder.IsVariable(name):
 				return at.Errorf("unknown placeholder ${%s}%s; write $${%[1]s} to leave it to the shell",
 					name, cli.DidYouMean(name, known))
@@ -138,15 +165,29 @@ func (c *startConfig) passes(name string) bool {
 	reaching := *c
 	reaching.Version = service.Text{}
 	reaching.FlagCheck = flagCheck{}
+	reaching.Join = nil // only some nodes get these
 	return slices.Contains(reaching.placeholders(), name)
 }
 
-func (c *startConfig) checkSetup() error {
-	for i, step := range c.Setup {
+func (j *joinConfig) validate() error {
+	if j == nil {
+		return nil
+	}
+	for _, step := range slices.Concat(j.Before, j.After) {
+		if step.EachNode {
+			return cmp.Or(step.Run, step.Call).Errorf("each-node has no effect under join, whose steps run for the new node")
+		}
+	}
+	return cmp.Or(checkSteps("join.before", j.Before), checkSteps("join.after", j.After))
+}
+
+// checkSteps checks the steps under a key.
+func checkSteps(key string, steps []setupStep) error {
+	for i, step := range steps {
 		at := cmp.Or(step.Run, step.Call, step.Port, step.Until)
 		switch {
 		case step.Run.IsZero() == step.Call.IsZero():
-			return at.Errorf(`step %d of setup requires either "run" or "call"`, i+1)
+			return at.Errorf(`step %d of %s requires either "run" or "call"`, i+1, key)
 		case !step.Port.IsZero() && step.Call.IsZero():
 			return step.Port.Errorf(`port has no effect without "call"`)
 		}
@@ -160,8 +201,12 @@ func (c *startConfig) checkSetup() error {
 
 // checkScripts checks the syntax of the scripts.
 func (c *startConfig) checkScripts() error {
-	scripts := []service.Text{c.Command, c.Version, c.FlagCheck.Run}
-	for _, step := range c.Setup {
+	scripts := append(c.commands(), c.Version, c.FlagCheck.Run)
+	steps := c.Setup
+	if c.Join != nil {
+		steps = slices.Concat(steps, c.Join.Before, c.Join.After)
+	}
+	for _, step := range steps {
 		scripts = append(scripts, step.Run)
 	}
 	for _, text := range scripts {

@@ -25,3 +25,6 @@ group-by: [link-delay, link-bandwidth]
 metric: catch-up
 ceiling: none
 measure: {warmup: 0s, duration: 1s, repetitions: 8}
+other-stores:
+  question: How fast does a node catch up on a backlog?
+  measure: {duration: 4s, repetitions: 4}

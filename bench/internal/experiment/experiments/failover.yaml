@@ -25,10 +25,14 @@ include:
   - storage: memory
     election-ticks: [15, 50]
     events: [pause leader at 1s for 2.5s, partition leader at 1s for 2.5s]
-  # A paused node keeps its connections open, so clients need a timeout of their own.
+  # A paused or partitioned node keeps its connections open, so clients need a timeout of their own.
   - storage: memory
     election-ticks: [15, 50]
     events: pause leader at 1s for 2.5s
+    attempt-timeout: 200ms
+  - storage: memory
+    election-ticks: 50
+    events: partition leader at 1s for 2.5s
     attempt-timeout: 200ms
 baseline: {election-ticks: 50}
 group-by: [events]

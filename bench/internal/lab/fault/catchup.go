@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,44 +25,93 @@ const (
 // trafficTimeout limits the wait for the leader's counters.
 const trafficTimeout = 5 * time.Second
 
-// join adds an empty node to the cluster as a learner. The time that its process takes to start is
-// not part of the catch-up time.
-func (inj *Injector) join(ctx context.Context) error {
+// catchUp is a node that has to catch up with the leader.
+type catchUp struct {
+	node    *cluster.Node
+	start   time.Time
+	traffic *sentTraffic // what the node had been sent at the start, or nil if that is unknown
+	// lacksAllKeys is false for a node that already has an unknown part of the data.
+	lacksAllKeys bool
+}
+
+// join adds an empty node to the cluster as a learner. The time that its process takes to start is not
+// part of the catch-up time, unless the node joins by starting.
+//
+// Once it has begun, it may outlast the window: some stores respond only when the node has caught up.
+func (inj *Injector) join(window context.Context) error {
+	ctx := inj.recovery
 	inj.logEvent(experiment.ActionJoin, 0, "an empty node joined")
 	n, err := inj.bed.Nodes.StartEmptyNode(ctx)
 	if err != nil {
 		return err
 	}
 	before := inj.trafficTo(ctx, n.ID)
-	start := time.Now()
-	if err := inj.bed.Nodes.Join(ctx, n); err != nil {
+	start, err := inj.bed.Nodes.Join(ctx, n)
+	if err != nil {
 		return err
 	}
-	inj.timeCatchUp(ctx, experiment.ActionJoin, start, n, before)
+	inj.timeCatchUp(window, catchUp{node: n, start: start, traffic: before, lacksAllKeys: true})
 	return nil
 }
 
-// timeCatchUp measures, in the background, the time from start until n has applied everything that
-// the leader has applied by now. The time is a lower bound if the node never catches up, or does so
-// only after the window, because catching up is easier without load.
-//
-// action is the event that started n. before is the traffic to n at start, or nil if that is unknown.
-func (inj *Injector) timeCatchUp(
-	window context.Context, action string, start time.Time, n *cluster.Node, before *sentTraffic,
-) {
+// Prepare partitions the follower that an event of a variant will reconnect, if there is one. Call it
+// before the keys are loaded.
+func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) (err error) {
+	if !s.Events.HasAction(experiment.ActionReconnect) {
+		return nil
+	}
+	if bed.CutOff, err = selectNode(ctx, bed, experiment.NodeFollower); err != nil {
+		return fmt.Errorf("partition a follower for the event %s: %w", experiment.ActionReconnect, err)
+	}
+	faults := s.Node.Faults()
+	faults.Partition = true
+	return bed.Nodes.SetFaultsAround(ctx, bed.CutOff, faults)
+}
+
+// reconnect ends the partition that Prepare has begun.
+func (inj *Injector) reconnect(ctx context.Context) error {
+	id := inj.bed.CutOff.ID
+	n := inj.bed.Nodes.Node(id) // it may have been restarted
+	c := catchUp{node: n, traffic: inj.trafficTo(ctx, id), lacksAllKeys: true}
+	c.start = time.Now()
+	inj.logEvent(experiment.ActionReconnect, id, "node %d, a follower that had missed all writes, was reconnected", id)
+	if err := inj.bed.Nodes.SetFaultsAround(ctx, n, inj.baseFaults); err != nil {
+		return err
+	}
+	inj.timeCatchUp(ctx, c)
+	return nil
+}
+
+// timeReturn measures the catch-up of a node whose pause or partition has just ended. Some stores have
+// their outage only then, so a window that ends before the node has caught up is too short.
+func (inj *Injector) timeReturn(window context.Context, n *cluster.Node) {
+	if inj.bed.Observe != nil && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
+		inj.timeCatchUp(window, catchUp{node: n, start: time.Now()})
+	}
+}
+
+// timeCatchUp measures, in the background, the time until a node has applied everything that the leader
+// has applied by now. The time is a lower bound if the node never catches up, or does so only after the
+// window, because catching up is easier without load.
+func (inj *Injector) timeCatchUp(window context.Context, c catchUp) {
+	n, start, before := c.node, c.start, c.traffic
+	if inj.bed.Observe == nil {
+		inj.logEvent("", n.ID, "it is unknown whether node %d caught up: the nodes report no status", n.ID)
+		return
+	}
 	inj.pollers.Go(func() {
 		ctx := inj.recovery
 		var leaderApplied, leaderKeys uint64
 		recordTime := func(censored bool) {
 			elapsed := inj.recordWait(&inj.catchUpTime, start, censored)
-			if action == experiment.ActionJoin { // a restarted node already has an unknown part of the data
+			if c.lacksAllKeys {
 				inj.recordJoin(leaderKeys, elapsed, censored)
 			}
 		}
 		unreported := false // the store does not report how much it has applied
 		for {
 			if leaderApplied == 0 {
-				if status, err := inj.observeLeader(ctx); err == nil {
+				if status, err := inj.observeLeader(ctx, n); err == nil {
 					leaderApplied = status.Applied
 					leaderKeys = status.Keys
 					unreported = leaderApplied == 0
@@ -106,9 +156,10 @@ func (inj *Injector) recordJoin(keys uint64, elapsed time.Duration, censored boo
 	inj.joinCensored = inj.joinCensored || censored
 }
 
-// observeLeader waits until the cluster has a leader and returns its state.
-func (inj *Injector) observeLeader(ctx context.Context) (*target.Observation, error) {
-	leader, err := inj.bed.Nodes.Leader(ctx)
+// observeLeader waits until the cluster has a leader and returns its state. The lagging node may wrongly
+// claim to be that leader.
+func (inj *Injector) observeLeader(ctx context.Context, lagging *cluster.Node) (*target.Observation, error) {
+	leader, err := inj.bed.LeaderDespite(ctx, lagging.ID)
 	if err != nil {
 		return nil, err
 	}

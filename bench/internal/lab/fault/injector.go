@@ -44,7 +44,7 @@ type Injector struct {
 
 	mu           sync.Mutex // guards the following fields
 	events       []results.Event
-	catchUpTime  maxWait // until a new or restarted node had caught up
+	catchUpTime  maxWait // until a new or returning node had caught up
 	electionTime maxWait // until another node became the leader
 	// catchUpTraffic has an element for each node that had to catch up. It is nil if it is unknown.
 	catchUpTraffic []*results.CatchUpTraffic
@@ -105,6 +105,7 @@ func (inj *Injector) run(window context.Context) {
 		}
 
 		err := timer.Sleep(window, time.Until(at))
+		mayOutlastWindow := transition.Undo || err == nil && step.Action == experiment.ActionJoin
 		if transition.Undo { // faults are undone even after the window
 			err = inj.undoStep(window, transition.Step)
 		} else if err == nil && inj.err == nil {
@@ -114,7 +115,7 @@ func (inj *Injector) run(window context.Context) {
 
 		switch {
 		case err == nil:
-		case window.Err() == nil || transition.Undo:
+		case window.Err() == nil, mayOutlastWindow:
 			inj.err = errors.Join(inj.err, fmt.Errorf("event %q: %w", step, err))
 		default:
 			inj.missed = append(inj.missed, fmt.Sprintf("%q", step))
@@ -134,6 +135,10 @@ func (inj *Injector) logEvent(action string, node uint64, format string, args ..
 		Node:        node,
 	})
 }
+
+// Failed reports whether a step has failed or was missed, so that the cluster may be in any state. It must
+// not be called before Wait has returned.
+func (inj *Injector) Failed() bool { return inj.err != nil || len(inj.missed) > 0 }
 
 // Record copies the events and the recovery times to the trial. It must not be called before Wait
 // has returned.
@@ -171,13 +176,15 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 	switch step.Action {
 	case experiment.ActionJoin:
 		return inj.join(ctx)
+	case experiment.ActionReconnect:
+		return inj.reconnect(ctx)
 	case experiment.ActionRestart:
 		return inj.restart(ctx)
 	case experiment.ActionTransferLeadership:
 		return inj.transferLeadership(ctx)
 	}
 
-	n, err := inj.selectNode(ctx, step.Node)
+	n, err := selectNode(ctx, inj.bed, step.Node)
 	if err != nil {
 		return err
 	}
@@ -206,7 +213,9 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 				return nil
 			}
 			inj.logEvent("", n.ID, "node %d resumed", n.ID)
-			return n.Resume()
+			err := n.Resume()
+			inj.timeReturn(ctx, n)
+			return err
 		}
 		return n.Pause()
 	case experiment.ActionSlow:
@@ -218,9 +227,13 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 	faults := inj.baseFaults
 	faults.Delay += step.Delay
 	faults.Partition = step.Action == experiment.ActionPartition
-	inj.undo[index] = func(ctx context.Context) error {
+	inj.undo[index] = func(undoCtx context.Context) error {
 		inj.logEvent("", n.ID, "the links of node %d were restored", n.ID)
-		return inj.bed.Nodes.SetFaultsAround(ctx, n, inj.baseFaults)
+		err := inj.bed.Nodes.SetFaultsAround(undoCtx, n, inj.baseFaults)
+		if faults.Partition {
+			inj.timeReturn(ctx, n)
+		}
+		return err
 	}
 	return inj.bed.Nodes.SetFaultsAround(ctx, n, faults)
 }
@@ -238,19 +251,19 @@ func (inj *Injector) undoStep(ctx context.Context, index int) error {
 
 // selectNode returns the node that a selector refers to. The selector is a node ID or a role. To
 // resolve a role, selectNode waits until the cluster has a leader.
-func (inj *Injector) selectNode(ctx context.Context, selector string) (*cluster.Node, error) {
+func selectNode(ctx context.Context, bed *testbed.Testbed, selector string) (*cluster.Node, error) {
 	if id, err := strconv.ParseUint(selector, 10, 64); err == nil {
-		if n := inj.bed.Nodes.Node(id); n != nil && !n.Exited() {
+		if n := bed.Nodes.Node(id); n != nil && !n.Exited() {
 			return n, nil
 		}
 		return nil, fmt.Errorf("node %d does not exist or has exited", id)
 	}
 
-	leader, err := inj.bed.Nodes.Leader(ctx)
+	leader, err := bed.Nodes.Leader(ctx)
 	if err != nil || selector == experiment.NodeLeader {
 		return leader, err
 	}
-	for _, n := range inj.bed.Nodes.Nodes() {
+	for _, n := range bed.Nodes.Nodes() {
 		if n != leader && !n.Paused() {
 			return n, nil
 		}
@@ -271,7 +284,7 @@ func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration)
 			defer cancel()
 		}
 		for {
-			leader, err := inj.bed.Nodes.Leader(ctx)
+			leader, err := inj.bed.LeaderDespite(ctx, oldLeader)
 			// If a killed node is the leader, it has been restarted and has won a new election.
 			if err == nil && (leader.ID != oldLeader || faultDuration == 0) {
 				inj.logEvent("", leader.ID, "node %d became the leader", leader.ID)
@@ -288,11 +301,11 @@ func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration)
 
 // transferLeadership transfers leadership to a follower.
 func (inj *Injector) transferLeadership(ctx context.Context) error {
-	leader, err := inj.selectNode(ctx, experiment.NodeLeader)
+	leader, err := selectNode(ctx, inj.bed, experiment.NodeLeader)
 	if err != nil {
 		return err
 	}
-	transferee, err := inj.selectNode(ctx, experiment.NodeFollower)
+	transferee, err := selectNode(ctx, inj.bed, experiment.NodeFollower)
 	if err != nil {
 		return err
 	}
@@ -321,7 +334,7 @@ func (inj *Injector) restart(ctx context.Context) error {
 		return err
 	}
 	if inj.bed.Observe != nil && len(inj.bed.Nodes.Nodes()) > 1 {
-		inj.timeCatchUp(ctx, experiment.ActionRestart, start, n, before)
+		inj.timeCatchUp(ctx, catchUp{node: n, start: start, traffic: before})
 	} else {
 		inj.logEvent("", id, "node %d accepted connections again", id)
 	}

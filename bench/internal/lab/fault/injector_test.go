@@ -144,10 +144,10 @@ func TestCatchUpIsCensored(t *testing.T) {
 	canceled, end := context.WithCancel(t.Context())
 	end()
 	inj := &Injector{bed: b, recovery: canceled}
-	inj.timeCatchUp(canceled, experiment.ActionRestart, time.Now().Add(-time.Hour), behind, nil)
+	inj.timeCatchUp(canceled, catchUp{node: behind, start: time.Now().Add(-time.Hour)})
 	inj.pollers.Wait()
 	inj.recovery = t.Context()
-	inj.timeCatchUp(t.Context(), experiment.ActionRestart, time.Now(), leader, nil)
+	inj.timeCatchUp(t.Context(), catchUp{node: leader, start: time.Now()})
 	inj.pollers.Wait()
 	var trial results.Trial
 	inj.Record(&trial)
@@ -163,13 +163,13 @@ func TestJoinRates(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
 
-	catchUp := func(window context.Context, action string, keys uint64, times ...time.Duration) *results.Trial {
+	measure := func(window context.Context, action string, keys uint64, times ...time.Duration) *results.Trial {
 		b := &testbed.Testbed{Nodes: c, Observe: func(context.Context, *cluster.Node) (*target.Observation, error) {
 			return &target.Observation{Applied: 10, Keys: keys}, nil
 		}}
 		inj := &Injector{bed: b, valueSize: 256, recovery: t.Context()}
 		for _, elapsed := range times {
-			inj.timeCatchUp(window, action, time.Now().Add(-elapsed), leader, nil)
+			inj.timeCatchUp(window, catchUp{node: leader, start: time.Now().Add(-elapsed), lacksAllKeys: action == experiment.ActionJoin})
 			inj.pollers.Wait()
 		}
 		trial := new(results.Trial)
@@ -177,17 +177,17 @@ func TestJoinRates(t *testing.T) {
 		return trial
 	}
 
-	trial := catchUp(t.Context(), experiment.ActionJoin, 1000, 0, 5*time.Second, 0)
+	trial := measure(t.Context(), experiment.ActionJoin, 1000, 0, 5*time.Second, 0)
 	assert.Equal(t, &results.Join{Keys: 1000, ValueBytes: 256_000, Seconds: trial.CatchUpS}, trial.Join)
 	assert.Empty(t, trial.CensoredMetrics)
 
-	trial = catchUp(ended, experiment.ActionJoin, 1000, 0)
+	trial = measure(ended, experiment.ActionJoin, 1000, 0)
 	assert.NotNil(t, trial.Join)
 	assert.True(t, trial.Censored(results.MetricJoinBytes))
 	assert.True(t, trial.Censored(results.MetricJoinKeys))
 
-	assert.Nil(t, catchUp(t.Context(), experiment.ActionRestart, 1000, 0).Join, "a restarted node")
-	assert.Nil(t, catchUp(t.Context(), experiment.ActionJoin, 0, 0).Join, "an empty store")
+	assert.Nil(t, measure(t.Context(), experiment.ActionRestart, 1000, 0).Join, "a restarted node")
+	assert.Nil(t, measure(t.Context(), experiment.ActionJoin, 0, 0).Join, "an empty store")
 }
 
 // A store that does not report its applied writes has no catch-up time, not even a lower bound.
@@ -199,7 +199,7 @@ func TestCatchUpIsUnknown(t *testing.T) {
 	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	inj := &Injector{bed: &testbed.Testbed{Nodes: c, Observe: observe}, recovery: recovery}
-	inj.timeCatchUp(canceled, experiment.ActionRestart, time.Now(), c.Node(1), nil)
+	inj.timeCatchUp(canceled, catchUp{node: c.Node(1), start: time.Now()})
 	inj.pollers.Wait()
 	assert.Zero(t, inj.catchUpTime)
 }
@@ -248,12 +248,12 @@ func TestEventsMissed(t *testing.T) {
 	profile := results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeOK}
 	inj.Record(&profile)
 	assert.Equal(t, results.OutcomeOK, profile.Outcome, "profiling trial: %q", profile.Problem)
-	_, err = inj.selectNode(canceled, experiment.NodeLeader)
+	_, err = selectNode(canceled, inj.bed, experiment.NodeLeader)
 	assert.Error(t, err, "selected the leader although the context is done")
-	n, err := inj.selectNode(canceled, "2")
+	n, err := selectNode(canceled, inj.bed, "2")
 	require.NoError(t, err, "node 2")
 	require.EqualValues(t, 2, n.ID)
-	_, err = inj.selectNode(canceled, "7")
+	_, err = selectNode(canceled, inj.bed, "7")
 	require.EqualError(t, err, "node 7 does not exist or has exited")
 }
 

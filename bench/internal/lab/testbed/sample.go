@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/relay"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -19,6 +20,8 @@ type Sample struct {
 	At time.Time
 	// Usage holds the resource usage by process name. The caller may add further processes.
 	Usage map[string]*labv1.UsageResponse
+	// Relay is nil if the nodes connect directly.
+	Relay *relay.Stats
 
 	counters map[*cluster.Node]map[string]uint64 // a restarted node has a different key
 	stages   map[uint64]*nodeStages              // by node ID
@@ -37,6 +40,9 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 		Usage:    map[string]*labv1.UsageResponse{},
 		counters: map[*cluster.Node]map[string]uint64{},
 		stages:   map[uint64]*nodeStages{},
+	}
+	if b.relay != nil {
+		s.Relay = new(b.relay.Stats())
 	}
 	if b.Observe != nil {
 		var mu sync.Mutex

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/relay"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
@@ -47,6 +48,8 @@ type Spec struct {
 	Explicit []string
 	// MemoryLimit applies to each node process whose settings have no limit.
 	MemoryLimit setting.Size
+	// UseRelay puts a relay between the nodes, if that is how the target gets its links.
+	UseRelay bool
 }
 
 // Testbed is a running cluster. Its methods are safe for concurrent use, except for Close.
@@ -60,13 +63,18 @@ type Testbed struct {
 	// HasStatus reports that the servers are raftkv nodes that run with the variant's settings, so
 	// that Nodes.Status describes their replication.
 	HasStatus bool
+	// CutOff is the follower that has been partitioned since before the keys were loaded, or nil.
+	CutOff *cluster.Node
 
 	isExternal bool
 	dataDir    *results.TempDir
+	relay      *relay.Network  // nil if the nodes connect directly
+	startLines map[string]bool // what the servers printed until they were ready
 }
 
 // Start starts the servers, or attaches to an external cluster. ctx bounds only the start. If it
-// fails, nothing is left running. Several testbeds may start concurrently.
+// fails, nothing is left running, and the error may be a [*StartError]. Several testbeds may start
+// concurrently.
 func Start(ctx context.Context, site *Site, spec Spec) (*Testbed, error) {
 	dataDir, err := site.Dir.CreateTempDir()
 	if err != nil {
@@ -76,8 +84,9 @@ func Start(ctx context.Context, site *Site, spec Spec) (*Testbed, error) {
 	isExternal := s.Cluster.Topology == cluster.External
 	b := &Testbed{HasStatus: s.Driver().RunsNodes && !isExternal, isExternal: isExternal, dataDir: dataDir}
 	if err := b.start(ctx, site, spec); err != nil {
-		return nil, errors.Join(err, b.Close())
+		return nil, &StartError{err: errors.Join(err, b.Close()), Output: b.Output()}
 	}
+	b.startLines = linesOf(b.Output())
 	return b, nil
 }
 
@@ -87,10 +96,16 @@ func (b *Testbed) start(ctx context.Context, site *Site, spec Spec) error {
 		return err
 	}
 	s := spec.Settings
+	if spec.UseRelay && s.Driver().NeedsRelay && !b.isExternal {
+		if b.relay, err = relay.New(s.Node.Faults()); err != nil {
+			return err
+		}
+	}
 	servers, err := s.Driver().Start(ctx, driver.StartConfig{
 		Cluster:     cfg,
 		Settings:    s.SystemSettings(),
 		Explicit:    spec.Explicit,
+		Relay:       b.relay,
 		Pods:        site.Pods,
 		Executable:  site.SelfBin,
 		ValueSize:   int(math.Round(s.ValueSize.Mean())),
@@ -101,6 +116,11 @@ func (b *Testbed) start(ctx context.Context, site *Site, spec Spec) error {
 		b.Nodes = servers.Cluster
 		b.Observe = servers.Observe
 		b.Servers = servers.Servers
+	}
+	if err == nil && b.relay != nil && experiment.NeedsSenders(s) && !b.relay.KnowsSenders() {
+		return target.Permanent(errors.New("link-bandwidth and faults of the links require the relay to know which node " +
+			"has opened a connection, but none comes from the nodes' processes; run the servers directly on this " +
+			"machine and as this user"))
 	}
 	return err
 }
@@ -130,6 +150,9 @@ func (b *Testbed) Close() error {
 	var errs []error
 	if b.Nodes != nil {
 		errs = append(errs, b.Nodes.Close())
+	}
+	if b.relay != nil {
+		b.relay.Close()
 	}
 	if b.Servers.Close != nil {
 		errs = append(errs, b.Servers.Close())

@@ -87,7 +87,7 @@ func TestSampleSince(t *testing.T) {
 func TestSampleOmitsAFrozenEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := Testbed{isExternal: true}
-		b.Nodes = cluster.Adopt([]string{"healthy", "frozen"}, nil, nil)
+		b.Nodes = cluster.Adopt([]string{"healthy", "frozen"}, nil, cluster.Store{})
 		b.Observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
 			if n.Addr == "frozen" {
 				<-ctx.Done()

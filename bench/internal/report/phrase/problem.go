@@ -26,7 +26,7 @@ func DescribeProblem(c *analysis.Comparison) (summary, detail string) {
 	case analysis.ProblemFailed:
 		return "failed", p.Error
 	case analysis.ProblemLimit:
-		return Limit(p.Limit, 1), ""
+		return Limit(p.Limit, 1), p.Error
 	case analysis.ProblemUnmeasured:
 		return "no valid trials", p.Error
 	case analysis.ProblemErrorRate:
@@ -71,10 +71,14 @@ func Limit(limit *results.Limit, variants int) string {
 	if variants == 1 {
 		ending = "s"
 	}
-	if limit.Kind == results.LimitStalls {
+	switch limit.Kind {
+	case results.LimitStalls:
 		return fmt.Sprintf("stall%s on appends above %s", ending, setting.Size(limit.Bytes))
+	case results.LimitFollowerStalls:
+		return fmt.Sprintf("stall%s a follower", ending)
+	default:
+		return fmt.Sprintf("reject%s values above %s", ending, MaxSize(limit.Bytes))
 	}
-	return fmt.Sprintf("reject%s values above %s", ending, MaxSize(limit.Bytes))
 }
 
 // MaxSize formats an upper limit with three significant digits. It rounds down, because the

@@ -198,7 +198,7 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 		row.Problem = failureProblem(v, op, failsRepeatedly)
 	case v.Limit != nil && baseline.Limit == nil && row.Gate != analysis.GateRegression: // even one stall must not pass
 		row.Gate = analysis.GateInconclusive
-		row.Problem = &analysis.Problem{Kind: analysis.ProblemLimit, Limit: v.Limit}
+		row.Problem = v.LimitProblem()
 	case percentileFailed:
 		row.Problem = &analysis.Problem{Kind: analysis.ProblemPercentileFailed}
 	case baselinePercentileFailed:

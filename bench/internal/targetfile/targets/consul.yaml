@@ -15,7 +15,7 @@ status:
 start:
   bin: consul
   version: ${bin} version
-  peer: '"127.0.0.1:${port.serf}"'
+  peer: '"${relay.host}:${port.serf}"'
   command: ${bin} agent -config-file consul.hcl
   files:
     consul.hcl: |
@@ -23,6 +23,7 @@ start:
       node_name = "n${id}"
       data_dir = "${dir}"
       bind_addr = "127.0.0.1"
+      advertise_addr = "${relay.host}"
       bootstrap_expect = ${nodes}
       retry_join = [${peers}]
       retry_interval = "200ms"

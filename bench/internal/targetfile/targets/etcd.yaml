@@ -18,7 +18,10 @@ proto: | # etcd has no server reflection; these are the fields that the calls us
     rpc DeleteRange(DeleteRangeRequest) returns (Empty);
   }
   service Maintenance { rpc Status(Empty) returns (StatusResponse); }
-  service Cluster { rpc MemberList(Empty) returns (MemberListResponse); }
+  service Cluster {
+    rpc MemberList(Empty) returns (MemberListResponse);
+    rpc MemberAdd(MemberAddRequest) returns (Empty);
+  }
   service Auth { rpc Authenticate(AuthenticateRequest) returns (AuthenticateResponse); }
   message Empty {}
   message PutRequest { bytes key = 1; bytes value = 2; }
@@ -30,15 +33,18 @@ proto: | # etcd has no server reflection; these are the fields that the calls us
     Header header = 1; int64 dbSize = 3; uint64 leader = 4; bool isLearner = 10; int64 dbSizeQuota = 12;
   }
   message MemberListResponse { message Member { uint64 ID = 1; } repeated Member members = 2; }
+  message MemberAddRequest { repeated string peerURLs = 1; bool isLearner = 2; }
   message AuthenticateRequest { string name = 1; string password = 2; }
   message AuthenticateResponse { string token = 2; }
 
 status: # etcd serves its metrics without a password
   call: GET /metrics
+  port: ${port.metrics} # the client port of a new member may stay silent for seconds after it has caught up
   id: 'etcd_server_id\{server_id="(\w+)"'
   leader: \netcd_server_is_leader 1
   term: etcd_server_leader_changes_seen_total
   applied: etcd_server_proposals_applied_total
+  keys: etcd_debugging_mvcc_keys_total
   counters:
     wire_bytes_sent: etcd_network_peer_sent_bytes_total
     wal_fsyncs: etcd_disk_wal_fsync_duration_seconds_count
@@ -113,13 +119,23 @@ errors: # etcd's gRPC proxy preserves the message of an error, but not its code
 start:
   bin: etcd
   version: ${bin} --version
-  peer: n${id}=http://127.0.0.1:${port.peer}
+  peer: n${id}=http://127.0.0.1:${relay.peer}
   # Old revisions count against the quota, so a long load would exceed the default of 2 GiB.
   command: >
     ${bin} --name n${id} --data-dir ${dir} --initial-cluster ${peers}
     --listen-client-urls http://127.0.0.1:${port} --advertise-client-urls http://127.0.0.1:${port}
-    --listen-peer-urls http://127.0.0.1:${port.peer} --initial-advertise-peer-urls http://127.0.0.1:${port.peer}
+    --listen-peer-urls http://127.0.0.1:${port.peer} --initial-advertise-peer-urls http://127.0.0.1:${relay.peer}
+    --listen-metrics-urls http://127.0.0.1:${port.metrics}
     --quota-backend-bytes 8589934592 --log-level warn --enable-pprof ${storage} ${flags}
+  join:
+    before:
+      - call: 'etcdserverpb.Cluster/MemberAdd {"peerURLs": ["http://127.0.0.1:${relay.peer}"], "isLearner": true}'
+    command: >
+      ${bin} --name n${id} --data-dir ${dir} --initial-cluster ${peers} --initial-cluster-state existing
+      --listen-client-urls http://127.0.0.1:${port} --advertise-client-urls http://127.0.0.1:${port}
+      --listen-peer-urls http://127.0.0.1:${port.peer} --initial-advertise-peer-urls http://127.0.0.1:${relay.peer}
+      --listen-metrics-urls http://127.0.0.1:${port.metrics}
+      --quota-backend-bytes 8589934592 --log-level warn --enable-pprof ${storage} ${flags}
   storage:
     memory: --unsafe-no-fsync=true
   flag-check:
@@ -131,6 +147,8 @@ start:
   environment:
     # Peer connections must outlast a suspension. Older versions ignore this variable.
     ETCD_RAFT_READ_TIMEOUT: 1m
+    # Otherwise a cluster accepts no new member in its first five seconds.
+    ETCD_STRICT_RECONFIG_CHECK: "false"
 
 settings:
   --snapshot-count:

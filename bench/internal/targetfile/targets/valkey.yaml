@@ -22,7 +22,8 @@ start:
     valkey.conf: |
       bind 127.0.0.1
       port ${port}
-      replicaof 127.0.0.1 ${first.port}
+      replicaof 127.0.0.1 ${first.relay}
+      replica-announce-port ${relay}
       repl-diskless-sync-delay 0
       save ""
       appendfsync ${appendfsync}
@@ -32,7 +33,8 @@ start:
     sentinel.conf: |
       bind 127.0.0.1
       port ${port.sentinel}
-      sentinel monitor bench 127.0.0.1 ${first.port} ${quorum}
+      sentinel announce-port ${relay.sentinel}
+      sentinel monitor bench 127.0.0.1 ${first.relay} ${quorum}
       sentinel down-after-milliseconds bench ${down-after-milliseconds}
       sentinel failover-timeout bench ${failover-timeout}
   storage:

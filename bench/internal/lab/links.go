@@ -1,0 +1,62 @@
+package lab
+
+import (
+	"fmt"
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/relay"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// evaluateRelay records what the relay between the nodes has done, if there is one, and checks that the
+// store's traffic really went through it. It requires the trial's latencies.
+func (t *trial) evaluateRelay(m *measurement) {
+	if m.before.Relay == nil || m.after.Relay == nil {
+		return
+	}
+	r := &t.result
+	s := &t.variant.Settings
+	relayed := m.after.Relay.Since(*m.before.Relay)
+	r.Relay = &results.Relay{
+		LinkDelayNs: int64(s.Node.LinkDelay),
+		Bytes:       relayed.Bytes,
+		BusyS:       relayed.Busy.Seconds(),
+		Overflows:   relayed.Overflows,
+	}
+	if len(relayed.RoundTrips) > 0 {
+		r.Relay.RoundTripNs = int64(stats.UpperMedian(relayed.RoundTrips))
+	}
+	if s.Cluster.Nodes > 1 {
+		auditLinks(r, s, relayed)
+	}
+}
+
+// auditLinks reports what a store could not have done over the links that it was given.
+func auditLinks(r *results.Trial, s *experiment.Settings, relayed relay.Stats) {
+	if _, hasPuts := r.Service["put"]; hasPuts && relayed.Bytes == 0 && len(s.Events) == 0 {
+		r.Downgrade(results.OutcomeInvalid, "puts were acknowledged, but nothing went through the relay: "+
+			"the nodes must reach each other only at the addresses of their relays")
+		return
+	}
+	if relayed.Unattributed > 0 && experiment.NeedsSenders(s) {
+		r.Warn("the relay could not tell which node had opened some connections, so link-bandwidth and " +
+			"faults of the links may have affected the wrong ones")
+	}
+
+	d := s.Driver()
+	roundTrip := 2 * (s.Node.LinkDelay - s.Node.LinkJitter)
+	isTooFast := func(op string) bool {
+		latency, occurred := r.Service[op]
+		return occurred && !d.AsyncReplication && time.Duration(latency.P50Ns) < roundTrip*9/10
+	}
+	if isTooFast("put") {
+		r.Warn(fmt.Sprintf("most puts took less than the round trip of %v, so either the store does not wait for "+
+			"a quorum, or some of its traffic bypasses the relay", roundTrip))
+	}
+	if isTooFast("get") && s.Client.Read == "linearizable" && !d.StaleReads {
+		r.Warn(fmt.Sprintf("most gets took less than the round trip of %v, so no quorum can have confirmed them "+
+			"after they were sent, as a linearizable read requires without a lease", roundTrip))
+	}
+}

@@ -1,0 +1,97 @@
+package testbed
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/target"
+)
+
+// scriptedTestbed has three nodes, of which the first claims to lead. A nil observation is an error.
+func scriptedTestbed(observe func(id uint64) *target.Observation) *Testbed {
+	store := cluster.Store{FindLeader: func(context.Context) (int, error) { return 1, nil }}
+	return &Testbed{
+		Nodes: cluster.Adopt([]string{"a", "b", "c"}, nil, store),
+		Observe: func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+			if o := observe(n.ID); o != nil {
+				return o, nil
+			}
+			return nil, errors.New("no response")
+		},
+	}
+}
+
+func TestCheckFollowers(t *testing.T) {
+	const patience = 10 * time.Second
+	for name, tt := range map[string]struct {
+		leader  uint64
+		node2   func(elapsed time.Duration) *target.Observation
+		wantErr string
+	}{
+		"current": {leader: 5000, node2: func(time.Duration) *target.Observation {
+			return &target.Observation{Applied: 5000}
+		}},
+		"advancing late": {leader: 5000, node2: func(elapsed time.Duration) *target.Observation {
+			return &target.Observation{Applied: uint64(elapsed / (9 * time.Second))}
+		}},
+		"no applied index": {node2: func(time.Duration) *target.Observation { return &target.Observation{} }},
+		"stalled": {
+			leader:  5000,
+			node2:   func(time.Duration) *target.Observation { return &target.Observation{Applied: 1000} },
+			wantErr: "node 2 is 4,000 entries behind and not advancing",
+		},
+		"silent": {
+			leader:  5000,
+			node2:   func(time.Duration) *target.Observation { return nil },
+			wantErr: "node 2 does not report its status",
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			err := scriptedTestbed(func(id uint64) *target.Observation {
+				if id == 2 {
+					return tt.node2(time.Since(start))
+				}
+				return &target.Observation{IsLeader: id == 1, Applied: tt.leader}
+			}).CheckFollowers(t.Context(), patience)
+			if tt.wantErr == "" {
+				assert.NoError(t, err, name)
+			} else {
+				assert.EqualError(t, err, tt.wantErr, name)
+			}
+		})
+	}
+}
+
+func TestDeposedLeaderIsNotBelieved(t *testing.T) {
+	for otherTerm, want := range map[uint64]uint64{1: 1, 2: 3, 3: 3} {
+		leader, err := scriptedTestbed(func(id uint64) *target.Observation {
+			return []*target.Observation{{IsLeader: true, Term: 2}, {}, {IsLeader: true, Term: otherTerm}}[id-1]
+		}).LeaderDespite(t.Context(), 1)
+		require.NoError(t, err)
+		assert.Equal(t, want, leader.ID, "term %d", otherTerm)
+	}
+}
+
+func TestQuote(t *testing.T) {
+	const chatter = "10:01 INFO tick 1\n10:02 INFO tick 2\n10:03 INFO tick 3\n10:04 INFO tick 4\n"
+	const old = "09:00 WARN no TLS\n"
+	for want, output := range map[string]map[uint64]string{
+		"": {1: old + "started\n"},
+		"node 1 logged repeatedly: 10:04 INFO tick 4": {1: old + chatter},
+		"node 2 logged: ERROR a bell":                 {1: chatter, 2: "ERROR a\a bell\n"},
+		"node 1 logged repeatedly: WARN append 8f2 is too large": {
+			1: "WARN append 7a1 is too large\nWARN append 8f2 is too large\n" + chatter,
+			2: "WARN slow disk\n",
+		},
+	} {
+		assert.Equal(t, want, quote(output, map[string]bool{old: true}))
+	}
+}

@@ -1,0 +1,111 @@
+package testbed
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// maxQuoteLength limits the line of a server that a report quotes, in characters.
+const maxQuoteLength = 400
+
+var (
+	// complaintPattern matches the log levels and words with which servers report trouble.
+	complaintPattern = regexp.MustCompile(`(?i)\b(err|error|warn|warning|wrn|fatal|panic|fail|failed|failure)\b`)
+	// numberPattern matches what differs between the repetitions of a message: times, indexes and IDs.
+	numberPattern = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f.]*`)
+)
+
+// StartError is the failure to start a [Testbed].
+type StartError struct {
+	// Output is the result of [Testbed.Output] for the servers that were launched.
+	Output map[uint64]string
+
+	err error
+}
+
+// Error implements error.
+func (e *StartError) Error() string { return e.err.Error() }
+
+// Unwrap returns the cause.
+func (e *StartError) Unwrap() error { return e.err }
+
+// Output returns the end of what each server has printed, by node ID and without the secrets of its
+// target. It omits the servers that have printed nothing, and may be called after Close.
+func (b *Testbed) Output() map[uint64]string {
+	output := map[uint64]string{}
+	if b.Nodes == nil {
+		return output
+	}
+	for _, n := range b.Nodes.AllNodes() {
+		if text := n.Output(); text != "" {
+			output[n.ID] = text
+		}
+	}
+	return output
+}
+
+func linesOf(output map[uint64]string) map[string]bool {
+	lines := map[string]bool{}
+	for _, text := range output {
+		for line := range strings.Lines(text) {
+			lines[line] = true
+		}
+	}
+	return lines
+}
+
+// QuoteOutput returns a clause with the line of the servers that most likely explains a failure, or ""
+// if there is none. It may be called after Close.
+func (b *Testbed) QuoteOutput() string { return quote(b.Output(), b.startLines) }
+
+// message is a line that a node has printed once or more, apart from its numbers.
+type message struct {
+	node        uint64
+	line        string // the last occurrence
+	count       int
+	isComplaint bool
+}
+
+// quote chooses the complaint that repeats most often or, if there is no complaint, any line that
+// repeats. It ignores the given lines.
+func quote(output map[uint64]string, ignored map[string]bool) string {
+	var best message
+	for _, node := range slices.Sorted(maps.Keys(output)) {
+		counts := map[string]int{}
+		for line := range strings.Lines(output[node]) {
+			if ignored[line] || strings.TrimSpace(line) == "" {
+				continue
+			}
+			form := numberPattern.ReplaceAllString(line, "0")
+			counts[form]++
+			m := message{node: node, line: line, count: counts[form], isComplaint: complaintPattern.MatchString(line)}
+			if m.isComplaint && !best.isComplaint || m.isComplaint == best.isComplaint && m.count >= best.count {
+				best = m
+			}
+		}
+	}
+
+	const minRepetitions = 3
+	switch {
+	case !best.isComplaint && best.count < minRepetitions:
+		return ""
+	case best.count == 1:
+		return fmt.Sprintf("node %d logged: %s", best.node, shorten(best.line))
+	}
+	return fmt.Sprintf("node %d logged repeatedly: %s", best.node, shorten(best.line))
+}
+
+// shorten removes control characters from a line, and its middle if it is too long. The level is at the
+// start of a line, and the cause usually at its end.
+func shorten(line string) string {
+	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
+	text := []rune(strings.Join(strings.FieldsFunc(line, isSeparator), " "))
+	if len(text) <= maxQuoteLength {
+		return string(text)
+	}
+	return string(text[:maxQuoteLength/3]) + " ... " + string(text[len(text)-2*maxQuoteLength/3:])
+}
