@@ -18,8 +18,11 @@ import (
 type deployment struct {
 	clientAddrs []string // by node index
 	peerAddrs   []string // by node index
-	dir         string
-	durable     bool
+	// advertisedAddrs are where the peers reach peerAddrs. They differ only with System.SupportsRelay.
+	advertisedAddrs []string
+
+	dir     string
+	durable bool
 
 	settings any      // the variant's values of target.System.Settings
 	defaults any      // the default values of the same settings

@@ -22,6 +22,7 @@ func systems() []target.System {
 		" --server ENDPOINTS"
 	natsSystem.Schemes = []string{"nats", "tls"}
 	natsSystem.CredentialsHint = natsCredentialsHint
+	natsSystem.SupportsRelay = true
 
 	const libraryUsage = " behind a minimal gRPC server, called with the unary-raw client"
 	return []target.System{

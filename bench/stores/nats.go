@@ -121,8 +121,8 @@ func (nats) commandLine(d deployment, i int) ([]string, error) {
 	config := fmt.Appendf(nil, "server_name: %s\nlisten: %q\n%sjetstream {\nstore_dir: %q\n%s}\n",
 		name, d.clientAddrs[i], sections[""], d.dir+"/"+name, sections["jetstream"])
 	if len(d.peerAddrs) > 1 { // a clustered server waits for a peer before it serves JetStream
-		config = fmt.Appendf(config, "cluster {\nname: peers\nlisten: %q\nroutes: [\"nats://%s\"]\n%s}\n",
-			d.peerAddrs[i], strings.Join(d.peerAddrs, `", "nats://`), sections["cluster"])
+		config = fmt.Appendf(config, "cluster {\nname: peers\nlisten: %q\nadvertise: %q\nroutes: [\"nats://%s\"]\n%s}\n",
+			d.peerAddrs[i], d.advertisedAddrs[i], strings.Join(d.advertisedAddrs, `", "nats://`), sections["cluster"])
 	}
 	file := fmt.Sprintf("%s/%d.conf", d.dir, i+1)
 	return []string{"-c", file}, os.WriteFile(file, config, 0o600)

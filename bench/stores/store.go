@@ -75,9 +75,14 @@ func startStore(ctx context.Context, s store, c target.Cluster, defaults any) (*
 		return nil, errors.Join(err, removeData())
 	}
 	d.version = serverVersion(ctx, d.bin, module)
-	for range c.Nodes {
+	for i := range c.Nodes {
 		d.clientAddrs = append(d.clientAddrs, cluster.FreeAddress())
 		d.peerAddrs = append(d.peerAddrs, cluster.FreeAddress())
+		advertised, err := c.Advertise(i+1, d.peerAddrs[i])
+		if err != nil {
+			return nil, errors.Join(err, removeData())
+		}
+		d.advertisedAddrs = append(d.advertisedAddrs, advertised)
 	}
 
 	servers := &target.Servers{
