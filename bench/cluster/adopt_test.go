@@ -29,7 +29,8 @@ func TestAdopt(t *testing.T) {
 	}
 	leaderID := 2
 	processes = append(processes, &cluster.Process{PID: os.Getpid()})
-	c := cluster.Adopt(nil, processes, cluster.Store{FindLeader: func(context.Context) (int, error) { return leaderID, nil }})
+	findLeader := func(context.Context) (int, error) { return leaderID, nil }
+	c := cluster.Adopt(nil, processes, cluster.Store{FindLeader: findLeader})
 	defer func() { assert.NoError(t, c.Close()) }()
 	leader, err := c.Leader(t.Context())
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ func TestTargetFileSteps(t *testing.T) {
 	_, text, _ := strings.Cut(storesPageSection(t, "Writing a target file"), "\n### Step 1:")
 	parts := findAll(regexp.MustCompile("(?s)```yaml\n(.*?)```"), text)
 	blocks := shellBlocks(text)
-	require.Len(t, parts, 3)
+	require.Len(t, parts, 4)
 	require.Len(t, blocks, 3)
 	m := newUserModule(t)
 	m.run("go build -o mystore " + filepath.Join(m.repository, "bench/raftbench/testdata/mystore/main.go"))

@@ -82,7 +82,7 @@ func TestStalledFollower(t *testing.T) {
 	dir, run, output := runLinked(t, "catch-up", "--set=target=../../docs/targets/raftkv-file.yaml",
 		"--set=link-delay=0s", "--set=link-bandwidth=0", "--duration=1s")
 	assert.Regexp(t, `chunking=none stalls a follower: node 4 is [\d,]+ entries behind and not advancing; `+
-		`node \d logged.* message too large`, output)
+		`node \d logged.*message too large`, output)
 	for _, trial := range run.Trials {
 		if run.Variant(trial.Variant).Config["chunking"] != "none" {
 			assert.Nil(t, trial.Limit, trial.Problem)

@@ -22,6 +22,7 @@ func socketInode(from, to net.Addr) uint64 {
 	}
 	// The socket is one for IPv6, as Java's are, or the kernel lacks sock_diag. These tables can take
 	// hundreds of milliseconds to read.
+	//nolint:staticcheck // deprecated in favor of netlink, which has just failed
 	return inodeInProcfs(from.(*net.TCPAddr).Port, to.(*net.TCPAddr).Port, procfs.FS.NetTCP6, procfs.FS.NetTCP)
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -279,4 +280,24 @@ space:
 	space, err := f.client().Space(t.Context())
 	require.NoError(t, err)
 	assert.Equal(t, target.Space{Used: 10, Quota: 50, Advice: "compact 7"}, space)
+}
+
+// After a failure, the client leaves a leader that has a successor, even if it still claims to lead.
+func TestDeposedLeaderHasSuccessor(t *testing.T) {
+	for other, want := range map[string]int{
+		"role:follower\nterm:3": 0,
+		"role:leader\nterm:1":   0,
+		"role:leader\nterm:3":   1,
+	} {
+		f := newFixture(t, rawCalls+"status: {call: GET /status, leader: 'role:leader', term: term}",
+			serveHTTP(t, respondWith("role:leader\nterm:2")), serveHTTP(t, respondWith(other)))
+		n, err := f.dial(t.Context(), f.connection)
+		require.NoError(t, err)
+		finder, err := newLeaderFinder(t.Context(), n)
+		require.NoError(t, err)
+		require.Eventually(t, func() bool { // a slow machine may exceed successorTimeout
+			return finder.findSuccessor(t.Context(), finder.ask(t.Context(), 0)).node == want
+		}, time.Minute, time.Millisecond, other)
+		n.close()
+	}
 }

@@ -169,7 +169,8 @@ func TestJoinRates(t *testing.T) {
 		}}
 		inj := &Injector{bed: b, valueSize: 256, recovery: t.Context()}
 		for _, elapsed := range times {
-			inj.timeCatchUp(window, catchUp{node: leader, start: time.Now().Add(-elapsed), lacksAllKeys: action == experiment.ActionJoin})
+			isEmpty := action == experiment.ActionJoin
+			inj.timeCatchUp(window, catchUp{node: leader, start: time.Now().Add(-elapsed), lacksAllKeys: isEmpty})
 			inj.pollers.Wait()
 		}
 		trial := new(results.Trial)
@@ -224,7 +225,8 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 	inj := Start(t.Context(), t.Context(), time.Now().Add(-time.Second), newTestbed(c), &experiment.Settings{Events: plan})
 	<-inj.done
 	require.NoError(t, inj.err)
-	require.Len(t, inj.events, 2)
+	require.Len(t, inj.events, 3)
+	assert.Regexp(t, "^node . caught up$", inj.events[2].Description, "a node that returns is timed")
 	assert.GreaterOrEqual(t, inj.events[1].OffsetS-inj.events[0].OffsetS, 0.1)
 }
 
@@ -273,6 +275,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 			plan:        plan,
 			baseFaults:  baseFaults,
 			windowStart: time.Now(),
+			recovery:    t.Context(),
 			undo:        map[int]func(context.Context) error{},
 		}
 		assertFaults := func(want transport.Faults) {
@@ -290,6 +293,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 		require.NoError(t, inj.startStep(t.Context(), 0))
 		assertFaults(want)
 		require.NoError(t, inj.undoStep(t.Context(), 0))
+		inj.pollers.Wait()
 		assertFaults(baseFaults)
 	}
 }
