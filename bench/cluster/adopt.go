@@ -90,6 +90,11 @@ func (c *Cluster) startNewNode(ctx context.Context, id uint64) (*Node, error) {
 		return nil, err
 	}
 	n, err := c.startAdopted(ctx, id, prepared.Server.Addr, &prepared.Server)
+	if startErr, ok := errors.AsType[*StartError](err); ok { // keep the node for its output
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.nodes = append(c.nodes, &Node{ID: id, PID: startErr.process.PID, child: startErr.process})
+	}
 	if err != nil {
 		return nil, err
 	}

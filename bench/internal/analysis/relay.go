@@ -27,7 +27,7 @@ func checkRelay(run *results.Run) []Warning {
 				continue
 			}
 			share := 0.0
-			if p50 > t.Relay.RoundTripNs { // otherwise most operations don't cross a link
+			if !t.Relay.OffPath && p50 > t.Relay.RoundTripNs { // otherwise most operations don't cross a link
 				share = float64(t.Relay.OverheadNs()) / float64(p50)
 			}
 			utilization := t.Relay.BusyS / t.WindowS

@@ -15,6 +15,7 @@ func TestRelayAsBottleneck(t *testing.T) {
 		want  []WarningKind
 	}{
 		{relay: results.Relay{RoundTripNs: 11 * ms, BusyS: 0.1}},
+		{relay: results.Relay{RoundTripNs: 15 * ms, OffPath: true}},
 		{relay: results.Relay{RoundTripNs: 15 * ms, BusyS: 0.1}, want: []WarningKind{WarnRelayLatency}},
 		{relay: results.Relay{RoundTripNs: 11 * ms, BusyS: 0.9}, want: []WarningKind{WarnRelayThroughput}},
 		{relay: results.Relay{RoundTripNs: 11 * ms, Overflows: 1}, want: []WarningKind{WarnRelayThroughput}},

@@ -29,6 +29,7 @@ func Raftkv() *driver.Driver {
 			SupportsLinks:      true,
 			SupportsJoins:      true,
 			SupportsTransfers:  true,
+			ReportsApplied:     true,
 			ReportsHeap:        true,
 			SupportsBatching:   true,
 			SupportsConns:      true,

@@ -144,7 +144,9 @@ func (r *Registry) addFile(file *targetfile.File) error {
 	if err := r.AddSystem(file.System()); err != nil {
 		return &results.UsageError{Where: file.Path, Err: err}
 	}
-	r.Lookup(file.Name).File = file
+	d := r.Lookup(file.Name)
+	d.File = file
+	d.ReportsApplied = file.ReportsApplied()
 	return nil
 }
 

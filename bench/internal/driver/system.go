@@ -26,6 +26,7 @@ func FromSystem(system target.System) *Driver {
 			SupportsLinks:    system.SupportsRelay,
 			NeedsRelay:       system.SupportsRelay,
 			SupportsJoins:    system.SupportsJoins,
+			ReportsApplied:   system.Observe != nil,
 			SupportsConns:    system.SupportsConns,
 			SupportsScans:    system.SupportsScans,
 			StaleReads:       system.StaleReads,

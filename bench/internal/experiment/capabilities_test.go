@@ -30,6 +30,7 @@ func TestCapabilitiesEnableConditions(t *testing.T) {
 			d := targets.Lookup("store")
 			d.SupportsLinks = c.links
 			d.SupportsJoins = c.joins
+			d.ReportsApplied = true
 
 			e, err := Parse([]byte("name: x\nfixed: {target: store}"), "x.yaml", targets)
 			require.NoError(t, err)

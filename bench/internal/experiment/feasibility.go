@@ -186,7 +186,7 @@ func supportedActions(c *driver.Capabilities) []string {
 	}
 	add(ActionPartition, c.SupportsLinks)
 	add(ActionSlow, c.SupportsLinks)
-	add(ActionReconnect, c.SupportsLinks)
+	add(ActionReconnect, c.SupportsLinks && c.ReportsApplied)
 	add(ActionTransferLeadership, c.SupportsTransfers)
 	add(ActionJoin, c.SupportsJoins)
 	return actions
@@ -195,7 +195,7 @@ func supportedActions(c *driver.Capabilities) []string {
 // howToSupport returns a clause that says what another store needs for a step, or "".
 func howToSupport(step Step) string {
 	switch {
-	case step.Action == ActionJoin:
+	case Plan{step}.HasBacklog():
 		return "; for " + step.Action + ", see docs/stores.md#adding-a-node"
 	case Plan{step}.ChangesLinks():
 		return "; for " + step.Action + ", see " + relayDocs

@@ -47,7 +47,7 @@ func infeasibleRelayReason(s *Settings, identifiesSenders bool) string {
 func (m *Matrix) replaceJoins(candidates []candidate) {
 	i := slices.IndexFunc(candidates, func(c candidate) bool {
 		d := c.settings.Driver()
-		return c.settings.Events.HasAction(ActionJoin) && !d.SupportsJoins && d.SupportsLinks
+		return c.settings.Events.HasAction(ActionJoin) && !d.SupportsJoins && d.SupportsLinks && d.ReportsApplied
 	})
 	if i < 0 || m.experiment.IsExplicit("events") {
 		return

@@ -92,6 +92,11 @@ func TestCatchUpWithoutJoins(t *testing.T) {
 	}
 	_, _, err := expandBuiltIn(t, "catch-up", "target=consul", "events=join at 1s")
 	require.ErrorContains(t, err, "for join, see docs/stores.md")
+	path := filepath.Join(t.TempDir(), "store.yaml")
+	const withoutStatus = "put: PUT /${key}\nstart: {command: '${port} ${relay}', join: {}}"
+	require.NoError(t, os.WriteFile(path, []byte(withoutStatus), 0o600))
+	_, _, err = expandBuiltIn(t, "catch-up", "target="+path)
+	require.ErrorContains(t, err, "requires nodes that report their applied index")
 	_, err = ParsePlan("slow 1 by 1ms at 1s for 1s; reconnect at 3s")
 	assert.ErrorContains(t, err, "must not overlap")
 }

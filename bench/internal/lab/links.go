@@ -19,7 +19,9 @@ func (t *trial) evaluateRelay(m *measurement) {
 	r := &t.result
 	s := &t.variant.Settings
 	relayed := m.after.Relay.Since(*m.before.Relay)
+	_, hasPuts := r.Service["put"]
 	r.Relay = &results.Relay{
+		OffPath:     s.Driver().AsyncReplication || !hasPuts && !hasQuorumReads(s),
 		LinkDelayNs: int64(s.Node.LinkDelay),
 		Bytes:       relayed.Bytes,
 		BusyS:       relayed.Busy.Seconds(),
@@ -55,8 +57,13 @@ func auditLinks(r *results.Trial, s *experiment.Settings, relayed relay.Stats) {
 		r.Warn(fmt.Sprintf("most puts took less than the round trip of %v, so either the store does not wait for "+
 			"a quorum, or some of its traffic bypasses the relay", roundTrip))
 	}
-	if isTooFast("get") && s.Client.Read == "linearizable" && !d.StaleReads {
+	if isTooFast("get") && hasQuorumReads(s) {
 		r.Warn(fmt.Sprintf("most gets took less than the round trip of %v, so no quorum can have confirmed them "+
 			"after they were sent, as a linearizable read requires without a lease", roundTrip))
 	}
+}
+
+// hasQuorumReads reports whether a variant's gets are meant to be confirmed by a quorum.
+func hasQuorumReads(s *experiment.Settings) bool {
+	return s.Client.Read == "linearizable" && !s.Driver().StaleReads
 }

@@ -29,7 +29,7 @@ const (
 )
 
 // checkNodes fails the trial if a node has crashed, or if a follower has stopped replicating.
-func (t *trial) checkNodes(ctx context.Context) error {
+func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 	bed := t.launch.bed
 	if err := bed.CheckCrashes(); err != nil { // a trial with events does not watch for exits
 		t.fail(err)
@@ -42,7 +42,7 @@ func (t *trial) checkNodes(ctx context.Context) error {
 	if transfer <= maxSnapshotTime {
 		patience += transfer
 	}
-	switch err := bed.CheckFollowers(ctx, patience); {
+	switch err := bed.CheckFollowers(ctx, patience, m.before); {
 	case err == nil, ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, testbed.ErrNoStatus):

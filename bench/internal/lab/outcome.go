@@ -35,7 +35,7 @@ func (t *trial) decideOutcome(ctx context.Context, m *measurement) error {
 	if m.events != nil && m.events.Failed() || t.result.Kind == results.TrialProfile {
 		return nil
 	}
-	return t.checkNodes(ctx)
+	return t.checkNodes(ctx, m)
 }
 
 // checkLoad checks the operations of a trial and writes its latency histograms. It reads acknowledged

@@ -36,7 +36,7 @@ func (t *trial) preload(ctx context.Context, defaults *loweredDefaults) error {
 	mayBeSlow := !s.Driver().SupportsBatching
 	pacedTime := t.throttle.TimeFor(s.Load.Keys)
 	switch {
-	case explicitKeys, mayBeSlow && s.Events.HasBacklog(): // the backlog must be the same in every trial
+	case explicitKeys, mayBeSlow && t.planner.matrix.HasBacklog(): // every trial must have the same data
 		task.Load.Clients = max(task.Load.Clients, bulkClients(s, s.Load.Keys, s.MeanValueSize()))
 	case mayBeSlow:
 		task.TimeLimit = preloadTimeLimit + pacedTime

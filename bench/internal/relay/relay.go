@@ -200,6 +200,7 @@ func (p path) awaitLink(ctx context.Context) (*link, error) {
 
 // count records that bytes have been delivered.
 func (p path) count(bytes int) {
+	p.sender.hasData.Store(true)
 	if r := p.route(); r.from != r.to {
 		p.network.bytes.Add(uint64(bytes))
 	}

@@ -16,6 +16,7 @@ import (
 type sender struct {
 	socket     string // as it appears among the file descriptors of a process
 	id         atomic.Int64
+	hasData    atomic.Bool   // whether any of its bytes, or of the responses, have been delivered
 	identified chan struct{} // closed once id is set
 }
 
@@ -79,7 +80,9 @@ func (s *senders) close(closed *sender) {
 	defer s.mu.Unlock()
 	if i := slices.Index(s.pending, closed); i >= 0 {
 		s.pending = slices.Delete(s.pending, i, i+1)
-		s.abandoned++
+		if closed.hasData.Load() { // a mere check of the port is often gone before it can be looked up
+			s.abandoned++
+		}
 	}
 }
 

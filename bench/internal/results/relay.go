@@ -7,6 +7,8 @@ type Relay struct {
 	RoundTripNs int64 `json:"round_trip_ns,omitempty"`
 	// LinkDelayNs is the one-way delay that the relay was to add.
 	LinkDelayNs int64 `json:"link_delay_ns"`
+	// OffPath reports that no operation was meant to wait for the relay, as with asynchronous replication.
+	OffPath bool `json:"off_path,omitempty"`
 	// Bytes is the amount of data that it delivered from one node to another.
 	Bytes uint64 `json:"bytes"`
 	// BusyS is the time that it spent receiving and sending, in seconds.

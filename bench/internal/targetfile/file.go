@@ -149,6 +149,9 @@ func (f *File) System() target.System {
 	return system
 }
 
+// ReportsApplied reports whether the file says how to read a node's applied index.
+func (f *File) ReportsApplied() bool { return !f.doc.Status.Applied.IsZero() }
+
 // Info describes the file for the record of a run. It has a hash instead of the text, which may
 // contain a secret.
 func (f *File) Info() results.TargetFile {

@@ -101,22 +101,28 @@ func (inj *Injector) timeCatchUp(window context.Context, c catchUp) {
 	}
 	inj.pollers.Go(func() {
 		ctx := inj.recovery
-		var leaderApplied, leaderKeys uint64
+		var leader *cluster.Node
+		var goal target.Observation // the leader's state at the start
 		recordTime := func(censored bool) {
 			elapsed := inj.recordWait(&inj.catchUpTime, start, censored)
 			if c.lacksAllKeys {
-				inj.recordJoin(leaderKeys, elapsed, censored)
+				inj.recordJoin(goal.Keys, elapsed, censored)
 			}
+		}
+		hasCaughtUp := func(status *target.Observation) bool {
+			// A deposed leader that has not stepped down has a log of its own, however long that is.
+			isRival := status.IsLeader && n != leader && status.Term <= goal.Term
+			return status.Applied >= goal.Applied && !isRival
 		}
 		unreported := false // the store does not report how much it has applied
 		for {
-			if leaderApplied == 0 {
-				if status, err := inj.observeLeader(ctx, n); err == nil {
-					leaderApplied = status.Applied
-					leaderKeys = status.Keys
-					unreported = leaderApplied == 0
+			if goal.Applied == 0 {
+				if current, status, err := inj.observeLeader(ctx, n); err == nil {
+					leader = current
+					goal = *status
+					unreported = goal.Applied == 0
 				}
-			} else if status, err := inj.bed.Observe(ctx, n); err == nil && status.Applied >= leaderApplied {
+			} else if status, err := inj.bed.Observe(ctx, n); err == nil && hasCaughtUp(status) {
 				inj.logEvent("", n.ID, "node %d caught up", n.ID)
 				recordTime(window.Err() != nil)
 				inj.recordTraffic(before, inj.trafficTo(ctx, n.ID))
@@ -156,14 +162,17 @@ func (inj *Injector) recordJoin(keys uint64, elapsed time.Duration, censored boo
 	inj.joinCensored = inj.joinCensored || censored
 }
 
-// observeLeader waits until the cluster has a leader and returns its state. The lagging node may wrongly
-// claim to be that leader.
-func (inj *Injector) observeLeader(ctx context.Context, lagging *cluster.Node) (*target.Observation, error) {
+// observeLeader waits until the cluster has a leader, and returns it with its state. The lagging node may
+// wrongly claim to be that leader.
+func (inj *Injector) observeLeader(
+	ctx context.Context, lagging *cluster.Node,
+) (*cluster.Node, *target.Observation, error) {
 	leader, err := inj.bed.LeaderDespite(ctx, lagging.ID)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return inj.bed.Observe(ctx, leader)
+	status, err := inj.bed.Observe(ctx, leader)
+	return leader, status, err
 }
 
 // sentTraffic is what one leader has sent to a node so far.

@@ -1,11 +1,17 @@
 package fault
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
@@ -45,4 +51,20 @@ func TestCatchUpTraffic(t *testing.T) {
 		inj.Record(&trial)
 		assert.Equal(t, tt.want, trial.CatchUpTraffic, name)
 	}
+}
+
+// A deposed leader has not caught up before it steps down, even if its own log is longer.
+func TestRivalLeaderHasNotCaughtUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		store := cluster.Store{FindLeader: func(context.Context) (int, error) { return 1, nil }}
+		bed := &testbed.Testbed{Nodes: cluster.Adopt([]string{"old", "new"}, nil, store)}
+		bed.Observe = func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+			return &target.Observation{IsLeader: n.ID == 2 || time.Since(start) < 8*time.Second, Applied: 100 / n.ID}, nil
+		}
+		inj := &Injector{bed: bed, recovery: t.Context()}
+		inj.timeReturn(t.Context(), bed.Nodes.Node(1))
+		inj.pollers.Wait()
+		assert.InDelta(t, 8, inj.catchUpTime.duration.Seconds(), 0.5)
+	})
 }

@@ -33,23 +33,27 @@ var ErrNoStatus = errors.New("does not report its status")
 type LagError struct {
 	// Node is the ID of the follower.
 	Node uint64
-	// Behind is the difference between the leader's applied index and the follower's.
+	// Behind is the difference between the leader's applied index and the follower's. It is 0 if the
+	// follower has stopped responding.
 	Behind uint64
 }
 
 // Error implements error.
 func (e *LagError) Error() string {
-	entries := humanize.Integer(e.Behind) + " entries"
-	if e.Behind == 1 {
-		entries = "1 entry"
+	switch e.Behind {
+	case 0:
+		return fmt.Sprintf("node %d is running, but has stopped reporting its status", e.Node)
+	case 1:
+		return fmt.Sprintf("node %d is 1 entry behind and not advancing", e.Node)
 	}
-	return fmt.Sprintf("node %d is %s behind and not advancing", e.Node, entries)
+	return fmt.Sprintf("node %d is %s entries behind and not advancing", e.Node, humanize.Integer(e.Behind))
 }
 
 // CheckFollowers waits until each running node has either reached the leader's applied index or advanced.
-// If one has done neither within patience, it returns a [*LagError] or an error that wraps [ErrNoStatus].
-// It returns nil if the nodes report no applied index, or were not started by the testbed.
-func (b *Testbed) CheckFollowers(ctx context.Context, patience time.Duration) error {
+// If one has done neither within patience, it returns a [*LagError]. If that node has not responded, and
+// is missing from an earlier sample too, the error wraps [ErrNoStatus] instead: a store may serve its status
+// only at the leader. It returns nil if the nodes report no applied index, or are external.
+func (b *Testbed) CheckFollowers(ctx context.Context, patience time.Duration, earlier Sample) error {
 	pending := b.Nodes.Nodes()
 	if b.Observe == nil || b.isExternal || len(pending) < 2 {
 		return nil
@@ -82,6 +86,9 @@ func (b *Testbed) CheckFollowers(ctx context.Context, patience time.Duration) er
 	for _, n := range pending {
 		if o := latest[n]; o != nil {
 			return &LagError{Node: n.ID, Behind: goal - o.Applied}
+		}
+		if _, hasResponded := earlier.counters[n]; hasResponded {
+			return &LagError{Node: n.ID}
 		}
 	}
 	return fmt.Errorf("node %d %w", pending[0].ID, ErrNoStatus)

@@ -47,6 +47,16 @@ func TestCheckFollowers(t *testing.T) {
 			node2:   func(time.Duration) *target.Observation { return &target.Observation{Applied: 1000} },
 			wantErr: "node 2 is 4,000 entries behind and not advancing",
 		},
+		"falls silent": {
+			leader: 5000,
+			node2: func(elapsed time.Duration) *target.Observation {
+				if elapsed > 0 {
+					return nil
+				}
+				return &target.Observation{}
+			},
+			wantErr: "node 2 is running, but has stopped reporting its status",
+		},
 		"silent": {
 			leader:  5000,
 			node2:   func(time.Duration) *target.Observation { return nil },
@@ -55,12 +65,15 @@ func TestCheckFollowers(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
-			err := scriptedTestbed(func(id uint64) *target.Observation {
+			b := scriptedTestbed(func(id uint64) *target.Observation {
 				if id == 2 {
 					return tt.node2(time.Since(start))
 				}
 				return &target.Observation{IsLeader: id == 1, Applied: tt.leader}
-			}).CheckFollowers(t.Context(), patience)
+			})
+			earlier := b.Sample(t.Context())
+			time.Sleep(time.Millisecond)
+			err := b.CheckFollowers(t.Context(), patience, earlier)
 			if tt.wantErr == "" {
 				assert.NoError(t, err, name)
 			} else {
@@ -86,12 +99,13 @@ func TestQuote(t *testing.T) {
 	for want, output := range map[string]map[uint64]string{
 		"": {1: old + "started\n"},
 		"node 1 logged repeatedly: 10:04 INFO tick 4": {1: old + chatter},
+		"node 1 logged: 09:00 WARN no TLS":            {1: old + old},
 		"node 2 logged: ERROR a bell":                 {1: chatter, 2: "ERROR a\a bell\n"},
 		"node 1 logged repeatedly: WARN append 8f2 is too large": {
 			1: "WARN append 7a1 is too large\nWARN append 8f2 is too large\n" + chatter,
 			2: "WARN slow disk\n",
 		},
 	} {
-		assert.Equal(t, want, quote(output, map[string]bool{old: true}))
+		assert.Equal(t, want, quote(output, map[uint64]string{1: old}))
 	}
 }

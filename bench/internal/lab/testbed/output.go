@@ -48,19 +48,9 @@ func (b *Testbed) Output() map[uint64]string {
 	return output
 }
 
-func linesOf(output map[uint64]string) map[string]bool {
-	lines := map[string]bool{}
-	for _, text := range output {
-		for line := range strings.Lines(text) {
-			lines[line] = true
-		}
-	}
-	return lines
-}
-
 // QuoteOutput returns a clause with the line of the servers that most likely explains a failure, or ""
 // if there is none. It may be called after Close.
-func (b *Testbed) QuoteOutput() string { return quote(b.Output(), b.startLines) }
+func (b *Testbed) QuoteOutput() string { return quote(b.Output(), b.startOutput) }
 
 // message is a line that a node has printed once or more, apart from its numbers.
 type message struct {
@@ -71,13 +61,17 @@ type message struct {
 }
 
 // quote chooses the complaint that repeats most often or, if there is no complaint, any line that
-// repeats. It ignores the given lines.
-func quote(output map[uint64]string, ignored map[string]bool) string {
+// repeats. It ignores what the nodes had printed by the end of their start.
+func quote(output, startOutput map[uint64]string) string {
 	var best message
 	for _, node := range slices.Sorted(maps.Keys(output)) {
+		ignored := map[string]int{} // the output may have lost its beginning since, so go by the lines
+		for line := range strings.Lines(startOutput[node]) {
+			ignored[line]++
+		}
 		counts := map[string]int{}
 		for line := range strings.Lines(output[node]) {
-			if ignored[line] || strings.TrimSpace(line) == "" {
+			if ignored[line]--; ignored[line] >= 0 || strings.TrimSpace(line) == "" {
 				continue
 			}
 			form := numberPattern.ReplaceAllString(line, "0")

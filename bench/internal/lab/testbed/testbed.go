@@ -66,10 +66,10 @@ type Testbed struct {
 	// CutOff is the follower that has been partitioned since before the keys were loaded, or nil.
 	CutOff *cluster.Node
 
-	isExternal bool
-	dataDir    *results.TempDir
-	relay      *relay.Network  // nil if the nodes connect directly
-	startLines map[string]bool // what the servers printed until they were ready
+	isExternal  bool
+	dataDir     *results.TempDir
+	relay       *relay.Network    // nil if the nodes connect directly
+	startOutput map[uint64]string // what the servers printed until they were ready
 }
 
 // Start starts the servers, or attaches to an external cluster. ctx bounds only the start. If it
@@ -86,7 +86,7 @@ func Start(ctx context.Context, site *Site, spec Spec) (*Testbed, error) {
 	if err := b.start(ctx, site, spec); err != nil {
 		return nil, &StartError{err: errors.Join(err, b.Close()), Output: b.Output()}
 	}
-	b.startLines = linesOf(b.Output())
+	b.startOutput = b.Output()
 	return b, nil
 }
 

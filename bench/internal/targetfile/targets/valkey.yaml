@@ -7,7 +7,8 @@ delete: redis DEL ${key}
 status:
   call: redis INFO replication
   leader: role:master
-  applied: master_repl_offset:(\d+)
+  # A former primary keeps its own offset until it has synchronized with the new one.
+  applied: '(?s)(?:role:master|master_link_status:up).*master_repl_offset:(\d+)'
 credentials:
   password: REDISCLI_AUTH
 
