@@ -30,8 +30,8 @@ func claimPorts(ports ...int) bool {
 }
 
 // FreeAddress returns a loopback address whose port is currently free for TCP and UDP, as is the
-// port 1000 above it. The ports are not reserved, so another program may take them before the caller
-// does. This program does not get them again within its next 1,000 calls.
+// port 1000 above it. The ports are not reserved, so another program may take them before the
+// caller does. This program does not get them again within its next 1,000 calls.
 //
 // Both are below the ephemeral port range, where an outgoing connection could take the port of a
 // node that is about to restart. If no such port is free, FreeAddress returns "127.0.0.1:0".

@@ -9,8 +9,8 @@ import (
 	"raftlab/transport"
 )
 
-// Store is what an adopted cluster needs to know about a store other than raftkv. Each field may be nil
-// if the methods that use it are never called.
+// Store is what an adopted cluster needs to know about a store other than raftkv. Each field may be
+// nil if the methods that use it are never called.
 type Store struct {
 	// FindLeader returns the number of the leader, or 0 while there is none. [Cluster.Leader] uses it.
 	FindLeader func(ctx context.Context) (int, error)

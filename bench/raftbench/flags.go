@@ -164,7 +164,8 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m), checkSustain(e, m))
 }
 
-// questionFor returns the question of an experiment, with the targets that it measures in place of raftkv.
+// questionFor returns the question of an experiment, with the targets that it measures in place of
+// raftkv.
 func questionFor(e *experiment.Experiment, m *experiment.Matrix) string {
 	return strings.Replace(e.Question, "does raftkv", "does "+describeTargets(m), 1)
 }

@@ -15,8 +15,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// runLinked runs one repetition of an experiment with the built programs. It returns the run's directory,
-// its record, and the output on one line.
+// runLinked runs one repetition of an experiment with the built programs. It returns the run's
+// directory, its record, and the output on one line.
 func runLinked(t *testing.T, args ...string) (dir string, run *results.Run, output string) {
 	if runtime.GOOS != "linux" {
 		t.Skip("partitions and bandwidth limits of other stores require Linux")

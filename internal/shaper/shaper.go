@@ -47,8 +47,8 @@ type Shaper struct {
 	retired atomic.Bool
 }
 
-// New returns a Shaper with a one-way delay that varies uniformly by up to jitter in both directions.
-// bandwidth is in bytes per second, and 0 means unlimited.
+// New returns a Shaper with a one-way delay that varies uniformly by up to jitter in both
+// directions. bandwidth is in bytes per second, and 0 means unlimited.
 func New(delay, jitter time.Duration, bandwidth int64) *Shaper {
 	return &Shaper{delay: delay, jitter: jitter, bandwidth: float64(bandwidth), transmitter: make(chan struct{}, 1)}
 }
@@ -57,8 +57,8 @@ func New(delay, jitter time.Duration, bandwidth int64) *Shaper {
 // properties change and another Shaper takes over.
 func (s *Shaper) Retire() { s.retired.Store(true) }
 
-// SleepUntil waits until the deadline, or until the Shaper is retired. It fails if the timer's context
-// is done first.
+// SleepUntil waits until the deadline, or until the Shaper is retired. It fails if the timer's
+// context is done first.
 func (s *Shaper) SleepUntil(t *timer.Timer, deadline time.Time) error {
 	for !s.retired.Load() {
 		remaining := time.Until(deadline)
@@ -72,8 +72,8 @@ func (s *Shaper) SleepUntil(t *timer.Timer, deadline time.Time) error {
 	return nil
 }
 
-// Transmit waits until the link has capacity, and schedules one packet of up to size bytes. It returns
-// the packet's size and its arrival time, and fails only if ctx is done.
+// Transmit waits until the link has capacity, and schedules one packet of up to size bytes. It
+// returns the packet's size and its arrival time, and fails only if ctx is done.
 func (s *Shaper) Transmit(ctx context.Context, size int) (int, time.Time, error) {
 	select {
 	case s.transmitter <- struct{}{}:

@@ -8,14 +8,16 @@ import (
 )
 
 const (
-	// maxRelayLatencyShare is the fraction of the median latency from which the relay's own delay matters.
+	// maxRelayLatencyShare is the fraction of the median latency from which the relay's own delay
+	// matters.
 	maxRelayLatencyShare = 0.1
-	// maxRelayUtilization is the fraction of one core from which its system calls may limit throughput.
+	// maxRelayUtilization is the fraction of one core from which its system calls may limit
+	// throughput.
 	maxRelayUtilization = 0.8
 )
 
-// checkRelay warns about the variants for which the relay between the nodes was a bottleneck in at least
-// half of the trials.
+// checkRelay warns about the variants for which the relay between the nodes was a bottleneck in at
+// least half of the trials.
 func checkRelay(run *results.Run) []Warning {
 	latency := Warning{Kind: WarnRelayLatency}
 	throughput := Warning{Kind: WarnRelayThroughput}

@@ -13,8 +13,8 @@ import (
 
 const relayDocs = "docs/stores.md#slow-links-and-partitions"
 
-// NeedsRelay reports whether any variant needs a relay between its nodes. All variants that can have
-// one then do, because a relay costs throughput even if it adds no delay.
+// NeedsRelay reports whether any variant needs a relay between its nodes. All variants that can
+// have one then do, because a relay costs throughput even if it adds no delay.
 func (m *Matrix) NeedsRelay() bool {
 	return slices.ContainsFunc(m.Variants, func(v Variant) bool {
 		s := &v.Settings
@@ -25,8 +25,8 @@ func (m *Matrix) NeedsRelay() bool {
 // NeedsSenders reports whether a relay must know which node has opened each connection.
 func NeedsSenders(s *Settings) bool { return s.Node.LinkBandwidth > 0 || s.Events.ChangesLinks() }
 
-// infeasibleRelayReason says why a relay cannot provide the links that the settings ask for, or returns
-// "". identifiesSenders describes the platform.
+// infeasibleRelayReason says why a relay cannot provide the links that the settings ask for, or
+// returns "". identifiesSenders describes the platform.
 func infeasibleRelayReason(s *Settings, identifiesSenders bool) string {
 	invalid, isInvalid := errors.AsType[*transport.FaultsError](s.Node.Faults().Validate())
 	switch {

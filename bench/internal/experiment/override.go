@@ -36,16 +36,16 @@ func (e *Experiment) Set(key, value string) error {
 	return e.design().adaptTo(d)
 }
 
-// adaptation replaces the parts of an experiment that suit only raftkv, such as values that are larger
-// than most stores accept.
+// adaptation replaces the parts of an experiment that suit only raftkv, such as values that are
+// larger than most stores accept.
 type adaptation struct {
 	question string
 	fixed    Fields
 	measure  axisList
 }
 
-// adaptToOtherStores applies the experiment's adaptation if one of the named targets is another store.
-// It leaves the settings alone that a flag has chosen.
+// adaptToOtherStores applies the experiment's adaptation if one of the named targets is another
+// store. It leaves the settings alone that a flag has chosen.
 func (e *Experiment) adaptToOtherStores(names []string) error {
 	a := e.forOtherStores
 	if a == nil || !slices.ContainsFunc(names, func(name string) bool { return e.targets.Lookup(name).OwnSettings }) {

@@ -10,8 +10,8 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// evaluateRelay records what the relay between the nodes has done, if there is one, and checks that the
-// store's traffic really went through it. It requires the trial's latencies.
+// evaluateRelay records what the relay between the nodes has done, if there is one, and checks that
+// the store's traffic really went through it. It requires the trial's latencies.
 func (t *trial) evaluateRelay(m *measurement) {
 	if m.before.Relay == nil || m.after.Relay == nil {
 		return

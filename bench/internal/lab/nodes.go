@@ -15,14 +15,15 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// This file looks at the nodes after a trial, for the failures that its clients cannot see or explain.
+// This file looks at the nodes after a trial, for the failures that its clients cannot see or
+// explain.
 
 const (
 	// followerPatience is how long a follower that is behind may stand still, not counting the time to
 	// send it a snapshot. A node that an event has set back has already had the recovery timeout too.
 	followerPatience = 10 * time.Second
-	// slowSnapshotRate is the lowest rate, in bytes per second, at which a store is expected to transfer
-	// and install a snapshot if nothing limits that.
+	// slowSnapshotRate is the lowest rate, in bytes per second, at which a store is expected to
+	// transfer and install a snapshot if nothing limits that.
 	slowSnapshotRate = 20e6
 	// maxSnapshotTime is the longest that a trial waits for such a snapshot.
 	maxSnapshotTime = time.Minute
@@ -72,8 +73,8 @@ func snapshotTime(s *experiment.Settings) time.Duration {
 	return time.Duration(min(bytes/rate, time.Hour.Seconds()) * float64(time.Second))
 }
 
-// keepOutput saves the end of each server's output if the trial is failed or invalid, and quotes the line
-// that most likely says why. Further calls do nothing.
+// keepOutput saves the end of each server's output if the trial is failed or invalid, and quotes
+// the line that most likely says why. Further calls do nothing.
 func (t *trial) keepOutput() {
 	r := &t.result
 	isBroken := r.Outcome == results.OutcomeFailed || r.Outcome == results.OutcomeInvalid
@@ -102,8 +103,8 @@ func (t *trial) keepOutput() {
 	}
 }
 
-// addQuote appends a quote to the trial's problem, and to that with which later trials will fail. raftkv's
-// own limits are explained without one.
+// addQuote appends a quote to the trial's problem, and to that with which later trials will fail.
+// raftkv's own limits are explained without one.
 func (t *trial) addQuote(quote string) {
 	if limit := t.result.Limit; quote == "" || limit != nil && limit.Kind != results.LimitFollowerStalls {
 		return

@@ -26,8 +26,8 @@ const (
 	historyCheckTimeout = 10 * time.Second
 )
 
-// decideOutcome sets the outcome of an evaluated trial, from what its clients have seen and from the state
-// in which it leaves the nodes.
+// decideOutcome sets the outcome of an evaluated trial, from what its clients have seen and from
+// the state in which it leaves the nodes.
 func (t *trial) decideOutcome(ctx context.Context, m *measurement) error {
 	if err := t.checkLoad(ctx, m.load); err != nil {
 		return err
@@ -38,8 +38,9 @@ func (t *trial) decideOutcome(ctx context.Context, m *measurement) error {
 	return t.checkNodes(ctx, m)
 }
 
-// checkLoad checks the operations of a trial and writes its latency histograms. It reads acknowledged
-// writes back even if the trial failed, because failed trials are the likeliest to lose writes.
+// checkLoad checks the operations of a trial and writes its latency histograms. It reads
+// acknowledged writes back even if the trial failed, because failed trials are the likeliest to
+// lose writes.
 func (t *trial) checkLoad(ctx context.Context, rec *load.Recording) error {
 	t.result.LossExcuse = verify.LossExcuse(&t.variant.Settings)
 

@@ -32,7 +32,8 @@ type datagrams struct {
 	flows map[string]*flow // by the address of the sender
 }
 
-// flow is the traffic of one sender. It has a socket of its own, so that responses find their way back.
+// flow is the traffic of one sender. It has a socket of its own, so that responses find their way
+// back.
 type flow struct {
 	toNode path
 	out    net.Conn

@@ -32,8 +32,9 @@ type port struct {
 	listener atomic.Pointer[net.TCPListener] // the most recent one
 }
 
-// Add starts a relay at relayAddr that forwards TCP and UDP to a node's addr. Both are IPv4 addresses
-// of this machine with a port. The node need not be running yet. Add fails if relayAddr is in use.
+// Add starts a relay at relayAddr that forwards TCP and UDP to a node's addr. Both are IPv4
+// addresses of this machine with a port. The node need not be running yet. Add fails if relayAddr
+// is in use.
 func (n *Network) Add(node int, relayAddr, addr string) error {
 	p := &port{network: n, node: node, relayAddr: relayAddr, nodeAddr: addr}
 	lis, err := listen(n.ctx, relayAddr)
@@ -109,7 +110,8 @@ func (p *port) handle(in *net.TCPConn) {
 		reset(in)
 		return
 	}
-	// The node may have hung up because it has crashed. The sender must then be refused when it redials.
+	// The node may have hung up because it has crashed. The sender must then be refused when it
+	// redials.
 	forward(toNode, in, out, func() { _ = p.checkNode() })
 }
 

@@ -1,10 +1,10 @@
 // Package relay gives the nodes of any store slow links and partitions, without privileges and
 // without knowing the store's protocol.
 //
-// A node advertises the address of a relay in place of a port on which it listens for its peers. There
-// is one relay for each such port, not for each pair of nodes, because stores share one address per
-// member. All senders have the same IP address, so the relay asks the kernel which process has opened
-// a connection.
+// A node advertises the address of a relay in place of a port on which it listens for its peers.
+// There is one relay for each such port, not for each pair of nodes, because stores share one
+// address per member. All senders have the same IP address, so the relay asks the kernel which
+// process has opened a connection.
 //
 //	node 1 ──▶ relay of node 2 ──▶ node 2
 //	           delays, paces and holds the bytes in both directions
@@ -12,9 +12,9 @@
 // Each ordered pair of nodes has one link, which package shaper models. What a node sends to itself
 // passes unchanged.
 //
-// The relay terminates TCP. It passes on backpressure, half-closes, resets and refusals, but does not
-// model handshakes, congestion control or packet loss. A partition holds the bytes of TCP and drops
-// the datagrams of UDP. The held bytes move on as soon as it heals, without TCP's backoff.
+// The relay terminates TCP. It passes on backpressure, half-closes, resets and refusals, but does
+// not model handshakes, congestion control or packet loss. A partition holds the bytes of TCP and
+// drops the datagrams of UDP. The held bytes move on as soon as it heals, without TCP's backoff.
 package relay
 
 import (
@@ -41,8 +41,8 @@ const (
 	loopbackBandwidth = 1e9
 )
 
-// Network holds the relays of one cluster, whose nodes are numbered from 1. It is safe for concurrent
-// use.
+// Network holds the relays of one cluster, whose nodes are numbered from 1. It is safe for
+// concurrent use.
 type Network struct {
 	base transport.Faults
 
@@ -89,8 +89,8 @@ func newLink(f transport.Faults) *link {
 	}
 }
 
-// New returns a network without relays, all of whose links have the given faults. It ignores Drop and
-// Seed, because it cannot tell where a message ends. The caller must close the network.
+// New returns a network without relays, all of whose links have the given faults. It ignores Drop
+// and Seed, because it cannot tell where a message ends. The caller must close the network.
 func New(faults transport.Faults) (*Network, error) {
 	n := &Network{base: faults, links: map[route]*link{}}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -111,8 +111,8 @@ func (n *Network) Close() {
 // descendants. Connections that they have already opened are attributed to the node too.
 func (n *Network) SetProcess(node, pid int) { n.senders.setProcess(node, pid) }
 
-// KnowsSenders reports false if connections are open, and none of them comes from a known process. A
-// bandwidth limit or a partition would then affect the wrong links.
+// KnowsSenders reports false if connections are open, and none of them comes from a known process.
+// A bandwidth limit or a partition would then affect the wrong links.
 func (n *Network) KnowsSenders() bool { return n.senders.knowsAny() }
 
 // SetFaultsAround gives the links from and to a node other faults, and restores all other links to
@@ -181,7 +181,8 @@ func (p path) route() route {
 
 func (p path) link() *link { return p.network.link(p.route()) }
 
-// awaitLink returns the path's link as soon as it is not partitioned. It fails if ctx is done first.
+// awaitLink returns the path's link as soon as it is not partitioned. It fails if ctx is done
+// first.
 func (p path) awaitLink(ctx context.Context) (*link, error) {
 	for {
 		identified := p.sender.whenIdentified()

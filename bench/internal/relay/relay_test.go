@@ -83,7 +83,8 @@ func assertSilent(t *testing.T, conn net.Conn) {
 	require.NoError(t, conn.SetReadDeadline(time.Time{}))
 }
 
-// Bytes arrive intact and no sooner than the link allows, and a half-close leaves the other direction open.
+// Bytes arrive intact and no sooner than the link allows, and a half-close leaves the other
+// direction open.
 func TestStream(t *testing.T) {
 	const size, bandwidth, delay = 2 << 20, 20e6, 20 * time.Millisecond
 	f := newFixture(t, transport.Faults{Delay: delay, Jitter: delay / 4, Bandwidth: bandwidth})
@@ -170,7 +171,8 @@ func TestPartition(t *testing.T) {
 	}
 }
 
-// A connection is attributed once its process is known, and a node is never partitioned from itself.
+// A connection is attributed once its process is known, and a node is never partitioned from
+// itself.
 func TestSenderIsIdentifiedLater(t *testing.T) {
 	requireSenders(t)
 	f := newFixture(t, transport.Faults{})

@@ -29,7 +29,8 @@ func knownSender(node int) *sender {
 // node returns the number of the sender's node, or unknownNode.
 func (s *sender) node() int { return int(s.id.Load()) }
 
-// whenIdentified returns a channel that is closed when the result of node changes, or nil if it won't.
+// whenIdentified returns a channel that is closed when the result of node changes, or nil if it
+// won't.
 func (s *sender) whenIdentified() <-chan struct{} {
 	if s.node() != unknownNode {
 		return nil
@@ -86,7 +87,8 @@ func (s *senders) close(closed *sender) {
 	}
 }
 
-// identify looks for some pending senders among the file descriptors of the nodes. It requires s.mu.
+// identify looks for some pending senders among the file descriptors of the nodes. It requires
+// s.mu.
 func (s *senders) identify(wanted []*sender, rescan bool) {
 	for i := range s.processes {
 		if !slices.ContainsFunc(wanted, func(w *sender) bool { return w.node() == unknownNode }) {
@@ -111,7 +113,8 @@ func (s *senders) identify(wanted []*sender, rescan bool) {
 	s.pending = slices.DeleteFunc(s.pending, func(w *sender) bool { return w.node() != unknownNode })
 }
 
-// openFiles returns what the file descriptors of some processes refer to. It skips those that have exited.
+// openFiles returns what the file descriptors of some processes refer to. It skips those that have
+// exited.
 func openFiles(pids []int) (files []string) {
 	for _, pid := range pids {
 		if p, err := procfs.NewProc(pid); err == nil {

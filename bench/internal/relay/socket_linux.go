@@ -7,12 +7,12 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// IdentifiesSenders is true if this platform tells the relay which node has opened a connection. Only a
-// delay that is the same for all links works without that.
+// IdentifiesSenders is true if this platform tells the relay which node has opened a connection.
+// Only a delay that is the same for all links works without that.
 const IdentifiesSenders = true
 
-// socketInode returns the inode of the socket on this machine that sends from one address to another, or
-// 0 if it has been closed.
+// socketInode returns the inode of the socket on this machine that sends from one address to
+// another, or 0 if it has been closed.
 func socketInode(from, to net.Addr) uint64 {
 	if udp, ok := from.(*net.UDPAddr); ok { // the socket need not be connected
 		return inodeInProcfs(udp.Port, 0, procfs.FS.NetUDP, procfs.FS.NetUDP6)

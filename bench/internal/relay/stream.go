@@ -23,7 +23,8 @@ const (
 	// socketBufferSize replaces the kernel's receive buffer, which grows to several MiB and would be a
 	// long queue in front of a slow link.
 	socketBufferSize = 256 << 10
-	// resetGrace is how long the last bytes of a peer that has reset its connection may take to arrive.
+	// resetGrace is how long the last bytes of a peer that has reset its connection may take to
+	// arrive.
 	resetGrace = 2 * time.Second
 )
 
@@ -61,9 +62,9 @@ func newStream(p path, src, dst *net.TCPConn) *stream {
 	}
 }
 
-// forward relays the bytes between a sender's connection, in, and the connection to its node, out. It
-// returns when both directions have ended, and closes both connections. If the node is the first to end
-// its direction, forward calls onHangUp before the sender learns of it.
+// forward relays the bytes between a sender's connection, in, and the connection to its node, out.
+// It returns when both directions have ended, and closes both connections. If the node is the first
+// to end its direction, forward calls onHangUp before the sender learns of it.
 func forward(toNode path, in, out *net.TCPConn, onHangUp func()) {
 	ctx, abort := context.WithCancel(toNode.network.ctx)
 	defer abort()
@@ -155,8 +156,8 @@ func (s *stream) transmit(ctx context.Context, data []byte, spent *[blockSize]by
 
 var errReceiverGone = errors.New("the receiver has closed the connection")
 
-// deliver writes each packet to dst when it arrives. It returns nil after a half-close, and otherwise
-// the reason to reset the connection.
+// deliver writes each packet to dst when it arrives. It returns nil after a half-close, and
+// otherwise the reason to reset the connection.
 func (s *stream) deliver(ctx context.Context) error {
 	t := timer.New(ctx, true)
 	defer t.Close()
@@ -286,8 +287,8 @@ func (s *stream) write(b []byte) error {
 	return nil
 }
 
-// timed makes a system call once the socket is ready for it, and adds its duration to Stats.Busy. The
-// methods of a net.Conn would not tell that time from the wait.
+// timed makes a system call once the socket is ready for it, and adds its duration to Stats.Busy.
+// The methods of a net.Conn would not tell that time from the wait.
 func (s *stream) timed(
 	conn *net.TCPConn,
 	whenReady func(syscall.RawConn, func(uintptr) bool) error,

@@ -12,8 +12,8 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// relayNote says which stores were relayed, and gives the measured round trip for each link delay. It
-// returns "" if there was no relay.
+// relayNote says which stores were relayed, and gives the measured round trip for each link delay.
+// It returns "" if there was no relay.
 func relayNote(reports []*Report) string {
 	var targets []string
 	roundTrips := map[int64][]int64{} // by link delay

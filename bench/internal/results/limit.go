@@ -2,8 +2,8 @@ package results
 
 // This file describes what happens when the load exceeds the limit on messages between nodes.
 
-// Limit says how a variant's replication broke down, usually at the message-size limit. Unlike other
-// failures, that is a property of its settings, and therefore a result of the experiment.
+// Limit says how a variant's replication broke down, usually at the message-size limit. Unlike
+// other failures, that is a property of its settings, and therefore a result of the experiment.
 type Limit struct {
 	// Kind is what happened.
 	Kind LimitKind `json:"kind"`
@@ -19,8 +19,8 @@ const (
 	// LimitStalls means that replication stopped, because the leader keeps building an append that
 	// exceeds the follower's receive limit of Bytes.
 	LimitStalls LimitKind = "stalls"
-	// LimitFollowerStalls means that a follower was behind and not advancing when the trial ended, for a
-	// reason that only the servers know. Bytes is 0, and the trial's Problem has the details.
+	// LimitFollowerStalls means that a follower was behind and not advancing when the trial ended, for
+	// a reason that only the servers know. Bytes is 0, and the trial's Problem has the details.
 	LimitFollowerStalls LimitKind = "follower-stalls"
 	// LimitRejectsValues means that the leader rejected the puts, because values of more than about
 	// Bytes do not fit into one message.

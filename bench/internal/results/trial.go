@@ -193,8 +193,8 @@ type Trial struct {
 	Stages *Stages `json:"stages,omitempty"`
 	// Relay is nil unless the nodes reached each other through a relay.
 	Relay *Relay `json:"relay,omitempty"`
-	// Logs lists the files that hold the end of each server's output, relative to the run directory. Only a
-	// failed or invalid trial has them.
+	// Logs lists the files that hold the end of each server's output, relative to the run directory.
+	// Only a failed or invalid trial has them.
 	Logs []string `json:"logs,omitempty"`
 	// Hlog is the name of the HdrHistogram log, relative to the run directory.
 	Hlog string `json:"hlog,omitempty"`

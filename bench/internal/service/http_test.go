@@ -282,7 +282,8 @@ space:
 	assert.Equal(t, target.Space{Used: 10, Quota: 50, Advice: "compact 7"}, space)
 }
 
-// After a failure, the client leaves a leader that has a successor, even if it still claims to lead.
+// After a failure, the client leaves a leader that has a successor, even if it still claims to
+// lead.
 func TestDeposedLeaderHasSuccessor(t *testing.T) {
 	for other, want := range map[string]int{
 		"role:follower\nterm:3": 0,

@@ -262,8 +262,9 @@ func (f *leaderFinder) allLeaders(ctx context.Context, known int) (leaders []int
 	return leaders
 }
 
-// findSuccessor returns a leader with a higher term than one at which an operation has failed, or else
-// that one. A leader that is partitioned from its peers may never learn that it has been deposed.
+// findSuccessor returns a leader with a higher term than one at which an operation has failed, or
+// else that one. A leader that is partitioned from its peers may never learn that it has been
+// deposed.
 func (f *leaderFinder) findSuccessor(ctx context.Context, leader nodeState) nodeState {
 	if leader.term == 0 {
 		return leader

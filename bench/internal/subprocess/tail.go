@@ -10,7 +10,8 @@ import (
 
 const maxTailSize = 16 << 10
 
-// colorPattern matches the escape sequences that some servers print even if their output is no terminal.
+// colorPattern matches the escape sequences that some servers print even if their output is no
+// terminal.
 var colorPattern = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 // Tail is an io.Writer that retains the last 16 KiB written to it. The zero value is ready to use,

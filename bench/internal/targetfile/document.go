@@ -84,8 +84,8 @@ type storageConfig struct {
 type setupStep struct {
 	Run  service.Text `yaml:"run"`
 	Call service.Text `yaml:"call"`
-	// Port is the destination of Call. The default is the client port of the node or, in a join, of the
-	// leader.
+	// Port is the destination of Call. The default is the client port of the node or, in a join, of
+	// the leader.
 	Port service.Text `yaml:"port"`
 	// Until is a regular expression that the output or the response must match.
 	Until service.Text `yaml:"until"`

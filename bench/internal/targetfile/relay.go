@@ -10,8 +10,8 @@ import (
 	"raftlab/bench/target"
 )
 
-// A node advertises ${relay.NAME} in place of ${port.NAME}, and ${relay} in place of ${port}. If the run
-// needs no relay, the two are the same.
+// A node advertises ${relay.NAME} in place of ${port.NAME}, and ${relay} in place of ${port}. If
+// the run needs no relay, the two are the same.
 //
 // Some servers advertise only a host, and expect their ports to be the same there. If a file uses
 // ${relay.host}, every ${port.NAME} therefore gets a relay with its own number, at another address.
@@ -65,8 +65,8 @@ func (n *node) startRelaysAtHost() error {
 	return nil
 }
 
-// checkRelay returns an error if a placeholder for which isRelay holds has nothing to forward to. used
-// lists all placeholders of the file.
+// checkRelay returns an error if a placeholder for which isRelay holds has nothing to forward to.
+// used lists all placeholders of the file.
 func checkRelay(name string, used []string) error {
 	isNamedPort := func(name string) bool { return strings.HasPrefix(name, portPrefix) }
 	switch port := portBehind(name); {

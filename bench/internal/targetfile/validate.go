@@ -52,8 +52,8 @@ func (c *startConfig) commands() []service.Text {
 	return []service.Text{c.Command, c.Join.Command}
 }
 
-// placeholders returns the names of all placeholders in the configuration, without the prefixes that
-// select another node.
+// placeholders returns the names of all placeholders in the configuration, without the prefixes
+// that select another node.
 func (c *startConfig) placeholders() []string {
 	var names []string
 	for _, text := range c.texts() {

@@ -34,10 +34,11 @@ type catchUp struct {
 	lacksAllKeys bool
 }
 
-// join adds an empty node to the cluster as a learner. The time that its process takes to start is not
-// part of the catch-up time, unless the node joins by starting.
+// join adds an empty node to the cluster as a learner. The time that its process takes to start is
+// not part of the catch-up time, unless the node joins by starting.
 //
-// Once it has begun, it may outlast the window: some stores respond only when the node has caught up.
+// Once it has begun, it may outlast the window: some stores respond only when the node has caught
+// up.
 func (inj *Injector) join(window context.Context) error {
 	ctx := inj.recovery
 	inj.logEvent(experiment.ActionJoin, 0, "an empty node joined")
@@ -54,8 +55,8 @@ func (inj *Injector) join(window context.Context) error {
 	return nil
 }
 
-// Prepare partitions the follower that an event of a variant will reconnect, if there is one. Call it
-// before the keys are loaded.
+// Prepare partitions the follower that an event of a variant will reconnect, if there is one. Call
+// it before the keys are loaded.
 func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) (err error) {
 	if !s.Events.HasAction(experiment.ActionReconnect) {
 		return nil
@@ -82,17 +83,17 @@ func (inj *Injector) reconnect(ctx context.Context) error {
 	return nil
 }
 
-// timeReturn measures the catch-up of a node whose pause or partition has just ended. Some stores have
-// their outage only then, so a window that ends before the node has caught up is too short.
+// timeReturn measures the catch-up of a node whose pause or partition has just ended. Some stores
+// have their outage only then, so a window that ends before the node has caught up is too short.
 func (inj *Injector) timeReturn(window context.Context, n *cluster.Node) {
 	if inj.bed.Observe != nil && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
 		inj.timeCatchUp(window, catchUp{node: n, start: time.Now()})
 	}
 }
 
-// timeCatchUp measures, in the background, the time until a node has applied everything that the leader
-// has applied by now. The time is a lower bound if the node never catches up, or does so only after the
-// window, because catching up is easier without load.
+// timeCatchUp measures, in the background, the time until a node has applied everything that the
+// leader has applied by now. The time is a lower bound if the node never catches up, or does so
+// only after the window, because catching up is easier without load.
 func (inj *Injector) timeCatchUp(window context.Context, c catchUp) {
 	n, start, before := c.node, c.start, c.traffic
 	if inj.bed.Observe == nil {
@@ -162,8 +163,8 @@ func (inj *Injector) recordJoin(keys uint64, elapsed time.Duration, censored boo
 	inj.joinCensored = inj.joinCensored || censored
 }
 
-// observeLeader waits until the cluster has a leader, and returns it with its state. The lagging node may
-// wrongly claim to be that leader.
+// observeLeader waits until the cluster has a leader, and returns it with its state. The lagging
+// node may wrongly claim to be that leader.
 func (inj *Injector) observeLeader(
 	ctx context.Context, lagging *cluster.Node,
 ) (*cluster.Node, *target.Observation, error) {

@@ -136,8 +136,8 @@ func (inj *Injector) logEvent(action string, node uint64, format string, args ..
 	})
 }
 
-// Failed reports whether a step has failed or was missed, so that the cluster may be in any state. It must
-// not be called before Wait has returned.
+// Failed reports whether a step has failed or was missed, so that the cluster may be in any state.
+// It must not be called before Wait has returned.
 func (inj *Injector) Failed() bool { return inj.err != nil || len(inj.missed) > 0 }
 
 // Record copies the events and the recovery times to the trial. It must not be called before Wait

@@ -15,14 +15,15 @@ import (
 	"raftlab/internal/timer"
 )
 
-// A quorum hides a follower that has stopped replicating: the clients notice nothing, and the cluster may
-// even be faster. This file finds such a follower in any store that reports its applied index.
+// A quorum hides a follower that has stopped replicating: the clients notice nothing, and the
+// cluster may even be faster. This file finds such a follower in any store that reports its applied
+// index.
 
 const (
 	// observeTimeout limits one question to a node.
 	observeTimeout = 2 * time.Second
-	// minFollowerPollInterval is the first pause between two questions. Later ones are a tenth of the wait
-	// so far.
+	// minFollowerPollInterval is the first pause between two questions. Later ones are a tenth of the
+	// wait so far.
 	minFollowerPollInterval = 5 * time.Millisecond
 )
 
@@ -49,10 +50,11 @@ func (e *LagError) Error() string {
 	return fmt.Sprintf("node %d is %s entries behind and not advancing", e.Node, humanize.Integer(e.Behind))
 }
 
-// CheckFollowers waits until each running node has either reached the leader's applied index or advanced.
-// If one has done neither within patience, it returns a [*LagError]. If that node has not responded, and
-// is missing from an earlier sample too, the error wraps [ErrNoStatus] instead: a store may serve its status
-// only at the leader. It returns nil if the nodes report no applied index, or are external.
+// CheckFollowers waits until each running node has either reached the leader's applied index or
+// advanced. If one has done neither within patience, it returns a [*LagError]. If that node has not
+// responded, and is missing from an earlier sample too, the error wraps [ErrNoStatus] instead: a
+// store may serve its status only at the leader. It returns nil if the nodes report no applied
+// index, or are external.
 func (b *Testbed) CheckFollowers(ctx context.Context, patience time.Duration, earlier Sample) error {
 	pending := b.Nodes.Nodes()
 	if b.Observe == nil || b.isExternal || len(pending) < 2 {
@@ -114,8 +116,9 @@ func (b *Testbed) observeEach(ctx context.Context, nodes []*cluster.Node) map[*c
 	return observations
 }
 
-// leaderApplied returns the applied index of the leader with the highest term. If the terms can't tell,
-// it returns the lowest of those that claim to lead, and if none does, the highest of any node.
+// leaderApplied returns the applied index of the leader with the highest term. If the terms can't
+// tell, it returns the lowest of those that claim to lead, and if none does, the highest of any
+// node.
 func leaderApplied(observations map[*cluster.Node]*target.Observation) uint64 {
 	var leader *target.Observation
 	var highest uint64
@@ -132,8 +135,8 @@ func leaderApplied(observations map[*cluster.Node]*target.Observation) uint64 {
 }
 
 // LeaderDespite waits for a leader like [cluster.Cluster.Leader]. It believes a node that is or was
-// partitioned only if no other one claims to lead in the same or a later term, because such a node may
-// never learn that it has been deposed.
+// partitioned only if no other one claims to lead in the same or a later term, because such a node
+// may never learn that it has been deposed.
 func (b *Testbed) LeaderDespite(ctx context.Context, suspect uint64) (*cluster.Node, error) {
 	leader, err := b.Nodes.Leader(ctx)
 	if err != nil || leader.ID != suspect || b.Observe == nil || b.HasStatus { // raftkv's terms have decided

@@ -14,7 +14,8 @@ import (
 	"raftlab/bench/target"
 )
 
-// scriptedTestbed has three nodes, of which the first claims to lead. A nil observation is an error.
+// scriptedTestbed has three nodes, of which the first claims to lead. A nil observation is an
+// error.
 func scriptedTestbed(observe func(id uint64) *target.Observation) *Testbed {
 	store := cluster.Store{FindLeader: func(context.Context) (int, error) { return 1, nil }}
 	return &Testbed{

@@ -48,8 +48,8 @@ func (b *Testbed) Output() map[uint64]string {
 	return output
 }
 
-// QuoteOutput returns a clause with the line of the servers that most likely explains a failure, or ""
-// if there is none. It may be called after Close.
+// QuoteOutput returns a clause with the line of the servers that most likely explains a failure, or
+// "" if there is none. It may be called after Close.
 func (b *Testbed) QuoteOutput() string { return quote(b.Output(), b.startOutput) }
 
 // message is a line that a node has printed once or more, apart from its numbers.
@@ -93,8 +93,8 @@ func quote(output, startOutput map[uint64]string) string {
 	return fmt.Sprintf("node %d logged repeatedly: %s", best.node, shorten(best.line))
 }
 
-// shorten removes control characters from a line, and its middle if it is too long. The level is at the
-// start of a line, and the cause usually at its end.
+// shorten removes control characters from a line, and its middle if it is too long. The level is at
+// the start of a line, and the cause usually at its end.
 func shorten(line string) string {
 	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
 	text := []rune(strings.Join(strings.FieldsFunc(line, isSeparator), " "))
