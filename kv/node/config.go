@@ -111,6 +111,8 @@ type Config struct {
 	ElectionTicks int `setting:"election-ticks" guarantee:"true" default:"10" min:"2"`
 	// InflightMessages is the maximum number of unacknowledged appends to a peer.
 	InflightMessages int `setting:"inflight-messages" default:"256" min:"1"`
+	// InflightReadRounds is the maximum number of ReadIndex rounds in flight.
+	InflightReadRounds int `setting:"inflight-read-rounds" needs:"peer-transport=stream" default:"16" min:"1" max:"1024" kind:"strategy"`
 
 	// Storage determines whether the Raft log is kept in memory or in a write-ahead log (WAL).
 	Storage string `setting:"storage" guarantee:"true" default:"memory" kind:"strategy" values:"memory,wal"`
@@ -300,6 +302,7 @@ func (c Config) replicaConfig() replica.Config {
 		AppendSize:           uint64(c.AppendSize),
 		ProbeSize:            c.probeSize(),
 		InflightMsgs:         c.InflightMessages,
+		InflightReadRounds:   c.inflightReadRounds(),
 		SnapshotThreshold:    int64(c.SnapshotThresholdSize),
 		LogEntries:           uint64(c.LogRetentionEntries),
 		LogSize:              uint64(c.LogRetention),
@@ -307,6 +310,15 @@ func (c Config) replicaConfig() replica.Config {
 		AdmissionOps:         int64(c.AdmissionOps),
 		AdmissionBytes:       int64(c.AdmissionBytes),
 	}
+}
+
+// inflightReadRounds returns the value of replica.Config.InflightReadRounds. Unary RPCs carry one
+// message per round trip, so further rounds would only wait in the transport's queue.
+func (c Config) inflightReadRounds() int {
+	if c.PeerTransport == transport.PeerTransportUnary {
+		return 1
+	}
+	return c.InflightReadRounds
 }
 
 // probeSize returns the value of replica.Config.ProbeSize. A small probe costs a lagging follower one

@@ -89,6 +89,8 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"tick=7ms", "raft", "Tick:7000000"},
 		{"election-ticks=7", "raft", "ElectionTicks:7 "},
 		{"inflight-messages=7", "raft", "InflightMsgs:7 "},
+		{"inflight-read-rounds=7", "raft", "InflightReadRounds:7 "},
+		{"peer-transport=unary", "raft", "InflightReadRounds:1 "},
 		{"storage=memory", "raft", "WAL:<nil>"},
 		{"sync=never storage=wal", "disk", "Sync:never"},
 		{"data-dir=" + dir + " storage=wal", "disk", "Dir:" + dir},

@@ -34,6 +34,9 @@ type Config struct {
 	// InflightMsgs limits the number of unacknowledged appends that are pipelined to one peer
 	// (raft.Config.MaxInflightMsgs). It must be at least 1.
 	InflightMsgs int
+	// InflightReadRounds limits the number of ReadIndex rounds that this node has in flight. It must
+	// be at least 1.
+	InflightReadRounds int
 
 	// Batching decides how many writes share a proposal.
 	Batching Batching
@@ -122,6 +125,8 @@ func (c *Config) validate() error {
 		return fmt.Errorf("id=%d is reserved", c.ID)
 	case c.InflightMsgs < 1:
 		return fmt.Errorf("inflight-messages=%d must be at least 1", c.InflightMsgs)
+	case c.InflightReadRounds < 1:
+		return fmt.Errorf("inflight-read-rounds=%d must be at least 1", c.InflightReadRounds)
 	}
 	return nil
 }

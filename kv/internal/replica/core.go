@@ -63,6 +63,8 @@ type electionState struct {
 	// noVoteBefore is the tick before which this node does not vote for a higher term, unless the
 	// election is part of a leadership transfer.
 	noVoteBefore uint64
+	// promisedUntil is the tick until which a lease may rely on noVoteBefore. It is never later.
+	promisedUntil uint64
 	// campaignIndex is the index of the last entry written by Init. The node campaigns as soon as
 	// that entry is applied, and then resets the index to 0.
 	campaignIndex uint64
@@ -129,6 +131,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 	if c.term > 0 {
 		// The node may have heard from a leader just before it restarted.
 		c.noVoteBefore = uint64(cfg.ElectionTicks)
+		c.promisedUntil = c.noVoteBefore
 	}
 	c.lease.init(cfg, now)
 	c.reads.init(cfg)
@@ -298,6 +301,16 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 		c.onDrained()
 	}
 	return !eff.isEmpty()
+}
+
+// WakeAt returns the time at which a lingering batch or a ReadIndex round is due and Advance must be
+// called again, or the zero time if there is none.
+func (c *core) WakeAt() time.Time {
+	batch, round := c.batchDueAt, c.reads.wakeAt
+	if batch.IsZero() || (!round.IsZero() && round.Before(batch)) {
+		return round
+	}
+	return batch
 }
 
 // Drain makes the core reject new writes, and calls done once all operations in flight have

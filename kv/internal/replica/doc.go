@@ -32,9 +32,9 @@
 //
 // # Reads
 //
-// Linearizable reads are batched into ReadIndex rounds, of which one is in flight at a time
-// (read.go). A leader that holds a lease serves reads without a round; lease.go explains why such
-// reads are linearizable. On the fast path, a lease read only costs a few atomic loads (see
+// Linearizable reads are batched into ReadIndex rounds, which are pipelined (read.go). A leader
+// that holds a lease serves reads without a round; lease.go explains why such reads are
+// linearizable. On the fast path, a lease read only costs a few atomic loads (see
 // Replica.canServeLeaseRead).
 //
 // # Pitfalls

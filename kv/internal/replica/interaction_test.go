@@ -283,6 +283,7 @@ func testConfig(id uint64) Config {
 		ElectionTicks:        10,
 		AppendSize:           1 << 20,
 		InflightMsgs:         64,
+		InflightReadRounds:   4,
 		Batching:             Batching{Strategy: BatchGreedy, MaxCount: 1000, MaxBytes: 1 << 20},
 		PackSize:             1 << 16,
 		LogEntries:           1000,

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -15,9 +16,9 @@ import (
 // # Duration
 //
 // A confirmed ReadIndex round that started at time t proves that a quorum heard from this leader
-// after t. For the next ElectionTicks ticks, no node in that quorum votes for another candidate
-// (see renewPromise) or campaigns itself (Raft's election timeout is at least that long), and any
-// new leader needs a vote from that quorum.
+// after t. Each node in that quorum promises that, for the next ElectionTicks ticks, it neither
+// votes for another candidate (see renewPromise) nor campaigns itself (Raft's election timeout is
+// at least that long). Any new leader needs a vote from that quorum.
 //
 // However, n ticks can pass in little more than n-2 tick intervals: the first tick may be a late
 // one that is delivered immediately because the goroutine was busy, and the second may be due right
@@ -35,11 +36,18 @@ import (
 // current configuration or to the previous one, and the quorums of successive configurations
 // intersect.
 //
-// # Different timeouts
+// # Promises
 //
-// Nodes may have different values for tick and election-ticks, for example during a rolling
-// restart that changes them. Each heartbeat response therefore states how long a lease may rely on
-// its sender, and the leader uses the minimum.
+// A promise delays the next election, so the leader waives it in every heartbeat unless a round that
+// renews the lease is in flight. Three rules make that safe:
+//
+//   - A follower promises unless the heartbeat carries the waiver. Release 0.1.0 never sends one.
+//   - A waiver does not end an earlier promise.
+//   - Each heartbeat response states how long its sender remains bound, and the lease rests only on
+//     what a quorum has stated in response to the round.
+//
+// The last rule also lets nodes have different values for tick and election-ticks, as they do during
+// a rolling restart that changes them.
 //
 // # Restarts
 //
@@ -53,13 +61,13 @@ import (
 // process or a long GC pause is harmless. A suspended virtual machine is not, because its clock
 // stands still while the other nodes elect a new leader.
 type lease struct {
-	// localPromise is how long a leader may rely on this node, after allowing for clock drift. It
-	// is not positive if ElectionTicks is too small for leases.
+	// localPromise is how long a leader may rely on a new promise of this node, after allowing for
+	// clock drift. It is 0 if ElectionTicks is too small for leases.
 	localPromise time.Duration
-	// peerPromises holds the same for each peer, as stated in its last heartbeat response.
-	peerPromises map[uint64]time.Duration
+	// peerPromises holds what each peer stated in its response to the latest heartbeat.
+	peerPromises map[uint64]statedPromise
 
-	duration     time.Duration // the minimum of all promises as of the last round
+	duration     time.Duration // what a quorum promised in the last renewal
 	expiry       time.Time
 	term         uint64 // the term to which expiry applies
 	transferTerm uint64 // the last term in which this node sent MsgTimeoutNow
@@ -69,6 +77,17 @@ type lease struct {
 	// the start time if the promise from before the restart was longer than the current one.
 	holdUntil time.Time
 }
+
+// statedPromise is the promise in a heartbeat response.
+type statedPromise struct {
+	term      uint64
+	heartbeat uint64 // the readRoundOf the response
+	duration  time.Duration
+}
+
+// promiseWaived in the RejectHint of a heartbeat tells the follower that the leader needs no promise.
+// In the response, that field holds the promise in microseconds. Raft uses it in neither message.
+const promiseWaived = 1
 
 // clockDriftDivisor determines the safety margin for clock drift: a promise is shortened by
 // 1/clockDriftDivisor.
@@ -80,44 +99,88 @@ const maxLeasePromise = 10 * time.Second
 
 // LeasePromise returns how long after hearing from a leader this node guarantees not to help elect
 // another one. Lease reads rely on this promise. It is 0 if ElectionTicks is too small for leases.
-func (c *Config) LeasePromise() time.Duration {
-	return min(time.Duration(c.ElectionTicks-2)*c.Tick, maxLeasePromise)
+func (c *Config) LeasePromise() time.Duration { return c.minDuration(c.ElectionTicks) }
+
+// minDuration returns the shortest time in which a number of ticks can pass, up to maxLeasePromise.
+func (c *Config) minDuration(ticks int) time.Duration {
+	return min(time.Duration(max(0, ticks-2))*c.Tick, maxLeasePromise)
 }
+
+// allowForDrift returns the part of a promise on which a node with another clock can rely.
+func allowForDrift(promise time.Duration) time.Duration { return promise - promise/clockDriftDivisor }
 
 func (l *lease) init(cfg Config, now time.Time) {
 	promise := cfg.LeasePromise()
 	l.holdUntil = now.Add(cfg.PreviousLeasePromise - promise)
-	l.localPromise = promise - promise/clockDriftDivisor
+	l.localPromise = allowForDrift(promise)
 	l.duration = l.localPromise
-	l.peerPromises = make(map[uint64]time.Duration)
+	l.peerPromises = make(map[uint64]statedPromise)
 }
 
-// localPromiseMicros returns localPromise as it is sent to peers.
-func (l *lease) localPromiseMicros() uint64 { return uint64(max(0, l.localPromise.Microseconds())) }
+// attachWaiver adds the waiver to a heartbeat, unless the lease needs the promises that it asks for.
+func (c *core) attachWaiver(m *raftpb.Message) {
+	if !c.reads.isRenewingLease() {
+		m.RejectHint = new(uint64(promiseWaived))
+	}
+}
 
-// attachPromise adds this node's promise to a heartbeat response. It is carried in RejectHint,
-// which Raft does not use in that message type.
-func (l *lease) attachPromise(m *raftpb.Message) { m.RejectHint = new(l.localPromiseMicros()) }
+// attachPromise adds what is left of this node's promise to a heartbeat response.
+func (c *core) attachPromise(m *raftpb.Message) {
+	if c.ticks < c.promisedUntil {
+		left := allowForDrift(c.cfg.minDuration(int(c.promisedUntil - c.ticks)))
+		m.RejectHint = new(uint64(left.Microseconds()))
+	}
+}
 
-// recordPromise records a peer's promise if m is a heartbeat response.
+// recordPromise records a peer's promise if m is a heartbeat response that states one.
 func (l *lease) recordPromise(m *raftpb.Message) {
-	if m.GetType() == raftpb.MsgHeartbeatResp {
-		micros := min(m.GetRejectHint(), l.localPromiseMicros())
-		l.peerPromises[m.GetFrom()] = time.Duration(micros) * time.Microsecond
+	if m.GetType() != raftpb.MsgHeartbeatResp || m.GetRejectHint() == 0 {
+		return
+	}
+	micros := min(m.GetRejectHint(), uint64(l.localPromise.Microseconds()))
+	stated := statedPromise{term: m.GetTerm(), heartbeat: readRoundOf(m), duration: time.Duration(micros) * time.Microsecond}
+	last := l.peerPromises[m.GetFrom()]
+	if cmp.Or(cmp.Compare(stated.term, last.term), cmp.Compare(stated.heartbeat, last.heartbeat)) >= 0 {
+		l.peerPromises[m.GetFrom()] = stated
 	}
 }
 
-// renew extends the lease after the confirmation of a round that started at roundStart.
-func (l *lease) renew(roundStart time.Time, term uint64) {
-	l.duration = l.localPromise
-	for _, promise := range l.peerPromises {
-		l.duration = min(l.duration, promise)
+// renewLease extends the lease after the confirmation of a round, by as much as a quorum has promised
+// since that round started.
+func (c *core) renewLease(round readRound) {
+	l := &c.lease
+	promiseOf := func(id uint64) time.Duration {
+		if id == c.cfg.ID {
+			return l.localPromise
+		}
+		if p := l.peerPromises[id]; p.term == round.term && p.heartbeat > round.lastHeartbeat {
+			return p.duration
+		}
+		return 0
 	}
-	expiry := roundStart.Add(l.duration)
-	if l.duration > 0 && (l.term != term || expiry.After(l.expiry)) {
+	l.duration = majorityPromise(c.membership.GetVoters(), promiseOf)
+	if isJoint(c.membership) {
+		l.duration = min(l.duration, majorityPromise(c.membership.GetVotersOutgoing(), promiseOf))
+	}
+
+	expiry := round.start.Add(l.duration)
+	if l.duration > 0 && (l.term != round.term || expiry.After(l.expiry)) {
 		l.expiry = expiry
-		l.term = term
+		l.term = round.term
 	}
+}
+
+// majorityPromise returns the longest time for which a majority of voters is bound.
+func majorityPromise(voters []uint64, promiseOf func(id uint64) time.Duration) time.Duration {
+	if len(voters) == 0 {
+		return 0
+	}
+	promises := make([]time.Duration, len(voters))
+	for i, id := range voters {
+		promises[i] = promiseOf(id)
+	}
+	slices.Sort(promises)
+	return promises[(len(promises)-1)/2]
 }
 
 // leaseExpiry returns the time at which the lease expires, or the zero time if there is no lease.
@@ -134,7 +197,8 @@ func (c *core) leaseExpiry() time.Time {
 func (c *core) shouldRenewLease() bool {
 	l := &c.lease
 	canHoldLease := l.duration > 0 && c.role == raft.StateLeader && l.transferTerm != c.term
-	return l.requested && canHoldLease && !c.leaseExpiry().After(c.now.Add(l.duration/2))
+	isDue := l.requested && canHoldLease && !c.leaseExpiry().After(c.now.Add(l.duration/2))
+	return isDue && !c.reads.isRenewingLease()
 }
 
 // ReadUnderLease queues a linearizable read on the leader. A leader that holds the lease serves it
@@ -179,14 +243,22 @@ var campaignTransfer = []byte("CampaignTransfer")
 
 // renewPromise makes this node withhold its vote for one election timeout if m is from a leader.
 // Raft's CheckQuorum does the same, but only while the node remembers its leader, and a restart or
-// any message with a higher term makes it forget.
+// any message with a higher term makes it forget. If m asks for a promise, the node is bound for that
+// time even if the leader appears to have crashed.
 func (c *core) renewPromise(m *raftpb.Message) {
-	switch m.GetType() { //nolint:exhaustive // these are the types that only a leader sends
-	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
-		if m.GetTerm() >= c.term {
-			c.noVoteBefore = c.ticks + uint64(c.cfg.ElectionTicks)
-		}
+	if !c.isFromLeader(m) {
+		return
 	}
+	c.noVoteBefore = c.ticks + uint64(c.cfg.ElectionTicks)
+	if m.GetType() == raftpb.MsgHeartbeat && m.GetRejectHint() != promiseWaived {
+		c.promisedUntil = c.noVoteBefore
+	}
+}
+
+// isFromLeader reports whether m shows that its sender leads in this node's term or a later one.
+func (c *core) isFromLeader(m *raftpb.Message) bool {
+	t := m.GetType()
+	return (t == raftpb.MsgApp || t == raftpb.MsgHeartbeat || t == raftpb.MsgSnap) && m.GetTerm() >= c.term
 }
 
 // honorPreviousPromise keeps withholding this node's vote while a leader may still rely on a longer
@@ -196,6 +268,7 @@ func (c *core) honorPreviousPromise() bool {
 		return false
 	}
 	c.noVoteBefore = c.ticks + uint64(c.cfg.ElectionTicks)
+	c.promisedUntil = c.noVoteBefore
 	return true
 }
 

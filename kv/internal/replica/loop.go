@@ -175,7 +175,7 @@ func (r *Replica) runCore(tick bool) {
 	r.publish()
 }
 
-// wakeTimer wakes the Raft goroutine when a lingering batch or a held message is due.
+// wakeTimer wakes the Raft goroutine when core.WakeAt or a held message is due.
 //
 // In a busy process it is accurate to microseconds. An idle Go process on Linux sleeps in whole
 // milliseconds, so a linger of 50µs adds about 1ms to the latency of a single client.

@@ -22,7 +22,7 @@ import (
 type proposalState struct {
 	queue            []Write
 	queueBytes       int             // total size of the commands in queue
-	wakeAt           time.Time       // see WakeAt
+	batchDueAt       time.Time       // when the lingering batch is due, or zero
 	pending          []*pendingEntry // oldest first
 	failPendingTick  uint64          // tick until which a former leader waits to hear from a successor
 	deposedTick      uint64          // tick at which this node last lost leadership
@@ -90,7 +90,7 @@ func (c *core) Enqueue(writes []Write, since time.Time) {
 // of its own on uncommitted bytes (pitfall 4). Its flow control limits the appends in flight to
 // each peer, and further entries wait in the log.
 func (c *core) proposeQueued(eff *effects) {
-	c.wakeAt = time.Time{}
+	c.batchDueAt = time.Time{}
 	switch {
 	case len(c.queue) == 0:
 		return
@@ -112,7 +112,7 @@ func (c *core) proposeQueued(eff *effects) {
 		age := c.now.Sub(c.startTime) - rest[0].arrivedAt
 		n, wait := c.cfg.Batching.next(rest, c.queueBytes, age)
 		if wait > 0 {
-			c.wakeAt = c.now.Add(wait)
+			c.batchDueAt = c.now.Add(wait)
 		}
 		if n == 0 || !c.propose(rest[:n]) {
 			break
@@ -121,10 +121,6 @@ func (c *core) proposeQueued(eff *effects) {
 	}
 	c.queue = slices.Delete(c.queue, 0, proposed)
 }
-
-// WakeAt returns the time at which a lingering batch is due and Advance must be called again, or
-// the zero time if there is no such batch. It is valid after Advance has returned false.
-func (c *core) WakeAt() time.Time { return c.wakeAt }
 
 // rejectQueued fails all writes that have not been proposed.
 func (c *core) rejectQueued(err error, eff *effects) {

@@ -12,30 +12,51 @@ import (
 // incarnation, both as little-endian uint64.
 const readContextSize = 16
 
+// minRoundInterval is the minimum time between the starts of two rounds that overlap. On a fast
+// network a round ends sooner than that, and reads gain more from sharing a round than from starting
+// it early.
+const minRoundInterval = time.Millisecond
+
 // readIndexQueue batches linearizable reads into ReadIndex rounds (Ongaro's Raft thesis, section
-// 6.4). Each round costs an exchange of heartbeats, so only one is in flight at a time, and the
-// reads that arrive in the meantime share the next one.
+// 6.4). A read can only be confirmed by a round that started after it arrived, so it waits for the
+// next one, which it shares with the other reads that arrive in the meantime.
 //
-// A read moves from waiting to inFlight to confirmedBatches, and completes when the store has
+// Up to Config.InflightReadRounds rounds are pipelined, spread evenly over a round trip. With n of
+// them, a read waits for 1/n of a round trip at most, and then for its own round.
+//
+// A read moves from waiting to rounds to confirmedBatches, and completes when the store has
 // applied its read index.
 type readIndexQueue struct {
 	incarnation     uint64
+	maxRounds       int
 	retryAfterTicks int // age at which a round is presumed lost; adapts to the round-trip time
 	minRetryTicks   int // lower bound of retryAfterTicks
 	maxRetryTicks   int // upper bound of retryAfterTicks
 	timeoutTicks    int // how long a read waits for confirmation, and then for its index
 
-	sequence   uint64        // ID of the last round started
-	waiting    []pendingRead // reads for the next round
-	inFlight   []pendingRead // reads of the round in flight
-	roundID    uint64        // ID of the round in flight, or 0 if there is none
-	roundTerm  uint64        // term in which that round started
-	roundStart time.Time
-	roundTicks int // age of that round
+	sequence  uint64        // ID of the last round started
+	waiting   []pendingRead // reads for the next round
+	rounds    []readRound   // in flight, oldest first; all of one term
+	roundTrip time.Duration // duration of the last confirmed round
+	wakeAt    time.Time     // when the next round is due, if only its start time holds it back
 
 	confirmedBatches []confirmedBatch // sorted by index
 	ticks            int
 	lastExpiryTick   int // tick at which confirmedBatches was last checked for timeouts
+}
+
+// readRound is a ReadIndex round in flight.
+type readRound struct {
+	id        uint64
+	term      uint64
+	start     time.Time
+	startTick int
+	reads     []pendingRead
+
+	renewsLease bool
+	// lastHeartbeat is the readRoundOf the last heartbeat that this node sent before the round started.
+	// Raft's numbers are not the IDs, because they also count the rounds of followers.
+	lastHeartbeat uint64
 }
 
 // pendingRead is a read that has not completed.
@@ -53,6 +74,7 @@ type confirmedBatch struct {
 
 func (q *readIndexQueue) init(cfg Config) {
 	q.incarnation = cfg.Incarnation
+	q.maxRounds = cfg.InflightReadRounds
 	// A lost round should not delay a read by much more than a heartbeat interval.
 	q.minRetryTicks = max(2, cfg.ElectionTicks/4)
 	q.maxRetryTicks = max(q.minRetryTicks, cfg.ElectionTicks)
@@ -65,25 +87,24 @@ func (q *readIndexQueue) add(w ReadWaiter) {
 	q.waiting = append(q.waiting, pendingRead{waiter: w, since: q.ticks})
 }
 
-// tick retries the round in flight, with exponential backoff, if it appears to be lost.
+// tick retries the rounds in flight, with exponential backoff, if they appear to be lost.
 func (q *readIndexQueue) tick() {
 	q.ticks++
-	if q.roundID == 0 {
-		return
-	}
-	q.roundTicks++
-	if q.roundTicks >= q.retryAfterTicks {
+	if len(q.rounds) > 0 && q.ticks-q.rounds[0].startTick >= q.retryAfterTicks {
 		q.retryAfterTicks = min(2*q.retryAfterTicks, q.maxRetryTicks)
 		q.retry()
 	}
 }
 
-// retry abandons the round in flight and returns its reads to the queue. The next round gets a new
-// context, because a response to the old one may still arrive (pitfall 12).
+// retry abandons the rounds in flight and returns their reads to the queue. The next round gets a
+// new context, because a response to an old one may still arrive (pitfall 12).
 func (q *readIndexQueue) retry() {
-	q.waiting = append(q.inFlight, q.waiting...)
-	q.inFlight = nil
-	q.roundID = 0
+	var reads []pendingRead
+	for _, round := range q.rounds {
+		reads = append(reads, round.reads...)
+	}
+	q.waiting = append(reads, q.waiting...)
+	resetSlice(&q.rounds)
 }
 
 // isReadIndexUnsafe reports whether Raft would confirm a ReadIndex request without justification.
@@ -100,13 +121,14 @@ func (c *core) isReadIndexUnsafe() bool {
 	return voters[0] != c.cfg.ID || c.committedTerm != c.term
 }
 
-// maybeStartRound starts a round if reads are waiting or the lease needs to be renewed, unless a
-// round of the current term is already in flight.
+// maybeStartRound starts a round if reads are waiting or the lease needs to be renewed, and the
+// rounds in flight leave room for another.
 func (q *readIndexQueue) maybeStartRound(c *core) {
-	if q.roundID != 0 && q.roundTerm != c.term {
+	q.wakeAt = time.Time{}
+	if len(q.rounds) > 0 && q.rounds[0].term != c.term {
 		q.retry()
 	}
-	if q.roundID != 0 || c.leader == raft.None {
+	if len(q.rounds) >= q.maxRounds || c.leader == raft.None {
 		return
 	}
 	if len(q.waiting) == 0 && !c.shouldRenewLease() {
@@ -115,49 +137,74 @@ func (q *readIndexQueue) maybeStartRound(c *core) {
 	if c.role == raft.StateLeader && c.isReadIndexUnsafe() {
 		return
 	}
+	if n := len(q.rounds); n > 0 {
+		interval := max(minRoundInterval, q.roundTrip/time.Duration(q.maxRounds))
+		if due := q.rounds[n-1].start.Add(interval); c.now.Before(due) {
+			q.wakeAt = due
+			return
+		}
+	}
 
 	q.sequence++
-	q.roundID = q.sequence
-	q.roundTerm = c.term
-	q.roundStart = c.now
-	q.roundTicks = 0
-	q.inFlight = q.waiting
+	q.rounds = append(q.rounds, readRound{
+		id:            q.sequence,
+		term:          c.term,
+		start:         c.now,
+		startTick:     q.ticks,
+		reads:         q.waiting,
+		renewsLease:   c.lease.requested,
+		lastHeartbeat: c.sent.inTerm(c.term).readRound,
+	})
 	q.waiting = nil
 	c.lease.requested = false
 
 	ctx := make([]byte, readContextSize)
-	binary.LittleEndian.PutUint64(ctx, q.roundID)
+	binary.LittleEndian.PutUint64(ctx, q.sequence)
 	binary.LittleEndian.PutUint64(ctx[8:], q.incarnation)
 	c.rn.ReadIndex(ctx)
 	c.counters.ReadRounds++
 }
 
-// isRoundInFlight reports whether a ReadIndex context belongs to the round in flight.
-func (q *readIndexQueue) isRoundInFlight(ctx []byte) bool {
-	if len(ctx) != readContextSize || q.roundID == 0 {
-		return false
+// findRound returns the position in q.rounds of the round with a ReadIndex context, or -1.
+func (q *readIndexQueue) findRound(ctx []byte) int {
+	if len(ctx) != readContextSize || binary.LittleEndian.Uint64(ctx[8:]) != q.incarnation {
+		return -1
 	}
-	return binary.LittleEndian.Uint64(ctx) == q.roundID && binary.LittleEndian.Uint64(ctx[8:]) == q.incarnation
+	id := binary.LittleEndian.Uint64(ctx)
+	return slices.IndexFunc(q.rounds, func(round readRound) bool { return round.id == id })
 }
 
-// handleReadState handles Raft's confirmation of a round and renews the lease. A round that started
-// in an earlier term is retried instead, because leadership may have changed since.
+// isRenewingLease reports whether a round that renews the lease is in flight.
+func (q *readIndexQueue) isRenewingLease() bool {
+	return slices.ContainsFunc(q.rounds, func(round readRound) bool { return round.renewsLease })
+}
+
+// handleReadState handles Raft's confirmation of a round. A round that started in an earlier term
+// is retried instead, because leadership may have changed since.
 func (q *readIndexQueue) handleReadState(c *core, rs raft.ReadState) {
-	if !q.isRoundInFlight(rs.RequestCtx) {
+	i := q.findRound(rs.RequestCtx)
+	if i < 0 {
 		return
 	}
-	if q.roundTerm != c.term {
+	round := q.rounds[i]
+	if round.term != c.term {
 		q.retry()
 		return
 	}
 
-	c.lease.renew(q.roundStart, q.roundTerm)
-	q.retryAfterTicks = min(max(q.minRetryTicks, 2*(q.roundTicks+1)), q.maxRetryTicks)
-	if len(q.inFlight) > 0 {
-		q.waitForIndex(rs.Index, q.inFlight)
+	if round.renewsLease {
+		c.renewLease(round)
 	}
-	q.inFlight = nil
-	q.roundID = 0
+	q.roundTrip = c.now.Sub(round.start)
+	q.retryAfterTicks = min(max(q.minRetryTicks, 2*(q.ticks-round.startTick+1)), q.maxRetryTicks)
+
+	// The reads of earlier rounds, whose messages were lost, also arrived before this one started.
+	for _, confirmed := range q.rounds[:i+1] {
+		if len(confirmed.reads) > 0 {
+			q.waitForIndex(rs.Index, confirmed.reads)
+		}
+	}
+	q.rounds = slices.Delete(q.rounds, 0, i+1)
 }
 
 // waitForIndex arranges for reads to complete once index is applied.
@@ -211,7 +258,8 @@ func (q *readIndexQueue) expireConfirmed(c *core, eff *effects) {
 
 // hasPending reports whether any read has not completed yet.
 func (q *readIndexQueue) hasPending() bool {
-	return len(q.waiting)+len(q.inFlight)+len(q.confirmedBatches) > 0
+	hasReads := func(round readRound) bool { return len(round.reads) > 0 }
+	return len(q.waiting)+len(q.confirmedBatches) > 0 || slices.ContainsFunc(q.rounds, hasReads)
 }
 
 // failAll fails all pending reads.

@@ -53,8 +53,10 @@ func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 		c.lease.transferTerm = c.term
 		// This message may overtake the append that commits the last configuration change.
 		m.Commit = new(c.confIndex)
+	case raftpb.MsgHeartbeat:
+		c.attachWaiver(m)
 	case raftpb.MsgHeartbeatResp:
-		c.lease.attachPromise(m)
+		c.attachPromise(m)
 	case raftpb.MsgSnap:
 		c.snapshots.startTransfer(m)
 	}

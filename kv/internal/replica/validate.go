@@ -92,16 +92,21 @@ func (s *sentWatermark) setTerm(term uint64) {
 	}
 }
 
+// inTerm returns the watermark for a term, which is zero if nothing has been sent in that term.
+func (s *sentWatermark) inTerm(term uint64) sentWatermark {
+	if s.term != term {
+		return sentWatermark{}
+	}
+	return *s
+}
+
 // covers reports whether an incoming message acknowledges no more than was sent. Messages from
 // earlier terms always pass, because Raft ignores them.
 func (s *sentWatermark) covers(m *raftpb.Message) bool {
 	if m.GetTerm() < s.term {
 		return true
 	}
-	var limit sentWatermark // nothing has been sent in a later term
-	if m.GetTerm() == s.term {
-		limit = *s
-	}
+	limit := s.inTerm(m.GetTerm())
 	switch m.GetType() { //nolint:exhaustive // other types acknowledge nothing
 	case raftpb.MsgAppResp:
 		return m.GetReject() || m.GetIndex() <= limit.index
