@@ -58,6 +58,8 @@ type Config struct {
 	// connection is replaced. The timeout grows on links with a long round-trip time, and takes
 	// effect on Linux only. Zero leaves the detection of dead connections to HTTP/2 pings.
 	DeadConnTimeout time.Duration
+	// DetectCrashes enables the calls to [Handler.SuspectCrash].
+	DetectCrashes bool
 	// Faults are injected into the links to all peers until [Transport.SetFaults] changes them. The
 	// zero value injects none.
 	Faults Faults

@@ -100,6 +100,9 @@
 // reconnects with exponential backoff of up to one second. A connection that dies silently is
 // replaced after [Config.DeadConnTimeout].
 //
+// With [Config.DetectCrashes], a node whose last stream from a peer has ended dials that peer. If
+// the connection is refused, it calls [Handler.SuspectCrash].
+//
 // # Untrusted input
 //
 // The receiver checks the sender and every declared size before it allocates memory in proportion

@@ -22,6 +22,11 @@ type Handler interface {
 	// connection breaks or a queue overflows, and for every message to an unknown peer.
 	ReportUnreachable(id uint64)
 
+	// SuspectCrash reports that all streams from a peer have ended and that the peer refuses a new
+	// connection, as happens when its process exits. That is no proof, because a proxy or a firewall
+	// can do the same. A later message from the peer supersedes the report.
+	SuspectCrash(id uint64)
+
 	// ReportSnapshot reports the outcome of every MsgSnap that was passed to [Transport.Send]. Raft
 	// sends nothing else to the follower until it has this report (pitfall 16).
 	ReportSnapshot(id uint64, ok bool)

@@ -38,6 +38,7 @@ type fakeNode struct {
 	stepped         []*pb.Message
 	steps           int
 	unreachable     map[uint64]int // calls of ReportUnreachable, by peer
+	suspicions      int            // calls of SuspectCrash
 	snapshotReports []bool
 	backoffs        []time.Time // of the calls of ReportSnapshotBackoff
 	maxEntrySizes   []uint64
@@ -95,6 +96,8 @@ func (n *fakeNode) Step(cluster uint64, m *pb.Message) (err error) {
 }
 
 func (n *fakeNode) ReportUnreachable(id uint64) { n.withLock(func() { n.unreachable[id]++ }) }
+
+func (n *fakeNode) SuspectCrash(uint64) { n.withLock(func() { n.suspicions++ }) }
 
 func (n *fakeNode) ReportSnapshot(_ uint64, ok bool) {
 	n.withLock(func() { n.snapshotReports = append(n.snapshotReports, ok) })

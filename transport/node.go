@@ -20,6 +20,7 @@ type localNode struct {
 	// which lets the receiver tell a current connection from an earlier one.
 	lastEpoch       atomic.Uint64
 	handshakes      handshakeTable
+	streams         streamCounts
 	snapshotLimiter snapshotLimiter
 
 	wg     sync.WaitGroup // the goroutines that Close waits for
@@ -34,6 +35,7 @@ func newLocalNode(cfg Config, h Handler) *localNode {
 		handler:         h,
 		log:             cfg.Logger,
 		handshakes:      handshakeTable{byNode: make(map[uint64]handshake)},
+		streams:         streamCounts{byNode: make(map[uint64]int)},
 		snapshotLimiter: newSnapshotLimiter(cfg),
 	}
 	// Starting from the wall clock makes epochs increase across restarts, unless the clock was set
@@ -72,6 +74,7 @@ type remoteNode struct {
 
 	counters       *peerCounters
 	link           *link
+	crashes        *crashDetector
 	liveness       dial.Liveness
 	onReceiveLimit func(limit uint64) // called with the peer's limit after every handshake
 }

@@ -33,6 +33,7 @@ func (t *Transport) startPeer(info Peer, previous *peer) *peer {
 		Peer:      info,
 		counters:  new(peerCounters),
 		link:      newLink(t.selfID, info.ID, t.faults),
+		crashes:   newCrashDetector(),
 		liveness:  dial.Liveness{MinTimeout: t.cfg.DeadConnTimeout, Log: t.log.With("peer", info.ID)},
 	}
 	if previous != nil {
@@ -50,6 +51,9 @@ func (t *Transport) startPeer(info Peer, previous *peer) *peer {
 	}
 	for _, l := range p.lanes {
 		t.wg.Go(func() { l.run(ctx) })
+	}
+	if t.cfg.DetectCrashes {
+		t.wg.Go(func() { r.detectCrashes(ctx) })
 	}
 	return p
 }

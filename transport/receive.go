@@ -110,6 +110,7 @@ func (a *acker) send(delay time.Duration) error {
 
 // receiveStream processes the frames of one stream until the stream ends.
 func (t *Transport) receiveStream(stream grpc.ServerStream) error {
+	defer t.watchStream(stream.Context())()
 	disableResponseCompression(stream.Context())
 	// Until a gRPC client receives the response header, it buffers everything it sends for a retry.
 	if err := stream.SendHeader(nil); err != nil {
@@ -222,7 +223,13 @@ func (t *Transport) deliver(clusterID uint64, f *frame, now time.Time) error {
 	if err := validateMessage(m, t.selfID, f.From); err != nil {
 		return err
 	}
-	return t.handler.Step(clusterID, m)
+	if err := t.handler.Step(clusterID, m); err != nil {
+		return err
+	}
+	if p := (*t.peers.Load())[f.From]; p != nil {
+		p.crashes.onMessage()
+	}
+	return nil
 }
 
 // disableResponseCompression stops gRPC from compressing acknowledgments, which are too short to

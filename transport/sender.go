@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	transportv1 "raftlab/proto/raftlab/transport/v1"
@@ -33,10 +34,14 @@ type frameSender interface {
 // newFrameSender returns the sender that Config.PeerTransport selects. It stops when ctx is
 // canceled.
 func newFrameSender(ctx context.Context, c *connection) (frameSender, error) {
-	if c.cfg.PeerTransport == PeerTransportUnary {
-		return newUnarySender(ctx, c)
+	stream, err := newStreamSender(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	return newStreamSender(ctx, c)
+	if c.cfg.PeerTransport == PeerTransportUnary {
+		return unarySender{stream}, nil
+	}
+	return stream, nil
 }
 
 // grpcMessage returns the value that gRPC should marshal for f, which depends on Config.Codec.
@@ -74,13 +79,14 @@ type streamSender struct {
 	start     time.Time
 }
 
-func newStreamSender(ctx context.Context, c *connection) (frameSender, error) {
+func newStreamSender(ctx context.Context, c *connection) (*streamSender, error) {
 	conn, err := c.clientConn()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	stream, err := conn.NewStream(ctx, &transportv1.RaftTransport_ServiceDesc.Streams[0],
+	streamCtx := metadata.AppendToOutgoingContext(ctx, senderHeader, strconv.FormatUint(c.selfID, 10))
+	stream, err := conn.NewStream(streamCtx, &transportv1.RaftTransport_ServiceDesc.Streams[0],
 		transportv1.RaftTransport_Channel_FullMethodName, grpc.StaticMethod())
 	if err != nil {
 		cancel(nil)
@@ -184,41 +190,14 @@ const unaryTimeout = 30 * time.Second
 
 // unarySender sends each frame in its own RPC. gRPC does not order concurrent RPCs, so it waits for
 // each response before it sends the next frame.
-type unarySender struct {
-	conn         *connection
-	ctx          context.Context // canceled at the end of the epoch
-	disconnected chan struct{}
-	acked        uint64
-}
-
-// newUnarySender returns a sender for a connection that has just completed its handshake.
 //
-// No RPC is open between two frames, so the sender watches the state of the connection. Otherwise
-// an idle lane would not notice that its peer has restarted: gRPC would silently reconnect for the
-// next frame, and the peer would reject that frame for lack of a handshake.
-func newUnarySender(ctx context.Context, c *connection) (frameSender, error) {
-	conn, err := c.clientConn()
-	if err != nil {
-		return nil, err
-	}
-	u := &unarySender{conn: c, ctx: ctx, disconnected: make(chan struct{})}
-	c.wg.Go(func() {
-		if waitForDisconnect(ctx, conn) {
-			close(u.disconnected)
-		}
-	})
-	return u, nil
-}
+// No RPC is open between two frames, so it also keeps an idle stream, whose end tells either node
+// that the other is gone. Otherwise an idle lane would not notice that its peer has restarted: gRPC
+// would silently reconnect for the next frame, and the peer would reject that frame for lack of a
+// handshake.
+type unarySender struct{ *streamSender }
 
-// waitForDisconnect waits until a connection that has completed an RPC is lost. It returns false if
-// ctx is done first.
-func waitForDisconnect(ctx context.Context, conn *grpc.ClientConn) bool {
-	// grpc-go lets RPCs use a new connection before it reports that connection as ready, so on a busy
-	// machine the state may still be Connecting.
-	return conn.WaitForStateChange(ctx, connectivity.Connecting) && conn.WaitForStateChange(ctx, connectivity.Ready)
-}
-
-func (u *unarySender) send(f *frame) error {
+func (u unarySender) send(f *frame) error {
 	conn, err := u.conn.clientConn()
 	if err != nil {
 		return err
@@ -235,17 +214,7 @@ func (u *unarySender) send(f *frame) error {
 		}
 		return err
 	}
-	u.acked = f.Sequence
+	u.markAcked(f.Sequence)
 	u.conn.counters.RoundTrips.Record(int64(time.Since(start)))
 	return nil
 }
-
-func (u *unarySender) done() <-chan struct{} { return u.disconnected }
-
-func (u *unarySender) err() error {
-	return status.Error(codes.Unavailable, "the connection was closed")
-}
-
-func (u *unarySender) lastAcked() uint64 { return u.acked }
-
-func (u *unarySender) close() {}

@@ -30,6 +30,9 @@ type Link struct {
 	Delay       time.Duration
 	Bandwidth   int64 // bytes per second for each connection; 0 is unlimited
 	Partitioned bool
+	// Refusing makes dials along the route fail as if nothing were listening. It does not affect
+	// established connections; see [Network.Reset].
+	Refusing bool
 }
 
 type host struct {
@@ -181,7 +184,7 @@ func (n *Network) Dialer(from string) func(context.Context, string) (net.Conn, e
 			case !alive:
 				return nil, syscall.ENETDOWN
 			case there.Partitioned || back.Partitioned:
-			case port == nil:
+			case port == nil || there.Refusing:
 				return nil, syscall.ECONNREFUSED
 			default:
 				return n.connect(ctx, Route{from, to}, port)

@@ -109,6 +109,9 @@ type Config struct {
 	Tick time.Duration `setting:"tick" guarantee:"true" default:"100ms" min:"1ms"`
 	// ElectionTicks is the election timeout in ticks.
 	ElectionTicks int `setting:"election-ticks" guarantee:"true" default:"10" min:"2"`
+	// FailureDetector determines whether a follower also takes lost connections as a sign that the
+	// leader has crashed, or only the election timeout.
+	FailureDetector string `setting:"failure-detector" guarantee:"true" default:"connection" kind:"strategy" values:"connection,timeout"`
 	// InflightMessages is the maximum number of unacknowledged appends to a peer.
 	InflightMessages int `setting:"inflight-messages" default:"256" min:"1"`
 	// InflightReadRounds is the maximum number of ReadIndex rounds in flight.
@@ -176,6 +179,8 @@ const PackingPacked = replica.PackPacked
 const (
 	grpcServerInline = "inline" // the value of grpc-server that enables the client fast path
 	clientAuthOff    = "off"    // the value of client-auth that admits clients without a certificate
+
+	failureDetectorConnection = "connection" // the value of failure-detector that enables early elections
 )
 
 // settingsHelp contains the help text of each setting. A text may end in brackets that name the

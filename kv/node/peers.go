@@ -42,6 +42,9 @@ func (h peerHandler) Step(clusterID uint64, m *raftpb.Message) error {
 // ReportUnreachable implements transport.Handler.
 func (h peerHandler) ReportUnreachable(id uint64) { h.replica.ReportUnreachable(id) }
 
+// SuspectCrash implements transport.Handler.
+func (h peerHandler) SuspectCrash(id uint64) { h.replica.SuspectCrash(id) }
+
 // ReportSnapshot implements transport.Handler.
 func (h peerHandler) ReportSnapshot(id uint64, ok bool) { h.replica.ReportSnapshot(id, ok) }
 

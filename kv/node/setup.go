@@ -221,6 +221,7 @@ func (n *Node) setUpTransport(opts Options) {
 		SnapshotTimeout:      snapshotStallTimeout,
 		SnapshotResumeWindow: snapshotResumeWindow,
 		DeadConnTimeout:      dial.DeadConnTimeout,
+		DetectCrashes:        n.cfg.FailureDetector == failureDetectorConnection,
 		GRPCWindow:           int(n.cfg.GRPCWindow),
 		GRPCWriteBuffer:      int(n.cfg.GRPCWriteBuffer),
 		Dial:                 opts.PeerDial,

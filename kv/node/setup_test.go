@@ -88,6 +88,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"packing=entry", "raft", "PackSize:0"},
 		{"tick=7ms", "raft", "Tick:7000000"},
 		{"election-ticks=7", "raft", "ElectionTicks:7 "},
+		{"failure-detector=timeout", "transport", "DetectCrashes:false"},
 		{"inflight-messages=7", "raft", "InflightMsgs:7 "},
 		{"inflight-read-rounds=7", "raft", "InflightReadRounds:7 "},
 		{"peer-transport=unary", "raft", "InflightReadRounds:1 "},

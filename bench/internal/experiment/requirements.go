@@ -148,7 +148,7 @@ func (s *Settings) requirements() []requirement {
 		require(startsServers && !d.Stateless, needsManagedNodes, "storage"),
 		require(hasFollowers && d.SupportsLinks, needsFollowers, linkSettings...),
 		require(hasPeerGRPC, needsPeerGRPC, "peer-transport", "lanes", "codec", "compression", "peer-fast-path"),
-		require(hasPeerGRPC, needsPeerGRPC, "inflight-read-rounds"),
+		require(hasPeerGRPC, needsPeerGRPC, "inflight-read-rounds", "failure-detector"),
 		require(hasMessageLimits, needsPeerGRPC, "chunking", "max-message-size"),
 		require(splitsMessages || sendsSnapshots, "gRPC between nodes and chunking=raft or chunking=fragment", "chunk-size"),
 		require(sendsSnapshots, `an event that makes a follower fall behind, such as "join at 1s"`, "snapshot-rate"),

@@ -78,11 +78,13 @@ type Forwarder struct {
 	// its leadership.
 	leaderCtx       context.Context
 	cancelLeaderCtx context.CancelFunc
+	changed         chan struct{} // closed and replaced at each leader change
+	changedAt       time.Time     // zero before the first change
 }
 
 // New returns a forwarder, which connects to other nodes as needed. The caller must close it.
 func New(cfg Config) *Forwarder {
-	f := &Forwarder{cfg: cfg, conns: newConnPool(cfg.dial)}
+	f := &Forwarder{cfg: cfg, conns: newConnPool(cfg.dial), changed: make(chan struct{})}
 	f.resetLeaderCtx()
 	return f
 }
@@ -113,6 +115,25 @@ func (f *Forwarder) OnLeaderChange() {
 	defer f.mu.Unlock()
 	time.AfterFunc(f.cfg.GracePeriod, f.cancelLeaderCtx)
 	f.resetLeaderCtx()
+	close(f.changed)
+	f.changed = make(chan struct{})
+	f.changedAt = time.Now()
+}
+
+// leaderChanges returns the time of the last leader change, and a channel that the next one closes.
+func (f *Forwarder) leaderChanges() (last time.Time, next <-chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.changedAt, f.changed
+}
+
+// sleepUntilChange sleeps for d, or until ctx is done or a channel from leaderChanges is closed.
+func sleepUntilChange(ctx context.Context, d time.Duration, changed <-chan struct{}) {
+	select {
+	case <-changed:
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
 }
 
 // withLeaderCancel returns a copy of ctx that is also canceled shortly after the next leader

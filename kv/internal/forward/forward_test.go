@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -85,7 +86,7 @@ func unaryPut(ctx context.Context, f *Forwarder) <-chan error {
 
 func streamPut(ctx context.Context, f *Forwarder) <-chan error {
 	ctx = peer.NewContext(ctx, &peer.Peer{Addr: &net.TCPAddr{Port: 1}})
-	relay := f.NewRelay(ctx, func(*kvv1.StreamRequest) int64 { return 0 })
+	relay := f.NewRelay(ctx, func(*kvv1.StreamRequest) int64 { return 0 }, time.Hour)
 	req := &kvv1.StreamRequest{Operations: []*kvv1.Operation{{Kind: kvv1.OperationKind_OPERATION_KIND_PUT}}}
 	relay.TryForward(ctx, req, inflight.Reservation{})
 	return relay.Failed()
@@ -198,5 +199,32 @@ func TestReusedConnOutlivesLinger(t *testing.T) {
 		pool.release(key, second)
 		time.Sleep(2 * dedicatedConnLinger)
 		assert.Equal(t, connectivity.Shutdown, second.GetState())
+	})
+}
+
+// candidate is the view of a node that knows no leader until it is elected itself.
+type candidate struct {
+	followerOf
+
+	elected atomic.Bool
+}
+
+func (c *candidate) IsLeader() bool            { return c.elected.Load() }
+func (*candidate) LeaderHint() *kvv1.NotLeader { return &kvv1.NotLeader{} }
+
+// A call that waits for a leader continues as soon as there is one, and not at its next retry.
+func TestCallContinuesAtTheLeaderChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := new(candidate)
+		f := New(Config{NodeID: 2, Cluster: node})
+		defer f.Close()
+		const election = retryInterval + retryInterval/5
+		time.AfterFunc(election, func() {
+			node.elected.Store(true)
+			f.OnLeaderChange()
+		})
+		start := time.Now()
+		require.NoError(t, f.ToLeader(t.Context(), Call{ServeLocally: func() error { return nil }}, time.Hour))
+		assert.Equal(t, election, time.Since(start))
 	})
 }

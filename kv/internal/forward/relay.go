@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -25,6 +26,7 @@ import (
 type Relay struct {
 	forwarder            *Forwarder // nil if the stream may not be forwarded
 	estimateResponseSize func(*kvv1.StreamRequest) int64
+	maxWait              time.Duration
 	responses            chan Response
 	failed               chan error // capacity 1
 
@@ -35,14 +37,18 @@ type Relay struct {
 
 // NewRelay returns the relay for the stream that ctx belongs to. If that stream may not be
 // forwarded, the relay forwards nothing. estimateResponseSize returns the number of bytes to
-// reserve for the response to a message.
-func (f *Forwarder) NewRelay(ctx context.Context, estimateResponseSize func(*kvv1.StreamRequest) int64) *Relay {
+// reserve for the response to a message. Writes wait for a new leader until maxWait after this node
+// has lost the previous one.
+func (f *Forwarder) NewRelay(
+	ctx context.Context, estimateResponseSize func(*kvv1.StreamRequest) int64, maxWait time.Duration,
+) *Relay {
 	if !f.CanForward(ctx) {
 		return &Relay{}
 	}
 	return &Relay{
 		forwarder:            f,
 		estimateResponseSize: estimateResponseSize,
+		maxWait:              maxWait,
 		responses:            make(chan Response),
 		failed:               make(chan error, 1),
 	}
@@ -59,6 +65,9 @@ func (r *Relay) Failed() <-chan error { return r.failed }
 // takes over its reservation. If it returns false, the caller must serve the message locally, which
 // rejects its writes unless this node leads.
 func (r *Relay) TryForward(ctx context.Context, req *kvv1.StreamRequest, requestRoom inflight.Reservation) bool {
+	if r.forwarder != nil && !r.forwarder.cfg.Cluster.IsLeader() && slices.ContainsFunc(req.GetOperations(), isWrite) {
+		r.awaitElection(ctx)
+	}
 	if r.forwarder == nil || (r.forwarder.OtherLeader() == nil && r.upstream == nil) {
 		r.mayHaveLocalWrites = true
 		return false
@@ -78,6 +87,18 @@ func (r *Relay) TryForward(ctx context.Context, req *kvv1.StreamRequest, request
 		return false
 	}
 	return true
+}
+
+// awaitElection waits for a leader if this node has only just lost one, so that the client need not
+// poll for it. The limit is shared by all messages, because those behind this one wait too, and
+// they may be stale reads that need no leader.
+func (r *Relay) awaitElection(ctx context.Context) {
+	f := r.forwarder
+	lostAt, changed := f.leaderChanges()
+	wait := r.maxWait - time.Since(lostAt)
+	if wait > 0 && f.cfg.Cluster.LeaderHint().GetLeaderId() == 0 && !f.stopping.Load() {
+		sleepUntilChange(ctx, wait, changed)
+	}
 }
 
 // relayRoom holds the reservations of a forwarded message until the leader has responded.

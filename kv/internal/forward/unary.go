@@ -13,14 +13,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"raftlab/internal/dial"
-	"raftlab/internal/timer"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// retryInterval is the delay between attempts to forward a request.
+// retryInterval is the delay between attempts to forward a request, unless the leader changes.
 const retryInterval = 5 * time.Millisecond
 
 // rpcBytes is the approximate memory in bytes of the RPC that forwards a unary request.
@@ -44,6 +43,7 @@ type Call struct {
 func (f *Forwarder) ToLeader(ctx context.Context, call Call, maxWait time.Duration) error {
 	retryUntil := time.Now().Add(maxWait)
 	for {
+		_, changed := f.leaderChanges()
 		err := f.tryLeader(ctx, call)
 		if !IsNotLeaderRejection(err) || time.Now().After(retryUntil) {
 			return err
@@ -51,7 +51,8 @@ func (f *Forwarder) ToLeader(ctx context.Context, call Call, maxWait time.Durati
 		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*retryInterval {
 			return err // more informative than the timeout that would follow
 		}
-		if timer.Sleep(ctx, retryInterval) != nil || f.stopping.Load() {
+		sleepUntilChange(ctx, retryInterval, changed)
+		if ctx.Err() != nil || f.stopping.Load() {
 			return err
 		}
 	}

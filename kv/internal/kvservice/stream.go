@@ -36,7 +36,7 @@ func (s *Service) Stream(stream operationStream) error {
 		completed   = make(chan *exchange, maxInFlightPerStream)
 		inFlight    = make(chan struct{}, maxInFlightPerStream) // a semaphore
 		receiveDone = make(chan error, 1)
-		relay       = s.forwarder.NewRelay(ctx, s.estimateResponseSize)
+		relay       = s.forwarder.NewRelay(ctx, s.estimateResponseSize, s.leaderWait)
 		reserved    = make(chan error, 1)
 	)
 	go func() { receiveDone <- s.receiveLoop(stream, relay, completed, inFlight) }()

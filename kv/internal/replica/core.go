@@ -32,6 +32,7 @@ type core struct {
 	membershipState
 	reads         readIndexQueue
 	lease         lease
+	failover      failover
 	leaseReads    []ReadWaiter // queued for serveLeaseReads
 	sent          sentWatermark
 	appendMonitor appendMonitor
@@ -61,7 +62,7 @@ type raftState struct {
 // electionState tracks what this node has promised or deferred with regard to elections.
 type electionState struct {
 	// noVoteBefore is the tick before which this node does not vote for a higher term, unless the
-	// election is part of a leadership transfer.
+	// election is part of a leadership transfer or of a failover.
 	noVoteBefore uint64
 	// promisedUntil is the tick until which a lease may rely on noVoteBefore. It is never later.
 	promisedUntil uint64
@@ -84,9 +85,10 @@ type membershipState struct {
 	voterBarrierIndex uint64           // see proposeVoterBarrier; 0 if the proposal failed
 
 	// The following maps are keyed by node ID. The last two are cleared on becoming leader.
-	lastContact   map[uint64]uint64 // tick of the last message from the node
-	lastSentIndex map[uint64]uint64 // index of the last entry sent to the node
-	compactedPast map[uint64]string // why compaction dropped entries that the node still needed
+	lastContact   map[uint64]uint64  // tick of the last message from the node
+	lastProbe     map[uint64]probeID // see isRepeatedProbe
+	lastSentIndex map[uint64]uint64  // index of the last entry sent to the node
+	compactedPast map[uint64]string  // why compaction dropped entries that the node still needed
 }
 
 // newCore returns a core that takes ownership of log. The state and membership must be the store's.
@@ -101,6 +103,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 		membershipState: membershipState{
 			membership:    membership,
 			lastContact:   make(map[uint64]uint64),
+			lastProbe:     make(map[uint64]probeID),
 			lastSentIndex: make(map[uint64]uint64),
 			compactedPast: make(map[uint64]string),
 		},
@@ -148,8 +151,14 @@ func (c *core) Step(m *raftpb.Message) {
 		c.counters.VotesRejected++
 		return
 	}
+	if !c.filterPreVote(m) {
+		return
+	}
 
-	c.renewPromise(m)
+	if c.isFromLeader(m) {
+		c.failover = failover{}
+		c.renewPromise(m)
+	}
 	c.lease.recordPromise(m)
 	if m.GetType() == raftpb.MsgTimeoutNow {
 		c.appendMonitor.cooldownUntil = c.now.Add(transferCooldown)
@@ -238,6 +247,9 @@ func (c *core) Appended(m *raftpb.Message) (messages []*raftpb.Message) {
 	}
 	for _, response := range m.GetResponses() {
 		if response.GetTo() != c.cfg.ID {
+			if response.GetType() == raftpb.MsgVote {
+				c.postponeRetry()
+			}
 			c.attachCommitHint(response)
 			messages = append(messages, response)
 			continue
@@ -281,6 +293,7 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	c.now = now
 	eff.reset()
 
+	c.advanceFailover()
 	c.proposeQueued(eff)
 	c.serveLeaseReads(eff)
 	c.reads.expire(c, eff)
@@ -303,8 +316,8 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	return !eff.isEmpty()
 }
 
-// WakeAt returns the time at which a lingering batch or a ReadIndex round is due and Advance must be
-// called again, or the zero time if there is none.
+// WakeAt returns the time at which a lingering batch or a ReadIndex round is due and Advance must
+// be called again, or the zero time if there is none. It is valid after Advance has returned false.
 func (c *core) WakeAt() time.Time {
 	batch, round := c.batchDueAt, c.reads.wakeAt
 	if batch.IsZero() || (!round.IsZero() && round.Before(batch)) {

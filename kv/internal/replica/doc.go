@@ -37,6 +37,11 @@
 // linearizable. On the fast path, a lease read only costs a few atomic loads (see
 // Replica.canServeLeaseRead).
 //
+// # Failover
+//
+// Followers elect a new leader after an election timeout, or at once if [Replica.SuspectCrash] has
+// reported the old one (failover.go).
+//
 // # Pitfalls
 //
 // Comments cite the pitfalls of the raft package by number. They are listed in

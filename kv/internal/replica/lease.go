@@ -38,16 +38,16 @@ import (
 //
 // # Promises
 //
-// A promise delays the next election, so the leader waives it in every heartbeat unless a round that
-// renews the lease is in flight. Three rules make that safe:
+// A promise delays the next election, so the leader waives it in every heartbeat unless a round
+// that renews the lease is in flight (pitfall 28). Three rules make that safe:
 //
 //   - A follower promises unless the heartbeat carries the waiver. Release 0.1.0 never sends one.
 //   - A waiver does not end an earlier promise.
 //   - Each heartbeat response states how long its sender remains bound, and the lease rests only on
 //     what a quorum has stated in response to the round.
 //
-// The last rule also lets nodes have different values for tick and election-ticks, as they do during
-// a rolling restart that changes them.
+// The last rule also lets nodes have different values for tick and election-ticks, as they do
+// during a rolling restart that changes them.
 //
 // # Restarts
 //
@@ -85,8 +85,9 @@ type statedPromise struct {
 	duration  time.Duration
 }
 
-// promiseWaived in the RejectHint of a heartbeat tells the follower that the leader needs no promise.
-// In the response, that field holds the promise in microseconds. Raft uses it in neither message.
+// promiseWaived in the RejectHint of a heartbeat tells the follower that the leader needs no
+// promise. In the response, that field holds the promise in microseconds. Raft uses it in neither
+// message.
 const promiseWaived = 1
 
 // clockDriftDivisor determines the safety margin for clock drift: a promise is shortened by
@@ -117,7 +118,8 @@ func (l *lease) init(cfg Config, now time.Time) {
 	l.peerPromises = make(map[uint64]statedPromise)
 }
 
-// attachWaiver adds the waiver to a heartbeat, unless the lease needs the promises that it asks for.
+// attachWaiver adds the waiver to a heartbeat, unless the lease needs the promises that it asks
+// for.
 func (c *core) attachWaiver(m *raftpb.Message) {
 	if !c.reads.isRenewingLease() {
 		m.RejectHint = new(uint64(promiseWaived))
@@ -138,15 +140,16 @@ func (l *lease) recordPromise(m *raftpb.Message) {
 		return
 	}
 	micros := min(m.GetRejectHint(), uint64(l.localPromise.Microseconds()))
-	stated := statedPromise{term: m.GetTerm(), heartbeat: readRoundOf(m), duration: time.Duration(micros) * time.Microsecond}
+	duration := time.Duration(micros) * time.Microsecond
+	stated := statedPromise{term: m.GetTerm(), heartbeat: readRoundOf(m), duration: duration}
 	last := l.peerPromises[m.GetFrom()]
 	if cmp.Or(cmp.Compare(stated.term, last.term), cmp.Compare(stated.heartbeat, last.heartbeat)) >= 0 {
 		l.peerPromises[m.GetFrom()] = stated
 	}
 }
 
-// renewLease extends the lease after the confirmation of a round, by as much as a quorum has promised
-// since that round started.
+// renewLease extends the lease after the confirmation of a round, by as much as a quorum has
+// promised since that round started.
 func (c *core) renewLease(round readRound) {
 	l := &c.lease
 	promiseOf := func(id uint64) time.Duration {
@@ -241,14 +244,11 @@ func (c *core) serveLeaseReads(eff *effects) {
 // package does not export it.
 var campaignTransfer = []byte("CampaignTransfer")
 
-// renewPromise makes this node withhold its vote for one election timeout if m is from a leader.
+// renewPromise makes this node withhold its vote for one election timeout after a leader's message.
 // Raft's CheckQuorum does the same, but only while the node remembers its leader, and a restart or
-// any message with a higher term makes it forget. If m asks for a promise, the node is bound for that
-// time even if the leader appears to have crashed.
+// any message with a higher term makes it forget. If m asks for a promise, the node is bound for
+// that time even if the leader appears to have crashed.
 func (c *core) renewPromise(m *raftpb.Message) {
-	if !c.isFromLeader(m) {
-		return
-	}
 	c.noVoteBefore = c.ticks + uint64(c.cfg.ElectionTicks)
 	if m.GetType() == raftpb.MsgHeartbeat && m.GetRejectHint() != promiseWaived {
 		c.promisedUntil = c.noVoteBefore
@@ -279,5 +279,5 @@ func (c *core) shouldRejectVote(m *raftpb.Message) bool {
 		return false
 	}
 	isTransfer := bytes.Equal(m.GetContext(), campaignTransfer)
-	return m.GetTerm() > c.term && c.ticks < c.noVoteBefore && !isTransfer
+	return m.GetTerm() > c.term && c.ticks < c.noVoteBefore && !isTransfer && !c.failover.started
 }

@@ -285,34 +285,42 @@ func leaseRead(r *Replica, key string) (value string, fastPath bool, err error) 
 	return string(item.Value), fastPath, nil
 }
 
-// TestRandomLeases searches for a lease that outlives its leadership. Three cores run with broken
-// links, and the leader is frequently partitioned or told to transfer leadership. Every node that
-// believes it leads serves reads, and each read must observe everything that was acknowledged or
-// read before it started. See TestRandomCluster for how to use the seed.
+// TestRandomLeases searches for a lease that outlives its leadership. Three or five cores run with
+// broken links and lost heartbeats, and lease reads begin and end. The leader is frequently
+// partitioned or told to transfer leadership, or its connections are reset and refused while it
+// lives. With some seeds, one node behaves like release 0.1.0. Every node that believes it leads
+// serves reads, and each read must observe everything that was acknowledged or read before it
+// started. See TestRandomCluster for how to use the seed.
 func TestRandomLeases(t *testing.T) {
 	testutil.SkipIfShort(t)
 	seeds := randomSeeds()
-	var leaders, leaseReads, votesRejected int
+	var leaders, leaseReads, votesRejected, suspicions, pipelined int
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			env := &leaseCluster{testCluster: newTestCluster(t, 3, 5, seed), brokenLinks: make(map[[2]uint64]bool)}
-			env.form()
+			env := &leaseCluster{testCluster: votingCluster(t, 3+2*int(seed/2%2), 5, seed)}
+			env.brokenLinks = make(map[[2]uint64]bool)
+			env.nodes[0].isLegacy = seed%3 == 0
 			for range 20000 {
 				env.step()
 			}
 			clear(env.brokenLinks)
 			env.healAndVerify()
 			leaders += len(env.leaders)
+			pipelined += env.lostWhilePipelining
 			leaseReads += int(env.leaseReads())
 			for _, n := range env.nodes {
 				votesRejected += int(n.core.counters.VotesRejected)
+				suspicions += int(n.core.counters.LeadersSuspected)
 			}
 		})
 	}
-	t.Logf("%d leaders, %d reads under a lease, %d votes rejected", leaders, leaseReads, votesRejected)
+	t.Logf("%d leaders, %d reads under a lease, %d votes rejected, %d suspicions",
+		leaders, leaseReads, votesRejected, suspicions)
 	if *randomSeed == 0 && !t.Failed() { // check that the schedules were eventful enough
 		assert.GreaterOrEqual(t, leaders, 5*len(seeds))
 		assert.GreaterOrEqual(t, leaseReads, 20*len(seeds))
+		assert.GreaterOrEqual(t, suspicions, 5*len(seeds))
+		assert.GreaterOrEqual(t, pipelined, 20*len(seeds))
 		assert.Positive(t, votesRejected)
 	}
 }
@@ -321,6 +329,9 @@ func TestRandomLeases(t *testing.T) {
 type leaseCluster struct {
 	*testCluster
 	brokenLinks map[[2]uint64]bool // links that drop messages, as {from, to}
+
+	leaseReadsPaused    bool
+	lostWhilePipelining int // heartbeats that were lost while their sender had several rounds in flight
 }
 
 // presumedLeader returns a node that believes it is the leader, or a random node if there is none.
@@ -351,9 +362,13 @@ func (env *leaseCluster) step() {
 	case p < 7700:
 		n = env.presumedLeader()
 		n.propose(1)
+	case p < 9000:
+		if n = env.presumedLeader(); !env.leaseReadsPaused {
+			n.core.ReadUnderLease(n.newRead(env.maxRevisionSeen))
+		}
 	case p < 9200:
 		n = env.presumedLeader()
-		n.core.ReadUnderLease(n.newRead(env.maxRevisionSeen))
+		n.core.Read(n.newRead(env.maxRevisionSeen))
 	case p < 9300:
 		n.core.Read(n.newRead(env.maxRevisionSeen))
 	case p < 9312:
@@ -367,13 +382,29 @@ func (env *leaseCluster) step() {
 	case p < 9362:
 		n = env.presumedLeader()
 		n.core.TransferLeadership(env.randomNode().id, func(error) {})
+	case p < 9370:
+		env.leaseReadsPaused = !env.leaseReadsPaused
+	case p < 9385:
+		env.resetAndRefuse(env.presumedLeader())
 	default: // the log and the store usually keep up
 		n.runUntilIdle()
 	}
 	n.advance()
 }
 
-// deliverOne delivers one message, usually the oldest, or drops it if its link is broken.
+// resetAndRefuse makes a live node look crashed to most of the others, as a failed proxy would.
+func (env *leaseCluster) resetAndRefuse(leader *testNode) {
+	for _, n := range env.nodes {
+		if n != leader && env.rng.IntN(5) > 0 {
+			env.brokenLinks[[2]uint64{leader.id, n.id}] = true
+			env.brokenLinks[[2]uint64{n.id, leader.id}] = true
+			n.suspectCrash(leader.id)
+		}
+	}
+}
+
+// deliverOne delivers one message, usually the oldest, or drops it if its link is broken. It also
+// drops some heartbeats.
 func (env *leaseCluster) deliverOne() {
 	if len(env.inFlight) == 0 {
 		return
@@ -383,7 +414,11 @@ func (env *leaseCluster) deliverOne() {
 		i = env.rng.IntN(len(env.inFlight))
 	}
 	m := env.inFlight[i]
-	if env.brokenLinks[[2]uint64{m.GetFrom(), m.GetTo()}] {
+	isLostHeartbeat := m.GetType() == raftpb.MsgHeartbeat && env.rng.IntN(10) == 0
+	if isLostHeartbeat && len(env.nodes[m.GetFrom()-1].core.reads.rounds) > 1 {
+		env.lostWhilePipelining++
+	}
+	if isLostHeartbeat || env.brokenLinks[[2]uint64{m.GetFrom(), m.GetTo()}] {
 		// Drop the message by partitioning its recipient for this one delivery.
 		partitioned := env.partitioned
 		env.partitioned = m.GetTo()

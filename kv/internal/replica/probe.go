@@ -31,6 +31,23 @@ func (c *core) truncateProbe(m *raftpb.Message) {
 	}
 }
 
+// probeID identifies a probe and the tick in which it was sent.
+type probeID struct{ term, index, tick uint64 }
+
+// isRepeatedProbe reports whether the append m is a probe that has already been resent in this
+// tick. Raft resends a probe for each heartbeat response, and pipelined ReadIndex rounds cause many
+// of those per round trip.
+func (c *core) isRepeatedProbe(m *raftpb.Message) bool {
+	to := m.GetTo()
+	if len(m.Entries) == 0 || m.GetIndex() >= c.lastSentIndex[to] || !c.isProbing(to) {
+		return false
+	}
+	id := probeID{term: m.GetTerm(), index: m.GetIndex(), tick: c.ticks}
+	repeated := c.lastProbe[to] == id
+	c.lastProbe[to] = id
+	return repeated
+}
+
 // isProbing reports whether the leader is waiting for a peer to confirm where its log ends.
 func (c *core) isProbing(peer uint64) (probing bool) {
 	c.rn.WithProgress(func(id uint64, _ raft.ProgressType, progress tracker.Progress) {

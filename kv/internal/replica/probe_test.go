@@ -102,3 +102,35 @@ func TestTruncatedProbeIsRetransmitted(t *testing.T) {
 		assert.Equal(t, leader.core.applied, learner.core.applied, "append %d", lost)
 	}
 }
+
+// However many ReadIndex rounds a follower responds to, its probe is resent once per tick.
+func TestProbeIsResentOncePerTick(t *testing.T) {
+	env := votingCluster(t, 3, 10, 1)
+	leader := env.nodes[0]
+	leader.propose(1)
+	leader.runUntilIdle()
+	env.inFlight = nil
+	leader.core.ReportUnreachable(2)
+
+	probes := 0
+	leader.cfg.Send = func(messages []*raftpb.Message) {
+		for _, m := range messages {
+			if m.GetTo() == 2 && m.GetType() == raftpb.MsgApp {
+				probes++
+			} else {
+				leader.send([]*raftpb.Message{m})
+			}
+		}
+	}
+	for tick := 1; tick <= 2; tick++ {
+		leader.core.Tick()
+		for range 10 {
+			_, env.inFlight = leader.startRead()
+			env.deliverAll()
+			env.now = env.now.Add(readHedgeDelay)
+			leader.runUntilIdle()
+			env.deliverAll()
+		}
+		require.Equal(t, tick, probes)
+	}
+}

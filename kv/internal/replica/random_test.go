@@ -114,6 +114,10 @@ type testNode struct {
 	lastTick      int64             // number of ticks that had fired when the node last handled one
 
 	voterChangeIndex uint64 // index of the last change of voters that the node applied
+
+	// isLegacy makes the node behave like release 0.1.0: it waives no promise, extends its lease with
+	// every round, and never suspects a crash.
+	isLegacy bool
 }
 
 func newTestCluster(t *testing.T, count, electionTicks int, seed uint64) *testCluster {
@@ -182,10 +186,27 @@ func (env *testCluster) addNode() *testNode {
 	cfg.AppendSize = 300
 	cfg.ProbeSize = 100
 	cfg.InflightMsgs = 4
-	cfg.Send = func(ms []*raftpb.Message) { env.inFlight = append(env.inFlight, ms...) }
+	cfg.Send = n.send
 	n.manualReplica = newManualReplica(env.t, cfg, n.log, kv.NewStore(), n.time)
 	env.nodes = append(env.nodes, n)
 	return n
+}
+
+func (n *testNode) send(messages []*raftpb.Message) {
+	for _, m := range messages {
+		if n.isLegacy && m.GetType() == raftpb.MsgHeartbeat {
+			m.RejectHint = nil
+		}
+	}
+	n.env.inFlight = append(n.env.inFlight, messages...)
+}
+
+// suspectCrash reports a crash, which is often a false alarm.
+func (n *testNode) suspectCrash(id uint64) {
+	if !n.isLegacy {
+		n.core.SuspectCrash(id)
+		n.advance()
+	}
 }
 
 func (n *testNode) member() *kvv1.Member { return memberFor(n.core) }
@@ -292,6 +313,8 @@ func (env *testCluster) step() {
 		env.lossRate = 0.3
 	case p < 993:
 		n.restart()
+	case p < 996:
+		n.suspectCrash(n.core.leader)
 	default:
 		n.core.ReportUnreachable(env.randomNode().id)
 	}
@@ -537,6 +560,9 @@ func (env *testCluster) deliver(i int) {
 
 // advance runs the node's core and checks its invariants.
 func (n *testNode) advance() {
+	if n.isLegacy && len(n.core.reads.waiting) > 0 {
+		n.core.lease.requested = true
+	}
 	n.manualReplica.advance()
 	n.checkInvariants()
 }
@@ -621,6 +647,11 @@ func (n *testNode) checkInvariants() {
 			t.Fatalf("nodes %d and %d are both leaders of term %d", other, n.id, n.term)
 		}
 		n.env.leaders[n.term] = n.id
+		for _, other := range n.env.nodes {
+			if other.core.term < n.term && other.core.leaseExpiry().After(other.time()) {
+				t.Fatalf("node %d leads term %d while node %d still holds a lease", n.id, n.term, other.id)
+			}
+		}
 	} else if len(n.core.queue) > 0 {
 		t.Fatalf("node %d is not the leader but has %d queued commands", n.id, len(n.core.queue))
 	}

@@ -13,8 +13,8 @@ import (
 const readContextSize = 16
 
 // minRoundInterval is the minimum time between the starts of two rounds that overlap. On a fast
-// network a round ends sooner than that, and reads gain more from sharing a round than from starting
-// it early.
+// network a round ends sooner than that, and reads gain more from sharing a round than from
+// starting it early.
 const minRoundInterval = time.Millisecond
 
 // readIndexQueue batches linearizable reads into ReadIndex rounds (Ongaro's Raft thesis, section
@@ -54,8 +54,8 @@ type readRound struct {
 	reads     []pendingRead
 
 	renewsLease bool
-	// lastHeartbeat is the readRoundOf the last heartbeat that this node sent before the round started.
-	// Raft's numbers are not the IDs, because they also count the rounds of followers.
+	// lastHeartbeat is the readRoundOf the last heartbeat that this node sent before the round
+	// started. Raft's numbers are not the IDs, because they also count the rounds of followers.
 	lastHeartbeat uint64
 }
 

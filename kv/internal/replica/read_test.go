@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -163,4 +164,78 @@ func TestReadAfterACrashOfTheOnlyVoter(t *testing.T) {
 	}
 	require.NotZero(t, env.maxRevisionSeen)
 	require.EqualValues(t, 1, env.readsDone)
+}
+
+// startRead queues a read on n once another round may start. It returns the read and the messages
+// that it causes, which are not delivered.
+func (n *testNode) startRead() (*readResult, []*raftpb.Message) {
+	n.env.now = n.env.now.Add(2 * minRoundInterval)
+	w := new(readResult)
+	n.core.Read(w)
+	n.runUntilIdle()
+	messages := n.env.inFlight
+	n.env.inFlight = nil
+	return w, messages
+}
+
+// With several rounds in flight, a round confirms the reads that arrived before it started, even if
+// their own round was lost, and no others.
+func TestPipelinedRounds(t *testing.T) {
+	for name, id := range map[string]uint64{"leader": 1, "follower": 2} {
+		t.Run(name, func(t *testing.T) {
+			env := votingCluster(t, 3, 10, 1)
+			n := env.nodes[id-1]
+			var reads []*readResult
+			var rounds [][]*raftpb.Message
+			for range n.core.cfg.InflightReadRounds + 1 {
+				w, messages := n.startRead()
+				reads = append(reads, w)
+				rounds = append(rounds, messages)
+			}
+			require.Len(t, n.core.reads.rounds, n.core.cfg.InflightReadRounds)
+			require.Len(t, n.core.reads.waiting, 1, "reads that wait for a round to end")
+
+			n.cfg.Send = func(messages []*raftpb.Message) { // holds back the round that starts next
+				if len(n.core.reads.waiting) > 0 {
+					n.send(messages)
+				}
+			}
+			env.inFlight = rounds[1]
+			env.deliverAll()
+			for i, w := range reads {
+				assert.Equal(t, i <= 1, *w == readResult{calls: 1}, "whether read %d has completed", i)
+			}
+
+			n.cfg.Send = n.send
+			env.settle() // the others are retried
+			for i, w := range reads {
+				assert.Equal(t, readResult{calls: 1}, *w, "read %d", i)
+			}
+		})
+	}
+}
+
+// Overlapping rounds are spread over the round trip, and are at least minRoundInterval apart.
+func TestRoundsArePaced(t *testing.T) {
+	for roundTrip, want := range map[time.Duration]time.Duration{
+		100 * time.Microsecond: minRoundInterval,
+		20 * time.Millisecond:  5 * time.Millisecond,
+	} {
+		env := votingCluster(t, 3, 10, 1)
+		n := env.nodes[0]
+		n.clock = func() time.Time { return env.now }
+		_, env.inFlight = n.startRead()
+		env.now = env.now.Add(roundTrip)
+		env.deliverAll()
+
+		n.startRead()
+		n.core.Read(new(readResult))
+		n.runUntilIdle()
+		require.Len(t, n.core.reads.rounds, 1)
+		require.Equal(t, want, n.core.WakeAt().Sub(env.now))
+		env.now = env.now.Add(want)
+		n.runUntilIdle()
+		assert.Len(t, n.core.reads.rounds, 2)
+		assert.Zero(t, n.core.WakeAt())
+	}
 }

@@ -37,6 +37,7 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 		// different entries with the same term and index (pitfall 26). Campaigning changes the
 		// hard state, so this Ready always has an append to wait for.
 		eff.storageAppend.Responses = append(eff.storageAppend.Responses, voteRequests...)
+		c.postponeRetry()
 	}
 
 	if rd.SoftState != nil {
@@ -48,11 +49,16 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 	switch m.GetType() { //nolint:exhaustive // other types are sent as they are
 	case raftpb.MsgApp:
+		if c.isRepeatedProbe(m) {
+			return
+		}
 		c.truncateProbe(m)
 	case raftpb.MsgTimeoutNow:
 		c.lease.transferTerm = c.term
 		// This message may overtake the append that commits the last configuration change.
 		m.Commit = new(c.confIndex)
+	case raftpb.MsgPreVote:
+		c.failover.consider(m)
 	case raftpb.MsgHeartbeat:
 		c.attachWaiver(m)
 	case raftpb.MsgHeartbeatResp:

@@ -272,6 +272,12 @@ func (r *Replica) ReportUnreachable(id uint64) {
 	r.enqueueCall(func(c *core) { c.ReportUnreachable(id) })
 }
 
+// SuspectCrash reports that a peer appears to have crashed. If it is the leader, this node starts
+// an election as soon as no lease depends on it. A false report is safe.
+func (r *Replica) SuspectCrash(id uint64) {
+	r.enqueueCall(func(c *core) { c.SuspectCrash(id) })
+}
+
 // ReportSnapshot tells Raft whether a snapshot transfer to a peer succeeded.
 func (r *Replica) ReportSnapshot(id uint64, ok bool) {
 	r.enqueueCall(func(c *core) { c.ReportSnapshot(id, ok) })

@@ -66,6 +66,7 @@ type Progress struct {
 // documented by its usage tag.
 type Counters struct {
 	ElectionsWon       uint64 `counter:"elections_won" usage:"times this node became leader"`
+	LeadersSuspected   uint64 `counter:"leaders_suspected" usage:"times the leader's connections ended and a new one was refused"`
 	Commands           uint64 `counter:"commands_proposed" usage:"commands accepted for proposal"`
 	Proposals          uint64 `counter:"proposals" usage:"MsgProp messages passed to Raft"`
 	Entries            uint64 `counter:"entries_proposed" usage:"log entries proposed"`

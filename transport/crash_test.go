@@ -1,0 +1,98 @@
+package transport
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
+)
+
+// A peer is suspected only if its streams have ended and it also refuses a new connection.
+func TestCrashDetector(t *testing.T) {
+	out, in := testutil.Route{From: "a", To: "b"}, testutil.Route{From: "b", To: "a"}
+	for name, tt := range map[string]struct {
+		fault func(*testutil.Network)
+		want  int
+	}{
+		"exit":          {want: 1, fault: func(n *testutil.Network) { n.Disconnect("b", false) }},
+		"power failure": {fault: func(n *testutil.Network) { n.Disconnect("b", true) }},
+		"reset":         {fault: func(n *testutil.Network) { n.Reset(in); n.Reset(out) }},
+		"refused while its streams are open": {fault: func(n *testutil.Network) {
+			n.SetLinks(testutil.Link{Refusing: true}, out)
+			n.Reset(out)
+		}},
+		"streams end while it accepts connections": {fault: func(n *testutil.Network) {
+			n.SetLinks(testutil.Link{Refusing: true}, in)
+			n.Reset(in)
+		}},
+		"listener closes last": {want: 1, fault: func(n *testutil.Network) {
+			n.SetLinks(testutil.Link{Refusing: true}, in)
+			n.Reset(in)
+			time.Sleep(10 * time.Millisecond)
+			n.Disconnect("b", false)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				network, a := startWatchingPair(t)
+				tt.fault(network)
+				time.Sleep(5 * time.Second)
+				a.withLock(func() { assert.Equal(t, tt.want, a.suspicions) })
+				network.Disconnect("b", false)
+			})
+		})
+	}
+}
+
+// A node that replays its log may remove a peer and add it again, while that peer's streams stay
+// open.
+func TestCrashOfAPeerThatWasAddedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, a := startWatchingPair(t)
+		peers := a.transport.members
+		a.transport.SetPeers(nil)
+		a.transport.SetPeers(peers)
+		time.Sleep(time.Second)
+		network.Disconnect("b", false)
+		time.Sleep(time.Second)
+		a.withLock(func() { assert.Equal(t, 1, a.suspicions) })
+	})
+}
+
+// A message that arrives after the report would supersede it, so the peer is reported again.
+func TestCrashIsReportedAgainAfterALateMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, a := startWatchingPair(t)
+		network.Disconnect("b", false)
+		time.Sleep(time.Second)
+		late, err := split(ChunkingNone, nil, heartbeat(2, 1), 1<<10)
+		require.NoError(t, err)
+		late[0].From = 2
+		var f frame
+		require.NoError(t, decodeFrame(appendFrame(nil, &late[0]), nil, &f))
+		require.NoError(t, a.transport.deliver(77, &f, time.Now()))
+		time.Sleep(time.Second)
+		a.withLock(func() { assert.Equal(t, 2, a.suspicions) })
+	})
+}
+
+// startWatchingPair connects node 1 on host a with node 2 on host b, and returns the former.
+func startWatchingPair(t *testing.T) (*testutil.Network, *testServer) {
+	t.Helper()
+	network := testutil.NewNetwork()
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what the nodes sent last
+	start := func(id uint64, host string) *testServer {
+		cfg := Config{DetectCrashes: true, Dial: network.Dialer(host)}
+		s := startServerOn(t, newFakeNode(id), cfg, network.Listen(host+":2"))
+		s.address = host + ":2"
+		return s
+	}
+	a := start(1, "a")
+	connect(t, a, start(2, "b"))
+	time.Sleep(time.Second)
+	return network, a
+}
