@@ -91,3 +91,19 @@ func TestNodeWithLostDataIsReplaced(t *testing.T) {
 	_, err = admin.ChangeMembership(ctx, []uint64{1, 2, added.ID}, false)
 	require.NoError(t, err)
 }
+
+// The kernel's reaction to a killed process is enough for an election. The election timeout is
+// longer than the test may take.
+func TestKilledLeaderIsReplacedWithoutATimeout(t *testing.T) {
+	cfg := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin}
+	cfg.Node.ElectionTicks = 100_000
+	cfg.Node.Tick = 20 * time.Millisecond
+	c := clustertest.Start(t, cfg)
+	ctx := testutil.Context(t)
+	leader, err := c.Leader(ctx)
+	require.NoError(t, err)
+	require.NoError(t, leader.Kill())
+	successor, err := c.Leader(ctx)
+	require.NoError(t, err)
+	assert.NotEqual(t, leader.ID, successor.ID)
+}

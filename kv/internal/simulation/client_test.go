@@ -84,7 +84,11 @@ func (u *user) run(ctx context.Context) {
 			timeout = 10 * time.Second
 		}
 		attemptCtx, cancel := context.WithTimeout(context.Background(), timeout)
-		if mode := client.ReadMode(u.rng.IntN(3)); u.rng.IntN(20) == 0 {
+		mode := client.ReadMode(u.rng.IntN(3))
+		if mode == client.ReadLease && u.s.leaseReadsPaused.Load() {
+			mode = client.ReadLinearizable
+		}
+		if u.rng.IntN(20) == 0 {
 			_ = u.scan(attemptCtx, mode)
 		} else {
 			u.runOperation(attemptCtx, fmt.Sprintf("%s.%d", u.name, count), mode)
@@ -140,6 +144,32 @@ func (u *user) runOperation(ctx context.Context, value string, mode client.ReadM
 		u.lastSeen[o.key] = o.value
 	case o.kind != del && o.got != omitted:
 		u.lastSeen[o.key] = o.got
+	}
+}
+
+// repeatAt sends lease reads or puts of one key to one machine until ctx is done.
+func (s *simulation) repeatAt(ctx context.Context, m *machine, kind string) {
+	u := &user{s: s, name: "127.0.3.1"}
+	c, err := client.New(client.Config{
+		Endpoints:     []string{m.address()},
+		EndpointsOnly: true,
+		DialOptions:   []grpc.DialOption{grpc.WithContextDialer(s.net.Dialer(u.name))},
+	})
+	if err != nil {
+		panic(err)
+	}
+	defer c.Close() //nolint:errcheck // always nil
+	for count := 0; testutil.Sleep(ctx, 50*time.Millisecond) == nil; count++ {
+		o := operation{client: u.name + "/" + kind, kind: kind, key: "k0", value: absent, got: absent, call: s.now()}
+		var r interface{ GetRevision() uint64 }
+		if kind == put {
+			o.value = fmt.Sprintf("%s.%d", u.name, count)
+			r, err = c.Put(ctx, []byte(o.key), []byte(o.value))
+		} else {
+			r, err = c.Get(ctx, []byte(o.key), client.ReadLease)
+		}
+		o.setResult(r)
+		u.record(o, err)
 	}
 }
 

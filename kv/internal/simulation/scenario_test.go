@@ -29,6 +29,8 @@ var settingChoices = map[string][]string{
 	"snapshot-rate":           {"20KiB/s", "1MiB/s"},
 	"snapshot-threshold-size": {"4KiB", "64KiB"},
 	"log-retention":           {"4KiB", "64KiB"},
+	"failure-detector":        {"timeout"},
+	"inflight-read-rounds":    {"1", "2"},
 	"election-ticks":          {"5"},
 	"sync":                    {"never"},
 }
@@ -61,6 +63,7 @@ func (s *simulation) chooseParameters() (nodes int) {
 			s.settings[name] = values[s.rng.IntN(len(values))]
 		}
 	}
+	s.leaseReadsPaused.Store(s.rng.IntN(2) == 0)
 	if s.rng.IntN(4) == 0 {
 		s.maxValueSize = 200 << 10
 	}
@@ -119,6 +122,7 @@ func (s *simulation) run() {
 	s.waitAvailable("after the last fault")
 
 	s.tolerateOneFault()
+	s.suspectLiveLeader()
 	s.rollingRestart()
 	if s.joinCount == 0 && s.rng.IntN(4) == 0 {
 		a.migrate()
@@ -202,6 +206,28 @@ func (s *simulation) tolerateOneFault() {
 	s.waitAvailable("after this fault: " + fault)
 }
 
+// suspectLiveLeader makes the leader look crashed while one user reads from it under its lease and
+// another writes through a follower. Random users rarely hit the time in which a lease could be
+// stale.
+func (s *simulation) suspectLiveLeader() {
+	machines, voters := s.members()
+	if voters < 3 {
+		return
+	}
+	leader := s.leaderOr(machines[0])
+	follower := machines[(slices.Index(machines, leader)+1)%len(machines)]
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	defer cancel()
+	var users sync.WaitGroup
+	users.Go(func() { s.repeatAt(ctx, leader, get) })
+	users.Go(func() { s.repeatAt(ctx, follower, put) })
+	time.Sleep(time.Second)
+	s.resetAndRefuse(leader)
+	users.Wait()
+	s.heal()
+	s.waitAvailable("after the leader's connections were refused")
+}
+
 // rollingRestart gracefully restarts one node after another. With a timeout of ten seconds, no user
 // may see an error.
 func (s *simulation) rollingRestart() {
@@ -224,9 +250,15 @@ func (s *simulation) injectFaults(ctx context.Context) {
 	maxPauseMillis := int64(100 + s.rng.IntN(3000))
 	for testutil.Sleep(ctx, time.Duration(s.rng.Int64N(maxPauseMillis))*time.Millisecond) == nil {
 		machines := s.allMachines()
-		switch s.rng.IntN(12) {
+		switch s.rng.IntN(15) {
 		case 0, 1, 2, 3:
 			s.heal()
+		case 5:
+			paused := !s.leaseReadsPaused.Load()
+			s.leaseReadsPaused.Store(paused)
+			s.logf("lease reads are paused: %t", paused)
+		case 6, 7:
+			s.resetAndRefuse(s.leaderOr(machines[s.rng.IntN(len(machines))]))
 		case 4:
 			s.logf("all machines will lose power, each during one of its next disk operations")
 			for _, m := range machines {
@@ -234,6 +266,32 @@ func (s *simulation) injectFaults(ctx context.Context) {
 			}
 		default:
 			s.injectFault(machines[s.rng.IntN(len(machines))])
+		}
+	}
+}
+
+// leaderOr returns a machine whose node believes that it leads, or fallback if there is none.
+func (s *simulation) leaderOr(fallback *machine) *machine {
+	for _, m := range s.allMachines() {
+		if n := m.node(); n != nil && n.Leader() == n.ID() {
+			return m
+		}
+	}
+	return fallback
+}
+
+// resetAndRefuse makes a machine look crashed to most of the others until heal is called, as a
+// failed proxy would. Its node keeps running, and users can still reach it.
+func (s *simulation) resetAndRefuse(m *machine) {
+	for _, other := range s.allMachines() {
+		if other == m || s.rng.IntN(5) == 0 {
+			continue
+		}
+		s.logf("connections between %s and %s are reset and refused", m.host, other.host)
+		routes := []testutil.Route{{From: m.host, To: other.host}, {From: other.host, To: m.host}}
+		s.net.SetLinks(testutil.Link{Refusing: true}, routes...)
+		for _, route := range routes {
+			s.net.Reset(route)
 		}
 	}
 }

@@ -85,6 +85,8 @@ type simulation struct {
 	// rollingRestartSince is the value of now at which the rolling restart began, or 0 if none is
 	// in progress. During a rolling restart, no operation may fail.
 	rollingRestartSince atomic.Int64
+	// leaseReadsPaused makes users avoid lease reads, which would delay every election.
+	leaseReadsPaused atomic.Bool
 
 	mu           sync.Mutex
 	machines     []*machine
