@@ -110,7 +110,7 @@ func (p *FastPath) Begin(rpcs []*h2.Call) {
 			_, err = c.flight.Admit(int64(size)) // held until the call ends
 		}
 		if err == nil {
-			err = p.decode(rpc, &op)
+			err = p.decode(c, &op)
 		}
 		if err != nil {
 			c.done(kv.Result{}, err)
@@ -122,7 +122,8 @@ func (p *FastPath) Begin(rpcs []*h2.Call) {
 }
 
 // decode checks that an RPC is meant for this node's cluster, and decodes its request into op.
-func (p *FastPath) decode(rpc *h2.Call, op *kvv1.Operation) error {
+func (p *FastPath) decode(c *fastPathCall, op *kvv1.Operation) error {
+	rpc := c.rpc
 	for _, header := range rpc.Metadata {
 		if header.Name != dial.ClusterHeader {
 			continue
@@ -132,7 +133,8 @@ func (p *FastPath) decode(rpc *h2.Call, op *kvv1.Operation) error {
 		}
 		break // only the first value counts, as in CheckCluster
 	}
-	req := fastPathMethods[rpc.Method].newRequest()
+	req := c.scratchMessages().request
+	defer proto.Reset(req)
 	if err := kvcodec.DecodeRequest(rpc.Request, req); err != nil {
 		return rpcerror.Invalidf("invalid request: %v", err)
 	}
@@ -156,7 +158,8 @@ func (p *FastPath) Respond(rpc *h2.Call, head []byte) (message, tail []byte, err
 	}
 	resp := c.forwardedResponse
 	if resp == nil {
-		resp = fastPathMethods[rpc.Method].newResponse()
+		resp = c.scratchMessages().response
+		defer proto.Reset(resp)
 		fillResponse(resp, &result, p.service.leaderHintFor(c.isLeaseRead))
 	}
 	c.response.Resize(valueSize(resp))

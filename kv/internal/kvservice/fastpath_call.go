@@ -19,6 +19,9 @@ type fastPathCall struct {
 	service           *Service
 	forwardedResponse proto.Message // set if the RPC was forwarded to the leader
 
+	scratch       fastPathMethod // see scratchMessages
+	scratchMethod string
+
 	flight     inflight.Call
 	response   inflight.Reservation // for a large value
 	isReserved bool                 // whether response has been reserved
@@ -100,4 +103,16 @@ func (c *fastPathCall) Release() {
 	c.forwardedResponse = nil
 	c.result = kv.Result{}
 	c.readKey = nil
+}
+
+// scratchMessages returns an empty request and response for the RPC's method, which the caller must
+// reset after use. They are kept for the next RPC, because creating them takes a tenth of the CPU
+// time of a get.
+func (c *fastPathCall) scratchMessages() fastPathMethod {
+	if c.scratchMethod != c.rpc.Method {
+		method := fastPathMethods[c.rpc.Method]
+		c.scratch = fastPathMethod{request: method.newRequest(), response: method.newResponse()}
+		c.scratchMethod = c.rpc.Method
+	}
+	return c.scratch
 }
