@@ -13,7 +13,8 @@ func PooledP99(latencies []results.Latency, timeSeries [][]results.Point) (p99 s
 		timeSeries:     timeSeries,
 	}
 	for _, l := range latencies {
-		s.latencies[results.AllOperations] = append(s.latencies[results.AllOperations], trialLatency{Latency: l})
+		trial := trialLatency{Latency: l, failed: l.Failed}
+		s.latencies[results.AllOperations] = append(s.latencies[results.AllOperations], trial)
 	}
 	return s.Estimate(results.MetricP99), s.tooShort(results.MetricP99)
 }

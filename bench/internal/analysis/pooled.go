@@ -50,6 +50,10 @@ func (l *trialLatency) countSlowerThan(ns float64) float64 {
 	from := 0.0
 	slower := 1.0
 	for _, p := range percentiles {
+		if l.MaxAckedNs > 0 && p.ns >= results.FailedLatencyNs {
+			// No operation took a time between the slowest success and the latency of a failure.
+			p.ns, p.slower = l.MaxAckedNs, float64(l.failed)/n
+		}
 		to := float64(p.ns)
 		if ns < to {
 			decay := math.Pow(min(p.slower/slower, 1), (ns-from)/(to-from))
@@ -58,7 +62,7 @@ func (l *trialLatency) countSlowerThan(ns float64) float64 {
 		from = to
 		slower = min(slower, p.slower)
 	}
-	return 0
+	return float64(l.failed)
 }
 
 // pooledPercentile estimates a percentile over the operations of all trials together. Slow

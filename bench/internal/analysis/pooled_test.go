@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 )
@@ -59,4 +60,22 @@ func TestPooledPercentile(t *testing.T) {
 			100*utilization, ratios[runs/2], covered, runs, accurate, tooShort, wrong)
 		assert.LessOrEqual(t, wrong, 1+runs/5, "utilization %v", utilization)
 	}
+}
+
+// If a percentile falls on a failure in only some trials, the pooled one is either a latency that
+// occurred or a failure, and never something in between.
+func TestPooledPercentileWithFailures(t *testing.T) {
+	pooledP99 := func(failures ...uint64) float64 {
+		var trials []results.Latency
+		for _, failed := range failures {
+			h := load.NewHistogram()
+			h.Record(time.Millisecond, 480)
+			h.Record(20*time.Millisecond, 20)
+			trials = append(trials, results.NewLatency(h, failed))
+		}
+		p99, _ := analysis.PooledP99(trials, nil)
+		return p99.Center
+	}
+	assert.InEpsilon(t, float64(20*time.Millisecond), pooledP99(8, 8, 0, 0), 0.05)
+	assert.EqualValues(t, results.FailedLatencyNs, pooledP99(12, 12, 0, 0))
 }

@@ -18,6 +18,9 @@ type Latency struct {
 	P99Ns  int64   `json:"p99_ns"`           // 99th percentile
 	P999Ns int64   `json:"p999_ns"`          // 99.9th percentile
 	MaxNs  int64   `json:"max_ns"`           // maximum
+
+	// MaxAckedNs is the maximum of the acknowledged operations. It is only set if others have failed.
+	MaxAckedNs int64 `json:"max_acked_ns,omitempty"`
 }
 
 // NewLatency summarizes a histogram of acknowledged operations and a number of failed ones. It
@@ -27,6 +30,9 @@ func NewLatency(h *load.Histogram, failed uint64) Latency {
 		return Latency{}
 	}
 	l := Latency{Count: uint64(h.TotalCount()), Failed: failed, MeanNs: h.Mean()}
+	if failed > 0 {
+		l.MaxAckedNs = min(h.Max(), FailedLatencyNs)
+	}
 
 	h.Record(load.MaxLatency, failed)
 	percentile := func(p float64) int64 { return min(h.ValueAtPercentile(p), FailedLatencyNs) }
