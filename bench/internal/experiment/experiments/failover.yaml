@@ -15,8 +15,14 @@ fixed:
   keys: 100
   tick: 20ms
 include:
+  # Followers notice a killed leader by its connections, but they wait for any lease to expire.
+  - storage: wal
+    election-ticks: 50
+    read: [linearizable, lease]
+    events: kill leader at 1s; restart killed at 3.5s
   - storage: wal
     election-ticks: [15, 50]
+    failure-detector: timeout
     events: kill leader at 1s; restart killed at 3.5s
   # These involve no election timeout. events=none shows the longest gap on a healthy cluster.
   - storage: wal
@@ -34,7 +40,7 @@ include:
     election-ticks: 50
     events: partition leader at 1s for 2.5s
     attempt-timeout: 200ms
-baseline: {election-ticks: 50}
+baseline: {election-ticks: 50, failure-detector: connection, read: linearizable}
 group-by: [events]
 metric: downtime-ns
 ceiling: none
