@@ -1,12 +1,17 @@
 package ycsb
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/agnivade/levenshtein"
 )
 
 // defaults lists the supported properties with the values that YCSB gives them, or "" if there is
@@ -17,6 +22,10 @@ var defaults = map[string]string{
 	"operationcount": "",
 	"threadcount":    "",
 
+	"maxexecutiontime": "0",
+	"target":           "0",
+	"batch.size":       "1", // only in go-ycsb
+
 	"readproportion":            "0.95",
 	"updateproportion":          "0.05",
 	"insertproportion":          "0",
@@ -26,6 +35,7 @@ var defaults = map[string]string{
 	"requestdistribution": "uniform",
 	"insertorder":         "hashed",
 	"insertstart":         "0",
+	"insertcount":         "",
 	"zeropadding":         "1",
 
 	"fieldcount":              "10",
@@ -33,7 +43,7 @@ var defaults = map[string]string{
 	"minfieldlength":          "1",
 	"fieldlengthdistribution": "constant",
 	"readallfields":           "true",
-	"writeallfields":          "true", // YCSB's default is false, but a put replaces the whole value
+	"writeallfields":          "false",
 	"dataintegrity":           "false",
 
 	"minscanlength":          "1",
@@ -51,23 +61,35 @@ type property struct {
 // String returns the property with its line, as the subject of an error message.
 func (p property) String() string { return fmt.Sprintf("line %d: %s=%s", p.line, p.name, p.value) }
 
-// properties is a parsed property file. Its accessors fall back to the defaults. They record the first
-// invalid value in err, so that the caller has to check only once.
+// properties is a parsed property file. Its accessors fall back to the defaults. They record
+// invalid values in problems, so that the caller can report them all at once.
 type properties struct {
 	byName map[string]property
-	err    error
+	// others names the properties that are not in defaults. They concern a binding, YCSB's output or a
+	// distribution that is rejected anyway. Their values may be passwords.
+	others   []string
+	problems map[string]string // at most one per property
 }
 
-// parseProperties parses the format of java.util.Properties, without escapes and continuation lines,
-// which no supported value needs. As in Java, the last of several lines with the same name counts.
-func parseProperties(text string) (*properties, error) {
-	p := &properties{byName: map[string]property{}}
-	for i, line := range strings.Split(text, "\n") {
-		line = strings.TrimSpace(line)
+// continuation matches the end of a line that the next one continues.
+var continuation = regexp.MustCompile(`(^|[^\\])(\\\\)*\\$`)
+
+// parseProperties parses the format of java.util.Properties, without escapes, which no supported
+// value needs. As in Java, the last of several lines with the same name counts.
+func parseProperties(text string) *properties {
+	p := &properties{byName: map[string]property{}, problems: map[string]string{}}
+	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
+	for i := 0; i < len(lines); i++ {
+		line := strings.TrimSpace(lines[i])
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue
 		}
-		prop := property{name: line, line: i + 1}
+		prop := property{line: i + 1}
+		for continuation.MatchString(strings.TrimSpace(lines[i])) && i+1 < len(lines) {
+			i++
+			line = line[:len(line)-1] + strings.TrimSpace(lines[i])
+		}
+		prop.name = line
 		if end := strings.IndexAny(line, "=: \t"); end >= 0 {
 			prop.name = line[:end]
 			prop.value = strings.TrimSpace(line[end:])
@@ -75,13 +97,45 @@ func parseProperties(text string) (*properties, error) {
 				prop.value = strings.TrimSpace(prop.value[1:])
 			}
 		}
-		if _, supported := defaults[prop.name]; !supported {
-			return nil, fmt.Errorf("line %d: property %.60q is not supported; remove it, or use one of %s",
-				prop.line, prop.name, strings.Join(slices.Sorted(maps.Keys(defaults)), ", "))
-		}
-		p.byName[prop.name] = prop
+		p.add(prop)
 	}
-	return p, nil
+	return p
+}
+
+// add adds a property. One that is unknown is a problem only if it looks like a misspelled known
+// one.
+func (p *properties) add(prop property) {
+	if _, supported := defaults[prop.name]; supported {
+		p.byName[prop.name] = prop
+		return
+	}
+	const (
+		maxTypos      = 2
+		minNameLength = 8 // of a known name that is not within maxTypos of unrelated ones
+	)
+	for _, known := range slices.Sorted(maps.Keys(defaults)) {
+		// The names with a dot resemble the unrelated properties of bindings, such as batchsize.
+		isDistinct := len(known) >= minNameLength && !strings.Contains(known, ".")
+		if isDistinct && len(prop.name) <= len(known)+maxTypos &&
+			levenshtein.ComputeDistance(strings.ToLower(prop.name), known) <= maxTypos {
+			p.byName[prop.name] = prop
+			p.reject(prop.name, "is unknown (did you mean "+known+"?)")
+			return
+		}
+	}
+	if name := fmt.Sprintf("%.60s", prop.name); !slices.Contains(p.others, name) {
+		p.others = append(p.others, name)
+	}
+}
+
+// err returns all problems in the order of their lines, or nil.
+func (p *properties) err() error {
+	byLine := func(a, b string) int { return cmp.Or(p.byName[a].line-p.byName[b].line, cmp.Compare(a, b)) }
+	var errs []error
+	for _, name := range slices.SortedFunc(maps.Keys(p.problems), byLine) {
+		errs = append(errs, errors.New(p.problems[name]))
+	}
+	return errors.Join(errs...)
 }
 
 func (p *properties) has(name string) bool { return p.byName[name].line > 0 }
@@ -107,8 +161,8 @@ func (p *properties) origin(names ...string) string {
 // reject records a problem with a property of the file. The problem completes a sentence that starts
 // with name=value.
 func (p *properties) reject(name, problem string) {
-	if p.err == nil {
-		p.err = fmt.Errorf("%s %s", p.byName[name], problem)
+	if p.problems[name] == "" {
+		p.problems[name] = fmt.Sprintf("%s %s", p.byName[name], problem)
 	}
 }
 

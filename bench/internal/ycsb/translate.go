@@ -1,15 +1,17 @@
 package ycsb
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 )
 
-// The Java class of the core workloads, in current releases and in those before 0.17.
+// The Java class of the core workloads, in current releases and in those before 0.17, and their
+// name in go-ycsb.
 const (
 	coreWorkloadClass    = "site.ycsb.workloads.CoreWorkload"
 	oldCoreWorkloadClass = "com.yahoo.ycsb.workloads.CoreWorkload"
+	goCoreWorkload       = "core"
 )
 
 // A YCSB key is "user" followed by a 64-bit hash, which usually has 19 digits.
@@ -18,18 +20,20 @@ const (
 	keyDigits     = 19
 )
 
-// Parse translates the text of a property file. An error names the property and its line.
+// Parse translates the text of a property file. An error lists all problems, one per line, each
+// with its property and that property's line.
 func Parse(text string) (*Workload, error) {
-	p, err := parseProperties(text)
-	if err != nil {
-		return nil, err
-	}
+	p := parseProperties(text)
 	if !p.has("recordcount") {
-		return nil, errors.New("recordcount is missing; add a line such as recordcount=1000")
+		p.problems["recordcount"] = "recordcount is missing; add a line such as recordcount=1000"
 	}
-	p.oneOf("workload", coreWorkloadClass, oldCoreWorkloadClass)
+	p.oneOf("workload", coreWorkloadClass, oldCoreWorkloadClass, goCoreWorkload)
 	p.requireDefault("readallfields", "a get reads the whole record")
-	p.requireDefault("writeallfields", "a put writes the whole record")
+	p.requireDefault("target", "raftbench limits the load with an open loop (--set rate=N)")
+	p.requireDefault("batch.size", "each operation has one key")
+	if p.has("insertcount") && p.text("insertcount") != p.text("recordcount") {
+		p.reject("insertcount", "is not supported, because one load generator writes all records; remove it")
+	}
 	p.requireDefault("insertstart", "one load generator owns all keys")
 	p.requireDefault("dataintegrity", "raftbench has checks of its own (the read-back and --verify)")
 
@@ -41,14 +45,28 @@ func Parse(text string) (*Workload, error) {
 	if p.has("threadcount") {
 		t.add("clients", p.integer("threadcount", 1), "threadcount")
 	}
-	// Every stock file has this property, so it cannot be an error.
-	if p.has("operationcount") && p.integer("operationcount", 0) > 0 {
-		t.Notes = append(t.Notes, p.origin("operationcount")+" has no effect, because a trial lasts for --duration")
-	}
-	if p.err != nil {
-		return nil, p.err
+	t.addNotes()
+	if err := p.err(); err != nil {
+		return nil, err
 	}
 	return &t.Workload, nil
+}
+
+// addNotes accounts for the properties that have no effect. Stock files have them, so they cannot
+// be errors.
+func (t *translation) addNotes() {
+	for _, name := range []string{"operationcount", "maxexecutiontime"} {
+		if t.has(name) && t.integer(name, 0) > 0 {
+			t.Notes = append(t.Notes, t.origin(name)+" has no effect, because a trial lasts for --duration")
+		}
+	}
+	if t.has("writeallfields") && !strings.EqualFold(t.text("writeallfields"), "true") {
+		t.Notes = append(t.Notes, t.origin("writeallfields")+" has no effect, because a put writes the whole record")
+	}
+	if len(t.others) > 0 {
+		t.Notes = append(t.Notes, "these properties do not describe the workload and have no effect: "+
+			strings.Join(t.others, ", "))
+	}
 }
 
 // translation is a workload that is being built from properties.

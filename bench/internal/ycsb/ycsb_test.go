@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -97,10 +98,12 @@ func TestParse(t *testing.T) {
 
 func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"hotspotdatafraction=0.2":              `line 2: property "hotspotdatafraction" is not supported`,
+		"readProportoin=0.2":                   "line 2: readProportoin=0.2 is unknown (did you mean readproportion?)",
+		"target=100":                           "line 2: target=100 is not supported",
+		"batch.size=10":                        "line 2: batch.size=10 is not supported",
+		"insertcount=4":                        "line 2: insertcount=4 is not supported",
 		"\nrequestdistribution=hotspot":        "line 3: requestdistribution=hotspot is not supported; use uniform or",
 		"readallfields=false":                  "line 2: readallfields=false is not supported",
-		"writeallfields=false":                 "line 2: writeallfields=false is not supported",
 		"insertstart=5":                        "line 2: insertstart=5 is not supported",
 		"dataintegrity=true":                   "line 2: dataintegrity=true is not supported",
 		"workload=my.Workload":                 "line 2: workload=my.Workload is not supported",
@@ -117,4 +120,37 @@ func TestParseErrors(t *testing.T) {
 	require.ErrorContains(t, err, "recordcount is missing")
 	_, err = Load("ycsb-g")
 	require.ErrorContains(t, err, "the built-in workloads are ycsb-a, ycsb-b")
+}
+
+func TestAllProblemsAreListed(t *testing.T) {
+	_, err := Parse("insertstart=5\ntable=t\nfieldcount=x\nrequestdistribution=hotspot")
+	require.Error(t, err)
+	lines := strings.Split(err.Error(), "\n")
+	require.Len(t, lines, 4, "%v", err)
+	for i, want := range []string{"recordcount is missing", "line 1: ", "line 3: ", "line 4: "} {
+		assert.True(t, strings.HasPrefix(lines[i], want), lines[i])
+	}
+}
+
+// The properties of a binding and of YCSB's output get a note, which omits their values.
+func TestPropertiesWithoutEffect(t *testing.T) {
+	w, err := Parse("workload=core\nrecordcount=5\ntable=t\nredis.password=secret\nhosts=a,\\\r\n  secret\n" +
+		"measurementtype=raw\nhotspotdatafraction=0.2\nwriteallfields=false\nmaxexecutiontime=60\ninsertcount=5")
+	require.NoError(t, err)
+	assert.Equal(t, []string{
+		"line 10: maxexecutiontime=60 has no effect, because a trial lasts for --duration",
+		"line 9: writeallfields=false has no effect, because a put writes the whole record",
+		"these properties do not describe the workload and have no effect: " +
+			"table, redis.password, hosts, measurementtype, hotspotdatafraction",
+	}, w.Notes)
+}
+
+// A file is either translated or rejected with a reason.
+func FuzzParse(f *testing.F) {
+	f.Add("recordcount=5\nhosts=a,\\\n b\nreadproportion : 0.5")
+	f.Fuzz(func(t *testing.T, text string) {
+		if w, err := Parse(text); err == nil {
+			require.Contains(t, valuesOf(w), "keys")
+		}
+	})
 }
