@@ -14,6 +14,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/interrupt"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -142,7 +143,8 @@ func (c *tcpClient) Close() error {
 type tcpCaller struct {
 	addr     string
 	conn     net.Conn // nil after a failure
-	response []byte   // one byte and a value; every operation reuses it
+	guard    *interrupt.Guard
+	response []byte // one byte and a value; every operation reuses it
 
 	// These fields are the request, which would otherwise be allocated for each operation.
 	op      [1]byte
@@ -160,13 +162,14 @@ func (c *tcpCaller) connect(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("target tcp: %s is another kind of server", c.addr), conn.Close())
 	}
 	c.conn = conn
+	c.guard = interrupt.NewGuard(conn)
 	c.response = make([]byte, 1+valueSize)
 	return nil
 }
 
 func (c *tcpCaller) disconnect() {
 	if c.conn != nil {
-		_ = c.conn.Close() // it may have been closed to cancel an operation
+		_ = c.guard.Close() // it may have been closed to cancel an operation
 		c.conn = nil
 	}
 }
@@ -193,7 +196,9 @@ func (c *tcpCaller) send(ctx context.Context, op *load.Op) load.Result {
 // roundTrip sends a request and fills response. It disconnects if that fails or ctx is done.
 func (c *tcpCaller) roundTrip(ctx context.Context, op byte, value, response []byte) error {
 	conn := c.conn
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if err := c.guard.Begin(ctx); err != nil {
+		return err
+	}
 
 	c.op[0] = op
 	c.parts = [2][]byte{c.op[:], value}
@@ -203,7 +208,7 @@ func (c *tcpCaller) roundTrip(ctx context.Context, op byte, value, response []by
 		_, err = io.ReadFull(conn, response)
 	}
 
-	if canceled := !stop(); canceled || err != nil {
+	if interrupted := c.guard.End(ctx); interrupted || err != nil {
 		c.disconnect()
 		return cmp.Or(ctx.Err(), err)
 	}

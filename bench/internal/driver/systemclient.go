@@ -22,7 +22,7 @@ type systemClient struct {
 	connection target.Connection
 	staleReads bool // whether the load calls GetStale instead of Get
 	seed       maphash.Seed
-	trackers   sync.Map // from the hash of a key to its *putTracker
+	trackers   trackerTable
 
 	connectOnce sync.Once
 	client      target.Client
@@ -138,10 +138,5 @@ func (c *systemClient) delete(ctx context.Context, key []byte) error {
 
 // tracker returns the putTracker of a key, creating it if necessary.
 func (c *systemClient) tracker(key []byte) *putTracker {
-	hash := maphash.Bytes(c.seed, key)
-	tracker, ok := c.trackers.Load(hash)
-	if !ok {
-		tracker, _ = c.trackers.LoadOrStore(hash, &putTracker{})
-	}
-	return tracker.(*putTracker)
+	return c.trackers.of(maphash.Bytes(c.seed, key))
 }

@@ -21,6 +21,29 @@ type putTracker struct {
 	inDoubt     []uint64   // value hashes of the puts that have failed, and may be applied at any time
 }
 
+// trackerTable holds the putTracker of each key. It is sharded so that clients rarely wait for each
+// other, which costs less per call than a sync.Map.
+type trackerTable [64]struct {
+	mu     sync.Mutex
+	byHash map[uint64]*putTracker
+}
+
+// of returns the tracker of the key with the given hash, creating it if necessary.
+func (t *trackerTable) of(hash uint64) *putTracker {
+	shard := &t[hash%uint64(len(t))]
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
+	tracker := shard.byHash[hash]
+	if tracker == nil {
+		if shard.byHash == nil {
+			shard.byHash = map[uint64]*putTracker{}
+		}
+		tracker = new(putTracker)
+		shard.byHash[hash] = tracker
+	}
+	return tracker
+}
+
 // ackedPut is an acknowledged put.
 type ackedPut struct {
 	valueHash uint64
