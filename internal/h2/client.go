@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,9 +28,13 @@ const (
 // Client makes unary RPCs to one server over a single connection. It connects on the first call,
 // and reconnects on the first call after the connection has failed. It is safe for concurrent use.
 //
-// It does not support streaming, compression, interceptors or retry policies, ignores call options,
-// and sends no metadata other than that passed to [NewClient].
+// It does not support streaming, compressed requests, interceptors or retry policies, ignores call
+// options, and sends no metadata other than that passed to [NewClient].
 type Client struct {
+	// Decompress, if not nil, decodes a compressed response, given its grpc-encoding. It must be set
+	// before the first call and be safe for concurrent use. Its error becomes that of the call.
+	Decompress func(encoding string, message []byte) ([]byte, error)
+
 	address     string
 	tls         *tls.Config
 	header      []hpack.HeaderField
@@ -55,9 +60,9 @@ type dialAttempt struct {
 
 var _ grpc.ClientConnInterface = (*Client)(nil)
 
-// NewClient returns a client for the server at address, which is host:port. It does not connect. If
-// config is nil, the client uses plaintext. The header fields are sent with every call; see
-// [NewConn].
+// NewClient returns a client for the server at address, which is host:port, or unix:PATH for a Unix
+// socket. It does not connect. If config is nil, the client uses plaintext. The header fields are
+// sent with every call; see [NewConn].
 func NewClient(address string, config *tls.Config, header ...hpack.HeaderField) *Client {
 	if config != nil {
 		config = config.Clone()
@@ -176,7 +181,14 @@ func (c *Client) attempt(ctx context.Context, method string, call *clientCall, t
 	if limit := conn.streamLimit.Load(); limit != c.streamLimit.Load() {
 		c.streamLimit.Store(limit)
 	}
-	return response, err
+	switch {
+	case err != nil || call.response[0] == 0:
+		return response, err
+	case c.Decompress == nil:
+		return nil, status.Error(codes.Internal, "the response is compressed although the client did not accept compression")
+	default:
+		return c.Decompress(call.encoding, response)
+	}
 }
 
 // NewStream implements grpc.ClientConnInterface. It always fails.
@@ -240,7 +252,7 @@ func (c *Client) current() (*Conn, *dialAttempt, error) {
 func (c *Client) runDial(ctx context.Context, a *dialAttempt) {
 	defer close(a.done)
 	defer a.cancel()
-	conn, err := c.dial(ctx)
+	conn, err := Dial(ctx, c.address, c.tls)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -260,9 +272,14 @@ func (c *Client) runDial(ctx context.Context, a *dialAttempt) {
 	c.dialing = nil
 }
 
-func (c *Client) dial(ctx context.Context) (net.Conn, error) {
-	if c.tls != nil {
-		return (&tls.Dialer{Config: c.tls}).DialContext(ctx, "tcp", c.address)
+// Dial connects to host:port or unix:PATH, with TLS unless config is nil.
+func Dial(ctx context.Context, address string, config *tls.Config) (net.Conn, error) {
+	network := "tcp"
+	if path, isUnix := strings.CutPrefix(address, "unix:"); isUnix {
+		network, address = "unix", path
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", c.address)
+	if config != nil {
+		return (&tls.Dialer{Config: config}).DialContext(ctx, network, address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
 }

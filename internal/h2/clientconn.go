@@ -64,6 +64,7 @@ type clientCall struct {
 
 	message  []byte // the request, including its gRPC message header but not its tail
 	response []byte
+	encoding string // of the response, if it is compressed
 	err      error
 	done     chan struct{} // capacity 1
 	callback func(error)   // if not nil, called instead of signaling done
@@ -151,7 +152,8 @@ func (c *Conn) Close() error {
 }
 
 // roundTrip sends call.message, which starts with space for the message header, followed by tail,
-// and waits for the response. It doesn't retain tail. The response is valid until call is reused.
+// and waits for the response. It doesn't retain tail. The response may be compressed, and is valid
+// until call is reused.
 func (c *Conn) roundTrip(ctx context.Context, method string, call *clientCall, tail []byte) ([]byte, error) {
 	binary.BigEndian.PutUint32(call.message[1:], uint32(len(call.message)-messageHeaderSize+len(tail)))
 	c.mu.Lock()
@@ -183,9 +185,6 @@ func (c *Conn) roundTrip(ctx context.Context, method string, call *clientCall, t
 	if size < 0 || int(binary.BigEndian.Uint32(call.response[1:])) != size {
 		return nil, status.Error(codes.Internal, "the response does not consist of exactly one message")
 	}
-	if call.response[0] != 0 {
-		return nil, status.Error(codes.Internal, "the response is compressed although the client did not accept compression")
-	}
 	return call.response[messageHeaderSize:], nil
 }
 
@@ -210,6 +209,7 @@ func (c *Conn) openStream(ctx context.Context, method string, call *clientCall, 
 	}
 	call.outgoingMessage = outgoingMessage{id: c.nextStreamID, head: call.message, tail: tail}
 	call.response = call.response[:0]
+	call.encoding = ""
 	call.err = nil
 	c.calls[call.id] = call
 	if c.nextStreamID += 2; c.nextStreamID > math.MaxInt32 {

@@ -22,6 +22,8 @@ import (
 type responseHeader struct {
 	failed bool  // the HTTP status is an error, so no trailers will follow
 	err    error // the call's error, if this block ends the stream
+
+	encoding string // the value of grpc-encoding
 }
 
 // ping sends a keepalive PING if any call is in flight, and reports whether it did.
@@ -72,6 +74,9 @@ func (c *Conn) handleFrame(f frame) error {
 		return c.onData(call, f)
 	case http2.FrameHeaders, http2.FrameContinuation:
 		r, complete, err := c.responses.add(f)
+		if complete && call != nil && r.encoding != "" {
+			call.encoding = r.encoding
+		}
 		if complete && call != nil && (r.failed || c.responses.endStream) {
 			if !c.responses.endStream {
 				c.resetStream(call.id)
@@ -146,6 +151,8 @@ func parseResponseHeader(fields []hpack.HeaderField) (r responseHeader) {
 		case ":status":
 			httpStatus = f.Value
 			r.failed = httpStatus != "200" && !strings.HasPrefix(httpStatus, "1")
+		case "grpc-encoding":
+			r.encoding = f.Value
 		case "retry-after":
 			retryAfter = f.Value
 		case "grpc-status":
