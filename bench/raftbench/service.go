@@ -60,6 +60,8 @@ func (f *serviceFlags) register(flags *pflag.FlagSet) {
 	described.BoolVar(&d.StaleReads, "stale-reads", false,
 		"declare that --get may return stale values; skips the check that acknowledged writes can be read back")
 	described.StringVar(&d.Proto.Value, "proto", "", ".proto `FILE` of a gRPC service (default: server reflection)")
+	described.StringVar(&d.Protoset.Value, "protoset", "",
+		"descriptor set `FILE` of a gRPC service, from protoc --include_imports --descriptor_set_out; replaces --proto")
 	described.StringSliceVar(&f.importPaths, "import-paths", nil, "`DIRS` to search for the imports of --proto")
 	described.StringArrayVarP(&f.headers, "header", "H", nil,
 		"send `'NAME: VALUE'` with each call of --put, --get and so on; Host sets gRPC's :authority; "+

@@ -20,6 +20,9 @@ func ValidateAddress(name, addr string, minPort int) error {
 	if err != nil {
 		return Errorf(name, strconv.Quote(addr), "is not host:port")
 	}
+	if strings.ContainsFunc(strings.TrimPrefix(portText, "-"), func(r rune) bool { return r < '0' || r > '9' }) {
+		return Errorf(name, strconv.Quote(addr), "is not host:port, because %q is not a port number", portText)
+	}
 	if port, err := strconv.Atoi(portText); err != nil || port < minPort || port > math.MaxUint16 {
 		return Errorf(name, strconv.Quote(addr), "has a port outside %d to %d", minPort, math.MaxUint16)
 	}

@@ -34,13 +34,14 @@ type Driver struct {
 	// File is the target file that describes the target, or nil.
 	File *targetfile.File
 
-	Settings        any
-	StartTimeout    time.Duration
-	Schemes         []string
-	CredentialsHint string
-	DeleteCommand   string
-	Consistency     func(settings any) string
-	Check           func(ctx context.Context, c target.Connection, key []byte) error
+	Settings         any
+	StartTimeout     time.Duration
+	Schemes          []string
+	ValidateEndpoint func(string) error
+	CredentialsHint  string
+	DeleteCommand    string
+	Consistency      func(settings any) string
+	Check            func(ctx context.Context, c target.Connection, key []byte) error
 
 	// BestConns, if not nil, returns the default number of connections for a number of clients.
 	// Otherwise the default is [MinConns].
@@ -63,8 +64,8 @@ type Backend interface {
 }
 
 // ValidateEndpoints checks that each endpoint is host:port, optionally preceded by one of the
-// target's schemes. It rejects endpoints that contain credentials, without quoting them. Errors
-// have the type *setting.Error.
+// target's schemes, unless the target has its own check. It rejects endpoints that contain
+// credentials, without quoting them.
 func (d *Driver) ValidateEndpoints(endpoints []string) error {
 	// A comma in a password splits it across two endpoints, so check all of them for credentials
 	// before quoting any.
@@ -77,19 +78,27 @@ func (d *Driver) ValidateEndpoints(endpoints []string) error {
 			"since runs record their command line: %s", advice)
 	}
 
+	validate := d.ValidateEndpoint
+	if validate == nil {
+		validate = d.validateAddress
+	}
 	for _, endpoint := range endpoints {
-		scheme, address := target.SplitEndpoint(endpoint)
-		if address != endpoint && !slices.Contains(d.Schemes, scheme) {
-			forms := []string{"host:port"}
-			for _, allowed := range d.Schemes {
-				forms = append(forms, allowed+"://host:port")
-			}
-			return setting.Errorf("endpoint", strconv.Quote(endpoint), "is not %s, as target=%s requires",
-				strings.Join(forms, " or "), d.Name)
-		}
-		if err := setting.ValidateAddress("endpoint", address, 1); err != nil {
+		if err := validate(endpoint); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d *Driver) validateAddress(endpoint string) error {
+	scheme, address := target.SplitEndpoint(endpoint)
+	if address != endpoint && !slices.Contains(d.Schemes, scheme) {
+		forms := []string{"host:port"}
+		for _, allowed := range d.Schemes {
+			forms = append(forms, allowed+"://host:port")
+		}
+		return setting.Errorf("endpoint", strconv.Quote(endpoint), "is not %s, as target=%s requires",
+			strings.Join(forms, " or "), d.Name)
+	}
+	return setting.ValidateAddress("endpoint", address, 1)
 }

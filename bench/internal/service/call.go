@@ -71,6 +71,7 @@ type compiler struct {
 	purpose  purpose
 	external bool
 	traits   *traits
+	types    messageTypes // of a gRPC call
 }
 
 // template parses text that has been expanded. isText says that it must remain printable.

@@ -122,7 +122,7 @@ func (c *client) addNote(format string, args ...any) {
 }
 
 // Notes implements target.NoteReporter.
-func (c *client) Notes() []string { return c.notes }
+func (c *client) Notes() []string { return slices.Concat(c.notes, c.service.compressionNotes()) }
 
 // StreamLimit implements target.StreamLimiter.
 func (c *client) StreamLimit() int {

@@ -77,6 +77,8 @@ type Description struct {
 	Headers []Text `yaml:"headers"`
 	// Proto is the path of a .proto file, or its text. Without it, gRPC calls use server reflection.
 	Proto Text `yaml:"proto"`
+	// Protoset is the path of an encoded FileDescriptorSet, which takes the place of Proto.
+	Protoset Text `yaml:"protoset"`
 
 	// Status says how to sample a node's state and metrics.
 	Status Status `yaml:"status"`
@@ -166,7 +168,7 @@ type Space struct {
 }
 
 // Credentials names the environment variables that stand in for the settings cacert, cert, key,
-// user and password-file at --endpoints.
+// server-name, user, password-file and token-file at --endpoints.
 type Credentials struct {
 	// CACert names the variable with the path of the CA's certificate.
 	CACert Text `yaml:"cacert"`
@@ -178,6 +180,14 @@ type Credentials struct {
 	User Text `yaml:"user"`
 	// Password names the variable with the password.
 	Password Text `yaml:"password"`
+	// ServerName names the variable with the name to expect in the server's certificate.
+	ServerName Text `yaml:"server-name"`
+	// Token names the variable with a token. It adds the setting token-file.
+	Token Text `yaml:"token"`
+	// TokenFile names the variable with the path of a file that holds the token, if Token is not set.
+	TokenFile Text `yaml:"token-file"`
+	// TokenHeader is the header that carries ${token}.
+	TokenHeader Text `yaml:"token-header"`
 }
 
 // Login says how to obtain a token. Without it, a user and a password are sent as HTTP basic

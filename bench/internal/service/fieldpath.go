@@ -2,6 +2,7 @@ package service
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -59,6 +60,11 @@ func valuePath(response protoreflect.MessageDescriptor, text string) (fieldPath,
 	path, err := newFieldPath(response, text)
 	if err != nil {
 		return nil, err
+	}
+	if message := path.leaf().Message(); message != nil {
+		if field := scalarField(message); field != nil { // JSON shows such a message as its content
+			path = append(path, pathStep{field: field, number: field.Number()})
+		}
 	}
 	if kind := path.leaf().Kind(); kind != protoreflect.StringKind && kind != protoreflect.BytesKind {
 		return nil, fmt.Errorf("%s has the type %s, not string or bytes", path.leaf().FullName(), kind)
@@ -181,11 +187,23 @@ func findField(message protoreflect.MessageDescriptor, name string) (protoreflec
 }
 
 func noFieldError(message protoreflect.MessageDescriptor, name string) error {
-	if message.IsPlaceholder() {
-		return fmt.Errorf("the import that defines %s was not found", message.FullName())
+	if err := checkDefined(message); err != nil {
+		return err
 	}
 	fields := message.Fields()
 	return fmt.Errorf("%s has no field %q (it has %s)", message.FullName(), name, listNames(fields.Len(), fields.Get))
+}
+
+// checkDefined returns an error if a message stands in for one whose definition is missing.
+func checkDefined(message protoreflect.MessageDescriptor) error {
+	switch {
+	case message.IsPlaceholder():
+		return fmt.Errorf("the descriptors do not define %s: use the .proto file instead (--proto)",
+			strings.TrimPrefix(string(message.FullName()), "*."))
+	case message.FullName() == missingType:
+		return errors.New("the call needs a message from an import that was not found: add its directory to --import-paths")
+	}
+	return nil
 }
 
 // listNames lists the names of n descriptors for an error message.

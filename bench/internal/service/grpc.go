@@ -24,6 +24,7 @@ type grpcCall struct {
 	// endsWithValue is true if the last field of the request is the value and nothing else.
 	endsWithValue bool
 
+	types    messageTypes
 	response protoreflect.MessageDescriptor
 	wanted   fieldPath // of the value, or of the items of a scan
 	exists   fieldPath // of a Boolean that tells an empty value from a missing one; may be nil
@@ -35,12 +36,17 @@ func (c *compiler) grpc(method protoreflect.MethodDescriptor, body string) (call
 	if method.IsStreamingClient() || method.IsStreamingServer() {
 		return nil, fmt.Errorf("%s is a streaming method, but only unary RPCs are supported", method.FullName())
 	}
+	files, err := filesOf(method.ParentFile())
+	if err != nil {
+		return nil, err
+	}
+	c.types = messageTypes{dynamicpb.NewTypes(files)}
 	g := &grpcCall{
+		types:    c.types,
 		method:   fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()),
 		purpose:  c.purpose,
 		response: method.Output(),
 	}
-	var err error
 	if g.request, err = c.request(method.Input(), body); err != nil {
 		return nil, err
 	}
@@ -125,8 +131,9 @@ func (g *grpcCall) toJSON(encoded []byte) ([]byte, error) {
 	if err := (proto.UnmarshalOptions{AllowPartial: true}).Unmarshal(encoded, message); err != nil {
 		return nil, fmt.Errorf("the response is not a %s: %w", g.response.FullName(), err)
 	}
-	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, AllowPartial: true}.
-		Marshal(message)
+	text, err := protojson.MarshalOptions{
+		UseProtoNames: true, EmitDefaultValues: true, AllowPartial: true, Resolver: g.types,
+	}.Marshal(message)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -79,9 +80,12 @@ func (c *compiler) usualRequest(message protoreflect.MessageDescriptor) (string,
 // message encodes the constant fields of a message with protojson, and appends those with holes.
 // That is valid because the fields of an encoded message may come in any order.
 func (c *compiler) message(message protoreflect.MessageDescriptor, text []byte) (template, error) {
+	if hasSpecialJSON(message) {
+		return c.wellKnown(message, text)
+	}
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(text, &object); err != nil {
-		return nil, fmt.Errorf("a %s must be a JSON object: %w", message.FullName(), err)
+		return nil, cmp.Or(checkDefined(message), fmt.Errorf("a %s must be a JSON object: %w", message.FullName(), err))
 	}
 	var variable template
 	for _, name := range slices.Sorted(maps.Keys(object)) {
@@ -92,17 +96,11 @@ func (c *compiler) message(message protoreflect.MessageDescriptor, text []byte) 
 		if !hasHoles(string(object[name])) {
 			continue
 		}
-		elements, err := elementsOf(field, object[name])
+		occurrences, err := c.field(field, object[name])
 		if err != nil {
-			return nil, fmt.Errorf("field %s: %w", field.FullName(), err)
+			return nil, err
 		}
-		for _, element := range elements {
-			p, err := c.field(field, element)
-			if err != nil {
-				return nil, err
-			}
-			variable = append(variable, p)
-		}
+		variable = append(variable, occurrences...)
 		delete(object, name)
 	}
 
@@ -110,16 +108,22 @@ func (c *compiler) message(message protoreflect.MessageDescriptor, text []byte) 
 	if err != nil {
 		return nil, err
 	}
-	constant := dynamicpb.NewMessage(message)
-	if err := (protojson.UnmarshalOptions{AllowPartial: true}).Unmarshal(text, constant); err != nil {
-		return nil, err
-	}
-	encoded, err := proto.MarshalOptions{AllowPartial: true}.Marshal(constant)
+	encoded, err := c.constant(message, text)
 	if len(variable) == 0 {
-		return template{{text: string(encoded)}}, err
+		return template{{text: encoded}}, err
 	}
-	variable[0].text = string(encoded) + variable[0].text
+	variable[0].text = encoded + variable[0].text
 	return variable, err
+}
+
+// constant encodes a message that has no holes.
+func (c *compiler) constant(message protoreflect.MessageDescriptor, text []byte) (string, error) {
+	m := dynamicpb.NewMessage(message)
+	if err := (protojson.UnmarshalOptions{AllowPartial: true, Resolver: c.types}).Unmarshal(text, m); err != nil {
+		return "", err
+	}
+	encoded, err := proto.MarshalOptions{AllowPartial: true}.Marshal(m)
+	return string(encoded), err
 }
 
 func hasHoles(text string) bool { return parseTemplate(text)[0].hole.source != sourceNone }
@@ -141,13 +145,42 @@ func elementsOf(field protoreflect.FieldDescriptor, value json.RawMessage) (elem
 	return elements, err
 }
 
-// field returns the piece for one occurrence of a field.
-func (c *compiler) field(field protoreflect.FieldDescriptor, value json.RawMessage) (p piece, err error) {
-	p.text = string(protowire.AppendTag(nil, field.Number(), protowire.BytesType))
-	if field.Kind() == protoreflect.MessageKind {
-		p.field, err = c.message(field.Message(), value)
-		return p, err
+// field returns the pieces for all occurrences of a field.
+func (c *compiler) field(field protoreflect.FieldDescriptor, value json.RawMessage) (pieces template, err error) {
+	elements, err := elementsOf(field, value)
+	if err != nil {
+		return nil, fmt.Errorf("field %s: %w", field.FullName(), err)
 	}
+	for _, element := range elements {
+		if field.Message() == nil {
+			p, err := c.scalar(field, element)
+			if err != nil {
+				return nil, err
+			}
+			pieces = append(pieces, p)
+			continue
+		}
+		content, err := c.message(field.Message(), element)
+		if err != nil {
+			return nil, err
+		}
+		if field.Kind() == protoreflect.GroupKind {
+			start, end := tagOf(field, protowire.StartGroupType), tagOf(field, protowire.EndGroupType)
+			pieces = slices.Concat(pieces, template{{text: start}}, content, template{{text: end}})
+		} else {
+			pieces = append(pieces, piece{text: tagOf(field, protowire.BytesType), field: content})
+		}
+	}
+	return pieces, nil
+}
+
+func tagOf(field protoreflect.FieldDescriptor, wireType protowire.Type) string {
+	return string(protowire.AppendTag(nil, field.Number(), wireType))
+}
+
+// scalar returns the piece for one occurrence of a field that is not a message.
+func (c *compiler) scalar(field protoreflect.FieldDescriptor, value json.RawMessage) (p piece, err error) {
+	p.text = tagOf(field, protowire.BytesType)
 	var text string
 	if err := json.Unmarshal(value, &text); err != nil {
 		return p, fmt.Errorf("field %s must be a JSON string", field.FullName())
@@ -188,5 +221,5 @@ func (c *compiler) integer(field protoreflect.FieldDescriptor, content template)
 		return piece{}, errors.New("but a number needs int32, uint32 or a 64-bit integer type")
 	}
 	c.traits.numericKeys = c.traits.numericKeys || isKey
-	return piece{text: string(protowire.AppendTag(nil, field.Number(), wireType)), hole: h}, nil
+	return piece{text: tagOf(field, wireType), hole: h}, nil
 }

@@ -30,7 +30,8 @@ func splitHeader(text string) (header, error) {
 
 // IsPublicHeader reports whether a header is known never to hold a secret.
 func IsPublicHeader(name string) bool {
-	return slices.ContainsFunc([]string{"Accept", "Content-Type", "Host", "User-Agent"}, header{name: name}.is)
+	public := []string{"Accept", "Accept-Encoding", "Content-Type", "grpc-accept-encoding", "Host", "User-Agent"}
+	return slices.ContainsFunc(public, header{name: name}.is)
 }
 
 // reservedHeaders lists the headers that a protocol forbids, or whose value follows from how the
@@ -39,7 +40,7 @@ var reservedHeaders = map[protocol][]string{
 	protocolHTTP: {"Content-Length", "Transfer-Encoding"},
 	protocolGRPC: {
 		"Content-Length", "Transfer-Encoding", "Content-Type", "Connection", "Keep-Alive", "Proxy-Connection",
-		"Upgrade", "TE", "grpc-timeout", "grpc-encoding", "grpc-accept-encoding",
+		"Upgrade", "TE", "grpc-timeout", "grpc-encoding",
 	},
 }
 

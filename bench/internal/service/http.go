@@ -3,27 +3,30 @@ package service
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tidwall/gjson"
+	"github.com/valyala/fasthttp"
 
 	"raftlab/bench/target"
 )
 
 // httpCall is an HTTP/1.1 request. It bypasses http.Transport, whose two goroutines per connection
-// would take CPU time from the store, and which would follow redirects and retry puts unnoticed.
+// would take CPU time from the store, and which would follow redirects and retry puts unnoticed. It
+// parses responses with fasthttp, which allocates nothing for their headers.
 type httpCall struct {
 	purpose     purpose
 	method      string
 	path        template
 	body        template // nil if there is none
 	contentType string
-	head        *http.Request // tells http.ReadResponse not to expect a body; nil for other methods
+	service     *Service
 
 	wanted  string // the path of the value, or of the items of a scan
 	failure string // the path of error-at
@@ -31,10 +34,7 @@ type httpCall struct {
 }
 
 func (c *compiler) http(syntax callSyntax) (call, error) {
-	h := &httpCall{purpose: c.purpose, method: syntax.method}
-	if h.method == http.MethodHead {
-		h.head = &http.Request{Method: h.method}
-	}
+	h := &httpCall{purpose: c.purpose, method: syntax.method, service: c.service}
 	path, err := c.scope.expand(syntax.path, escapeURL)
 	if err != nil {
 		return nil, err
@@ -101,53 +101,51 @@ func (h *httpCall) send(ctx context.Context, to *link, a arguments) (r reply, er
 		if err := c.roundTrip(); err != nil {
 			return err
 		}
-		response, body, err := h.readResponse(c)
+		body, err := h.readResponse(c)
 		if err != nil {
 			return err
 		}
-		c.reusable = !response.Close
-		r, err = h.decode(response, body)
+		r, err = h.decode(&c.response.Header, body)
 		return err
 	})
 	return r, err
 }
 
-func (h *httpCall) readResponse(c *conn) (*http.Response, []byte, error) {
+// readResponse reads c.response and returns its decoded body, which is valid until the next call.
+func (h *httpCall) readResponse(c *conn) ([]byte, error) {
 	// A gRPC server sends binary frames, and then need not send the line break that a parser waits for.
 	if first, _ := c.in.Peek(1); first[0] != 'H' {
-		return nil, nil, target.Permanent(errNotHTTP)
+		return nil, target.Permanent(errNotHTTP)
 	}
-	for {
-		response, err := http.ReadResponse(c.in, h.head) //nolint:bodyclose // the pool owns the connection
-		if err != nil {
-			return nil, nil, err
-		}
-		if response.StatusCode < http.StatusOK { // informational
-			continue
-		}
-		var body []byte
-		if size := response.ContentLength; size >= 0 && size <= maxResponseSize && h.head == nil {
-			body = make([]byte, size)
-			_, err = io.ReadFull(response.Body, body)
-		} else if body, err = io.ReadAll(io.LimitReader(response.Body, maxResponseSize+1)); len(body) > maxResponseSize {
-			err = errResponseTooLarge
-		}
-		return response, body, err
+	response := &c.response
+	response.SkipBody = h.method == http.MethodHead
+	if err := response.ReadLimitBody(c.in, maxResponseSize); errors.Is(err, fasthttp.ErrBodyTooLarge) {
+		return nil, errResponseTooLarge
+	} else if err != nil {
+		return nil, err
 	}
+	c.reusable = !response.ConnectionClose()
+	if encoding := response.Header.ContentEncoding(); len(encoding) > 0 {
+		return h.service.decompress(string(encoding), response.Body())
+	}
+	return response.Body(), nil
 }
 
-func (h *httpCall) decode(response *http.Response, body []byte) (reply, error) {
-	switch {
-	case response.StatusCode == http.StatusNotFound && h.purpose.missingIsOK:
+// decode does not retain the response.
+func (h *httpCall) decode(header *fasthttp.ResponseHeader, body []byte) (reply, error) {
+	switch code := header.StatusCode(); {
+	case code == http.StatusNotFound && h.purpose.missingIsOK:
 		return reply{notFound: true}, nil
-	case response.StatusCode >= http.StatusMultipleChoices:
-		return reply{}, newHTTPError(response, body)
+	case code < http.StatusOK || code >= http.StatusMultipleChoices:
+		return reply{}, newHTTPError(header, body)
 	}
 	if err := h.checkBody(body); err != nil {
 		return reply{}, err
 	}
 
 	switch {
+	case h.purpose.want == wantNothing:
+		return reply{}, nil
 	case h.purpose.want == wantCount:
 		items := gjson.ParseBytes(body)
 		if h.wanted != "" {
@@ -163,11 +161,11 @@ func (h *httpCall) decode(response *http.Response, body []byte) (reply, error) {
 	case h.purpose.want == wantValue && h.wanted != "":
 		value := gjson.GetBytes(body, h.wanted)
 		if value.Type == gjson.Null {
-			return reply{data: body}, nil // the check shows it to the user
+			return reply{data: bytes.Clone(body)}, nil // the check shows it to the user
 		}
 		return reply{data: []byte(value.String()), found: true}, nil
 	default:
-		return reply{data: body, found: true}, nil
+		return reply{data: bytes.Clone(body), found: true}, nil
 	}
 }
 
@@ -231,10 +229,10 @@ type httpError struct {
 
 func (e *httpError) Error() string { return e.message }
 
-func newHTTPError(response *http.Response, body []byte) error {
-	err := &httpError{code: response.StatusCode, message: "HTTP " + response.Status}
-	err.retryAfter = response.Header.Get("Retry-After")
-	if location, _ := response.Location(); location != nil {
+func newHTTPError(header *fasthttp.ResponseHeader, body []byte) error {
+	err := &httpError{code: header.StatusCode(), retryAfter: string(header.Peek("Retry-After"))}
+	err.message = strings.TrimSpace(fmt.Sprintf("HTTP %d %s", err.code, header.StatusMessage()))
+	if location, _ := url.Parse(string(header.Peek("Location"))); location != nil && location.String() != "" {
 		err.message += fmt.Sprintf(" to %s%s, and redirects are not followed", location.Host, location.Path)
 	} else if text := bytes.TrimSpace(body); len(text) > 0 {
 		err.message += ": " + string(text)

@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"path"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -300,5 +302,39 @@ func TestDeposedLeaderHasSuccessor(t *testing.T) {
 			return finder.findSuccessor(t.Context(), finder.ask(t.Context(), 0)).node == want
 		}, time.Minute, time.Millisecond, other)
 		n.close()
+	}
+}
+
+// The response decides whether its connection is used again, and a value outlives the next call.
+func TestHTTPResponseFraming(t *testing.T) {
+	for response, wantConns := range map[string]int64{
+		"HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n%":                                         1,
+		"HTTP/1.1 200\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n%\r\n0\r\nX-Sum: 1\r\n\r\n":     1,
+		"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n%":         1,
+		"HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\nContent-Length: 1\r\n\r\n%":               1,
+		"HTTP/1.1 200 OK\r\nContent-Length: 1\r\nX: " + strings.Repeat("x", 9000) + "\r\n\r\n%": 1,
+		"HTTP/1.1 200 OK\r\nConnection: Close\r\nContent-Length: 1\r\n\r\n%":                    2,
+		"HTTP/1.0 200 OK\r\nContent-Length: 1\r\n\r\n%":                                         2,
+		"HTTP/1.1 200 OK\r\n\r\n%": 2,
+	} {
+		var conns atomic.Int64
+		address := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			conns.Add(1)
+			conn, buffer, err := http.NewResponseController(w).Hijack()
+			defer conn.Close() //nolint:errcheck // the client has all that it needs
+			for ; err == nil; r, err = http.ReadRequest(buffer.Reader) {
+				_, _ = io.WriteString(conn, strings.Replace(response, "%", path.Base(r.URL.Path), 1))
+				if wantConns > 1 {
+					return
+				}
+			}
+		}))
+		c := newFixture(t, rawCalls, address).client()
+		first, _, err := c.Get(t.Context(), []byte("a"))
+		require.NoError(t, err, "%.80q", response)
+		second, _, err := c.Get(t.Context(), []byte("b"))
+		require.NoError(t, err, "%.80q", response)
+		assert.Equal(t, "ab", string(first)+string(second), "%.80q", response)
+		assert.Equal(t, wantConns, conns.Load(), "%.80q", response)
 	}
 }

@@ -46,7 +46,7 @@ func (s *Service) dial(ctx context.Context, connection target.Connection) (*node
 	n := &nodes{service: s, connection: connection, renewalSem: make(chan struct{}, 1)}
 	n.secrets.Add(s.options.Secrets...)
 	n.scope = scope{options: &s.options, settings: connection.Settings, secrets: &n.secrets}
-	if err := errors.Join(n.resolveEndpoints(), n.resolveCredentials(), n.resolveHeaders()); err != nil {
+	if err := errors.Join(n.resolveEndpoints(), n.resolveCredentials(), n.resolveHeaders(), n.resolveToken()); err != nil {
 		return nil, target.Permanent(err)
 	}
 	n.session.Store(n.newSession(n.headers))
@@ -112,6 +112,33 @@ func (n *nodes) resolveHeaders() error {
 		n.headers = append(n.headers, header{name: "Authorization", value: "Basic " + encoded})
 	}
 	return nil
+}
+
+// resolveToken adds the header for a token that the user supplies, if there is one.
+func (n *nodes) resolveToken() error {
+	variables := n.service.description.Credentials
+	if !n.connection.External || variables.Token.IsZero() {
+		return nil
+	}
+	file := target.CredentialFile(settingValue(n.connection.Settings, "token-file"))
+	if os.Getenv(variables.Token.Value) == "" {
+		path, err := file.Path(variables.TokenFile.Value)
+		if err != nil {
+			return err
+		}
+		file = target.CredentialFile(path)
+	}
+	token, err := file.Secret(variables.Token.Value)
+	if err != nil {
+		return fmt.Errorf("token-file: %w", err)
+	}
+	if token == "" {
+		return nil
+	}
+	n.secrets.Add(token)
+	h, err := n.expandHeader(n.scope.with(map[string]string{"token": token}), variables.TokenHeader)
+	n.headers = append(n.headers, h)
+	return err
 }
 
 // expandHeader resolves the placeholders of a header, and treats its value as a secret.

@@ -7,12 +7,19 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"raftlab/bench/internal/interrupt"
+	"raftlab/internal/h2"
 )
 
 const (
 	dialTimeout = 5 * time.Second
 	// minIdleTimeout is less than the time after which any server closes an idle connection.
 	minIdleTimeout = time.Second
+	// maxHeaderSize limits the headers of an HTTP response, which must fit into the read buffer.
+	maxHeaderSize = 32 << 10
 )
 
 // pool holds the idle connections to one address, for a protocol with one request in flight per
@@ -20,8 +27,8 @@ const (
 type pool struct {
 	address string
 	tls     *tls.Config
-	// greet, if not nil, prepares each new connection.
-	greet func(*conn) error
+	// greetings prepare each new connection, in order.
+	greetings []func(*conn) error
 
 	mu     sync.Mutex
 	idle   []*conn
@@ -32,12 +39,17 @@ type pool struct {
 type conn struct {
 	net.Conn
 
+	guard    *interrupt.Guard
 	in       *bufio.Reader
-	out      []byte    // a buffer for the request
-	lastUsed time.Time // zero for a new connection
+	response fasthttp.Response // the last one; its memory is reused
+	out      []byte            // a buffer for the request
+	lastUsed time.Time         // zero for a new connection
 	// reusable is set once a whole response has been read and the server expects another request.
 	reusable bool
 }
+
+// Close closes the connection.
+func (c *conn) Close() error { return c.guard.Close() }
 
 // roundTrip sends c.out and waits for the first byte of the response.
 func (c *conn) roundTrip() error {
@@ -68,15 +80,18 @@ func (p *pool) do(ctx context.Context, exchange func(*conn) error) error {
 		}
 		isNew := c.lastUsed.IsZero()
 		mayHaveExpired := !isNew && time.Since(c.lastUsed) > minIdleTimeout
-		stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-		if isNew && p.greet != nil {
-			err = p.greet(c)
+		if err := c.guard.Begin(ctx); err != nil {
+			_ = c.Close() // releasing it would mark a new connection as greeted
+			return err
+		}
+		for i := 0; isNew && err == nil && i < len(p.greetings); i++ {
+			err = p.greetings[i](c)
 			c.reusable = false
 		}
 		if err == nil {
 			err = exchange(c)
 		}
-		if stop() && c.reusable {
+		if interrupted := c.guard.End(ctx); !interrupted && c.reusable {
 			p.release(c)
 			return err
 		}
@@ -106,16 +121,13 @@ func (p *pool) take(ctx context.Context) (*conn, error) {
 	}
 	p.mu.Unlock()
 
-	dialer := &net.Dialer{Timeout: dialTimeout}
-	dial := dialer.DialContext
-	if p.tls != nil {
-		dial = (&tls.Dialer{NetDialer: dialer, Config: p.tls}).DialContext
-	}
-	netConn, err := dial(ctx, "tcp", p.address)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	netConn, err := h2.Dial(ctx, p.address, p.tls)
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: netConn, in: bufio.NewReader(netConn)}, nil
+	return &conn{Conn: netConn, guard: interrupt.NewGuard(netConn), in: bufio.NewReaderSize(netConn, maxHeaderSize)}, nil
 }
 
 func (p *pool) release(c *conn) {

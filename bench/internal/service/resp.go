@@ -71,11 +71,18 @@ func (c *compiler) resp(syntax callSyntax) (call, error) {
 
 // respAuth returns a function that authenticates a connection. user may be empty.
 func respAuth(user, password string) func(*conn) error {
-	command := &respCall{words: []template{{{text: "AUTH"}}}}
-	if user != "" {
-		command.words = append(command.words, template{{text: user}})
+	if user == "" {
+		return respCommand("AUTH", password)
 	}
-	command.words = append(command.words, template{{text: password}})
+	return respCommand("AUTH", user, password)
+}
+
+// respCommand returns a function that sends a constant command, and fails if the reply is an error.
+func respCommand(words ...string) func(*conn) error {
+	command := new(respCall)
+	for _, word := range words {
+		command.words = append(command.words, template{{text: word}})
+	}
 	return func(c *conn) error {
 		_, err := command.exchange(c, &arguments{})
 		return err
@@ -110,13 +117,17 @@ func (r *respCall) send(ctx context.Context, to *link, a arguments) (reply, erro
 	return reply{data: text, found: len(value.items) > 0}, err
 }
 
-func (r *respCall) exchange(c *conn, a *arguments) (respValue, error) {
-	b := strconv.AppendInt(append(c.out[:0], '*'), int64(len(r.words)), 10)
+func (r *respCall) appendRequest(b []byte, a *arguments) []byte {
+	b = strconv.AppendInt(append(b, '*'), int64(len(r.words)), 10)
 	for _, word := range r.words {
 		b = strconv.AppendInt(append(b, "\r\n$"...), int64(word.size(a)), 10)
 		b = word.append(append(b, "\r\n"...), a)
 	}
-	c.out = append(b, "\r\n"...)
+	return append(b, "\r\n"...)
+}
+
+func (r *respCall) exchange(c *conn, a *arguments) (respValue, error) {
+	c.out = r.appendRequest(c.out[:0], a)
 	if err := c.roundTrip(); err != nil {
 		return respValue{}, err
 	}
@@ -208,8 +219,8 @@ type respError string
 func (e respError) Error() string { return string(e) }
 
 // permanentRESPErrors matches the replies that blame the command, the credentials or a full store.
-var permanentRESPErrors = regexp.MustCompile(
-	`^(NOAUTH|WRONGPASS|NOPERM|WRONGTYPE|OOM|DENIED|ERR (unknown|wrong number|syntax|AUTH|invalid|Protocol))`)
+var permanentRESPErrors = regexp.MustCompile(`^(NOAUTH|WRONGPASS|NOPERM|WRONGTYPE|OOM|DENIED|` +
+	`ERR (unknown|wrong number|syntax|AUTH|invalid|Protocol|DB index|SELECT))`)
 
 func newRESPError(message string) error {
 	switch err := respError(message); {

@@ -30,6 +30,7 @@ func serveRESP(t *testing.T, listener net.Listener, login string) string {
 	serve := func(conn net.Conn) {
 		defer func() { _ = conn.Close() }()
 		in := bufio.NewReader(conn)
+		database := "" // a prefix of the keys
 		for authenticated := login == ""; ; {
 			command, err := readRESP(in, 0)
 			if err != nil {
@@ -47,10 +48,14 @@ func serveRESP(t *testing.T, listener net.Listener, login string) string {
 				}
 			case !authenticated:
 				response = "-NOAUTH Authentication required.\r\n"
+			case name == "SELECT" && len(args[1]) > 1:
+				response = "-ERR DB index is out of range\r\n"
+			case name == "SELECT":
+				database = args[1] + "/"
 			case name == "SET":
-				data.put(args[1], args[2])
+				data.put(database+args[1], args[2])
 			case name == "GET":
-				response = bulk(args[1])
+				response = bulk(database + args[1])
 			case name == "MGET":
 				response = "*2\r\n" + bulk(args[1]) + bulk(args[2])
 			case name == "DEL":

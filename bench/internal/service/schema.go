@@ -2,17 +2,14 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile/parser"
-	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/grpc/codes"
-	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
@@ -20,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	_ "google.golang.org/protobuf/types/known/anypb" // .proto files may import the well-known types
+	_ "google.golang.org/protobuf/types/known/apipb"
 	_ "google.golang.org/protobuf/types/known/durationpb"
 	_ "google.golang.org/protobuf/types/known/emptypb"
 	_ "google.golang.org/protobuf/types/known/fieldmaskpb"
@@ -31,21 +29,19 @@ import (
 	"raftlab/bench/target"
 )
 
-// schema holds unlinked .proto files under the names by which they are imported.
-//
-// Imports that cannot be found are tolerated, because most of them only define options, such as
-// those of grpc-gateway. That is why this package does not use protocompile's linker.
+// schema holds unlinked .proto files under the names by which they are imported. A nil file is one
+// that could not be found.
 type schema map[string]*descriptorpb.FileDescriptorProto
 
-// method returns the descriptor of package.Service/Method, from the .proto file or else from the
+// method returns the descriptor of package.Service/Method, from the description or else from the
 // first node that responds.
 func (n *nodes) method(ctx context.Context, name string) (protoreflect.MethodDescriptor, error) {
 	s := n.service
 	if cached, ok := s.methods.Load(name); ok {
 		return cached.(protoreflect.MethodDescriptor), nil
 	}
-	if !s.description.Proto.IsZero() {
-		method, err := s.methodFromProto(name)
+	if s.description.hasSchema() {
+		method, err := s.describedMethod(name)
 		return method, target.Permanent(err)
 	}
 
@@ -59,7 +55,12 @@ func (n *nodes) method(ctx context.Context, name string) (protoreflect.MethodDes
 				s.key("proto"), serviceName))
 		}
 		if err == nil {
-			method, err := s.findMethod(files, name)
+			linked, err := files.link()
+			if err != nil {
+				return nil, target.Permanent(fmt.Errorf("the server's reflection is unusable: set %s to the .proto file of %s (%w)",
+					s.key("proto"), serviceName, err))
+			}
+			method, err := s.findMethod(linked, name)
 			return method, target.Permanent(err)
 		}
 		err = fmt.Errorf("endpoint %s: %w", n.connection.Endpoints[i], n.explain(err, 0))
@@ -71,34 +72,61 @@ func (n *nodes) method(ctx context.Context, name string) (protoreflect.MethodDes
 	return nil, n.unreachableError(errs)
 }
 
-func (s *Service) methodFromProto(name string) (protoreflect.MethodDescriptor, error) {
+// hasSchema reports whether gRPC calls can do without server reflection.
+func (d *Description) hasSchema() bool { return !d.Proto.IsZero() || !d.Protoset.IsZero() }
+
+// describedMethod returns a method from the description's .proto file or descriptor set.
+func (s *Service) describedMethod(name string) (protoreflect.MethodDescriptor, error) {
 	dir, err := filepath.Abs(s.options.Dir)
 	if err != nil {
 		return nil, err
 	}
-	files := schema{}
-	if source := s.description.Proto.Value; strings.Contains(source, "{") {
-		err = files.parse("proto", filepath.Join(dir, "proto"), source, s.options.ImportPaths)
-	} else {
-		if !filepath.IsAbs(source) {
-			source = filepath.Join(dir, source)
+	inDir := func(path string) string {
+		if filepath.IsAbs(path) {
+			return path
 		}
-		err = files.read(filepath.Base(source), source, s.options.ImportPaths)
+		return filepath.Join(dir, path)
+	}
+
+	var linked *protoregistry.Files
+	d, key := s.description, "proto"
+	compiler := &protoCompiler{importPaths: s.options.ImportPaths, protosetKey: s.key("protoset")}
+	switch {
+	case !d.Protoset.IsZero():
+		key = "protoset"
+		linked, err = readProtoset(inDir(d.Protoset.Value))
+	case strings.Contains(d.Proto.Value, "{"):
+		linked, err = compiler.compile(inDir("proto"), []byte(d.Proto.Value))
+	default:
+		linked, err = compiler.compileFile(inDir(d.Proto.Value))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.key("proto"), err)
+		return nil, fmt.Errorf("%s: %w", s.key(key), err)
 	}
-	return s.findMethod(files, name)
+	return s.findMethod(linked, name)
 }
 
-// findMethod links the files, and returns and caches one of their methods.
-func (s *Service) findMethod(files schema, name string) (protoreflect.MethodDescriptor, error) {
-	linked := new(protoregistry.Files)
-	for file := range files {
-		if err := files.link(file, linked); err != nil {
-			return nil, err
-		}
+// readProtoset links the files of an encoded FileDescriptorSet.
+func readProtoset(path string) (*protoregistry.Files, error) {
+	encoded, err := os.ReadFile(path) //nolint:gosec // the user chose this file
+	if err != nil {
+		return nil, err
 	}
+	var set descriptorpb.FileDescriptorSet
+	if err := proto.Unmarshal(encoded, &set); err != nil || len(set.GetFile()) == 0 {
+		return nil, fmt.Errorf("%s is not a descriptor set: write one with %s", path, protosetCommand)
+	}
+	files := schema{}
+	for _, file := range set.GetFile() {
+		files[file.GetName()] = file
+	}
+	return files.link()
+}
+
+const protosetCommand = "protoc --include_imports --descriptor_set_out=FILE"
+
+// findMethod returns and caches one of the methods in the files.
+func (s *Service) findMethod(linked *protoregistry.Files, name string) (protoreflect.MethodDescriptor, error) {
 	serviceName, methodName, _ := strings.Cut(name, "/")
 	descriptor, _ := linked.FindDescriptorByName(protoreflect.FullName(serviceName)) // nil if there is none
 	service, ok := descriptor.(protoreflect.ServiceDescriptor)
@@ -126,143 +154,138 @@ func noServiceError(name string, known []string) error {
 	return fmt.Errorf("there is no service %s among [%s]", name, strings.Join(known, ", "))
 }
 
-// reflect adds the file that defines a service, and its imports, by server reflection.
-func (s schema) reflect(ctx context.Context, l *link, service string) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	response, err := askReflection(ctx, l, &reflectionv1.ServerReflectionRequest{
-		MessageRequest: &reflectionv1.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: service},
-	})
-	if err != nil {
-		return err
-	}
-	if response.GetErrorResponse() == nil {
-		return s.addReflected(ctx, l, response)
-	}
-
-	response, err = askReflection(ctx, l, &reflectionv1.ServerReflectionRequest{
-		MessageRequest: &reflectionv1.ServerReflectionRequest_ListServices{ListServices: "*"},
-	})
-	if err != nil {
-		return err
-	}
-	var names []string
-	for _, known := range response.GetListServicesResponse().GetService() {
-		names = append(names, known.GetName())
-	}
-	return target.Permanent(noServiceError(service, names))
+// typeReference is a place in a file that names a message or an enum.
+type typeReference struct {
+	file  *descriptorpb.FileDescriptorProto
+	scope protoreflect.FullName
+	name  *string                            // points into the file
+	field *descriptorpb.FieldDescriptorProto // nil for the request or the response of a method
 }
 
-// addReflected adds the files of a response, and asks for the imports that it lacks.
-func (s schema) addReflected(ctx context.Context, l *link, response *reflectionv1.ServerReflectionResponse) error {
-	var imports []string
-	for _, encoded := range response.GetFileDescriptorResponse().GetFileDescriptorProto() {
-		file := new(descriptorpb.FileDescriptorProto)
-		if err := proto.Unmarshal(encoded, file); err != nil {
-			return err
-		}
-		s[file.GetName()] = file
-		imports = append(imports, file.GetDependency()...)
+// candidates returns the full names that the reference can mean, innermost first.
+func (r typeReference) candidates() (names []protoreflect.FullName) {
+	if full, isQualified := strings.CutPrefix(*r.name, "."); isQualified {
+		return []protoreflect.FullName{protoreflect.FullName(full)}
 	}
-	for _, name := range imports {
-		if _, asked := s[name]; asked {
-			continue
-		}
-		s[name] = nil
-		response, err := askReflection(ctx, l, &reflectionv1.ServerReflectionRequest{
-			MessageRequest: &reflectionv1.ServerReflectionRequest_FileByFilename{FileByFilename: name},
-		})
-		if err != nil {
-			return err
-		}
-		if err := s.addReflected(ctx, l, response); err != nil {
-			return err
-		}
+	for scope := r.scope; scope != ""; scope = scope.Parent() {
+		names = append(names, scope+"."+protoreflect.FullName(*r.name))
 	}
-	return nil
+	return append(names, protoreflect.FullName(*r.name))
 }
 
-// askReflection makes one request of the reflection service. On the wire, a stream with one request
-// and one response is a unary call, and both versions of the service have the same messages.
-func askReflection(
-	ctx context.Context, l *link, request *reflectionv1.ServerReflectionRequest,
-) (response *reflectionv1.ServerReflectionResponse, err error) {
-	response = new(reflectionv1.ServerReflectionResponse)
-	for _, version := range []string{"v1", "v1alpha"} {
-		method := "/grpc.reflection." + version + ".ServerReflection/ServerReflectionInfo"
-		if err = l.grpc.Invoke(ctx, method, request, response); status.Code(err) != codes.Unimplemented {
-			break
-		}
-	}
-	return response, err
+// typeIndex lists where the types of a schema are defined and used.
+type typeIndex struct {
+	definedIn  map[protoreflect.FullName]string // the name of the file
+	references []typeReference
 }
 
-func (s schema) read(name, path string, importPaths []string) error {
-	source, err := os.ReadFile(path) //nolint:gosec // the user chose this file
-	if err != nil {
-		return err
-	}
-	return s.parse(name, path, string(source), importPaths)
-}
-
-// parse adds a file and those of its imports that it can find.
-func (s schema) parse(name, path, source string, importPaths []string) error {
-	handler := reporter.NewHandler(nil)
-	tree, err := parser.Parse(name, strings.NewReader(source), handler)
-	if err != nil {
-		return err
-	}
-	result, err := parser.ResultFromAST(tree, true, handler)
-	if err != nil {
-		return err
-	}
-	s[name] = result.FileDescriptorProto()
-	var errs []error
-	for _, imported := range s[name].GetDependency() {
-		if found := findImport(imported, path, importPaths); s[imported] == nil && found != "" {
-			errs = append(errs, s.read(imported, found, importPaths))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// findImport returns the path of an imported file, or "". It searches the import paths and the
-// directories above the importer. A checkout rarely has the name that imports start with, so for
-// a/b/c.proto, it then tries b/c.proto and c.proto.
-func findImport(name, importer string, importPaths []string) string {
-	if strings.HasPrefix(name, "google/protobuf/") {
-		return ""
-	}
-	dirs := slices.Clone(importPaths)
-	for dir := importer; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		dirs = append(dirs, filepath.Dir(dir))
-	}
-	for more := true; more; _, name, more = strings.Cut(name, "/") {
-		for _, dir := range dirs {
-			path := filepath.Join(dir, name)
-			if _, err := os.Stat(path); err == nil && path != importer {
-				return path
+func (s schema) index() *typeIndex {
+	x := &typeIndex{definedIn: map[protoreflect.FullName]string{}}
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		file := s[name]
+		scope := protoreflect.FullName(file.GetPackage())
+		x.add(file, scope, file.GetMessageType(), file.GetEnumType())
+		for _, service := range file.GetService() {
+			for _, method := range service.GetMethod() {
+				x.refer(typeReference{file: file, scope: scope, name: method.InputType})
+				x.refer(typeReference{file: file, scope: scope, name: method.OutputType})
 			}
 		}
 	}
-	return ""
+	return x
 }
 
-// link registers a file after its imports, and removes it from the schema.
-func (s schema) link(name string, linked *protoregistry.Files) error {
+func (x *typeIndex) add(
+	file *descriptorpb.FileDescriptorProto, scope protoreflect.FullName,
+	messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto,
+) {
+	for _, enum := range enums {
+		x.definedIn[scope.Append(protoreflect.Name(enum.GetName()))] = file.GetName()
+	}
+	for _, message := range messages {
+		name := scope.Append(protoreflect.Name(message.GetName()))
+		x.definedIn[name] = file.GetName()
+		x.add(file, name, message.GetNestedType(), message.GetEnumType())
+		for _, field := range message.GetField() {
+			x.refer(typeReference{file: file, scope: name, name: field.TypeName, field: field})
+		}
+	}
+}
+
+func (x *typeIndex) refer(r typeReference) {
+	if r.name != nil && *r.name != "" {
+		x.references = append(x.references, r)
+	}
+}
+
+// resolve returns the full name of the type that a reference means and the file that defines it, or
+// empty strings. That file may be one of the well-known ones, even if the schema lacks it.
+func (x *typeIndex) resolve(r typeReference) (name protoreflect.FullName, file string) {
+	for _, name := range r.candidates() {
+		if file, ok := x.definedIn[name]; ok {
+			return name, file
+		}
+		known, _ := protoregistry.GlobalFiles.FindDescriptorByName(name) // nil if there is none
+		if known != nil && isWellKnown(known.ParentFile().Path()) {
+			return name, known.ParentFile().Path()
+		}
+	}
+	return "", ""
+}
+
+// isWellKnown reports whether a file is one of those that come with protobuf.
+func isWellKnown(file string) bool { return strings.HasPrefix(file, "google/protobuf/") }
+
+// wellKnownFile returns the well-known file with the given name, or nil.
+func wellKnownFile(name string) protoreflect.FileDescriptor {
+	if !isWellKnown(name) {
+		return nil
+	}
+	file, _ := protoregistry.GlobalFiles.FindFileByPath(name) // nil if there is none
+	return file
+}
+
+// link links descriptors that a compiler has produced, and consumes the schema. Types that no file
+// defines become placeholders, because a call may not need them.
+//
+// It first adds what grpc-js omits from its descriptors: the scopes of type names, and the imports.
+func (s schema) link() (*protoregistry.Files, error) {
+	index := s.index()
+	for _, r := range index.references {
+		name, file := index.resolve(r)
+		if name == "" {
+			continue
+		}
+		*r.name = "." + string(name)
+		if file != r.file.GetName() && !slices.Contains(r.file.GetDependency(), file) {
+			r.file.Dependency = append(r.file.Dependency, file)
+		}
+	}
+
+	linked := new(protoregistry.Files)
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		if err := s.linkFile(name, linked); err != nil {
+			return nil, err
+		}
+	}
+	return linked, nil
+}
+
+// linkFile registers a file after its imports, and removes it from the schema.
+func (s schema) linkFile(name string, linked *protoregistry.Files) error {
 	if _, err := linked.FindFileByPath(name); err == nil {
 		return nil
 	}
 	source := s[name]
 	delete(s, name) // ends a cycle of imports
 	if source == nil {
-		if wellKnown, _ := protoregistry.GlobalFiles.FindFileByPath(name); wellKnown != nil {
+		if wellKnown := wellKnownFile(name); wellKnown != nil {
 			return linked.RegisterFile(wellKnown)
 		}
 		return nil
 	}
 	for _, imported := range source.GetDependency() {
-		if err := s.link(imported, linked); err != nil {
+		if err := s.linkFile(imported, linked); err != nil {
 			return err
 		}
 	}

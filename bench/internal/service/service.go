@@ -16,7 +16,7 @@ import (
 type Options struct {
 	// Name is the name of the target.
 	Name string
-	// Dir is the directory at which a relative path in Description.Proto starts.
+	// Dir is the directory at which a relative path in Description.Proto or Protoset starts.
 	Dir string
 	// ImportPaths are searched for the imports of a .proto file, before the directories above it.
 	ImportPaths []string
@@ -46,9 +46,10 @@ type Service struct {
 	// spaceSources is Description.Space, followed by what the protocol itself offers.
 	spaceSources []Space
 
-	methods    sync.Map     // from the name of a gRPC method to its protoreflect.MethodDescriptor
-	identities sync.Map     // from each of --endpoints to the first value of Status.ID seen there
-	checked    atomic.Value // the endpoint that last passed the check, as a string
+	methods    sync.Map               // from the name of a gRPC method to its protoreflect.MethodDescriptor
+	identities sync.Map               // from each of --endpoints to the first value of Status.ID seen there
+	encoding   atomic.Pointer[string] // of the first compressed response
+	checked    atomic.Value           // the endpoint that last passed the check, as a string
 }
 
 // New validates a description, which the caller must not modify afterward. Errors start with the
@@ -91,17 +92,17 @@ func texts(v reflect.Value) (all []Text) {
 func (s *Service) System() target.System {
 	d := s.description
 	system := target.System{
-		Name:            s.options.Name,
-		Connect:         s.connect,
-		Check:           s.check,
-		SupportsConns:   s.protocol == protocolGRPC,
-		SupportsScans:   !d.Scan.IsZero(),
-		StaleReads:      d.StaleReads || d.Get.IsZero(),
-		KeepsKeys:       d.Delete.IsZero() && d.DeletePrefix.IsZero(),
-		Evicts:          slices.ContainsFunc(s.spaceSources, Space.countsEvictions),
-		Schemes:         s.schemes(),
-		CredentialsHint: s.credentialsHint(),
-		DeleteCommand:   d.DeleteCommand.Value,
+		Name:             s.options.Name,
+		Connect:          s.connect,
+		Check:            s.check,
+		SupportsConns:    s.protocol == protocolGRPC,
+		SupportsScans:    !d.Scan.IsZero(),
+		StaleReads:       d.StaleReads || d.Get.IsZero(),
+		KeepsKeys:        d.Delete.IsZero() && d.DeletePrefix.IsZero(),
+		Evicts:           slices.ContainsFunc(s.spaceSources, Space.countsEvictions),
+		ValidateEndpoint: s.validateEndpoint,
+		CredentialsHint:  s.credentialsHint(),
+		DeleteCommand:    d.DeleteCommand.Value,
 	}
 	if !d.Status.Call.IsZero() {
 		system.Observe = s.observe
@@ -115,14 +116,6 @@ func (s *Service) System() target.System {
 		}
 	}
 	return system
-}
-
-// schemes returns the URL schemes for plaintext and for TLS, in this order.
-func (s *Service) schemes() []string {
-	if s.protocol == protocolRESP {
-		return []string{"redis", "rediss"}
-	}
-	return []string{"http", "https"}
 }
 
 // key returns a key of the description as the user writes it.

@@ -42,10 +42,14 @@ func (s *Service) SettingFields() []reflect.StructField {
 	add(file, "cert", external, "client certificate file for --endpoints", d.Credentials.Cert)
 	add(file, "key", external, "private key file for cert", d.Credentials.Key)
 	add("", "server-name", external,
-		"name to expect in the certificates of --endpoints, if not their host; also the default of the header Host", Text{})
+		"name to expect in the certificates of --endpoints, if not their host; also the default of the header Host",
+		d.Credentials.ServerName)
 	add(false, "skip-verify", external+` default:"false"`, "accept any certificate from --endpoints", Text{})
 	add(target.UserName(""), "user", external, "user name for --endpoints", d.Credentials.User)
 	add(file, "password-file", external, "file with the user's password", d.Credentials.Password)
+	if !d.Credentials.Token.IsZero() {
+		add(file, "token-file", external, "file with the token for --endpoints", d.Credentials.Token)
+	}
 	if !d.Status.Port.IsZero() {
 		add(0, "status-port", external+` max:"65535"`, "port at which the nodes at --endpoints serve their status", Text{})
 	}
@@ -60,13 +64,15 @@ func (s *Service) consistencyNames() (strong, stale string) {
 	return "linearizable", "stale"
 }
 
-// credentialsHint tells the user how to supply a password.
+// credentialsHint tells the user how to supply a password or a token.
 func (s *Service) credentialsHint() string {
 	if s.options.FromFlags {
 		return "use --user NAME:PASSWORD or --header 'NAME: VALUE', which are not recorded"
 	}
 	hint := "use --set user=NAME --set password-file=FILE"
 	switch variables := s.description.Credentials; {
+	case !variables.Token.IsZero():
+		return fmt.Sprintf("set %s, or use --set token-file=FILE", variables.Token)
 	case variables.Password.IsZero():
 		return hint
 	case variables.User.IsZero():

@@ -41,6 +41,7 @@ func (s *Service) validate() error {
 	v.status()
 	v.member()
 	v.login()
+	v.credentials()
 	for _, space := range d.Space {
 		v.call(space.Call, query("space.call"))
 		v.together("space.call", space.Call, "space.used", space.Used)
@@ -80,8 +81,13 @@ func (v *validator) operations() {
 	if d.StaleReads && d.Get.IsZero() && d.Scan.IsZero() {
 		v.fail(Text{}, "%s has no effect without %s", v.key("stale-reads"), v.key("get"))
 	}
-	if v.options.FromFlags && !d.Proto.IsZero() && !protocolsOf(d.operationTexts())[protocolGRPC] {
-		v.fail(d.Proto, "%s has no effect without a gRPC call", v.key("proto"))
+	if !d.Proto.IsZero() && !d.Protoset.IsZero() {
+		v.fail(d.Protoset, "%s and %s cannot be combined: omit one of them", v.key("proto"), v.key("protoset"))
+	}
+	for key, text := range map[string]Text{"proto": d.Proto, "protoset": d.Protoset} {
+		if v.options.FromFlags && !text.IsZero() && !protocolsOf(d.operationTexts())[protocolGRPC] {
+			v.fail(text, "%s has no effect without a gRPC call", v.key(key))
+		}
 	}
 }
 
@@ -151,10 +157,23 @@ func (v *validator) login() {
 	v.regexp("login.renew-on", l.RenewOn)
 	v.regexp("login.skip-on", l.SkipOn)
 	if !l.Header.IsZero() {
-		v.header("login.header", l.Header, "token")
-		if !strings.Contains(l.Header.Value, "${token}") {
-			v.fail(l.Header, "login.header must contain ${token}")
-		}
+		v.tokenHeader("login.header", l.Header)
+	}
+}
+
+func (v *validator) credentials() {
+	c := v.description.Credentials
+	v.together("credentials.token", c.Token, "credentials.token-header", c.TokenHeader)
+	v.requires("credentials.token-file", c.TokenFile, "credentials.token", c.Token)
+	if !c.TokenHeader.IsZero() {
+		v.tokenHeader("credentials.token-header", c.TokenHeader)
+	}
+}
+
+func (v *validator) tokenHeader(name string, text Text) {
+	v.header(name, text, "token")
+	if !strings.Contains(text.Value, "${token}") {
+		v.fail(text, "%s must contain ${token}", name)
 	}
 }
 
@@ -215,8 +234,8 @@ func (v *validator) call(text Text, p purpose, local ...string) {
 	if p.name == purposePut.name && !valueIsImplied && !used[sourceValue] {
 		v.fail(text, "%s must contain ${value}%s", name, v.quotingHint())
 	}
-	if syntax.protocol == protocolGRPC && !v.description.Proto.IsZero() && v.err == nil {
-		if _, err := v.methodFromProto(syntax.method); err != nil {
+	if syntax.protocol == protocolGRPC && v.description.hasSchema() && v.err == nil {
+		if _, err := v.describedMethod(syntax.method); err != nil {
 			v.fail(text, "%s: %w", name, err)
 		}
 	}

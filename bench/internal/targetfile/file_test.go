@@ -1,12 +1,15 @@
 package targetfile
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -32,6 +35,25 @@ func TestBuiltInFiles(t *testing.T) {
 			assert.True(t, s.AffectsGuarantee, "%s of %s", key, name)
 		}
 	}
+}
+
+func TestConsulCredentials(t *testing.T) {
+	seen := make(chan [3]string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if user, password, _ := r.BasicAuth(); r.Method == http.MethodPut {
+			seen <- [3]string{r.Header.Get("X-Consul-Token"), user, password}
+		}
+		http.Error(w, "Permission denied", http.StatusForbidden)
+	}))
+	defer server.Close()
+	t.Setenv("CONSUL_HTTP_TOKEN", "made-up-token")
+	t.Setenv("CONSUL_HTTP_AUTH", "me:made-up-password")
+	f, err := Load("consul")
+	require.NoError(t, err)
+	system := f.System()
+	connection := target.Connection{Endpoints: []string{server.URL}, Settings: system.Settings, External: true}
+	require.ErrorContains(t, system.Check(t.Context(), connection, []byte("key-0")), "set CONSUL_HTTP_TOKEN")
+	assert.Equal(t, [3]string{"made-up-token", "me", "made-up-password"}, <-seen)
 }
 
 func TestInvalidFiles(t *testing.T) {

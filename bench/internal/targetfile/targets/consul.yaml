@@ -11,6 +11,18 @@ status:
   leader: '"leader":\s*"true"'
   term: '"term":\s*"(\d+)"'
   applied: '"applied_index":\s*"(\d+)"'
+credentials:
+  token: CONSUL_HTTP_TOKEN
+  token-file: CONSUL_HTTP_TOKEN_FILE
+  token-header: 'X-Consul-Token: ${token}'
+  user: CONSUL_HTTP_AUTH
+  cacert: CONSUL_CACERT
+  cert: CONSUL_CLIENT_CERT
+  key: CONSUL_CLIENT_KEY
+  server-name: CONSUL_TLS_SERVER_NAME
+errors:
+  - match: HTTP 403 .*(Permission denied|ACL not found)
+    advice: set CONSUL_HTTP_TOKEN, or use --set token-file=FILE, with a token that can write all keys
 
 start:
   bin: consul
