@@ -58,6 +58,13 @@ func (p *page) Run(name string) (excerpt, error) {
 	return excerpt{r}, nil
 }
 
+// Text returns the content of a file that was recorded along with the runs, without its last line
+// break.
+func (p *page) Text(name string) (string, error) {
+	content, err := os.ReadFile(filepath.Join(p.runs.dir, name)) //nolint:gosec // the template chooses the file
+	return string(bytes.TrimSpace(content)), err
+}
+
 // Provenance describes the machine and the builds of the runs, which the template must load first.
 func (p *page) Provenance() (provenance, error) {
 	if len(p.runs.reports) == 0 {

@@ -64,6 +64,15 @@ func TestWritePage(t *testing.T) {
 	assert.Subset(t, svg.Texts, []string{"A & B", "memory", "wal"})
 }
 
+func TestPageIncludesRecordedText(t *testing.T) {
+	runs, out := t.TempDir(), t.TempDir()
+	const text = `<{{.Text "table.md"}}>`
+	require.ErrorIs(t, writePage(runs, out, text), os.ErrNotExist)
+	require.NoError(t, os.WriteFile(filepath.Join(runs, "table.md"), []byte("| a |\n"), 0o600))
+	require.NoError(t, writePage(runs, out, text))
+	assert.Equal(t, "<| a |>", readFile(t, out, "results.md"))
+}
+
 func TestRunsMustBelongTogether(t *testing.T) {
 	for _, tt := range []struct{ name, from, to, want string }{
 		{"other commit", `"commit": "\w+"`, `"commit": "0123456789ab"`, "measured commit 0123456789ab"},
