@@ -103,7 +103,7 @@ func parseProperties(text string) *properties {
 }
 
 // add adds a property. One that is unknown is a problem only if it looks like a misspelled known
-// one.
+// one, or adds an operation.
 func (p *properties) add(prop property) {
 	if _, supported := defaults[prop.name]; supported {
 		p.byName[prop.name] = prop
@@ -122,6 +122,12 @@ func (p *properties) add(prop property) {
 			p.reject(prop.name, "is unknown (did you mean "+known+"?)")
 			return
 		}
+	}
+	if weight, err := strconv.ParseFloat(prop.value, 64); strings.HasSuffix(prop.name, "proportion") &&
+		(err != nil || weight != 0) {
+		p.byName[prop.name] = prop
+		p.reject(prop.name, "is not supported, because raftbench has no such operation; remove it")
+		return
 	}
 	if name := fmt.Sprintf("%.60s", prop.name); !slices.Contains(p.others, name) {
 		p.others = append(p.others, name)

@@ -60,11 +60,11 @@ func (t *translation) addNotes() {
 			t.Notes = append(t.Notes, t.origin(name)+" has no effect, because a trial lasts for --duration")
 		}
 	}
-	if t.has("writeallfields") && !strings.EqualFold(t.text("writeallfields"), "true") {
+	if t.has("writeallfields") && t.oneOf("writeallfields", "true", "false") == "false" {
 		t.Notes = append(t.Notes, t.origin("writeallfields")+" has no effect, because a put writes the whole record")
 	}
 	if len(t.others) > 0 {
-		t.Notes = append(t.Notes, "these properties do not describe the workload and have no effect: "+
+		t.Notes = append(t.Notes, "these properties are ignored: "+
 			strings.Join(t.others, ", "))
 	}
 }

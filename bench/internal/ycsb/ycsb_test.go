@@ -99,6 +99,8 @@ func TestParse(t *testing.T) {
 func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"readProportoin=0.2":                   "line 2: readProportoin=0.2 is unknown (did you mean readproportion?)",
+		"deleteproportion=0.5":                 "line 2: deleteproportion=0.5 is not supported",
+		"writeallfields=no":                    "line 2: writeallfields=no is not supported",
 		"target=100":                           "line 2: target=100 is not supported",
 		"batch.size=10":                        "line 2: batch.size=10 is not supported",
 		"insertcount=4":                        "line 2: insertcount=4 is not supported",
@@ -140,7 +142,7 @@ func TestPropertiesWithoutEffect(t *testing.T) {
 	assert.Equal(t, []string{
 		"line 10: maxexecutiontime=60 has no effect, because a trial lasts for --duration",
 		"line 9: writeallfields=false has no effect, because a put writes the whole record",
-		"these properties do not describe the workload and have no effect: " +
+		"these properties are ignored: " +
 			"table, redis.password, hosts, measurementtype, hotspotdatafraction",
 	}, w.Notes)
 }
