@@ -22,7 +22,6 @@ var decoders = map[string]func(dst, src []byte, limit int) ([]byte, error){
 // decompress decodes a response, and remembers its encoding for the report. A server may compress
 // whether or not the request accepts that.
 func (s *Service) decompress(encoding string, data []byte) ([]byte, error) {
-	encoding = strings.TrimPrefix(strings.ToLower(encoding), "x-")
 	if encoding == "identity" || len(data) == 0 {
 		return data, nil
 	}

@@ -15,7 +15,10 @@ import (
 func TestCompressedHTTPResponses(t *testing.T) {
 	for encoding, compress := range map[string]func(dst, src []byte) []byte{
 		"gzip": fasthttp.AppendGzipBytes, "GZIP": fasthttp.AppendGzipBytes, "deflate": fasthttp.AppendDeflateBytes,
-		"br": fasthttp.AppendBrotliBytes, "zstd": fasthttp.AppendZstdBytes, "lzma": fasthttp.AppendGzipBytes,
+		"br": fasthttp.AppendBrotliBytes, "zstd": fasthttp.AppendZstdBytes,
+		"gzip, br": func(dst, src []byte) []byte {
+			return fasthttp.AppendBrotliBytes(dst, fasthttp.AppendGzipBytes(nil, src))
+		},
 	} {
 		store, _ := newHTTPStore()
 		address := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -26,10 +29,6 @@ func TestCompressedHTTPResponses(t *testing.T) {
 			_, _ = w.Write(compress(nil, plain.Body.Bytes()))
 		}))
 		f := newFixture(t, rawCalls, address)
-		if encoding == "lzma" {
-			assertPermanent(t, f.runCheck(), `the encoding "lzma", but only these are supported: br, deflate, gzip, zstd`)
-			continue
-		}
 		require.NoError(t, f.runCheck(), encoding)
 		assert.Len(t, f.client().Notes(), 1, encoding)
 	}

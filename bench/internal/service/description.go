@@ -184,7 +184,7 @@ type Credentials struct {
 	ServerName Text `yaml:"server-name"`
 	// Token names the variable with a token. It adds the setting token-file.
 	Token Text `yaml:"token"`
-	// TokenFile names the variable with the path of a file that holds the token, if Token is not set.
+	// TokenFile names the variable with the path of a file that holds the token. It overrides Token.
 	TokenFile Text `yaml:"token-file"`
 	// TokenHeader is the header that carries ${token}.
 	TokenHeader Text `yaml:"token-header"`

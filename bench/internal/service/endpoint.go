@@ -58,14 +58,18 @@ func (s *Service) parseEndpoint(text string) (endpoint, scheme, error) {
 		return endpoint{address: "unix:" + path}, scheme{}, nil
 	}
 	name, rest := target.SplitEndpoint(text)
-	if rest == text {
+	if rest == text && !strings.Contains(text, "/") {
 		return endpoint{address: text}, scheme{}, setting.ValidateAddress("endpoint", text, 1)
 	}
 
 	schemes := s.schemes()
 	i := slices.IndexFunc(schemes, func(known scheme) bool { return known.name == name })
 	if i < 0 {
-		return invalid("is not host:port, %s://host:port, %s://host:port or unix:PATH", schemes[0], schemes[1])
+		url := schemes[0].name + "://host:port"
+		if s.protocol == protocolRESP {
+			url += "/DATABASE"
+		}
+		return invalid("is not host:port, %s or unix:PATH; for TLS, use %s://", url, schemes[1])
 	}
 	address, path, hasPath := strings.Cut(rest, "/")
 	if hasPort := strings.LastIndexByte(address, ':') > strings.LastIndexByte(address, ']'); !hasPort && address != "" {
@@ -91,9 +95,11 @@ func (s *Service) validateEndpoint(text string) error {
 	return err
 }
 
+func (e endpoint) isUnix() bool { return strings.HasPrefix(e.address, "unix:") }
+
 // authority returns the default of the header Host.
 func (e endpoint) authority() string {
-	if strings.HasPrefix(e.address, "unix:") {
+	if e.isUnix() {
 		return "localhost" // as with curl and gRPC
 	}
 	return e.address
@@ -118,9 +124,10 @@ func (n *nodes) resolveEndpoints() error {
 		case scheme.usesTLS, scheme.name == "" && (hasFiles || serverName != ""):
 			e.tls = config
 		case hasTLSSettings:
-			return fmt.Errorf("cacert, cert and server-name have no effect on %s: use %s://%s", rawURL, schemes[1], e.address)
+			_, rest := target.SplitEndpoint(rawURL)
+			return fmt.Errorf("cacert, cert and server-name have no effect on %s: use %s://%s", rawURL, schemes[1], rest)
 		}
-		if e.tls != nil && config.ServerName == "" && e.authority() != e.address {
+		if e.tls != nil && config.ServerName == "" && e.isUnix() {
 			e.tls = config.Clone()
 			e.tls.ServerName = e.authority()
 		}
@@ -128,6 +135,10 @@ func (n *nodes) resolveEndpoints() error {
 			return err
 		}
 		n.endpoints = append(n.endpoints, e)
+		if e.database != n.endpoints[0].database {
+			return fmt.Errorf("%s and %s name different databases: use the same one, because the load can move between them",
+				n.connection.Endpoints[0], rawURL)
+		}
 	}
 
 	hasPlaintext := slices.ContainsFunc(n.endpoints, func(e endpoint) bool { return e.tls == nil })

@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -32,11 +31,13 @@ func TestParseEndpoint(t *testing.T) {
 		{f: web, text: "unix:///run/s.sock", want: endpoint{address: "unix:/run/s.sock"}},
 		{f: web, text: "unix:", wantErr: "lacks the path of the socket"},
 		{f: web, text: "http://host:1/v1", wantErr: "has a path: remove /v1"},
-		{f: web, text: "redis://host:1", wantErr: "is not host:port, http://host:port, https://host:port or unix:PATH"},
+		{f: web, text: "redis://host:1", wantErr: "is not host:port, http://host:port or unix:PATH"},
 		{f: resp, text: "redis://host:1/two", wantErr: `has the database "two", which is not a number`},
-		{f: resp, text: "host:6379/2", wantErr: `"6379/2" is not a port number`},
+		{f: resp, text: "host:6379/2", wantErr: "is not host:port, redis://host:port/DATABASE"},
+		{f: web, text: "./s.sock", wantErr: "or unix:PATH"},
 		{f: resp, text: "redis://host:70000", wantErr: "has a port outside"},
 		{f: resp, text: "host", wantErr: "is not host:port"},
+		{f: resp, text: "host:redis", wantErr: `"redis" is not a port number`},
 	} {
 		got, scheme, err := tt.f.parseEndpoint(tt.text)
 		if tt.wantErr != "" {
@@ -61,7 +62,7 @@ func TestUnixSockets(t *testing.T) {
 	require.NoError(t, newFixture(t, respCalls, "unix:resp.sock").runCheck())
 
 	store, _ := newHTTPStore()
-	web := &httptest.Server{Listener: listen("http.sock"), Config: &http.Server{Handler: store}} //nolint:gosec // a test
+	web := &httptest.Server{Listener: listen("http.sock"), Config: &http.Server{Handler: store}}
 	web.Start()
 	defer web.Close()
 	require.NoError(t, newFixture(t, rawCalls, "unix:http.sock").runCheck())
@@ -84,6 +85,8 @@ func TestRESPDatabase(t *testing.T) {
 		assert.Equal(t, want, found, "database %q", database)
 	}
 	assertPermanent(t, newFixture(t, respCalls, url+"/99").runCheck(), "DB index is out of range")
+	assertPermanent(t, newFixture(t, respCalls, url+"/1", url+"/2").runCheck(), "different databases")
+	assertPermanent(t, newFixture(t, respCalls, url+"/2").set("server-name=a").runCheck(), "rediss"+url[5:]+"/2")
 }
 
 func TestToken(t *testing.T) {
@@ -99,13 +102,14 @@ func TestToken(t *testing.T) {
 	file := writeFiles(t, "token", "right-horse\n")
 	assertPermanent(t, newFixture(t, source, address).runCheck(), "set TEST_TOKEN, or use --set token-file=FILE")
 
-	t.Setenv("TEST_FILE", file)
-	require.NoError(t, newFixture(t, source, address).runCheck())
 	t.Setenv("TEST_TOKEN", "wrong-horse")
 	assertPermanent(t, newFixture(t, source, address).runCheck(), "bad token <REDACTED>")
 	require.NoError(t, newFixture(t, source, address).set("token-file="+file).runCheck())
+	t.Setenv("TEST_FILE", file)
+	require.NoError(t, newFixture(t, source, address).runCheck(), "the file takes precedence")
 
-	require.NoError(t, os.Setenv("TEST_TOKEN", "right-horse"))
+	t.Setenv("TEST_FILE", "")
+	t.Setenv("TEST_TOKEN", "right-horse")
 	require.NoError(t, newFixture(t, source, address).runCheck())
 	started := newFixture(t, source, address)
 	started.connection.External = false

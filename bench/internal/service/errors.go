@@ -137,7 +137,7 @@ func isUnauthenticated(err error) bool {
 
 // unreachableError combines the errors of all endpoints, none of which responded.
 func (n *nodes) unreachableError(errs []error) error {
-	if n.connection.External {
+	if n.connection.External && !n.endpoints[0].isUnix() {
 		schemes := n.service.schemes()
 		errs = append(errs, fmt.Errorf("specify the addresses for clients, with %s:// if it uses TLS and %s:// if not",
 			schemes[1], schemes[0]))

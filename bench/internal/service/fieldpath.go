@@ -198,8 +198,8 @@ func noFieldError(message protoreflect.MessageDescriptor, name string) error {
 func checkDefined(message protoreflect.MessageDescriptor) error {
 	switch {
 	case message.IsPlaceholder():
-		return fmt.Errorf("the descriptors do not define %s: use the .proto file instead (--proto)",
-			strings.TrimPrefix(string(message.FullName()), "*."))
+		return fmt.Errorf("the descriptors do not define %s: use --proto, or a --protoset that was written with "+
+			"--include_imports", strings.TrimPrefix(string(message.FullName()), "*."))
 	case message.FullName() == missingType:
 		return errors.New("the call needs a message from an import that was not found: add its directory to --import-paths")
 	}

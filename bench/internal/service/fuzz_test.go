@@ -24,6 +24,7 @@ var hugeSize = regexp.MustCompile(`[[:xdigit:]]{7}`)
 // Any call is either rejected, or yields requests that a standard parser accepts.
 func FuzzCall(f *testing.F) {
 	f.Add("PUT /kv/${key}?a=${value.base64}")
+	f.Add("PUT /100%/${key}")
 	f.Add(`POST /kv {"key": "${key}", "value": "${value}"}`)
 	f.Add(`redis SET "a ${key}" ${value} EX 10`)
 	f.Add(`S/M {"key": "${key}", "object": {"a": ["${value}"]}, "id": ${key.number}, "group": {"list": ["${key}"]}}`)
@@ -76,12 +77,12 @@ func FuzzHTTPResponse(f *testing.F) {
 			return
 		}
 		h := &httpCall{service: new(Service), purpose: purposeGet}
-		c := &conn{in: bufio.NewReaderSize(strings.NewReader(text), maxHeaderSize)}
-		body, err := h.readResponse(c)
+		c := &conn{in: bufio.NewReader(strings.NewReader(text))}
+		code, body, err := h.readResponse(c)
 		if err != nil {
 			return
 		}
-		_, _ = h.decode(&c.response.Header, body) // an error is as good as a reply
+		_, _ = h.decode(code, body) // an error is as good as a reply
 
 		want, err := http.ReadResponse(bufio.NewReader(strings.NewReader(text)), nil)
 		if err != nil {
@@ -90,7 +91,7 @@ func FuzzHTTPResponse(f *testing.F) {
 		defer want.Body.Close() //nolint:errcheck // it reads from memory
 		wantBody, err := io.ReadAll(want.Body)
 		if err == nil && want.StatusCode >= http.StatusOK && want.Header.Get("Content-Encoding") == "" {
-			require.Equal(t, want.StatusCode, c.response.StatusCode())
+			require.Equal(t, want.StatusCode, code)
 			require.Equal(t, string(wantBody), string(body))
 		}
 	})

@@ -60,6 +60,9 @@ func (c *compiler) request(message protoreflect.MessageDescriptor, body string) 
 
 // usualRequest returns JSON that puts each argument into the field with the usual name.
 func (c *compiler) usualRequest(message protoreflect.MessageDescriptor) (string, error) {
+	if err := checkDefined(message); err != nil {
+		return "", err
+	}
 	var members []string
 	for _, s := range c.purpose.sources {
 		usual := usualFields[s]

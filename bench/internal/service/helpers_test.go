@@ -23,7 +23,10 @@ import (
 
 const testPassword = `correct"horse&battery`
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The compressors that the fake servers use keep their workers. The decoders have none.
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/valyala/fasthttp/stackless.funcWorker"))
+}
 
 func parse(source string) (*Service, error) {
 	var d Description

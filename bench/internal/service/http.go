@@ -12,14 +12,12 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
-	"github.com/valyala/fasthttp"
 
 	"raftlab/bench/target"
 )
 
 // httpCall is an HTTP/1.1 request. It bypasses http.Transport, whose two goroutines per connection
-// would take CPU time from the store, and which would follow redirects and retry puts unnoticed. It
-// parses responses with fasthttp, which allocates nothing for their headers.
+// would take CPU time from the store, and which would follow redirects and retry puts unnoticed.
 type httpCall struct {
 	purpose     purpose
 	method      string
@@ -40,6 +38,10 @@ func (c *compiler) http(syntax callSyntax) (call, error) {
 		return nil, err
 	}
 	h.path = c.template(path, true)
+	sample := &arguments{key: []byte("key"), value: []byte("value"), end: []byte("end")}
+	if _, err := url.ParseRequestURI(string(h.path.append(nil, sample))); err != nil {
+		return nil, fmt.Errorf("the path is invalid, so escape its special characters: %w", errors.Unwrap(err))
+	}
 
 	body := syntax.body
 	if slices.Contains(c.purpose.sources, sourceValue) && body == "" && !strings.Contains(path, "${value") {
@@ -101,51 +103,25 @@ func (h *httpCall) send(ctx context.Context, to *link, a arguments) (r reply, er
 		if err := c.roundTrip(); err != nil {
 			return err
 		}
-		body, err := h.readResponse(c)
-		if err != nil {
-			return err
+		code, body, err := h.readResponse(c)
+		if err == nil {
+			r, err = h.decode(code, body)
 		}
-		r, err = h.decode(&c.response.Header, body)
 		return err
 	})
 	return r, err
 }
 
-// readResponse reads c.response and returns its decoded body, which is valid until the next call.
-func (h *httpCall) readResponse(c *conn) ([]byte, error) {
-	// A gRPC server sends binary frames, and then need not send the line break that a parser waits for.
-	if first, _ := c.in.Peek(1); first[0] != 'H' {
-		return nil, target.Permanent(errNotHTTP)
-	}
-	response := &c.response
-	response.SkipBody = h.method == http.MethodHead
-	if err := response.ReadLimitBody(c.in, maxResponseSize); errors.Is(err, fasthttp.ErrBodyTooLarge) {
-		return nil, errResponseTooLarge
-	} else if err != nil {
-		return nil, err
-	}
-	c.reusable = !response.ConnectionClose()
-	if encoding := response.Header.ContentEncoding(); len(encoding) > 0 {
-		return h.service.decompress(string(encoding), response.Body())
-	}
-	return response.Body(), nil
-}
-
-// decode does not retain the response.
-func (h *httpCall) decode(header *fasthttp.ResponseHeader, body []byte) (reply, error) {
-	switch code := header.StatusCode(); {
-	case code == http.StatusNotFound && h.purpose.missingIsOK:
+// decode interprets a response that is not an error.
+func (h *httpCall) decode(code int, body []byte) (reply, error) {
+	if code == http.StatusNotFound {
 		return reply{notFound: true}, nil
-	case code < http.StatusOK || code >= http.StatusMultipleChoices:
-		return reply{}, newHTTPError(header, body)
 	}
 	if err := h.checkBody(body); err != nil {
 		return reply{}, err
 	}
 
 	switch {
-	case h.purpose.want == wantNothing:
-		return reply{}, nil
 	case h.purpose.want == wantCount:
 		items := gjson.ParseBytes(body)
 		if h.wanted != "" {
@@ -161,11 +137,11 @@ func (h *httpCall) decode(header *fasthttp.ResponseHeader, body []byte) (reply, 
 	case h.purpose.want == wantValue && h.wanted != "":
 		value := gjson.GetBytes(body, h.wanted)
 		if value.Type == gjson.Null {
-			return reply{data: bytes.Clone(body)}, nil // the check shows it to the user
+			return reply{data: body}, nil // the check shows it to the user
 		}
 		return reply{data: []byte(value.String()), found: true}, nil
 	default:
-		return reply{data: bytes.Clone(body), found: true}, nil
+		return reply{data: body, found: true}, nil
 	}
 }
 
@@ -229,10 +205,10 @@ type httpError struct {
 
 func (e *httpError) Error() string { return e.message }
 
-func newHTTPError(header *fasthttp.ResponseHeader, body []byte) error {
-	err := &httpError{code: header.StatusCode(), retryAfter: string(header.Peek("Retry-After"))}
-	err.message = strings.TrimSpace(fmt.Sprintf("HTTP %d %s", err.code, header.StatusMessage()))
-	if location, _ := url.Parse(string(header.Peek("Location"))); location != nil && location.String() != "" {
+func newHTTPError(response *http.Response, body []byte) error {
+	err := &httpError{code: response.StatusCode, message: "HTTP " + response.Status}
+	err.retryAfter = response.Header.Get("Retry-After")
+	if location, _ := response.Location(); location != nil {
 		err.message += fmt.Sprintf(" to %s%s, and redirects are not followed", location.Host, location.Path)
 	} else if text := bytes.TrimSpace(body); len(text) > 0 {
 		err.message += ": " + string(text)

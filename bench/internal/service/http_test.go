@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -307,20 +309,34 @@ func TestDeposedLeaderHasSuccessor(t *testing.T) {
 
 // The response decides whether its connection is used again, and a value outlives the next call.
 func TestHTTPResponseFraming(t *testing.T) {
-	for response, wantConns := range map[string]int64{
-		"HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n%":                                         1,
-		"HTTP/1.1 200\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n%\r\n0\r\nX-Sum: 1\r\n\r\n":     1,
-		"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n%":         1,
-		"HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\nContent-Length: 1\r\n\r\n%":               1,
-		"HTTP/1.1 200 OK\r\nContent-Length: 1\r\nX: " + strings.Repeat("x", 9000) + "\r\n\r\n%": 1,
-		"HTTP/1.1 200 OK\r\nConnection: Close\r\nContent-Length: 1\r\n\r\n%":                    2,
-		"HTTP/1.0 200 OK\r\nContent-Length: 1\r\n\r\n%":                                         2,
-		"HTTP/1.1 200 OK\r\n\r\n%": 2,
-	} {
+	const ok, one = "HTTP/1.1 200 OK\r\n", "Content-Length: 1\r\n"
+	reusable := []string{
+		ok + one + "\r\n%",
+		"HTTP/1.1 200\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n%\r\n0\r\nSet-Cookie: a=1\r\n\r\n",
+		"HTTP/1.1 103 Early Hints\r\n\r\n" + ok + "content-length: 1\r\n\r\n%",
+		"HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\n" + one + "\r\n%",
+		"HTTP/1.1 200 OK\nContent-Length: 1\n\n%",
+		ok + one + one + "\r\n%",
+		ok + one + "Content-Encoding: UTF-8\r\n\r\n%",
+		ok + one + "X: " + strings.Repeat("x", 50_000) + "\r\n\r\n%",
+	}
+	closing := []string{
+		ok + "Connection: Close\r\n" + one + "\r\n%",
+		"HTTP/1.0 200 OK\r\n" + one + "\r\n%",
+		ok + "\r\n%",
+	}
+	for i, response := range slices.Concat(reusable, closing) {
+		wantConns := int64(1)
+		if i >= len(reusable) {
+			wantConns = 2
+		}
 		var conns atomic.Int64
 		address := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			conns.Add(1)
 			conn, buffer, err := http.NewResponseController(w).Hijack()
+			if !assert.NoError(t, err) {
+				return
+			}
 			defer conn.Close() //nolint:errcheck // the client has all that it needs
 			for ; err == nil; r, err = http.ReadRequest(buffer.Reader) {
 				_, _ = io.WriteString(conn, strings.Replace(response, "%", path.Base(r.URL.Path), 1))
@@ -336,5 +352,44 @@ func TestHTTPResponseFraming(t *testing.T) {
 		require.NoError(t, err, "%.80q", response)
 		assert.Equal(t, "ab", string(first)+string(second), "%.80q", response)
 		assert.Equal(t, wantConns, conns.Load(), "%.80q", response)
+	}
+}
+
+// cannedResponse returns a connection from which a response can be read again and again.
+func cannedResponse(response string) (c *conn, rewind func()) {
+	text := new(strings.Reader)
+	c = &conn{in: bufio.NewReader(text)}
+	return c, func() { text.Reset(response) }
+}
+
+func TestUsualResponseAllocatesNothing(t *testing.T) {
+	c, rewind := cannedResponse("HTTP/1.1 204 No Content\r\nServer: test\r\nConnection: keep-alive\r\n\r\n")
+	h := &httpCall{purpose: purposePut}
+	assert.Zero(t, testing.AllocsPerRun(100, func() {
+		rewind()
+		_, _, _ = h.readResponse(c) // an error would allocate
+	}))
+	assert.True(t, c.reusable)
+}
+
+// A body that cannot be decoded does not hide the status.
+func TestUndecodableBody(t *testing.T) {
+	for _, tt := range []struct {
+		purpose         purpose
+		status, wantErr string
+	}{
+		{purpose: purposeGet, status: "200 OK", wantErr: "decoding the response from gzip"},
+		{purpose: purposeGet, status: "503 Busy", wantErr: "HTTP 503 Busy"},
+		{purpose: purposeGet, status: "404 Not Found"},
+		{purpose: purposePut, status: "200 OK"},
+	} {
+		c, rewind := cannedResponse("HTTP/1.1 " + tt.status + "\r\nContent-Encoding: gzip\r\nContent-Length: 1\r\n\r\nx")
+		rewind()
+		_, _, err := (&httpCall{purpose: tt.purpose, service: new(Service)}).readResponse(c)
+		if tt.wantErr == "" {
+			assert.NoError(t, err, tt.status)
+		} else {
+			assert.ErrorContains(t, err, tt.wantErr)
+		}
 	}
 }

@@ -87,7 +87,7 @@ func (n *nodes) resolveCredentials() (err error) {
 	case needsUser && n.user == "" && file == "": // like etcdctl, ignore a stray password in the environment
 		n.password = ""
 	case n.user != "" && n.password == "", needsUser && n.user == "":
-		return errors.New("a user and a password must be set together: " + s.credentialsHint())
+		return errors.New("a user and a password must be set together: " + s.passwordHint())
 	}
 	return nil
 }
@@ -120,15 +120,11 @@ func (n *nodes) resolveToken() error {
 	if !n.connection.External || variables.Token.IsZero() {
 		return nil
 	}
-	file := target.CredentialFile(settingValue(n.connection.Settings, "token-file"))
-	if os.Getenv(variables.Token.Value) == "" {
-		path, err := file.Path(variables.TokenFile.Value)
-		if err != nil {
-			return err
-		}
-		file = target.CredentialFile(path)
+	path, err := target.CredentialFile(settingValue(n.connection.Settings, "token-file")).Path(variables.TokenFile.Value)
+	if err != nil {
+		return err
 	}
-	token, err := file.Secret(variables.Token.Value)
+	token, err := target.CredentialFile(path).Secret(variables.Token.Value)
 	if err != nil {
 		return fmt.Errorf("token-file: %w", err)
 	}

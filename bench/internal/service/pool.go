@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/valyala/fasthttp"
-
 	"raftlab/bench/internal/interrupt"
 	"raftlab/internal/h2"
 )
@@ -18,8 +16,6 @@ const (
 	dialTimeout = 5 * time.Second
 	// minIdleTimeout is less than the time after which any server closes an idle connection.
 	minIdleTimeout = time.Second
-	// maxHeaderSize limits the headers of an HTTP response, which must fit into the read buffer.
-	maxHeaderSize = 32 << 10
 )
 
 // pool holds the idle connections to one address, for a protocol with one request in flight per
@@ -41,9 +37,9 @@ type conn struct {
 
 	guard    *interrupt.Guard
 	in       *bufio.Reader
-	response fasthttp.Response // the last one; its memory is reused
-	out      []byte            // a buffer for the request
-	lastUsed time.Time         // zero for a new connection
+	head     headParser
+	out      []byte    // a buffer for the request
+	lastUsed time.Time // zero for a new connection
 	// reusable is set once a whole response has been read and the server expects another request.
 	reusable bool
 }
@@ -127,7 +123,7 @@ func (p *pool) take(ctx context.Context) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: netConn, guard: interrupt.NewGuard(netConn), in: bufio.NewReaderSize(netConn, maxHeaderSize)}, nil
+	return &conn{Conn: netConn, guard: interrupt.NewGuard(netConn), in: bufio.NewReader(netConn)}, nil
 }
 
 func (p *pool) release(c *conn) {

@@ -14,6 +14,7 @@ import (
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -42,6 +43,10 @@ func (c *protoCompiler) compileFile(path string) (*protoregistry.Files, error) {
 	source, err := os.ReadFile(path) //nolint:gosec // the user chose this file
 	if err != nil {
 		return nil, err
+	}
+	if set := new(descriptorpb.FileDescriptorSet); proto.Unmarshal(source, set) == nil && len(set.GetFile()) > 0 &&
+		strings.HasSuffix(set.GetFile()[0].GetName(), ".proto") {
+		return nil, fmt.Errorf("%s is a descriptor set: use %s instead", path, c.protosetKey)
 	}
 	return c.compile(path, source)
 }

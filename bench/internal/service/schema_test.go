@@ -57,11 +57,13 @@ func TestProtoFiles(t *testing.T) {
 			option (gateway.all) = true;
 			service S { rpc Put(Pair) returns (Pair) { option (gateway.http) = { post: "/put" }; } }
 			message Pair { string key = 1 [json_name = "name", (gateway.required) = true]; bytes value = 2; }`},
-		"unused types from a missing import": {"a.proto", `syntax = "proto2"; import "b.proto";
+		"unused types from a missing import": {
+			"a.proto", `syntax = "proto2"; import "b.proto";
 			service S { rpc Put(Pair) returns (Pair); rpc Other(x.In) returns (x.Out); }
 			message Pair { optional string key = 1; optional bytes value = 2; optional x.Mode mode = 3 [default = FAST]; }
 			message M { map<string, x.In> m = 1; oneof o { x.In a = 2; } }`,
-			"b.proto", proto3 + `import public "missing.proto";`},
+			"b.proto", proto3 + `import public "missing.proto";`,
+		},
 		"one file under two names": {
 			"api/a.proto", proto3 + `import "api/pair.proto"; import "b.proto"; ` + pairService,
 			"api/b.proto", proto3 + `import "pair.proto"; message B { Pair pair = 1; }`,
@@ -115,6 +117,8 @@ func TestProtoset(t *testing.T) {
 
 	_, err = parse(source + "\nproto: a.proto")
 	require.ErrorContains(t, err, "proto and protoset cannot be combined")
+	_, err = parse(strings.Replace(source, "protoset:", "proto:", 1))
+	require.ErrorContains(t, err, "is a descriptor set: use protoset")
 	_, err = parse("put: S/Put\nprotoset: " + writeFiles(t, "a.proto", proto3+pairMessage))
 	require.ErrorContains(t, err, "is not a descriptor set")
 }
@@ -152,7 +156,7 @@ func TestReflectionWithoutImports(t *testing.T) {
 	assert.Equal(t, pairEncoding, encodedPut(newFixture(t, "put: t.S/Put", serveSymbols(t, files)).client()))
 
 	incomplete := serveSymbols(t, map[string]string{"t.S": files["t.S"]})
-	assertPermanent(t, newFixture(t, "put: t.S/Put", incomplete).runCheck(), "do not define m.Pair: use the .proto file")
+	assertPermanent(t, newFixture(t, "put: t.S/Put", incomplete).runCheck(), "do not define m.Pair: use --proto")
 	invalid := serveSymbols(t, map[string]string{"t.S": strings.Replace(files["t.S"], "proto3", "proto4", 1)})
 	assertPermanent(t, newFixture(t, "put: t.S/Put", invalid).runCheck(), "reflection is unusable: set proto")
 }

@@ -66,13 +66,22 @@ func (s *Service) consistencyNames() (strong, stale string) {
 
 // credentialsHint tells the user how to supply a password or a token.
 func (s *Service) credentialsHint() string {
+	if token := s.description.Credentials.Token; !token.IsZero() {
+		return fmt.Sprintf("set %s, or use --set token-file=FILE", token)
+	}
+	return s.passwordHint()
+}
+
+// passwordHint tells the user how to supply a password.
+func (s *Service) passwordHint() string {
+	if s.options.FromFlags && s.protocol == protocolRESP {
+		return "use --user NAME:PASSWORD, which is not recorded; the name may be empty"
+	}
 	if s.options.FromFlags {
 		return "use --user NAME:PASSWORD or --header 'NAME: VALUE', which are not recorded"
 	}
 	hint := "use --set user=NAME --set password-file=FILE"
 	switch variables := s.description.Credentials; {
-	case !variables.Token.IsZero():
-		return fmt.Sprintf("set %s, or use --set token-file=FILE", variables.Token)
 	case variables.Password.IsZero():
 		return hint
 	case variables.User.IsZero():
