@@ -231,6 +231,9 @@ func (s *simulation) suspectLiveLeader() {
 // rollingRestart gracefully restarts one node after another. With a timeout of ten seconds, no user
 // may see an error.
 func (s *simulation) rollingRestart() {
+	// After a fault, a lane takes up to a second to reconnect, and another to reset its backoff. Until
+	// then, it would stay away from a restarted peer for longer than an election timeout.
+	time.Sleep(3 * time.Second)
 	s.waitConverged(100)
 	machines, voters := s.members()
 	if voters < 3 {
