@@ -107,3 +107,15 @@ func TestExcerptSelectsOneVariant(t *testing.T) {
 	_, err = e.Change("ops/s", "calls=unary-raw, clients=64")
 	require.ErrorContains(t, err, "not compared")
 }
+
+// The rows of the failover experiment that share an event and an election timeout can be told apart.
+func TestEventNamesWhatDelaysRecovery(t *testing.T) {
+	for want, config := range map[string]map[string]string{
+		"leader killed":                      {"read": "linearizable", "failure-detector": "connection"},
+		"leader killed, lease reads":         {"read": "lease"},
+		"leader killed, detected by timeout": {"failure-detector": "timeout"},
+	} {
+		config["events"] = "kill leader at 1s"
+		assert.Equal(t, want, describeEvent(&results.Variant{Config: config}))
+	}
+}

@@ -216,7 +216,7 @@ func describeStore(v *results.Variant, compared []string) string {
 	return strings.Join(parts, ", ")
 }
 
-// describeEvent describes the first event of a variant, and how long clients wait for a response.
+// describeEvent describes the first event of a variant, and the settings that delay the recovery.
 func describeEvent(v *results.Variant) string {
 	first, _, _ := strings.Cut(v.Config["events"], ";")
 	event, timing, _ := strings.Cut(first, " at ")
@@ -226,6 +226,12 @@ func describeEvent(v *results.Variant) string {
 	}
 	if timeout := v.Config["attempt-timeout"]; timeout != "" && timeout != "0s" {
 		text += ", client timeout " + spaceUnit(timeout)
+	}
+	if v.Config["read"] == "lease" {
+		text += ", lease reads"
+	}
+	if v.Config["failure-detector"] == "timeout" {
+		text += ", detected by timeout"
 	}
 	return text
 }
