@@ -97,7 +97,8 @@ func TestBadSettings(t *testing.T) {
 		{"id=-1", `id="-1" is not an integer from 0 to 18446744073709551615`},
 		{"addr=localhost", `addr="localhost" is not host:port`},
 		{"addr=localhost:70000", `addr="localhost:70000" has a port outside 0 to 65535`},
-		{"peer-addr=:x", `peer-addr=":x" has a port outside 0 to 65535 (it defaults to the client port + 1000)`},
+		{"peer-addr=:x", `peer-addr=":x" is not host:port, because "x" is not a port number ` +
+			"(it defaults to the client port + 1000)"},
 		{"debug-addr=localhost", `debug-addr="localhost" is not host:port`},
 		{"tls-key=node.key", "tls-cert must be set: TLS requires tls-cert, tls-key and tls-ca"},
 		{"client-auth=on", `client-auth="on" is not one of required, off`},

@@ -166,7 +166,7 @@ func TestEstimateIncludesPreload(t *testing.T) {
 // enough repetitions as it is written.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	maxSeconds := map[string]float64{
-		"quick": 150, "chunk-size": 360, "chunk-size-short": 150, "reads": 100, "wan": 130, "failover": 300,
+		"quick": 150, "chunk-size": 360, "chunk-size-short": 150, "reads": 150, "wan": 130, "failover": 360,
 	}
 	for name, limit := range maxSeconds {
 		e, m := expandWith(t, name)

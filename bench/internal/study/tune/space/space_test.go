@@ -32,7 +32,8 @@ func newTestSpace(t *testing.T, set string, vary ...experiment.Axis) (*Space, er
 func TestRaftkvGuarantees(t *testing.T) {
 	s, err := newTestSpace(t, "op=mixed storage=wal sync=never read=stale tls=on tick=1s election-ticks=5")
 	require.NoError(t, err)
-	assert.ElementsMatch(t, []string{"storage", "sync", "read", "tls", "tick", "election-ticks"}, s.Guarantees)
+	want := []string{"storage", "sync", "read", "tls", "tick", "election-ticks", "failure-detector"}
+	assert.ElementsMatch(t, want, s.Guarantees)
 	for _, axis := range s.Axes {
 		assert.NotContains(t, s.Guarantees, axis.Key)
 	}
