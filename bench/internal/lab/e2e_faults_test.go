@@ -49,7 +49,8 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 func TestDowntimeIsAwaited(t *testing.T) {
 	testutil.SkipIfShort(t)
 	run := execute(t, "name: x\nceiling: none\nmetric: downtime-ns\n"+
-		"fixed: {keys: 10, clients: 8, rate: 200, tick: 100ms, election-ticks: 45, events: kill leader at 1s}\n"+
+		"fixed: {keys: 10, clients: 8, rate: 200, tick: 100ms, election-ticks: 45, failure-detector: timeout,\n"+
+		"  events: kill leader at 1s}\n"+
 		"measure: {warmup: 0s, duration: 2s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	assert.Empty(t, trial.CensoredMetrics, trial.Problem)
