@@ -46,7 +46,7 @@ type runFlags struct {
 	seed            uint64
 	out             string
 	endpoints       []string
-	tls             auth.Files // for connecting to the endpoints
+	tls             auth.Files // for raftkv at the endpoints; see applyTLS for other stores
 	service         serviceFlags
 	quota           string
 	overwrites      bool
@@ -97,7 +97,7 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.overwrites, "overwrites-in-place", false,
 		"declare that the store at --endpoints keeps no old versions, so only distinct keys count against its quota "+
 			"(default: what the store reports, or else false)")
-	cli.TLSFlags(flags, &f.tls)
+	f.registerTLS(flags)
 	f.service.register(flags)
 	flags.StringVar(&f.image, "image", "",
 		"container image `REF` for topology=kubernetes; build it with \"make image PUSH=REF\"")
@@ -143,6 +143,9 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	if err := f.applyTo(e, cmd.Flags().Changed); err != nil {
 		return nil, nil, err
 	}
+	if err := f.applyTLS(e, cmd.Flags()); err != nil {
+		return nil, nil, err
+	}
 	explicitDuration := cmd.Flags().Changed("duration") || e.IsExplicit("duration")
 	if e.IsExplicit("rate") && e.HasRate() && !explicitDuration {
 		e.Measure.Extend(minOpenLoopWarmup, minOpenLoopWindow)
@@ -160,7 +163,7 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	}
 
 	e.Question = questionFor(e, m)
-	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m), f.service.checkGets(m),
+	return e, m, cmp.Or(f.checkEffect(m), checkTLS(cmd.Flags(), m), f.checkKubernetes(m), f.service.checkGets(m),
 		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m), checkSustain(e, m))
 }
 

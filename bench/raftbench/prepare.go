@@ -68,7 +68,7 @@ func (f *runFlags) prepare(ctx context.Context, session *study.Session) (_ *prep
 		}
 	}
 
-	if len(f.endpoints) > 0 {
+	if len(f.endpoints) > 0 && connectsToRaftkv(session.Matrix) {
 		if p.config.Certificate, err = cli.LoadCertificate(f.tls); err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package raftbench
 
 import (
-	"cmp"
 	"reflect"
 	"regexp"
 	"slices"
@@ -21,19 +20,12 @@ import (
 const serviceTarget = "service"
 
 // serviceFlags describe a running service on the command line, as a target file would. Those for
-// TLS and credentials are named as in curl and ghz.
+// credentials are named as in curl and ghz.
 type serviceFlags struct {
 	description service.Description
 	headers     []string
 	importPaths []string
 	user        string // NAME[:PASSWORD]
-
-	// These are short for settings, so they also apply to other targets.
-	cacert     string
-	cert       string
-	key        string
-	serverName string
-	insecure   bool
 
 	// needsPut names the flags that have no effect without --put.
 	needsPut []string
@@ -70,44 +62,14 @@ func (f *serviceFlags) register(flags *pflag.FlagSet) {
 		"`NAME:PASSWORD` for HTTP basic authentication or Redis's AUTH; the password is not recorded")
 	described.VisitAll(func(flag *pflag.Flag) { f.needsPut = append(f.needsPut, flag.Name) })
 	flags.AddFlagSet(described)
-
-	flags.StringVar(&f.cacert, "cacert", "", "verify the server's certificate with the CA in `FILE`; implies TLS "+
-		"(for raftkv, use --tls-ca)")
-	flags.StringVar(&f.cert, "cert", "", "authenticate with the client certificate in `FILE`; implies TLS "+
-		"(for raftkv, use --tls-cert)")
-	flags.StringVar(&f.key, "key", "", "private key `FILE` for --cert (for raftkv, use --tls-key)")
-	flags.StringVar(&f.serverName, "cname", "",
-		"verify the server's certificate against this host `NAME`, and send it as Host or :authority; "+
-			"implies TLS (not for raftkv)")
-	flags.BoolVarP(&f.insecure, "insecure", "k", false,
-		"skip verification of the server's certificate (not for raftkv)")
 }
 
 // useService registers the target that --put describes, and turns the flags for it into settings.
 func (f *runFlags) useService(changed func(flag string) bool) error {
 	s := &f.service
-	f.set = slices.Clone(f.set) // the copies of f for other experiments share the array
-	set := func(name, value string) {
-		if value != "" {
-			f.set = append(f.set, name+"="+value)
-		}
-	}
-	set("cacert", s.cacert)
-	set("cert", s.cert)
-	set("key", s.key)
-	set("server-name", s.serverName)
-	if s.insecure {
-		set("skip-verify", "true")
-	}
-
 	if !changed("put") {
 		if i := slices.IndexFunc(s.needsPut, changed); i >= 0 {
 			return cli.Usagef("--%s has no effect without --put", s.needsPut[i])
-		}
-		hasTLSFlag := s.insecure || cmp.Or(s.cacert, s.cert, s.key, s.serverName) != ""
-		if hasTLSFlag && !f.chooses("target") {
-			return cli.Usagef("--cacert, --cert, --key, --cname and --insecure require --put or --set target=NAME; " +
-				"for raftkv, use --tls-ca, --tls-cert and --tls-key")
 		}
 		return nil
 	}
@@ -125,10 +87,13 @@ func (f *runFlags) useService(changed func(flag string) bool) error {
 	if err := s.registerTarget(f.targets, password); err != nil {
 		return cli.Usagef("%w", err)
 	}
-	f.set = slices.Insert(f.set, 0, "target="+serviceTarget)
-	set("user", user)
+	// This makes a copy, because the copies of f for other experiments share the array.
+	f.set = slices.Concat([]string{"target=" + serviceTarget}, f.set)
+	if user != "" {
+		f.set = append(f.set, "user="+user)
+	}
 	if !changed("get") && !f.chooses("op") && !f.chooses("workload") {
-		set("op", "put")
+		f.set = append(f.set, "op=put")
 	}
 	return nil
 }

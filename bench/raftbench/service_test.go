@@ -144,7 +144,6 @@ func TestWrongServiceFailsBeforeTheLoad(t *testing.T) {
 		"workload=ycsb-a requires --get":            {servicePut, "--set=workload=ycsb-a"},
 		"cannot be combined with the setting":       {servicePut, "--set=target=etcd"},
 		"--proto has no effect without a gRPC call": {servicePut, "--proto=kv.proto"},
-		"for raftkv, use --tls-ca":                  {"--insecure"},
 	} {
 		code, output := runService(t, address, args...)
 		assert.Equal(t, exitUsage, code, output)

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
@@ -30,13 +28,12 @@ func (f *runFlags) checkDuplicates() error {
 }
 
 // checkEffect rejects flags that would have no effect on the run, or that the run needs and lacks.
-func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
-	var hasExternal, startsServer, hasComparison, hasRaftkv bool
+func (f *runFlags) checkEffect(m *experiment.Matrix) error {
+	var hasExternal, startsServer, hasComparison bool
 	for _, v := range m.Variants {
 		hasExternal = hasExternal || v.Settings.Cluster.Topology == cluster.External
 		startsServer = startsServer || v.Settings.StartsServer()
 		hasComparison = hasComparison || v.Role == results.RoleMeasured && v.BaselineID != ""
-		hasRaftkv = hasRaftkv || v.Settings.Driver().CallsNodesOverGRPC()
 	}
 
 	switch {
@@ -47,16 +44,6 @@ func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
 	case f.maxRegression != "" && !hasComparison:
 		return cli.Usagef("--max-regression has nothing to compare; " +
 			"use --vary SETTING=A,B with values that have different effects")
-	}
-
-	// Only explicit flags are rejected. The same values in the environment may be meant for the
-	// raftkv command.
-	connectsToRaftkv := len(f.endpoints) > 0 && hasRaftkv
-	for _, name := range []string{"tls-cert", "tls-key", "tls-ca"} {
-		if cmd.Flags().Changed(name) && !connectsToRaftkv {
-			return cli.Usagef("--%s %s has no effect without raftkv at --endpoints; "+
-				"use --set tls=on to enable TLS for the nodes that raftbench starts", name, cmd.Flag(name).Value)
-		}
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func natsAuthOptions(c target.Connection) ([]natsgo.Option, error) {
 		return nil, err
 	}
 	if (cert == "") != (key == "") {
-		return nil, errors.New("tlscert and tlskey (or NATS_CERT and NATS_KEY) must be set together")
+		return nil, errors.New("--tls-cert and --tls-key (or NATS_CERT and NATS_KEY) must be set together")
 	}
 	if creds != "" && nkey != "" {
 		return nil, errors.New("creds and nkey (or NATS_CREDS and NATS_NKEY) are mutually exclusive: set only one")

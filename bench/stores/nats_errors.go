@@ -43,7 +43,7 @@ func (c *natsClient) classifyError(err error) error {
 		advice = "the user must be permitted to publish to " + bucketSubjects + "> and $JS.API.>, " +
 			"and to subscribe to _INBOX.>"
 	case isCertificateError(err), errors.Is(err, natsgo.ErrSecureConnWanted):
-		advice = "TLS failed: check tlsca, tlscert and tlskey, or NATS_CA, NATS_CERT and NATS_KEY"
+		advice = "TLS failed: check --tls-ca, --tls-cert and --tls-key, or NATS_CA, NATS_CERT and NATS_KEY"
 	case errors.Is(err, jetstream.ErrStreamNotFound):
 		advice = fmt.Sprintf("there is no bucket %s: create it with `nats kv add %s --replicas 3`", bucket, bucket)
 	case code == natsMessageTooLarge:

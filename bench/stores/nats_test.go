@@ -110,7 +110,7 @@ func TestNATSCredentials(t *testing.T) {
 				server.Cert, server.Key, server.CA),
 			settings:  []string{"tlsca=" + client.CA, "tlscert=" + client.Cert, "tlskey=" + client.Key},
 			variables: map[string]string{"NATS_CA": client.CA, "NATS_CERT": client.Cert, "NATS_KEY": client.Key},
-			advice:    "tlsca",
+			advice:    "--tls-ca",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

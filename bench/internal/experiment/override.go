@@ -61,8 +61,8 @@ func (e *Experiment) adaptToOtherStores(names []string) error {
 	return e.Measure.setAll(a.measure)
 }
 
-// namedTargets returns the values of the target setting that the experiment fixes or varies.
-func (e *Experiment) namedTargets() (names []string) {
+// NamedTargets returns the values of the target setting that the experiment fixes or varies.
+func (e *Experiment) NamedTargets() (names []string) {
 	for _, fields := range slices.Concat([]Fields{e.Fixed, e.Changes}, factorial{e}.combinations(nil)) {
 		for _, f := range fields {
 			if f.Key == "target" {

@@ -72,7 +72,7 @@ func Parse(source []byte, file string, targets *driver.Registry) (*Experiment, e
 	if err := yaml.Unmarshal(source, &raw); err != nil {
 		return nil, &results.UsageError{Where: file, Err: err}
 	}
-	if err := e.adaptToOtherStores(e.namedTargets()); err != nil {
+	if err := e.adaptToOtherStores(e.NamedTargets()); err != nil {
 		return nil, &results.UsageError{Where: file, Err: err}
 	}
 	e.InFile = slices.Concat(e.axisKeys(), slices.Sorted(maps.Keys(raw.Measure)))

@@ -3,7 +3,6 @@ package service
 import (
 	"cmp"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -125,7 +124,8 @@ func (n *nodes) resolveEndpoints() error {
 			e.tls = config
 		case hasTLSSettings:
 			_, rest := target.SplitEndpoint(rawURL)
-			return fmt.Errorf("cacert, cert and server-name have no effect on %s: use %s://%s", rawURL, schemes[1], rest)
+			return fmt.Errorf("--tls-ca, --tls-cert and --cname have no effect on %s: use %s://%s",
+				rawURL, schemes[1], rest)
 		}
 		if e.tls != nil && config.ServerName == "" && e.isUnix() {
 			e.tls = config.Clone()
@@ -147,7 +147,8 @@ func (n *nodes) resolveEndpoints() error {
 		return fmt.Errorf("--insecure (skip-verify=true) has no effect without TLS: omit it for plaintext, "+
 			"or start the endpoints with %s://", schemes[1])
 	case config.InsecureSkipVerify && settingValue(settings, "cacert") != "":
-		return errors.New("cacert has no effect with --insecure (skip-verify=true): omit one of them")
+		return fmt.Errorf("--tls-ca %s has no effect with --insecure (skip-verify=true): omit one of them",
+			settingValue(settings, "cacert"))
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func (n *nodes) advice(err error, size setting.Size) string {
 	case strings.Contains(message, "does not look like a TLS handshake"):
 		return "the endpoint does not use TLS: use " + s.schemes()[0].name + "://"
 	case isTLSError(err):
-		advice := fmt.Sprintf("TLS failed: check %s, %s and %s", s.key("cacert"), s.key("cert"), s.key("key"))
+		advice := "TLS failed: check --tls-ca, --tls-cert and --tls-key"
 		if c := s.description.Credentials; !c.CACert.IsZero() && !c.Cert.IsZero() {
 			advice += fmt.Sprintf(", or %s, %s and %s", c.CACert, c.Cert, c.Key)
 		}

@@ -145,7 +145,7 @@ func testTLS(t *testing.T, source, scheme, address string, settings []string) {
 	url := scheme + "://" + address
 	require.NoError(t, newFixture(t, source, address).set(settings...).runCheck())
 	require.NoError(t, newFixture(t, source, url).set(settings[1:]...).set("skip-verify=true").runCheck())
-	assertPermanent(t, newFixture(t, source, url).set(settings[1:]...).runCheck(), "TLS failed: check cacert")
+	assertPermanent(t, newFixture(t, source, url).set(settings[1:]...).runCheck(), "TLS failed: check --tls-ca")
 	assertPermanent(t, newFixture(t, source, url).set(settings...).set("server-name=other").runCheck(), "other")
 	require.Error(t, newFixture(t, source, url).set(settings[0]).runCheck(), "the server requires a certificate")
 }

@@ -35,23 +35,23 @@ func (n *nodes) tlsConfig() (config *tls.Config, hasFiles bool, err error) {
 	}
 
 	if cert == "" && key != "" {
-		return nil, false, errors.New("cert and key must be set together")
+		return nil, false, errors.New("--tls-cert and --tls-key must be set together")
 	}
 	if cert != "" {
 		certificate, err := tls.LoadX509KeyPair(cert, cmp.Or(key, cert)) // as in curl, one file may hold both
 		if err != nil {
-			return nil, false, fmt.Errorf("cert and key must be set together, to a matching pair: %w", err)
+			return nil, false, fmt.Errorf("--tls-cert and --tls-key must be set together, to a matching pair: %w", err)
 		}
 		config.Certificates = []tls.Certificate{certificate}
 	}
 	if ca != "" {
 		pem, err := os.ReadFile(ca) //nolint:gosec // the user chose this file
 		if err != nil {
-			return nil, false, fmt.Errorf("cacert: %w", err)
+			return nil, false, fmt.Errorf("--tls-ca: %w", err)
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, false, fmt.Errorf("cacert=%s contains no certificate in PEM format", ca)
+			return nil, false, fmt.Errorf("--tls-ca %s contains no certificate in PEM format", ca)
 		}
 	}
 	return config, ca != "" || cert != "", nil

@@ -100,7 +100,7 @@ func TestOptionsWithoutEffectAreRejected(t *testing.T) {
 	}
 	for _, source := range []string{httpPut, grpcPut, respCalls} {
 		assertPermanent(t, check(source, "skip-verify=true"), "has no effect without TLS")
-		assertPermanent(t, check(source, "skip-verify=true", tlsSettings[0]), "cacert has no effect")
+		assertPermanent(t, check(source, "skip-verify=true", tlsSettings[0]), "has no effect with --insecure")
 	}
 	for _, source := range []string{httpPut, grpcPut} {
 		err := check(source+"headers: ['Authorization: Bearer a']", "password-file="+passwordFile)
