@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/cli"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
@@ -18,17 +19,21 @@ import (
 // Help lists every setting once, the common ones first.
 func TestServeHelp(t *testing.T) {
 	var out strings.Builder
-	code := run(t.Context(), []string{"serve", "--help"}, os.Stdin, &out, io.Discard)
+	code := run(t.Context(), []string{"help", "serve"}, os.Stdin, &out, io.Discard)
 	require.EqualValues(t, exitOK, code)
 	c := node.DefaultConfig()
 	for _, k := range setting.List(&c) {
 		n := strings.Count(out.String(), "\n      --"+k.Name+" ")
 		assert.Equal(t, 1, n, "--%s is listed %d times", k.Name, n)
 	}
-	first, _, _ := strings.Cut(out.String(), "\nOther flags:")
+	first, _, _ := strings.Cut(out.String(), "\nMembership:")
 	n := strings.Count(first, "\n      --")
 	require.Equal(t, 10, n, "the first group has %d flags:\n%s", n, first)
 	require.Contains(t, first, "--data-dir")
+}
+
+func TestEveryFlagIsInAGroup(t *testing.T) {
+	assert.NoError(t, cli.CheckFlagGroups(newRoot()))
 }
 
 // Every command has an example, and every example is a valid command line.

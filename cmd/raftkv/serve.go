@@ -40,7 +40,6 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.SortFlags = false // keep the order of Config
 	for _, s := range setting.List(&config) {
 		usage := s.Usage
 		if s.Source != "" {
@@ -54,9 +53,30 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 	flags.BoolVar(&exitWithStdin, "exit-with-stdin", false,
 		"shut down when stdin is closed, so that the node exits with the program that started it")
 	profile.Register(flags, "the node")
-	cli.MarkCommonFlags(cmd, "id", "addr", "storage", "data-dir", "advertise", "debug-addr", "http-addr",
-		"max-message-size", "memory-limit", "tick")
+	cli.GroupFlags(cmd, serveFlagGroups...)
 	return cmd
+}
+
+var serveFlagGroups = []cli.FlagGroup{
+	{Title: "Common flags", Common: true, Flags: []string{
+		"id", "addr", "advertise", "debug-addr", "http-addr", "storage", "data-dir", "memory-limit",
+		"max-message-size", "tick",
+	}},
+	{Title: "Membership", Flags: []string{"join", "peer-addr", "advertise-peer"}},
+	{Title: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-ca", "client-auth", "insecure"}},
+	{Title: "Batching", Flags: []string{"batching", "linger", "batch-count", "batch-size", "packing"}},
+	{Title: "Replication", Flags: []string{
+		"chunking", "chunk-size", "append-size", "inflight-messages", "peer-transport", "codec", "compression",
+		"lanes", "peer-fast-path",
+	}},
+	{Title: "Elections", Flags: []string{"election-ticks", "failure-detector"}},
+	{Title: "Reads", Flags: []string{"inflight-read-rounds", "scan-pin-time"}},
+	{Title: "Log and snapshots", Flags: []string{"sync", "log-retention", "snapshot-threshold-size", "snapshot-rate"}},
+	{Title: "gRPC server", Flags: []string{
+		"max-request-size", "admission-bytes", "grpc-server", "grpc-window", "grpc-write-buffer", "stream-workers",
+	}},
+	{Title: "Simulated links", Flags: []string{"link-delay", "link-jitter", "link-bandwidth", "link-drop", "link-seed"}},
+	{Title: "Process", Flags: []string{"gomaxprocs", "exit-with-stdin", "profile", "profile-dir"}},
 }
 
 func serve(

@@ -21,23 +21,16 @@ const (
 	minTwoColumnWidth = 72 // below it, descriptions go under their flags
 )
 
-// commonAnnotation is the key of the flag annotation that MarkCommonFlags sets.
-const commonAnnotation = "raftlab-common"
-
-// MarkCommonFlags makes the help of cmd list the named flags first, under a heading of their own.
-// It panics if cmd has no such flag.
-func MarkCommonFlags(cmd *cobra.Command, names ...string) {
-	for _, name := range names {
-		if err := cmd.Flags().SetAnnotation(name, commonAnnotation, nil); err != nil {
-			panic(err)
-		}
-	}
-}
+const (
+	helpFlag         = "help" // cobra adds this flag to every command
+	maxShortExamples = 2      // in the short help
+)
 
 // printHelp replaces cobra's help function, which does not wrap lines.
 func printHelp(cmd *cobra.Command, _ []string) {
 	out := cmd.OutOrStdout()
-	_, _ = io.WriteString(out, formatHelp(cmd, helpWidth(out))) // there is nowhere to report an error
+	isShort := cmd.Flags().Changed(helpFlag) && len(flagGroups(cmd)) > 0
+	_, _ = io.WriteString(out, formatHelp(cmd, helpWidth(out), isShort)) // there is nowhere to report an error
 }
 
 // helpWidth returns the width of the terminal that out writes to.
@@ -51,8 +44,8 @@ func helpWidth(out io.Writer) int {
 }
 
 // formatHelp returns the help of cmd, wrapped at width. Examples are not wrapped, so that they can
-// be pasted into a shell.
-func formatHelp(cmd *cobra.Command, width int) string {
+// be pasted into a shell. [GroupFlags] describes the short help.
+func formatHelp(cmd *cobra.Command, width int, isShort bool) string {
 	var b strings.Builder
 	section := func(heading, body string) {
 		if body != "" {
@@ -60,32 +53,44 @@ func formatHelp(cmd *cobra.Command, width int) string {
 		}
 	}
 
-	b.WriteString(wrapParagraphs(cmp.Or(cmd.Long, cmd.Short), width))
+	description := cmp.Or(cmd.Long, cmd.Short)
+	examples := strings.Split(cmd.Example, "\n\n")
+	if isShort {
+		description, _, _ = strings.Cut(description, "\n\n")
+		examples = examples[:min(len(examples), maxShortExamples)]
+	}
+	b.WriteString(wrapParagraphs(description, width))
 	usage := cmd.UseLine()
 	if cmd.HasAvailableSubCommands() {
 		usage = cmd.CommandPath() + " COMMAND [flags]"
 	}
 	section("Usage", wrapLine("  ", usage, width))
-	section("Examples", cmd.Example)
+	section("Examples", strings.Join(examples, "\n\n"))
 	section("Commands", formatCommands(cmd, width))
 
-	var common, others pflag.FlagSet
-	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-		if _, isCommon := flag.Annotations[commonAnnotation]; isCommon {
-			common.AddFlag(flag)
+	var described, named []flagSection
+	var all []*pflag.Flag
+	for _, s := range flagSections(cmd) {
+		if isShort && !s.isCommon {
+			named = append(named, s)
 		} else {
-			others.AddFlag(flag)
+			described = append(described, s)
+			all = append(all, s.flags...)
 		}
-	})
-	if common.HasFlags() {
-		section("Common flags", formatFlags(&common, width))
-		section("Other flags", formatFlags(&others, width))
-	} else {
-		section("Flags", formatFlags(&others, width))
 	}
-	section("Global flags", formatFlags(cmd.InheritedFlags(), width))
+	column := descriptionColumn(all, width)
+	for _, s := range described {
+		section(s.title, formatFlags(s.flags, column, width, isShort))
+	}
+	section("More flags", formatFlagNames(named, width))
 
-	if cmd.HasAvailableSubCommands() {
+	switch {
+	case isShort:
+		program, command, _ := strings.Cut(cmd.CommandPath(), " ")
+		hint := fmt.Sprintf(`Use "%s help %s" for the full description of the command and of every flag.`,
+			program, command)
+		b.WriteString("\n" + wrapLine("", hint, width))
+	case cmd.HasAvailableSubCommands():
 		hint := fmt.Sprintf(`Use "%s COMMAND --help" for more information about a command.`, cmd.CommandPath())
 		b.WriteString("\n" + wrapLine("", hint, width))
 	}
@@ -108,44 +113,72 @@ func formatCommands(cmd *cobra.Command, width int) string {
 	return b.String()
 }
 
-// formatFlags lists flags with their descriptions. It doesn't use pflag's wrapping, where a single
-// long flag squeezes all descriptions into a narrow column. Instead, a flag that would take too
-// much of the width gets a line of its own.
-func formatFlags(flags *pflag.FlagSet, width int) string {
-	const (
-		gap       = "   " // what pflag puts between the longest flag and its description
-		minColumn = 10
-	)
-	type row struct{ name, description string }
+// flagGap is what pflag puts between the longest flag and its description.
+const flagGap = "   "
 
-	var rows []row
+// describeFlag lets pflag format a flag with its placeholder, and its description with the default.
+func describeFlag(flag pflag.Flag) (name, description string) {
+	var single pflag.FlagSet
+	single.AddFlag(&flag)
+	usage := single.FlagUsages()
+	indent := len(usage) - len(strings.TrimLeft(usage, " "))
+	name, description, _ = strings.Cut(usage[indent:], flagGap)
+	return usage[:indent] + strings.TrimSuffix(name, "[=true|false]"), description
+}
+
+// descriptionColumn returns the column in which the descriptions of flags start. Unlike in pflag, a
+// single long flag does not squeeze all descriptions into a narrow column. Instead, a flag that
+// would take too much of the width gets a line of its own.
+func descriptionColumn(flags []*pflag.Flag, width int) int {
+	const minColumn = 10
+
 	column := minColumn
-	flags.VisitAll(func(flag *pflag.Flag) {
-		if flag.Hidden {
-			return
-		}
-		// Let pflag format the placeholder and the default value.
-		var single pflag.FlagSet
-		single.AddFlag(flag)
-		usage := single.FlagUsages()
-		indent := len(usage) - len(strings.TrimLeft(usage, " "))
-		name, description, _ := strings.Cut(usage[indent:], gap)
-		name = usage[:indent] + name
-
-		rows = append(rows, row{name: name, description: description})
-		if needed := len(name) + len(gap); needed <= width*2/5 && width >= minTwoColumnWidth {
+	for _, flag := range flags {
+		name, _ := describeFlag(*flag)
+		if needed := len(name) + len(flagGap); needed <= width*2/5 && width >= minTwoColumnWidth {
 			column = max(column, needed)
 		}
-	})
+	}
+	return column
+}
 
+// formatFlags lists flags with their descriptions, which start at column.
+func formatFlags(flags []*pflag.Flag, column, width int, isShort bool) string {
 	var b strings.Builder
-	for _, r := range rows {
-		prefix := r.name
-		if len(prefix)+len(gap) > column {
+	for _, flag := range flags {
+		prefix, description := describeFlag(*flag)
+		if isShort {
+			summary := *flag
+			summary.Usage = firstClause(flag.Usage)
+			_, description = describeFlag(summary)
+		}
+		if len(prefix)+len(flagGap) > column {
 			b.WriteString(prefix + "\n")
 			prefix = ""
 		}
-		b.WriteString(wrapLine(fmt.Sprintf("%-*s", column, prefix), r.description, width))
+		b.WriteString(wrapLine(fmt.Sprintf("%-*s", column, prefix), description, width))
+	}
+	return b.String()
+}
+
+// formatFlagNames lists the title of each section with the names of its flags.
+func formatFlagNames(sections []flagSection, width int) string {
+	titleWidth := 0
+	for _, s := range sections {
+		titleWidth = max(titleWidth, len(s.title))
+	}
+	var b strings.Builder
+	for _, s := range sections {
+		var names []string
+		for _, flag := range s.flags {
+			names = append(names, "--"+flag.Name)
+		}
+		prefix := fmt.Sprintf("  %-*s  ", titleWidth, s.title)
+		if width < minTwoColumnWidth {
+			b.WriteString("  " + s.title + "\n")
+			prefix = "    "
+		}
+		b.WriteString(wrapLine(prefix, strings.Join(names, " "), width))
 	}
 	return b.String()
 }

@@ -15,12 +15,15 @@ func newTestRoot() *cobra.Command {
 		Use:     "run NAME",
 		Short:   sentence,
 		Long:    sentence + "\n\n  0  kept   as it is",
-		Example: "  lab run quick",
+		Example: "  lab run quick\n\n  lab run wan\n\n  lab run tls",
 		RunE:    func(*cobra.Command, []string) error { return nil },
 	}
 	run.Flags().Int("repetitions", 4, sentence)
 	run.Flags().Int("max-message-size", 0, "size limit")
-	MarkCommonFlags(run, "repetitions")
+	run.Flags().Bool("verify", false, "check the histories; this takes longer")
+	GroupFlags(run,
+		FlagGroup{Title: "Measurement", Flags: []string{"verify", "repetitions"}, Common: true},
+		FlagGroup{Title: "Limits", Flags: []string{"max-message-size"}})
 	root := &cobra.Command{Use: "lab", Short: sentence}
 	root.PersistentFlags().String("output", "", sentence)
 	root.AddCommand(run)
@@ -37,9 +40,9 @@ func runTestRoot(t *testing.T, args ...string) (code int, stdout, stderr string)
 func TestHelpWraps(t *testing.T) {
 	root := newTestRoot()
 	for _, cmd := range []*cobra.Command{root, root.Commands()[0]} {
-		unwrapped := strings.Fields(formatHelp(cmd, 1000))
+		unwrapped := strings.Fields(formatHelp(cmd, 1000, false))
 		for _, width := range []int{minHelpWidth, 60, 80, 132} {
-			help := formatHelp(cmd, width)
+			help := formatHelp(cmd, width, false)
 			longest := 0
 			for line := range strings.SplitSeq(help, "\n") {
 				longest = max(longest, len(line))
@@ -56,19 +59,54 @@ func TestHelpWithLongFlag(t *testing.T) {
 	var flags pflag.FlagSet
 	flags.String("chunking", "", "one of `none|raft|reactive|fragment`")
 	flags.IntP("count", "n", 3, "number of trials")
+	all := visibleFlags(&flags)
 	assert.Equal(t, `      --chunking none|raft|reactive|fragment
                     one of none|raft|reactive|fragment
   -n, --count int   number of trials (default 3)
-`, formatFlags(&flags, 80))
+`, formatFlags(all, descriptionColumn(all, 80), 80, false))
 }
 
-func TestHelpSections(t *testing.T) {
-	code, stdout, _ := runTestRoot(t, "run", "--help")
+func TestFullHelp(t *testing.T) {
+	code, stdout, _ := runTestRoot(t, "help", "run")
 	assert.Equal(t, ExitOK, code)
 	assert.Contains(t, stdout, "\n  0  kept   as it is\n")
-	assert.Contains(t, stdout, "\nExamples:\n  lab run quick\n")
-	assert.Regexp(t, `(?s)Common flags:\s+--repetitions.*Other flags:.*--max-message-size.*Global flags:\s+--output`,
-		stdout)
+	assert.Contains(t, stdout, "\n  lab run tls\n")
+	assert.Regexp(t, `(?s)Measurement:\s+--verify +check the histories; this takes longer\s+--repetitions.*`+
+		`Limits:\s+--max-message-size int +size limit\s+Global flags:\s+--output`, stdout)
+}
+
+func TestShortHelp(t *testing.T) {
+	code, stdout, _ := runTestRoot(t, "run", "--help")
+	assert.Equal(t, ExitOK, code)
+	_, afterDescription, _ := strings.Cut(stdout, "\n\n")
+	assert.Equal(t, `Usage:
+  lab run NAME [flags]
+
+Examples:
+  lab run quick
+
+  lab run wan
+
+Measurement:
+      --verify            check the histories
+      --repetitions int   Throughput and latency depend on the chunk size (default 4)
+
+More flags:
+  Limits        --max-message-size
+  Global flags  --output
+
+Use "lab help run" for the full description of the command and of every flag.
+`, afterDescription)
+}
+
+func TestFlagWithoutGroup(t *testing.T) {
+	root := newTestRoot()
+	assert.NoError(t, CheckFlagGroups(root))
+
+	run := root.Commands()[0]
+	run.Flags().Int("seed", 0, "random seed")
+	assert.ErrorContains(t, CheckFlagGroups(root), `--seed of "lab run" is in 0 groups`)
+	assert.Regexp(t, `Other flags +--seed\n`, formatHelp(run, defaultHelpWidth, true))
 }
 
 func TestUnknownFlag(t *testing.T) {

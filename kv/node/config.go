@@ -17,7 +17,7 @@ import (
 )
 
 // Config holds the settings of one node. Start from [DefaultConfig], or call [Config.WithDefaults]
-// on a literal. `raftkv serve --help` describes each setting in more detail.
+// on a literal. `raftkv help serve` describes each setting in more detail.
 //
 // The struct tags are read by package setting. The "setting" tag is the name of the command-line
 // flag, the experiment field and the report column. kind:"strategy" marks a setting that the node

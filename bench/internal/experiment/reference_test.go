@@ -71,7 +71,7 @@ func formatReference(t *testing.T) string {
 		{
 			title: "Node identity, addresses and TLS",
 			intro: "These are flags of `raftkv serve` only. In an experiment, `raftbench` chooses them for each node.\n" +
-				"For the flags that control logging, profiling and shutdown, see `raftkv serve --help`.",
+				"For the flags that control logging, profiling and shutdown, see `raftkv help serve`.",
 			configs:    []any{&defaults.Node},
 			isIdentity: true,
 		},
