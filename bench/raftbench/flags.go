@@ -67,30 +67,49 @@ type runFlags struct {
 	space           *external.Budget // shared by all experiments of the command
 }
 
+// runFlagGroups arranges the flags of the run command in its help. The first clause of a common
+// flag's description is its summary, and should fit on one line.
+var runFlagGroups = []cli.FlagGroup{
+	{Title: "What to measure", Common: true, Flags: []string{"set", "vary", "endpoints"}},
+	{Title: "What to find out", Common: true, Flags: []string{"metric", "slo", "max-regression", "verify"}},
+	{Title: "How long to measure", Common: true, Flags: []string{"duration", "warmup", "repetitions", "sustain"}},
+	{Title: "Run options", Flags: []string{"out", "seed", "slices", "image"}},
+	{Title: "Profiling", Flags: []string{
+		"no-profiles", "profile-duration", "profile-variants", "profile", "profile-dir",
+	}},
+	{Title: "TLS", Flags: []string{"tls-ca", "tls-cert", "tls-key", "cname", "insecure"}},
+	{Title: "Storage limit", Flags: []string{"quota", "overwrites-in-place"}},
+	{Title: "Service calls", Flags: []string{"put", "get", "delete", "delete-prefix", "scan", "header", "user"}},
+	{Title: "Service responses", Flags: []string{"value-at", "items-at", "error-at", "stale-reads"}},
+	{Title: "gRPC schema", Flags: []string{"proto", "protoset", "import-paths"}},
+}
+
 func (f *runFlags) register(flags *pflag.FlagSet) {
 	const fromExperiment = " (default: from the experiment)"
 
 	flags.StringArrayVar(&f.set, "set", nil,
-		"apply `SETTING=VALUE` to all variants; \"show --fields\" lists the settings")
+		"apply `SETTING=VALUE` to all variants (see \"show --fields\")")
 	flags.StringArrayVar(&f.vary, "vary", nil,
-		"measure one variant for each value in `SETTING=A,B,...`, with the first value as the baseline; "+
+		"compare the values in `SETTING=A,B,...`, with A as the baseline; "+
 			`double-quote a value that contains a comma: 'SETTING="A,B",C'`)
 
-	flags.DurationVar(&f.duration, "duration", 0, "length of the measurement window of each trial"+fromExperiment)
+	flags.DurationVar(&f.duration, "duration", 0, "measure each trial for `DUR`"+fromExperiment)
 	flags.DurationVar(&f.warmup, "warmup", 0,
-		"length of the warm-up before each trial (default: from the experiment; "+
+		"warm up for `DUR` before each trial (default: from the experiment; "+
 			"for other stores, until latency is steady, up to 30s)")
 	flags.IntVar(&f.repetitions, "repetitions", 0,
-		"number of times to measure each variant; most comparisons need at least 4 for an interval"+fromExperiment)
+		"measure each variant `N` times; most comparisons need at least 4 for an interval"+fromExperiment)
 	flags.DurationVar(&f.sustain, "sustain", 0,
-		"check the result by running the baseline and the best candidate alone and without pause, each for this long; "+
+		"check the result under sustained load for `DUR`: "+
+			"run the baseline and the best candidate alone and without pause, each for this long; "+
 			"with one variant, show its throughput, p99 latency, memory and disk use over time "+
 			"(default: 50s with --max-regression or --slo, and otherwise 0, which means no check)")
-	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the order of trials (default: random)")
+	flags.Uint64Var(&f.seed, "seed", 0,
+		"use the seed `N` for the workload and the order of trials (default: random)")
 	flags.StringVar(&f.out, "out", "", "record the run in `DIR` (default: "+runsRoot+"/DATE-EXPERIMENT-ID)")
 
 	flags.StringSliceVar(&f.endpoints, "endpoints", nil,
-		"measure the running cluster at these client addresses instead of starting one")
+		"measure the running cluster or service at `ADDRS`; these are comma-separated client addresses")
 	flags.StringVar(&f.quota, "quota", "",
 		"storage quota of the store at --endpoints, a `SIZE` such as 8GiB; a run uses at most half of the free space "+
 			"(default: what the store reports, or else 2GiB; required for a cache that reports nothing)")
@@ -111,20 +130,20 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 			"off runs each trial alone and without pause"+fromExperiment)
 	flags.BoolVar(&f.noProfiles, "no-profiles", false, "skip the extra trials that capture pprof profiles")
 	flags.DurationVar(&f.profileDuration, "profile-duration", 0,
-		"length of the trials that capture pprof profiles, in whole seconds "+
+		"capture each pprof profile for `DUR`, in whole seconds "+
 			"(default: long enough for 300 CPU samples of the leader, up to 20s)")
 	flags.StringVar(&f.profileVariants, "profile-variants", "",
 		"variants to profile, `pair|all`: pair is a baseline and the variant that differs most from it (default: pair)")
 	f.profile.Register(flags, "this process, which runs the load generator and the nodes of topology=in-process,")
 
 	flags.StringVar(&f.metric, "metric", "",
-		"primary `METRIC` by which to compare variants: ops/s or MB/s for throughput, "+
-			"a latency percentile such as p99, or put-p99 for one operation type"+fromExperiment)
+		"compare variants by `METRIC`, such as ops/s, MB/s or p99; "+
+			"put-p99 is a latency percentile of one operation type"+fromExperiment)
 	flags.StringVar(&f.sloText, "slo", "",
-		"find the highest throughput that meets a latency `SLO` such as p99<10ms; "+
+		"find the highest throughput that meets an `SLO` such as p99<10ms; "+
 			"--repetitions then limits the trials per variant")
 	flags.StringVar(&f.maxRegression, "max-regression", "",
-		"fail if the second value of --vary is worse than the first by more than `LIMIT`, such as 2%; "+
+		"fail on a regression of more than `LIMIT`, such as 2%; compares the second value of --vary with the first, "+
 			"measures until the result is conclusive, and exits with 3 on a regression and with 4 if inconclusive")
 }
 

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/internal/cli"
 )
 
 // exampleCommands returns the command lines in a command's examples, split into arguments.
@@ -36,6 +38,30 @@ func TestEveryCommandHasHelp(t *testing.T) {
 			for _, args := range examples {
 				assert.Equal(t, "mybench", args[0], "examples must use the name of the program")
 				requireValid(t, args[1:])
+			}
+		})
+	}
+}
+
+func TestEveryFlagIsInAGroup(t *testing.T) {
+	assert.NoError(t, cli.CheckFlagGroups(newRootCommand("raftbench", experiment.NewRegistry())))
+}
+
+// The help of each command fits a screen, and still names every flag that is not hidden.
+func TestHelpFitsAScreen(t *testing.T) {
+	const maxLines = 45
+	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
+		if cmd.Hidden {
+			continue
+		}
+		_, short, _ := raftbench(t.Context(), cmd.Name(), "--help")
+		_, full, _ := raftbench(t.Context(), "help", cmd.Name())
+		assert.LessOrEqual(t, strings.Count(short, "\n"), maxLines, short)
+		assert.NotContains(t, short+full, "true|false")
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+			for _, help := range []string{short, full} {
+				isNamed := slices.Contains(strings.Fields(help), "--"+flag.Name)
+				assert.Equal(t, !flag.Hidden, isNamed, "%s --%s", cmd.Name(), flag.Name)
 			}
 		})
 	}

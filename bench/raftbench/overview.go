@@ -39,7 +39,7 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 			`This is what "make bench" runs. It runs the experiments throughput, chunk-size-short and ` +
 			"settings-short, prints a summary of all three, and writes one HTML report with charts and CPU " +
 			`profiles. To change a setting or the workload, use the "run" command. ` +
-			`For the exit codes, see the help of "run".`,
+			`For the exit codes, see "help run".`,
 		Example: `  # Measure this machine.
   raftbench overview
 

@@ -28,7 +28,9 @@ import (
 
 const defaultBudget = 3 * time.Minute
 
-const tuneDescription = "Search for the best configuration of a store, and confirm its gain on fresh clusters.\n\n" +
+const tuneDescription = "Search for the best configuration of a store, and confirm its gain on fresh clusters. " +
+	"With --set target=FILE.yaml, the run executes the shell commands in that file: " +
+	"trust it as you would a Makefile.\n\n" +
 	"--set describes the workload and the configuration to start from. The result is the smallest set of changes " +
 	"that was found to achieve the gain. " +
 	"The changes are printed as server options, and the gain with a 95% confidence interval. " +
@@ -36,8 +38,6 @@ const tuneDescription = "Search for the best configuration of a store, and confi
 	"The result is then checked under sustained load, and withdrawn if that contradicts it.\n\n" +
 	"Settings that affect a guarantee, such as durability, read consistency, TLS and election timeouts, never " +
 	"change. A configuration that causes errors is excluded. If it loses a write, so are all its changes.\n\n" +
-	"With --set target=FILE.yaml, the run executes the shell commands in that file: " +
-	"trust it as you would a Makefile.\n\n" +
 	`Exit codes:
   0    success, whether or not a better configuration was found
   1    failure, including errors or a lost write with the starting configuration
@@ -75,32 +75,41 @@ func newTuneCommand(targets *driver.Registry) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.tune(cmd) },
 	}
 	f.register(cmd.Flags())
+	cli.GroupFlags(cmd, tuneFlagGroups...)
 	return cmd
+}
+
+var tuneFlagGroups = []cli.FlagGroup{
+	{Title: "What to search", Common: true, Flags: []string{"set", "vary", "keep"}},
+	{Title: "What to optimize", Common: true, Flags: []string{"metric", "slo"}},
+	{Title: "How long to measure", Common: true, Flags: []string{"budget", "duration", "warmup", "sustain"}},
+	{Title: "Run options", Flags: []string{"verify", "out", "seed"}},
 }
 
 func (f *tuneFlags) register(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.set, "set", nil,
-		"describe the workload or the starting configuration with `SETTING=VALUE`; \"show --fields\" lists the settings")
+		"describe the workload or the starting configuration; \"show --fields\" lists what `SETTING=VALUE` can set")
 	flags.StringSliceVar(&f.keep, "keep", nil, "never change this `SETTING`")
 	flags.StringArrayVar(&f.candidates, "vary", nil,
 		"replace a setting's candidate values with `SETTING=A,B,...`; the starting value is always included")
-	flags.DurationVar(&f.budget, "budget", defaultBudget, "time for the whole search, including the confirmation")
+	flags.DurationVar(&f.budget, "budget", defaultBudget, "finish the search and its confirmation within `DUR`")
 	flags.DurationVar(&f.sustain, "sustain", experiment.DefaultSustain,
-		"check the result by running the starting and the best configuration alone and without pause, "+
+		"check the result under sustained load for `DUR`: "+
+			"run the starting and the best configuration alone and without pause, "+
 			"each for this long, in addition to --budget (0: no check)")
 	flags.StringVar(&f.metric, "metric", "",
-		"`METRIC` to improve: ops/s or MB/s for throughput, or a latency percentile such as p99, "+
-			"which requires --set rate=N (default: ops/s, or p99 if a rate is set)")
+		"`METRIC` to improve, such as ops/s, MB/s or p99; a latency percentile "+
+			"requires --set rate=N (default: ops/s, or p99 if a rate is set)")
 	flags.StringVar(&f.sloText, "slo", "",
-		"maximize throughput among the configurations that meet a latency `SLO` such as p99<10ms, "+
-			"in a closed loop with the given number of clients")
+		"maximize throughput within a latency `SLO` such as p99<10ms; "+
+			"the load is a closed loop with the given number of clients")
 	flags.DurationVar(&f.duration, "duration", 0,
-		"minimum measurement time for each cluster (default: 400ms; 1s with --slo, and at least 2s with a rate)")
+		"measure each cluster for at least `DUR` (default: 400ms; 1s with --slo, and at least 2s with a rate)")
 	flags.DurationVar(&f.warmup, "warmup", 0,
-		"length of the warm-up of each cluster (default: for other stores, until latency is steady, up to 30s)")
+		"warm up each cluster for `DUR` (default: for other stores, until latency is steady, up to 30s)")
 	flags.BoolVar(&f.verify, "verify", false,
 		"in the confirmation, also check that the histories of a sample of keys are linearizable")
-	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the search (default: random)")
+	flags.Uint64Var(&f.seed, "seed", 0, "use the seed `N` for the workload and the search (default: random)")
 	flags.StringVar(&f.out, "out", "", "record the run in `DIR` (default: "+runsRoot+"/DATE-tune-ID)")
 
 	// The flag exists so that its error can say why it does not apply.
