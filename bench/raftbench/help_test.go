@@ -47,6 +47,14 @@ func TestEveryFlagIsInAGroup(t *testing.T) {
 	assert.NoError(t, cli.CheckFlagGroups(newRootCommand("raftbench", experiment.NewRegistry())))
 }
 
+func TestEveryExperimentIsInAGroup(t *testing.T) {
+	var names []string
+	for _, group := range experimentGroups {
+		names = append(names, group.names...)
+	}
+	assert.ElementsMatch(t, experiment.Names(), names, "list B is from experimentGroups")
+}
+
 // The help of each command fits a screen, and still names every flag that is not hidden.
 func TestHelpFitsAScreen(t *testing.T) {
 	const maxLines = 45
