@@ -48,7 +48,7 @@ image: ## build the container image as bin/image.tar; PUSH=REF also pushes it to
 dist: ## build the release archives and their checksums into dist/ (PLATFORMS="linux/amd64 ...")
 	$(GO) run ./.ci/dist -ldflags '$(RAFTKV_FLAGS)' -time $(SOURCE_DATE_EPOCH) $(PLATFORMS)
 
-check-dist: dist ## verify the checksums, and run the programs in the archive for this host
+check-dist: dist ## verify the checksums, and check the links and the programs in the archive for this host
 	./.ci/check-dist $$($(GO) env GOHOSTOS)-$$($(GO) env GOHOSTARCH)
 
 test-kubernetes: build ## test IMAGE=REF in the Kubernetes cluster of the current kubeconfig

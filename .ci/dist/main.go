@@ -3,7 +3,8 @@
 //
 //	go run ./.ci/dist [-ldflags FLAGS] [-time SECONDS] OS/ARCH...
 //
-// It packages the working tree. The archives are reproducible: a clean checkout of the same commit
+// An archive holds the programs, the licenses of their dependencies, and every file that Git tracks,
+// as it is in the working tree. The archives are reproducible: a clean checkout of the same commit
 // gives the same bytes with the same Go version and Go environment.
 package main
 
@@ -35,8 +36,6 @@ const outputDir = "dist"
 
 var (
 	programs = []string{"./cmd/raftkv", "./cmd/raftbench"}
-	// documents are the files and directories that the README links to.
-	documents = []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "docs", "findings"}
 
 	licenseName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)([.-].*)?$`)
 )
@@ -77,7 +76,7 @@ func run(ctx context.Context, platforms []string, ldflags string, modTime time.T
 		if err := files.addPrograms(ctx, env, ldflags, filepath.Join("bin", goos+"-"+goarch)); err != nil {
 			return err
 		}
-		if err := errors.Join(files.addDocuments(), files.addLicenses(ctx, env)); err != nil {
+		if err := errors.Join(files.addRepository(ctx), files.addLicenses(ctx, env)); err != nil {
 			return err
 		}
 
@@ -122,16 +121,19 @@ func (c contents) addPrograms(ctx context.Context, env []string, ldflags, dir st
 	return err
 }
 
-func (c contents) addDocuments() error {
-	for _, root := range documents {
-		err := filepath.WalkDir(root, func(file string, entry fs.DirEntry, err error) error {
-			if err == nil && entry.Type().IsRegular() && !strings.HasPrefix(entry.Name(), ".") {
-				c[filepath.ToSlash(file)] = file
-			}
-			return err
-		})
-		if err != nil {
-			return err
+// addRepository adds the files that Git tracks. The documentation links to source files, and its
+// commands name experiment files, Go packages and make targets, so a selection would break some of
+// them. All files together are small next to the programs.
+func (c contents) addRepository(ctx context.Context) error {
+	cmd := exec.CommandContext(ctx, "git", "ls-files", "-z")
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("git ls-files: %w; build the archives in a clone of the repository", err)
+	}
+	for name := range strings.SplitSeq(string(out), "\x00") {
+		if name != "" {
+			c[name] = filepath.FromSlash(name)
 		}
 	}
 	return nil
