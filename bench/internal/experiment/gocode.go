@@ -85,7 +85,7 @@ func GoCode(variants ...*results.Variant) (string, error) {
 			continue
 		}
 
-		lines := goLines(s.Effective(), v.Params)
+		lines := goLines(s.Effective(), v)
 		i := slices.IndexFunc(variables, func(other goVariable) bool { return reflect.DeepEqual(other.Lines, lines) })
 		if i < 0 {
 			i = len(variables)
@@ -131,12 +131,15 @@ var clientSettings = []string{"calls", "read", "conns"}
 
 // goLines returns the value of goVariable.Lines. The Source of each setting names the library
 // options that it corresponds to.
-func goLines(s Settings, compared map[string]string) map[string][]string {
+func goLines(s Settings, v *results.Variant) map[string][]string {
 	lines := map[string][]string{}
 	raftComments := map[string]string{}
 	for _, field := range s.All() {
+		if _, ok := v.Config[field.Name]; !ok {
+			continue // the run is older than the setting, so today's default was not measured
+		}
 		label := field.Name + "=" + field.String()
-		if _, ok := compared[field.Name]; ok {
+		if _, ok := v.Params[field.Name]; ok {
 			label += ", compared"
 		}
 

@@ -77,9 +77,11 @@ func TestGoCodeOmitsExternalClusters(t *testing.T) {
 func TestGoCodeOfOlderRuns(t *testing.T) {
 	v := recordedVariant(t)
 	v.Config["value-size"] = "@gone.txt" // a format that is no longer supported
+	delete(v.Config, "failure-detector")
 	code, err := GoCode(v)
 	require.NoError(t, err)
-	assert.NotEmpty(t, code)
+	assert.Contains(t, code, "batching=greedy")
+	assert.NotContains(t, code, "failure-detector", "the run did not have this setting")
 
 	_, err = GoCode(&results.Variant{ID: "v01", Config: map[string]string{"chunk-size": "large"}})
 	assert.Error(t, err)
