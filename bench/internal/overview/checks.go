@@ -61,8 +61,12 @@ func fullChecks(o *Overview) doc.Section {
 func reach(o *Overview) []string {
 	reports := o.Reports()
 	if !slices.ContainsFunc(reports, func(r *report.Report) bool { return len(r.Run.Sustained) > 0 }) {
-		return []string{fmt.Sprintf("Short-run results: each cluster was under load for %s; --sustain %v checks them.",
-			report.TimeUnderLoad(reports...), experiment.DefaultSustain)}
+		extent := "each cluster was under load for " + report.TimeUnderLoad(reports...)
+		if !slices.ContainsFunc(reports, func(r *report.Report) bool { return report.RecordsTimeUnderLoad(r.Run) }) {
+			extent = "each trial took " + report.TimeUnderLoad(reports...) + " after a warm-up"
+		}
+		return []string{fmt.Sprintf("Short-run results: %s; --sustain %v checks them.",
+			extent, experiment.DefaultSustain)}
 	}
 	var lines []string
 	for _, r := range reports {

@@ -36,6 +36,9 @@ func Reach(r *Report) string {
 	var note string
 	switch seconds := timeUnderLoad(r.Run); {
 	case seconds == 0:
+	case !RecordsTimeUnderLoad(r.Run):
+		note = "Each cluster was measured for " + TimeUnderLoad(r) + " after a warm-up, " +
+			"which misses work that a store defers for longer."
 	case r.Summary.Contradiction() != nil:
 		note = "Unless they say otherwise, the tables show the short trials: " + TimeUnderLoad(r) + " of load per cluster."
 	case checked == 0 && seconds >= experiment.DefaultSustain.Seconds():
@@ -78,6 +81,12 @@ func timeUnderLoad(run *results.Run) float64 {
 		return 0
 	}
 	return stats.UpperMedian(times)
+}
+
+// RecordsTimeUnderLoad reports whether the time under load of a run includes the warm-up. Version
+// 0.1.0 did not record its length, which for other stores can be many times that of the window.
+func RecordsTimeUnderLoad(run *results.Run) bool {
+	return slices.ContainsFunc(run.Trials, func(t results.Trial) bool { return t.LoadS > 0 })
 }
 
 // sustainStep returns the command that adds a sustained check to a run. It has no line if the run has

@@ -96,10 +96,13 @@ func driftRemedy(run *results.Run, w *analysis.Warning) string {
 }
 
 // lengthRemedy returns the flag that a warning asks to raise, --warmup or --duration, and a value for it.
-// It returns "" for any other warning.
+// It returns "" for any other warning, or if it has no value to suggest.
 func lengthRemedy(run *results.Run, w *analysis.Warning) (flag string, length time.Duration) {
 	switch w.Kind {
 	case analysis.WarnWarmupIncomplete, analysis.WarnSlowingDown, analysis.WarnSpeedup, analysis.WarnSlowdown:
+		if !RecordsTimeUnderLoad(run) { // a guess could be shorter than the warm-up that was too short
+			return "", 0
+		}
 		return "--warmup", phrase.SuggestedDuration(math.Ceil(2 * timeUnderLoad(run)))
 	case analysis.WarnDrift:
 		flag = "--duration"

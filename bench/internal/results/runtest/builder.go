@@ -128,6 +128,7 @@ func (b *Builder) NewTrial(v results.Variant, repetition int) results.Trial {
 		Repetition: repetition,
 		Kind:       results.TrialMeasured,
 		Outcome:    results.OutcomeOK,
+		LoadS:      window,
 		WindowS:    window,
 		Operations: latency.Count,
 		OpsPerS:    opsPerS,
