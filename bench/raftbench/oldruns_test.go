@@ -1,0 +1,97 @@
+package raftbench
+
+import (
+	"archive/zip"
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+// unpackOldRuns returns a directory of short runs that release 0.1.0 recorded. Each has run.json
+// without the details of its machine, and the metrics and verdicts from that release's results.json.
+func unpackOldRuns(t *testing.T) string {
+	t.Helper()
+	archive, err := zip.OpenReader("testdata/runs-0.1.0.zip")
+	require.NoError(t, err)
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, archive))
+	require.NoError(t, archive.Close())
+	return dir
+}
+
+// reportOf returns the report of a run in the given format.
+func reportOf(t *testing.T, dir, format string) string {
+	t.Helper()
+	code, stdout, stderr := raftbench(t.Context(), "report", dir, "--format", format)
+	require.Equal(t, exitDone, code, stderr)
+	return stdout
+}
+
+// assertJSONSubset checks that a decoded JSON value has all the fields of want, with the same values.
+func assertJSONSubset(t *testing.T, want, got any, path string) {
+	t.Helper()
+	switch want := want.(type) {
+	case map[string]any:
+		fields, _ := got.(map[string]any)
+		for name, value := range want {
+			assertJSONSubset(t, value, fields[name], path+"."+name)
+		}
+	case []any:
+		elements, _ := got.([]any)
+		require.Len(t, elements, len(want), path)
+		for i, value := range want {
+			assertJSONSubset(t, value, elements[i], fmt.Sprintf("%s[%d]", path, i))
+		}
+	case float64:
+		assert.InDelta(t, want, got, 1e-9*math.Abs(want), path) // rounding differs between architectures
+	default:
+		assert.Equal(t, want, got, path)
+	}
+}
+
+// The runs of release 0.1.0 keep their metrics and verdicts, and their reports claim nothing that the
+// release did not record.
+func TestReportOfOldRuns(t *testing.T) {
+	root := unpackOldRuns(t)
+	for _, name := range []string{"etcd", "failover", "gate", "ranking", "slo", "tune"} {
+		t.Run(name, func(t *testing.T) {
+			dir := filepath.Join(root, name)
+			recorded, err := os.ReadFile(filepath.Join(dir, "results.json"))
+			require.NoError(t, err)
+			var want, got any
+			require.NoError(t, json.Unmarshal(recorded, &want))
+			require.NoError(t, json.Unmarshal([]byte(reportOf(t, dir, "json")), &got))
+			assertJSONSubset(t, want, got, "")
+
+			for _, format := range []string{"text", "markdown", "html", "json", "go"} {
+				text := unwrap(reportOf(t, dir, format))
+				for _, claim := range []string{"failure-detector", "inflight-read-rounds", "of load per cluster"} {
+					assert.NotContains(t, text, claim, format)
+				}
+			}
+		})
+	}
+}
+
+// Release 0.1.0 did not record how long a warm-up took, so no longer one can be derived from it.
+func TestReportOfOldRunSuggestsNoWarmup(t *testing.T) {
+	dir := filepath.Join(unpackOldRuns(t), "etcd")
+	run, err := results.ReadRun(dir)
+	require.NoError(t, err)
+	run.Variants[0].WarmupIncomplete = true
+	data, err := json.Marshal(run)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, results.RunFile), data, 0o600))
+
+	text := unwrap(reportOf(t, dir, "text"))
+	assert.Contains(t, text, "use a longer --warmup")
+	assert.NotContains(t, text, "Run longer trials")
+}
