@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/relay"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
+	"raftlab/bench/target"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
@@ -49,7 +50,7 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 		var wg sync.WaitGroup
 		for _, n := range b.Nodes.Nodes() {
 			wg.Go(func() {
-				status, err := b.Observe(ctx, n)
+				status, err := b.observeForSample(ctx, n)
 				mu.Lock()
 				defer mu.Unlock()
 				if status != nil && status.Usage != nil {
@@ -69,6 +70,17 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 		}
 	}
 	return s
+}
+
+// observeForSample does not wait long for the node that has been partitioned in advance. Its status
+// may depend on its peers, as Consul's does, and the event that reconnects it follows the sample.
+func (b *Testbed) observeForSample(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
+	if n == b.CutOff {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Second)
+		defer cancel()
+	}
+	return b.Observe(ctx, n)
 }
 
 // CPUTimes returns the CPU time that each server has used so far, by process name.
