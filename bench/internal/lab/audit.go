@@ -23,6 +23,9 @@ const (
 	maxLagFraction = 0.5
 	// maxDowntimeLagFraction is the highest acceptable lag as a fraction of a measured downtime.
 	maxDowntimeLagFraction = 0.1
+	// ordinaryLag is acceptable however short the downtime is. A generator that shares its cores lags
+	// by this much, so without it a trial would be excluded for having a short downtime.
+	ordinaryLag = 5 * time.Millisecond
 )
 
 // ClientGrowthFactor is the factor by which to raise the number of clients if they limit an open loop.
@@ -126,7 +129,8 @@ func auditLag(r *results.Trial, lag time.Duration, primaryMetric string, isStric
 			return
 		}
 		r.Warn("the load generator lagged too much for accurate latencies; downtime is checked separately")
-		if downtime := time.Duration(r.DowntimeNs); float64(lag) > maxDowntimeLagFraction*float64(downtime) {
+		downtime := time.Duration(r.DowntimeNs)
+		if lag > ordinaryLag && float64(lag) > maxDowntimeLagFraction*float64(downtime) {
 			markLate(maxDowntimeLagFraction, "the downtime of "+humanize.Latency(downtime))
 		}
 	default:

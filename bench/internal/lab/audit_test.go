@@ -134,7 +134,9 @@ func TestAuditLag(t *testing.T) {
 		{lag: 1000, response: 10_000, service: 3000, isStrict: true, fraction: 0.1},
 		{lag: 2000, response: 10_000, service: 3000, isStrict: true, fraction: 0.2, want: "exceeds 10% of the p99"},
 		{lag: 500, response: 1000, downtime: 6000},
-		{lag: 1001, response: 1000, downtime: 5999, want: "lag of 1 ms exceeds 10% of the downtime of 6 ms"},
+		{lag: 5000, response: 5000, downtime: 14_000}, // a short downtime is no reason to exclude a trial
+		{lag: 6000, response: 6000, downtime: 60_000},
+		{lag: 6000, response: 6000, downtime: 59_000, want: "lag of 6 ms exceeds 10% of the downtime of 59 ms"},
 	} {
 		measured := &results.Trial{
 			Outcome:    results.OutcomeOK,
