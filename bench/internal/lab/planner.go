@@ -162,7 +162,8 @@ func (p *Planner) needsPreload(s *experiment.Settings) bool {
 	return !onlyWrites || p.hasExplicitKeys(s)
 }
 
-// hasExplicitKeys reports whether the user or a YCSB workload has determined the number of keys.
+// hasExplicitKeys reports whether the user or a YCSB workload has determined the number of keys, or
+// whether the memory that they take is the result.
 func (p *Planner) hasExplicitKeys(s *experiment.Settings) bool {
-	return p.experiment.IsExplicit("keys") || s.HasWorkload()
+	return p.experiment.IsExplicit("keys") || s.HasWorkload() || p.experiment.Metric == results.MetricMemoryRatio
 }

@@ -115,3 +115,14 @@ func TestCostOfSlowStarts(t *testing.T) {
 		assert.Equal(t, tt.starts*tt.startTime, p.startCost(plan), name)
 	}
 }
+
+// A store that is still growing has a live heap that is out of date.
+func TestMemoryExperimentLoadsAllKeys(t *testing.T) {
+	for name, want := range map[string]bool{"memory": true, "batching": false} {
+		e, err := experiment.Load(name, experiment.NewRegistry())
+		require.NoError(t, err)
+		m, err := experiment.Expand(e)
+		require.NoError(t, err)
+		assert.Equal(t, want, NewPlanner(e, m, 0).needsPreload(&m.Variants[0].Settings), name)
+	}
+}

@@ -1,4 +1,5 @@
-# Keys are written sequentially, so most of the three million exist after a few seconds.
+# All keys are loaded first. The live heap is known only as of the last garbage collection, so the
+# warm-up overwrites keys until there has been one.
 # This experiment needs about 4 GiB of memory.
 name: memory
 question: How much memory does a node need for its data?
