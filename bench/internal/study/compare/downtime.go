@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// downtimeHeadline states the downtime of each variant of a result after the same fault.
+// downtimeHeadline states the downtime of each variant of a result, and the fault if they share it.
 func downtimeHeadline(r *report.Report, result *analysis.Result) string {
 	describe := func(v *analysis.VariantSummary, fallbackName string) string {
 		downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
@@ -20,13 +20,19 @@ func downtimeHeadline(r *report.Report, result *analysis.Result) string {
 	}
 	baseline := r.Variant(result.Baseline)
 	clauses := []string{describe(baseline, "") + formatLeaderless(baseline)}
+	fault := formatFirstEvent(baseline.Variant.Config["events"])
+	subject := "Downtime after " + fault
 	for _, c := range result.Comparisons {
-		if c.Problem == nil {
-			clauses = append(clauses, describe(r.Variant(c.Variant), "the baseline"))
+		if c.Problem != nil {
+			continue
+		}
+		v := r.Variant(c.Variant)
+		clauses = append(clauses, describe(v, "the baseline"))
+		if formatFirstEvent(v.Variant.Config["events"]) != fault { // the names of the variants have the events
+			subject = "Downtime"
 		}
 	}
-	fault := formatFirstEvent(baseline.Variant.Config["events"])
-	text := fmt.Sprintf("Downtime after %s: %s.", fault, strings.Join(clauses, "; "))
+	text := fmt.Sprintf("%s: %s.", subject, strings.Join(clauses, "; "))
 	if lacksDowntimeByOperation(baseline) {
 		text += " This run did not record operation types separately, so one of them may have been down for longer."
 	}

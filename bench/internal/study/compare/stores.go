@@ -86,12 +86,14 @@ func storesHeadline(r *report.Report, result *analysis.Result) string {
 	if baseline.Variant.Config["calls"] != results.CallsBatched {
 		load += " and no client-side batching"
 	}
-	value := r.PrimaryValue(result, result.Baseline)
+	metric := results.MetricByKey(result.Metric)
+	value := phrase.WithUnit(metric, baseline.Metrics[metric.Key])
+	text := fmt.Sprintf("With %s, the %s of %s is %s.", load, metric.Quantity, storeOf(result.Baseline), value)
 	if result.Metric == results.MetricThroughput {
 		rate := humanize.Count(baseline.Metrics[results.MetricThroughput].Center)
 		value = phrase.Join(" ", rate, baseline.Variant.LoadName(), "ops/s")
+		text = fmt.Sprintf("With %s, %s reaches %s.", load, storeOf(result.Baseline), value)
 	}
-	text := fmt.Sprintf("With %s, %s reaches %s.", load, storeOf(result.Baseline), value)
 
 	comparisons := result.WithoutFailures()
 	slices.SortStableFunc(comparisons, func(a, b analysis.Comparison) int {

@@ -101,5 +101,10 @@ func TestWording(t *testing.T) {
 	runs["downtime: a longer election"] = afterKill(1100 * time.Millisecond)
 	runs["downtime: no new leader"] = afterKill(900*time.Millisecond, results.MetricLeaderless)
 
+	twoFaults := runtest.Failover()
+	twoFaults.Variants[1].Config["events"] = "pause leader at 1s for 2s"
+	runs["downtime: different faults"] = twoFaults
+	runs["stores: by latency"] = runtest.WithMetric(results.MetricP99, runtest.Stores())
+
 	studytest.CheckWording(t, runs)
 }
