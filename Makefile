@@ -131,11 +131,11 @@ bench: build ## measure throughput and latency, and how the settings affect them
 compare: build build-stores ## compare raftlab with etcd, NATS, hashicorp/raft and dragonboat (about 10 minutes)
 	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml
 
-results: ## measure everything in docs/results.md and rewrite that page (about 50 minutes)
+results: ## measure everything in docs/results.md and docs/store-comparison.md, and rewrite them (about 100 minutes)
 	./.ci/results $(RESULTS) $(FLAGS)
 	@$(MAKE) --no-print-directory results-page
 
-results-page: ## rewrite docs/results.md and its charts from the runs of make results
+results-page: ## rewrite those two pages and their charts from the runs of make results
 	$(GO) run ./bench/internal/resultspage -runs $(RESULTS) -out $(RESULTS_PAGE)
 
 # All targets for bench/stores disable cgo, so that they share the compiled packages.

@@ -19,8 +19,8 @@ import (
 //
 // A metric is named by its column heading, such as "ops/s" or "p99". A selector is a
 // comma-separated list of settings, such as "clients=1, storage=wal", that must match exactly one
-// measured variant. Methods fail if a metric is unknown, or if a selector matches any other number
-// of variants.
+// measured variant. A value that ends with * is a prefix. Methods fail if a metric is unknown, or if
+// a selector matches any other number of variants.
 type excerpt struct{ r *report.Report }
 
 // Command returns the shell command that repeats the run, as plain text.
@@ -43,69 +43,6 @@ func (e excerpt) Load() string {
 func (e excerpt) Trials() string {
 	info := &e.r.Run.Experiment
 	return humanize.Plural(info.Repetitions, "repetition") + " of " + humanize.Seconds(info.DurationS)
-}
-
-// Control gives the verdict on the run's worst A/A control, or "" if it has none with an interval.
-func (e excerpt) Control() string {
-	control := analysis.WorstControl(e.r.Summary.Variants)
-	if control == nil {
-		return ""
-	}
-	verdict := phrase.Verdict(control.Ratio)
-	if control.Ratio.Significant() {
-		verdict = "significant difference of " + phrase.Delta(control.Ratio)
-	}
-	return verdict + " " + phrase.DeltaBounds(control.Ratio)
-}
-
-// IsDisturbed reports whether some variant that did not fail has fewer valid trials than planned.
-func (e excerpt) IsDisturbed() bool {
-	return slices.ContainsFunc(allRows(groupsOf(e.r)), func(row variantRow) bool {
-		return !row.Failed && row.Trials < e.r.Run.Experiment.Repetitions
-	})
-}
-
-// Warnings returns the violations, failures and warnings of the run, except for those about its A/A
-// controls, which [excerpt.Control] covers.
-func (e excerpt) Warnings() []string {
-	r := e.r
-	warnings := slices.Concat(r.Run.Violations(), r.Findings.Failures)
-	for i := range r.Summary.Warnings {
-		switch w := &r.Summary.Warnings[i]; w.Kind {
-		case analysis.WarnControlDiffers, analysis.WarnControlInconclusive:
-		default:
-			warnings = append(warnings, plainWarning(r, w))
-		}
-	}
-	for i, warning := range warnings {
-		warnings[i] = doc.EscapeMarkdown(warning)
-	}
-	return warnings
-}
-
-// plainWarning words a warning for a reader who has neither the trials nor their names.
-func plainWarning(r *report.Report, w *analysis.Warning) string {
-	variant := ""
-	if len(w.Variants) == 1 {
-		variant = describeVariant(r, w.Variants[0])
-	}
-	switch w.Kind {
-	case analysis.WarnDrift:
-		text := fmt.Sprintf("speed changed by %s %s in the second half of the trials",
-			phrase.Delta(w.Estimate), phrase.DeltaBounds(w.Estimate))
-		if variant != "" {
-			text += " (" + variant + ")"
-		}
-		return text
-	case analysis.WarnTrial:
-		return fmt.Sprintf("%s (%s)", w.Message, phrase.Join("; ", humanize.Plural(len(w.Trials), "trial"), variant))
-	case analysis.WarnInvalidTrials:
-		total := len(r.Run.TrialsOf("", results.TrialMeasured))
-		return fmt.Sprintf("excluded %d of %s as invalid; in the first, %s",
-			len(w.Trials), humanize.Plural(total, "trial"), w.Message)
-	default:
-		return report.ShortWarning(r, w)
-	}
 }
 
 // Value returns a metric of one variant with its unit, such as "12.3k ops/s".
@@ -180,14 +117,7 @@ func (e excerpt) find(metric, selector string) (*results.Metric, *variantRow, er
 	if err != nil {
 		return nil, nil, err
 	}
-	var matches []variantRow
-	for _, group := range groupsOf(e.r) {
-		for _, row := range group.rows {
-			if row.matches(selector) {
-				matches = append(matches, row)
-			}
-		}
-	}
+	matches := e.rowsMatching(selector)
 	if len(matches) != 1 {
 		return nil, nil, fmt.Errorf("%q matches %d variants of %s, but must match one",
 			selector, len(matches), e.r.Run.Experiment.Name)
@@ -195,10 +125,18 @@ func (e excerpt) find(metric, selector string) (*results.Metric, *variantRow, er
 	return c, &matches[0], nil
 }
 
+func (e excerpt) rowsMatching(selector string) []variantRow {
+	return slices.DeleteFunc(allRows(groupsOf(e.r)), func(row variantRow) bool { return !row.matches(selector) })
+}
+
 func (row *variantRow) matches(selector string) bool {
 	for setting := range strings.SplitSeq(selector, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(setting), "=")
-		if cmp.Or(row.Variant.Params[name], row.Variant.Config[name]) != value {
+		actual := cmp.Or(row.Variant.Params[name], row.Variant.Config[name])
+		if prefix, isPrefix := strings.CutSuffix(value, "*"); isPrefix && strings.HasPrefix(actual, prefix) {
+			continue
+		}
+		if actual != value {
 			return false
 		}
 	}

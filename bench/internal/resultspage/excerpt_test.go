@@ -92,9 +92,7 @@ func TestExcerptSelectsOneVariant(t *testing.T) {
 	assert.Equal(t, "23.8k ops/s", value)
 	change, err := e.Change("ops/s", "target=nats, clients=64")
 	require.NoError(t, err)
-	conclusion, err := e.Conclusion()
-	require.NoError(t, err)
-	assert.Contains(t, conclusion, "nats "+change)
+	assert.Equal(t, "0.76x [0.70x, 0.82x]", change)
 
 	_, err = e.Value("ops/s", "target=nats")
 	require.ErrorContains(t, err, "matches 3 variants")

@@ -2,51 +2,66 @@ package main
 
 import (
 	"bytes"
-	_ "embed"
+	"embed"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"text/template"
 
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report"
 )
 
-//go:embed results.md.tmpl
-var pageTemplate string
+//go:embed *.md.tmpl
+var templateFiles embed.FS
 
-// page is the data of the template, which calls its exported methods.
+// sharedTemplate holds definitions. Each other template is the page with its name.
+const sharedTemplate = "shared.md.tmpl"
+
+// page is the data of the templates, which call its exported methods.
 type page struct {
 	runs  runSet
-	files map[string][]byte // by path relative to the page
+	files map[string][]byte // by path relative to the pages
 }
 
-// writePage executes the template text with the runs in runsDir, and writes the page and its charts
-// to outDir. It writes nothing if a run is missing or does not belong with the others.
-func writePage(runsDir, outDir, text string) error {
-	tmpl, err := template.New("results.md").Parse(text)
+// writePages executes the templates with the runs in runsDir, and writes the pages and their charts to
+// outDir. It writes nothing if a run is missing or does not belong with the others. It returns a
+// description of each run that was disturbed.
+func writePages(runsDir, outDir string, templates fs.FS) (disturbed []string, err error) {
+	names, err := fs.Glob(templates, "*.md.tmpl")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	p := &page{runs: runSet{dir: runsDir}, files: map[string][]byte{}}
-	var markdown bytes.Buffer
-	if err := tmpl.Execute(&markdown, p); err != nil {
-		return err
+	for _, name := range names {
+		if name == sharedTemplate {
+			continue
+		}
+		tmpl, err := template.ParseFS(templates, name, sharedTemplate)
+		if err != nil {
+			return nil, err
+		}
+		var markdown bytes.Buffer
+		if err := tmpl.Execute(&markdown, p); err != nil {
+			return nil, err
+		}
+		p.files[strings.TrimSuffix(name, ".tmpl")] = markdown.Bytes()
 	}
-	p.files["results.md"] = markdown.Bytes()
 
 	for name, content := range p.files {
 		file := filepath.Join(outDir, name)
 		if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
-			return err
+			return nil, err
 		}
 		if err := os.WriteFile(file, content, 0o600); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return p.runs.disturbed(), nil
 }
 
 // Run returns the results of the run with the given name.
@@ -59,10 +74,35 @@ func (p *page) Run(name string) (excerpt, error) {
 }
 
 // Text returns the content of a file that was recorded along with the runs, without its last line
-// break.
+// break. It returns "" if there is no such file.
 func (p *page) Text(name string) (string, error) {
 	content, err := os.ReadFile(filepath.Join(p.runs.dir, name)) //nolint:gosec // the template chooses the file
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
 	return string(bytes.TrimSpace(content)), err
+}
+
+// Installed returns the stores of the comparison that the run with the given name has measured.
+func (p *page) Installed(name string) (installed, error) {
+	r, err := p.runs.load(name)
+	if err != nil {
+		return nil, err
+	}
+	return installedIn(r.Run), nil
+}
+
+// Compare returns the comparison of the installed stores in the runs with the given names.
+func (p *page) Compare(in installed, names ...string) (comparison, error) {
+	c := comparison{stores: in.stores()}
+	for _, name := range names {
+		e, err := p.Run(name)
+		if err != nil {
+			return comparison{}, err
+		}
+		c.Runs = append(c.Runs, e)
+	}
+	return c, nil
 }
 
 // Provenance describes the machine and the builds of the runs, which the template must load first.
@@ -75,15 +115,20 @@ func (p *page) Provenance() (provenance, error) {
 
 // Curves draws the curves of the run with the given name, and returns the Markdown of the image.
 func (p *page) Curves(name, title, subtitle string) (string, error) {
-	return p.addChart(name, title, subtitle, curvesImage)
+	return p.drawRun(name, title, subtitle, curvesImage)
 }
 
 // Bars is like Curves, but draws a bar for each variant.
 func (p *page) Bars(name, title, subtitle string) (string, error) {
-	return p.addChart(name, title, subtitle, barsImage)
+	return p.drawRun(name, title, subtitle, barsImage)
 }
 
-func (p *page) addChart(name, title, subtitle string, draw func(*report.Report) (*chart.Image, error)) (string, error) {
+// StoreBars is like Bars, but draws a table of stores. The name is only that of the image.
+func (p *page) StoreBars(name, title, subtitle string, t *storeTable) (string, error) {
+	return p.addImage("comparison-"+name, title, subtitle, t.image())
+}
+
+func (p *page) drawRun(name, title, subtitle string, draw func(*report.Report) (*chart.Image, error)) (string, error) {
 	r, err := p.runs.load(name)
 	if err != nil {
 		return "", err
@@ -92,13 +137,17 @@ func (p *page) addChart(name, title, subtitle string, draw func(*report.Report) 
 	if err != nil {
 		return "", fmt.Errorf("draw %s: %w", name, err)
 	}
+	return p.addImage("results-"+name, title, subtitle, img)
+}
+
+func (p *page) addImage(name, title, subtitle string, img *chart.Image) (string, error) {
 	img.Title = title
 	img.Subtitle = subtitle
 	var svg bytes.Buffer
 	if err := img.WriteSVG(&svg); err != nil {
 		return "", err
 	}
-	file := path.Join("images", "results-"+name+".svg")
+	file := path.Join("images", name+".svg")
 	p.files[file] = svg.Bytes()
 	return fmt.Sprintf("![%s](%s)", title, file), nil
 }

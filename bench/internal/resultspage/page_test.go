@@ -2,26 +2,34 @@ package main
 
 import (
 	"encoding/xml"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/runtest"
 )
 
-// testTemplate has the definitions of the real template, and a body that shows two runs.
-func testTemplate() string {
-	definitions, _, _ := strings.Cut(pageTemplate, "{{/* The runs */")
-	return definitions + `{{$first := .Run "first"}}{{$second := .Run "second"}}{{.Provenance.Commit}}
+// templatesWith returns the shared definitions, and the given text as the template of results.md.
+func templatesWith(t *testing.T, text string) fs.FS {
+	t.Helper()
+	return fstest.MapFS{
+		sharedTemplate:    {Data: []byte(readFile(t, sharedTemplate))},
+		"results.md.tmpl": {Data: []byte(text)},
+	}
+}
+
+const pageOfTwoRuns = `{{$first := .Run "first"}}{{$second := .Run "second"}}{{.Provenance.Commit}}
 {{.Bars "first" "A & B" "C"}}
 {{$second.Table "ops/s"}}
 {{template "run" $first}}`
-}
 
 func readFile(t *testing.T, elements ...string) string {
 	t.Helper()
@@ -46,13 +54,14 @@ func writeRuns(t *testing.T, from, to string) string {
 func TestWritePage(t *testing.T) {
 	runs := writeRuns(t, "^$", "")
 	out := t.TempDir()
-	require.NoError(t, writePage(runs, out, testTemplate()))
+	_, err := writePages(runs, out, templatesWith(t, pageOfTwoRuns))
+	require.NoError(t, err)
 
 	run, err := results.ReadRun(filepath.Join(runs, "first"))
 	require.NoError(t, err)
 	page := readFile(t, out, "results.md")
 	assert.True(t, strings.HasPrefix(page, run.Environment.Commit), page)
-	assert.Contains(t, page, "> Command: `bin/raftbench run storage ")
+	assert.Contains(t, page, "> This was measured with `bin/raftbench run storage ")
 	assert.NotContains(t, page, "--out")
 	assert.Contains(t, page, "![A & B](images/results-first.svg)")
 	assert.Regexp(t, `\n\| memory \| [\d.]+k \| .* \| baseline \|`, page)
@@ -66,10 +75,14 @@ func TestWritePage(t *testing.T) {
 
 func TestPageIncludesRecordedText(t *testing.T) {
 	runs, out := t.TempDir(), t.TempDir()
-	const text = `<{{.Text "table.md"}}>`
-	require.ErrorIs(t, writePage(runs, out, text), os.ErrNotExist)
+	templates := templatesWith(t, `<{{.Text "table.md"}}>`)
+	_, err := writePages(runs, out, templates)
+	require.NoError(t, err)
+	assert.Equal(t, "<>", readFile(t, out, "results.md"))
+
 	require.NoError(t, os.WriteFile(filepath.Join(runs, "table.md"), []byte("| a |\n"), 0o600))
-	require.NoError(t, writePage(runs, out, text))
+	_, err = writePages(runs, out, templates)
+	require.NoError(t, err)
 	assert.Equal(t, "<| a |>", readFile(t, out, "results.md"))
 }
 
@@ -82,10 +95,39 @@ func TestRunsMustBelongTogether(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			out := t.TempDir()
-			require.ErrorContains(t, writePage(writeRuns(t, tt.from, tt.to), out, testTemplate()), tt.want)
+			_, err := writePages(writeRuns(t, tt.from, tt.to), out, templatesWith(t, pageOfTwoRuns))
+			require.ErrorContains(t, err, tt.want)
 			files, err := os.ReadDir(out)
 			require.NoError(t, err)
 			assert.Empty(t, files)
 		})
 	}
+}
+
+// A run is disturbed by the circumstances of its trials, and never by its A/A control.
+func TestDisturbedRuns(t *testing.T) {
+	busy, incomplete := runtest.Quick(), runtest.Quick()
+	busy.BackgroundCPU = 0.2
+	incomplete.TrialsOf(incomplete.MeasuredVariants()[0].ID, results.TrialMeasured)[0].Outcome = results.OutcomeLate
+	unlucky := runtest.Quick()
+	control := unlucky.Variants[0]
+	control.ID, control.Role, control.BaselineID = "control", results.RoleAA, "v01"
+	unlucky.Variants = append(unlucky.Variants, control)
+	for _, trial := range unlucky.TrialsOf("v01", results.TrialMeasured) {
+		slower := *trial
+		slower.Variant, slower.OpsPerS = control.ID, trial.OpsPerS/2
+		unlucky.Trials = append(unlucky.Trials, slower)
+	}
+	require.Contains(t, describeControl(analyze(unlucky)), "significantly")
+
+	var set runSet
+	for i, run := range []*results.Run{busy, incomplete, unlucky} {
+		r := analyze(run)
+		r.Dir = []string{"busy", "incomplete", "unlucky"}[i]
+		set.reports = append(set.reports, r)
+	}
+	assert.Equal(t, []string{
+		"busy lost 20% of the CPU time to other programs or virtual machines",
+		"incomplete has fewer valid trials than planned",
+	}, set.disturbed())
 }

@@ -56,6 +56,29 @@ func (s *runSet) check(run *results.Run) error {
 	return nil
 }
 
+// lacksTrials reports whether some variant that did not fail has fewer valid trials than planned.
+func lacksTrials(r *report.Report) bool {
+	return slices.ContainsFunc(allRows(groupsOf(r)), func(row variantRow) bool {
+		return !row.Failed && row.Trials < r.Run.Experiment.Repetitions
+	})
+}
+
+// disturbed describes each of the runs loaded so far that should be repeated. The criteria do not
+// depend on the results, because repeating a run for its result would bias the page.
+func (s *runSet) disturbed() []string {
+	var runs []string
+	for _, r := range s.reports {
+		switch {
+		case lacksTrials(r):
+			runs = append(runs, r.Dir+" has fewer valid trials than planned")
+		case r.Run.Noisy():
+			runs = append(runs, fmt.Sprintf("%s lost %s of the CPU time to other programs or virtual machines",
+				r.Dir, humanize.Percent(r.Run.BackgroundCPU)))
+		}
+	}
+	return runs
+}
+
 // machine describes the hardware and the system software of a run.
 type machine struct {
 	CPU, Memory, System, Go string

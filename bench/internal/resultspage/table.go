@@ -200,7 +200,7 @@ func columnsOf(r *report.Report, rows []variantRow, metrics []string) ([]column,
 			add("vs baseline", true, func(row *variantRow) string { return changeCell(r, row, c.Key) })
 		}
 	}
-	if (excerpt{r}).IsDisturbed() {
+	if lacksTrials(r) {
 		add("valid trials", true, func(row *variantRow) string { return strconv.Itoa(row.Trials) })
 	}
 	return columns, nil

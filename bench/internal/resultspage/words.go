@@ -129,7 +129,7 @@ func resultTitle(r *report.Report, result *analysis.Result) string {
 
 // These maps name the values of the settings that variantLabels does not show literally.
 var (
-	storeNames = map[string]string{"nats": "NATS", "hashicorp": "hashicorp/raft"}
+	storeNames = map[string]string{"consul": "Consul", "valkey": "Valkey", "nats": "NATS", "hashicorp": "hashicorp/raft"}
 	peerPaths  = map[string]string{"off": "grpc-go", "on": "fast path"}
 	eventNames = map[string]string{
 		"none":                "no event",
@@ -201,9 +201,11 @@ func describeVariant(r *report.Report, id string) string {
 	return phrase.Join(", ", parts...)
 }
 
+func storeName(target string) string { return cmp.Or(storeNames[target], target) }
+
 // describeStore names a variant's store, together with its other compared settings.
 func describeStore(v *results.Variant, compared []string) string {
-	parts := []string{cmp.Or(storeNames[v.Params["target"]], v.Params["target"])}
+	parts := []string{storeName(v.Params["target"])}
 	for _, axis := range compared {
 		switch value := v.Params[axis]; {
 		case axis == "target", value == "":

@@ -12,8 +12,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// DescribeBaseline gives the absolute throughput and latency that a ranking's changes refer to.
-func DescribeBaseline(r *report.Report, result *analysis.Result) string {
+// describeBaseline gives the absolute throughput and latency that a ranking's changes refer to.
+func describeBaseline(r *report.Report, result *analysis.Result) string {
 	v := r.Variant(result.Baseline)
 	metrics := []string{results.MetricThroughput, results.MetricP50, results.MetricP99}
 	const largeValueBytes = 4096

@@ -15,7 +15,7 @@ import (
 // rankingTable has a row for each setting with a significant effect. Its notes list the others.
 func rankingTable(r *report.Report, result *analysis.Result) doc.Table {
 	t := doc.Table{
-		Title: phrase.Join("; ", r.FormatConditions(result.Conditions), DescribeBaseline(r, result)),
+		Title: phrase.Join("; ", r.FormatConditions(result.Conditions), describeBaseline(r, result)),
 		Columns: slices.Concat(
 			doc.TextColumns("setting", "baseline"),
 			doc.NumberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),

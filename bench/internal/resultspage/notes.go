@@ -1,0 +1,95 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// Notes returns a sentence about the run's worst A/A control, if it has one with an interval, and one
+// for each of its violations, failures and warnings.
+func (e excerpt) Notes() []string {
+	r := e.r
+	clauses := slices.Concat([]string{describeControl(r)}, r.Run.Violations(), r.Findings.Failures)
+	for i := range r.Summary.Warnings {
+		clauses = append(clauses, describeWarning(r, &r.Summary.Warnings[i]))
+	}
+	var sentences []string
+	for _, clause := range clauses {
+		if clause == "" {
+			continue
+		}
+		// The name of a setting keeps its case.
+		if first, _, _ := strings.Cut(clause, " "); !strings.Contains(first, "=") {
+			clause = phrase.Capitalize(clause)
+		}
+		sentences = append(sentences, doc.EscapeMarkdown(clause)+".")
+	}
+	return sentences
+}
+
+func describeControl(r *report.Report) string {
+	control := analysis.WorstControl(r.Summary.Variants)
+	if control == nil {
+		return ""
+	}
+	verdict := "was " + phrase.Verdict(control.Ratio)
+	if control.Ratio.Significant() {
+		verdict = "differed significantly from the baseline, by " + phrase.Delta(control.Ratio)
+	}
+	return fmt.Sprintf("the A/A control %s (%s)", verdict, phrase.CI(control.Ratio))
+}
+
+// irrelevantToDowntime matches the warnings of a trial that say only what any fault does, or that
+// concern its latencies.
+var irrelevantToDowntime = regexp.MustCompile(
+	`^operations failed|still had no response|accurate latencies$|^downtime is checked separately`)
+
+// describeWarning words a warning for a reader who has neither the trials nor their names, and who
+// needs no advice on how to repeat the run. It returns "" if the page covers the warning otherwise.
+func describeWarning(r *report.Report, w *analysis.Warning) string {
+	ofVariant := ""
+	if len(w.Variants) == 1 {
+		if variant := describeVariant(r, w.Variants[0]); variant != "" {
+			ofVariant = fmt.Sprintf(" of the variant “%s”", variant)
+		}
+	}
+	switch w.Kind {
+	case analysis.WarnControlDiffers, analysis.WarnControlInconclusive:
+		return ""
+	case analysis.WarnDrift:
+		return fmt.Sprintf("in the second half of the trials%s, the speed changed by %s (%s)",
+			ofVariant, phrase.Delta(w.Estimate), phrase.CI(w.Estimate))
+	case analysis.WarnTrial:
+		facts := strings.Split(w.Message, "; ")
+		if r.Run.Experiment.Metric == results.MetricDowntime {
+			facts = slices.DeleteFunc(facts, irrelevantToDowntime.MatchString)
+		}
+		if len(facts) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("in %s%s, %s", humanize.Plural(len(w.Trials), "trial"), ofVariant, strings.Join(facts, "; "))
+	case analysis.WarnLostWrites:
+		return fmt.Sprintf("the trials%s lost acknowledged writes, which is no violation because %s", ofVariant, w.Message)
+	case analysis.WarnInvalidTrials:
+		total := len(r.Run.TrialsOf("", results.TrialMeasured))
+		return fmt.Sprintf("the run excluded %d of its %s as invalid, the first because %s",
+			len(w.Trials), humanize.Plural(total, "trial"), withoutAdvice(w.Message))
+	default:
+		return withoutAdvice(report.ShortWarning(r, w))
+	}
+}
+
+// withoutAdvice returns the part of a warning that says what happened.
+func withoutAdvice(warning string) string {
+	fact, _, _ := strings.Cut(warning, "; ")
+	return fact
+}

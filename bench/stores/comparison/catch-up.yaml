@@ -1,0 +1,24 @@
+# A follower is partitioned while 64 MiB are written, and reconnected under a trickle of gets. NATS is
+# missing because its target reports no applied index.
+name: catch-up
+question: How fast does a follower catch up after a partition?
+subject: events
+fixed:
+  topology: processes
+  nodes: 3
+  link-delay: 25ms
+  link-bandwidth: 50MB/s
+  down-after-milliseconds: 30000
+  failover-timeout: 180000
+  op: get
+  value-size: 64KiB
+  keys: 1024
+  clients: 16
+  rate: 20
+  events: reconnect at 50ms
+vary:
+  target: [raftkv, etcd, consul, valkey]
+baseline: {target: raftkv}
+metric: catch-up
+ceiling: none
+measure: {duration: 5s, repetitions: 4, profile-duration: 0s}

@@ -1,0 +1,23 @@
+# This is failover-5s.yaml for stores that take up to 15 s to replace a leader.
+name: failover-20s
+question: How much downtime does a leader failure cause, and are acknowledged writes lost?
+subject: events
+fixed:
+  topology: processes
+  nodes: 3
+  link-delay: 25ms
+  link-bandwidth: 50MB/s
+  op: put
+  value-size: 256B
+  keys: 4096
+  key-distribution: sequential
+  clients: 128
+  rate: 50
+  arrivals: even
+  attempt-timeout: 250ms
+vary:
+  target: [consul, nats]
+  events: [kill leader at 1s, pause leader at 1s for 20s, partition leader at 1s for 20s]
+metric: downtime-ns
+ceiling: none
+measure: {duration: 24s, repetitions: 4, interval: 100ms, profile-duration: 0s}

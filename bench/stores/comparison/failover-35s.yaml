@@ -1,0 +1,26 @@
+# This is failover-5s.yaml for Valkey, whose Sentinels wait for 30 s by default. They demote a former
+# primary only about 10 s after it has returned.
+name: failover-35s
+question: How much downtime does a leader failure cause, and are acknowledged writes lost?
+subject: events
+fixed:
+  topology: processes
+  nodes: 3
+  link-delay: 25ms
+  link-bandwidth: 50MB/s
+  down-after-milliseconds: 30000
+  failover-timeout: 180000
+  op: put
+  value-size: 256B
+  keys: 4096
+  key-distribution: sequential
+  clients: 128
+  rate: 50
+  arrivals: even
+  attempt-timeout: 250ms
+vary:
+  target: [valkey]
+  events: [kill leader at 1s, pause leader at 1s for 35s, partition leader at 1s for 35s]
+metric: downtime-ns
+ceiling: none
+measure: {duration: 48s, repetitions: 4, interval: 100ms, profile-duration: 0s}

@@ -1,0 +1,26 @@
+# A fault must outlast the timeouts of the store, so there is a file for each length of the fault.
+#
+# No key is written twice during a trial, so each key that lacks its value is one lost write. There
+# are enough clients to read all of those keys back over the slow link.
+name: failover-5s
+question: How much downtime does a leader failure cause, and are acknowledged writes lost?
+subject: events
+fixed:
+  topology: processes
+  nodes: 3
+  link-delay: 25ms
+  link-bandwidth: 50MB/s
+  op: put
+  value-size: 256B
+  keys: 4096
+  key-distribution: sequential
+  clients: 128
+  rate: 50
+  arrivals: even
+  attempt-timeout: 250ms
+vary:
+  target: [raftkv, etcd]
+  events: [kill leader at 1s, pause leader at 1s for 5s, partition leader at 1s for 5s]
+metric: downtime-ns
+ceiling: none
+measure: {duration: 8s, repetitions: 4, interval: 100ms, profile-duration: 0s}

@@ -1,0 +1,23 @@
+# The files in this directory are the experiments of docs/store-comparison.md. They use the same
+# link, and Valkey's own timeouts in place of the shorter ones of its target file.
+#
+# With several clients, a request can have to wait for a round that is already in flight.
+name: round-trips
+question: How many round trips between the nodes does a put or a get take?
+fixed:
+  topology: processes
+  nodes: 3
+  link-delay: 25ms
+  link-bandwidth: 50MB/s
+  down-after-milliseconds: 30000
+  failover-timeout: 180000
+  value-size: 256B
+  keys: 16
+vary:
+  target: [raftkv, etcd, consul, valkey, nats]
+  op: [put, get]
+  clients: [1, 16]
+baseline: {target: raftkv}
+group-by: [op, clients]
+ceiling: none
+measure: {duration: 1s, repetitions: 4, profile-duration: 0s}
