@@ -204,12 +204,15 @@ func TestJSONIsReproducible(t *testing.T) {
 // The best settings of several runs form one file that compiles. It says which were compared.
 func TestGoOfSeveralRuns(t *testing.T) {
 	testutil.SkipIfShort(t)
+	topology := topologyReport()
 	chunkSize := chunkSizeReport()
-	for _, v := range chunkSize.Run.Variants { // so that the code of the two runs differs
-		v.Config["tick"] = "20ms"
+	for r, tick := range map[*Report]string{topology: "100ms", chunkSize: "20ms"} { // so that their code differs
+		for _, v := range r.Run.Variants {
+			v.Config["tick"] = tick
+		}
 	}
 	chunkSize.Summary.Results[0].Kind = analysis.Inconclusive
-	code := render(t, func(w io.Writer) error { return WriteGo(w, []*Report{topologyReport(), chunkSize}) })
+	code := render(t, func(w io.Writer) error { return WriteGo(w, []*Report{topology, chunkSize}) })
 
 	path := filepath.Join(t.TempDir(), "settings.go")
 	require.NoError(t, os.WriteFile(path, []byte(code), 0o600))
