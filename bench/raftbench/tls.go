@@ -60,8 +60,7 @@ func resolveTLSAliases(flags *pflag.FlagSet) error {
 		}
 		value := flags.Lookup(t.alias).Value.String()
 		if flag := flags.Lookup(t.name); flag.Changed && flag.Value.String() != value {
-			return cli.Usagef("--%s %s conflicts with its alias --%s %s; give only --%[1]s",
-				t.name, flag.Value, t.alias, value)
+			return cli.Usagef("--%s conflicts with its alias --%s; give only --%[1]s", t.name, t.alias)
 		}
 		if err := flags.Set(t.name, value); err != nil {
 			return err
@@ -82,8 +81,12 @@ func (t tlsFlag) value(flags *pflag.FlagSet) (value string, ok bool) {
 	return value, value != "" && !isOff
 }
 
-// format returns the flag with its value, for an error message.
+// format returns the flag with its value, for an error message. It omits the value of --tls-key,
+// which may be a key instead of its path.
 func (t tlsFlag) format(flags *pflag.FlagSet) string {
+	if t.name == "tls-key" {
+		return "--" + t.name
+	}
 	return strings.Join(flagWords(flags.Lookup(t.name)), " ")
 }
 
@@ -110,7 +113,7 @@ func (f *runFlags) applyTLS(e *experiment.Experiment, flags *pflag.FlagSet) erro
 		}
 		if len(f.endpoints) == 0 {
 			return cli.Usagef("%s has no effect without --endpoints; "+
-				"use --set tls=on to enable TLS for the raftkv nodes that raftbench starts", t.format(flags))
+				"among the stores that raftbench starts, only raftkv can use TLS, with --set tls=on", t.format(flags))
 		}
 		for _, targetName := range e.NamedTargets() {
 			name := t.settingIn(f.targets.Lookup(targetName).Settings)

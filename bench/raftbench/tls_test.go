@@ -140,8 +140,9 @@ func TestTLSFlagsBecomeSettings(t *testing.T) {
 func TestInvalidTLSFlags(t *testing.T) {
 	const etcd = "--endpoints host:1 --set target=etcd "
 	for flags, want := range map[string]string{
-		"--tls-ca a --cacert b":                 "--tls-ca a conflicts with its alias --cacert b",
-		"--key a --tls-key b":                   "--tls-key b conflicts with its alias --key a",
+		"--tls-ca a --cacert b":                 "--tls-ca conflicts with its alias --cacert;",
+		"--key a --tls-key b":                   "--tls-key conflicts with its alias --key;",
+		"--key secret":                          "--tls-key has no effect without --endpoints",
 		"--cert a":                              "--tls-cert a has no effect without --endpoints",
 		"--set target=etcd -k":                  "--insecure has no effect without --endpoints",
 		"--endpoints host:1 --cname a":          "--cname a has no effect with target=raftkv",

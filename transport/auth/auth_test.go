@@ -370,7 +370,11 @@ func TestLoadErrors(t *testing.T) {
 		{name: "group-readable key", f: group},
 		{name: "no CA", f: Files{Cert: good.Cert, Key: good.Key}, want: "tls-ca must be set"},
 		{name: "no key", f: Files{Cert: good.Cert, CA: good.CA}, want: "must be set together"},
-		{name: "no file", f: Files{CA: "nowhere"}, want: "tls-ca: open nowhere: no such file"},
+		{name: "no file", f: Files{CA: "nowhere"}, want: "tls-ca must be the path of a readable file: no such file"},
+		{
+			name: "key in place of its path", f: Files{Cert: good.Cert, Key: "secret", CA: good.CA},
+			want: "tls-key must be the path of a readable file: no such file",
+		},
 		{name: "no certificate", f: Files{CA: good.Key}, want: "contains no certificate"},
 		{name: "wrong CA", f: Files{Cert: good.Cert, Key: good.Key, CA: other.CA}, want: "unknown authority"},
 		{name: "expired", f: expired, want: "has expired"},

@@ -65,7 +65,8 @@ func (f Files) read() (PEM, error) {
 		}
 		data, err := os.ReadFile(file.path)
 		if err != nil {
-			return PEM{}, fmt.Errorf("%s: %w", file.flag, err)
+			// The error omits the value, which may be a key instead of its path.
+			return PEM{}, fmt.Errorf("%s must be the path of a readable file: %w", file.flag, errors.Unwrap(err))
 		}
 		*file.content = data
 	}
