@@ -51,15 +51,24 @@ func Run(
 	root.SilenceErrors = true
 	root.SilenceUsage = true
 	root.CompletionOptions.HiddenDefaultCmd = true
-	root.SetHelpFunc(printHelp)
+	var helpErr error // cobra's help functions cannot return one
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
+		if helpErr = checkCommand(cmd, cmd.Flags().Args()); helpErr == nil {
+			printHelp(cmd)
+		}
+	})
 	root.SetFlagErrorFunc(flagError)
 	wrapCommands(root, exitCode)
+	checkHelpTopics(root)
 	addVersionFlag(root)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	err := root.ExecuteContext(ctx)
+	if err == nil {
+		err = helpErr
+	}
 	if err == nil {
 		return ExitOK
 	}
@@ -113,13 +122,21 @@ func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 	}
 }
 
+// checkCommand returns an error if cmd has subcommands, and yet the arguments after it name none.
+func checkCommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 || !cmd.HasSubCommands() {
+		return nil
+	}
+	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
+		return Usagef("unknown command %q (did you mean %s?)", args[0], strings.Join(near, ", "))
+	}
+	return Usagef("unknown command %q; %s --help lists the commands", args[0], cmd.CommandPath())
+}
+
 // runGroup runs a command that only has subcommands.
 func runGroup(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-			return Usagef("unknown command %q (did you mean %s?)", args[0], strings.Join(near, ", "))
-		}
-		return Usagef("unknown command %q; %s --help lists the commands", args[0], cmd.CommandPath())
+	if err := checkCommand(cmd, args); err != nil {
+		return err
 	}
 	cmd.SetOut(cmd.ErrOrStderr())
 	return errors.Join(Usagef("a command is required"), cmd.Help())

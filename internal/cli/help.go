@@ -23,11 +23,28 @@ const (
 
 const (
 	helpFlag         = "help" // cobra adds this flag to every command
-	maxShortExamples = 2      // in the short help
+	maxShortExamples = 3      // in the short help
 )
 
+// checkHelpTopics makes the help command reject an unknown command, for which cobra would print the
+// help of its parent.
+func checkHelpTopics(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	help, _, err := root.Find([]string{"help"})
+	if err != nil || help == root {
+		return
+	}
+	help.Args = func(_ *cobra.Command, args []string) error {
+		cmd, rest, err := root.Find(args)
+		if err != nil {
+			return err
+		}
+		return checkCommand(cmd, rest)
+	}
+}
+
 // printHelp replaces cobra's help function, which does not wrap lines.
-func printHelp(cmd *cobra.Command, _ []string) {
+func printHelp(cmd *cobra.Command) {
 	out := cmd.OutOrStdout()
 	isShort := cmd.Flags().Changed(helpFlag) && len(flagGroups(cmd)) > 0
 	_, _ = io.WriteString(out, formatHelp(cmd, helpWidth(out), isShort)) // there is nowhere to report an error

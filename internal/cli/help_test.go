@@ -15,7 +15,7 @@ func newTestRoot() *cobra.Command {
 		Use:     "run NAME",
 		Short:   sentence,
 		Long:    sentence + "\n\n  0  kept   as it is",
-		Example: "  lab run quick\n\n  lab run wan\n\n  lab run tls",
+		Example: "  lab run quick\n\n  lab run wan\n\n  lab run reads\n\n  lab run tls",
 		RunE:    func(*cobra.Command, []string) error { return nil },
 	}
 	run.Flags().Int("repetitions", 4, sentence)
@@ -87,6 +87,8 @@ Examples:
 
   lab run wan
 
+  lab run reads
+
 Measurement:
       --verify            check the histories
       --repetitions int   Throughput and latency depend on the chunk size (default 4)
@@ -107,6 +109,15 @@ func TestFlagWithoutGroup(t *testing.T) {
 	run.Flags().Int("seed", 0, "random seed")
 	assert.ErrorContains(t, CheckFlagGroups(root), `--seed of "lab run" is in 0 groups`)
 	assert.Regexp(t, `Other flags +--seed\n`, formatHelp(run, defaultHelpWidth, true))
+}
+
+func TestHelpForUnknownCommand(t *testing.T) {
+	for _, args := range [][]string{{"help", "rnu"}, {"rnu", "--help"}} {
+		code, stdout, stderr := runTestRoot(t, args...)
+		assert.Equal(t, ExitUsage, code, args)
+		assert.Empty(t, stdout, args)
+		assert.Equal(t, "lab: unknown command \"rnu\" (did you mean run?)\n", stderr)
+	}
 }
 
 func TestUnknownFlag(t *testing.T) {
