@@ -18,6 +18,8 @@ import (
 const (
 	// keyLogInterval is the time between two log lines about loading or deleting keys.
 	keyLogInterval = 10 * time.Second
+	// trialLogInterval is the longest time without a log line while trials run.
+	trialLogInterval = time.Minute
 	// eraseLine moves the cursor to the start of the line and erases the line.
 	eraseLine = "\r\x1b[K"
 )
@@ -25,7 +27,7 @@ const (
 // progressPrinter displays the progress of a run about once per second. It keeps a status line
 // up to date if its output is a terminal, and always writes the progress to the run directory,
 // where other processes can watch it. An output that is not a terminal receives only a line every
-// ten seconds while keys are loaded or deleted.
+// minute, or every ten seconds while keys are loaded or deleted.
 //
 // A progressPrinter is not safe for concurrent use.
 type progressPrinter struct {
@@ -37,14 +39,14 @@ type progressPrinter struct {
 	part  string        // see beginPart
 	later time.Duration // estimated duration of the parts after this one
 
-	lastKeyLog time.Time // when the last line about keys was logged
+	lastLine   time.Time // when the last permanent line was printed
 	lastUpdate time.Time // when the status line was last updated
 	lastTrial  int       // Progress.Done at that time
 }
 
 // newProgressPrinter returns a progressPrinter that writes to w and to the run directory.
 func newProgressPrinter(w io.Writer, dir *results.RunDir) *progressPrinter {
-	pp := &progressPrinter{out: w, terminal: io.Discard, dir: dir, lastTrial: -1}
+	pp := &progressPrinter{out: w, terminal: io.Discard, dir: dir, lastLine: time.Now(), lastTrial: -1}
 	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		pp.terminal = w
 		pp.fd = int(f.Fd())
@@ -66,10 +68,8 @@ func (pp *progressPrinter) beginPart(name string, duration, later time.Duration)
 // Show displays p. It skips the update if it has displayed the same trial within the last second.
 // Write errors are ignored, because a closed terminal or a missing status must not stop the run.
 func (pp *progressPrinter) Show(p *study.Progress) {
-	logsKeys := p.Keys != nil && pp.terminal == io.Discard
-	if logsKeys && min(p.Keys.Elapsed, time.Since(pp.lastKeyLog)) >= keyLogInterval {
-		pp.lastKeyLog = time.Now()
-		pp.Notify(fmt.Sprintf("%s keys: %s", p.Keys.Action, p.Keys))
+	if pp.terminal == io.Discard {
+		pp.log(p)
 	}
 	if time.Since(pp.lastUpdate) < time.Second && p.Done == pp.lastTrial && p.Keys == nil {
 		return
@@ -96,8 +96,20 @@ func (pp *progressPrinter) Show(p *study.Progress) {
 	_, _ = fmt.Fprint(pp.terminal, eraseLine+string(line[:min(len(line), width-1)]))
 }
 
+// log prints p as a permanent line if the output has been silent for too long.
+func (pp *progressPrinter) log(p *study.Progress) {
+	switch silence := time.Since(pp.lastLine); {
+	case p.Keys != nil && min(p.Keys.Elapsed, silence) >= keyLogInterval:
+		pp.Notify(fmt.Sprintf("%s keys: %s", p.Keys.Action, p.Keys))
+	case silence >= trialLogInterval:
+		left := (p.Remaining + pp.later).Round(time.Second)
+		pp.Notify(fmt.Sprintf("%d of %d trials done, %v left", p.Done, p.Planned, left))
+	}
+}
+
 // Notify erases the status line and prints a permanent line in its place.
 func (pp *progressPrinter) Notify(line string) {
+	pp.lastLine = time.Now()
 	pp.clear()
 	_, _ = fmt.Fprintln(pp.out, line)
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -34,6 +35,25 @@ func TestProgressOfOnePart(t *testing.T) {
 		Activity: lab.Activity{Job: lab.Job{Variant: &experiment.Variant{}}},
 	})
 	assert.Contains(t, terminal.String(), "experiment 1/3 throughput  trial 1 of 8  ETA 3m50s")
+}
+
+func TestProgressInLog(t *testing.T) {
+	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	require.NoError(t, err)
+	defer dir.Close()
+
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		printer := newProgressPrinter(&log, dir)
+		for done := range 7 {
+			printer.Show(&study.Progress{
+				Status:   study.Status{Done: done, Planned: 8, Remaining: time.Duration(8-done) * 20 * time.Second},
+				Activity: lab.Activity{Job: lab.Job{Variant: &experiment.Variant{}}},
+			})
+			time.Sleep(20 * time.Second)
+		}
+		assert.Equal(t, "3 of 8 trials done, 1m40s left\n6 of 8 trials done, 40s left\n", log.String())
+	})
 }
 
 func TestProgressFields(t *testing.T) {

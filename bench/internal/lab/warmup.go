@@ -214,10 +214,16 @@ func (l *Lab) observeWarmup(ctx context.Context, t *trial, key string) error {
 	estimate.spent += time.Since(began)
 	l.planner.warmups[key] = estimate
 	if estimate.isConclusive() {
-		l.listener.CostsChanged(fmt.Sprintf("%s reaches a steady state after %v",
-			t.variant.Settings.Target, slices.Min(estimate.durations)))
+		l.listener.CostsChanged(describeWarmup(t.variant.Settings.Target, slices.Min(estimate.durations)))
 	}
 	return nil
+}
+
+func describeWarmup(target string, warmup time.Duration) string {
+	if warmup == 0 {
+		return target + " needs no warm-up"
+	}
+	return fmt.Sprintf("%s reaches a steady state after %v", target, warmup)
 }
 
 // detectSteadyState runs the load until the servers have been in a steady state for as long as they

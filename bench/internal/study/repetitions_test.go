@@ -92,6 +92,24 @@ func expandWith(t *testing.T, name string, settings ...string) (*experiment.Expe
 	return e, m
 }
 
+// The user learns of a problem when it first occurs, and only then.
+func TestProblemIsReportedAtOnce(t *testing.T) {
+	for outcome, want := range map[results.Outcome][]string{
+		results.OutcomeLate:    nil,
+		results.OutcomeInvalid: {"clients=1, repetition 1 is invalid: no leader; see logs/ in the run directory"},
+		results.OutcomeFailed:  {"clients=1, repetition 1 failed: no leader; see logs/ in the run directory"},
+	} {
+		l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+			if j.Variant.ID == "v01" {
+				trial.Downgrade(outcome, "no leader")
+				trial.Logs = []string{"logs/v01-r1-node1.log"}
+			}
+		}}
+		l.Run(t, newSession(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}"))
+		assert.Equal(t, want, l.Notices, outcome)
+	}
+}
+
 // A batch with an invalid trial is retried, twice per run at most. The invalid trial stays on record,
 // and the others of its batch are discarded. A consistency violation is never retried.
 func TestRetry(t *testing.T) {

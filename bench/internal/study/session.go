@@ -3,6 +3,8 @@ package study
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -173,9 +175,28 @@ func (s *Session) Record(trials []results.Trial) error {
 	if len(trials) == 0 {
 		return nil
 	}
-	s.Run.Trials = append(s.Run.Trials, trials...)
+	for i := range trials {
+		s.notifyOfProblem(&trials[i])
+		s.Run.Trials = append(s.Run.Trials, trials[i])
+	}
 	s.Run.TrialsCompleted = len(s.Run.Trials)
 	return s.Save()
+}
+
+// notifyOfProblem reports the first failed or invalid trial of each variant, so that a user whose
+// store is broken need not wait for the report.
+func (s *Session) notifyOfProblem(t *results.Trial) {
+	verbs := map[results.Outcome]string{results.OutcomeFailed: "failed", results.OutcomeInvalid: "is invalid"}
+	verb, ok := verbs[t.Outcome]
+	isAlike := func(other results.Trial) bool { return other.Variant == t.Variant && other.Outcome == t.Outcome }
+	if !ok || t.Kind != results.TrialMeasured || slices.ContainsFunc(s.Run.Trials, isAlike) {
+		return
+	}
+	notice := fmt.Sprintf("%s %s: %s", s.Run.TrialName(t), verb, t.Problem)
+	if len(t.Logs) > 0 {
+		notice += "; see " + filepath.Dir(t.Logs[0]) + "/ in the run directory"
+	}
+	s.Notify(notice)
 }
 
 // Expect records how many more trials the schedule intends to measure, besides the extra ones.
