@@ -52,6 +52,9 @@ func qualify(r *report.Report, result *analysis.Result, text string) string {
 	default:
 		text += " By operation type: " + phrase.Comparisons(differences) + "."
 	}
+	if result.Kind == analysis.Inconclusive { // lead with what is certain
+		return phrase.Join(" ", concludeLimits(r, result), text)
+	}
 	return phrase.Join(" ", text, concludeLimits(r, result))
 }
 
