@@ -1,6 +1,6 @@
 # Clients make unary RPCs, so all batching happens on the leader.
 name: batching
-question: How do the batching strategy, linger and batch-count affect throughput and latency?
+question: How do batching, linger and batch-count affect throughput and latency?
 subject: batching
 fixed:
   topology: processes

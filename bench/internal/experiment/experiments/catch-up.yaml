@@ -2,7 +2,7 @@
 # limit, but less than log-retention, so the learner is sent entries and no snapshot. The load is a
 # trickle of stale reads, which do not involve Raft, so that every variant has the same backlog.
 name: catch-up
-question: How fast does a new learner catch up on a backlog that exceeds the message-size limit?
+question: How fast does a learner catch up on a backlog above the size limit?
 subject: events
 fixed:
   topology: processes

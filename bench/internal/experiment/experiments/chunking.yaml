@@ -1,7 +1,7 @@
 # Every load exceeds its limit. Where the values are smaller than the limit, the writes of many
 # clients add up to appends above it.
 name: chunking
-question: What does each chunking strategy do when the load exceeds the message-size limit?
+question: What does each chunking strategy do with a load above the size limit?
 subject: chunking
 fixed: {topology: processes, nodes: 3, op: put, conns: 4, keys: 64}
 vary:
