@@ -8,7 +8,8 @@ GOLANGCI_VERSION := v2.15.0
 ACTIONLINT_VERSION := v1.7.12
 
 COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
-DIRTY  := $(shell if git rev-parse HEAD >/dev/null 2>&1; then test -z "$$(git status --porcelain 2>/dev/null)" && echo false || echo true; else echo unknown; fi)
+# Changes in docs/ do not count: they affect no program, and make results writes there.
+DIRTY  := $(shell if git rev-parse HEAD >/dev/null 2>&1; then test -z "$$(git status --porcelain -- . ':!docs' 2>/dev/null)" && echo false || echo true; else echo unknown; fi)
 RAFTKV_FLAGS    := -X raftlab/internal/process.commit=$(COMMIT) -X raftlab/internal/process.dirty=$(DIRTY)
 
 # For `make cluster`. FLAGS also applies to `make bench` and `make results`.

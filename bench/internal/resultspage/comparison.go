@@ -87,6 +87,16 @@ type storeVariant struct {
 	row variantRow
 }
 
+// lostWrites counts the keys that lacked their last acknowledged write, and those that were read
+// back, in all repetitions together.
+func (v storeVariant) lostWrites() (lost, verified uint64) {
+	for _, trial := range v.r.Run.TrialsOf(v.row.Variant.ID, results.TrialMeasured) {
+		lost += uint64(trial.LostKeys)         //nolint:gosec // a count
+		verified += uint64(trial.VerifiedKeys) //nolint:gosec // a count
+	}
+	return lost, verified
+}
+
 // By returns a table of a metric, or of "round trips". Each column has the form "HEADING: SELECTOR",
 // whose selector must match at least one variant, and at most one of each store.
 func (c comparison) By(name string, columns ...string) (*storeTable, error) {
@@ -140,6 +150,17 @@ func (t *storeTable) text(c storeColumn, store string) string {
 	return "at least " + t.format(e.Center)
 }
 
+// caveat returns what must follow the value of a store wherever it stands without the table of lost
+// writes, or "".
+func (c storeColumn) caveat(store string) string {
+	if v, ok := c.variants[store]; ok {
+		if lost, _ := v.lostWrites(); lost > 0 {
+			return ", but loses writes"
+		}
+	}
+	return ""
+}
+
 // Table gives each median, followed by the range of the repetitions unless rounding hides it.
 func (t *storeTable) Table() string {
 	return t.markdown(func(c storeColumn, store string) string {
@@ -151,19 +172,14 @@ func (t *storeTable) Table() string {
 	})
 }
 
-// LostWrites returns a table with the same rows and columns, which counts the keys that lacked their
-// last acknowledged write, and those that were read back, in all repetitions together.
+// LostWrites returns a table with the same rows and columns, which counts the lost writes.
 func (t *storeTable) LostWrites() string {
 	return t.markdown(func(c storeColumn, store string) string {
 		v, ok := c.variants[store]
 		if !ok {
 			return ""
 		}
-		var lost, verified uint64
-		for _, trial := range v.r.Run.TrialsOf(v.row.Variant.ID, results.TrialMeasured) {
-			lost += uint64(trial.LostKeys)         //nolint:gosec // a count
-			verified += uint64(trial.VerifiedKeys) //nolint:gosec // a count
-		}
+		lost, verified := v.lostWrites()
 		return humanize.Integer(lost) + " of " + humanize.Integer(verified)
 	})
 }
@@ -210,7 +226,7 @@ func (t *storeTable) Winners(preposition string) string {
 			if !t.beatsRaftkv(c, store) {
 				continue
 			}
-			win := fmt.Sprintf("(%s against %s)", t.text(c, store), t.text(c, "raftkv"))
+			win := fmt.Sprintf("(%s against %s%s)", t.text(c, store), t.text(c, "raftkv"), c.caveat(store))
 			if len(t.columns) > 1 {
 				win = preposition + " " + c.heading + " " + win
 			}
@@ -234,7 +250,7 @@ func (t *storeTable) image() *chart.Image {
 		for _, store := range t.stores {
 			bar := chart.Bar{
 				Labels:   []string{storeName(store)},
-				Text:     cmp.Or(t.text(c, store), "not measured"),
+				Text:     cmp.Or(t.text(c, store), "not measured") + c.caveat(store),
 				Baseline: store == "raftkv",
 			}
 			if e, ok := t.estimate(c, store); ok {
@@ -278,3 +294,6 @@ func (in installed) Missing() string {
 	}
 	return humanize.List(names)
 }
+
+// IsOldConsul reports whether Consul has version 1.7, which is the one on conda-forge.
+func (in installed) IsOldConsul() bool { return strings.HasPrefix(in["consul"], "1.7.") }

@@ -115,6 +115,7 @@ func TestComparison(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, charts, 4)
 	assert.Contains(t, readFile(t, out, "images", "comparison-catch-up.svg"), "not measured")
+	assert.Contains(t, readFile(t, out, "images", "comparison-failover.svg"), "but loses writes")
 }
 
 func TestComparisonLeavesOutMissingStores(t *testing.T) {

@@ -48,10 +48,17 @@ func describeControl(r *report.Report) string {
 	return fmt.Sprintf("the A/A control %s (%s)", verdict, phrase.CI(control.Ratio))
 }
 
-// irrelevantToDowntime matches the warnings of a trial that say only what any fault does, or that
-// concern its latencies.
-var irrelevantToDowntime = regexp.MustCompile(
-	`^operations failed|still had no response|accurate latencies$|^downtime is checked separately`)
+// irrelevantToRecovery matches the warnings that say only what any fault does, or that concern
+// latencies. They do not affect a downtime or a catch-up time.
+var irrelevantToRecovery = regexp.MustCompile(`^operations failed|still had no response|accurate latencies$|` +
+	`^downtime is checked separately|^warmup=\S+ was given|most gets took less`)
+
+// isIrrelevant reports whether a warning has no bearing on the primary metric of a run.
+func isIrrelevant(r *report.Report, warning string) bool {
+	metric := r.Run.Experiment.Metric
+	isRecovery := metric == results.MetricDowntime || metric == results.MetricCatchUp
+	return isRecovery && irrelevantToRecovery.MatchString(warning)
+}
 
 // describeWarning words a warning for a reader who has neither the trials nor their names, and who
 // needs no advice on how to repeat the run. It returns "" if the page covers the warning otherwise.
@@ -69,10 +76,8 @@ func describeWarning(r *report.Report, w *analysis.Warning) string {
 		return fmt.Sprintf("in the second half of the trials%s, the speed changed by %s (%s)",
 			ofVariant, phrase.Delta(w.Estimate), phrase.CI(w.Estimate))
 	case analysis.WarnTrial:
-		facts := strings.Split(w.Message, "; ")
-		if r.Run.Experiment.Metric == results.MetricDowntime {
-			facts = slices.DeleteFunc(facts, irrelevantToDowntime.MatchString)
-		}
+		facts := strings.Split(strings.ReplaceAll(w.Message, ": use a longer --duration", ""), "; ")
+		facts = slices.DeleteFunc(facts, func(fact string) bool { return isIrrelevant(r, fact) })
 		if len(facts) == 0 {
 			return ""
 		}
@@ -83,9 +88,11 @@ func describeWarning(r *report.Report, w *analysis.Warning) string {
 		total := len(r.Run.TrialsOf("", results.TrialMeasured))
 		return fmt.Sprintf("the run excluded %d of its %s as invalid, the first because %s",
 			len(w.Trials), humanize.Plural(total, "trial"), withoutAdvice(w.Message))
-	default:
-		return withoutAdvice(report.ShortWarning(r, w))
 	}
+	if isIrrelevant(r, w.Message) {
+		return ""
+	}
+	return withoutAdvice(report.ShortWarning(r, w))
 }
 
 // withoutAdvice returns the part of a warning that says what happened.

@@ -1,5 +1,6 @@
 # A follower is partitioned while 64 MiB are written, and reconnected under a trickle of gets. NATS is
-# missing because its target reports no applied index.
+# missing because its target reports no applied index. A warm-up would prolong the partition, and by a
+# different time for each store.
 name: catch-up
 question: How fast does a follower catch up after a partition?
 subject: events
@@ -21,4 +22,4 @@ vary:
 baseline: {target: raftkv}
 metric: catch-up
 ceiling: none
-measure: {duration: 5s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 0s, duration: 15s, repetitions: 4, profile-duration: 0s}

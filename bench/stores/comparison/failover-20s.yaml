@@ -9,7 +9,7 @@ fixed:
   link-bandwidth: 50MB/s
   op: put
   value-size: 256B
-  keys: 4096
+  keys: 2048
   key-distribution: sequential
   clients: 128
   rate: 50
@@ -20,4 +20,4 @@ vary:
   events: [kill leader at 1s, pause leader at 1s for 20s, partition leader at 1s for 20s]
 metric: downtime-ns
 ceiling: none
-measure: {duration: 24s, repetitions: 4, interval: 100ms, profile-duration: 0s}
+measure: {warmup: 1s, duration: 24s, repetitions: 4, interval: 100ms, profile-duration: 0s}

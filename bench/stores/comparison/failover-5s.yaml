@@ -12,7 +12,7 @@ fixed:
   link-bandwidth: 50MB/s
   op: put
   value-size: 256B
-  keys: 4096
+  keys: 2048
   key-distribution: sequential
   clients: 128
   rate: 50
@@ -23,4 +23,4 @@ vary:
   events: [kill leader at 1s, pause leader at 1s for 5s, partition leader at 1s for 5s]
 metric: downtime-ns
 ceiling: none
-measure: {duration: 8s, repetitions: 4, interval: 100ms, profile-duration: 0s}
+measure: {warmup: 1s, duration: 8s, repetitions: 4, interval: 100ms, profile-duration: 0s}
