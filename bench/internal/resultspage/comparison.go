@@ -91,8 +91,8 @@ type storeVariant struct {
 // back, in all repetitions together.
 func (v storeVariant) lostWrites() (lost, verified uint64) {
 	for _, trial := range v.r.Run.TrialsOf(v.row.Variant.ID, results.TrialMeasured) {
-		lost += uint64(trial.LostKeys)         //nolint:gosec // a count
-		verified += uint64(trial.VerifiedKeys) //nolint:gosec // a count
+		lost += uint64(trial.LostKeys)
+		verified += uint64(trial.VerifiedKeys)
 	}
 	return lost, verified
 }

@@ -88,11 +88,12 @@ func describeWarning(r *report.Report, w *analysis.Warning) string {
 		total := len(r.Run.TrialsOf("", results.TrialMeasured))
 		return fmt.Sprintf("the run excluded %d of its %s as invalid, the first because %s",
 			len(w.Trials), humanize.Plural(total, "trial"), withoutAdvice(w.Message))
+	default:
+		if isIrrelevant(r, w.Message) {
+			return ""
+		}
+		return withoutAdvice(report.ShortWarning(r, w))
 	}
-	if isIrrelevant(r, w.Message) {
-		return ""
-	}
-	return withoutAdvice(report.ShortWarning(r, w))
 }
 
 // withoutAdvice returns the part of a warning that says what happened.

@@ -28,6 +28,11 @@ func TestWording(t *testing.T) {
 		"use, with a contender and a failure": runtest.FailVariant(runtest.Comparison(runtest.Throughputs{
 			"a=w": runtest.Quiet, "a=x": twice, "a=y": twice, "a=z": runtest.Quiet,
 		}), "v04", "message too large"),
+		"inconclusive, with a stall": runtest.EditTrials(runtest.FailVariant(runtest.Comparison(runtest.Throughputs{
+			"a=x": runtest.Quiet[:2], "a=y": runtest.Quiet[:2], "a=z": runtest.Quiet[:2],
+		}), "v03", "message too large"), "v03", func(t *results.Trial) {
+			t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}
+		}),
 		"use the only one that works": runtest.FailVariant(pair(runtest.Quiet, runtest.Quiet), "v01", "broken"),
 		"keep":                        pair(runtest.Quiet, half),
 		"keep, without equivalence":   pair(runtest.Quiet, runtest.MayLose),
