@@ -106,6 +106,14 @@ func TestExcerptSelectsOneVariant(t *testing.T) {
 	require.ErrorContains(t, err, "not compared")
 }
 
+func TestNoteOnFailedReadBackIsProse(t *testing.T) {
+	run := runtest.Failover()
+	run.Trials[len(run.Trials)-1].Unverified = "dial tcp 127.0.0.1:1: connect: connection refused"
+	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
+	assert.Regexp(t, `After 1 trial of the variant “[^”]+”, the acknowledged writes could not be read back`, notes)
+	assert.NotContains(t, notes, "127.0.0.1")
+}
+
 // The rows of the failover experiment that share an event and an election timeout can be told apart.
 func TestEventNamesWhatDelaysRecovery(t *testing.T) {
 	for want, config := range map[string]map[string]string{

@@ -84,6 +84,9 @@ func describeWarning(r *report.Report, w *analysis.Warning) string {
 		return fmt.Sprintf("in %s%s, %s", humanize.Plural(len(w.Trials), "trial"), ofVariant, strings.Join(facts, "; "))
 	case analysis.WarnLostWrites:
 		return fmt.Sprintf("the trials%s lost acknowledged writes, which is no violation because %s", ofVariant, w.Message)
+	case analysis.WarnReadBackFailed:
+		return fmt.Sprintf("after %s%s, the acknowledged writes could not be read back, so any losses are not counted",
+			humanize.Plural(len(w.Trials), "trial"), ofVariant)
 	case analysis.WarnInvalidTrials:
 		total := len(r.Run.TrialsOf("", results.TrialMeasured))
 		return fmt.Sprintf("the run excluded %d of its %s as invalid, the first because %s",
