@@ -132,7 +132,7 @@ bench: build ## measure throughput and latency, and how the settings affect them
 compare: build build-stores ## compare raftlab with etcd, NATS, hashicorp/raft and dragonboat (about 10 minutes)
 	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml
 
-results: ## measure everything in docs/results.md and docs/store-comparison.md, and rewrite them (about 100 minutes)
+results: ## measure everything in docs/results.md and docs/store-comparison.md, and rewrite them (about two hours)
 	./.ci/results $(RESULTS) $(FLAGS)
 	@$(MAKE) --no-print-directory results-page
 
