@@ -110,9 +110,17 @@ func testOperatingGuide(t *testing.T, image string) {
 	require.NoError(t, os.Symlink(docs, filepath.Join(sh.dir, "docs")))
 	shell := func(commands string) string {
 		t.Helper()
-		out, err := sh.command(t.Context(), "set -e\n"+commands).CombinedOutput()
+		// kubectl rollout status waits forever for a pod that cannot start.
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+		defer cancel()
+		cmd := sh.command(ctx, "set -e\n"+commands)
+		cmd.WaitDelay = time.Second // a kubectl that outlives the shell ends with the namespace
+		out, err := cmd.CombinedOutput()
 		t.Logf("%s\n%s", commands, out)
-		require.NoError(t, err)
+		if err != nil {
+			t.Fatalf("%v; the pods are:\n%s", err, kubectl(t, "get", "pods", "--output=custom-columns=NAME:.metadata.name,"+
+				"WAITING:..state.waiting.reason,LAST ERROR:..lastState.terminated.message"))
+		}
 		return string(out)
 	}
 
