@@ -154,8 +154,8 @@ func (t *storeTable) text(c storeColumn, store string) string {
 // writes, or "".
 func (c storeColumn) caveat(store string) string {
 	if v, ok := c.variants[store]; ok {
-		if lost, _ := v.lostWrites(); lost > 0 {
-			return ", but loses writes"
+		if lost, verified := v.lostWrites(); lost > 0 {
+			return fmt.Sprintf(", but lost %s of the writes", humanize.Percent(float64(lost)/float64(verified)))
 		}
 	}
 	return ""

@@ -115,7 +115,7 @@ func TestComparison(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, charts, 4)
 	assert.Contains(t, readFile(t, out, "images", "comparison-catch-up.svg"), "not measured")
-	assert.Contains(t, readFile(t, out, "images", "comparison-failover.svg"), "but loses writes")
+	assert.Contains(t, readFile(t, out, "images", "comparison-failover.svg"), "but lost 75% of the writes")
 }
 
 func TestComparisonLeavesOutMissingStores(t *testing.T) {

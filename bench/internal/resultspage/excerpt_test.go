@@ -114,6 +114,21 @@ func TestNoteOnFailedReadBackIsProse(t *testing.T) {
 	assert.NotContains(t, notes, "127.0.0.1")
 }
 
+func TestNotesNameTheStore(t *testing.T) {
+	run := runtest.Stores()
+	var nats results.Variant
+	for _, v := range run.MeasuredVariants() {
+		if v.Params["target"] == "nats" {
+			nats = *v
+			run.TrialsOf(v.ID, results.TrialMeasured)[0].Warning = "the gets were too fast"
+		}
+	}
+	run.Warnings = []string{nats.Name + " reached 1k ops/s in time slices but 2k ops/s alone and without pause"}
+	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
+	assert.Contains(t, notes, "In 3 trials of NATS, the gets were too fast.")
+	assert.Regexp(t, `Interleaving changed the throughput of the variant “[^”]+, NATS” from 2k to 1k ops/s`, notes)
+}
+
 // The rows of the failover experiment that share an event and an election timeout can be told apart.
 func TestEventNamesWhatDelaysRecovery(t *testing.T) {
 	for want, config := range map[string]map[string]string{

@@ -63,17 +63,12 @@ func isIrrelevant(r *report.Report, warning string) bool {
 // describeWarning words a warning for a reader who has neither the trials nor their names, and who
 // needs no advice on how to repeat the run. It returns "" if the page covers the warning otherwise.
 func describeWarning(r *report.Report, w *analysis.Warning) string {
-	ofVariant := ""
-	if len(w.Variants) == 1 {
-		if variant := describeVariant(r, w.Variants[0]); variant != "" {
-			ofVariant = fmt.Sprintf(" of the variant “%s”", variant)
-		}
-	}
+	ofVariant := describeSubject(r, w.Variants)
 	switch w.Kind {
 	case analysis.WarnControlDiffers, analysis.WarnControlInconclusive:
 		return ""
 	case analysis.WarnDrift:
-		return fmt.Sprintf("in the second half of the trials%s, the speed changed by %s (%s)",
+		return fmt.Sprintf("the trials%s reached no steady state: in their second half, the speed changed by %s (%s)",
 			ofVariant, phrase.Delta(w.Estimate), phrase.CI(w.Estimate))
 	case analysis.WarnTrial:
 		facts := strings.Split(strings.ReplaceAll(w.Message, ": use a longer --duration", ""), "; ")
@@ -83,7 +78,7 @@ func describeWarning(r *report.Report, w *analysis.Warning) string {
 		}
 		return fmt.Sprintf("in %s%s, %s", humanize.Plural(len(w.Trials), "trial"), ofVariant, strings.Join(facts, "; "))
 	case analysis.WarnLostWrites:
-		return fmt.Sprintf("the trials%s lost acknowledged writes, which is no violation because %s", ofVariant, w.Message)
+		return fmt.Sprintf("the trials%s lost acknowledged writes, which is allowed because %s", ofVariant, w.Message)
 	case analysis.WarnReadBackFailed:
 		return fmt.Sprintf("after %s%s, the acknowledged writes could not be read back, so any losses are not counted",
 			humanize.Plural(len(w.Trials), "trial"), ofVariant)
@@ -92,11 +87,44 @@ func describeWarning(r *report.Report, w *analysis.Warning) string {
 		return fmt.Sprintf("the run excluded %d of its %s as invalid, the first because %s",
 			len(w.Trials), humanize.Plural(total, "trial"), withoutAdvice(w.Message))
 	default:
-		if isIrrelevant(r, w.Message) {
-			return ""
+		if isIrrelevant(r, w.Message) || strings.HasPrefix(w.Message, "the compared targets differ in read consistency") {
+			return "" // the pages describe the guarantees of each store
+		}
+		if match := notInterleaved.FindStringSubmatch(w.Message); match != nil {
+			var ids []string
+			for _, v := range r.Run.Variants {
+				if v.Name == match[1] {
+					ids = append(ids, v.ID)
+				}
+			}
+			return fmt.Sprintf("interleaving changed the throughput%s from %s to %s ops/s, "+
+				"so it and the variants that it is compared with ran one at a time", describeSubject(r, ids), match[3], match[2])
 		}
 		return withoutAdvice(report.ShortWarning(r, w))
 	}
+}
+
+// notInterleaved matches the lab's warning about a variant that time slices would misrepresent.
+var notInterleaved = regexp.MustCompile(`^(.+) reached (\S+) ops/s in time slices but (\S+) ops/s alone`)
+
+// describeSubject returns " of" and the only variant that a warning concerns, or the only one of the
+// compared stores. Otherwise it returns "".
+func describeSubject(r *report.Report, ids []string) string {
+	if len(ids) == 1 {
+		if variant := describeVariant(r, ids[0]); variant != "" {
+			return fmt.Sprintf(" of the variant “%s”", variant)
+		}
+	}
+	var stores []string
+	for _, v := range r.Run.Variants {
+		if slices.Contains(ids, v.ID) {
+			stores = append(stores, v.Params["target"])
+		}
+	}
+	if stores = slices.Compact(stores); len(stores) == 1 && analysis.ComparesStores(r.Run) {
+		return " of " + storeName(stores[0])
+	}
+	return ""
 }
 
 // withoutAdvice returns the part of a warning that says what happened.
