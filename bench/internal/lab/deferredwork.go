@@ -17,44 +17,80 @@ import (
 
 // A store that defers work catches up between its time slices or its trials, and then looks faster than
 // it is. The observation of its warm-up has run it alone and without pause, so the first short trial of a
-// variant is compared with that. If the two differ widely, one more cluster is measured as it was
-// observed, because the machine may merely have changed its speed. If that confirms the difference, the
-// variant keeps that warm-up, and all trials that share a batch with it are measured one at a time.
+// variant is compared with that. If the two differ widely, both measurements are repeated, because the
+// machine may merely have changed its speed during either. If that confirms the difference, the variant
+// keeps that warm-up, and all trials that share a batch with it are measured one at a time.
 
 // measureChecked measures a batch as its study has asked, unless that turns out to mislead.
 func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, error) {
 	measure := l.measureInterleaved
+	evidence := "%s reached %s ops/s in time slices but %s ops/s alone and without pause"
 	change := ", so it was measured without interleaving, as was anything compared with it"
 	if len(b.Jobs) == 1 {
 		measure = l.measureWhole
+		evidence = "%s reached %s ops/s in a short trial but %s ops/s in a longer one"
 		change = ", so its warm-up was extended"
 	}
-	began := time.Now()
-	pilotTime := l.planner.pilotTime
+	isFinal := func(trials []results.Trial, err error) bool {
+		// A violation is a result, and is never discarded.
+		hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
+		return err != nil || len(trials) < len(b.Jobs) || slices.ContainsFunc(trials, hasViolations)
+	}
+	p := l.planner
+	began, pilotTime, discardedTime := time.Now(), p.pilotTime, p.discardedTime
 	trials, err := measure(ctx, b)
-	hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
-	if err != nil || len(trials) < len(b.Jobs) || slices.ContainsFunc(trials, hasViolations) {
-		return trials, err // a violation is a result, and is never discarded
+	if isFinal(trials, err) {
+		return trials, err
 	}
 	for i, j := range b.Jobs {
-		reason, err := l.checkShortTrial(ctx, b, j, &trials[i])
+		d, err := l.checkShortTrial(ctx, b, j, &trials[i])
 		if err != nil {
 			return nil, err
 		}
-		if reason != "" {
-			l.planner.discardedTime += time.Since(began) - (l.planner.pilotTime - pilotTime)
-			l.notes.warnFirst([]string{reason + change})
-			l.listener.CostsChanged(reason)
-			return l.measureInTurn(ctx, b)
+		if d == nil {
+			continue
 		}
+		repeatedAt := time.Now()
+		repeated, err := measure(ctx, b)
+		if isFinal(repeated, err) {
+			return repeated, err
+		}
+		if repeated[i].Outcome == results.OutcomeOK && !d.holdsFor(repeated[i].OpsPerS) {
+			p.discardedTime += time.Since(repeatedAt)
+			continue
+		}
+
+		p.shortTrialsMislead[p.warmupKey(j.Variant, b.Policy)] = true
+		p.discardedTime = discardedTime + time.Since(began) - (p.pilotTime - pilotTime)
+		reason := fmt.Sprintf(evidence,
+			p.matrix.NameOf(j.Variant), humanize.Count(trials[i].OpsPerS), humanize.Count(d.aloneOpsPerS))
+		l.notes.warnFirst([]string{reason + change})
+		l.listener.CostsChanged(reason)
+		return l.measureInTurn(ctx, b)
 	}
 	return trials, nil
 }
 
-// checkShortTrial decides whether short trials mislead for a job's variant, if the given one is the first
-// that can be compared with an observation. If they do, it returns the evidence. It returns an error only
-// if the run must stop.
-func (l *Lab) checkShortTrial(ctx context.Context, b *Batch, j Job, short *results.Trial) (reason string, err error) {
+// discrepancy is the claim that a variant is faster or slower alone than in a short trial.
+type discrepancy struct {
+	aloneOpsPerS  float64
+	isFasterAlone bool
+	// noiseFactor is the largest ratio of the two throughputs that noise explains.
+	noiseFactor float64
+}
+
+// holdsFor reports whether a short trial with the given throughput supports the claim.
+func (d *discrepancy) holdsFor(shortOpsPerS float64) bool {
+	if d.isFasterAlone {
+		return d.aloneOpsPerS > d.noiseFactor*shortOpsPerS
+	}
+	return d.aloneOpsPerS < shortOpsPerS/d.noiseFactor
+}
+
+// checkShortTrial compares a job's short trial with the observation of its variant, if it is the first
+// that can be compared. It returns a discrepancy if one more cluster that is measured alone confirms it,
+// and otherwise nil. It returns an error only if the run must stop.
+func (l *Lab) checkShortTrial(ctx context.Context, b *Batch, j Job, short *results.Trial) (d *discrepancy, err error) {
 	p := l.planner
 	key := p.warmupKey(j.Variant, b.Policy)
 	estimate := p.warmups[key]
@@ -65,35 +101,30 @@ func (l *Lab) checkShortTrial(ctx context.Context, b *Batch, j Job, short *resul
 	// The window of such a trial was no earlier than that of the observation.
 	isLong := len(b.Jobs) == 1 && short.LoadS-short.WindowS >= pilot.firstHalf.Seconds()
 	if isChecked || pilot.opsPerS == 0 || estimate.neverSteady || !hasSameLoad || !isUndisturbed || isLong {
-		return "", nil
+		return nil, nil
 	}
 	p.shortTrialsMislead[key] = false
 
 	// Both measurements have noise, so they may differ by twice the tolerance.
-	factor := 1 + 2*pilot.tolerance
-	isFaster := func(opsPerS float64) bool { return opsPerS > factor*short.OpsPerS }
-	isSlower := func(opsPerS float64) bool { return opsPerS < short.OpsPerS/factor }
-	if !isFaster(pilot.opsPerS) && !isSlower(pilot.opsPerS) {
-		return "", nil
+	d = &discrepancy{
+		aloneOpsPerS:  pilot.opsPerS,
+		isFasterAlone: pilot.opsPerS > short.OpsPerS,
+		noiseFactor:   1 + 2*pilot.tolerance,
+	}
+	if !d.holdsFor(short.OpsPerS) {
+		return nil, nil
 	}
 	alone, err := l.measureThroughput(ctx, b.alone(j), pilot.firstHalf)
 	if errors.Is(err, external.ErrSpaceLimit) {
-		return "", err
+		return nil, err
 	}
-	if err != nil { // the pilot stands, and the variant's own trials will record the failure
-		alone = pilot.opsPerS
+	if err == nil { // otherwise the pilot stands, and the variant's own trials will record the failure
+		d.aloneOpsPerS = alone
 	}
-	isConfirmed := isFaster(alone) == isFaster(pilot.opsPerS) && isSlower(alone) == isSlower(pilot.opsPerS)
-	if ctx.Err() != nil || !isConfirmed {
-		return "", ctx.Err()
+	if ctx.Err() != nil || !d.holdsFor(short.OpsPerS) {
+		return nil, ctx.Err()
 	}
-
-	p.shortTrialsMislead[key] = true
-	format := "%s reached %s ops/s in time slices but %s ops/s alone and without pause"
-	if len(b.Jobs) == 1 {
-		format = "%s reached %s ops/s in a short trial but %s ops/s in a longer one"
-	}
-	return fmt.Sprintf(format, p.matrix.NameOf(j.Variant), humanize.Count(short.OpsPerS), humanize.Count(alone)), nil
+	return d, nil
 }
 
 // observesFixedWarmup reports whether the second half of a variant's next warm-up stands in for the

@@ -250,6 +250,22 @@ func TestSlowPilotKeepsTheSlices(t *testing.T) {
 	assert.NotContains(t, o.report(), "without interleaving")
 }
 
+// Nor is a machine that changes its speed only during the first slices.
+func TestUnusualFirstTrialKeepsTheSlices(t *testing.T) {
+	for _, factor := range []float64{0.5, 2} {
+		machine := func(time.Duration) float64 {
+			if started := len(current.stores); started == 2 || started == 3 { // the variant and its control
+				return factor
+			}
+			return 1
+		}
+		truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: machine}
+		o := runCommand(t, truth, 1, oneBuild)
+		assert.Len(t, current.stores, 1+1+2+4*2, "one more cluster and one more batch settle it")
+		assert.NotContains(t, o.report(), "without interleaving")
+	}
+}
+
 func TestInterruptedLongRunHasAReport(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const line = "raftbench run --out run --no-profiles --set target=sim --warmup 100ms --sustain 1h " + oneBuild
