@@ -24,7 +24,7 @@ import (
 // measureChecked measures a batch as its study has asked, unless that turns out to mislead.
 func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, error) {
 	measure := l.measureInterleaved
-	evidence := "%s reached %s ops/s in time slices but %s ops/s alone and without pause"
+	evidence := results.WarningNotInterleaved
 	change := ", so it was measured without interleaving, as was anything compared with it"
 	if len(b.Jobs) == 1 {
 		measure = l.measureWhole

@@ -206,3 +206,11 @@ func (r *Run) TrialName(t *Trial) string {
 	}
 	return fmt.Sprintf("%s, repetition %d", name, t.Repetition)
 }
+
+// These formats are the beginnings of warnings in [Run.Warnings] that readers of a run recognize.
+const (
+	// WarningReadConsistency is followed by the targets and their read settings.
+	WarningReadConsistency = "the compared targets differ in read consistency"
+	// WarningNotInterleaved takes the name of a variant and its two throughputs.
+	WarningNotInterleaved = "%s reached %s ops/s in time slices but %s ops/s alone and without pause"
+)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -123,10 +124,10 @@ func TestNotesNameTheStore(t *testing.T) {
 			run.TrialsOf(v.ID, results.TrialMeasured)[0].Warning = "the gets were too fast"
 		}
 	}
-	run.Warnings = []string{nats.Name + " reached 1k ops/s in time slices but 2k ops/s alone and without pause"}
+	run.Warnings = []string{fmt.Sprintf(results.WarningNotInterleaved, nats.Name, "1k", "2k")}
 	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
 	assert.Contains(t, notes, "In 3 trials of NATS, the gets were too fast.")
-	assert.Regexp(t, `Interleaving changed the throughput of the variant “[^”]+, NATS” from 2k to 1k ops/s`, notes)
+	assert.Regexp(t, `of the variant “[^”]+, NATS” was 1k ops/s in time slices but 2k ops/s alone`, notes)
 }
 
 // The rows of the failover experiment that share an event and an election timeout can be told apart.

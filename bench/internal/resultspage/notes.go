@@ -87,7 +87,7 @@ func describeWarning(r *report.Report, w *analysis.Warning) string {
 		return fmt.Sprintf("the run excluded %d of its %s as invalid, the first because %s",
 			len(w.Trials), humanize.Plural(total, "trial"), withoutAdvice(w.Message))
 	default:
-		if isIrrelevant(r, w.Message) || strings.HasPrefix(w.Message, "the compared targets differ in read consistency") {
+		if isIrrelevant(r, w.Message) || strings.HasPrefix(w.Message, results.WarningReadConsistency) {
 			return "" // the pages describe the guarantees of each store
 		}
 		if match := notInterleaved.FindStringSubmatch(w.Message); match != nil {
@@ -97,15 +97,15 @@ func describeWarning(r *report.Report, w *analysis.Warning) string {
 					ids = append(ids, v.ID)
 				}
 			}
-			return fmt.Sprintf("interleaving changed the throughput%s from %s to %s ops/s, "+
-				"so it and the variants that it is compared with ran one at a time", describeSubject(r, ids), match[3], match[2])
+			return fmt.Sprintf("the throughput%s was %s ops/s in time slices but %s ops/s alone, "+
+				"so it and the variants that it is compared with ran one at a time", describeSubject(r, ids), match[2], match[3])
 		}
 		return withoutAdvice(report.ShortWarning(r, w))
 	}
 }
 
 // notInterleaved matches the lab's warning about a variant that time slices would misrepresent.
-var notInterleaved = regexp.MustCompile(`^(.+) reached (\S+) ops/s in time slices but (\S+) ops/s alone`)
+var notInterleaved = regexp.MustCompile("^" + strings.ReplaceAll(results.WarningNotInterleaved, "%s", "(.+)"))
 
 // describeSubject returns " of" and the only variant that a warning concerns, or the only one of the
 // compared stores. Otherwise it returns "".

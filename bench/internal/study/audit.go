@@ -36,8 +36,8 @@ func auditReads(m *experiment.Matrix) []string {
 		if !bothRead || !comparesStores || own.Client.Read == baseline.Client.Read {
 			continue
 		}
-		warning := fmt.Sprintf("the compared targets differ in read consistency: %s uses the equivalent of read=%s, "+
-			"%s of read=%s", own.Target, own.Client.Read, baseline.Target, baseline.Client.Read)
+		warning := fmt.Sprintf(results.WarningReadConsistency+": %s uses the equivalent of read=%s, %s of read=%s",
+			own.Target, own.Client.Read, baseline.Target, baseline.Client.Read)
 		if !slices.Contains(warnings, warning) {
 			warnings = append(warnings, warning)
 		}
