@@ -51,11 +51,16 @@ func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, er
 			continue
 		}
 		repeatedAt := time.Now()
-		repeated, err := measure(ctx, b)
+		l.closeSpares(anySpare) // they are warmer than those of the first attempt were
+		again := *b
+		again.AdjustWindow = nil // the window has been chosen
+		repeated, err := measure(ctx, &again)
 		if isFinal(repeated, err) {
 			return repeated, err
 		}
 		if repeated[i].Outcome == results.OutcomeOK && !d.holdsFor(repeated[i].OpsPerS) {
+			// The first attempt was disturbed, and its histogram logs have been overwritten.
+			trials = repeated
 			p.discardedTime += time.Since(repeatedAt)
 			continue
 		}

@@ -262,6 +262,8 @@ func TestUnusualFirstTrialKeepsTheSlices(t *testing.T) {
 		truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: machine}
 		o := runCommand(t, truth, 1, oneBuild)
 		assert.Len(t, current.stores, 1+1+2+4*2, "one more cluster and one more batch settle it")
+		throughput := o.results[0].Variants[0].Metrics[results.MetricThroughput]
+		assert.InEpsilon(t, throughput.Lo, throughput.Hi, 0.02, "the repeated trial replaces the unusual one")
 		assert.NotContains(t, o.report(), "without interleaving")
 	}
 }
