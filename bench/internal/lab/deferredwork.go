@@ -55,6 +55,7 @@ func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, er
 		again := *b
 		again.AdjustWindow = nil // the window has been chosen
 		repeated, err := measure(ctx, &again)
+		keepFailures(repeated, trials)
 		if isFinal(repeated, err) {
 			return repeated, err
 		}
@@ -71,9 +72,22 @@ func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, er
 			p.matrix.NameOf(j.Variant), humanize.Count(trials[i].OpsPerS), humanize.Count(d.aloneOpsPerS))
 		l.notes.warnFirst([]string{reason + change})
 		l.listener.CostsChanged(reason)
-		return l.measureInTurn(ctx, b)
+		inTurn, err := l.measureInTurn(ctx, b)
+		keepFailures(inTurn, repeated)
+		return inTurn, err
 	}
 	return trials, nil
+}
+
+// keepFailures copies the failed trials of an earlier attempt at a batch over their repetitions, unless
+// those found a violation. A crash may not happen again, and a variant that has failed permanently is not
+// started again, so only its first trial has the cause and the logs.
+func keepFailures(trials, earlier []results.Trial) {
+	for i, t := range trials {
+		if e := earlier[i]; e.Variant == t.Variant && e.Outcome == results.OutcomeFailed && len(t.Violations) == 0 {
+			trials[i] = e
+		}
+	}
 }
 
 // discrepancy is the claim that a variant is faster or slower alone than in a short trial.

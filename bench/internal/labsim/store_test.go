@@ -51,6 +51,7 @@ type groundTruth struct {
 	ErrorRate         float64            // fraction of the operations that fail
 	LosesWrites       string             // condition under which acknowledged writes are lost
 	FailsToStart      string             // condition under which the store does not start
+	FailedStart       int                // number of a single start that fails, counting from 1
 	StartTime         time.Duration      // how long a start takes
 	CannotDelete      bool               // every deletion fails
 	MaxBooting        int                // a start hangs if this many others are in progress; 0 for no limit
@@ -103,6 +104,7 @@ type simulation struct {
 	stores []*store
 	trace  trace
 
+	starts  int // number of attempts to start a store
 	booting int // number of stores that are starting
 	running int // number of stores that have started and not been stopped
 }
@@ -159,7 +161,8 @@ func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 	defer sim.mu.Unlock()
 	// The settings of all simulated targets differ only in their tags.
 	settings := reflect.ValueOf(c.Settings).Convert(reflect.TypeFor[*storeSettings]()).Interface().(*storeSettings)
-	if settings.matches(sim.FailsToStart) {
+	sim.starts++
+	if settings.matches(sim.FailsToStart) || sim.starts == sim.FailedStart {
 		sim.trace.add("%v does not start", *settings)
 		return nil, errors.New("it broke")
 	}

@@ -268,6 +268,27 @@ func TestUnusualFirstTrialKeepsTheSlices(t *testing.T) {
 	}
 }
 
+// A batch that is measured again must not lose the trials that failed, whether the repetition refutes the
+// first attempt or confirms it.
+func TestRepeatedBatchKeepsItsFailures(t *testing.T) {
+	slowFirstBatch := func(time.Duration) float64 {
+		if current.starts > 2 && current.starts <= 2+3 { // after two pilots come both builds and the control
+			return 2
+		}
+		return 1
+	}
+	for name, truth := range map[string]groundTruth{
+		"refuted":   {Cold: "build=new", ColdSlowdown: slowFirstBatch},
+		"confirmed": {Defers: "build=new", Backlog: 100},
+	} {
+		truth.Throughput, truth.Deterministic = 100, true
+		for truth.FailedStart = 2 + 1; truth.FailedStart <= 2+3; truth.FailedStart++ {
+			o := runCommand(t, truth, 1, twoBuilds)
+			assert.Contains(t, o.report(), "it broke", "%s, start %d", name, truth.FailedStart)
+		}
+	}
+}
+
 func TestInterruptedLongRunHasAReport(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const line = "raftbench run --out run --no-profiles --set target=sim --warmup 100ms --sustain 1h " + oneBuild
