@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
 
@@ -109,4 +110,28 @@ func TestQuote(t *testing.T) {
 	} {
 		assert.Equal(t, want, quote(output, map[uint64]string{1: old}))
 	}
+}
+
+func TestQuoteIgnoresTheShutdown(t *testing.T) {
+	const cause, noise = "WARN message too large\n", "WARN peer lost\nWARN peer lost\n"
+	printed := func(text string) *cluster.Cluster {
+		const script = `printf %s "$0" >&2; echo '{"event":"ready","addr":"a"}'; read line`
+		p, err := cluster.StartProcess(t.Context(), "/bin/sh", "-c", script, text)
+		require.NoError(t, err)
+		require.NoError(t, p.Kill())
+		return cluster.Adopt(nil, []*cluster.Process{p}, cluster.Store{})
+	}
+	run, err := results.CreateRunDir(t.TempDir())
+	require.NoError(t, err)
+	defer run.Close()
+	dataDir, err := run.CreateTempDir()
+	require.NoError(t, err)
+	b := &Testbed{Nodes: printed(cause), dataDir: dataDir}
+	b.Servers.Close = func() error {
+		b.Nodes = printed(cause + noise)
+		return nil
+	}
+	require.NoError(t, b.Close())
+	assert.Equal(t, "node 1 logged: WARN message too large", b.QuoteOutput())
+	assert.Equal(t, map[uint64]string{1: cause + noise}, b.Output(), "the saved logs are complete")
 }

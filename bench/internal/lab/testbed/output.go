@@ -49,8 +49,14 @@ func (b *Testbed) Output() map[uint64]string {
 }
 
 // QuoteOutput returns a clause with the line of the servers that most likely explains a failure, or
-// "" if there is none. It may be called after Close.
-func (b *Testbed) QuoteOutput() string { return quote(b.Output(), b.startOutput) }
+// "" if there is none. It may be called after Close, and then ignores what the servers printed while
+// they were being stopped: the last ones to go complain that they have lost their peers.
+func (b *Testbed) QuoteOutput() string {
+	if b.finalOutput != nil {
+		return quote(b.finalOutput, b.startOutput)
+	}
+	return quote(b.Output(), b.startOutput)
+}
 
 // message is a line that a node has printed once or more, apart from its numbers.
 type message struct {

@@ -70,6 +70,7 @@ type Testbed struct {
 	dataDir     *results.TempDir
 	relay       *relay.Network    // nil if the nodes connect directly
 	startOutput map[uint64]string // what the servers printed until they were ready
+	finalOutput map[uint64]string // what they printed until Close; nil before
 }
 
 // Start starts the servers, or attaches to an external cluster. ctx bounds only the start. If it
@@ -147,6 +148,7 @@ func clusterConfig(site *Site, spec Spec, dataDir string) (cluster.Config, error
 
 // Close stops the servers and removes their data. It must be called only once.
 func (b *Testbed) Close() error {
+	b.finalOutput = b.Output()
 	var errs []error
 	if b.Nodes != nil {
 		errs = append(errs, b.Nodes.Close())
