@@ -49,7 +49,7 @@ func putKeyDigits(digits []byte, index int, hashed bool) {
 
 // putDecimal fills p with the last decimal digits of n, padded with leading zeros.
 func putDecimal(p []byte, n uint64) {
-	for i := len(p) - 1; i >= 0; i-- {
+	for i := len(p) - 1; i >= 0; i-- { //nolint:modernize // slices.Backward is for loops that read the elements
 		p[i] = '0' + byte(n%10)
 		n /= 10
 	}

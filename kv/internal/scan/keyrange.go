@@ -3,6 +3,7 @@ package scan
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -33,8 +34,8 @@ func rangeOf(req *kvv1.ScanRequest) keyRange {
 // prefixEnd returns the smallest key that is greater than all keys with the given prefix, or nil if
 // there is none.
 func prefixEnd(prefix []byte) []byte {
-	for i := len(prefix) - 1; i >= 0; i-- {
-		if prefix[i] < math.MaxUint8 {
+	for i, b := range slices.Backward(prefix) {
+		if b < math.MaxUint8 {
 			end := bytes.Clone(prefix[:i+1])
 			end[i]++
 			return end
