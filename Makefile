@@ -3,9 +3,12 @@
 GO       ?= go
 TOOLS    := $(CURDIR)/.tools/bin
 BIN      := $(CURDIR)/bin
-BUF_VERSION      := v1.75.0
-GOLANGCI_VERSION := v2.15.0
+
+# Choose versions that conda-forge has. .ci/run takes them from there, which saves minutes of compiling.
+BUF_VERSION        := v1.66.0
+GOLANGCI_VERSION   := v2.12.2
 ACTIONLINT_VERSION := v1.7.12
+LINTERS := buf-$(BUF_VERSION) golangci-lint-$(GOLANGCI_VERSION) actionlint-$(ACTIONLINT_VERSION)
 
 COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 # Changes in docs/ do not count: they affect no program, and make results writes there.
@@ -25,13 +28,14 @@ ARCH  ?= $(shell $(GO) env GOARCH)
 PUSH  ?=
 IMAGE ?= $(or $(PUSH),localhost/raftlab:dev)
 
-# For `make dist`. The time of the commit becomes the time of all files in the archives.
+# For `make dist` and `make vet-cross`. The time of the commit becomes the time of all files in the archives.
+HOST       = $(shell $(GO) env GOHOSTOS)/$(shell $(GO) env GOHOSTARCH)
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 0)
 
 .DEFAULT_GOAL := help
 .PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto settings-reference check-generate bench aa detect-slowdown cluster compare results results-page test-stores build-stores scenario conformance soak fuzz clean tools
-.PHONY: dist check-dist check-static lint-stores
+.PHONY: dist check-dist check-static lint-stores tools-from-conda
 
 help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -47,10 +51,10 @@ image: ## build the container image as bin/image.tar; PUSH=REF also pushes it to
 	$(GO) run -C .ci/image . -arch $(ARCH) -o $(BIN)/image.tar -name $(IMAGE) $(if $(PUSH),-push) $(BIN)/linux-$(ARCH)/raftkv $(BIN)/linux-$(ARCH)/raftbench
 
 dist: ## build the release archives and their checksums into dist/ (PLATFORMS="linux/amd64 ...")
-	$(GO) run ./.ci/dist -ldflags '$(RAFTKV_FLAGS)' -time $(SOURCE_DATE_EPOCH) $(PLATFORMS)
+	$(GO) run ./.ci/dist -ldflags '$(RAFTKV_FLAGS)' -time $(SOURCE_DATE_EPOCH) $(sort $(PLATFORMS))
 
 check-dist: dist ## verify the checksums, and check the links and the programs in the archive for this host
-	./.ci/check-dist $$($(GO) env GOHOSTOS)-$$($(GO) env GOHOSTARCH)
+	./.ci/check-dist $(subst /,-,$(HOST))
 
 test-kubernetes: build ## test IMAGE=REF in the Kubernetes cluster of the current kubeconfig
 	RAFTLAB_IMAGE=$(IMAGE) $(GO) test -count=1 -v -timeout 15m -run TestKubernetes ./bench/raftbench
@@ -69,21 +73,22 @@ RACE_FIRST := raftlab/kv/node
 test: build ## run the short tests (make check runs all of them)
 	$(GO) test -short ./...
 
-# make test and make lint already run vet.
+# make test and make lint already run vet. The race detector requires cgo, but the programs that the
+# tests build keep the caller's setting, so that they come from the build cache.
 race: build ## run all tests in random order, those of concurrent code with the race detector
 	$(GO) test -vet=off -shuffle=on $(NO_RACE)
-	$(GO) test -vet=off -race -shuffle=on -timeout 20m $(RACE_FIRST) $(filter-out $(NO_RACE) $(RACE_FIRST),$(shell $(GO) list ./...))
+	CGO_ENABLED=1 $(GO) test -vet=off -race -shuffle=on -timeout 20m -exec 'env CGO_ENABLED=$(CGO_ENABLED)' \
+		$(RACE_FIRST) $(filter-out $(NO_RACE) $(RACE_FIRST),$(shell $(GO) list ./...))
 
-lint: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) $(TOOLS)/buf-$(BUF_VERSION) $(TOOLS)/actionlint-$(ACTIONLINT_VERSION) ## run the linters
+lint: tools ## run the linters
 	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... ./.ci/dist
 	cd proto && $(TOOLS)/buf-$(BUF_VERSION) lint
 	$(TOOLS)/actionlint-$(ACTIONLINT_VERSION) $(wildcard .github/workflows/*.yml docs/deploy/*.yml)
 	@diff=$$($(GO) fix -diff ./... 2>&1); if [ -n "$$diff" ]; then echo "$$diff"; echo "go fix would change the above"; exit 1; fi
 
 # The flags are those of make dist, so that the packages are compiled once for both.
-vet-cross: ## check that all code and tests compile for macOS and for Linux on ARM
-	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) vet -trimpath ./...
-	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) vet -trimpath ./...
+vet-cross: ## check that all code and tests compile for the other PLATFORMS
+	for p in $(filter-out $(HOST),$(PLATFORMS)); do CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet -trimpath ./... || exit; done
 
 fmt: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## format the code
 	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) fmt ./... ./.ci/dist
@@ -106,7 +111,7 @@ check-generate: $(TOOLS)/buf-$(BUF_VERSION) ## check that generated code and go.
 check-static: lint lint-stores check-generate vet-cross dist ## run the checks that only compile and analyze the code
 
 # Keep this list in step with .ci/run, which runs check-static in the background.
-check: build check-static test race scenario test-stores check-dist ## run everything that CI runs
+check: build check-static test race scenario test-stores check-dist ## run everything that CI runs, for all PLATFORMS
 	@echo "check: all passed"
 
 fuzz: ## fuzz each target for 30 seconds (the tests only run the seed corpus)
@@ -164,7 +169,13 @@ cluster: build ## run a three-node cluster on this host until Ctrl-C (FLAGS=...,
 clean: ## remove build output (results in profiles/ are kept)
 	rm -rf bin dist .tools/generated
 
-tools: $(TOOLS)/buf-$(BUF_VERSION) $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) $(TOOLS)/actionlint-$(ACTIONLINT_VERSION) ## install the pinned tools into .tools/
+tools: $(addprefix $(TOOLS)/,$(LINTERS)) ## install the pinned tools into .tools/
+
+# For .ci/run. NAME-vX.Y.Z is the package NAME=X.Y.Z.
+tools-from-conda:
+	micromamba create -q -y -p $(CURDIR)/.tools/conda -c conda-forge $(subst -v,=,$(LINTERS)) >/dev/null
+	@mkdir -p $(TOOLS)
+	@for tool in $(LINTERS); do test -e $(TOOLS)/$$tool || ln .tools/conda/bin/$${tool%-v*} $(TOOLS)/$$tool || exit; done
 
 $(TOOLS)/buf-$(BUF_VERSION):
 	@mkdir -p $(TOOLS)
