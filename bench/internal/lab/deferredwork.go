@@ -54,8 +54,7 @@ func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, er
 		l.closeSpares(anySpare) // they are warmer than those of the first attempt were
 		again := *b
 		again.AdjustWindow = nil // the window has been chosen
-		repeated, err := measure(ctx, &again)
-		keepFailures(repeated, trials)
+		repeated, err := measureAgain(ctx, measure, again, trials)
 		if isFinal(repeated, err) {
 			return repeated, err
 		}
@@ -72,22 +71,40 @@ func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, er
 			p.matrix.NameOf(j.Variant), humanize.Count(trials[i].OpsPerS), humanize.Count(d.aloneOpsPerS))
 		l.notes.warnFirst([]string{reason + change})
 		l.listener.CostsChanged(reason)
-		inTurn, err := l.measureInTurn(ctx, b)
-		keepFailures(inTurn, repeated)
-		return inTurn, err
+		return measureAgain(ctx, l.measureInTurn, *b, repeated)
 	}
 	return trials, nil
 }
 
-// keepFailures copies the failed trials of an earlier attempt at a batch over their repetitions, unless
-// those found a violation. A crash may not happen again, and a variant that has failed permanently is not
-// started again, so only its first trial has the cause and the logs.
-func keepFailures(trials, earlier []results.Trial) {
-	for i, t := range trials {
-		if e := earlier[i]; e.Variant == t.Variant && e.Outcome == results.OutcomeFailed && len(t.Violations) == 0 {
-			trials[i] = e
+// measureFunc measures a batch and returns its trials in the order of the jobs. Some may be missing.
+type measureFunc func(context.Context, *Batch) ([]results.Trial, error)
+
+// measureAgain repeats a batch of which earlier has one trial per job. The trials that have failed are
+// returned as they are, and their jobs are not started: a crash may not happen again, and another trial
+// would overwrite its logs.
+func measureAgain(ctx context.Context, measure measureFunc, b Batch, earlier []results.Trial) ([]results.Trial, error) {
+	b.Jobs = slices.Clone(b.Jobs)
+	for i, e := range earlier {
+		if e.Outcome == results.OutcomeFailed {
+			b.Jobs[i].Failure = e.Problem
 		}
 	}
+	repeated, err := measure(ctx, &b)
+
+	var trials []results.Trial
+	for _, e := range earlier {
+		isRepeated := len(repeated) > 0 && repeated[0].Variant == e.Variant
+		switch {
+		case e.Outcome == results.OutcomeFailed:
+			trials = append(trials, e)
+		case isRepeated:
+			trials = append(trials, repeated[0])
+		}
+		if isRepeated {
+			repeated = repeated[1:]
+		}
+	}
+	return trials, err
 }
 
 // discrepancy is the claim that a variant is faster or slower alone than in a short trial.

@@ -148,7 +148,7 @@ func clusterConfig(site *Site, spec Spec, dataDir string) (cluster.Config, error
 
 // Close stops the servers and removes their data. It must be called only once.
 func (b *Testbed) Close() error {
-	b.finalOutput = b.Output()
+	b.finalOutput = b.Output() // before any server is stopped
 	var errs []error
 	if b.Nodes != nil {
 		errs = append(errs, b.Nodes.Close())
