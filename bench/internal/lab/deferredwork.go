@@ -45,7 +45,9 @@ func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, er
 	for i, j := range b.Jobs {
 		d, err := l.checkShortTrial(ctx, b, j, &trials[i])
 		if err != nil {
-			return nil, err
+			// The measurements are under suspicion, but the failures stand.
+			isMeasured := func(t results.Trial) bool { return t.Outcome != results.OutcomeFailed }
+			return slices.DeleteFunc(trials, isMeasured), err
 		}
 		if d == nil {
 			continue

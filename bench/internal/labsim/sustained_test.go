@@ -289,6 +289,24 @@ func TestRepeatedBatchKeepsItsFailures(t *testing.T) {
 	}
 }
 
+// Nor may an interruption lose them, whichever of the measurements that check the first attempt it hits.
+func TestInterruptedRepetitionKeepsItsFailures(t *testing.T) {
+	const line = "raftbench run --out run --no-profiles --seed 1 --set target=sim " + twoBuilds
+	truth := groundTruth{Throughput: 100, Deterministic: true, Defers: "build=new", Backlog: 100, FailedStart: 2 + 1}
+	var starts []int
+	for timeout := 22 * time.Second; timeout <= 30*time.Second; timeout += 4 * time.Second {
+		t.Chdir(t.TempDir())
+		o := runIn(t, truth, timeout, line)
+		assert.Equal(t, 130, o.code)
+		record, err := os.ReadFile("run/run.json")
+		require.NoError(t, err)
+		assert.Contains(t, string(record), "it broke", "interrupted after %v", timeout)
+		starts = append(starts, current.starts)
+	}
+	// After two pilots and the batch come one cluster alone, the two jobs that are left, and the same in turn.
+	assert.Equal(t, []int{5 + 1, 5 + 1 + 2, 5 + 1 + 2 + 1}, starts, "each measurement was interrupted")
+}
+
 func TestInterruptedLongRunHasAReport(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const line = "raftbench run --out run --no-profiles --set target=sim --warmup 100ms --sustain 1h " + oneBuild
