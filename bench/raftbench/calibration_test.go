@@ -52,7 +52,6 @@ func TestAARepeated(t *testing.T) {
 	runs := runsFromEnv(t, "RAFTLAB_AA")
 	file := experimentFile(t, `
 name: aa
-ceiling: none
 fixed: {topology: processes, keys: 1000}
 vary: {clients: [16]}
 baseline: {clients: 16}

@@ -28,7 +28,6 @@ include:
   - {storage: memory, events: kill follower at 500ms; restart killed at 1500ms}
 group-by: [events]
 metric: downtime-ns
-ceiling: none
 measure: {warmup: 100ms, duration: 3s, repetitions: 1, profile-duration: 0s}
 `
 
@@ -90,7 +89,6 @@ func TestReadBackAfterQuorumLoss(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const source = `
 name: x
-ceiling: none
 metric: downtime-ns
 fixed:
   topology: processes

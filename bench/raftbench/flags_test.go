@@ -17,7 +17,7 @@ func expandWith(t *testing.T, body, flags string) (*experiment.Experiment, *expe
 	f := &runFlags{targets: experiment.NewRegistry()}
 	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(flags)))
-	return f.expand(cmd, experimentFile(t, "name: x\nceiling: none\n"+body+"\n"))
+	return f.expand(cmd, experimentFile(t, "name: x\n"+body+"\n"))
 }
 
 // A value in a user's file has exactly the same effect as the corresponding flag.

@@ -20,12 +20,11 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// podExperiment ends with the key "ceiling", whose value startPodRun appends.
 const podExperiment = `name: pods
 fixed: {topology: kubernetes, op: put, clients: 8, keys: 100}
 vary: {storage: [memory, wal]}
 measure: {repetitions: 1, warmup: 100ms, duration: 500ms, profile-duration: 1s}
-ceiling: `
+`
 
 // TestKubernetes runs experiments in the cluster of the current kubeconfig context.
 func TestKubernetes(t *testing.T) {
@@ -42,7 +41,7 @@ func TestKubernetes(t *testing.T) {
 	t.Run("concurrent runs", func(t *testing.T) { testConcurrentPodRuns(t, image) })
 	t.Run("generator is deleted", func(t *testing.T) { testGeneratorDeletion(t, image) })
 	t.Run("raftbench is killed", func(t *testing.T) {
-		r := startPodRun(t, image, "echo")
+		r := startPodRun(t, image)
 		r.waitForFirstTrial(t)
 		require.NoError(t, r.cmd.Process.Kill())
 		_ = r.cmd.Wait() // it was killed
@@ -50,14 +49,14 @@ func TestKubernetes(t *testing.T) {
 	})
 	t.Run("missing image", func(t *testing.T) {
 		const missing = "localhost:1/none:1"
-		r := startPodRun(t, missing, "echo")
+		r := startPodRun(t, missing)
 		assert.Error(t, r.cmd.Wait())
 		assert.Contains(t, r.stderr.String(), missing)
 	})
 }
 
 func testConcurrentPodRuns(t *testing.T, image string) {
-	for _, r := range []*podRun{startPodRun(t, image, "echo", "--set", "tls=on"), startPodRun(t, image, "echo")} {
+	for _, r := range []*podRun{startPodRun(t, image, "--set", "tls=on"), startPodRun(t, image)} {
 		require.NoError(t, r.cmd.Wait(), "%s", &r.stderr)
 		run := r.read(t)
 		for _, trial := range run.Trials {
@@ -76,7 +75,7 @@ func testConcurrentPodRuns(t *testing.T, image string) {
 
 // testGeneratorDeletion deletes the pod of the load generator in the middle of a trial.
 func testGeneratorDeletion(t *testing.T, image string) {
-	r := startPodRun(t, image, "none",
+	r := startPodRun(t, image,
 		"--set", "storage=memory", "--repetitions", "3", "--duration", "10s", "--no-profiles")
 	r.waitForFirstTrial(t)
 
@@ -191,10 +190,10 @@ type podRun struct {
 	stderr bytes.Buffer
 }
 
-func startPodRun(t *testing.T, image, ceiling string, flags ...string) *podRun {
+func startPodRun(t *testing.T, image string, flags ...string) *podRun {
 	t.Helper()
 	r := &podRun{dir: newRunPath(t)}
-	args := append([]string{"run", experimentFile(t, podExperiment+ceiling), "--image", image, "--out", r.dir}, flags...)
+	args := append([]string{"run", experimentFile(t, podExperiment), "--image", image, "--out", r.dir}, flags...)
 	// Unlike the binary in binDir, this one has the same build as the image.
 	r.cmd = exec.CommandContext(t.Context(), "../../bin/raftbench", args...)
 	r.cmd.Stderr = &r.stderr

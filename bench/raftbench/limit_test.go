@@ -25,7 +25,6 @@ fixed: {topology: processes, op: put, clients: 32, max-message-size: 64KiB, batc
 include:
   - {value-size: 16KiB, chunking: [fragment, none, reactive]}
   - {value-size: 128KiB, chunking: [fragment, raft]}
-ceiling: none
 measure: {warmup: 100ms, duration: 300ms, repetitions: 1, profile-duration: 0s}
 `
 	retry(t, func(try *attempt) {

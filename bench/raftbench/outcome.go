@@ -49,7 +49,7 @@ func checkViolations(run *results.Run) error {
 // checkOutcome returns an error unless a run that has ended normally achieved the purpose of its study.
 // With verify, it must also have checked a history.
 func checkOutcome(run *results.Run, verify bool) error {
-	trials := run.ClusterTrials()
+	trials := run.TrialsOf("", results.TrialMeasured)
 	hasOperations := func(t *results.Trial) bool { return t.Operations > 0 }
 	hasHistory := func(t *results.Trial) bool { return t.Histories != nil && t.Histories.Keys > t.Histories.Inconclusive }
 	if verify && slices.ContainsFunc(trials, hasOperations) && !slices.ContainsFunc(trials, hasHistory) {

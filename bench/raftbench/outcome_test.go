@@ -10,7 +10,6 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/all"
 	"raftlab/bench/target"
 )
 
@@ -35,20 +34,18 @@ func TestExitCodeOfTrials(t *testing.T) {
 		invalid  = trial("v01", results.OutcomeInvalid, 5)
 		wentDown = trial("v01", results.OutcomeFailed, 5)
 		failed   = trial("v02", results.OutcomeFailed, 0)
-		echo     = trial("v03", results.OutcomeOK, 5)
 	)
 	for name, tt := range map[string]struct {
 		trials []results.Trial
 		want   int
 	}{
-		"one is valid":        {trials: []results.Trial{wentDown, invalid, failed, valid}, want: exitDone},
-		"all are invalid":     {trials: []results.Trial{invalid, invalid}, want: exitInvalid},
-		"all failed":          {trials: []results.Trial{wentDown, failed}, want: exitFailed},
-		"no operations":       {trials: []results.Trial{failed}, want: exitFailed},
-		"only an echo server": {trials: []results.Trial{failed, echo}, want: exitFailed},
+		"one is valid":    {trials: []results.Trial{wentDown, invalid, failed, valid}, want: exitDone},
+		"all are invalid": {trials: []results.Trial{invalid, invalid}, want: exitInvalid},
+		"all failed":      {trials: []results.Trial{wentDown, failed}, want: exitFailed},
+		"no operations":   {trials: []results.Trial{failed}, want: exitFailed},
 	} {
 		run := &results.Run{Trials: tt.trials, Variants: []results.Variant{
-			{ID: "v01", Role: results.RoleMeasured}, {ID: "v03", Role: results.RoleEcho},
+			{ID: "v01", Role: results.RoleMeasured},
 		}}
 		assertExitCode(t, tt.want, checkOutcome(run, false), name)
 	}
@@ -136,16 +133,6 @@ func TestViolationFailsTheRun(t *testing.T) {
 	}
 }
 
-func TestEchoServerAloneIsNoMeasurement(t *testing.T) {
-	interrupted := &results.Run{
-		Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}, {ID: "v02", Role: results.RoleEcho}},
-		Trials:   []results.Trial{{Variant: "v02", Operations: 1}},
-	}
-	assert.ErrorContains(t, all.For(interrupted).CheckMeasured(interrupted, nil), "nothing was measured")
-	interrupted.Trials[0].Variant = "v01"
-	assert.NoError(t, all.For(interrupted).CheckMeasured(interrupted, nil))
-}
-
 // nullStore is a client of a store that discards all writes and has a quota of 64 MiB.
 type nullStore struct{}
 
@@ -178,7 +165,6 @@ func TestRunThatMeasuredNothingFails(t *testing.T) {
 	})
 	code, _, stderr := raftbench(t.Context(), "run", experimentFile(t, `
 name: x
-ceiling: none
 fixed: {target: discard, op: put, clients: 1}
 measure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}
 `))
@@ -192,7 +178,6 @@ func TestSpaceLimitStopsTheCommand(t *testing.T) {
 	// One run of this experiment fits into the quota, but two do not.
 	file := experimentFile(t, `
 name: x
-ceiling: none
 fixed: {target: discard, op: get, value-size: 4KiB, keys: 3000}
 measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 `)

@@ -31,8 +31,7 @@ func TestInterruptionBetweenExperiments(t *testing.T) {
 	testutil.SkipIfShort(t)
 	file := experimentFile(t, `
 name: x
-ceiling: none
-fixed: {topology: in-process, target: direct, nodes: 1, keys: 50, clients: 1}
+fixed: {topology: in-process, nodes: 1, keys: 50, clients: 1}
 measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}`)
 	original := slices.Clone(overviewParts)
 	t.Cleanup(func() { overviewParts = original })

@@ -75,8 +75,7 @@ name: smoke
 question: Does everything work together?
 fixed: {keys: 100, clients: 4, tick: 500ms}
 include:
-  - {topology: in-process, target: direct, op: [put, mixed]}
-  - {topology: in-process, op: put}
+  - {topology: in-process, op: [put, mixed]}
   - {topology: processes, op: [put, get]}
   - {topology: processes, calls: batched, op: mixed, read: follower}
   - {topology: [in-process, processes], calls: batched, op: mixed}
@@ -89,7 +88,6 @@ include:
     chunk-size: [64KiB, 1MiB]
     max-message-size: 512KiB
 baseline: {chunking: fragment}
-ceiling: echo
 measure: {warmup: 50ms, duration: 400ms, repetitions: 1, profile-duration: 0s}
 `
 
@@ -131,24 +129,6 @@ func TestSmoke(t *testing.T) {
 	requireNoProcesses(t)
 }
 
-// TestTCPReference runs the plain-TCP reference in child processes, next to a cluster.
-func TestTCPReference(t *testing.T) {
-	testutil.SkipIfShort(t)
-	const source = `
-name: tcp
-fixed: {topology: processes, op: mixed, value-size: 64KiB, keys: 4, clients: 2, tick: 500ms}
-measure: {warmup: 50ms, duration: 400ms, repetitions: 1, profile-duration: 0s}
-`
-	retry(t, func(try *attempt) {
-		cmd := raftbenchProcess(t, "run", experimentFile(t, source), "--out", newRunPath(t))
-		output, err := cmd.CombinedOutput()
-		assert.NoError(try, err, string(output))
-		assert.Contains(try, string(output), "vs TCP")
-		assert.Contains(try, string(output), "plain TCP")
-	})
-	requireNoProcesses(t)
-}
-
 // TestJoinAndProfiles adds a node and captures profiles in both local topologies. The windows are
 // long enough for a process to start on a busy machine.
 func TestJoinAndProfiles(t *testing.T) {
@@ -159,7 +139,6 @@ question: Does a joining node disturb the others?
 fixed: {keys: 100, clients: 4, op: put, log-retention: 64KiB, tick: 500ms}
 include:
   - {topology: [in-process, processes], events: join at 20ms}
-ceiling: none
 measure: {warmup: 50ms, duration: 2s, repetitions: 1, profile-duration: 1s}
 `
 	retry(t, func(try *attempt) {
@@ -177,7 +156,6 @@ func TestInterleavedTrials(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const source = `
 name: interleaved
-ceiling: none
 fixed: {topology: processes, keys: 100, tick: 500ms}
 vary: {clients: [1, 8]}
 include: [{op: [put, get]}]
@@ -214,7 +192,6 @@ func TestInterruptedRun(t *testing.T) {
 	testutil.SkipIfShort(t)
 	file := experimentFile(t, `
 name: long
-ceiling: none
 fixed: {topology: processes, keys: 100}
 vary: {clients: [1, 2]}
 baseline: {clients: 1}
@@ -280,7 +257,6 @@ func TestRunSeveralExperiments(t *testing.T) {
 	})
 	const source = `
 name: x
-ceiling: none
 fixed: {%s, keys: 10}
 measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 `
@@ -312,8 +288,7 @@ func TestReproduceCommand(t *testing.T) {
 func TestRunWithClosedOutput(t *testing.T) {
 	file := experimentFile(t, `
 name: x
-ceiling: none
-fixed: {topology: in-process, target: direct, keys: 50}
+fixed: {topology: in-process, keys: 50}
 measure: {warmup: 20ms, duration: 100ms, repetitions: 1}
 `)
 	reader, writer, err := os.Pipe()

@@ -18,8 +18,7 @@ import (
 
 const selfProfileExperiment = `
 name: x
-ceiling: none
-fixed: {topology: in-process, target: direct, nodes: 1, keys: 50, clients: 1}
+fixed: {topology: in-process, nodes: 1, keys: 50, clients: 1}
 measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 1s}
 `
 

@@ -16,7 +16,6 @@ const shortSlicesExperiment = `name: short
 fixed: {topology: processes, nodes: 1, clients: 4, keys: 100}
 vary: {packing: [packed, entry]}
 baseline: {packing: packed}
-ceiling: none
 measure: {warmup: 50ms, duration: 1s, repetitions: 2, profile-duration: 0s}
 `
 

@@ -72,7 +72,7 @@ func startTLSCluster(t *testing.T) (address string, client auth.Files) {
 
 // The same flags, and their aliases, connect to every kind of target.
 func TestTLSFlags(t *testing.T) {
-	file := experimentFile(t, "name: x\nceiling: none\nfixed: {op: put, clients: 2, keys: 20}\n"+
+	file := experimentFile(t, "name: x\nfixed: {op: put, clients: 2, keys: 20}\n"+
 		"measure: {warmup: 0s, duration: 200ms, repetitions: 1}\n")
 	for name, tt := range map[string]struct {
 		start func(*testing.T) (string, auth.Files)
@@ -129,7 +129,7 @@ func TestTLSFlagsBecomeSettings(t *testing.T) {
 		}))
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags([]string{"--endpoints=host:1", "--tls-ca=tls.go"}))
-		_, m, err := f.expand(cmd, experimentFile(t, "name: x\nceiling: none\nfixed: {target: "+name+"}\n"))
+		_, m, err := f.expand(cmd, experimentFile(t, "name: x\nfixed: {target: "+name+"}\n"))
 		require.NoError(t, err, name)
 		field, ok := setting.Lookup(m.Variants[0].Settings.SystemSettings(), want)
 		require.True(t, ok, name)

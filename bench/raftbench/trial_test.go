@@ -51,7 +51,7 @@ func checkTrial(t *testing.T, try *attempt, dir string, trial *results.Trial, v 
 		return
 	}
 
-	if v.Role != results.RoleEcho && v.Config["op"] != "get" {
+	if v.Config["op"] != "get" {
 		assert.Positive(try, trial.VerifiedKeys, "%s: %s", name, trial.Unverified)
 	}
 	assert.NotEmpty(try, trial.Processes, name)
@@ -90,7 +90,7 @@ func checkJoinEvents(try *attempt, name string, trial *results.Trial, v *results
 func checkStages(try *attempt, name string, trial *results.Trial, v *results.Variant) {
 	stages := trial.Stages
 	// The debug ports of an external cluster are unknown.
-	if v.Role == results.RoleEcho || v.Config["topology"] == cluster.External {
+	if v.Config["topology"] == cluster.External {
 		if stages != nil {
 			assert.Empty(try, stages.OnLeader, name)
 		}

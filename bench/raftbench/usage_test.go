@@ -18,7 +18,7 @@ func TestUsageErrors(t *testing.T) {
 	nonEmptyDir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(nonEmptyDir, "file"), nil, 0o600))
 	placeholders := map[string]string{
-		"FILE":     experimentFile(t, "name: x\nfixed: {topology: in-process, target: direct}\n"),
+		"FILE":     experimentFile(t, "name: x\nfixed: {topology: in-process}\n"),
 		"INVALID":  experimentFile(t, "name: x\nfixed:\n  clients: many\n"),
 		"NONEMPTY": nonEmptyDir,
 	}
@@ -51,7 +51,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run FILE --set clients=0", want: "clients=0 must be at least 1"},
 		{args: "run FILE --set rate=0", want: "rate=0 would send nothing"},
 		{args: "run FILE --set key-distribution=gauss", want: `key-distribution="gauss" is not one of uniform, sequential`},
-		{args: "run FILE --set topology=processes", want: "target=direct requires topology=in-process"},
+		{args: "run FILE --set target=etcd", want: "target=etcd requires topology=processes"},
 		{args: "run FILE --vary clients=", want: `--vary "clients=" is not of the form SETTING=A,B`},
 		{args: "run FILE --vary clients=1,1", want: "clients=1 is listed twice"},
 		{args: "run FILE --set clients=4 --vary clients=1,2", want: "--vary clients=1,2 conflicts with --set clients=4"},
@@ -170,7 +170,6 @@ func TestBuildMismatch(t *testing.T) {
 
 	file := experimentFile(t, `
 name: x
-ceiling: none
 fixed: {topology: processes, keys: 10}
 measure: {warmup: 0s, duration: 500ms, repetitions: 1}
 `)

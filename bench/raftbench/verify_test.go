@@ -35,7 +35,6 @@ func TestLostResponse(t *testing.T) {
 	testutil.SkipIfShort(t)
 	file := experimentFile(t, `
 name: x
-ceiling: none
 fixed: {calls: batched, keys: 16, clients: 1}
 measure: {warmup: 0s, duration: 100ms, repetitions: 3, profile-duration: 0s}
 `)
@@ -116,7 +115,6 @@ func runVerified(t *testing.T, try *attempt, inject fault) *verifiedRun {
 name: verified
 question: Is the store linearizable?
 fixed: {op: mixed, calls: batched, keys: 16, clients: 8}
-ceiling: none
 measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}
 `)
 	r := &verifiedRun{dir: newRunPath(t)}

@@ -24,8 +24,7 @@ func chdirToRuns(t *testing.T) {
 	file := experimentFile(t, `
 name: x
 question: What?
-ceiling: none
-fixed: {topology: in-process, target: direct, keys: 10}
+fixed: {topology: in-process, keys: 10}
 measure: {warmup: 0s, duration: 300ms, repetitions: 1, profile-duration: 0s}
 `)
 	t.Chdir(t.TempDir())

@@ -6,5 +6,4 @@ vary:
   target: [raftkv, nats]
   grpc-server: [grpc-go, inline]
 baseline: {target: raftkv, grpc-server: grpc-go}
-ceiling: none
 measure: {duration: 800ms, repetitions: 4, profile-duration: 0s}

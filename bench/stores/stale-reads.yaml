@@ -15,5 +15,4 @@ vary:
   target: [raftkv, nats, etcd]
   grpc-server: [grpc-go, inline]
 baseline: {target: raftkv, grpc-server: grpc-go}
-ceiling: none
 measure: {duration: 800ms, repetitions: 4, profile-duration: 0s}

@@ -21,5 +21,4 @@ include:
     storage: wal
 baseline: {target: raftkv, grpc-server: grpc-go}
 group-by: [op, clients, storage]
-ceiling: none
 measure: {duration: 800ms, repetitions: 4, profile-duration: 0s}

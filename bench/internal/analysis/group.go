@@ -43,9 +43,7 @@ func newGrouping(run *results.Run) *grouping {
 func ComparesStores(run *results.Run) bool {
 	stores := map[results.RecordedTarget]bool{}
 	for _, v := range run.MeasuredVariants() {
-		if target := v.Target(); target.IsStore() {
-			stores[target] = true
-		}
+		stores[v.Target()] = true
 	}
 	return len(stores) > 1
 }

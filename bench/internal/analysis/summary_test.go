@@ -15,19 +15,17 @@ import (
 
 func TestSummarize(t *testing.T) {
 	run := runtest.New([]results.Variant{
-		runtest.Baseline("v01", "chunking=raft", "v05"),
-		runtest.Variant("v02", "chunking=fragment", "v01", "v05"),
-		runtest.Variant("v03", "chunking=bounded", "v01", "v05"),
-		runtest.Variant("v04", "chunking=none", "v01", "v05"),
-		runtest.WithRole(results.RoleEcho, runtest.Variant("v05", "target=echo", "")),
-		runtest.WithRole(results.RoleAA, runtest.Variant("v06", "chunking=raft/arm=aa", "v01", "v05")),
+		runtest.Baseline("v01", "chunking=raft"),
+		runtest.Variant("v02", "chunking=fragment", "v01"),
+		runtest.Variant("v03", "chunking=bounded", "v01"),
+		runtest.Variant("v04", "chunking=none", "v01"),
+		runtest.WithRole(results.RoleAA, runtest.Variant("v05", "chunking=raft/arm=aa", "v01")),
 	}, runtest.Throughputs{
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {200, 203, 198, 200, 201},
 		"v03": {201, 202, 199, 201, 200},
 		"v04": {100},
-		"v05": {400, 404, 396, 400, 400},
-		"v06": {101, 100, 100, 99, 100},
+		"v05": {101, 100, 100, 99, 100},
 	})
 	runtest.FailVariant(run, "v04", "message too large")
 	profile := runtest.Trial("v01", 0, 1)
@@ -44,7 +42,6 @@ func TestSummarize(t *testing.T) {
 	twiceAsFast := variants[1]
 	assert.Equal(t, stats.Better, twiceAsFast.Verdict)
 	assert.InDelta(t, 2, twiceAsFast.Ratio.Center, 0.02)
-	assert.InDelta(t, 0.5, twiceAsFast.Metrics[results.MetricEchoFraction].Center, 0.005)
 
 	failed := variants[3]
 	assert.True(t, failed.Failed)
@@ -52,7 +49,7 @@ func TestSummarize(t *testing.T) {
 	assert.Zero(t, failed.Trials)
 	assert.Empty(t, failed.Verdict)
 
-	assert.Equal(t, stats.Equivalent, variants[5].Verdict, "the A/A control")
+	assert.Equal(t, stats.Equivalent, variants[4].Verdict, "the A/A control")
 
 	result := firstResult(run)
 	assert.Equal(t, analysis.UseBest, result.Kind)

@@ -24,7 +24,6 @@ func TestWarningsAreOrderedBySeverity(t *testing.T) {
 	assert.Equal(t, []analysis.WarningKind{
 		analysis.WarnInvalidTrials,
 		analysis.WarnTrial,
-		analysis.WarnFasterThanEcho,
 		analysis.WarnControlDiffers,
 		analysis.WarnRun,
 	}, warningKinds(runtest.Doubtful()))

@@ -2,16 +2,12 @@ package builtin_test
 
 import (
 	"context"
-	"net"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/builtin"
@@ -26,41 +22,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var targets = driver.NewRegistry(nil, builtin.Drivers()...)
-
 func TestNewClientRequiresEndpoints(t *testing.T) {
-	for _, d := range targets.All() {
-		_, err := d.NewClient(driver.Options{})
-		require.ErrorContains(t, err, "target "+d.Name+" has no endpoints")
-	}
+	_, err := builtin.Raftkv().NewClient(driver.Options{})
+	require.ErrorContains(t, err, "target raftkv has no endpoints")
 }
 
-// startEcho starts an echo server that runs until stop is called or the test finishes.
-func startEcho(t *testing.T, address string) (addr string, stop func()) {
+func openSender(t *testing.T, o driver.Options) load.Sender {
 	t.Helper()
-	lis, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 100, load.LargeValues{}) }()
-	stop = sync.OnceFunc(func() {
-		cancel()
-		assert.NoError(t, <-done)
-	})
-	t.Cleanup(stop)
-	return lis.Addr().String(), stop
-}
-
-// echoOptions starts an echo server and returns the options to connect to it.
-func echoOptions(t *testing.T) driver.Options {
-	t.Helper()
-	addr, _ := startEcho(t, "127.0.0.1:0")
-	return driver.Options{Endpoints: []string{addr}}
-}
-
-func openSender(t *testing.T, name string, o driver.Options) load.Sender {
-	t.Helper()
-	targetClient, err := targets.Lookup(name).NewClient(o)
+	targetClient, err := builtin.Raftkv().NewClient(o)
 	require.NoError(t, err)
 	s, err := targetClient.Open(t.Context(), 0)
 	require.NoError(t, err)
@@ -75,37 +44,31 @@ func put(key, value string) *load.Op {
 }
 func get(key string) *load.Op { return &load.Op{Kind: load.Get, Key: []byte(key)} }
 
-func TestEchoServesPutsAndGets(t *testing.T) {
-	o := echoOptions(t)
-	for _, o.Calls = range []string{results.CallsUnaryRaw, results.CallsUnary} {
-		s := openSender(t, results.TargetEcho, o)
-		for i, op := range []*load.Op{put("a", "1"), get("b"), put("c", "3")} {
-			r := s(t.Context(), op)
-			require.NoError(t, r.Err, "operation %d", i)
-			require.NotZero(t, r.ModRevision, "operation %d: %+v", i, r)
-			require.Equal(t, i == 1, r.Found, "operation %d: %+v", i, r)
-		}
-	}
-}
-
 // The client reconnects when the server comes back at the same address.
-func TestEchoClientReconnects(t *testing.T) {
+func TestClientReconnects(t *testing.T) {
 	testutil.SkipIfShort(t)
-	addr, stop := startEcho(t, "127.0.0.1:0")
-	s := openSender(t, results.TargetEcho, driver.Options{Endpoints: []string{addr}})
-	responds := func() bool { return s(t.Context(), put("a", "1")).Err == nil }
-	require.True(t, responds())
-	stop()
+	cfg := cluster.Config{Nodes: 1, Node: node.DefaultConfig(), DataRoot: t.TempDir()}
+	cfg.Node.Storage = node.StorageWAL
+	c := clustertest.Start(t, cfg)
+	s := openSender(t, driver.Options{Endpoints: c.Endpoints()})
+	responds := func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		return s(ctx, put("a", "1")).Err == nil
+	}
+	require.NoError(t, s(t.Context(), put("a", "1")).Err)
+	require.NoError(t, c.Node(1).Kill())
 	require.False(t, responds(), "a stopped server responded")
-	startEcho(t, addr)
-	require.Eventually(t, responds, 20*time.Second, 10*time.Millisecond)
+	_, err := c.Restart(t.Context(), 1)
+	require.NoError(t, err)
+	require.Eventually(t, responds, time.Minute, 10*time.Millisecond)
 }
 
 // After a leader change, calls go straight to the new leader, even though the old one still
 // responds.
 func TestClientFollowsNewLeader(t *testing.T) {
 	c := clienttest.Start(t, 2)
-	s := openSender(t, results.TargetRaftkv, driver.Options{Endpoints: c.Addresses()})
+	s := openSender(t, driver.Options{Endpoints: c.Addresses()})
 	require.NoError(t, s(t.Context(), put("a", "1")).Err)
 	c.SetLeader(2)
 	before := c.Node(1).CallCount(clienttest.Put)
@@ -116,11 +79,9 @@ func TestClientFollowsNewLeader(t *testing.T) {
 }
 
 func TestSendHonorsContext(t *testing.T) {
-	// This listener accepts connections but never responds.
-	lis, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer lis.Close() //nolint:errcheck // best effort
-	silent := openSender(t, results.TargetEcho, driver.Options{Endpoints: []string{lis.Addr().String()}})
+	c := clienttest.Start(t, 1)
+	c.Node(1).Script(clienttest.Put, clienttest.Step{Delay: time.Minute})
+	silent := openSender(t, driver.Options{Endpoints: c.Addresses()})
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	require.Error(t, silent(ctx, put("a", "1")).Err, "a silent server responded")
@@ -133,38 +94,30 @@ func loadConfig() load.Config {
 	}
 }
 
-// TestClusterTargets puts load on a cluster through each target, and reads back every acknowledged
+// TestLoadOnACluster puts load on a cluster in each RPC style, and reads back every acknowledged
 // write.
-func TestClusterTargets(t *testing.T) {
+func TestLoadOnACluster(t *testing.T) {
 	testutil.SkipIfShort(t)
 	cfg := clustertest.WithStableLeader(cluster.Config{})
 	c := clustertest.Start(t, cfg)
-	var nodes []*node.Node
-	for _, n := range c.Nodes() {
-		nodes = append(nodes, n.Local())
-	}
 	for _, tt := range []struct {
-		name, calls, read string
+		calls, read string
 	}{
-		{name: results.TargetRaftkv, calls: results.CallsUnaryRaw},
-		{name: results.TargetRaftkv, calls: results.CallsUnaryRaw, read: "lease"},
-		{name: results.TargetRaftkv, calls: results.CallsUnaryRaw, read: "follower"},
-		{name: results.TargetRaftkv, calls: results.CallsUnaryRaw, read: "stale"},
-		{name: results.TargetRaftkv, calls: results.CallsUnary},
-		{name: results.TargetRaftkv, calls: results.CallsUnary, read: "lease"},
-		{name: results.TargetRaftkv, calls: results.CallsUnary, read: "follower"},
-		{name: results.TargetRaftkv, calls: results.CallsUnary, read: "stale"},
-		{name: results.TargetRaftkv, calls: results.CallsBatched},
-		{name: results.TargetRaftkv, calls: results.CallsBatched, read: "follower"},
-		{name: results.TargetDirect},
-		{name: results.TargetDirect, read: "lease"},
-		{name: results.TargetDirect, read: "follower"},
-		{name: results.TargetDirect, read: "stale"},
+		{calls: results.CallsUnaryRaw},
+		{calls: results.CallsUnaryRaw, read: "lease"},
+		{calls: results.CallsUnaryRaw, read: "follower"},
+		{calls: results.CallsUnaryRaw, read: "stale"},
+		{calls: results.CallsUnary},
+		{calls: results.CallsUnary, read: "lease"},
+		{calls: results.CallsUnary, read: "follower"},
+		{calls: results.CallsUnary, read: "stale"},
+		{calls: results.CallsBatched},
+		{calls: results.CallsBatched, read: "follower"},
 	} {
 		o := driver.Options{
-			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read, LocalNodes: nodes,
+			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read,
 		}
-		targetClient, err := targets.Lookup(tt.name).NewClient(o)
+		targetClient, err := builtin.Raftkv().NewClient(o)
 		require.NoError(t, err)
 		cfg := loadConfig()
 		_, err = load.WriteKeys(t.Context(), cfg, targetClient, load.Put, 0)
@@ -213,10 +166,6 @@ func verifyReadBack(t *testing.T, targetClient driver.Client, r *load.Recording,
 func TestReadRouting(t *testing.T) {
 	cfg := clustertest.WithStableLeader(cluster.Config{})
 	c := clustertest.Start(t, cfg)
-	var nodes []*node.Node
-	for _, n := range c.Nodes() {
-		nodes = append(nodes, n.Local())
-	}
 	count := func(name string) (counts []uint64) {
 		for _, n := range c.Nodes() {
 			st, err := c.Status(t.Context(), n)
@@ -226,17 +175,12 @@ func TestReadRouting(t *testing.T) {
 		return counts
 	}
 	const gets = 30
-	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched, results.TargetDirect} {
-		name := results.TargetRaftkv
-		if calls == results.TargetDirect {
-			name = results.TargetDirect
-			calls = ""
-		}
+	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
 		for read, counters := range map[string][]string{
 			"linearizable": {"reads"}, "follower": {"reads"}, "lease": {"lease_reads", "lease_fallbacks"}, "stale": nil,
 		} {
-			targetClient, err := targets.Lookup(name).NewClient(driver.Options{
-				Endpoints: c.Endpoints(), Calls: calls, Read: read, LocalNodes: nodes,
+			targetClient, err := builtin.Raftkv().NewClient(driver.Options{
+				Endpoints: c.Endpoints(), Calls: calls, Read: read,
 			})
 			require.NoError(t, err)
 			before := make(map[string][]uint64)
@@ -247,7 +191,7 @@ func TestReadRouting(t *testing.T) {
 				s, err := targetClient.Open(t.Context(), client)
 				require.NoError(t, err)
 				for range gets / 3 {
-					require.NoError(t, s(t.Context(), get("a")).Err, "%s, %s, %s", name, calls, read)
+					require.NoError(t, s(t.Context(), get("a")).Err, "%s, %s", calls, read)
 				}
 			}
 			assert.NoError(t, targetClient.Close())
@@ -263,10 +207,10 @@ func TestReadRouting(t *testing.T) {
 			}
 			wantNodes := map[string]int{"linearizable": 1, "follower": 3, "stale": 0}
 			if want, ok := wantNodes[read]; ok {
-				assert.Equal(t, want, servingNodes, "nodes that served gets: %s %s %s", name, calls, read)
+				assert.Equal(t, want, servingNodes, "nodes that served gets: %s %s", calls, read)
 			}
 			if read != "stale" {
-				assert.EqualValues(t, gets, total, "gets served: %s %s %s", name, calls, read)
+				assert.EqualValues(t, gets, total, "gets served: %s %s", calls, read)
 			}
 		}
 	}
@@ -280,22 +224,8 @@ func TestAttemptTimeout(t *testing.T) {
 	c := clienttest.Start(t, 2)
 	c.Node(1).Script(clienttest.Get, clienttest.Step{Delay: time.Minute})
 	options := driver.Options{Endpoints: c.Addresses(), AttemptTimeout: 100 * time.Millisecond}
-	s := openSender(t, results.TargetRaftkv, options)
+	s := openSender(t, options)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	assert.NoError(t, s(ctx, get("a")).Err)
-}
-
-func TestDirectWithoutALeader(t *testing.T) {
-	cfg := node.DefaultConfig()
-	cfg.ID = 1
-	cfg.Addr = "127.0.0.1:0"
-	cfg.PeerAddr = "127.0.0.1:0"
-	n, err := node.New(node.Options{Config: cfg})
-	require.NoError(t, err)
-	require.NoError(t, n.Start())
-	defer n.Stop(t.Context()) //nolint:errcheck // best effort
-	s := openSender(t, results.TargetDirect, driver.Options{LocalNodes: []*node.Node{n}})
-	err = s(t.Context(), put("a", "1")).Err
-	assert.Equal(t, codes.Unavailable, status.Code(err), "got %v", err)
 }

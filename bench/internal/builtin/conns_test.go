@@ -18,37 +18,13 @@ import (
 
 // The conns setting increases the number of connections.
 func TestConnections(t *testing.T) {
-	echo, stop := startEcho(t, "127.0.0.1:0")
-	defer stop()
-	raftkv := clienttest.Start(t, 1).Addresses()[0]
-	for _, tt := range []struct {
-		name, server string
-		few, many    driver.Options
-	}{
-		{
-			name:   results.TargetEcho,
-			server: echo,
-			few:    driver.Options{},
-			many:   driver.Options{Conns: 3},
-		},
-		{
-			name:   results.TargetEcho,
-			server: echo,
-			few:    driver.Options{Calls: results.CallsUnary},
-			many:   driver.Options{Calls: results.CallsUnary, Conns: 3},
-		},
-		{
-			name:   results.TargetRaftkv,
-			server: raftkv,
-			few:    driver.Options{Read: "stale"},
-			many:   driver.Options{Read: "stale", Conns: 3},
-		},
-	} {
+	server := clienttest.Start(t, 1).Addresses()[0]
+	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary} {
 		var connCounts [2]int64
-		for i, o := range []driver.Options{tt.few, tt.many} {
-			address, accepted := startCountingProxy(t, tt.server)
-			o.Endpoints = []string{address}
-			targetClient, err := targets.Lookup(tt.name).NewClient(o)
+		for i, conns := range []int{0, 3} {
+			address, accepted := startCountingProxy(t, server)
+			o := driver.Options{Endpoints: []string{address}, Calls: calls, Read: "stale", Conns: conns}
+			targetClient, err := builtin.Raftkv().NewClient(o)
 			require.NoError(t, err)
 			for client := range 3 {
 				s, err := targetClient.Open(t.Context(), client)
@@ -58,7 +34,7 @@ func TestConnections(t *testing.T) {
 			connCounts[i] = accepted.Load()
 			require.NoError(t, targetClient.Close())
 		}
-		assert.GreaterOrEqual(t, connCounts[1], connCounts[0]+2, "%s %+v", tt.name, tt.many)
+		assert.GreaterOrEqual(t, connCounts[1], connCounts[0]+2, calls)
 	}
 }
 

@@ -1,3 +1,6 @@
+// Package builtin implements raftkv as a benchmark target. It needs more than the public
+// target.System offers, such as raftkv's node settings and the revisions in its responses, so it
+// implements driver.Backend directly.
 package builtin
 
 import (
@@ -5,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
@@ -14,7 +19,7 @@ import (
 	"raftlab/kv/client"
 )
 
-// Raftkv returns the driver of a raftkv cluster that is called over gRPC.
+// Raftkv returns the driver of a raftkv cluster.
 func Raftkv() *driver.Driver {
 	return &driver.Driver{
 		Name:  results.TargetRaftkv,
@@ -119,6 +124,18 @@ func (c *goClient) send(ctx context.Context, op *load.Op) load.Result {
 	}
 	resp, err := c.kv.Put(ctx, op.Key, op.Value)
 	return load.Result{ModRevision: resp.GetModRevision(), Err: markTooLarge(err)}
+}
+
+// dialOptions returns the options that give a grpc-go client the nodes' window and buffer sizes.
+func dialOptions(c *driver.ClientConfig) []grpc.DialOption {
+	var options []grpc.DialOption
+	if window := int32(c.Node.GRPCWindow); window > 0 {
+		options = append(options, grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window))
+	}
+	if c.Node.GRPCWriteBuffer > 0 {
+		options = append(options, grpc.WithWriteBufferSize(int(c.Node.GRPCWriteBuffer)))
+	}
+	return options
 }
 
 // markTooLarge marks the error as permanent if the request exceeds max-request-size.

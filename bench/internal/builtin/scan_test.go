@@ -12,12 +12,11 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/kv/node"
 )
 
 func TestScan(t *testing.T) {
 	c := clustertest.Start(t, clustertest.WithStableLeader(cluster.Config{Nodes: 1}))
-	options := driver.Options{Endpoints: c.Endpoints(), LocalNodes: []*node.Node{c.Nodes()[0].Local()}}
+	options := driver.Options{Endpoints: c.Endpoints()}
 
 	// A page has at most 1,000 keys.
 	cfg := load.Config{Clients: 64, Keys: 1200, ValueSize: 8}
@@ -27,14 +26,8 @@ func TestScan(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, writer.Close())
 
-	for _, client := range []struct{ target, calls string }{
-		{target: results.TargetRaftkv, calls: results.CallsUnaryRaw},
-		{target: results.TargetRaftkv, calls: results.CallsUnary},
-		{target: results.TargetRaftkv, calls: results.CallsBatched},
-		{target: results.TargetDirect},
-	} {
-		options.Calls = client.calls
-		send := openSender(t, client.target, options)
+	for _, options.Calls = range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
+		send := openSender(t, options)
 		for _, tt := range []struct{ start, end, limit, want int }{
 			{start: 5, end: 2000, limit: 7, want: 7},
 			{start: 5, end: 8, limit: 7, want: 3},
@@ -44,8 +37,8 @@ func TestScan(t *testing.T) {
 		} {
 			keys := &load.Range{End: cfg.AppendKey(nil, tt.end), Limit: tt.limit}
 			result := send(t.Context(), &load.Op{Kind: load.Scan, Key: cfg.AppendKey(nil, tt.start), Range: keys})
-			require.NoError(t, result.Err, "%+v", client)
-			assert.Equal(t, tt.want, result.Scanned, "%+v %+v", client, tt)
+			require.NoError(t, result.Err, options.Calls)
+			assert.Equal(t, tt.want, result.Scanned, "%s %+v", options.Calls, tt)
 		}
 	}
 }

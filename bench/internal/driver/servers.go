@@ -11,7 +11,6 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/kube"
-	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/relay"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
@@ -31,15 +30,6 @@ type StartConfig struct {
 	Relay *relay.Network
 	// Pods runs the servers in the kubernetes topology, and is nil in the others.
 	Pods *kube.Pods
-	// Executable is the path of this program, which also contains the servers of the stateless targets.
-	Executable string
-
-	// ValueSize is the size in bytes of the values that a stateless server returns.
-	ValueSize int
-	// LargeValues says for which keys a stateless server returns a larger value.
-	LargeValues load.LargeValues
-	// Clients is the number of load clients, for each of which a server may keep buffers.
-	Clients int
 }
 
 // ObserveFunc samples the state and metrics of a node. It may return a partial observation together

@@ -37,8 +37,8 @@ func TestBuiltInExperimentsPinFastPath(t *testing.T) {
 
 func TestVaryPinsFastPath(t *testing.T) {
 	const (
-		plain   = "{name: plain, ceiling: none}"
-		ranking = "{name: ranking, ceiling: none, each: {codec: proto, peer-transport: unary}}"
+		plain   = "{name: plain}"
+		ranking = "{name: ranking, each: {codec: proto, peer-transport: unary}}"
 	)
 	for _, tt := range []struct{ source, set, vary, want, skipped string }{
 		{source: plain, vary: "chunking=fragment,none,raft,reactive", want: "on on on on"},
@@ -73,7 +73,7 @@ func TestVaryPinsFastPath(t *testing.T) {
 // The flag is omitted if it equals the default, so that builds that predate it can still be
 // measured.
 func TestFastPathFlagIsPassedOnlyIfNeeded(t *testing.T) {
-	e := parse(t, "{name: plain, ceiling: none, vary: {compression: [none, gzip]}}")
+	e := parse(t, "{name: plain, vary: {compression: [none, gzip]}}")
 	m := mustExpand(t, e)
 	flags := func(s Settings) string { return strings.Join(cluster.ServerFlags(s.Node), " ") }
 	assert.Contains(t, flags(m.Variants[0].Settings), "--peer-fast-path=off")

@@ -11,7 +11,7 @@ import (
 
 func expandFixed(t *testing.T, fixed string) (*Matrix, error) {
 	t.Helper()
-	e, err := Parse([]byte("name: x\nceiling: none\nfixed: {"+fixed+"}"), "test.yaml", targets)
+	e, err := Parse([]byte("name: x\nfixed: {"+fixed+"}"), "test.yaml", targets)
 	require.NoError(t, err)
 	return Expand(e)
 }

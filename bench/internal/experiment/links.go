@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/kv/node"
 	"raftlab/transport"
 )
 
@@ -64,4 +65,9 @@ func (m *Matrix) replaceJoins(candidates []candidate) {
 			}
 		}
 	}
+}
+
+// hasSimulatedLinks reports whether the links between the nodes delay, throttle or drop messages.
+func hasSimulatedLinks(cfg *node.Config) bool {
+	return cfg.LinkDelay > 0 || cfg.LinkJitter > 0 || cfg.LinkBandwidth > 0 || cfg.LinkDrop > 0
 }

@@ -38,12 +38,6 @@ func formatMatrix(m *Matrix) string {
 		if v.BaselineID != "" {
 			b.WriteString(" against " + v.BaselineID)
 		}
-		if len(v.EchoIDs) > 0 {
-			b.WriteString(" echo " + strings.Join(v.EchoIDs, ", "))
-		}
-		if v.TCPID != "" {
-			b.WriteString(" tcp " + v.TCPID)
-		}
 		b.WriteByte('\n')
 	}
 	for _, s := range m.Skipped {
@@ -53,6 +47,7 @@ func formatMatrix(m *Matrix) string {
 }
 
 func TestExpandGolden(t *testing.T) {
+	registerSystems(t)
 	type testCase struct{ source, set, vary string }
 	cases := map[string]testCase{
 		"one":         {source: "name: x"},
@@ -63,7 +58,6 @@ func TestExpandGolden(t *testing.T) {
 		// A setting without effect does not multiply the variants.
 		"unused": {source: `
 name: x
-ceiling: none
 vary: {chunking: [none, raft, fragment, reactive], chunk-size: [64KiB, 1MiB]}`},
 
 		"infeasible": {source: `
@@ -74,14 +68,13 @@ vary: {value-size: [1MiB, 8MiB], chunking: [none, fragment], chunk-size: [1MiB, 
 name: x
 vary:
   topology: [in-process, processes]
-  target: [raftkv, direct, echo]
+  target: [raftkv, mystore]
   calls: [unary, batched]
   rate: [auto, 1000]`},
 
 		// If nothing is compared, each group gets an A/A control.
 		"baseline-alone": {source: `
 name: x
-ceiling: none
 vary: {clients: [1, 16]}
 baseline: {nodes: 3}
 group-by: [clients]`},
@@ -89,7 +82,6 @@ group-by: [clients]`},
 		// Each value size has its own baseline. A setting that --set fixes is no longer a change.
 		"each": {set: "lanes=shared", source: `
 name: x
-ceiling: none
 fixed: {topology: processes, clients: 4}
 vary: {value-size: [256, 4MiB]}
 group-by: [value-size]
@@ -122,16 +114,17 @@ each: {codec: proto, chunk-size: [16KiB, 4MiB], lanes: shared}`},
 }
 
 func TestExpandErrors(t *testing.T) {
+	registerSystems(t)
 	for _, tt := range []struct{ source, want string }{
 		{source: "fixed: {chunk-size: 8MiB}", want: "no variant is feasible: chunk-size=8MiB exceeds max-message-size"},
 		{source: "fixed: {election-ticks: 1}", want: "no variant is feasible: election-ticks=1 must be at least 2"},
 		{
-			source: "vary: {clients: [1, 2]}\nbaseline: {topology: processes, target: direct}",
+			source: "vary: {clients: [1, 2]}\nbaseline: {topology: in-process, target: mystore}",
 			want:   "no variant matches the baseline",
 		},
 		{
-			source: "fixed: {topology: processes, target: direct}",
-			want:   "no variant is feasible: target=direct requires topology=in-process, not topology=processes",
+			source: "fixed: {topology: in-process, target: mystore}",
+			want:   "no variant is feasible: target=mystore requires topology=processes or --endpoints",
 		},
 	} {
 		_, err := Expand(parse(t, "name: x\n"+tt.source))
@@ -148,13 +141,8 @@ func TestConnsScaleWithClients(t *testing.T) {
 		{source: "fixed: {clients: 2500}\nvary: {conns: [1, 3, 4]}", conns: "3 4", skipped: tooFew},
 		{source: "fixed: {clients: 2500}\nvary: {calls: [unary, batched]}", conns: "3 1"},
 		{source: "fixed: {clients: 2500, conns: 1}", conns: "3", skipped: tooFew},
-		{
-			source:  "fixed: {clients: 2500, conns: 1, target: direct}",
-			conns:   "1",
-			skipped: "conns=1: no effect without gRPC calls from clients",
-		},
 	} {
-		m := mustExpand(t, parse(t, "name: x\nceiling: none\n"+tt.source))
+		m := mustExpand(t, parse(t, "name: x\n"+tt.source))
 		var conns []string
 		for _, v := range m.Variants {
 			conns = append(conns, v.Config["conns"])
@@ -168,7 +156,8 @@ func TestConnsScaleWithClients(t *testing.T) {
 // without a baseline, unless the experiment has lost its subject.
 func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 	testutil.SkipIfShort(t)
-	overrides := []string{"target=direct", "target=echo", "conns=0", "chunk-size=0"}
+	registerSystems(t)
+	overrides := []string{"target=mystore", "conns=0", "chunk-size=0"}
 	topology, _ := new(Settings).lookup("topology")
 	for _, value := range topology.Values {
 		overrides = append(overrides, "topology="+value)
@@ -196,25 +185,24 @@ func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 }
 
 func TestOverrideMakesBaselineInfeasible(t *testing.T) {
+	registerSystems(t)
 	e := parse(t, `
 name: x
-ceiling: none
 include:
-  - {topology: in-process, target: direct}
-  - {topology: in-process, target: raftkv}
-baseline: {topology: in-process, target: direct}
+  - {topology: processes, target: mystore}
+  - {topology: processes, target: raftkv}
+baseline: {topology: processes, target: mystore}
 `)
-	require.NoError(t, e.Set("topology", cluster.Processes))
+	require.NoError(t, e.Set("topology", cluster.InProcess))
 	got := formatMatrix(mustExpand(t, e))
 	assert.Contains(t, got, "v01 target=raftkv")
 	assert.Contains(t, got,
-		"skipped target=direct topology=processes: nothing is compared, because no variant matches the baseline\n")
+		"skipped target=mystore topology=in-process: nothing is compared, because no variant matches the baseline\n")
 }
 
 // randomAxes holds the values from which drawExperiment chooses.
 var randomAxes = map[string][]string{
 	"topology":   {"in-process", "processes"},
-	"target":     {"raftkv", "direct"},
 	"calls":      {"unary", "batched"},
 	"clients":    {"1", "16", "256"},
 	"chunking":   {"none", "raft", "reactive", "fragment"},
@@ -237,13 +225,11 @@ func drawExperiment(t *rapid.T) *Experiment {
 	}
 
 	e := &Experiment{
-		targets:     targets,
-		Name:        "random",
-		Metric:      results.MetricThroughput,
-		Measure:     Measure{Duration: time.Second},
-		MeasureEcho: rapid.Bool().Draw(t, "echo"),
-		MeasureTCP:  rapid.Bool().Draw(t, "tcp"),
-		SkipAA:      true,
+		targets: targets,
+		Name:    "random",
+		Metric:  results.MetricThroughput,
+		Measure: Measure{Duration: time.Second},
+		SkipAA:  true,
 	}
 	for range rapid.IntRange(1, 3).Draw(t, "alternatives") {
 		var axes []Axis
@@ -309,10 +295,6 @@ func requireConsistent(t *rapid.T, v *Variant, override Field) {
 
 	for key, value := range v.Params {
 		require.Equal(t, value, v.Config[key], "%s of %s", key, v.Name)
-	}
-	if v.Role == results.RoleEcho {
-		require.Equal(t, results.TargetEcho, v.Settings.Target, v.Name)
-		require.Zero(t, v.Settings.Load.Rate, "%s does not run a closed loop", v.Name)
 	}
 	// A setting may differ from --set only if it has no effect, and then it is not among the Params.
 	if _, isParam := v.Params[override.Key]; isParam && v.Role == results.RoleMeasured {

@@ -65,7 +65,7 @@ func TestOverrideErrors(t *testing.T) {
 }
 
 func TestVaryServerBin(t *testing.T) {
-	e := parse(t, "name: x\nceiling: none\nfixed: {topology: processes}\n"+
+	e := parse(t, "name: x\nfixed: {topology: processes}\n"+
 		"vary: {clients: [1, 2]}\nbaseline: {clients: 1}\n")
 	values := []string{"old/raftkv", "./new//raftkv"}
 	require.NoError(t, e.SetVary("server-bin", values))

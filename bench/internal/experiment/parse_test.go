@@ -35,11 +35,9 @@ func TestParse(t *testing.T) {
 				{Key: "chunk-size", Values: []string{"256KiB", "auto"}},
 			},
 		},
-		Baseline:    Fields{{Key: "chunking", Value: "raft"}, {Key: "append-size", Value: "1MiB"}},
-		GroupBy:     []string{"link-delay"},
-		Metric:      "p99-latency-ns",
-		MeasureEcho: true,
-		MeasureTCP:  true,
+		Baseline: Fields{{Key: "chunking", Value: "raft"}, {Key: "append-size", Value: "1MiB"}},
+		GroupBy:  []string{"link-delay"},
+		Metric:   "p99-latency-ns",
 		Measure: Measure{
 			Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, Slices: AutoSlices,
 			ProfileDuration: 20 * time.Second,
@@ -52,7 +50,7 @@ func TestParse(t *testing.T) {
 func TestParseErrors(t *testing.T) {
 	const (
 		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, each, baseline, group-by, metric, " +
-			"ceiling, measure, other-stores"
+			"measure, other-stores"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, sustain, interval, " +
 			"profile-duration, profile-variants"
 		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, memory/data, " +
@@ -153,10 +151,6 @@ func TestParseErrors(t *testing.T) {
 		"misspelled metric": {
 			source: "name: x\nmetric: downtim\n",
 			want:   `metric "downtim"` + validMetrics + " (did you mean downtime?)",
-		},
-		"unknown ceiling": {
-			source: "name: x\nceiling: sky\n",
-			want:   `ceiling "sky" is not one of auto, echo, tcp, none`,
 		},
 		"unknown key under measure": {
 			source: "name: x\nmeasure:\n  rounds: 3\n",

@@ -102,11 +102,6 @@ func TestInfeasiblePlans(t *testing.T) {
 			want:   "no event is feasible: " + external,
 		},
 		{
-			source: "fixed: {topology: in-process, target: direct, events: kill leader at 1s}",
-			want: noVariant + "killing a node is not possible with target=direct, " +
-				"which keeps calling the nodes that it started with",
-		},
-		{
 			source: "fixed: {topology: kubernetes, events: kill leader at 1s}",
 			want: noVariant + "topology=kubernetes supports only the events " +
 				"partition, slow, reconnect and transfer-leadership",
@@ -142,7 +137,6 @@ func TestPlanMustFitOverriddenWindow(t *testing.T) {
 func TestVariantsWithInfeasiblePlansAreSkipped(t *testing.T) {
 	m := mustExpand(t, parse(t, `
 name: x
-ceiling: none
 fixed: {op: put}
 vary:
   topology: [in-process, processes]

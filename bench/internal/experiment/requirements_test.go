@@ -42,9 +42,6 @@ func TestUsesByTargetAndTopology(t *testing.T) {
 		"nodes=1,packing=entry": singleNode,
 		"nodes=1":               singleNode + " append-size chunking",
 		"nodes=1,packing=entry,events=join at 1s": singleNode + " append-size link-delay codec chunking snapshot-rate",
-		"target=direct,nodes=1,packing=entry":     "clients nodes events memory-limit batching packing batch-count",
-		"target=echo":                             "clients conns calls memory-limit max-request-size grpc-window",
-		"target=tcp,topology=processes":           "clients nodes",
 		// Events count as used here, so that they are rejected as infeasible and not ignored.
 		"topology=external": "clients conns events attempt-timeout calls",
 		"topology=processes,calls=batched,storage=wal": "clients conns nodes events attempt-timeout calls server-bin " +
@@ -88,17 +85,10 @@ func TestRequirementsNameExistingSettings(t *testing.T) {
 	}
 }
 
-// needsRaftkv must stay equal to what package setting reports for the tag needs:"target=raftkv".
-func TestIsRaftkvOnlyHonorsStructTags(t *testing.T) {
-	assert.True(t, settingsWith(t, "target=echo").isRaftkvOnly("attempt-timeout"))
-	assert.False(t, settingsWith(t).isRaftkvOnly("attempt-timeout"))
-}
-
 // An axis without effect produces no variants and is listed as skipped.
 func TestUnusedAxes(t *testing.T) {
 	m := mustExpand(t, parse(t, `
 name: x
-ceiling: none
 fixed: {nodes: 1, packing: entry}
 vary: {scan-pin-time: [10s, 20s], link-delay: [0s, 5ms], chunking: [none, fragment]}
 `))
@@ -120,23 +110,12 @@ func TestSetWithoutEffect(t *testing.T) {
 		{source: processes, set: "read=stale", wantMissing: "op=get, op=scan, op=rmw or op=mixed"},
 		{source: processes, set: "linger=5ms", wantMissing: "batching=linger"},
 		{source: processes, set: "scan-pin-time=10s", wantMissing: "scans of more than 1,000 keys or 1MiB"},
-		{source: "fixed: {target: echo}", set: "events=kill leader at 1s", wantMissing: "a target that stores data"},
 		{source: "fixed: {topology: external}", set: "storage=wal", wantMissing: "raftkv nodes that raftbench starts"},
-		{
-			source:      "fixed: {topology: in-process, target: direct}",
-			set:         "calls=batched",
-			wantMissing: "target=raftkv or target=echo",
-		},
 		{source: processes, set: "sync=batched", want: "v01 default\n"},
 		{
 			source: processes + "vary: {storage: [memory, wal]}",
 			set:    "sync=never",
 			want:   "v01 storage=memory\nv02 storage=wal\n",
-		},
-		{
-			source: "fixed: {events: kill leader at 1s}",
-			set:    "target=echo",
-			want:   "v01 default\nskipped events=kill leader at 1s: no effect without a target that stores data\n",
 		},
 		{
 			source: "fixed: {storage: wal, sync: never}",
@@ -145,7 +124,7 @@ func TestSetWithoutEffect(t *testing.T) {
 		},
 	} {
 		t.Run(tt.set, func(t *testing.T) {
-			e := parse(t, "name: x\nceiling: none\n"+tt.source)
+			e := parse(t, "name: x\n"+tt.source)
 			require.NoError(t, set(e, tt.set))
 			m, err := Expand(e)
 			if tt.wantMissing != "" {

@@ -83,10 +83,8 @@ func TestConditionsMustReachEveryTarget(t *testing.T) {
 		"quick link-delay=0s,5ms", "settings-short link-delay=25ms",
 	} {
 		name, condition, _ := strings.Cut(line, " ")
-		for _, other := range []string{"mystore", "echo"} {
-			_, err := expandWith(t, name, "target=raftkv,"+other, condition)
-			assert.ErrorContains(t, err, "applies to target=raftkv but not to target="+other, line)
-		}
+		_, err := expandWith(t, name, "target=raftkv,mystore", condition)
+		assert.ErrorContains(t, err, "applies to target=raftkv but not to target=mystore", line)
 	}
 	_, err := expandWith(t, "quick", "target=raftkv,mystore", "link-delay=0s")
 	assert.NoError(t, err)
@@ -94,8 +92,6 @@ func TestConditionsMustReachEveryTarget(t *testing.T) {
 	const partition = "events=partition leader at 0s for 100ms"
 	_, err = expandWith(t, "quick", "target=raftkv,mystore", partition)
 	assert.ErrorContains(t, err, "no variant of target=mystore is feasible: target=mystore supports only the events")
-	_, err = expandWith(t, "quick", "target=raftkv,echo", partition)
-	assert.ErrorContains(t, err, "applies to target=raftkv but not to target=echo")
 
 	_, err = Expand(parse(t, "name: x\ninclude: [{target: raftkv, link-delay: 5ms}, {target: mystore}]"))
 	assert.ErrorContains(t, err, "link-delay=5ms applies to target=raftkv but not to target=mystore")

@@ -49,7 +49,7 @@ func TestExpandWithSystems(t *testing.T) {
 		// A system defaults to topology=processes.
 		{source: "vary: {shards: [4, 16]}", set: "target=mystore", want: twoShards},
 		{
-			source: base + "vary: {calls: [unary, batched], target: [raftkv, mystore]}\nceiling: none",
+			source: base + "vary: {calls: [unary, batched], target: [raftkv, mystore]}",
 			set:    "shards=8",
 			want: "axes calls target\n" +
 				"v01 calls=unary/target=raftkv\nv02 target=mystore\nv03 calls=batched/target=raftkv\n" +
@@ -76,7 +76,7 @@ func TestExpandWithSystems(t *testing.T) {
 		{
 			source: base,
 			set:    "target=other",
-			wantErr: `--set: target="other" is not one of raftkv, direct, echo, tcp, mystore, remote, consul, etcd, valkey; ` +
+			wantErr: `--set: target="other" is not one of raftkv, mystore, remote, consul, etcd, valkey; ` +
 				"it may also be the path of a target file, as docs/stores.md explains",
 		},
 		{
@@ -184,10 +184,6 @@ func TestSystemSettings(t *testing.T) {
 		assert.NotContains(t, m.Variants[i].Config, "batching")
 		assert.Contains(t, m.Variants[i].Config, "nodes")
 	}
-
-	code, err := GoCode(&m.Variants[0].Variant)
-	assert.NoError(t, err)
-	assert.Empty(t, code)
 }
 
 // A comparison of binaries is rejected before it starts if one of them does not exist.

@@ -35,7 +35,6 @@ func writeTargetFile(t *testing.T, source string) (path string) {
 func variantNames(t *testing.T, e *Experiment) []string {
 	t.Helper()
 	e.SkipAA = true
-	e.MeasureEcho = false
 	m, err := Expand(e)
 	require.NoError(t, err)
 	var names []string

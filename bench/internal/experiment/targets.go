@@ -23,7 +23,7 @@ func NewRegistry() *driver.Registry {
 	for _, field := range slices.Concat(setting.List(&s), setting.List(&s.Load)) {
 		reserved = append(reserved, field.Name)
 	}
-	return driver.NewRegistry(slices.Concat(reserved, clusterSettings), builtin.Drivers()...)
+	return driver.NewRegistry(slices.Concat(reserved, clusterSettings), builtin.Raftkv())
 }
 
 // withTargets fills in the allowed values and the help text of the target setting. It returns other

@@ -13,28 +13,24 @@ import (
 )
 
 func TestWorkloadsHaveTheirOperations(t *testing.T) {
-	for workload, tt := range map[string]struct {
-		types   []string
-		hasEcho bool
-	}{
-		"ycsb-a": {types: []string{"put", "get"}, hasEcho: true},
-		"ycsb-b": {types: []string{"put", "get"}, hasEcho: true},
-		"ycsb-c": {hasEcho: true},
-		"ycsb-d": {types: []string{"get", "insert"}, hasEcho: true},
-		"ycsb-e": {types: []string{"scan", "insert"}},
-		"ycsb-f": {types: []string{"get", "rmw"}},
+	for workload, types := range map[string][]string{
+		"ycsb-a": {"put", "get"},
+		"ycsb-b": {"put", "get"},
+		"ycsb-c": nil,
+		"ycsb-d": {"get", "insert"},
+		"ycsb-e": {"scan", "insert"},
+		"ycsb-f": {"get", "rmw"},
 	} {
 		// The workload replaces this experiment's op, keys and value-size.
 		e := mustLoad(t, "quick")
 		require.NoError(t, set(e, "workload="+workload))
 		m := mustExpand(t, e)
 		assert.Empty(t, m.Notes)
-		assert.Equal(t, tt.hasEcho, len(m.Variants[0].EchoIDs) > 0, workload)
 		for _, v := range m.Variants {
 			cfg := v.Settings.LoadConfig()
 			assert.Equal(t, []int{1000, 1000, 23}, []int{cfg.Keys, cfg.ValueSize, int(cfg.KeySize)})
 			if v.Role == results.RoleMeasured {
-				assert.Equal(t, tt.types, v.OperationTypes(), workload)
+				assert.Equal(t, types, v.OperationTypes(), workload)
 			}
 		}
 	}
@@ -54,13 +50,14 @@ func TestExplicitSettingsModifyAWorkload(t *testing.T) {
 }
 
 func TestInvalidWorkloads(t *testing.T) {
+	registerSystems(t)
 	tooMany := filepath.Join(t.TempDir(), "properties")
 	require.NoError(t, os.WriteFile(tooMany, []byte("\nrecordcount=2000000000"), 0o600))
 	for fixed, want := range map[string]string{
 		"workload: ycsb-g":                         "workload=ycsb-g: there is no such property file",
 		"workload: " + tooMany:                     "line 2: recordcount=2000000000: keys=2000000000 exceeds the maximum",
 		"workload: ycsb-a, op: put":                "op=put conflicts with workload=ycsb-a",
-		"workload: ycsb-e, target: echo":           "workload=ycsb-e needs scans, which target=echo does not support",
+		"workload: ycsb-e, target: mystore":        "workload=ycsb-e needs scans, which target=mystore does not support",
 		"workload: ycsb-e, read-ratio: 0.5":        "add up to more than 1",
 		"workload: ycsb-a, key-size: 8":            "key-order=hashed requires at least key-size=16",
 		"workload: ycsb-f, large-value-size: 1MiB": "requires a workload of only puts and gets",
@@ -68,7 +65,6 @@ func TestInvalidWorkloads(t *testing.T) {
 		"op: insert, key-distribution: latest":     "has no effect without operations on existing keys",
 		"scan-ratio: 0.1":                          "scan-ratio=0.1 has no effect without op=mixed",
 		"op: mixed, scan-length: 5":                "scan-length=5 has no effect without scans",
-		"target: tcp, value-size: 1-2":             "target=tcp requires values of one size",
 		"value-size: 1-8MiB, chunking: none":       "an entry with value-size=8MiB does not fit",
 	} {
 		_, err := expandFixed(t, fixed)
@@ -84,13 +80,4 @@ func TestMemoryIncludesInserts(t *testing.T) {
 		return float64(perNode)
 	}
 	assert.InEpsilon(t, 10*1000*10240, memory(11*time.Second)-memory(time.Second), 0.05)
-}
-
-// The property file of a recorded run need not exist any longer.
-func TestGoCodeIgnoresTheWorkload(t *testing.T) {
-	code, err := GoCode(&results.Variant{ID: "v01", Config: map[string]string{
-		"workload": "gone/workloade", "op": "mixed", "scan-ratio": "0.5", "scan-length": "1-100", "value-size": "1-2",
-	}})
-	require.NoError(t, err)
-	assert.Contains(t, code, "raft.Config")
 }

@@ -18,11 +18,11 @@ func (p *Pods) Launch(ctx context.Context, n int, cfg node.Config, certs []auth.
 	if err != nil {
 		return nil, err
 	}
-	set, err := p.StartServers(ctx, spec)
+	set, err := p.startServers(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
-	forwards, err := forwardPorts(ctx, set.pods, ClientPort, debugPort)
+	forwards, err := forwardPorts(ctx, set.pods, clientPort, debugPort)
 	if err != nil {
 		return nil, errors.Join(err, set.Close())
 	}
@@ -30,14 +30,14 @@ func (p *Pods) Launch(ctx context.Context, n int, cfg node.Config, certs []auth.
 }
 
 // nodeSpec describes the pods of a raftkv cluster.
-func nodeSpec(n int, cfg node.Config, certs []auth.Files) (ServerSpec, error) {
-	spec := ServerSpec{Replicas: n}
+func nodeSpec(n int, cfg node.Config, certs []auth.Files) (serverSpec, error) {
+	spec := serverSpec{Replicas: n}
 	spec.Command = []string{
 		"/raftkv", "serve",
 		"--id=$(ID)",
 		fmt.Sprintf("--debug-addr=127.0.0.1:%d", debugPort),
-		fmt.Sprintf("--addr=0.0.0.0:%d", ClientPort),
-		fmt.Sprintf("--advertise=[$(IP)]:%d", ClientPort),
+		fmt.Sprintf("--addr=0.0.0.0:%d", clientPort),
+		fmt.Sprintf("--advertise=[$(IP)]:%d", clientPort),
 		fmt.Sprintf("--peer-addr=0.0.0.0:%d", peerPort),
 		fmt.Sprintf("--advertise-peer=[$(IP)]:%d", peerPort),
 	}
@@ -58,7 +58,7 @@ func nodeSpec(n int, cfg node.Config, certs []auth.Files) (ServerSpec, error) {
 	for i, files := range certs {
 		certificate, err := auth.Load(files, nil)
 		if err != nil {
-			return ServerSpec{}, err
+			return serverSpec{}, err
 		}
 		pem := certificate.Bundle().Content
 		spec.Secret[fmt.Sprintf("node%d.crt", i+1)] = pem.Cert
@@ -70,7 +70,7 @@ func nodeSpec(n int, cfg node.Config, certs []auth.Files) (ServerSpec, error) {
 
 // nodeSet implements cluster.RemoteNodes.
 type nodeSet struct {
-	set      *ServerSet
+	set      *serverSet
 	forwards portForwards
 }
 
@@ -79,7 +79,7 @@ func (s *nodeSet) Nodes() []*cluster.Node {
 	for i, f := range s.forwards {
 		nodes = append(nodes, &cluster.Node{
 			ID:        uint64(i) + 1,
-			Addr:      s.set.addr(i, ClientPort),
+			Addr:      s.set.addr(i, clientPort),
 			PeerAddr:  s.set.addr(i, peerPort),
 			DebugAddr: f.localAddrs[debugPort],
 		})
@@ -90,8 +90,8 @@ func (s *nodeSet) Nodes() []*cluster.Node {
 // Dial replaces the address of a pod with that of its forwarded port.
 func (s *nodeSet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	for i, f := range s.forwards {
-		if s.set.addr(i, ClientPort) == addr {
-			addr = f.localAddrs[ClientPort]
+		if s.set.addr(i, clientPort) == addr {
+			addr = f.localAddrs[clientPort]
 		}
 	}
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)

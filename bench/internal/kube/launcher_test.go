@@ -28,7 +28,7 @@ func TestLaunch(t *testing.T) {
 	manifestPath := filepath.Join(t.TempDir(), "manifest.yaml")
 	deleted := fakeKubectl(t, readyPodClause+
 		fmt.Sprintf("create*) cat > %s ;;\n", manifestPath)+
-		fmt.Sprintf("port-forward*) echo 'Forwarding from %s -> %d'; ", lis.Addr(), ClientPort)+
+		fmt.Sprintf("port-forward*) echo 'Forwarding from %s -> %d'; ", lis.Addr(), clientPort)+
 		fmt.Sprintf("echo 'Forwarding from 127.0.0.1:9 -> %d'; exec sleep 60 ;;", debugPort))
 
 	ca, err := auth.OpenCA(t.TempDir())

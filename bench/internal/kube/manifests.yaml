@@ -85,7 +85,6 @@ spec:
         - name: server
           image: {{json .Image}}
           command: {{json .Command}}
-          stdin: true # the echo server exits when its stdin is closed
           env:
             - {name: IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}} # DNS names are slow to appear
             - {name: ID, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}

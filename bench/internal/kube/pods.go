@@ -29,8 +29,8 @@ const (
 )
 
 const (
-	// ClientPort is the port that every server must listen on.
-	ClientPort = 21001
+	// clientPort is the port that every server must listen on.
+	clientPort = 21001
 
 	peerPort      = 22001
 	debugPort     = 23001 // on the pod's loopback interface
@@ -102,7 +102,7 @@ func (p *Pods) pickHosts(ctx context.Context, servers int) error {
 	if err != nil {
 		return err
 	}
-	placeholders, err := p.StartServers(ctx, ServerSpec{Replicas: servers, Command: generatorCommand(ClientPort)})
+	placeholders, err := p.startServers(ctx, serverSpec{Replicas: servers, Command: generatorCommand(clientPort)})
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func TestStaleGets(t *testing.T) {
 			return store, nil
 		},
 	})
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, keys: 10, clients: 4, conns: 3}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, keys: 10, clients: 4, conns: 3}\n"+
 		"measure: {warmup: 0s, duration: 200ms, repetitions: 2, profile-duration: 0s}\n", nil)
 	assert.Empty(t, run.Violations())
 	assert.Positive(t, run.Trials[0].VerifiedKeys+run.Trials[1].VerifiedKeys)
@@ -96,7 +96,7 @@ func TestLostWritesAreCountedAfterAKill(t *testing.T) {
 				return servers, nil
 			},
 		})
-		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, storage: memory, "+
+		run := execute(t, "name: x\nfixed: {target: mystore, topology: processes, storage: memory, "+
 			"nodes: "+nodes+", op: put, rate: 200, keys: 2, clients: 1, events: kill 1 at 0s}\n"+
 			"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n",
 			func(o *options) { o.Verify = true })
@@ -141,7 +141,7 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			plan, err := experiment.ParsePlan(c.events)
 			require.NoError(t, err)
-			source := "name: x\nceiling: none\nfixed: {keys: 10, " + c.fields + "}\n" +
+			source := "name: x\nfixed: {keys: 10, " + c.fields + "}\n" +
 				"measure: {warmup: " + c.warmup + ", duration: 1s, repetitions: 1, profile-duration: 0s}\n"
 			run := execute(t, source, func(o *options) {
 				o.Verify = true

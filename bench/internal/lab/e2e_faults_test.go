@@ -20,7 +20,7 @@ import (
 // of a busy machine.
 func TestDowntimeBeyondWindow(t *testing.T) {
 	testutil.SkipIfShort(t)
-	run := execute(t, "name: x\nceiling: none\nmetric: downtime-ns\n"+
+	run := execute(t, "name: x\nmetric: downtime-ns\n"+
 		"fixed: {keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\n"+
 		"measure: {warmup: 0s, duration: 5s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
@@ -48,7 +48,7 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 // Downtime that outlasts both the window and the drain is measured to its end.
 func TestDowntimeIsAwaited(t *testing.T) {
 	testutil.SkipIfShort(t)
-	run := execute(t, "name: x\nceiling: none\nmetric: downtime-ns\n"+
+	run := execute(t, "name: x\nmetric: downtime-ns\n"+
 		"fixed: {keys: 10, clients: 8, rate: 200, tick: 100ms, election-ticks: 45, failure-detector: timeout,\n"+
 		"  events: kill leader at 1s}\n"+
 		"measure: {warmup: 0s, duration: 2s, repetitions: 1, profile-duration: 0s}\n", nil)
@@ -138,9 +138,6 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
 	})
 	for i := range run.Trials {
 		trial := &run.Trials[i]
-		if run.Variants[0].ID != trial.Variant {
-			continue // the echo server
-		}
 		if !succeeded(trial) || trial.Operations == 0 || trial.VerifiedKeys != trial.AckedKeys {
 			t.Errorf("%s: %s; %d operations, %d of %d keys verified",
 				trial.Outcome, trial.Problem, trial.Operations, trial.VerifiedKeys, trial.AckedKeys)
@@ -163,7 +160,6 @@ func TestGeneratorKilled(t *testing.T) {
 name: x
 question: q
 fixed: {topology: in-process, clients: 4}
-ceiling: none
 measure: {warmup: 0s, duration: 1s, repetitions: 1}
 `, func(o *options) {
 		o.Generator = victim

@@ -167,7 +167,7 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 		{fields: "topology: external}", wantKeys: 10_000},
 		{fields: "topology: processes, rate: 50}", wantKeys: 10_000},
 	} {
-		source := "name: x\nceiling: none\nfixed: {target: mystore, op: get, " + c.fields
+		source := "name: x\nfixed: {target: mystore, op: get, " + c.fields
 		e, err := experiment.Parse([]byte(source), "x.yaml", targets)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
@@ -257,7 +257,7 @@ func TestKeysAreDeletedLater(t *testing.T) {
 			DeleteCommand: "del PREFIX*",
 			Connect:       func(context.Context, target.Connection) (target.Client, error) { return store, nil },
 		})
-		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: external, keys: 10}\n"+
+		run := execute(t, "name: x\nfixed: {target: mystore, topology: external, keys: 10}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 2, profile-duration: 0s}\n",
 			func(o *options) { o.Endpoints = []string{"here"} })
 		require.Len(t, run.Trials, 2)

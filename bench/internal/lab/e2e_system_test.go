@@ -44,7 +44,7 @@ func TestSystemReturnsNothing(t *testing.T) {
 			Start:        func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
 			Connect:      func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
 		})
-		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, keys: 10}\n"+
+		run := execute(t, "name: x\nfixed: {target: mystore, topology: processes, keys: 10}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 		assert.Contains(t, run.Trials[0].Problem, c.problem)
 	}
@@ -78,7 +78,7 @@ func (s *slowStore) Close() error { return nil }
 // keys and the rate, and warns about both.
 func TestSlowSystem(t *testing.T) {
 	addSystem(t, target.System{})
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
 		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n",
 		func(o *options) { o.experiment.InFile = nil }) // its settings count as defaults
 	assert.NotEqual(t, results.OutcomeFailed, run.Trials[0].Outcome, run.Trials[0].Problem)
@@ -101,7 +101,7 @@ func asBuiltIn(o *options) {
 // A rate from the user's experiment file is kept, even if the store cannot sustain it.
 func TestExplicitRateIsKept(t *testing.T) {
 	addSystem(t, target.System{})
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
 		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	assert.Equal(t, "600", run.Variants[0].Config["rate"])
 }
@@ -151,7 +151,7 @@ func TestFlakySystem(t *testing.T) {
 		addSystem(t, target.System{
 			StaleReads: stale, Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
 		})
-		return &execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, clients: 4, keys: 200}\n"+
+		return &execute(t, "name: x\nfixed: {target: mystore, op: mixed, clients: 4, keys: 200}\n"+
 			"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n", nil).Trials[0]
 	}
 	trial := measure(true)
@@ -183,7 +183,7 @@ func TestObservedSystem(t *testing.T) {
 	leader, err := started.Cluster.Leader(t.Context())
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, leader.ID)
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, keys: 10}\n"+
 		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	assert.Positive(t, trial.Counters["wal_fsyncs"], "%+v", trial)
@@ -203,7 +203,7 @@ func TestServerEnvironmentIsRecorded(t *testing.T) {
 		p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
 		return &target.Servers{Endpoints: []string{addr}, Processes: []*cluster.Process{p}}, err
 	}})
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, op: put}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, topology: processes, op: put}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	recorded := run.Variants[0].ServerEnv
 	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))
@@ -230,7 +230,7 @@ func TestSettingsReachTheSystem(t *testing.T) {
 			return &slowStore{values: map[string][]byte{}}, nil
 		},
 	})
-	execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nvary: {shards: [5, 7]}\n"+briefMeasure, nil)
+	execute(t, "name: x\nfixed: {target: mystore, keys: 10}\nvary: {shards: [5, 7]}\n"+briefMeasure, nil)
 	assert.Equal(t, map[int]bool{5: true, 7: true}, started)
 	assert.Equal(t, started, connected)
 }
@@ -250,7 +250,7 @@ func TestUnsupportedSettings(t *testing.T) {
 			return &target.Servers{Endpoints: []string{"here"}, Unsupported: []string{"cache"}}, nil
 		},
 	})
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, shards: 1, clients: 1}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, shards: 1, clients: 1}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	assert.Contains(t, explicit, "shards")
 	assert.NotContains(t, explicit, "cache")
@@ -282,7 +282,7 @@ func TestConnectionNotesPrecedeTheLoad(t *testing.T) {
 		Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
 	})
 	var putsAtNote []int64
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: external, op: put, clients: 1}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, topology: external, op: put, clients: 1}\n"+
 		briefMeasure, func(o *options) {
 		o.Endpoints = []string{"127.0.0.1:1"}
 		o.notify = func(note string) {
@@ -308,7 +308,7 @@ func TestStreamLimitIsNoted(t *testing.T) {
 				return notedStore{slowStore: &slowStore{values: map[string][]byte{}}, puts: new(atomic.Int64)}, nil
 			},
 		})
-		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: put, "+settings+"}\n"+briefMeasure, nil)
+		run := execute(t, "name: x\nfixed: {target: mystore, op: put, "+settings+"}\n"+briefMeasure, nil)
 		warnings := strings.Join(run.Warnings, "\n")
 		assert.Contains(t, warnings, want)
 		assert.Equal(t, want != "", strings.Contains(warnings, "concurrent streams"), settings)
@@ -332,7 +332,7 @@ func TestValueAboveMessageLimit(t *testing.T) {
 	addSystem(t, target.System{Connect: func(context.Context, target.Connection) (target.Client, error) {
 		return limitedStore{&slowStore{values: map[string][]byte{}}}, nil
 	}})
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: put, clients: 1}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, op: put, clients: 1}\n"+
 		"vary: {value-size: [100, 2KiB]}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	for _, trial := range run.TrialsOf("v01", results.TrialMeasured) {
@@ -383,7 +383,7 @@ func TestColdSystem(t *testing.T) {
 			return store, nil
 		},
 	})
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: put, keys: 10, clients: 2}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, op: put, keys: 10, clients: 2}\n"+
 		"measure: {warmup: 50ms, duration: 100ms, repetitions: 3, profile-duration: 0s}\n", asBuiltIn)
 	for _, trial := range run.Trials {
 		assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)

@@ -59,11 +59,11 @@ func execute(t *testing.T, source string, change func(*options)) *results.Run {
 	return run
 }
 
-// tryExecute runs an experiment that may fail, without ceilings and profiles, and returns the notices
-// that it printed.
+// tryExecute runs an experiment that may fail, without profiles, and returns the notices that it
+// printed.
 func tryExecute(t *testing.T, source string, change func(*options)) (run *results.Run, notices []string, err error) {
 	t.Helper()
-	return executeSource(t, "name: x\nceiling: none\n"+source, func(o *options) {
+	return executeSource(t, "name: x\n"+source, func(o *options) {
 		o.experiment.Measure.ProfileDuration = 0
 		if strings.Contains(source, "topology: external") {
 			o.Endpoints = []string{"here"}

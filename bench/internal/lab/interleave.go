@@ -104,7 +104,7 @@ func (l *Lab) finishInterleaved(ctx context.Context, b *Batch, trials []*slicedT
 	for _, t := range trials {
 		var measureErr error
 		if t.trial.isRunnable() {
-			if l.failures.checkAll() != nil { // t is a ceiling, whose slices have been skipped
+			if l.failures.checkAll() != nil { // t is an A/A control, whose slices have been skipped
 				continue
 			}
 			measureErr = t.evaluate(ctx)

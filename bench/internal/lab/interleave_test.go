@@ -58,16 +58,6 @@ func TestAttributeUsage(t *testing.T) {
 	assert.Equal(t, map[string]uint64{"writes": 100}, r.Counters)
 }
 
-// A plain-TCP reference gets only long slices, and as much time as the others.
-func TestTCPReferenceGetsLongSlices(t *testing.T) {
-	node := &slicedTrial{trial: new(trial)}
-	reference := &slicedTrial{trial: new(trial)}
-	reference.trial.variant.Role = results.RoleTCP
-	short, longRound := splitByShortSlices([]*slicedTrial{node, reference})
-	assert.Equal(t, []*slicedTrial{node}, short)
-	assert.Len(t, longRound, 1+5)
-}
-
 // A slice holds the same number of response times however slow its cluster is.
 func TestShortSliceTimes(t *testing.T) {
 	const ms = time.Millisecond

@@ -51,7 +51,7 @@ func TestWaitingAfterAFailedStart(t *testing.T) {
 			return &electingStore{hasLeader: connections > 2}, nil
 		},
 	}))
-	e, err := experiment.Parse([]byte("name: x\nceiling: none\nfixed: {target: mystore, op: put}"), "x.yaml", targets)
+	e, err := experiment.Parse([]byte("name: x\nfixed: {target: mystore, op: put}"), "x.yaml", targets)
 	require.NoError(t, err)
 	e.Measure.FixedWarmup = true
 	m, err := experiment.Expand(e)

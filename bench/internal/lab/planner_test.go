@@ -19,7 +19,7 @@ import (
 // newTestPlanner returns a planner for an experiment of the built-in targets.
 func newTestPlanner(t *testing.T, source string) *Planner {
 	t.Helper()
-	e, err := experiment.Parse([]byte("name: x\nceiling: none\n"+source), "x.yaml", experiment.NewRegistry())
+	e, err := experiment.Parse([]byte("name: x\n"+source), "x.yaml", experiment.NewRegistry())
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
@@ -93,7 +93,7 @@ func TestCostOfSlowStarts(t *testing.T) {
 		"nothing upcoming":     {source: loads, startTime: time.Minute, starts: 3},
 		"two started together": {source: failover, startTime: time.Minute, looksAhead: true, starts: 2},
 	} {
-		e, err := experiment.Parse([]byte("name: x\nceiling: none\n"+tt.source), "x.yaml", targets)
+		e, err := experiment.Parse([]byte("name: x\n"+tt.source), "x.yaml", targets)
 		require.NoError(t, err)
 		e.Measure.FixedWarmup = true
 		m, err := experiment.Expand(e)

@@ -209,7 +209,6 @@ func TestDeferredWork(t *testing.T) {
 			assert.Equal(t, c.outcome, summary.Sustained[0].Outcome)
 			if c.outcome == analysis.Contradicted {
 				assert.NotEqual(t, analysis.UseBest, summary.Results[0].Kind)
-				assert.NotContains(t, o.stdout, "as Go code")
 			}
 		})
 	}

@@ -38,7 +38,7 @@ func TestLargeValueRatio(t *testing.T) {
 				for range operations {
 					op := work.next()
 					want := c.ValueSize
-					if c.Large.HasKey(op.Key) {
+					if c.ValueSizeOf(c.KeyIndex(op.Key)) == testLargeSize {
 						want = testLargeSize
 						large++
 					}
@@ -130,7 +130,7 @@ func TestClassesAreRecordedSeparately(t *testing.T) {
 		c.ReadRatio = 0.5
 		latency := func(class Class) time.Duration { return time.Duration(1+class) * time.Millisecond }
 		target := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
-			return sleep(ctx, latency(classOf(op.Kind, c.Large.HasKey(op.Key))))
+			return sleep(ctx, latency(classOf(op.Kind, c.ValueSizeOf(c.KeyIndex(op.Key)) == testLargeSize)))
 		})
 		r, err := Run(timer.WithFakeTime(t.Context()), c, target, nil)
 		require.NoError(t, err)
@@ -159,7 +159,7 @@ func TestSampledKeysHaveBothSizes(t *testing.T) {
 	sampled := map[bool]bool{}
 	for key := range c.Keys {
 		if s.begin(key, 0) != nil {
-			sampled[c.Large.HasKey(c.AppendKey(nil, key))] = true
+			sampled[c.ValueSizeOf(key) == testLargeSize] = true
 		}
 	}
 	assert.Len(t, sampled, 2)

@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -54,15 +55,12 @@ func connect(t *testing.T, addr string) *Client {
 	return r
 }
 
-// newEchoTask starts an echo server and returns a task that measures it.
-func newEchoTask(t *testing.T, clients int, length time.Duration) *Task {
-	echo := serve(t, func(ctx context.Context, lis net.Listener) error {
-		return builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 8, load.LargeValues{})
-	})
+// newTask starts a fake raftkv node and returns a task that measures it.
+func newTask(t *testing.T, clients int, length time.Duration) *Task {
 	return &Task{
 		Kind:    Measure,
-		Target:  results.TargetEcho,
-		Options: driver.Options{Endpoints: []string{echo}, Node: node.DefaultConfig()},
+		Target:  results.TargetRaftkv,
+		Options: driver.Options{Endpoints: clienttest.Start(t, 1).Addresses(), Node: node.DefaultConfig()},
 		Load:    load.Config{Clients: clients, Keys: 10, ValueSize: 8, Duration: length},
 	}
 }
@@ -71,7 +69,7 @@ func newEchoTask(t *testing.T, clients int, length time.Duration) *Task {
 // read-back uses the same clock as the measurement.
 func TestClientRunsTasks(t *testing.T) {
 	r := connect(t, serve(t, serveBuiltIn))
-	task := newEchoTask(t, 5, 200*time.Millisecond)
+	task := newTask(t, 5, 200*time.Millisecond)
 	task.Load.Rate = 1000
 	task.Load.Warmup = 50 * time.Millisecond
 	task.Load.SampledKeys = 1
@@ -92,7 +90,7 @@ func TestClientRunsTasks(t *testing.T) {
 	require.NotZero(t, seen, "no intervals were streamed")
 	accesses := rec.Histories[0].Accesses
 	got, err = r.Run(t.Context(), &Task{
-		Kind: ReadBack, Target: results.TargetEcho, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
+		Kind: ReadBack, Target: results.TargetRaftkv, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
 	})
 	require.NoError(t, err)
 	require.Greater(t, got.Readings[0].Call, accesses[len(accesses)-1].Return)
@@ -135,7 +133,7 @@ func TestRejectedTasks(t *testing.T) {
 		assert.Equal(t, want.code, status.Code(err), task)
 		assert.ErrorContains(t, err, want.message)
 	}
-	task := newEchoTask(t, 1, time.Millisecond)
+	task := newTask(t, 1, time.Millisecond)
 	task.Kind = "sleep"
 	_, err := r.Run(t.Context(), task)
 	assert.ErrorContains(t, err, `task "sleep" is not one of`)
@@ -193,7 +191,7 @@ func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
 	suspended := connect(t, serve(t, f.serve))
 	other := connect(t, addr)
 	t.Cleanup(f.mu.Unlock)
-	long := newEchoTask(t, 1, time.Hour)
+	long := newTask(t, 1, time.Hour)
 	long.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			f.mu.Lock()
@@ -210,7 +208,7 @@ func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	_, err := other.Run(ctx, newEchoTask(t, 1, 10*time.Millisecond))
+	_, err := other.Run(ctx, newTask(t, 1, 10*time.Millisecond))
 	assert.NoError(t, err, "the next task")
 	if err := <-failed; err == nil || !strings.HasPrefix(err.Error(), "load generator at "+suspended.addr) {
 		t.Errorf("the suspended caller got %v", err)
@@ -238,5 +236,5 @@ func TestRaiseGOMAXPROCSHonorsEnvironment(t *testing.T) {
 
 // serveBuiltIn runs a load generator for the built-in targets.
 func serveBuiltIn(ctx context.Context, lis net.Listener) error {
-	return Serve(ctx, lis, driver.NewRegistry(nil, builtin.Drivers()...))
+	return Serve(ctx, lis, driver.NewRegistry(nil, builtin.Raftkv()))
 }

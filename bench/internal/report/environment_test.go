@@ -40,7 +40,6 @@ func TestEnvironmentNotes(t *testing.T) {
 
 	r.Run.BackgroundCPU = 0.15
 	Analyze(r)
-	r.Run.Variants[0].Config["storage"] = "wal" // the echo server has no storage
 	assert.Equal(t, []string{
 		inMemory,
 		"CPU-bound: the load generator used up to 28% of the CPU; expect more on dedicated hosts.",

@@ -2,11 +2,8 @@ package report
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -126,42 +123,22 @@ func TestHistogramChart(t *testing.T) {
 	}
 }
 
-// Runs that were recorded without histograms in run.json get them from their HdrHistogram logs.
-func TestHistogramsOfOlderRuns(t *testing.T) {
+func TestLatencyChartsRequireHistograms(t *testing.T) {
 	run, err := results.ReadRun(referenceRun)
 	require.NoError(t, err)
-	for i := range run.Trials {
-		run.Trials[i].Histograms = nil
-	}
 	r := newReport(run)
-	assert.Nil(t, percentileChart(r))
-	assert.Nil(t, histogramChart(r))
-
-	run.RestoreHistograms(referenceRun)
-	Analyze(r)
 	for _, v := range WorkingVariants(r) {
 		require.NotNil(t, v.Latency)
 		assert.Equal(t, v.Samples, v.Latency.Count())
 	}
 	assert.Contains(t, renderJSON(t, r), `"buckets": "`)
-}
 
-// A log that lacks operations, or that is not a file, gives no histogram.
-func TestHistogramsOfDamagedLogs(t *testing.T) {
-	run, err := results.ReadRun(referenceRun)
-	require.NoError(t, err)
-	trials := run.TrialsOf("", results.TrialMeasured)
-	truncated := trials[0]
-	pipe := trials[1]
-	truncated.Histograms = nil
-	pipe.Histograms = nil
-
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, truncated.Hlog), nil, 0o600))
-	require.NoError(t, syscall.Mkfifo(filepath.Join(dir, pipe.Hlog), 0o600))
-	run.RestoreHistograms(dir)
-	assert.Nil(t, truncated.Histograms)
-	assert.Nil(t, pipe.Histograms)
+	for i := range run.Trials {
+		run.Trials[i].Histograms = nil
+	}
+	r = newReport(run)
+	assert.Nil(t, percentileChart(r))
+	assert.Nil(t, histogramChart(r))
 }
 
 func TestSaturationChart(t *testing.T) {

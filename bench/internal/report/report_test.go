@@ -4,10 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"html"
-	"io"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -25,7 +23,6 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/internal/testutil"
 )
 
 var (
@@ -198,30 +195,6 @@ func TestJSONIsReproducible(t *testing.T) {
 	for range 5 {
 		Analyze(r)
 		require.Equal(t, first, renderJSON(t, r))
-	}
-}
-
-// The best settings of several runs form one file that compiles. It says which were compared.
-func TestGoOfSeveralRuns(t *testing.T) {
-	testutil.SkipIfShort(t)
-	topology := topologyReport()
-	chunkSize := chunkSizeReport()
-	for r, tick := range map[*Report]string{topology: "100ms", chunkSize: "20ms"} { // so that their code differs
-		for _, v := range r.Run.Variants {
-			v.Config["tick"] = tick
-		}
-	}
-	chunkSize.Summary.Results[0].Kind = analysis.Inconclusive
-	code := render(t, func(w io.Writer) error { return WriteGo(w, []*Report{topology, chunkSize}) })
-
-	path := filepath.Join(t.TempDir(), "settings.go")
-	require.NoError(t, os.WriteFile(path, []byte(code), 0o600))
-	out, err := exec.CommandContext(t.Context(), "go", "vet", path).CombinedOutput()
-	assert.NoError(t, err, "%s", out)
-	for _, want := range []string{
-		"\npackage settings\n", "- tick[ =]100ms", "- tick[ =]20ms", "var Best2 = ", "compared", ", inconclusive\n",
-	} {
-		assert.Regexp(t, want, code)
 	}
 }
 

@@ -39,26 +39,6 @@ func TestStoresTableNamesItsLoads(t *testing.T) {
 	assert.Contains(t, r.Findings.Headline, "With 64 clients, value-size=256B and no client-side batching,")
 }
 
-func TestGoCodeOnlyWhereRaftkvIsBest(t *testing.T) {
-	const omission = "the run did not show raftkv to be the best target"
-	for name, c := range map[string]struct {
-		report               *Report
-		hasCode, hasOmission bool
-	}{
-		"inconclusive":             {report: twoTargetsReport("raftkv", "etcd", 2, 3), hasOmission: true},
-		"equivalent":               {report: twoTargetsReport("raftkv", "etcd", 20, 1), hasOmission: true},
-		"the other store wins":     {report: twoTargetsReport("raftkv", "etcd", 4, 3), hasOmission: true},
-		"the echo server wins":     {report: twoTargetsReport("raftkv", "echo", 4, 3), hasOmission: true},
-		"raftkv stays ahead":       {report: twoTargetsReport("raftkv", "etcd", 4, 0.3), hasCode: true},
-		"raftkv beats a baseline":  {report: twoTargetsReport("etcd", "raftkv", 4, 3), hasCode: true},
-		"each wins under one load": {report: twoTargetsReport("raftkv", "etcd", 4, 0.3, 3), hasCode: true, hasOmission: true},
-	} {
-		code := goCode(c.report)
-		assert.Equal(t, c.hasCode, strings.Contains(code, "var Best1"), "%s:\n%s", name, code)
-		assert.Equal(t, c.hasOmission, strings.Contains(code, omission), "%s:\n%s", name, code)
-	}
-}
-
 func TestStoresHeadlineNamesServers(t *testing.T) {
 	r := storesReport()
 	servers := map[string]string{results.CallsUnaryRaw: "grpc-go", results.CallsBatched: "inline"}

@@ -72,7 +72,7 @@ func TimeUnderLoad(reports ...*Report) string {
 // was. Version 0.1.0 recorded only the window, which is a lower bound.
 func timeUnderLoad(run *results.Run) float64 {
 	var times []float64
-	for _, t := range slices.Concat(run.ClusterTrials(), run.TrialsOf("", results.TrialSearch)) {
+	for _, t := range slices.Concat(run.TrialsOf("", results.TrialMeasured), run.TrialsOf("", results.TrialSearch)) {
 		if t.Operations > 0 {
 			times = append(times, cmp.Or(t.LoadS, run.Experiment.DurationS))
 		}

@@ -45,8 +45,8 @@ func TestResourceMetrics(t *testing.T) {
 			processes: map[string]Process{"node1": allocating, "node2": {Unavailable: true}},
 		},
 		{
-			name:      "the echo server reports only CPU time",
-			processes: map[string]Process{ProcessGenerator: allocating, "echo": {CPUS: 1}},
+			name:      "a server reports only CPU time",
+			processes: map[string]Process{ProcessGenerator: allocating, "node1": {CPUS: 1}},
 			cpuKnown:  true,
 		},
 		{

@@ -18,15 +18,15 @@ import (
 	"raftlab/bench/internal/study/labtest"
 )
 
-const twoVariants = "ceiling: none\nvary: {clients: [1, 2]}\n"
+const twoVariants = "vary: {clients: [1, 2]}\n"
 
 func newSession(t *testing.T, source string) *study.Session {
 	t.Helper()
 	return labtest.NewSession(t, compare.Study{}, source)
 }
 
-// Variants that are compared share a batch: a baseline, its A/A control, its alternatives and their
-// echo servers. A batch looks ahead only within its repetition.
+// Variants that are compared share a batch: a baseline, its A/A control and its alternatives.
+// A batch looks ahead only within its repetition.
 func TestComparedVariantsShareABatch(t *testing.T) {
 	s := newSession(t, "fixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
 		"baseline: {calls: unary}\nmeasure: {repetitions: 2, profile-duration: 0s}\n")
@@ -43,7 +43,7 @@ func TestComparedVariantsShareABatch(t *testing.T) {
 		got = append(got, fmt.Sprintf("%d: %s", b.Jobs[0].Repetition, strings.Join(members, " ")))
 		assert.Len(t, b.Upcoming, 1-i%2)
 	}
-	assert.ElementsMatch(t, []string{"1: 1a 1e 1m 1m", "1: 8e 8m 8m", "2: 1a 1e 1m 1m", "2: 8e 8m 8m"}, got)
+	assert.ElementsMatch(t, []string{"1: 1a 1m 1m", "1: 8m 8m", "2: 1a 1m 1m", "2: 8m 8m"}, got)
 	assert.True(t, s.Run.Complete)
 	assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
 	assert.Equal(t, []string{"confidence intervals need at least 4 repetitions, but this run has 2"}, s.Run.Warnings)

@@ -2,15 +2,12 @@ package study_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 )
@@ -18,50 +15,29 @@ import (
 // Short slices are used only where they are known to give the same ratios as long ones.
 func TestWhichExperimentsUseShortSlices(t *testing.T) {
 	const chunkSizes = "vary: {chunk-size: [1MiB, 16KiB]}\nbaseline: {chunk-size: 1MiB}\n"
-	const noEcho = "ceiling: none\n"
 	for name, tt := range map[string]struct {
 		fixed, rest string
 		want        bool
 	}{
-		"a node setting":   {rest: chunkSizes + noEcho, want: true},
-		"MB/s":             {rest: chunkSizes + noEcho + "metric: MB/s\n", want: true},
-		"an echo server":   {rest: chunkSizes},
-		"plain TCP":        {fixed: ", value-size: 1MiB", rest: chunkSizes, want: true},
-		"only plain TCP":   {fixed: ", value-size: 1MiB"},
-		"latency":          {rest: chunkSizes + noEcho + "metric: p99\n"},
-		"slices=long":      {rest: chunkSizes + noEcho + "measure: {slices: long}\n"},
-		"a short duration": {rest: chunkSizes + noEcho + "measure: {duration: 900ms}\n"},
-		"a WAL":            {fixed: ", storage: wal", rest: chunkSizes + noEcho},
-		"a link delay":     {fixed: ", link-delay: 1ms", rest: chunkSizes + noEcho},
-		"a slow link":      {fixed: ", link-bandwidth: 10MB/s", rest: chunkSizes + noEcho},
-		"an open loop":     {fixed: ", rate: 100", rest: chunkSizes + noEcho},
-		"a mixed load":     {fixed: ", op: mixed", rest: chunkSizes + noEcho},
-		"two sizes":        {fixed: ", large-value-size: 1MiB", rest: chunkSizes + noEcho},
-		"different loads":  {rest: "vary: {calls: [unary, batched]}\nbaseline: {calls: unary}\n" + noEcho},
+		"a node setting":   {rest: chunkSizes, want: true},
+		"MB/s":             {rest: chunkSizes + "metric: MB/s\n", want: true},
+		"large values":     {fixed: ", value-size: 1MiB", rest: chunkSizes, want: true},
+		"latency":          {rest: chunkSizes + "metric: p99\n"},
+		"slices=long":      {rest: chunkSizes + "measure: {slices: long}\n"},
+		"a short duration": {rest: chunkSizes + "measure: {duration: 900ms}\n"},
+		"a WAL":            {fixed: ", storage: wal", rest: chunkSizes},
+		"a link delay":     {fixed: ", link-delay: 1ms", rest: chunkSizes},
+		"a slow link":      {fixed: ", link-bandwidth: 10MB/s", rest: chunkSizes},
+		"an open loop":     {fixed: ", rate: 100", rest: chunkSizes},
+		"a mixed load":     {fixed: ", op: mixed", rest: chunkSizes},
+		"two sizes":        {fixed: ", large-value-size: 1MiB", rest: chunkSizes},
+		"different loads":  {rest: "vary: {calls: [unary, batched]}\nbaseline: {calls: unary}\n"},
 	} {
 		s := newSession(t, "fixed: {topology: processes"+tt.fixed+"}\n"+tt.rest)
 		for _, b := range s.Plan().Batches {
 			assert.Equal(t, tt.want, b.Slicing == lab.Short, name)
 		}
 	}
-}
-
-// Two comparisons keep their short slices although they share a plain-TCP reference, which joins only
-// one of them.
-func TestTCPReferenceKeepsShortSlices(t *testing.T) {
-	s := newSession(t, `fixed: {topology: processes, value-size: 1MiB}
-vary: {calls: [unary, batched], chunk-size: [1MiB, 16KiB]}
-baseline: {chunk-size: 1MiB}`)
-	batches := study.NewRepetitions(s).Repetition(1, nil)
-	require.Len(t, batches, 2)
-	references := 0
-	for _, b := range batches {
-		assert.Equal(t, lab.Short, b.Slicing)
-		if slices.ContainsFunc(b.Jobs, func(j lab.Job) bool { return j.Variant.Role == results.RoleTCP }) {
-			references++
-		}
-	}
-	assert.Equal(t, 1, references)
 }
 
 func TestAdaptRepetitions(t *testing.T) {

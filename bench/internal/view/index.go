@@ -39,7 +39,7 @@ func indexPage(root, query string) (doc.Document, error) {
 			older = append(older, doc.Paragraph{Text: e.name, Link: reportURL(e.name), LinkText: e.name})
 			continue
 		}
-		e.report, e.err = all.LoadBrief(dir, nil)
+		e.report, e.err = all.Load(dir, nil)
 		if e.matches(query) {
 			sections = append(sections, e.section())
 		}
@@ -126,7 +126,6 @@ func (e *entry) section() doc.Section {
 		Blocks: []doc.Block{
 			doc.Paragraph{Text: run.Experiment.Question},
 			status(e.report),
-			doc.Paragraph{Text: report.ChangeSinceLastRun(e.report)},
 			doc.Properties{Layout: doc.Inline, Items: properties},
 		},
 	}

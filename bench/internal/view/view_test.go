@@ -208,16 +208,6 @@ func TestPathTraversal(t *testing.T) {
 	}
 }
 
-func TestIndexShowsChangeSinceLastRun(t *testing.T) {
-	root := t.TempDir()
-	earlier := runtest.Quick()
-	earlier.Started = earlier.Started.Add(-time.Hour)
-	earlier.Environment.ServerInfo = "0123456789ab"
-	runtest.Save(t, filepath.Join(root, "first"), earlier)
-	runtest.Save(t, filepath.Join(root, "second"), runtest.Quick())
-	assert.Contains(t, serve(t, root, "/").Body.String(), "(commit 0123456789ab): 0% throughput")
-}
-
 func TestOverviewIsServed(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")

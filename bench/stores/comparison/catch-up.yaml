@@ -21,5 +21,4 @@ vary:
   target: [raftkv, etcd, consul, valkey]
 baseline: {target: raftkv}
 metric: catch-up
-ceiling: none
 measure: {warmup: 0s, duration: 15s, repetitions: 4, profile-duration: 0s}

@@ -19,5 +19,4 @@ vary:
   target: [consul, nats]
   events: [kill leader at 1s, pause leader at 1s for 20s, partition leader at 1s for 20s]
 metric: downtime-ns
-ceiling: none
 measure: {warmup: 1s, duration: 24s, repetitions: 4, interval: 100ms, profile-duration: 0s}

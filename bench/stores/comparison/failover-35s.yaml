@@ -22,5 +22,4 @@ vary:
   target: [valkey]
   events: [kill leader at 1s, pause leader at 1s for 35s, partition leader at 1s for 35s]
 metric: downtime-ns
-ceiling: none
 measure: {warmup: 1s, duration: 48s, repetitions: 4, interval: 100ms, profile-duration: 0s}

@@ -22,5 +22,4 @@ vary:
   target: [raftkv, etcd]
   events: [kill leader at 1s, pause leader at 1s for 5s, partition leader at 1s for 5s]
 metric: downtime-ns
-ceiling: none
 measure: {warmup: 1s, duration: 8s, repetitions: 4, interval: 100ms, profile-duration: 0s}

@@ -16,5 +16,4 @@ fixed:
 vary:
   target: [raftkv, etcd, consul, valkey, nats]
 baseline: {target: raftkv}
-ceiling: none
 measure: {duration: 3s, repetitions: 4, slices: "off", profile-duration: 0s}

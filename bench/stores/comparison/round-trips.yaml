@@ -19,5 +19,4 @@ vary:
   clients: [1, 16]
 baseline: {target: raftkv}
 group-by: [op, clients]
-ceiling: none
 measure: {duration: 1s, repetitions: 4, profile-duration: 0s}

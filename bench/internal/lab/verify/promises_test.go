@@ -22,7 +22,7 @@ func expand(t *testing.T, system target.System, fields string) *experiment.Matri
 	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return nil, errors.ErrUnsupported }
 	targets := experiment.NewRegistry()
 	require.NoError(t, targets.AddSystem(system))
-	source := "name: x\nceiling: none\nfixed: {topology: processes, " + fields + "}"
+	source := "name: x\nfixed: {topology: processes, " + fields + "}"
 	e, err := experiment.Parse([]byte(source), "x.yaml", targets)
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
@@ -60,6 +60,5 @@ func TestWhatCannotBeChecked(t *testing.T) {
 	assert.Regexp(t, "leaves no quorum", UncheckedWrites(expand(t, stale, "storage: memory, "+killsMost)))
 	assert.Empty(t, UncheckedWrites(expand(t, stale, "storage: wal, "+killsMost)))
 	require.NoError(t, CheckPossible(expand(t, stale, "target: raftkv")))
-	assert.ErrorContains(t, CheckPossible(expand(t, stale, "target: echo")), "target echo stores nothing")
 	assert.ErrorAs(t, CheckPossible(expand(t, stale, "target: mystore")), new(*results.UsageError))
 }

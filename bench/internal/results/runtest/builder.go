@@ -149,13 +149,8 @@ func (b *Builder) NewTrial(v results.Variant, repetition int) results.Trial {
 		})
 	}
 
-	processes := []string{"generator", "node1", "node2", "node3"}
-	if v.Role == results.RoleEcho {
-		processes = []string{"generator", v.Params["target"]}
-	} else {
-		t.Stages = &results.Stages{Leader: 1}
-	}
-	for i, name := range processes {
+	t.Stages = &results.Stages{Leader: 1}
+	for i, name := range []string{"generator", "node1", "node2", "node3"} {
 		t.Processes[name] = results.Process{
 			CPUS:       window * (1.1 - 0.2*float64(i)) / 2,
 			RSSBytes:   uint64(40+10*i) << 20,

@@ -38,13 +38,12 @@ func Scaled(factor float64, values []float64) []float64 {
 }
 
 // Variant returns a measured variant whose Params come from its name, such as "a=1/b=2".
-func Variant(id, name, baselineID string, echoIDs ...string) results.Variant {
+func Variant(id, name, baselineID string) results.Variant {
 	v := results.Variant{
 		ID:         id,
 		Name:       name,
 		Role:       results.RoleMeasured,
 		BaselineID: baselineID,
-		EchoIDs:    echoIDs,
 		Params:     map[string]string{},
 	}
 	for setting := range strings.SplitSeq(name, "/") {
@@ -56,8 +55,8 @@ func Variant(id, name, baselineID string, echoIDs ...string) results.Variant {
 }
 
 // Baseline is like Variant for a baseline.
-func Baseline(id, name string, echoIDs ...string) results.Variant {
-	v := Variant(id, name, "", echoIDs...)
+func Baseline(id, name string) results.Variant {
+	v := Variant(id, name, "")
 	v.Baseline = true
 	return v
 }

@@ -8,29 +8,22 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// Topologies compares topologies at several numbers of clients. It has echo servers, an A/A
-// control, warnings and an invalid trial.
+// Topologies compares topologies at several numbers of clients. It has an A/A control, warnings
+// and an invalid trial.
 func Topologies() *results.Run {
 	b := NewBuilder(1, results.ExperimentInfo{
-		Name: "quick",
-		Question: "What is the throughput of a three-node cluster, by topology and concurrency, " +
-			"and how does it compare with a bare gRPC echo server?",
-		Axes:        []string{"topology", "target", "calls", "op", "clients"},
+		Name:        "quick",
+		Question:    "What is the throughput of a three-node cluster, by topology and concurrency?",
+		Axes:        []string{"topology", "calls", "op", "clients"},
 		Metric:      "ops/s",
 		Repetitions: 4,
 		DurationS:   0.4,
 		Source:      "name: quick\nfixed: {nodes: 3, value-size: 256, keys: 1000}\n",
 	})
-	loads := []struct{ clients, direct, grpc float64 }{
-		{clients: 1, direct: 61000, grpc: 1900},
-		{clients: 16, direct: 420000, grpc: 14500},
-		{clients: 256, direct: 730000, grpc: 21800},
-	}
-	echoIDs := map[float64]string{}
-	for _, load := range loads {
-		echo := b.AddVariant(results.RoleEcho, load.grpc*1.6, load.clients/load.grpc*6e8,
-			"target=echo", "calls=unary", fmt.Sprint("clients=", load.clients))
-		echoIDs[load.clients] = echo.ID
+	loads := []struct{ clients, inProcess, grpc float64 }{
+		{clients: 1, inProcess: 61000, grpc: 1900},
+		{clients: 16, inProcess: 420000, grpc: 14500},
+		{clients: 256, inProcess: 730000, grpc: 21800},
 	}
 	baselineIDs := map[string]string{}
 	for i, topology := range []string{"in-process", "in-process-grpc", "processes"} {
@@ -38,37 +31,34 @@ func Topologies() *results.Run {
 		for _, op := range []string{"put", "get"} {
 			for _, load := range loads {
 				opsPerS := load.grpc * (1 - 0.15*float64(i))
-				client := "calls=unary"
 				if isBaseline {
-					opsPerS = load.direct
-					client = "target=direct"
+					opsPerS = load.inProcess
 				}
 				if op == "get" {
 					opsPerS *= 1.35
 				}
 				clients := fmt.Sprint("clients=", load.clients)
-				v := b.AddMeasured(opsPerS, load.clients/opsPerS*1e9, "topology="+topology, client, "op="+op, clients)
+				v := b.AddMeasured(opsPerS, load.clients/opsPerS*1e9, "topology="+topology, "calls=unary", "op="+op, clients)
 				if isBaseline {
 					v.Baseline = true
 					baselineIDs[op+clients] = v.ID
 				} else {
-					v.EchoIDs = []string{echoIDs[load.clients]}
 					v.BaselineID = baselineIDs[op+clients]
 				}
 			}
 		}
 	}
 	batched := b.AddMeasured(267e3, 3.2e6, "topology=processes", "calls=batched", "op=put", "clients=16")
-	batched.BaselineID = "v05"
+	batched.BaselineID = "v02"
 	control := b.AddVariant(results.RoleAA, 10000, 1.6e6, "topology=processes", "calls=unary", "op=put", "clients=16")
-	control.BaselineID = "v17"
+	control.BaselineID = "v14"
 
 	b.AddTrials()
 	b.Run.Warnings = []string{
 		"the 1-minute load average was 0.31 before the first trial",
 		"the load generator and three nodes compete for 2 cores",
 	}
-	b.Run.TrialsOf("v15", results.TrialMeasured)[1].Downgrade(results.OutcomeInvalid, "the load generator was CPU-bound")
+	b.Run.TrialsOf("v12", results.TrialMeasured)[1].Downgrade(results.OutcomeInvalid, "the load generator was CPU-bound")
 	return b.Run
 }
 
@@ -201,12 +191,10 @@ func Quick() *results.Run {
 		Repetitions: 4,
 		DurationS:   1,
 	})
-	echoID := b.AddVariant(results.RoleEcho, 92e3, 2.7e6, "target=echo", "calls=unary-raw", "clients=256").ID
 	b.AddMeasured(2300, 4e5, "op=put", "calls=unary-raw", "clients=1")
 	addLoad := func(op string, opsPerS float64) {
 		unary := b.AddMeasured(opsPerS, 256e9/opsPerS, "op="+op, "calls=unary-raw", "clients=256")
 		unary.Baseline = true
-		unary.EchoIDs = []string{echoID}
 		id := unary.ID
 		b.AddMeasured(2.55*opsPerS, 1e11/opsPerS, "op="+op, "calls=batched", "clients=256").BaselineID = id
 	}

@@ -137,16 +137,14 @@ func Downtime(d time.Duration, censored bool) *results.Run {
 	})
 }
 
-// Doubtful returns a run with five kinds of warnings.
+// Doubtful returns a run with four kinds of warnings.
 func Doubtful() *results.Run {
 	run := New([]results.Variant{
-		Variant("v01", "a=1", "", "v03"),
+		Variant("v01", "a=1", ""),
 		WithRole(results.RoleAA, Variant("v02", "a=1/arm=aa", "v01")),
-		WithRole(results.RoleEcho, Variant("v03", "target=echo", "")),
 	}, Throughputs{
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {120, 121, 119, 120, math.NaN()},
-		"v03": {50, 50, 50, 50, 50},
 	})
 	run.Trials[0].Warn("a leader was elected in the window")
 	run.Warnings = []string{"3 keys are left"}

@@ -29,7 +29,7 @@ func simulateRanking(t *testing.T, delay time.Duration) (*results.Run, map[strin
 	s := labtest.NewSession(t, rank.Study{}, "fixed: {topology: processes}\n"+
 		"each: {peer-transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, "+
 		"compression: gzip}\n"+
-		"ceiling: none\nmeasure: {repetitions: 8, slices: long, profile-duration: 0s}\n")
+		"measure: {repetitions: 8, slices: long, profile-duration: 0s}\n")
 	speed := map[string]float64{
 		"peer-transport=unary":     0.2,
 		"codec=proto":              1.25,
@@ -103,7 +103,7 @@ func TestRankingOfAnotherStore(t *testing.T) {
 		Start:    func(context.Context, target.Cluster) (*target.Servers, error) { return nil, errors.ErrUnsupported },
 		Connect:  func(context.Context, target.Connection) (target.Client, error) { return nil, errors.ErrUnsupported },
 	}))
-	e, m := labtest.Expand(t, "fixed: {target: mystore, topology: processes}\nceiling: none\n"+
+	e, m := labtest.Expand(t, "fixed: {target: mystore, topology: processes}\n"+
 		"each: {shards: [2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]}", targets)
 	e.InFile = nil // as in a built-in experiment, whose variants share their warm-up
 	s := study.NewSession(rank.Study{}, study.NewRun(e, m), e, m)

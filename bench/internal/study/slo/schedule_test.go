@@ -41,7 +41,7 @@ func TestPrepare(t *testing.T) {
 	objective, err := results.ParseSLO("p99<10ms")
 	require.NoError(t, err)
 
-	// The search has no fixed rates, no A/A control and no echo servers.
+	// The search has no fixed rates and no A/A control.
 	require.NoError(t, slo.Prepare(e, objective, false, false))
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)

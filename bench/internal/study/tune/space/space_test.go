@@ -109,8 +109,6 @@ func TestSpaceErrors(t *testing.T) {
 
 	_, err = newTestSpace(t, "topology=in-process")
 	require.ErrorContains(t, err, "tune requires topology=processes")
-	_, err = newTestSpace(t, "target=echo")
-	require.ErrorContains(t, err, "target=echo is not a store")
 }
 
 func TestSpaceOfTargetFile(t *testing.T) {
