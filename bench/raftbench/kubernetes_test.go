@@ -63,10 +63,10 @@ func testConcurrentPodRuns(t *testing.T, image string) {
 			name := run.TrialName(&trial)
 			assert.Equal(t, results.OutcomeOK, trial.Outcome, "%s: %s", name, trial.Problem)
 			if trial.Kind == results.TrialProfile {
-				assert.NotNil(t, trial.Stages, "%s: %s", name, trial.Warning)
-				assert.Positive(t, trial.Processes["node3"].CPUS, "%s: %s", name, trial.Warning)
+				assert.NotNil(t, trial.Stages, "%s: %s", name, trial.Warnings.String())
+				assert.Positive(t, trial.Processes["node3"].CPUS, "%s: %s", name, trial.Warnings.String())
 				assert.Regexp(t, "(follower-2|node3)/cpu.pb.gz", strings.Join(trial.Profiles, " "),
-					"%s: %s", name, trial.Warning)
+					"%s: %s", name, trial.Warnings.String())
 			}
 		}
 		waitForCleanup(t, run.ID, 30*time.Second)

@@ -320,7 +320,7 @@ measure: {warmup: 20ms, duration: 500ms, repetitions: 2}
 			return
 		}
 		assert.Len(t, run.Trials, 4)
-		assert.Contains(t, strings.Join(run.Warnings, "\n"), "not restarted")
+		assert.Contains(t, run.Warnings.String(), "not restarted")
 		external := &results.Variant{Name: "external", Config: map[string]string{"op": "get", "topology": cluster.External}}
 		for i := range run.Trials {
 			checkTrial(t, try, dir, &run.Trials[i], external)

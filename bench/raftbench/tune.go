@@ -271,7 +271,7 @@ func printTuningPlan(w io.Writer, p *preparedRun, tuning tune.Study) {
 		humanize.Plural(values, "other value"), humanize.Plural(len(settings), "setting"),
 		duration, p.session.Run.Seed, p.config.Dir.Path)
 	_, _ = fmt.Fprintf(w, "may change %s\n", strings.Join(settings, ", "))
-	for _, note := range p.session.Matrix.Notes {
-		_, _ = fmt.Fprintln(w, note)
+	for _, warning := range p.session.Matrix.Warnings {
+		_, _ = fmt.Fprintln(w, warning)
 	}
 }

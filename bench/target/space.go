@@ -43,7 +43,7 @@ type Space struct {
 	Evictions int64
 	// Advice tells the operator how to reclaim the space that is still in use after the run has
 	// deleted its keys, for example "run `etcdctl compact REVISION` and `etcdctl defrag`". It is
-	// printed after "To free it, ".
+	// printed after "to free it, ".
 	Advice string
 }
 

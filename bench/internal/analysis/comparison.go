@@ -32,7 +32,7 @@ type Comparison struct {
 	Problem *Problem `json:"problem,omitempty"`
 	// Warning says why there is no Ratio although both sides have values, for example because one
 	// of them is only a lower bound.
-	Warning *Warning `json:"warning,omitempty"`
+	Warning *results.Warning `json:"warning,omitempty"`
 	// ByOperation compares each operation type of a mixed load, except the one that Metric covers.
 	ByOperation []Comparison `json:"by_operation,omitempty"`
 
@@ -193,7 +193,7 @@ func (a *Analyzer) applyControl(c *Comparison) {
 	differs := max(noise.Lo, 1/noise.Hi) > 1+stats.EquivalenceMargin
 	isFar := differs || noise.MaxFactor() > maxControlFactor
 	if isFar && max(c.Ratio.Lo, 1/c.Ratio.Hi) <= noise.MaxFactor() {
-		c.Warning = &Warning{Kind: WarnControlFar, Variants: []string{control.Variant.ID}, Metric: c.Metric, Estimate: noise}
+		c.Warning = new(withEstimate(results.WarnControlFar.New().About(control.Variant.ID), noise))
 		c.Ratio = stats.Estimate{}
 		c.Verdict = stats.Inconclusive
 	}

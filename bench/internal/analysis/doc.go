@@ -2,7 +2,7 @@
 //
 // [Summarize] is the default analysis. For each variant it estimates every metric with a confidence
 // interval. It then groups the variants that ran under the same conditions, compares them with
-// their baseline, and returns one [Result] per group, along with a [Warning] for each reason to
+// their baseline, and returns one [Result] per group, along with a warning for each reason to
 // doubt the numbers. Comparisons are paired by repetition, which cancels the drift of the machine.
 // An ordered setting with three or more values also gets a [Curve], with its plateau and slopes.
 //

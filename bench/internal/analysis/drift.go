@@ -4,9 +4,11 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"gonum.org/v1/gonum/stat"
 
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -55,18 +57,20 @@ func variantDrift(run *results.Run, id string, level float64) stats.Estimate {
 
 // checkDrift returns one warning if the run as a whole was not steady. Otherwise it returns one
 // for each variant that was not, since opposite drifts cancel out in the average.
-func checkDrift(run *results.Run) []Warning {
+func checkDrift(run *results.Run) []results.Warning {
 	isLarge := func(drift stats.Estimate) bool {
 		return drift.Significant() && max(drift.Center, 1/drift.Center) > 1+steadyMargin
 	}
 	if drift := Drift(run); isLarge(drift) {
-		return []Warning{{Kind: WarnDrift, Estimate: drift}}
+		return []results.Warning{driftWarning(run, drift)}
 	}
 	variants := run.MeasuredVariants()
 	level := stats.PerComparisonConfidence(confidence, len(variants))
-	return checkEach(run, variants, func(run *results.Run, v *results.Variant) (Warning, bool) {
+	return checkEach(run, variants, func(run *results.Run, v *results.Variant) (results.Warning, bool) {
 		drift := variantDrift(run, v.ID, level)
-		return Warning{Kind: WarnDrift, Estimate: drift}, isLarge(drift)
+		w := driftWarning(run, drift)
+		w.Subject = v.Name
+		return w, isLarge(drift)
 	})
 }
 
@@ -140,4 +144,18 @@ func meanByRepetition(repetitions []int, values []float64) []float64 {
 		means = append(means, stat.GeometricMean(grouped[repetition], nil))
 	}
 	return means
+}
+
+func driftWarning(run *results.Run, drift stats.Estimate) results.Warning {
+	flag, length := DriftRemedy(run, drift)
+	return withEstimate(results.WarnDrift.New("flag", flag, "length", length), drift)
+}
+
+// DriftRemedy returns the flag to raise against a [Drift], and a value for it.
+func DriftRemedy(run *results.Run, drift stats.Estimate) (flag string, length time.Duration) {
+	flag = "--duration"
+	if drift.Center > 1 {
+		flag = "--warmup"
+	}
+	return flag, humanize.SuggestedDuration(2 * run.Experiment.DurationS)
 }

@@ -3,6 +3,7 @@ package analysis
 import (
 	"slices"
 
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -18,9 +19,9 @@ const (
 
 // checkRelay warns about the variants for which the relay between the nodes was a bottleneck in at
 // least half of the trials.
-func checkRelay(run *results.Run) []Warning {
-	latency := Warning{Kind: WarnRelayLatency}
-	throughput := Warning{Kind: WarnRelayThroughput}
+func checkRelay(run *results.Run) []results.Warning {
+	var saturated, delayed []string
+	var maxShare float64
 	for _, v := range run.MeasuredVariants() {
 		var shares, utilizations []float64
 		for _, t := range run.Trials {
@@ -44,11 +45,30 @@ func checkRelay(run *results.Run) []Warning {
 		switch {
 		case len(shares) == 0:
 		case stats.UpperMedian(utilizations) > maxRelayUtilization:
-			throughput.Variants = append(throughput.Variants, v.ID)
+			saturated = append(saturated, v.ID)
 		case stats.UpperMedian(shares) > maxRelayLatencyShare && !isTimingEvents:
-			latency.Variants = append(latency.Variants, v.ID)
-			latency.Estimate.Center = max(latency.Estimate.Center, stats.UpperMedian(shares))
+			delayed = append(delayed, v.ID)
+			maxShare = max(maxShare, stats.UpperMedian(shares))
 		}
 	}
-	return slices.DeleteFunc([]Warning{throughput, latency}, func(w Warning) bool { return len(w.Variants) == 0 })
+	throughput := results.WarnRelayThroughput.New("variants", nameSome(run, saturated))
+	latency := results.WarnRelayLatency.New("variants", nameSome(run, delayed), "share", humanize.Percent(maxShare))
+	latency.Estimate.Center = maxShare
+	warnings := []results.Warning{throughput.About(saturated...), latency.About(delayed...)}
+	return slices.DeleteFunc(warnings, func(w results.Warning) bool { return len(w.Variants) == 0 })
+}
+
+// nameSome names the measured variants that have the given IDs. It returns "" if all of them do.
+func nameSome(run *results.Run, ids []string) string {
+	const maxNamed = 3
+	var names []string
+	for _, v := range run.MeasuredVariants() {
+		if slices.Contains(ids, v.ID) {
+			names = append(names, v.Name)
+		}
+	}
+	if len(names) == len(run.MeasuredVariants()) {
+		return ""
+	}
+	return humanize.ShortList(names, maxNamed)
 }

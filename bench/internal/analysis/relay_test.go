@@ -12,13 +12,13 @@ func TestRelayAsBottleneck(t *testing.T) {
 	const ms = 1e6
 	for _, tt := range []struct {
 		relay results.Relay
-		want  []WarningKind
+		want  []results.WarningKind
 	}{
 		{relay: results.Relay{RoundTripNs: 11 * ms, BusyS: 0.1}},
 		{relay: results.Relay{RoundTripNs: 15 * ms, OffPath: true}},
-		{relay: results.Relay{RoundTripNs: 15 * ms, BusyS: 0.1}, want: []WarningKind{WarnRelayLatency}},
-		{relay: results.Relay{RoundTripNs: 11 * ms, BusyS: 0.9}, want: []WarningKind{WarnRelayThroughput}},
-		{relay: results.Relay{RoundTripNs: 11 * ms, Overflows: 1}, want: []WarningKind{WarnRelayThroughput}},
+		{relay: results.Relay{RoundTripNs: 15 * ms, BusyS: 0.1}, want: []results.WarningKind{results.WarnRelayLatency}},
+		{relay: results.Relay{RoundTripNs: 11 * ms, BusyS: 0.9}, want: []results.WarningKind{results.WarnRelayThroughput}},
+		{relay: results.Relay{RoundTripNs: 11 * ms, Overflows: 1}, want: []results.WarningKind{results.WarnRelayThroughput}},
 	} {
 		tt.relay.LinkDelayNs = 5 * ms
 		run := &results.Run{
@@ -28,7 +28,7 @@ func TestRelayAsBottleneck(t *testing.T) {
 				Service: map[string]results.Latency{results.AllOperations: {P50Ns: 20 * ms}},
 			}},
 		}
-		var kinds []WarningKind
+		var kinds []results.WarningKind
 		for _, w := range checkRelay(run) {
 			kinds = append(kinds, w.Kind)
 		}

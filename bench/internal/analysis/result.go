@@ -122,7 +122,7 @@ func (r *Result) WithoutFailures() []Comparison {
 }
 
 // Warning returns the first warning that invalidates one of the comparisons, or nil.
-func (r *Result) Warning() *Warning {
+func (r *Result) Warning() *results.Warning {
 	for _, c := range r.Comparisons {
 		if c.Warning != nil {
 			return c.Warning

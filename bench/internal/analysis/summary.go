@@ -33,7 +33,7 @@ type Summary struct {
 	// Gate is the outcome of a regression gate. It is empty for other runs.
 	Gate GateStatus `json:"-"`
 	// Warnings are the reasons to doubt the metrics, the most serious first.
-	Warnings []Warning `json:"warnings"`
+	Warnings results.Warnings `json:"warnings"`
 }
 
 // Variant returns the summary of the variant with the given ID, or an empty one if there is none.

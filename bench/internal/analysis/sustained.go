@@ -284,7 +284,7 @@ func (a *Analyzer) sustainedValue(s *Sustained, id string) (value float64, isUsa
 	case t.Outcome != results.OutcomeOK:
 		s.Problem = t.Problem
 	case a.brokeDown(id):
-		s.Problem = cmp.Or(t.Warning, "operations failed")
+		s.Problem = cmp.Or(t.Warnings.String(), "operations failed")
 	case !isKnown || value <= 0 || IsFailedLatency(s.Metric, value):
 		s.Problem = "it has no value for " + results.MetricByKey(s.Metric).Name
 	default:

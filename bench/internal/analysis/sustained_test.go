@@ -117,7 +117,7 @@ func TestControlFarFromEquivalentGivesNoAdvice(t *testing.T) {
 	control := []float64{67, 150, 67, 150}
 	result := analysis.Summarize(withControl(baseline, []float64{130, 131, 129, 130}, control)).Results[0]
 	assert.Equal(t, analysis.Inconclusive, result.Kind)
-	assert.Equal(t, analysis.WarnControlFar, result.Warning().Kind)
+	assert.Equal(t, results.WarnControlFar, result.Warning().Kind)
 	assert.Equal(t, "v01", result.Best)
 
 	result = analysis.Summarize(withControl(baseline, []float64{1300, 1310, 1290, 1300}, control)).Results[0]
@@ -140,7 +140,7 @@ func TestVariantThatSlowsDownIsNotCompared(t *testing.T) {
 	summary := analysis.Summarize(run)
 	i := slices.IndexFunc(summary.Variants, func(v analysis.VariantSummary) bool { return v.Warning != nil })
 	require.Equal(t, 1, i)
-	assert.Equal(t, analysis.WarnSlowdown, summary.Variants[i].Warning.Kind)
+	assert.Equal(t, results.WarnSlowdown, summary.Variants[i].Warning.Kind)
 	assert.Equal(t, stats.Inconclusive, summary.Variants[i].Verdict)
 }
 

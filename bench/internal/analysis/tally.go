@@ -3,8 +3,8 @@ package analysis
 import (
 	"cmp"
 
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // The metrics of a variant describe its successful operations. This file counts what they leave
@@ -49,17 +49,6 @@ func NotableFailures(run *results.Run) []Failures {
 	return all
 }
 
-// Loss sums up the checks of those trials of a variant in which the store was allowed to lose
-// acknowledged writes.
-type Loss struct {
-	// LostKeys is the number of keys that lacked their last acknowledged write.
-	LostKeys int `json:"lost_keys"`
-	// VerifiedKeys is the number of keys that were read back.
-	VerifiedKeys int `json:"verified_keys"`
-	// Nonlinearizable is the number of histories that are not linearizable.
-	Nonlinearizable int `json:"nonlinearizable,omitempty"`
-}
-
 // minFoundFraction is the lowest fraction of reads that must find their key. The load reads only keys
 // that it has written, so all of them should. Stale reads may miss a few that have just been inserted.
 const minFoundFraction = 0.99
@@ -77,26 +66,34 @@ func TotalReads(run *results.Run, id string) results.Reads {
 }
 
 // checkLosses warns if a variant lost acknowledged writes without breaking a promise.
-func checkLosses(run *results.Run, v *results.Variant) (Warning, bool) {
-	w := Warning{Kind: WarnLostWrites}
+func checkLosses(run *results.Run, v *results.Variant) (results.Warning, bool) {
+	var reason string
+	var lost, verified, nonlinearizable int
 	for _, t := range run.Trials {
 		if t.Variant != v.ID || t.LossExcuse == "" {
 			continue
 		}
-		w.Message = cmp.Or(w.Message, t.LossExcuse)
-		w.Loss.LostKeys += t.LostKeys
-		w.Loss.VerifiedKeys += t.VerifiedKeys
+		reason = cmp.Or(reason, t.LossExcuse)
+		lost += t.LostKeys
+		verified += t.VerifiedKeys
 		if t.Histories != nil {
-			w.Loss.Nonlinearizable += t.Histories.Nonlinearizable
+			nonlinearizable += t.Histories.Nonlinearizable
 		}
 	}
-	return w, w.Loss.LostKeys > 0 || w.Loss.Nonlinearizable > 0
+	w := results.WarnLostWrites.New("lost", lost, "verified", humanize.Plural(verified, "key"), "reason", reason)
+	w.Subject = v.Name
+	if nonlinearizable > 0 {
+		w.Values["nonlinearizable"] = humanize.Plural(nonlinearizable, "key")
+	}
+	return w, lost > 0 || nonlinearizable > 0
 }
 
 // checkMisses warns if a variant's reads found their key less often than expected.
-func checkMisses(run *results.Run, v *results.Variant) (Warning, bool) {
+func checkMisses(run *results.Run, v *results.Variant) (results.Warning, bool) {
 	reads := TotalReads(run, v.ID)
 	found, known := reads.FoundFraction()
-	w := Warning{Kind: WarnMisses, Metric: results.MetricFoundFraction, Estimate: stats.Estimate{Center: found}}
+	w := results.WarnMisses.New("share", humanize.PercentDown(found))
+	w.Subject = v.Name
+	w.Estimate.Center = found
 	return w, known && found < minFoundFraction
 }

@@ -12,8 +12,8 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-func warningKinds(run *results.Run) []analysis.WarningKind {
-	var kinds []analysis.WarningKind
+func warningKinds(run *results.Run) []results.WarningKind {
+	var kinds []results.WarningKind
 	for _, w := range analysis.Summarize(run).Warnings {
 		kinds = append(kinds, w.Kind)
 	}
@@ -21,11 +21,11 @@ func warningKinds(run *results.Run) []analysis.WarningKind {
 }
 
 func TestWarningsAreOrderedBySeverity(t *testing.T) {
-	assert.Equal(t, []analysis.WarningKind{
-		analysis.WarnInvalidTrials,
-		analysis.WarnTrial,
-		analysis.WarnControlDiffers,
-		analysis.WarnRun,
+	assert.Equal(t, []results.WarningKind{
+		results.WarnInvalidTrials,
+		results.WarnElection,
+		results.WarnControlDiffers,
+		results.WarnTargetNote,
 	}, warningKinds(runtest.Doubtful()))
 }
 
@@ -38,7 +38,7 @@ func TestLagWarning(t *testing.T) {
 		run.Trials[i].LagFraction = fraction
 	}
 	run.Trials[3].Downgrade(results.OutcomeLate, "the load generator fell behind its schedule")
-	require.Equal(t, []analysis.WarningKind{analysis.WarnInvalidTrials, analysis.WarnLag}, warningKinds(run))
+	require.Equal(t, []results.WarningKind{results.WarnInvalidTrials, results.WarnLag}, warningKinds(run))
 	assert.Equal(t, stats.Estimate{Center: 0.31, Lo: 0.12, Hi: 0.31, N: 2}, analysis.Summarize(run).Warnings[1].Estimate)
 }
 
@@ -52,7 +52,7 @@ func TestDrift(t *testing.T) {
 			rising := runtest.Drifting(map[string]float64{"v01": 0.5, "v02": 0.5}, rate)
 			warnings := analysis.Summarize(rising).Warnings
 			require.Len(t, warnings, 1)
-			assert.Equal(t, analysis.WarnDrift, warnings[0].Kind)
+			assert.Equal(t, results.WarnDrift, warnings[0].Kind)
 			assert.Empty(t, warnings[0].Variants, "the whole run is affected")
 			assert.InDelta(t, 1.25, warnings[0].Estimate.Center, 0.05)
 			assert.Greater(t, analysis.Drift(rising).Center, 1.1)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 	"raftlab/transport"
 )
@@ -53,8 +54,7 @@ func (m *Matrix) replaceJoins(candidates []candidate) {
 	if i < 0 || m.experiment.IsExplicit("events") {
 		return
 	}
-	m.note(fmt.Sprintf("target=%s cannot add a node, so a follower is partitioned while the keys are loaded, "+
-		"and reconnects in place of the join", candidates[i].settings.Target))
+	m.Warnings.Add(results.WarnJoinReplaced.New("target", candidates[i].settings.Target))
 	for i := range candidates {
 		s := &candidates[i].settings
 		s.Events = slices.Clone(s.Events)

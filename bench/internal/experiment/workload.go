@@ -67,7 +67,7 @@ var operationSettings = []string{"op", "read-ratio", "scan-ratio", "insert-ratio
 //
 // The workload replaces the defaults of a built-in experiment. It yields to the settings that the
 // user chose, and to the axes that an experiment is about, except for the mix of operations. Each
-// time it yields, m.Notes says so.
+// time it yields, a warning says so.
 func (m *Matrix) applyWorkload(c *candidate) error {
 	s := &c.settings
 	if !s.HasWorkload() {
@@ -78,8 +78,9 @@ func (m *Matrix) applyWorkload(c *candidate) error {
 	if err != nil {
 		return results.Usagef("%s: %w", label, err)
 	}
-	for _, note := range workload.Notes {
-		m.note(label + ": " + note)
+	for _, w := range workload.Warnings {
+		w.Subject = label
+		m.Warnings.Add(w)
 	}
 
 	var overridden []string
@@ -107,7 +108,7 @@ func (m *Matrix) applyWorkload(c *candidate) error {
 		}
 	}
 	if len(overridden) > 0 {
-		m.note(label + " is modified: " + strings.Join(overridden, ", "))
+		m.Warnings.Add(results.WarnWorkloadModified.New("workload", s.Workload, "changes", strings.Join(overridden, ", ")))
 	}
 	return nil
 }
@@ -122,11 +123,4 @@ func (m *Matrix) loadWorkload(name string) (*ycsb.Workload, error) {
 		m.workloads[name] = workload
 	}
 	return workload, err
-}
-
-// note adds an entry to m.Notes, unless it is already there.
-func (m *Matrix) note(text string) {
-	if !slices.Contains(m.Notes, text) {
-		m.Notes = append(m.Notes, text)
-	}
 }

@@ -25,7 +25,7 @@ func TestWorkloadsHaveTheirOperations(t *testing.T) {
 		e := mustLoad(t, "quick")
 		require.NoError(t, set(e, "workload="+workload))
 		m := mustExpand(t, e)
-		assert.Empty(t, m.Notes)
+		assert.Empty(t, m.Warnings.Strings())
 		for _, v := range m.Variants {
 			cfg := v.Settings.LoadConfig()
 			assert.Equal(t, []int{1000, 1000, 23}, []int{cfg.Keys, cfg.ValueSize, int(cfg.KeySize)})
@@ -44,7 +44,7 @@ func TestExplicitSettingsModifyAWorkload(t *testing.T) {
 	m := mustExpand(t, e)
 	assert.Equal(t, []string{
 		"workload=ycsb-b is modified: keys=5000 replaces 1000, value-size varies instead of being 1KB",
-	}, m.Notes)
+	}, m.Warnings.Strings())
 	want := map[string]string{"keys": "5000", "value-size": "100-200", "read-ratio": "0.95"}
 	assert.Subset(t, m.Variants[0].Config, want)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Number formats x with two or three significant digits, and never in exponent notation.
@@ -96,4 +97,48 @@ func Integer(n uint64) string {
 		return strconv.FormatUint(n, 10)
 	}
 	return fmt.Sprintf("%s,%03d", Integer(n/1000), n%1000)
+}
+
+// PercentDown formats a fraction as a percentage. It rounds down, so that 100% means all.
+func PercentDown(fraction float64) string {
+	return fmt.Sprintf("%g%%", math.Floor(1000*fraction)/10)
+}
+
+// minFactor is the smallest ratio that is shown as a factor (2.3x) and not as a change (+130%).
+const minFactor = 2
+
+// Delta formats a ratio: "-86%" or "2.3x".
+func Delta(ratio float64) string {
+	if ratio >= minFactor {
+		return fmt.Sprintf("%.1fx", ratio)
+	}
+	return PercentChange(ratio)
+}
+
+// DeltaBounds formats the bounds of a ratio in its notation: "[-88%, -85%]" or "[2.0x, 2.6x]".
+func DeltaBounds(ratio, lo, hi float64) string {
+	if ratio >= minFactor {
+		return fmt.Sprintf("[%.1fx, %.1fx]", lo, hi)
+	}
+	return fmt.Sprintf("[%s, %s]", PercentChange(lo), PercentChange(hi))
+}
+
+// PercentChange formats a ratio as a signed percentage: "-86%". It shows a decimal only
+// below 1%.
+func PercentChange(ratio float64) string {
+	switch percent := 100 * (ratio - 1); {
+	case math.Abs(percent) < 0.05:
+		return "0%"
+	case math.Abs(percent) < 0.95:
+		return fmt.Sprintf("%+.1f%%", percent)
+	default:
+		return fmt.Sprintf("%+.0f%%", percent)
+	}
+}
+
+// SuggestedDuration rounds a number of seconds for use in a flag. A window that was fitted to a
+// time budget is not a round number.
+func SuggestedDuration(seconds float64) time.Duration {
+	const step = 100 * time.Millisecond
+	return max(step, time.Duration(seconds*float64(time.Second)).Round(step))
 }

@@ -134,7 +134,7 @@ func TestPodsStart(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, 1, p.NumHosts())
 	assert.True(t, p.Colocated())
-	assert.Contains(t, p.ColocationWarning(), "fewer hosts (1) than pods (2, including the load generator)")
+	assert.Equal(t, 2, p.NumPods())
 	addr, stop, err := p.ForwardGenerator(t.Context())
 	require.NoError(t, err)
 	assert.Equal(t, "127.0.0.1:9", addr)

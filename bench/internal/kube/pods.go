@@ -145,16 +145,11 @@ func (p *Pods) Close() error {
 // NumHosts returns the number of distinct hosts that the pods run on.
 func (p *Pods) NumHosts() int { return p.numHosts }
 
-func (p *Pods) numPods() int { return len(p.serverHosts) + 1 }
+// NumPods returns the number of pods, including that of the load generator.
+func (p *Pods) NumPods() int { return len(p.serverHosts) + 1 }
 
 // Colocated reports whether some of the pods share a host.
-func (p *Pods) Colocated() bool { return p.numHosts < p.numPods() }
-
-// ColocationWarning returns the warning for a run whose pods are colocated.
-func (p *Pods) ColocationWarning() string {
-	return fmt.Sprintf("there are fewer hosts (%d) than pods (%d, including the load generator): "+
-		"colocated pods compete for CPU and communicate over loopback", p.numHosts, p.numPods())
-}
+func (p *Pods) Colocated() bool { return p.numHosts < p.NumPods() }
 
 // ForwardGenerator forwards a local port to the load generator and returns its address. If the
 // load generator is restarting, it waits. The caller must call stop to end the forwarding.

@@ -46,7 +46,7 @@ func TestAuditMachine(t *testing.T) {
 		// This happens because the two clocks have different resolutions.
 		"own exceeds all programs": {times: cpuTimes{total: 100, programs: 90, own: 100}},
 	} {
-		assertWarning(t, c.want, name, c.times.audit(c.external)...)
+		assertWarning(t, c.want, name, c.times.audit(c.external).Strings()...)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestAuditTrial(t *testing.T) {
 		tr.result = c.seen
 		measured := &tr.result
 		tr.audit(&load.Recording{NotFound: c.missing, CountSliceErrors: c.shortErrors, FirstError: "a bug"})
-		assertWarning(t, c.want, name, measured.Warning)
+		assertWarning(t, c.want, name, measured.Warnings.String())
 		assertWarning(t, c.problem, name, measured.Problem)
 		assert.Equal(t, c.missing > 0, len(measured.Violations) > 0, "%s: a missing key is a violation", name)
 	}

@@ -184,8 +184,7 @@ func (l *Lab) passOnCluster(ctx context.Context, t *trial) {
 		}
 		return
 	}
-	l.notes.warnOnce(fmt.Sprintf("%s starts slowly, so trials that differ only in their load reused a cluster within "+
-		"each repetition; its keys were deleted in between, and peak memory is from fresh clusters only", name))
+	l.notes.warn(results.WarnClusterReused.New("target", name))
 	t.launch.isUsed = true
 	l.spares = append(l.spares, t.launch)
 	t.launch = nil
@@ -202,7 +201,7 @@ func (l *Lab) closeSpares(isObsolete func(*launch) bool) {
 		return true
 	})
 	if err := errors.Join(errs...); err != nil {
-		l.notes.warnOnce(fmt.Sprintf("an idle cluster could not be stopped cleanly: %v", err))
+		l.notes.warn(results.WarnStopFailed.New("error", err))
 	}
 }
 

@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -24,12 +23,10 @@ import (
 // measureChecked measures a batch as its study has asked, unless that turns out to mislead.
 func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, error) {
 	measure := l.measureInterleaved
-	evidence := results.WarningNotInterleaved
-	change := ", so it was measured without interleaving, as was anything compared with it"
+	kind := results.WarnNotInterleaved
 	if len(b.Jobs) == 1 {
 		measure = l.measureWhole
-		evidence = "%s reached %s ops/s in a short trial but %s ops/s in a longer one"
-		change = ", so its warm-up was extended"
+		kind = results.WarnWarmupExtended
 	}
 	isFinal := func(trials []results.Trial, err error) bool {
 		// A violation is a result, and is never discarded.
@@ -69,10 +66,10 @@ func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, er
 
 		p.shortTrialsMislead[p.warmupKey(j.Variant, b.Policy)] = true
 		p.discardedTime = discardedTime + time.Since(began) - (p.pilotTime - pilotTime)
-		reason := fmt.Sprintf(evidence,
-			p.matrix.NameOf(j.Variant), humanize.Count(trials[i].OpsPerS), humanize.Count(d.aloneOpsPerS))
-		l.notes.warnFirst([]string{reason + change})
-		l.listener.CostsChanged(reason)
+		w := kind.New("variant", p.matrix.NameOf(j.Variant),
+			"short", humanize.Count(trials[i].OpsPerS), "long", humanize.Count(d.aloneOpsPerS))
+		l.notes.warn(w.About(j.Variant.ID))
+		l.listener.CostsChanged(w.Fact())
 		return measureAgain(ctx, l.measureInTurn, *b, repeated)
 	}
 	return trials, nil

@@ -66,8 +66,8 @@ func TestStaleGets(t *testing.T) {
 	assert.Positive(t, run.Trials[0].VerifiedKeys+run.Trials[1].VerifiedKeys)
 	assert.Positive(t, store.staleGets.Load())
 	assert.Equal(t, 3, conns)
-	assert.Equal(t, 0, slices.Index(run.Warnings, "the endpoint is a follower"))
-	assert.NotContains(t, run.Warnings[1:], "the endpoint is a follower")
+	assert.Equal(t, 0, slices.Index(run.Warnings.Strings(), "the endpoint is a follower"))
+	assert.NotContains(t, run.Warnings.Strings()[1:], "the endpoint is a follower")
 }
 
 // forgetfulStore acknowledges every put and stores none.

@@ -35,7 +35,7 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 	assert.True(t, trial.Censored(results.MetricDowntime))
 	assert.NotZero(t, trial.Unfinished)
 	assert.GreaterOrEqual(t, trial.Failed(), trial.Unfinished)
-	assert.Contains(t, trial.Warning, "still had no response 2s after the window")
+	assert.Contains(t, trial.Warnings.String(), "still had no response 2s after the window")
 	if trial.AckedKeys == 0 || trial.VerifiedKeys != 0 || trial.Unverified != "no quorum: 1 of 3 nodes are running" {
 		t.Errorf("%d of %d keys read back: %q", trial.VerifiedKeys, trial.AckedKeys, trial.Unverified)
 	}

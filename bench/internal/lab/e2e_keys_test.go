@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/target"
@@ -175,7 +176,7 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 		for _, v := range m.Variants {
 			assert.Equal(t, c.wantKeys, v.Settings.Load.Keys, c.fields)
 		}
-		assert.Equal(t, c.wantKeys == 1500, len(m.Notes) == 1, "%q", m.Notes)
+		assert.Equal(t, c.wantKeys == 1500, len(m.Warnings.Strings()) == 1, "%q", m.Warnings.Strings())
 		e.Measure.ProfileDuration = 0
 		_, estimated := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
 		assert.Greater(t, estimated, c.minTime, c.fields)
@@ -194,7 +195,7 @@ func TestKeysLeftBehindIncludeTheCheck(t *testing.T) {
 	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: put, clients: 1}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
 	require.NoError(t, err)
-	assert.Contains(t, run.Warnings[0], fmt.Sprintf("(at most %d)", len(store.values)))
+	assert.Contains(t, run.Warnings.Strings()[0], fmt.Sprintf("(at most %d)", len(store.values)))
 }
 
 // A run against an external cluster deletes its own keys and leaves existing keys untouched, even
@@ -224,7 +225,7 @@ func TestKeysAreDeleted(t *testing.T) {
 		})
 		interrupt()
 		assert.Equal(t, interrupted, err != nil, "%v", err)
-		assert.NotContains(t, strings.Join(run.Warnings, "\n"), "left in the store")
+		assert.NotContains(t, run.Warnings.String(), "left in the store")
 		assert.EqualValues(t, 100, store.State().Keys)
 	}
 	assert.Greater(t, store.State().Revision, before+200, "nothing was written")
@@ -263,7 +264,8 @@ func TestKeysAreDeletedLater(t *testing.T) {
 		require.Len(t, run.Trials, 2)
 		assert.Contains(t, store.values, "foreign")
 		assert.Equal(t, left, len(store.values) > 1, "%v", store.values)
-		warnings := slices.DeleteFunc(run.Warnings, func(w string) bool { return !strings.Contains(w, "left in the store") })
+		isOther := func(w results.Warning) bool { return w.Kind != results.WarnKeysLeft }
+		warnings := slices.DeleteFunc(run.Warnings, isOther).Strings()
 		if !left {
 			assert.Empty(t, warnings)
 			continue

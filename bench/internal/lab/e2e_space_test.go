@@ -149,8 +149,8 @@ func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 			assert.LessOrEqual(t, store.peak, int64(others+(quota-others)/2))
 			assert.Greater(t, store.peak, int64(others+(quota-others)/4), "the run stopped far too early")
 			assert.Empty(t, store.values)
-			assert.Regexp(t, "the store has grown by .* To free it, run `defrag`", notices[len(notices)-1])
-			assert.Contains(t, run.Warnings, notices[len(notices)-1])
+			assert.Regexp(t, "the store has grown by .* to free it, run `defrag`", notices[len(notices)-1])
+			assert.Contains(t, run.Warnings.Strings(), notices[len(notices)-1])
 		})
 	}
 }
@@ -191,7 +191,7 @@ func TestOverwritesInPlaceAreFree(t *testing.T) {
 	_, notices, err := tryExecute(t, source, nil)
 	require.NoError(t, err)
 	assert.Greater(t, store.puts, 5)
-	assert.NotContains(t, strings.Join(notices, "\n"), "To free it")
+	assert.NotContains(t, strings.Join(notices, "\n"), "to free it")
 
 	_, _, err = tryExecute(t, strings.Replace(source, "[1, 2]", "[3, 4]", 1), nil)
 	assert.ErrorIs(t, err, external.ErrSpaceLimit)
@@ -371,9 +371,9 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 				assert.NotContains(t, err.Error(), "StartTimeout")
 				assert.Len(t, run.Trials, len(run.Variants))
 				assert.LessOrEqual(t, store.puts, c.accepted+experiment.DefaultSettings(targets).Load.Clients, "puts were retried")
-				assert.NotContains(t, strings.Join(run.Warnings, "\n"), "left in the store")
+				assert.NotContains(t, run.Warnings.String(), "left in the store")
 				if c.accepted == 0 {
-					assert.NotContains(t, strings.Join(run.Warnings, "\n"), "old versions", "nothing was stored")
+					assert.NotContains(t, run.Warnings.String(), "old versions", "nothing was stored")
 				}
 			})
 		}

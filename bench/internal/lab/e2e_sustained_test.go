@@ -48,7 +48,7 @@ func TestSustainedCheckStaysWithinStorage(t *testing.T) {
 				source := fmt.Sprintf(workload+sustained, c.topology, c.window)
 				run, _, err := tryExecute(t, source, func(o *options) { o.ctx = timer.WithFakeTime(o.ctx) })
 				require.NoError(t, err)
-				assert.Regexp(t, c.warning, strings.Join(run.Warnings, "\n"))
+				assert.Regexp(t, c.warning, run.Warnings.String())
 				assert.LessOrEqual(t, store.peak, c.maxUsed)
 
 				trials := run.TrialsOf("", results.TrialSustained)

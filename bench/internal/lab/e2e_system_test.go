@@ -87,7 +87,7 @@ func TestSlowSystem(t *testing.T) {
 		require.NoError(t, err)
 		assert.LessOrEqual(t, value, limit, setting)
 	}
-	warnings := strings.Join(run.Warnings, "\n")
+	warnings := run.Warnings.String()
 	assert.Contains(t, warnings, "rate=2000 was lowered to "+run.Variants[0].Config["rate"])
 	assert.Contains(t, warnings, "keys=100000 was lowered to ")
 }
@@ -160,7 +160,7 @@ func TestFlakySystem(t *testing.T) {
 	trial = measure(false)
 	assert.Empty(t, trial.Unverified)
 	assert.NotEmpty(t, trial.Violations)
-	assert.Contains(t, trial.Warning, "set System.StaleReads")
+	assert.Contains(t, trial.Warnings.String(), "set System.StaleReads")
 }
 
 // If a system implements Observe, the results include its counters and stages, and "kill leader"
@@ -209,7 +209,7 @@ func TestServerEnvironmentIsRecorded(t *testing.T) {
 	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))
 	assert.Contains(t, recorded, generatorEnv, "the name without its value")
 	assert.NotContains(t, recorded, "GOGC=77")
-	assert.Regexp(t, "servers don't inherit GOGC=77", run.Warnings)
+	assert.Regexp(t, "servers don't inherit GOGC=77", run.Warnings.Strings())
 }
 
 // Each variant's settings are passed to the user-defined Start and Connect.
@@ -292,7 +292,7 @@ func TestConnectionNotesPrecedeTheLoad(t *testing.T) {
 		}
 	})
 	assert.Equal(t, []int64{0}, putsAtNote)
-	assert.Contains(t, run.Warnings, "two leaders")
+	assert.Contains(t, run.Warnings.Strings(), "two leaders")
 }
 
 func TestStreamLimitIsNoted(t *testing.T) {
@@ -309,7 +309,7 @@ func TestStreamLimitIsNoted(t *testing.T) {
 			},
 		})
 		run := execute(t, "name: x\nfixed: {target: mystore, op: put, "+settings+"}\n"+briefMeasure, nil)
-		warnings := strings.Join(run.Warnings, "\n")
+		warnings := run.Warnings.String()
 		assert.Contains(t, warnings, want)
 		assert.Equal(t, want != "", strings.Contains(warnings, "concurrent streams"), settings)
 	}

@@ -61,7 +61,7 @@ func (g *generator) openTarget(options driver.Options) (tgt driver.Client, err e
 	asGenerator(context.Background(), func(context.Context) { tgt, err = g.driver.NewClient(options) })
 	if err == nil {
 		g.closers = append(g.closers, func() error {
-			g.notes.warnFirst(driver.Notes(tgt, options))
+			g.notes.warn(driver.Warnings(tgt, options)...)
 			return tgt.Close()
 		})
 	}

@@ -76,16 +76,15 @@ func New(cfg Config, planner *Planner, run *results.Run, listener Listener) *Lab
 		defaults: loweredDefaults{notes: notes, reported: map[string]bool{}},
 	}
 	if len(cfg.Endpoints) > 0 {
-		l.notes.warn("the cluster is not restarted between trials, " +
-			"so its existing data and any other load affect the results")
+		l.notes.warn(results.WarnExternalCluster.New())
 		run.KeyPrefix = l.store.Prefix()
 		l.store.Announce()
 	}
 	if kind := process.Profiling(); kind != "" {
-		l.notes.warn("--profile " + kind + " slows this process down in every trial; omit it for results that you compare")
+		l.notes.warn(results.WarnSelfProfile.New("profile", kind))
 	}
 	if cfg.Pods != nil && cfg.Pods.Colocated() {
-		l.notes.warn(cfg.Pods.ColocationWarning())
+		l.notes.warn(results.WarnColocated.New("hosts", cfg.Pods.NumHosts(), "pods", cfg.Pods.NumPods()))
 	}
 	return l
 }
@@ -104,8 +103,7 @@ func (l *Lab) Open(ctx context.Context) error {
 // done, and records how busy the machine was.
 func (l *Lab) Close(ctx context.Context) {
 	l.closeSpares(anySpare)
-	// These warnings go first, because they are the only ones that require action.
-	l.notes.warnFirst(l.store.CleanUp(ctx))
+	l.notes.warn(l.store.CleanUp(ctx)...)
 	if l.config.Pods == nil {
 		l.machine.audit(l.notes, len(l.config.Endpoints) > 0)
 	}

@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"fmt"
 	"time"
 
 	"raftlab/bench/internal/experiment"
@@ -43,8 +42,7 @@ func auditLinks(r *results.Trial, s *experiment.Settings, relayed relay.Stats) {
 		return
 	}
 	if relayed.Unattributed > 0 && experiment.NeedsSenders(s) {
-		r.Warn("the relay could not tell which node had opened some connections, so link-bandwidth and " +
-			"faults of the links may have affected the wrong ones")
+		r.Warnings.Add(results.WarnUnknownSenders.New())
 	}
 
 	d := s.Driver()
@@ -54,12 +52,10 @@ func auditLinks(r *results.Trial, s *experiment.Settings, relayed relay.Stats) {
 		return occurred && !d.AsyncReplication && time.Duration(latency.P50Ns) < roundTrip*9/10
 	}
 	if isTooFast("put") {
-		r.Warn(fmt.Sprintf("most puts took less than the round trip of %v, so either the store does not wait for "+
-			"a quorum, or some of its traffic bypasses the relay", roundTrip))
+		r.Warnings.Add(results.WarnFastPuts.New("rtt", roundTrip))
 	}
 	if isTooFast("get") && hasQuorumReads(s) {
-		r.Warn(fmt.Sprintf("most gets took less than the round trip of %v, so no quorum can have confirmed them "+
-			"after they were sent, as a linearizable read requires without a lease", roundTrip))
+		r.Warnings.Add(results.WarnFastGets.New("rtt", roundTrip))
 	}
 }
 

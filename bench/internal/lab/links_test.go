@@ -33,7 +33,7 @@ func TestAuditLinks(t *testing.T) {
 		s.Node.LinkDelay = 5 * time.Millisecond
 		r := results.Trial{Service: map[string]results.Latency{"put": {P50Ns: tt.put}, "get": {P50Ns: tt.get}}}
 		auditLinks(&r, &s, relay.Stats{Bytes: tt.bytes})
-		assert.Contains(t, r.Problem+r.Warning, tt.want)
-		assert.Equal(t, tt.want == "", r.Problem+r.Warning == "", "%+v", tt)
+		assert.Contains(t, r.Problem+r.Warnings.String(), tt.want)
+		assert.Equal(t, tt.want == "", r.Problem+r.Warnings.String() == "", "%+v", tt)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"syscall"
 
 	"github.com/prometheus/procfs"
+
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
 )
 
 // A run warns that the machine was noisy if it exceeds one of these fractions of its CPU time.
@@ -35,21 +38,19 @@ func (m *machineMonitor) audit(notes notebook, isExternal bool) {
 	notes.warn(times.audit(isExternal)...)
 	notes.run.BackgroundCPU = times.backgroundFraction()
 	if fraction := m.idleServerCPU / times.total; fraction > maxBackgroundCPUFraction {
-		notes.warn(fmt.Sprintf("idle servers used %.0f%% of the CPU time while other variants were measured: "+
-			"compare fewer variants in one run", 100*fraction))
+		notes.warn(results.WarnBusyIdleServers.New("share", humanize.Percent(fraction)))
 	}
 }
 
 // audit returns warnings about background load on the machine. If the cluster is external, other
 // programs are not reported, because they may be the cluster itself.
-func (t cpuTimes) audit(isExternal bool) []string {
-	var warnings []string
+func (t cpuTimes) audit(isExternal bool) results.Warnings {
+	var warnings results.Warnings
 	if fraction := t.stolen / t.total; fraction > maxStealFraction {
-		warnings = append(warnings, fmt.Sprintf("other virtual machines took %.1f%% of the CPU time (steal)", 100*fraction))
+		warnings.Add(results.WarnSteal.New("share", fmt.Sprintf("%.1f%%", 100*fraction)))
 	}
 	if fraction := (t.programs - t.own) / t.total; fraction > maxBackgroundCPUFraction && !isExternal {
-		warnings = append(warnings, fmt.Sprintf(
-			"the machine was busy: other programs used %.0f%% of the CPU time during the run", 100*fraction))
+		warnings.Add(results.WarnBusyMachine.New("share", humanize.Percent(fraction)))
 	}
 	return warnings
 }

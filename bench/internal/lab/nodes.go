@@ -47,16 +47,15 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 	case err == nil, ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, testbed.ErrNoStatus):
-		t.result.Warn(err.Error() + ", so it is unknown whether it replicates")
+		t.result.Warnings.Add(results.WarnFollowerUnknown.New("error", err))
 	case transfer > maxSnapshotTime:
-		t.result.Warn(err.Error() + ", unless it is receiving a snapshot, which may take minutes")
+		t.result.Warnings.Add(results.WarnFollowerStalled.New("error", err))
 	default:
 		if !t.batch.Policy.ToleratesStalls {
 			err = load.Permanent(err)
 		}
 		t.fail(err)
-		t.result.Warning = "" // it would ask for a longer window, which cannot help
-		t.result.TooShort = false
+		t.result.Warnings = nil // they would ask for a longer window, which cannot help
 	}
 	return nil
 }
@@ -96,7 +95,7 @@ func (t *trial) keepOutput() {
 			return err
 		})
 		if err != nil {
-			t.notes.warnOnce(fmt.Sprintf("the output of the servers could not be saved: %v", err))
+			t.notes.warn(results.WarnOutputNotSaved.New("error", err))
 			return
 		}
 		r.Logs = append(r.Logs, name)

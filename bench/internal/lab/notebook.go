@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,24 +15,7 @@ import (
 // notebook writes the conditions of the measurements into the record of the run.
 type notebook struct{ run *results.Run }
 
-func (n notebook) warn(warnings ...string) { n.run.Warnings = append(n.run.Warnings, warnings...) }
-
-// warnOnce adds a warning unless it is already there.
-func (n notebook) warnOnce(warning string) {
-	if !slices.Contains(n.run.Warnings, warning) {
-		n.warn(warning)
-	}
-}
-
-// warnFirst puts warnings before all others, without duplicates, because a terminal shows only the
-// first few. It is for those that require action or change the meaning of the results.
-func (n notebook) warnFirst(warnings []string) {
-	for _, warning := range slices.Backward(warnings) {
-		if !slices.Contains(n.run.Warnings, warning) {
-			n.run.Warnings = slices.Insert(n.run.Warnings, 0, warning)
-		}
-	}
-}
+func (n notebook) warn(warnings ...results.Warning) { n.run.Warnings.Add(warnings...) }
 
 // variant returns the record of a variant, or nil if the run does not list it. The baseline's record
 // also stands for an unlisted variant that has the same settings.
@@ -61,7 +43,9 @@ func (n notebook) describeServers(v *experiment.Variant, bed *testbed.Testbed) {
 	}
 	v.Settings.Cluster.Nodes = len(bed.Nodes.Nodes())
 
-	n.warnFirst(bed.Nodes.Notes())
+	for _, note := range bed.Nodes.Notes() {
+		n.warn(results.WarnTargetNote.New("note", note))
+	}
 	n.recordServerNotes(v.Settings.Driver(), bed)
 	n.recordEnvironment(v, bed.Environment())
 	n.recordVersion(v.Settings.Target, bed.Servers.Version)
@@ -90,8 +74,7 @@ func (n notebook) recordEnvironment(v *experiment.Variant, variables []string) {
 		listed.ServerEnv = variables
 	}
 	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
-		n.warnOnce(fmt.Sprintf("servers don't inherit %s from the shell: use a setting such as --set gogc=400",
-			strings.Join(withheld, " ")))
+		n.warn(results.WarnEnvWithheld.New("variables", strings.Join(withheld, " ")))
 	}
 }
 

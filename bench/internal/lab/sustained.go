@@ -57,11 +57,9 @@ func (l *Lab) measureSustained(ctx context.Context, b *Batch) ([]results.Trial, 
 
 	switch {
 	case b.Window < minSustained:
-		l.notes.warnFirst([]string{"the sustained check was left out, because " + limit})
+		l.notes.warn(results.WarnSustainedOmitted.New("limit", limit))
 	case b.Window < planned:
-		l.notes.warnFirst([]string{
-			fmt.Sprintf("the sustained check was shortened from %v to %v, because %s", planned, b.Window, limit),
-		})
+		l.notes.warn(results.WarnSustainedShortened.New("planned", planned, "actual", b.Window, "limit", limit))
 	}
 	return trials, nil
 }

@@ -142,7 +142,7 @@ func (l *Lab) runPilots(ctx context.Context, b *Batch, jobs []Job) {
 		for p.DetectsWarmup(j.Variant, b.Policy) && !l.failures.pilots[key] && ctx.Err() == nil {
 			if err := l.runPilot(ctx, b, j); err != nil && ctx.Err() == nil {
 				l.failures.pilots[key] = true
-				l.notes.warn(err.Error())
+				l.notes.warn(results.WarnPilotFailed.New("variant", j.Variant.Name, "error", err).About(j.Variant.ID))
 			}
 		}
 	}
@@ -152,10 +152,7 @@ func (l *Lab) runPilots(ctx context.Context, b *Batch, jobs []Job) {
 func (l *Lab) runPilot(ctx context.Context, b *Batch, j Job) error {
 	t := l.newTrial(b, j)
 	t.report(load.Interval{})
-	if err := errors.Join(l.prepare(ctx, t), t.close(ctx)); err != nil {
-		return fmt.Errorf("%s failed in the extra start that determines its warm-up: %w", j.Variant.Name, err)
-	}
-	return nil
+	return errors.Join(l.prepare(ctx, t), t.close(ctx))
 }
 
 // ensureWarm makes sure that a trial's servers are in a steady state when they are measured. The
@@ -170,8 +167,7 @@ func (l *Lab) ensureWarm(ctx context.Context, t *trial) error {
 	}
 	if measure := p.experiment.Measure; measure.FixedWarmup {
 		if measure.Warmup < minWarmupIntervals*warmupInterval {
-			l.notes.warnOnce(fmt.Sprintf("warmup=%v was given, so the servers may not have reached a steady state; "+
-				"omit it to warm up each variant until its latency is steady", measure.Warmup))
+			l.notes.warn(results.WarnFixedWarmup.New("warmup", measure.Warmup))
 		}
 		return nil
 	}
@@ -184,8 +180,7 @@ func (l *Lab) ensureWarm(ctx context.Context, t *trial) error {
 
 	// --vary affects only the variants of the experiment, and not those that a study derives from them.
 	if v.Role != results.RoleAA && key == v.BaselineID && p.matrix.Variant(v.ID) != nil {
-		l.notes.warnOnce("all variants used the warm-up time that was measured for the default settings; " +
-			"to measure it for each value of a setting, name that setting in --vary")
+		l.notes.warn(results.WarnSharedWarmup.New())
 	}
 	if listed := l.notes.variant(v); listed != nil {
 		listed.WarmupIncomplete = p.warmups[key].neverSteady

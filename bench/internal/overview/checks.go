@@ -117,8 +117,8 @@ func warnings(reports []*report.Report) []string {
 	var warnings []string
 	experiments := map[string][]string{}
 	for _, r := range reports {
-		for i := range r.Summary.Warnings {
-			text := report.ShortWarning(r, &r.Summary.Warnings[i])
+		for _, w := range r.Summary.Warnings {
+			text := w.Brief()
 			if experiments[text] == nil {
 				warnings = append(warnings, text)
 			}

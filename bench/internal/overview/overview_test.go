@@ -200,7 +200,7 @@ func TestWithManyWarnings(t *testing.T) {
 		r.Summary.Warnings = nil
 	}
 	for i := range 30 {
-		warning := analysis.Warning{Kind: analysis.WarnRun, Message: "problem " + strconv.Itoa(i)}
+		warning := results.WarnTargetNote.New("note", "problem "+strconv.Itoa(i))
 		o.Settings.Summary.Warnings = append(o.Settings.Summary.Warnings, warning)
 	}
 
@@ -216,7 +216,7 @@ func TestMergesWarnings(t *testing.T) {
 	warnedOf := func(experiment string, messages ...string) *report.Report {
 		r := &report.Report{Run: &results.Run{Experiment: results.ExperimentInfo{Name: experiment}}}
 		for _, message := range messages {
-			r.Summary.Warnings = append(r.Summary.Warnings, analysis.Warning{Kind: analysis.WarnRun, Message: message})
+			r.Summary.Warnings = append(r.Summary.Warnings, results.WarnTargetNote.New("note", message))
 		}
 		return r
 	}

@@ -2,12 +2,12 @@ package report
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -42,7 +42,7 @@ func briefChecks(reports []*Report) doc.Section {
 		}
 		blocks = append(blocks,
 			list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
-			list(doc.Warning, "", formatWarnings(r)),
+			list(doc.Warning, "", r.Summary.Warnings.Strings()),
 			doc.Note{Severity: doc.Passed, Label: strings.TrimSpace(prefix), Text: strings.Join(passedChecks(r), " ")},
 		)
 	}
@@ -59,7 +59,7 @@ func fullChecks(r *Report) doc.Section {
 		skipped = append(skipped, s.String())
 	}
 	return doc.InFull(
-		Warnings(formatWarnings(r)),
+		Warnings(r.Summary.Warnings.Strings()),
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
 		foldedList("Passed checks", passedChecks(r)),
@@ -84,9 +84,8 @@ func foldedList(title string, items []string) doc.Fold {
 // omits checks that covered nothing. A check that did not pass is a warning or a violation instead.
 func passedChecks(r *Report) []string {
 	var checks []string
-	isLoss := func(w analysis.Warning) bool { return w.Kind == analysis.WarnLostWrites }
 	// Nothing may seem to contradict a violation or a loss.
-	if len(r.Run.Violations()) == 0 && !slices.ContainsFunc(r.Summary.Warnings, isLoss) {
+	if len(r.Run.Violations()) == 0 && !r.Summary.Warnings.Has(results.WarnLostWrites) {
 		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
 	}
 	checks = append(checks, controlCheck(&r.Summary))
@@ -99,24 +98,19 @@ func passedChecks(r *Report) []string {
 
 // readsCheck says how many gets found their key, and how much the scans returned.
 func readsCheck(r *Report) string {
-	if slices.ContainsFunc(r.Summary.Warnings, func(w analysis.Warning) bool { return w.Kind == analysis.WarnMisses }) {
+	if r.Summary.Warnings.Has(results.WarnMisses) {
 		return ""
 	}
 	reads := analysis.TotalReads(r.Run, "")
 	var gets, scans string
 	if reads.Gets > 0 {
 		gets = fmt.Sprintf("Gets: %s of %s found their key.",
-			formatFoundShare(float64(reads.Found)/float64(reads.Gets)), phrase.Count(reads.Gets))
+			humanize.PercentDown(float64(reads.Found)/float64(reads.Gets)), phrase.Count(reads.Gets))
 	}
 	if keys, known := reads.KeysPerScan(); known {
 		scans = fmt.Sprintf("Scans: %.1f keys on average.", keys)
 	}
 	return phrase.Join(" ", gets, scans)
-}
-
-// formatFoundShare formats a percentage. It rounds down, so that 100% means all.
-func formatFoundShare(fraction float64) string {
-	return fmt.Sprintf("%g%%", math.Floor(1000*fraction)/10)
 }
 
 // ReadBackCheck says how many acknowledged keys were read back. It returns "" if none was, or if

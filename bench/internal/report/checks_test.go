@@ -44,7 +44,7 @@ func TestPassedChecks(t *testing.T) {
 	Analyze(r)
 	assert.Empty(t, passedChecks(r), "no key was read back, and every history timed out")
 	assert.Equal(t, "events=none, repetition 1 and 9 more: acknowledged keys could not be read back: no node responds",
-		formatWarnings(r)[0])
+		r.Summary.Warnings.Strings()[0])
 
 	last.VerifiedKeys = 1
 	last.Violations = []string{"key x was lost"}

@@ -96,7 +96,7 @@ func TestInjection(t *testing.T) {
 		trial.Events = []results.Event{{Description: attack, Action: attack}}
 		trial.Profiles = []string{"javascript:alert(4)", "//example.com/x", attack, attack + "/cpu.pb.gz"}
 	}
-	r.Summary.Warnings = []analysis.Warning{{Kind: analysis.WarnRun, Message: attack}}
+	r.Summary.Warnings = []results.Warning{results.WarnTargetNote.New("note", attack)}
 	for i := range r.Summary.Variants {
 		v := &r.Summary.Variants[i]
 		v.Variant.Params[attack] = fmt.Sprint(attack, i%2)

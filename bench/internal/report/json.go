@@ -13,7 +13,7 @@ import (
 const jsonFile = "results.json"
 
 // jsonSchema is the version of jsonDocument. Adding a field does not change it.
-const jsonSchema = 3
+const jsonSchema = 4
 
 // jsonDocument is the summary of a run together with the report's wording of it. Its Results, Curves
 // and Warnings take the place of the Summary's. Its own lists are never null.
@@ -48,7 +48,7 @@ type jsonCurve struct {
 }
 
 type jsonWarning struct {
-	analysis.Warning
+	results.Warning
 	Text string `json:"text"`
 }
 
@@ -98,7 +98,7 @@ func newJSONDocument(r *Report) jsonDocument {
 		out.Curves = append(out.Curves, jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: explainCurve(r, &c)})
 	}
 	for _, w := range r.Summary.Warnings {
-		out.Warnings = append(out.Warnings, jsonWarning{Warning: w, Text: formatWarning(r, &w)})
+		out.Warnings = append(out.Warnings, jsonWarning{Warning: w, Text: w.String()})
 	}
 	return out
 }

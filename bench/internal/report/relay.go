@@ -6,9 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/stats"
 )
 
@@ -45,22 +43,4 @@ func relayNote(reports []*Report) string {
 		note += " Measured round trip: " + humanize.List(measured) + "."
 	}
 	return note
-}
-
-// formatRelayWarning says for which variants the relay was a bottleneck, and how.
-func formatRelayWarning(r *Report, w *analysis.Warning) string {
-	scope := ""
-	if len(w.Variants) < len(r.Run.MeasuredVariants()) {
-		var names []string
-		for _, id := range w.Variants {
-			names = append(names, r.FullName(r.Variant(id)))
-		}
-		scope = " with " + humanize.ShortList(names, phrase.MaxNamed)
-	}
-	if w.Kind == analysis.WarnRelayThroughput {
-		return "the relay was a bottleneck" + scope + ", because the nodes sent about as much as it can forward; " +
-			"set a lower link-bandwidth, so that the link is the limit"
-	}
-	return fmt.Sprintf("the relay was a bottleneck%s: its own delay accounts for up to %s of the median latency",
-		scope, humanize.Percent(w.Estimate.Center))
 }

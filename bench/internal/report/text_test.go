@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -36,11 +35,11 @@ func TestTextIsSelfExplanatory(t *testing.T) {
 	for i := range r.Run.Trials {
 		r.Run.Trials[i].Operations = 1e6
 	}
-	r.Run.Trials[0].Warn("a leader was elected in the window")
+	r.Run.Trials[0].Warnings.Add(results.WarnElection.New())
 	Analyze(r)
 	text := unwrap(renderText(t, r))
 	assert.NotContains(t, text, FewSamplesNote)
-	assert.Contains(t, text, "chunking=raft/chunk-size=1MiB, repetition 1: a leader was elected")
+	assert.Contains(t, text, "chunking=raft/chunk-size=1MiB, repetition 1: a leader election occurred")
 	assert.NotContains(t, text, "v01")
 }
 
@@ -57,9 +56,9 @@ func TestTextHasNoControlCharacters(t *testing.T) {
 func TestTextOfSeveralRuns(t *testing.T) {
 	first := topologyReport()
 	second := chunkSizeReport()
-	first.Summary.Warnings = []analysis.Warning{
-		{Kind: analysis.WarnRun, Message: "the machine was busy"},
-		{Kind: analysis.WarnRun, Message: "the disk was full"},
+	first.Summary.Warnings = []results.Warning{
+		results.WarnTargetNote.New("note", "the machine was busy"),
+		results.WarnTargetNote.New("note", "the disk was full"),
 	}
 	second.Summary.Warnings = first.Summary.Warnings[:1]
 	text := renderText(t, first, second)

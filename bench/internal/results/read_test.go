@@ -25,11 +25,11 @@ func TestReadRunRejectsInvalidFiles(t *testing.T) {
 		"empty":     {json: "", want: "run.json is truncated or corrupt: unexpected end of JSON input at byte 0"},
 		"truncated": {json: valid[:len(valid)/2], want: "run.json is truncated or corrupt: unexpected end of JSON input"},
 		"not JSON":  {json: "hello", want: "run.json is truncated or corrupt: invalid character 'h'"},
-		"null":      {json: "null", want: "run.json has schema 0; this build reads 4"},
+		"null":      {json: "null", want: "run.json has schema 0; this build reads 4 and 5"},
 		"array":     {json: "[]", want: "run.json: the top-level value has type array, not results.Run"},
 		"newer schema": {
-			json: encode(func(r *Run) { r.Schema = 5 }),
-			want: "run.json has schema 5; this build reads 4",
+			json: encode(func(r *Run) { r.Schema = 6 }),
+			want: "run.json has schema 6; this build reads 4 and 5",
 		},
 		"unknown metric": {
 			json: encode(func(r *Run) { r.Experiment.Metric = "p99-latency-ms" }),

@@ -60,10 +60,8 @@ type Trial struct {
 	// Limit is set if the trial failed because the load exceeded the message-size limit, or because a
 	// follower stalled.
 	Limit *Limit `json:"limit,omitempty"`
-	// Warning describes anomalies that do not invalidate the trial.
-	Warning string `json:"warning,omitempty"`
-	// TooShort reports that Warning asks for a longer window.
-	TooShort bool `json:"too_short,omitempty"`
+	// Warnings describe anomalies that do not invalidate the trial.
+	Warnings Warnings `json:"warnings,omitempty"`
 
 	// Rate is the request rate in ops/s if a search has chosen it, and otherwise 0.
 	Rate float64 `json:"rate,omitempty"`
@@ -211,20 +209,6 @@ func (t *Trial) Failed() uint64 { return t.Errors + t.Unfinished }
 
 // Censored reports whether the trial's value of a metric is only a bound.
 func (t *Trial) Censored(metric string) bool { return slices.Contains(t.CensoredMetrics, metric) }
-
-// Warn appends a warning to t.Warning.
-func (t *Trial) Warn(warning string) {
-	if t.Warning != "" {
-		t.Warning += "; "
-	}
-	t.Warning += warning
-}
-
-// WarnTooShort appends a warning that a longer window would resolve.
-func (t *Trial) WarnTooShort(warning string) {
-	t.Warn(warning + ": use a longer --duration")
-	t.TooShort = true
-}
 
 // Downgrade appends a problem to t.Problem and sets the outcome, unless it is already worse.
 func (t *Trial) Downgrade(outcome Outcome, problem string) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -111,7 +110,7 @@ func TestNoteOnFailedReadBackIsProse(t *testing.T) {
 	run := runtest.Failover()
 	run.Trials[len(run.Trials)-1].Unverified = "dial tcp 127.0.0.1:1: connect: connection refused"
 	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
-	assert.Regexp(t, `After 1 trial of the variant “[^”]+”, the acknowledged writes could not be read back`, notes)
+	assert.Regexp(t, `In 1 trial of the variant “[^”]+”, acknowledged keys could not be read back`, notes)
 	assert.NotContains(t, notes, "127.0.0.1")
 }
 
@@ -121,13 +120,13 @@ func TestNotesNameTheStore(t *testing.T) {
 	for _, v := range run.MeasuredVariants() {
 		if v.Params["target"] == "nats" {
 			nats = *v
-			run.TrialsOf(v.ID, results.TrialMeasured)[0].Warning = "the gets were too fast"
+			run.TrialsOf(v.ID, results.TrialMeasured)[0].Warnings.Add(results.WarnElection.New())
 		}
 	}
-	run.Warnings = []string{fmt.Sprintf(results.WarningNotInterleaved, nats.Name, "1k", "2k")}
+	run.Warnings.Add(results.WarnNotInterleaved.New("variant", nats.Name, "short", "1k", "long", "2k").About(nats.ID))
 	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
-	assert.Contains(t, notes, "In 3 trials of NATS, the gets were too fast.")
-	assert.Regexp(t, `of the variant “[^”]+, NATS” was 1k ops/s in time slices but 2k ops/s alone`, notes)
+	assert.Contains(t, notes, "In 3 trials of NATS, a leader election occurred during the measurement window.")
+	assert.Regexp(t, `The variant “[^”]+, NATS” reached 1k ops/s in time slices but 2k ops/s alone`, notes)
 }
 
 // The rows of the failover experiment that share an event and an election timeout can be told apart.

@@ -2,7 +2,7 @@ package main
 
 import (
 	"fmt"
-	"regexp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -19,8 +19,8 @@ import (
 func (e excerpt) Notes() []string {
 	r := e.r
 	clauses := slices.Concat([]string{describeControl(r)}, r.Run.Violations(), r.Findings.Failures)
-	for i := range r.Summary.Warnings {
-		clauses = append(clauses, describeWarning(r, &r.Summary.Warnings[i]))
+	for _, w := range r.Summary.Warnings {
+		clauses = append(clauses, describeWarning(r, w))
 	}
 	var sentences []string
 	for _, clause := range clauses {
@@ -48,71 +48,54 @@ func describeControl(r *report.Report) string {
 	return fmt.Sprintf("the A/A control %s (%s)", verdict, phrase.CI(control.Ratio))
 }
 
-// irrelevantToRecovery matches the warnings that say only what any fault does, or that concern
-// latencies. They do not affect a downtime or a catch-up time.
-var irrelevantToRecovery = regexp.MustCompile(`^operations failed|still had no response|accurate latencies$|` +
-	`^downtime is checked separately|^warmup=\S+ was given|most gets took less`)
-
-// isIrrelevant reports whether a warning has no bearing on the primary metric of a run.
-func isIrrelevant(r *report.Report, warning string) bool {
-	metric := r.Run.Experiment.Metric
-	isRecovery := metric == results.MetricDowntime || metric == results.MetricCatchUp
-	return isRecovery && irrelevantToRecovery.MatchString(warning)
-}
-
-// describeWarning words a warning for a reader who has neither the trials nor their names, and who
-// needs no advice on how to repeat the run. It returns "" if the page covers the warning otherwise.
-func describeWarning(r *report.Report, w *analysis.Warning) string {
-	ofVariant := describeSubject(r, w.Variants)
-	switch w.Kind {
-	case analysis.WarnControlDiffers, analysis.WarnControlInconclusive:
-		return ""
-	case analysis.WarnDrift:
-		return fmt.Sprintf("the trials%s reached no steady state: in their second half, the speed changed by %s (%s)",
-			ofVariant, phrase.Delta(w.Estimate), phrase.CI(w.Estimate))
-	case analysis.WarnTrial:
-		facts := strings.Split(strings.ReplaceAll(w.Message, ": use a longer --duration", ""), "; ")
-		facts = slices.DeleteFunc(facts, func(fact string) bool { return isIrrelevant(r, fact) })
-		if len(facts) == 0 {
-			return ""
-		}
-		return fmt.Sprintf("in %s%s, %s", humanize.Plural(len(w.Trials), "trial"), ofVariant, strings.Join(facts, "; "))
-	case analysis.WarnLostWrites:
-		return fmt.Sprintf("the trials%s lost acknowledged writes, which is allowed because %s", ofVariant, w.Message)
-	case analysis.WarnReadBackFailed:
-		return fmt.Sprintf("after %s%s, the acknowledged writes could not be read back, so any losses are not counted",
-			humanize.Plural(len(w.Trials), "trial"), ofVariant)
-	case analysis.WarnInvalidTrials:
-		total := len(r.Run.TrialsOf("", results.TrialMeasured))
-		return fmt.Sprintf("the run excluded %d of its %s as invalid, the first because %s",
-			len(w.Trials), humanize.Plural(total, "trial"), withoutAdvice(w.Message))
+// isOmitted reports whether the page leaves a kind of warning out.
+func isOmitted(r *report.Report, kind results.WarningKind) bool {
+	switch kind {
+	case results.WarnControlDiffers, results.WarnControlInconclusive, results.WarnReadConsistency:
+		return true // the pages describe the A/A control, and the guarantees of each store
+	case results.WarnErrors, results.WarnShortSliceErrors, results.WarnUnfinished, results.WarnInaccurateLatency,
+		results.WarnFixedWarmup, results.WarnFastGets:
+		// These say only what any fault does, or concern latencies.
+		metric := r.Run.Experiment.Metric
+		return metric == results.MetricDowntime || metric == results.MetricCatchUp
 	default:
-		if isIrrelevant(r, w.Message) || strings.HasPrefix(w.Message, results.WarningReadConsistency) {
-			return "" // the pages describe the guarantees of each store
-		}
-		if match := notInterleaved.FindStringSubmatch(w.Message); match != nil {
-			var ids []string
-			for _, v := range r.Run.Variants {
-				if v.Name == match[1] {
-					ids = append(ids, v.ID)
-				}
-			}
-			return fmt.Sprintf("the throughput%s was %s ops/s in time slices but %s ops/s alone, "+
-				"so it and the variants that it is compared with ran one at a time", describeSubject(r, ids), match[2], match[3])
-		}
-		return withoutAdvice(report.ShortWarning(r, w))
+		return false
 	}
 }
 
-// notInterleaved matches the lab's warning about a variant that time slices would misrepresent.
-var notInterleaved = regexp.MustCompile("^" + strings.ReplaceAll(results.WarningNotInterleaved, "%s", "(.+)"))
+// describeWarning states the fact of a warning for a reader who knows the variants by the names that
+// the page gives them, and who needs no advice on how to repeat the run. It returns "" if the page
+// omits the warning.
+func describeWarning(r *report.Report, w results.Warning) string {
+	if isOmitted(r, w.Kind) {
+		return ""
+	}
+	variant := describeSubject(r, w.Variants)
+	w.Values = maps.Clone(w.Values)
+	switch {
+	case w.Kind == results.WarnInvalidTrials:
+		delete(w.Values, "trial") // the page does not list trials
+	case w.Kind == results.WarnReadBackFailed:
+		delete(w.Values, "error") // it quotes addresses that mean nothing to the reader
+	case variant != "" && w.Values["variant"] != "":
+		w.Values["variant"] = variant
+	}
+	if w.Subject == "" || len(w.Variants) == 0 {
+		return phrase.Join(": ", w.Subject, w.Fact())
+	}
+	trials := "the trials"
+	if len(w.Trials) > 0 {
+		trials = humanize.Plural(len(w.Trials), "trial")
+	}
+	return fmt.Sprintf("in %s, %s", phrase.Join(" of ", trials, variant), w.Fact())
+}
 
-// describeSubject returns " of" and the only variant that a warning concerns, or the only one of the
+// describeSubject names the only variant that a warning concerns, or the only one of the
 // compared stores. Otherwise it returns "".
 func describeSubject(r *report.Report, ids []string) string {
 	if len(ids) == 1 {
 		if variant := describeVariant(r, ids[0]); variant != "" {
-			return fmt.Sprintf(" of the variant “%s”", variant)
+			return fmt.Sprintf("the variant “%s”", variant)
 		}
 	}
 	var stores []string
@@ -122,13 +105,7 @@ func describeSubject(r *report.Report, ids []string) string {
 		}
 	}
 	if stores = slices.Compact(stores); len(stores) == 1 && analysis.ComparesStores(r.Run) {
-		return " of " + storeName(stores[0])
+		return storeName(stores[0])
 	}
 	return ""
-}
-
-// withoutAdvice returns the part of a warning that says what happened.
-func withoutAdvice(warning string) string {
-	fact, _, _ := strings.Cut(warning, "; ")
-	return fact
 }

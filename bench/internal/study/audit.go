@@ -1,29 +1,26 @@
 package study
 
 import (
-	"fmt"
-	"slices"
-
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 )
 
 // auditBuild returns warnings about the build of this program.
-func auditBuild(env *results.Environment) []string {
-	var warnings []string
+func auditBuild(env *results.Environment) results.Warnings {
+	var warnings results.Warnings
 	if env.Dirty == "true" {
-		warnings = append(warnings, "built with uncommitted changes: the recorded commit is not the measured code")
+		warnings.Add(results.WarnDirtyBuild.New())
 	}
 	if env.Race {
-		warnings = append(warnings, "built with the race detector: performance is far below that of a normal build")
+		warnings.Add(results.WarnRaceBuild.New())
 	}
 	return warnings
 }
 
 // auditReads returns a warning for each pair of targets whose gets are compared although they have
 // different consistency levels.
-func auditReads(m *experiment.Matrix) []string {
-	var warnings []string
+func auditReads(m *experiment.Matrix) results.Warnings {
+	var warnings results.Warnings
 	for _, v := range m.Variants {
 		baselineVariant := m.Variant(v.BaselineID)
 		if baselineVariant == nil || v.Role != results.RoleMeasured {
@@ -36,11 +33,8 @@ func auditReads(m *experiment.Matrix) []string {
 		if !bothRead || !comparesStores || own.Client.Read == baseline.Client.Read {
 			continue
 		}
-		warning := fmt.Sprintf(results.WarningReadConsistency+": %s uses the equivalent of read=%s, %s of read=%s",
-			own.Target, own.Client.Read, baseline.Target, baseline.Client.Read)
-		if !slices.Contains(warnings, warning) {
-			warnings = append(warnings, warning)
-		}
+		warnings.Add(results.WarnReadConsistency.New("target", own.Target, "read", own.Client.Read,
+			"baseline", baseline.Target, "baseline_read", baseline.Client.Read))
 	}
 	return warnings
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -27,7 +26,7 @@ func TestBuildIsAudited(t *testing.T) {
 		s := newSession(t, twoVariants+"measure: {repetitions: 4}")
 		s.Run.Environment = env
 		new(labtest.Lab).Run(t, s)
-		assert.Regexp(t, want, strings.Join(s.Run.Warnings, "\n"))
+		assert.Regexp(t, want, s.Run.Warnings.String())
 	}
 }
 
@@ -46,6 +45,6 @@ func TestGetsOfDifferentConsistency(t *testing.T) {
 		e, m := labtest.Expand(t, source, targets)
 		s := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m)
 		new(labtest.Lab).Run(t, s)
-		assert.Equal(t, differs, slices.Contains(s.Run.Warnings, warning), fixed)
+		assert.Equal(t, differs, slices.Contains(s.Run.Warnings.Strings(), warning), fixed)
 	}
 }

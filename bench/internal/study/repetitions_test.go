@@ -46,7 +46,7 @@ func TestComparedVariantsShareABatch(t *testing.T) {
 	assert.ElementsMatch(t, []string{"1: 1a 1m 1m", "1: 8m 8m", "2: 1a 1m 1m", "2: 8m 8m"}, got)
 	assert.True(t, s.Run.Complete)
 	assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
-	assert.Equal(t, []string{"confidence intervals need at least 4 repetitions, but this run has 2"}, s.Run.Warnings)
+	assert.Equal(t, "confidence intervals need at least 4 repetitions, but this run has 2", s.Run.Warnings.String())
 }
 
 // Batches are as large as the memory allows, and a load that is too large for even one cluster is

@@ -32,7 +32,7 @@ type Plan struct {
 	// Note, if not empty, tells the user why the run may end before its estimated duration.
 	Note string
 	// Warnings say what the plan cannot show. They are recorded with the run.
-	Warnings []string
+	Warnings results.Warnings
 }
 
 // Lab is what a schedule needs from a [lab.Lab], which documents the methods. Package labtest has one

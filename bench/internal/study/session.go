@@ -129,11 +129,11 @@ func (s *Session) begin(dir *results.RunDir, observer Observer) {
 	}
 
 	unchecked := verify.UncheckedWrites(s.Matrix)
-	for _, notice := range unchecked {
+	for _, notice := range unchecked.Strings() {
 		s.Notify(notice)
 	}
-	run.Warnings = slices.Concat(
-		s.Matrix.Notes, unchecked, auditReads(s.Matrix), auditBuild(&run.Environment), plan.Warnings)
+	run.Warnings.Add(slices.Concat(
+		s.Matrix.Warnings, unchecked, auditReads(s.Matrix), auditBuild(&run.Environment), plan.Warnings)...)
 }
 
 // end saves the record of a run whose schedule has returned err.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"raftlab/bench/internal/results"
 )
 
 // The Java class of the core workloads, in current releases and in those before 0.17, and their
@@ -45,27 +47,26 @@ func Parse(text string) (*Workload, error) {
 	if p.has("threadcount") {
 		t.add("clients", p.integer("threadcount", 1), "threadcount")
 	}
-	t.addNotes()
+	t.addWarnings()
 	if err := p.err(); err != nil {
 		return nil, err
 	}
 	return &t.Workload, nil
 }
 
-// addNotes accounts for the properties that have no effect. Stock files have them, so they cannot
+// addWarnings accounts for the properties that have no effect. Stock files have them, so they cannot
 // be errors.
-func (t *translation) addNotes() {
+func (t *translation) addWarnings() {
 	for _, name := range []string{"operationcount", "maxexecutiontime"} {
 		if t.has(name) && t.integer(name, 0) > 0 {
-			t.Notes = append(t.Notes, t.origin(name)+" has no effect, because a trial lasts for --duration")
+			t.Warnings.Add(results.WarnWorkloadLength.New("property", t.origin(name)))
 		}
 	}
 	if t.has("writeallfields") && t.oneOf("writeallfields", "true", "false") == "false" {
-		t.Notes = append(t.Notes, t.origin("writeallfields")+" has no effect, because a put writes the whole record")
+		t.Warnings.Add(results.WarnWorkloadFields.New("property", t.origin("writeallfields")))
 	}
 	if len(t.others) > 0 {
-		t.Notes = append(t.Notes, "these properties are ignored: "+
-			strings.Join(t.others, ", "))
+		t.Warnings.Add(results.WarnWorkloadIgnored.New("properties", strings.Join(t.others, ", ")))
 	}
 }
 

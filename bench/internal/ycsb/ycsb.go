@@ -14,14 +14,16 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"raftlab/bench/internal/results"
 )
 
 // Workload is a YCSB workload in terms of raftbench.
 type Workload struct {
 	// Settings holds all settings that the workload determines. Their limits have not been checked.
 	Settings []Setting
-	// Notes tells the user about properties that have been accepted although they have no effect.
-	Notes []string
+	// Warnings tell the user about properties that have been accepted although they have no effect.
+	Warnings results.Warnings
 }
 
 // Setting is the value of one raftbench setting.

@@ -65,7 +65,7 @@ func TestCoreWorkloads(t *testing.T) {
 		builtIn, err := Load(name)
 		require.NoError(t, err)
 		assert.Equal(t, want, valuesOf(builtIn), name)
-		assert.Empty(t, builtIn.Notes)
+		assert.Empty(t, builtIn.Warnings.Strings())
 
 		path := filepath.Join(t.TempDir(), "properties")
 		require.NoError(t, os.WriteFile(path, []byte(header+tt.file), 0o600))
@@ -73,7 +73,7 @@ func TestCoreWorkloads(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, want, valuesOf(fromFile), name)
 		assert.Equal(t, []string{"line 4: operationcount=1000 has no effect, because a trial lasts for --duration"},
-			fromFile.Notes)
+			fromFile.Warnings.Strings())
 	}
 }
 
@@ -144,7 +144,7 @@ func TestPropertiesWithoutEffect(t *testing.T) {
 		"line 9: writeallfields=false has no effect, because a put writes the whole record",
 		"these properties are ignored: " +
 			"table, redis.password, hosts, measurementtype, hotspotdatafraction",
-	}, w.Notes)
+	}, w.Warnings.Strings())
 }
 
 // A file is either translated or rejected with a reason.

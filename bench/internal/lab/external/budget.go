@@ -200,23 +200,19 @@ func (b *Budget) limitError(work string) error {
 		ErrSpaceLimit, work, formatBytes(b.limit()), formatBytes(max(0, freeSpace(b.initial))), advice)
 }
 
-// describeResidue describes the space that stays in use after the keys have been deleted. It
-// returns "" if there is none.
-func (b *Budget) describeResidue() string {
-	var text string
+// describeResidue warns of the space that stays in use after the keys have been deleted, if any does.
+func (b *Budget) describeResidue() results.Warnings {
 	switch {
 	case b.isCache, !b.acked && b.growth() <= 0:
-		return ""
+		return nil
 	case !b.reported && !b.OverwritesInPlace:
-		return fmt.Sprintf("if the store keeps old versions of deleted keys, they still occupy up to %s: "+
-			"compact the store to free that space", formatBytes(b.written))
+		return results.Warnings{results.WarnMaybeOldVersions.New("size", formatBytes(b.written))}
 	case b.initial.OverwritesInPlace && (b.latest.Advice == "" || b.growth() <= 0):
-		return ""
+		return nil
 	case b.growth() <= 0: // the store reused free pages, or has not reported the growth yet
-		text = fmt.Sprintf("old versions of deleted keys still occupy up to %s in the store", formatBytes(b.written))
+		return results.Warnings{results.WarnOldVersions.New("size", formatBytes(b.written), "advice", b.latest.Advice)}
 	default:
-		text = fmt.Sprintf("the store has grown by %s and now uses %s of %s; deleting keys doesn't free that space",
-			formatBytes(b.growth()), formatBytes(b.latest.Used), formatBytes(b.latest.Quota))
+		return results.Warnings{results.WarnStoreGrown.New("growth", formatBytes(b.growth()),
+			"used", formatBytes(b.latest.Used), "quota", formatBytes(b.latest.Quota), "advice", b.latest.Advice)}
 	}
-	return text + ". To free it, " + cmp.Or(b.latest.Advice, "compact the store")
 }

@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
 
@@ -198,7 +199,7 @@ func (s *Store) deleteRetained(ctx context.Context) {
 
 // CleanUp deletes the keys that are still in the store, even if ctx is done. It tells the user about
 // any keys or space that the run leaves behind, and returns these warnings.
-func (s *Store) CleanUp(ctx context.Context) (warnings []string) {
+func (s *Store) CleanUp(ctx context.Context) (warnings results.Warnings) {
 	s.deleteRetained(ctx)
 	var deleteErr error
 	for _, d := range s.pendingDeletes {
@@ -210,7 +211,7 @@ func (s *Store) CleanUp(ctx context.Context) (warnings []string) {
 	// write permission, there are no keys to delete.
 	neverWritten := !s.budget.acked && load.IsPermanent(deleteErr)
 	if deleteErr != nil && !neverWritten {
-		warnings = append(warnings, s.describeLeftKeys(deleteErr))
+		warnings.Add(s.describeLeftKeys(deleteErr))
 	}
 
 	if d := s.last; d != nil && s.budget.written > 0 {
@@ -220,19 +221,17 @@ func (s *Store) CleanUp(ctx context.Context) (warnings []string) {
 			defer cancel()
 			return d.readSpace(ctx)
 		})
-		if warning := s.budget.describeResidue(); warning != "" {
-			warnings = append(warnings, warning)
-		}
+		warnings.Add(s.budget.describeResidue()...)
 	}
 
 	for _, warning := range warnings {
-		s.notify(warning) // a run without results prints no report, and so no warnings
+		s.notify(warning.String()) // a run without results prints no report, and so no warnings
 	}
 	return warnings
 }
 
 // describeLeftKeys returns the warning for keys whose deletion has failed with err.
-func (s *Store) describeLeftKeys(err error) string {
+func (s *Store) describeLeftKeys(err error) results.Warning {
 	var keys int
 	for _, d := range s.pendingDeletes {
 		keys += d.written.Len()
@@ -240,10 +239,5 @@ func (s *Store) describeLeftKeys(err error) string {
 	if d := s.last.settings.Driver(); d.KeepsKeys && d.Check != nil {
 		keys++ // the one that Check has written
 	}
-	warning := fmt.Sprintf("keys of this run are left in the store (%v): delete all keys that begin with %s (at most %d)",
-		err, s.prefix, keys)
-	if command := s.deleteCommand(); command != "" {
-		warning += ", for example with `" + command + "`"
-	}
-	return warning
+	return results.WarnKeysLeft.New("error", err, "prefix", s.prefix, "keys", keys, "command", s.deleteCommand())
 }

@@ -1,7 +1,6 @@
 package fault
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -21,8 +20,7 @@ func MeasureDowntime(t *results.Trial, rec *load.Recording, operationTypes []str
 		return
 	}
 	if len(rec.Completions) == 0 {
-		t.Warn("downtime is unknown because there were too many operations to record their completion times: " +
-			"set a lower rate")
+		t.Warnings.Add(results.WarnDowntimeUnknown.New())
 		return
 	}
 
@@ -53,8 +51,7 @@ func MeasureDowntime(t *results.Trial, rec *load.Recording, operationTypes []str
 	}
 	if isCensored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricDowntime)
-		t.Warn(fmt.Sprintf("the cluster had not recovered %v after the window, so the downtime is a lower bound",
-			rec.Config.RecoveryTimeout))
+		t.Warnings.Add(results.WarnNotRecovered.New("timeout", rec.Config.RecoveryTimeout))
 	}
 	t.DowntimeNs = int64(longest.length)
 	t.DowntimeStartS = longest.start.Seconds()

@@ -153,7 +153,7 @@ func (inj *Injector) Record(t *results.Trial) {
 	t.LeaderlessNs = int64(inj.electionTime.duration)
 	if inj.catchUpTime.censored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
-		t.WarnTooShort("a node did not catch up under load, so the catch-up time is a lower bound")
+		t.Warnings.Add(results.WarnNotCaughtUp.New())
 	}
 	if inj.joinCensored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)

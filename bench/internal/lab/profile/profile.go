@@ -213,7 +213,7 @@ func (p *Profiler) Finish(ctx context.Context, t *results.Trial) {
 				})
 			}
 			if c.err != nil && !errors.Is(c.err, errOwnCPUProfile) {
-				t.Warn(fmt.Sprintf("%s profile of %s: %v", kind, name, c.err))
+				t.Warnings.Add(results.WarnProfileFailed.New("profile", kind, "process", name, "error", c.err))
 			}
 		}
 	}

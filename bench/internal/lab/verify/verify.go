@@ -96,7 +96,8 @@ func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeo
 	}
 	t.Histories = check
 	if check.Inconclusive > 0 {
-		t.Warn(fmt.Sprintf("%d of %d histories could not be checked within %v", check.Inconclusive, check.Keys, timeout))
+		t.Warnings.Add(results.WarnUncheckedHistories.New(
+			"unchecked", check.Inconclusive, "total", check.Keys, "timeout", timeout))
 	}
 
 	for i, index := range result.Violations {

@@ -158,5 +158,5 @@ func TestCheckHistories(t *testing.T) {
 	require.NoError(t, Histories(&trial, dir, rec, 0))
 	assert.Equal(t, results.OutcomeOK, trial.Outcome)
 	assert.Equal(t, 2, trial.Histories.Inconclusive)
-	assert.Regexp(t, "^2 of 2 histories could not be checked", trial.Warning)
+	assert.Regexp(t, "^2 of 2 histories could not be checked", trial.Warnings.String())
 }

@@ -20,7 +20,7 @@ func Comparison(c *analysis.Comparison) string {
 	case c.Problem != nil:
 		return name + " has no result (" + Problem(c) + ")"
 	case c.Warning != nil:
-		return Incomparable(c.Warning)
+		return c.Warning.String()
 	case !c.Ratio.HasInterval():
 		return name + " needs more repetitions for a verdict"
 	case c.Ratio.Significant():
@@ -56,30 +56,6 @@ func Effect(c *analysis.Comparison) string {
 	return fmt.Sprintf("%s %s (%s)", Delta(c.Ratio), results.MetricByKey(c.Metric).Quantity, CI(c.Ratio))
 }
 
-// Incomparable words the warnings that invalidate a comparison.
-func Incomparable(w *analysis.Warning) string {
-	name := OrBaseline(w.Name)
-	switch w.Kind {
-	case analysis.WarnCensored:
-		m := results.MetricByKey(w.Metric)
-		return fmt.Sprintf("%s with %s is %s, which is only a lower bound", m.Quantity, name, Estimate(m, w.Estimate))
-	case analysis.WarnSpeedup:
-		return fmt.Sprintf("%s was not warmed up and sped up %.1fx during its trials; use a longer --warmup",
-			name, w.Estimate.Center)
-	case analysis.WarnSlowdown:
-		return fmt.Sprintf("%s was not in a steady state and slowed down by %s during its trials; use a longer --warmup",
-			name, humanize.Percent(1-w.Estimate.Center))
-	case analysis.WarnSlowingDown:
-		return name + " was still slowing down when its warm-up ended; use a longer --warmup"
-	case analysis.WarnContradicted:
-		return "the sustained check contradicts the short trials of " + name
-	case analysis.WarnControlFar:
-		return fmt.Sprintf("two identical clusters (the A/A control) differ too much for a verdict (%s)", CI(w.Estimate))
-	default: // WarnWarmupIncomplete
-		return name + " was still speeding up when its warm-up ended; use a longer --warmup"
-	}
-}
-
 // Uncertainty says why a result cannot recommend its baseline.
 func Uncertainty(result *analysis.Result, baseline string) string {
 	var unmeasured []string
@@ -90,7 +66,7 @@ func Uncertainty(result *analysis.Result, baseline string) string {
 	case len(unmeasured) > 0:
 		return "there are no valid trials of " + humanize.ShortList(unmeasured, MaxNamed)
 	case result.Warning() != nil:
-		return Incomparable(result.Warning())
+		return result.Warning().String()
 	}
 	gain := humanize.Percent(result.MaxPossibleGain())
 	return fmt.Sprintf("a gain of up to %s over %s is not ruled out", gain, baseline)

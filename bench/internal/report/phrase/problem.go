@@ -46,7 +46,7 @@ func DescribeProblem(c *analysis.Comparison) (summary, detail string) {
 	case analysis.ProblemContradicted:
 		return "contradicted under sustained load", ""
 	case analysis.ProblemNotComparable:
-		return "not comparable", Incomparable(c.Warning)
+		return "not comparable", c.Warning.String()
 	case analysis.ProblemTooFewRepetitions:
 		return "too few repetitions", TooFewRepetitions(c.Ratio.N, stats.MinRepetitions)
 	}

@@ -54,9 +54,9 @@ func Topologies() *results.Run {
 	control.BaselineID = "v14"
 
 	b.AddTrials()
-	b.Run.Warnings = []string{
-		"the 1-minute load average was 0.31 before the first trial",
-		"the load generator and three nodes compete for 2 cores",
+	b.Run.Warnings = results.Warnings{
+		results.WarnTargetNote.New("note", "the 1-minute load average was 0.31 before the first trial"),
+		results.WarnTargetNote.New("note", "the load generator and three nodes compete for 2 cores"),
 	}
 	b.Run.TrialsOf("v12", results.TrialMeasured)[1].Downgrade(results.OutcomeInvalid, "the load generator was CPU-bound")
 	return b.Run

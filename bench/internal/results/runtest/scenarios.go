@@ -146,7 +146,7 @@ func Doubtful() *results.Run {
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {120, 121, 119, 120, math.NaN()},
 	})
-	run.Trials[0].Warn("a leader was elected in the window")
-	run.Warnings = []string{"3 keys are left"}
+	run.Trials[0].Warnings.Add(results.WarnElection.New())
+	run.Warnings.Add(results.WarnTargetNote.New("note", "3 keys are left"))
 	return run
 }

@@ -74,7 +74,7 @@ func concludeNoData(result *analysis.Result) string {
 func ConcludeInconclusive(r *report.Report, result *analysis.Result, comparisons []analysis.Comparison) string {
 	switch {
 	case result.Warning() != nil:
-		return "Inconclusive: " + phrase.Incomparable(result.Warning()) + "."
+		return "Inconclusive: " + result.Warning().String() + "."
 	case isTooShort(result):
 		return fmt.Sprintf("Inconclusive: the trials were too short (%s so far). Use a longer --duration.",
 			r.PrimaryValue(result, result.Best))

@@ -209,7 +209,7 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 		run := runtest.TwoBuilds(tt.before, tt.after)
 		result := analysis.Summarize(run).Results[0]
 		assert.Equal(t, analysis.Inconclusive, result.Kind, name)
-		assert.Equal(t, analysis.WarnCensored, result.Warning().Kind, name)
+		assert.Equal(t, results.WarnCensored, result.Warning().Kind, name)
 		assert.Zero(t, result.Comparisons[0].Ratio, name)
 
 		g := evaluate(run, 0.05)

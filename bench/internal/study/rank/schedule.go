@@ -170,7 +170,7 @@ func (s *schedule) addCombinations() []*experiment.Variant {
 		baseline := slices.IndexFunc(run.Variants, func(v results.Variant) bool { return v.ID == combination.Baseline })
 		v, err := matrix.AddCombined(baseline, combination.Params)
 		if err != nil {
-			run.Warnings = append(run.Warnings, err.Error())
+			run.Warnings.Add(results.WarnNotCombined.New("error", err))
 			continue
 		}
 		run.Variants = append(run.Variants, v.Variant)

@@ -32,7 +32,7 @@ func rankingTable(r *report.Report, result *analysis.Result) doc.Table {
 			t.AddRow(c.Name, before, "failed", "", "")
 		case c.Warning != nil:
 			t.AddRow(c.Name, before, "inconclusive", "", "")
-			warnings = append(warnings, c.Name+" is inconclusive: "+phrase.Incomparable(c.Warning)+".")
+			warnings = append(warnings, c.Name+" is inconclusive: "+c.Warning.String()+".")
 		case c.Ratio.Significant():
 			t.AddRow(c.Name, before, phrase.Delta(c.Ratio), phrase.DeltaBounds(c.Ratio), counterpart)
 		case c.Ratio.Equivalent():

@@ -137,7 +137,7 @@ func (s *schedule) score(trial *results.Trial) search.Measurement {
 	case trial.Outcome == results.OutcomeFailed, trial.Outcome == results.OutcomeInvalid:
 		problem = trial.Problem
 	case failed > 0:
-		problem = fmt.Sprintf("%s failed (%s)", humanize.Plural(int(failed), "operation"), trial.Warning)
+		problem = fmt.Sprintf("%s failed (%s)", humanize.Plural(int(failed), "operation"), trial.Warnings)
 	case !known || value <= 0:
 		problem = "it has no value for " + s.metric.Name
 	case !s.metric.HigherIsBetter:

@@ -1,0 +1,131 @@
+package results
+
+import (
+	"encoding/json"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// declaredKinds returns the constants of type WarningKind by their names.
+func declaredKinds(t *testing.T) map[string]WarningKind {
+	t.Helper()
+	source, err := os.ReadFile("warningkinds.go")
+	require.NoError(t, err)
+	kinds := map[string]WarningKind{}
+	for _, match := range regexp.MustCompile(`(\w+) +WarningKind = "(.+)"`).FindAllStringSubmatch(string(source), -1) {
+		kinds[match[1]] = WarningKind(match[2])
+	}
+	return kinds
+}
+
+func TestEveryKindHasOneWording(t *testing.T) {
+	kinds := declaredKinds(t)
+	assert.Len(t, wordings, len(kinds))
+	for name, kind := range kinds {
+		assert.NotEqual(t, -1, kind.rank(), "%s has no wording", name)
+		assert.NotEmpty(t, kind.wording().fact, name)
+		assert.NotPanics(t, func() { _ = kind.New().String() + kind.New().Brief() }, name)
+	}
+}
+
+// The compiler cannot check the names of the values, and many warnings are too rare for other tests.
+func TestCallsPassTheValuesOfTheirWording(t *testing.T) {
+	kinds := declaredKinds(t)
+	calls := 0
+	check := func(node ast.Node) bool {
+		name, args := asCallOfNew(node)
+		kind, isKind := kinds[name]
+		if !isKind {
+			return true
+		}
+		calls++
+		w := kind.wording()
+		text := w.fact + w.remedy + w.brief
+		assert.Zero(t, len(args)%2, "%s gets a name without a value", name)
+		var passed []string
+		for i := 0; i < len(args); i += 2 {
+			value := strings.Trim(args[i].(*ast.BasicLit).Value, `"`)
+			assert.Regexp(t, `\.`+value+`\b`, text, "%s does not use a value", name)
+			passed = append(passed, value)
+		}
+		for _, required := range regexp.MustCompile(`{{\.(\w+)}}`).FindAllStringSubmatch(text, -1) {
+			assert.Contains(t, passed, required[1], "%s lacks a value", name)
+		}
+		return true
+	}
+	require.NoError(t, filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err == nil {
+			ast.Inspect(file, check)
+		}
+		return err
+	}))
+	assert.Positive(t, calls)
+}
+
+// asCallOfNew returns the parts of a node of the form pkg.name.New(args), and otherwise nothing.
+func asCallOfNew(node ast.Node) (name string, args []ast.Expr) {
+	if call, ok := node.(*ast.CallExpr); ok {
+		if method, ok := call.Fun.(*ast.SelectorExpr); ok && method.Sel.Name == "New" {
+			if receiver, ok := method.X.(*ast.SelectorExpr); ok {
+				return receiver.Sel.Name, call.Args
+			}
+		}
+	}
+	return "", nil
+}
+
+func TestWarningSeparatesFactFromRemedy(t *testing.T) {
+	w := WarnKeysLeft.New("error", "denied; {{.keys}}", "prefix", "p/", "keys", 3)
+	w.Subject = "etcd"
+	const fact = "keys of this run are left in the store (denied; {{.keys}})"
+	assert.Equal(t, fact, w.Fact())
+	assert.Equal(t, "etcd: "+fact+"; delete all keys that begin with p/ (at most 3)", w.String())
+}
+
+func TestWarningOfUnknownKindIsShown(t *testing.T) {
+	assert.Equal(t, "hot-disk celsius=90", WarningKind("hot-disk").New("celsius", 90).String())
+}
+
+func TestAddOrdersWarningsAndDropsDuplicates(t *testing.T) {
+	note := func(text string) Warning { return WarnTargetNote.New("note", text) }
+	var warnings Warnings
+	warnings.Add(WarnRaceBuild.New(), note("b"))
+	warnings.Add(note("a"), note("b"), WarnRaceBuild.New(), note("b").About("v01"))
+	assert.Equal(t, Warnings{note("b"), note("a"), note("b").About("v01"), WarnRaceBuild.New()}, warnings)
+}
+
+func TestReadRunKeepsWarningsOfEarlierVersions(t *testing.T) {
+	read := func(data []byte) *Run {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, RunFile), data, 0o600))
+		run, err := ReadRun(dir)
+		require.NoError(t, err)
+		return run
+	}
+	run := read([]byte(`{"schema": 4, "warnings": ["keys are left", "busy"], "variants": [{"id": "v01"}], "trials": [
+		{"variant": "v01"},
+		{"variant": "v01", "warning": "an election; errors"},
+		{"variant": "v01", "warning": "use a longer --duration", "too_short": true}]}`))
+	assert.Equal(t, []string{"keys are left", "busy"}, run.Warnings.Strings())
+	assert.Empty(t, run.Trials[0].Warnings)
+	assert.Equal(t, "an election; errors", run.Trials[1].Warnings.String())
+	assert.Equal(t, Warnings{WarnOldShortTrial.New("text", "use a longer --duration")}, run.Trials[2].Warnings)
+
+	rewritten, err := json.Marshal(run)
+	require.NoError(t, err)
+	assert.Equal(t, run, read(rewritten))
+}

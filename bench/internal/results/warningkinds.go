@@ -1,0 +1,413 @@
+package results
+
+// The kinds of warnings. Their entries in wordings say what they mean, and which values they take.
+const (
+	WarnLostWrites          WarningKind = "lost-writes"
+	WarnWarmupIncomplete    WarningKind = "warmup-incomplete"
+	WarnSlowingDown         WarningKind = "slowing-down"
+	WarnSpeedup             WarningKind = "speedup"
+	WarnSlowdown            WarningKind = "slowdown"
+	WarnContradicted        WarningKind = "contradicted"
+	WarnControlFar          WarningKind = "control-far"
+	WarnCensored            WarningKind = "censored"
+	WarnCoordinatedOmission WarningKind = "coordinated-omission"
+	WarnInvalidTrials       WarningKind = "invalid-trials"
+	WarnLag                 WarningKind = "lag"
+	WarnMisses              WarningKind = "misses"
+	WarnRelayThroughput     WarningKind = "relay-throughput"
+	WarnRelayLatency        WarningKind = "relay-latency"
+	WarnReadBackFailed      WarningKind = "read-back-failed"
+
+	WarnMaybeStaleReads    WarningKind = "maybe-stale-reads"
+	WarnNotRecovered       WarningKind = "not-recovered"
+	WarnNotCaughtUp        WarningKind = "not-caught-up"
+	WarnDowntimeUnknown    WarningKind = "downtime-unknown"
+	WarnClientLimit        WarningKind = "client-limit"
+	WarnElection           WarningKind = "election"
+	WarnNoCounters         WarningKind = "no-counters"
+	WarnErrors             WarningKind = "errors"
+	WarnShortSliceErrors   WarningKind = "short-slice-errors"
+	WarnUnfinished         WarningKind = "unfinished"
+	WarnShortWindow        WarningKind = "short-window"
+	WarnInaccurateLatency  WarningKind = "inaccurate-latency"
+	WarnFollowerUnknown    WarningKind = "follower-unknown"
+	WarnFollowerStalled    WarningKind = "follower-stalled"
+	WarnUnknownSenders     WarningKind = "unknown-senders"
+	WarnFastPuts           WarningKind = "fast-puts"
+	WarnFastGets           WarningKind = "fast-gets"
+	WarnUncheckedHistories WarningKind = "unchecked-histories"
+	WarnProfileFailed      WarningKind = "profile-failed"
+
+	WarnOldTrial      WarningKind = "old-trial"
+	WarnOldShortTrial WarningKind = "old-short-trial"
+
+	WarnControlDiffers      WarningKind = "control-differs"
+	WarnControlInconclusive WarningKind = "control-inconclusive"
+	WarnDrift               WarningKind = "drift"
+
+	WarnKeysLeft           WarningKind = "keys-left"
+	WarnStoreGrown         WarningKind = "store-grown"
+	WarnOldVersions        WarningKind = "old-versions"
+	WarnMaybeOldVersions   WarningKind = "maybe-old-versions"
+	WarnSustainedOmitted   WarningKind = "sustained-omitted"
+	WarnSustainedShortened WarningKind = "sustained-shortened"
+	WarnNotInterleaved     WarningKind = "not-interleaved"
+	WarnWarmupExtended     WarningKind = "warmup-extended"
+	WarnTargetNote         WarningKind = "target-note"
+	WarnStreamLimit        WarningKind = "stream-limit"
+	WarnConnsAdded         WarningKind = "conns-added"
+
+	WarnWorkloadLength   WarningKind = "workload-length"
+	WarnWorkloadFields   WarningKind = "workload-fields"
+	WarnWorkloadIgnored  WarningKind = "workload-ignored"
+	WarnWorkloadModified WarningKind = "workload-modified"
+	WarnJoinReplaced     WarningKind = "join-replaced"
+	WarnKeysLowered      WarningKind = "keys-lowered"
+	WarnUncheckedWrites  WarningKind = "unchecked-writes"
+	WarnNoQuorum         WarningKind = "no-quorum"
+	WarnReadConsistency  WarningKind = "read-consistency"
+	WarnDirtyBuild       WarningKind = "dirty-build"
+	WarnRaceBuild        WarningKind = "race-build"
+	WarnFewRepetitions   WarningKind = "few-repetitions"
+	WarnExternalCluster  WarningKind = "external-cluster"
+	WarnSelfProfile      WarningKind = "self-profile"
+	WarnColocated        WarningKind = "colocated"
+	WarnEnvWithheld      WarningKind = "env-withheld"
+	WarnDefaultLowered   WarningKind = "default-lowered"
+	WarnPilotFailed      WarningKind = "pilot-failed"
+	WarnFixedWarmup      WarningKind = "fixed-warmup"
+	WarnSharedWarmup     WarningKind = "shared-warmup"
+	WarnClusterReused    WarningKind = "cluster-reused"
+	WarnNotCombined      WarningKind = "not-combined"
+	WarnStopFailed       WarningKind = "stop-failed"
+	WarnOutputNotSaved   WarningKind = "output-not-saved"
+	WarnSteal            WarningKind = "steal"
+	WarnBusyMachine      WarningKind = "busy-machine"
+	WarnBusyIdleServers  WarningKind = "busy-idle-servers"
+
+	WarnOldRun WarningKind = "old-run"
+)
+
+// wording holds the texts of one kind of warning, as templates over [Warning.Values]. The functions
+// delta and bounds format the ratio in [Warning.Estimate], and fact repeats the fact.
+type wording struct {
+	kind   WarningKind
+	fact   string // what happened
+	remedy string // what to do about it, if anything
+	brief  string // replaces both where the warning must fit into a line
+}
+
+// freeSpace is the remedy for space that stays in use, for which the store may have its own advice.
+const freeSpace = `to free it, {{or .advice "compact the store"}}`
+
+// wordings has an entry for each kind. The most serious come first, because a terminal shows only
+// the first few warnings.
+var wordings = []wording{
+	// The analysis finds these in the trials of a run.
+	{
+		kind: WarnLostWrites,
+		fact: "{{.lost}} of the {{.verified}} read back had lost an acknowledged write{{with .nonlinearizable}}, " +
+			"and the linearizability check failed for {{.}}{{end}}; this is not a violation, because " +
+			"{{.reason}}",
+	},
+	{
+		kind:   WarnWarmupIncomplete,
+		fact:   "{{.variant}} was still speeding up when its warm-up ended",
+		remedy: "use a longer --warmup",
+	},
+	{
+		kind:   WarnSlowingDown,
+		fact:   "{{.variant}} was still slowing down when its warm-up ended",
+		remedy: "use a longer --warmup",
+	},
+	{
+		kind:   WarnSpeedup,
+		fact:   "{{.variant}} was not warmed up and sped up {{.factor}} during its trials",
+		remedy: "use a longer --warmup",
+	},
+	{
+		kind:   WarnSlowdown,
+		fact:   "{{.variant}} was not in a steady state and slowed down by {{.share}} during its trials",
+		remedy: "use a longer --warmup",
+	},
+	{kind: WarnContradicted, fact: "the sustained check contradicts the short trials of {{.variant}}"},
+	{
+		kind: WarnControlFar,
+		fact: "two identical clusters (the A/A control) differ too much for a verdict (95% CI {{bounds}})",
+	},
+	{kind: WarnCensored, fact: "{{.metric}} with {{.variant}} is {{.value}}, which is only a lower bound"},
+	{
+		kind:   WarnCoordinatedOmission,
+		fact:   "{{.metric}} was measured in a closed loop, which hides stalls (coordinated omission)",
+		remedy: "measure latency at a fixed rate, such as --set rate={{.rate}}",
+	},
+	{
+		kind: WarnInvalidTrials,
+		fact: "excluded {{.invalid}} of {{.total}} as invalid" +
+			"{{with .trial}}; the first is {{.}}:{{else}}, the first because{{end}} {{.problem}}",
+	},
+	{
+		kind: WarnLag,
+		fact: "the load generator's own lag accounts for {{if ne .min .max}}{{.min}} to {{end}}{{.max}} of the " +
+			"p99 latency in {{.trials}}",
+		remedy: "to measure the servers alone, run the load generator on a separate machine",
+		brief:  "{{fact}}",
+	},
+	{
+		kind:   WarnMisses,
+		fact:   "only {{.share}} of the reads found their key, so the results partly measure misses",
+		remedy: "check whether the target serves stale reads or drops keys",
+	},
+	{
+		kind: WarnRelayThroughput,
+		fact: "the relay was a bottleneck{{with .variants}} with {{.}}{{end}}, because the nodes sent about as " +
+			"much as it can forward",
+		remedy: "set a lower link-bandwidth, so that the link is the limit",
+	},
+	{
+		kind: WarnRelayLatency,
+		fact: "the relay was a bottleneck{{with .variants}} with {{.}}{{end}}: its own delay accounts for up to " +
+			"{{.share}} of the median latency",
+	},
+	{
+		kind: WarnReadBackFailed,
+		fact: "acknowledged keys could not be read back{{with .error}}: {{.}}" +
+			"{{else}}, so any losses are not counted{{end}}",
+	},
+
+	// The lab records these with a trial.
+	{
+		kind:   WarnMaybeStaleReads,
+		fact:   "this target may serve stale reads or may not store values",
+		remedy: "if so, set System.StaleReads, or stale-reads in its file",
+	},
+	{
+		kind: WarnNotRecovered,
+		fact: "the cluster had not recovered {{.timeout}} after the window, so the downtime is a lower bound",
+	},
+	{
+		kind:   WarnNotCaughtUp,
+		fact:   "a node did not catch up under load, so the catch-up time is a lower bound",
+		remedy: "use a longer --duration",
+	},
+	{
+		kind:   WarnDowntimeUnknown,
+		fact:   "downtime is unknown because there were too many operations to record their completion times",
+		remedy: "set a lower rate",
+	},
+	{
+		kind: WarnClientLimit,
+		fact: "operations waited for a free client, so the bottleneck may be clients={{.clients}} and not the " +
+			"target",
+		remedy: "try --set clients={{.suggested}}",
+	},
+	{kind: WarnElection, fact: "a leader election occurred during the measurement window"},
+	{kind: WarnNoCounters, fact: "counters are missing because a node exited or did not respond"},
+	{kind: WarnErrors, fact: "operations failed: {{.codes}}{{with .example}}, such as {{.}}{{end}}"},
+	{
+		kind: WarnShortSliceErrors,
+		fact: "operations failed in short slices, which the error count does not cover: {{.example}}",
+	},
+	{kind: WarnUnfinished, fact: "{{.operations}} still had no response {{.timeout}} after the window"},
+	{
+		kind: WarnShortWindow,
+		fact: "only {{.measured}} of {{.planned}} were measured, because some operations took longer than a time " +
+			"slice",
+		remedy: "use a longer --duration",
+	},
+	{
+		kind: WarnInaccurateLatency,
+		fact: "the load generator lagged too much for accurate latencies; downtime is checked separately",
+	},
+	{kind: WarnFollowerUnknown, fact: "{{.error}}, so it is unknown whether it replicates"},
+	{kind: WarnFollowerStalled, fact: "{{.error}}, unless it is receiving a snapshot, which may take minutes"},
+	{
+		kind: WarnUnknownSenders,
+		fact: "the relay could not tell which node had opened some connections, so link-bandwidth and faults of " +
+			"the links may have affected the wrong ones",
+	},
+	{
+		kind: WarnFastPuts,
+		fact: "most puts took less than the round trip of {{.rtt}}, so either the store does not wait for a " +
+			"quorum, or some of its traffic bypasses the relay",
+	},
+	{
+		kind: WarnFastGets,
+		fact: "most gets took less than the round trip of {{.rtt}}, so no quorum can have confirmed them after " +
+			"they were sent, as a linearizable read requires without a lease",
+	},
+	{
+		kind: WarnUncheckedHistories,
+		fact: "{{.unchecked}} of {{.total}} histories could not be checked within {{.timeout}}",
+	},
+	{kind: WarnProfileFailed, fact: "{{.profile}} profile of {{.process}}: {{.error}}"},
+
+	// Versions 0.1.0 and 0.2.0 recorded only the text of a trial's warnings.
+	{kind: WarnOldTrial, fact: "{{.text}}"},
+	{kind: WarnOldShortTrial, fact: "{{.text}}"},
+
+	// The analysis finds these signs of noise.
+	{
+		kind: WarnControlDiffers,
+		fact: "A/A control differs from its baseline {{.baseline}} by {{delta}} (95% CI {{bounds}}), which " +
+			"happens by chance in 1 of {{.runs}} runs",
+		remedy: "raise --repetitions",
+		brief:  "identical clusters differ (A/A control): {{bounds}}; try --repetitions {{.repetitions}}",
+	},
+	{
+		kind:   WarnControlInconclusive,
+		fact:   "A/A control is inconclusive (95% CI {{bounds}})",
+		remedy: "raise --repetitions or use a quieter machine",
+		brief:  "noisy A/A control (two identical clusters): {{bounds}}; try --repetitions {{.repetitions}}",
+	},
+	{
+		kind:   WarnDrift,
+		fact:   "no steady state: speed changed by {{delta}} (95% CI {{bounds}}) in the second half of the trials",
+		remedy: "try {{.flag}} {{.length}}",
+		brief:  "speed changed by {{delta}} within the trials; try {{.flag}} {{.length}}",
+	},
+
+	// These are recorded with a run, and require action or change the meaning of its results.
+	{
+		kind: WarnKeysLeft,
+		fact: "keys of this run are left in the store ({{.error}})",
+		remedy: "delete all keys that begin with {{.prefix}} (at most {{.keys}}){{with .command}}, for example with " +
+			"`{{.}}`{{end}}",
+	},
+	{
+		kind: WarnStoreGrown,
+		fact: "the store has grown by {{.growth}} and now uses {{.used}} of {{.quota}}; deleting keys doesn't " +
+			"free that space",
+		remedy: freeSpace,
+	},
+	{
+		kind:   WarnOldVersions,
+		fact:   "old versions of deleted keys still occupy up to {{.size}} in the store",
+		remedy: freeSpace,
+	},
+	{
+		kind:   WarnMaybeOldVersions,
+		fact:   "if the store keeps old versions of deleted keys, they still occupy up to {{.size}}",
+		remedy: "compact the store to free that space",
+	},
+	{kind: WarnSustainedOmitted, fact: "the sustained check was left out, because {{.limit}}"},
+	{
+		kind: WarnSustainedShortened,
+		fact: "the sustained check was shortened from {{.planned}} to {{.actual}}, because {{.limit}}",
+	},
+	{
+		kind: WarnNotInterleaved,
+		fact: "{{.variant}} reached {{.short}} ops/s in time slices but {{.long}} ops/s alone and without pause, " +
+			"so it was measured without interleaving, as was anything compared with it",
+	},
+	{
+		kind: WarnWarmupExtended,
+		fact: "{{.variant}} reached {{.short}} ops/s in a short trial but {{.long}} ops/s in a longer one, so its " +
+			"warm-up was extended",
+	},
+	{kind: WarnTargetNote, fact: "{{.note}}"},
+	{
+		kind: WarnStreamLimit,
+		fact: "conns={{.conns}} limits clients={{.clients}} to {{.calls}} calls in flight, because the server " +
+			"allows {{.limit}} concurrent streams per connection: the others wait in raftbench, which counts as " +
+			"latency",
+		remedy: "use --set conns={{.needed}}",
+	},
+	{
+		kind: WarnConnsAdded,
+		fact: "the server allows {{.limit}} concurrent streams per connection, so raftbench opened more as " +
+			"needed, up to {{.needed}} for clients={{.clients}}",
+	},
+
+	// These are recorded with a run, and describe its conditions.
+	{kind: WarnWorkloadLength, fact: "{{.property}} has no effect, because a trial lasts for --duration"},
+	{kind: WarnWorkloadFields, fact: "{{.property}} has no effect, because a put writes the whole record"},
+	{kind: WarnWorkloadIgnored, fact: "these properties are ignored: {{.properties}}"},
+	{kind: WarnWorkloadModified, fact: "workload={{.workload}} is modified: {{.changes}}"},
+	{
+		kind: WarnJoinReplaced,
+		fact: "target={{.target}} cannot add a node, so a follower is partitioned while the keys are loaded, and " +
+			"reconnects in place of the join",
+	},
+	{
+		kind: WarnKeysLowered,
+		fact: "keys={{.keys}} was lowered to {{.lowered}}, so that loading or deleting the keys at rate={{.rate}} " +
+			"takes at most {{.limit}}",
+		remedy: "use --set keys={{.keys}} to keep it",
+	},
+	{kind: WarnUncheckedWrites, fact: "{{.reason}}, so its acknowledged writes are not checked"},
+	{
+		kind: WarnNoQuorum,
+		fact: "events={{.events}} leaves no quorum with storage=memory, so acknowledged writes cannot be read " +
+			"back",
+		remedy: "use storage=wal to check them",
+	},
+	{
+		kind: WarnReadConsistency,
+		fact: "the compared targets differ in read consistency: {{.target}} uses the equivalent of " +
+			"read={{.read}}, {{.baseline}} of read={{.baseline_read}}",
+	},
+	{kind: WarnDirtyBuild, fact: "built with uncommitted changes: the recorded commit is not the measured code"},
+	{kind: WarnRaceBuild, fact: "built with the race detector: performance is far below that of a normal build"},
+	{
+		kind: WarnFewRepetitions,
+		fact: "confidence intervals need at least {{.needed}} repetitions, but this run has {{.repetitions}}",
+	},
+	{
+		kind: WarnExternalCluster,
+		fact: "the cluster is not restarted between trials, so its existing data and any other load affect the " +
+			"results",
+	},
+	{
+		kind:   WarnSelfProfile,
+		fact:   "--profile {{.profile}} slows this process down in every trial",
+		remedy: "omit it for results that you compare",
+	},
+	{
+		kind: WarnColocated,
+		fact: "there are fewer hosts ({{.hosts}}) than pods ({{.pods}}, including the load generator): colocated " +
+			"pods compete for CPU and communicate over loopback",
+	},
+	{
+		kind:   WarnEnvWithheld,
+		fact:   "servers don't inherit {{.variables}} from the shell",
+		remedy: "use a setting such as --set gogc=400",
+	},
+	{
+		kind:   WarnDefaultLowered,
+		fact:   "{{.default}} was lowered to {{.lowered}} because target {{.target}} is too slow for the default",
+		remedy: "use --set {{.default}} to keep it",
+	},
+	{kind: WarnPilotFailed, fact: "{{.variant}} failed in the extra start that determines its warm-up: {{.error}}"},
+	{
+		kind:   WarnFixedWarmup,
+		fact:   "warmup={{.warmup}} was given, so the servers may not have reached a steady state",
+		remedy: "omit it to warm up each variant until its latency is steady",
+	},
+	{
+		kind:   WarnSharedWarmup,
+		fact:   "all variants used the warm-up time that was measured for the default settings",
+		remedy: "to measure it for each value of a setting, name that setting in --vary",
+	},
+	{
+		kind: WarnClusterReused,
+		fact: "{{.target}} starts slowly, so trials that differ only in their load reused a cluster within each " +
+			"repetition; its keys were deleted in between, and peak memory is from fresh clusters only",
+	},
+	{kind: WarnNotCombined, fact: "{{.error}}"},
+	{kind: WarnStopFailed, fact: "an idle cluster could not be stopped cleanly: {{.error}}"},
+	{kind: WarnOutputNotSaved, fact: "the output of the servers could not be saved: {{.error}}"},
+	{kind: WarnSteal, fact: "other virtual machines took {{.share}} of the CPU time (steal)"},
+	{
+		kind: WarnBusyMachine,
+		fact: "the machine was busy: other programs used {{.share}} of the CPU time during the run",
+	},
+	{
+		kind:   WarnBusyIdleServers,
+		fact:   "idle servers used {{.share}} of the CPU time while other variants were measured",
+		remedy: "compare fewer variants in one run",
+	},
+
+	// Versions 0.1.0 and 0.2.0 recorded only the text of a run's warnings.
+	{kind: WarnOldRun, fact: "{{.text}}"},
+}
