@@ -23,10 +23,6 @@ type Config struct {
 	Codec string
 	// Compression is [CompressionNone], [CompressionGzip] or [CompressionZstd].
 	Compression string
-	// FastPath sends messages of up to 16 KiB without grpc-go to peers that also enable it. It
-	// requires PeerTransportStream and CompressionNone, and the peer port's server must use
-	// [Transport.FastPathCredentials].
-	FastPath bool
 
 	// MaxMessageSize is the gRPC receive limit of this node's peer port, in bytes. It must be at
 	// least [MinReceiveLimit]. The handshake announces it to peers.

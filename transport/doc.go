@@ -68,19 +68,6 @@
 // [Handler.ReportUnreachable]. Raft then stops pipelining to that peer and probes it until it
 // responds.
 //
-// # The fast path
-//
-// For a small message, the handoffs between goroutines cost more than the network does: from Raft
-// to the lane, from the lane to grpc-go's writer, and from its reader to the stream's handler. With
-// [Config.FastPath], the goroutine that calls Send writes messages of up to 16 KiB straight to a
-// second connection of the lane, and the goroutine that reads this connection on the peer passes
-// them to Raft. On the wire they are ordinary unary gRPC calls.
-//
-// Larger messages still use the stream, so the two connections must not overtake each other. After
-// a message on the stream, the sender keeps using the stream until the peer has acknowledged that
-// message. The receiver holds a frame from the stream until the fast path has delivered its
-// predecessor.
-//
 // # Snapshots
 //
 // A MsgSnap carries no data. The transport reads the snapshot from [Handler.OpenSnapshot] and
@@ -119,15 +106,13 @@
 //	sendQueue       queue.go             buffers the message, bounded in bytes and messages
 //	lane            lane.go              drains the queue, and for each message:
 //	  split         split.go             splits it into frames that fit the peer's limit
-//	  frameSender   sender.go            sends them on the stream or in unary RPCs,
-//	                fastpath_send.go     or on the fast path
+//	  frameSender   sender.go            sends them on the stream or in unary RPCs
 //	  encoder       encode.go, codec.go  encodes them without copying large entries
 //	connection      connection.go        dials and performs the handshake
 //	  link          link.go              simulates latency and bandwidth, if configured
 //	------------------------------------ network ------------------------------------
 //	decodeFrame     decode.go            decodes the frame
-//	receiveStream   receive.go           checks the sender (or: fastpath_receive.go)
-//	  laneOrder     order.go             keeps the stream from overtaking the fast path
+//	receiveStream   receive.go           checks the sender
 //	  reassembler   reassemble.go        joins the fragments of an entry
 //	  validation    validate.go          rejects messages that Raft cannot handle
 //	Handler.Step                         receives the message on the reading goroutine

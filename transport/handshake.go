@@ -5,9 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	transportv1 "raftlab/proto/raftlab/transport/v1"
@@ -61,10 +59,6 @@ func (s service) Hello(ctx context.Context, req *transportv1.HelloRequest) (*tra
 		s.addDiscovered(caller)
 	} else if p := (*s.peers.Load())[caller.ID]; p != nil {
 		s.setReceiveLimit(p.counters, req.GetReceiveLimitBytes())
-	}
-	if s.cfg.FastPath {
-		s.order.track(laneID{node: caller.ID, epoch: req.GetEpoch()})
-		_ = grpc.SetHeader(ctx, metadata.Pairs(fastPathHeader, "")) // if this fails, the peer uses grpc-go
 	}
 
 	return &transportv1.HelloResponse{

@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/stats"
@@ -291,12 +290,7 @@ func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *te
 	cfg.Logger = slog.New(slog.NewTextHandler(s.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	window := int32(cmp.Or(cfg.GRPCWindow, 1<<20))
 	s.transport = New(cfg, node)
-	creds := insecure.NewCredentials()
-	if cfg.FastPath {
-		creds = s.transport.FastPathCredentials(creds, 0, 0)
-	}
 	s.grpc = grpc.NewServer(
-		grpc.Creds(creds),
 		grpc.MaxRecvMsgSize(cfg.MaxMessageSize),
 		grpc.StatsHandler(s.wire),
 		experimental.BufferPool(bufferPool),

@@ -3,10 +3,8 @@ package transport
 import (
 	"bytes"
 	"context"
-	"errors"
 	"net"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"google.golang.org/grpc/credentials"
@@ -57,9 +55,8 @@ type linkConn struct {
 	outgoing chan packet  // nil until a write is delayed
 	inFlight atomic.Int64 // outgoing packets that have not been written to the socket
 
-	incoming     chan packet // nil until a read is delayed
-	unread       packet      // the rest of the last incoming packet
-	readingAhead atomic.Bool // whether incoming is set
+	incoming chan packet // nil until a read is delayed
+	unread   packet      // the rest of the last incoming packet
 }
 
 // packet is data that is propagating over a link.
@@ -84,32 +81,6 @@ func (c *linkConn) Close() error {
 // canWriteThrough reports whether bytes can go straight to the socket without overtaking others.
 func (c *linkConn) canWriteThrough(state *linkState) bool {
 	return !state.isShaping() && c.inFlight.Load() == 0
-}
-
-// Socket implements h2.SocketProvider. linkConn must not implement syscall.Conn itself, because
-// gRPC's TLS connection would then expose the method too.
-func (c *linkConn) Socket() syscall.Conn { return (*linkSocket)(c) }
-
-// linkSocket gives access to a linkConn's socket as long as writes need not be delayed.
-type linkSocket linkConn
-
-// SyscallConn implements syscall.Conn.
-func (s *linkSocket) SyscallConn() (syscall.RawConn, error) {
-	c := (*linkConn)(s)
-	socket, isTCP := c.Conn.(*net.TCPConn)
-	if !isTCP || !c.canWriteThrough(c.link.state.Load()) {
-		return nil, errors.ErrUnsupported
-	}
-	return socket.SyscallConn()
-}
-
-// SetReadDeadline has no effect once reads are delayed, because the deadline would terminate the
-// goroutine that reads ahead.
-func (c *linkConn) SetReadDeadline(t time.Time) error {
-	if c.readingAhead.Load() {
-		return nil
-	}
-	return c.Conn.SetReadDeadline(t)
 }
 
 // Write returns when the link has accepted all of b, which may be before b reaches the socket.
@@ -171,8 +142,6 @@ func (c *linkConn) Read(b []byte) (int, error) {
 }
 
 func (c *linkConn) startDelayingReads() {
-	c.readingAhead.Store(true)
-	_ = c.Conn.SetReadDeadline(time.Time{}) // if this fails, so does the next read
 	c.incoming = make(chan packet)
 
 	propagating := make(chan packet, maxPacketsInFlight)

@@ -34,7 +34,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 	run := func(name string, test func(*testing.T)) { cases.Go(func() { t.Run(name, test) }) }
 
 	run("idle lanes", func(t *testing.T) {
-		a, b, wall := startPairBehindFirewall(t, Config{FastPath: true})
+		a, b, wall := startPairBehindFirewall(t, Config{})
 		dead := wall.DropState(t)
 		start := time.Now()
 		a.waitFor(t, "new connections", func() bool {
@@ -42,12 +42,11 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		})
 		assert.Less(t, time.Since(start), soonerThanPings)
 		a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100), appendMessage(1, 1<<20)})
-		b.waitFor(t, "messages on both lanes and paths", func() bool { return len(b.stepped) == 3 })
+		b.waitFor(t, "messages on both lanes", func() bool { return len(b.stepped) == 3 })
 	})
 	for name, cfg := range map[string]Config{
-		"fast path": {FastPath: true},
-		"stream":    {},
-		"unary":     {PeerTransport: PeerTransportUnary},
+		"stream": {},
+		"unary":  {PeerTransport: PeerTransportUnary},
 	} {
 		run(name, func(t *testing.T) {
 			a, b, wall := startPairBehindFirewall(t, cfg)
@@ -86,7 +85,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 
 	// Neither a peer that is too busy to respond nor a message that takes long to arrive looks dead.
 	run("busy peer", func(t *testing.T) {
-		a, b, _ := startPairBehindFirewall(t, Config{FastPath: true})
+		a, b, _ := startPairBehindFirewall(t, Config{})
 		dials := a.peerStats().Dials.Load()
 		b.withLock(func() { // blocks Step
 			a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100)})
@@ -97,7 +96,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 	})
 	run("slow link", func(t *testing.T) {
 		const size = 300_000
-		a, b, _ := startPairBehindFirewall(t, Config{FastPath: true, Faults: Faults{Bandwidth: size / 4}})
+		a, b, _ := startPairBehindFirewall(t, Config{Faults: Faults{Bandwidth: size / 4}})
 		dials := a.peerStats().Dials.Load()
 		a.transport.Send([]*pb.Message{appendMessage(0, size)})
 		b.waitFor(t, "the message", func() bool { return len(b.stepped) == 1 })

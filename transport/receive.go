@@ -37,7 +37,7 @@ func sendHandler(
 	return interceptor(ctx, in, info, handle)
 }
 
-// receiveUnary processes the frame of one Send call, from grpc-go or from the fast path.
+// receiveUnary processes the frame of one Send call.
 func (t *Transport) receiveUnary(ctx context.Context, in *incomingFrame) (*transportv1.FrameAck, error) {
 	if !t.tryAddGoroutine() {
 		return nil, errStopping
@@ -55,7 +55,6 @@ func (t *Transport) receiveUnary(ctx context.Context, in *incomingFrame) (*trans
 	if err := t.deliver(clusterID, &f, time.Now()); err != nil {
 		return nil, t.reject(f.From, err)
 	}
-	t.order.markDelivered(&f)
 	return new(transportv1.FrameAck), nil
 }
 
@@ -157,11 +156,6 @@ func (t *Transport) receiveStream(stream grpc.ServerStream) error {
 				f.From, f.Epoch, from, epoch)
 		}
 
-		if t.cfg.FastPath && f.Sequence > acks.delivered+1 { // the missing frames took the fast path
-			if err := t.order.waitForPredecessor(stream.Context(), &f); err != nil {
-				return err
-			}
-		}
 		if err := t.deliver(clusterID, &f, receivedAt); err != nil {
 			return t.reject(f.From, err)
 		}

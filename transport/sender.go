@@ -61,12 +61,7 @@ type streamSender struct {
 	conn   *connection
 	stream grpc.ClientStream
 	ctx    context.Context
-	cancel context.CancelCauseFunc
-
-	fastPath *fastPathSender // nil unless both nodes have enabled the fast path
-	// barrier is the sequence number of the last frame on the stream that the fast path must not
-	// overtake.
-	barrier uint64
+	cancel context.CancelFunc
 
 	stopped chan struct{}
 	failure error // valid once stopped is closed
@@ -84,12 +79,12 @@ func newStreamSender(ctx context.Context, c *connection) (*streamSender, error) 
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	streamCtx := metadata.AppendToOutgoingContext(ctx, senderHeader, strconv.FormatUint(c.selfID, 10))
 	stream, err := conn.NewStream(streamCtx, &transportv1.RaftTransport_ServiceDesc.Streams[0],
 		transportv1.RaftTransport_Channel_FullMethodName, grpc.StaticMethod())
 	if err != nil {
-		cancel(nil)
+		cancel()
 		return nil, err
 	}
 
@@ -102,12 +97,6 @@ func newStreamSender(ctx context.Context, c *connection) (*streamSender, error) 
 		start:   time.Now(),
 	}
 	c.wg.Go(s.readAcks)
-	if c.fastPathEnabled {
-		if s.fastPath, err = newFastPathSender(s); err != nil {
-			s.close()
-			return nil, err
-		}
-	}
 	return s, nil
 }
 
@@ -133,15 +122,12 @@ func (s *streamSender) readAcks() {
 			s.recordFailure(err)
 			return
 		}
-		s.markAcked(ack.GetEchoSequence())
+		s.acked.Store(ack.GetEchoSequence())
 		s.recordRoundTrip(ack.GetEchoSequence(), time.Duration(ack.GetHoldNanos()))
 	}
 }
 
 func (s *streamSender) recordFailure(err error) {
-	if cause := context.Cause(s.ctx); cause != nil {
-		err = cause
-	}
 	if errors.Is(err, io.EOF) {
 		err = status.Error(codes.Unavailable, "the peer closed the stream")
 	}
@@ -163,17 +149,6 @@ func (s *streamSender) recordRoundTrip(sequence uint64, ackDelay time.Duration) 
 	}
 }
 
-// markAcked records that the peer has received all frames up to sequence. The stream and the fast
-// path call it concurrently.
-func (s *streamSender) markAcked(sequence uint64) {
-	for {
-		acked := s.acked.Load()
-		if acked >= sequence || s.acked.CompareAndSwap(acked, sequence) {
-			return
-		}
-	}
-}
-
 func (s *streamSender) done() <-chan struct{} { return s.stopped }
 
 func (s *streamSender) err() error { return s.failure }
@@ -181,7 +156,7 @@ func (s *streamSender) err() error { return s.failure }
 func (s *streamSender) lastAcked() uint64 { return s.acked.Load() }
 
 func (s *streamSender) close() {
-	s.cancel(nil)
+	s.cancel()
 	<-s.stopped
 }
 
@@ -214,7 +189,7 @@ func (u unarySender) send(f *frame) error {
 		}
 		return err
 	}
-	u.markAcked(f.Sequence)
+	u.acked.Store(f.Sequence)
 	u.conn.counters.RoundTrips.Record(int64(time.Since(start)))
 	return nil
 }

@@ -6,11 +6,9 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/status"
 
-	"raftlab/internal/h2"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
@@ -25,24 +23,6 @@ func (t *Transport) ServerOptions() []grpc.ServerOption {
 		options = append(options, grpc.RPCDecompressor(decompressor)) //nolint:staticcheck // see compressionOption
 	}
 	return options
-}
-
-// FastPathCredentials wraps the credentials of the peer port's server, so that calls from peers
-// with [Config.FastPath] are served without grpc-go. These calls bypass the server's interceptors
-// and stats handlers.
-//
-// maxHeaderBytes and maxStreams must repeat the server's grpc.MaxHeaderListSize and
-// grpc.MaxConcurrentStreams, or be zero if the server does not set that option. Messages are
-// limited to [Config.MaxMessageSize].
-func (t *Transport) FastPathCredentials(
-	inner credentials.TransportCredentials, maxHeaderBytes, maxStreams int,
-) credentials.TransportCredentials {
-	limits := h2.Limits{
-		MaxRecvMsgSize:       t.cfg.MaxMessageSize,
-		MaxHeaderListSize:    maxHeaderBytes,
-		MaxConcurrentStreams: maxStreams,
-	}
-	return h2.Credentials(inner, &t.fastPath, limits)
 }
 
 // Register adds the RaftTransport service to the peer port's server, which must have been created

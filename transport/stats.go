@@ -46,8 +46,6 @@ type Counters struct {
 
 	// MessagesSent counts the Raft messages sent, excluding snapshots.
 	MessagesSent atomic.Uint64 `counter:"messages_sent" usage:"Raft messages sent, excluding snapshots"`
-	// MessagesFastPath counts the subset of MessagesSent that took the fast path.
-	MessagesFastPath atomic.Uint64 `counter:"messages_sent_fast_path" usage:"Raft messages sent on the fast path, which bypasses grpc-go"`
 	// AppendsSent counts the subset of MessagesSent that carried log entries.
 	AppendsSent atomic.Uint64 `counter:"appends_sent" usage:"Raft messages with log entries sent"`
 	// AppendChunksSent counts the frames that carried AppendsSent.

@@ -7,9 +7,6 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-
-	"raftlab/internal/h2"
-	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
 // Transport sends and receives the Raft messages of one node. All methods are safe for concurrent
@@ -25,8 +22,6 @@ type Transport struct {
 
 	reassembler *reassembler
 	inbound     inboundSnapshots
-	fastPath    fastPathReceiver
-	order       laneOrder
 	claim       clusterClaim
 
 	// peersMu guards the next three fields and serializes updates of peers.
@@ -62,8 +57,6 @@ func New(cfg Config, h Handler) *Transport {
 		faults: cfg.Faults,
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.fastPath.transport = t
-	t.fastPath.Handlers = h2.Handlers{transportv1.RaftTransport_Send_FullMethodName: nil}
 	t.peers.Store(&map[uint64]*peer{})
 	t.updateMaxEntrySize()
 	return t
@@ -79,7 +72,6 @@ func (t *Transport) Close() {
 
 	t.cancel()
 	t.wg.Wait()
-	t.fastPath.flush()
 	t.inbound.close()
 }
 

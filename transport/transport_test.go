@@ -48,12 +48,11 @@ func TestDeliveredMessagesOwnTheirMemory(t *testing.T) {
 	sizes := []int{0, 1, 100, 1000, 1024, 1025, 10000, 16 << 10, 16<<10 + 1, 64 << 10, 200000, 1<<20 + 5}
 	for _, cfg := range []Config{
 		{PeerTransport: PeerTransportStream},
-		{PeerTransport: PeerTransportStream, FastPath: true},
 		{PeerTransport: PeerTransportUnary},
 	} {
 		for i, codec := range codecNames {
 			for j, compression := range compressions {
-				name := fmt.Sprintf("%s/fast-path=%v/%s/%s", cfg.PeerTransport, cfg.FastPath, codec, compression)
+				name := fmt.Sprintf("%s/%s/%s", cfg.PeerTransport, codec, compression)
 				t.Run(name, func(t *testing.T) {
 					cfg.Codec = codec
 					cfg.Compression = compression

@@ -132,11 +132,6 @@ func startChildNode(ctx context.Context, bin string, cfg node.Config) (*Node, er
 func ServerFlags(cfg node.Config) []string { return serveFlags(cfg, false) }
 
 func serveFlags(cfg node.Config, includeIdentity bool) []string {
-	// Omit this flag when it is redundant, so that builds that predate it can be compared.
-	if cfg.PeerFastPath == cfg.AutoFastPath() {
-		cfg.PeerFastPath = node.FastPathAuto
-	}
-
 	defaultConfig := node.DefaultConfig()
 	defaults := map[string]string{}
 	for _, s := range setting.List(&defaultConfig) {

@@ -52,6 +52,8 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 	}
 	flags.BoolVar(&exitWithStdin, "exit-with-stdin", false,
 		"shut down when stdin is closed, so that the node exits with the program that started it")
+	flags.Func(cli.PeerFastPath, "", cli.CheckPeerFastPath)
+	flags.Lookup(cli.PeerFastPath).Hidden = true
 	profile.Register(flags, "the node")
 	cli.GroupFlags(cmd, serveFlagGroups...)
 	return cmd
@@ -67,7 +69,7 @@ var serveFlagGroups = []cli.FlagGroup{
 	{Title: "Batching", Flags: []string{"batching", "linger", "batch-count", "batch-size", "packing"}},
 	{Title: "Replication", Flags: []string{
 		"chunking", "chunk-size", "append-size", "inflight-messages", "peer-transport", "codec", "compression",
-		"lanes", "peer-fast-path",
+		"lanes",
 	}},
 	{Title: "Elections", Flags: []string{"election-ticks", "failure-detector"}},
 	{Title: "Reads", Flags: []string{"inflight-read-rounds", "scan-pin-time"}},

@@ -42,7 +42,7 @@ type Client struct {
 	streamLimit atomic.Int64 // as last announced by the server; 0 until then
 
 	mu       sync.Mutex
-	conn     *Conn
+	conn     *clientConn
 	dialing  *dialAttempt // the dial in progress, or nil
 	failedAt time.Time    // when the last dial failed
 	err      error        // why the last dial failed
@@ -54,7 +54,7 @@ type Client struct {
 type dialAttempt struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed once conn or err is set
-	conn   *Conn
+	conn   *clientConn
 	err    error
 }
 
@@ -62,7 +62,8 @@ var _ grpc.ClientConnInterface = (*Client)(nil)
 
 // NewClient returns a client for the server at address, which is host:port, or unix:PATH for a Unix
 // socket. It does not connect. If config is nil, the client uses plaintext. The header fields are
-// sent with every call; see [NewConn].
+// sent with every call; their names must be lowercase. A field named :authority or user-agent
+// replaces the default.
 func NewClient(address string, config *tls.Config, header ...hpack.HeaderField) *Client {
 	if config != nil {
 		config = config.Clone()
@@ -78,6 +79,8 @@ func (c *Client) Connect(ctx context.Context) error {
 	return err
 }
 
+var errNoStream = unavailablef("the server allows no more concurrent streams")
+
 // StreamLimit connects, and returns the number of concurrent streams that the server allows. Its
 // error has a gRPC status.
 func (c *Client) StreamLimit(ctx context.Context) (int, error) {
@@ -85,7 +88,7 @@ func (c *Client) StreamLimit(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	err = conn.AwaitSettings(ctx)
+	err = conn.awaitSettings(ctx)
 	if limit := conn.streamLimit.Load(); limit > 0 { // even if the server is already closing the connection
 		return int(limit), nil
 	}
@@ -215,7 +218,7 @@ func unavailablef(format string, args ...any) error {
 var errClosed error = unprocessedError{status.Error(codes.Canceled, "the client is closed")}
 
 // connect returns a connection that accepts new calls.
-func (c *Client) connect(ctx context.Context) (*Conn, error) {
+func (c *Client) connect(ctx context.Context) (*clientConn, error) {
 	conn, dialing, err := c.current() //nolint:contextcheck // an attempt serves all callers
 	if dialing == nil {
 		return conn, err
@@ -229,7 +232,7 @@ func (c *Client) connect(ctx context.Context) (*Conn, error) {
 }
 
 // current returns exactly one of a usable connection, a dial to wait for, or an error.
-func (c *Client) current() (*Conn, *dialAttempt, error) {
+func (c *Client) current() (*clientConn, *dialAttempt, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -265,7 +268,7 @@ func (c *Client) runDial(ctx context.Context, a *dialAttempt) {
 		c.failedAt = time.Now()
 		a.err = unavailablef("%v", err)
 	default:
-		a.conn = NewConn(conn, c.address, c.header...)
+		a.conn = newClientConn(conn, c.address, c.header...)
 		c.conn = a.conn
 	}
 	c.err = a.err

@@ -352,7 +352,7 @@ func TestRepeatedError(t *testing.T) {
 func TestSilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clientEnd, serverEnd := net.Pipe()
-		c := NewConn(clientEnd, "")
+		c := newClientConn(clientEnd, "")
 		go io.Copy(io.Discard, serverEnd) //nolint:errcheck // ends with the connection
 		require.NoError(t, http2.NewFramer(serverEnd, serverEnd).WriteSettings())
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -371,7 +371,7 @@ func TestSilentServer(t *testing.T) {
 func TestWaitingForStreamAndWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clientEnd, serverEnd := net.Pipe()
-		c := NewConn(clientEnd, "")
+		c := newClientConn(clientEnd, "")
 		s := &script{Framer: http2.NewFramer(serverEnd, serverEnd)}
 		arrived := make(chan uint32, 9)
 		s.fields = hpack.NewEncoder(&s.block)
@@ -413,7 +413,7 @@ func TestWaitingForStreamAndWindow(t *testing.T) {
 // The client replenishes the server's window before it is exhausted, even after gigabytes of
 // responses.
 func TestClientReplenishesWindow(t *testing.T) {
-	c := &Conn{}
+	c := &clientConn{}
 	left := maxWindowSize
 	frame := make([]byte, frameHeaderSize+maxFrameSize)
 	for received := 0; received < 3*maxWindowSize && left > 0; received += maxFrameSize {

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -32,10 +31,10 @@ const (
 	keepaliveTime = 10 * time.Second
 )
 
-// Conn is the client side of an HTTP/2 connection. Callers write their own frames, along with any
-// that other callers have buffered, and a single goroutine reads the responses. It is safe for
+// clientConn is the client side of an HTTP/2 connection. Callers write their own frames, along with
+// any that other callers have buffered, and a single goroutine reads the responses. It is safe for
 // concurrent use.
-type Conn struct {
+type clientConn struct {
 	frameWriter
 
 	header  []hpack.HeaderField // sent with every call, in addition to its path and timeout
@@ -67,7 +66,6 @@ type clientCall struct {
 	encoding string // of the response, if it is compressed
 	err      error
 	done     chan struct{} // capacity 1
-	callback func(error)   // if not nil, called instead of signaling done
 }
 
 func (call *clientCall) pending() *outgoingMessage { return &call.outgoingMessage }
@@ -76,18 +74,9 @@ var clientCallPool = sync.Pool{New: func() any {
 	return &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)}
 }}
 
-// SocketProvider is implemented by wrappers of unencrypted connections that allow a Conn to write
-// directly to the underlying socket.
-type SocketProvider interface {
-	// Socket returns the underlying socket. Its SyscallConn method must fail whenever writes have to
-	// go through the wrapper.
-	Socket() syscall.Conn
-}
-
-// NewConn starts an HTTP/2 client on an established connection, which may be encrypted, and takes
-// ownership of it. The header fields are sent with every call; their names must be lowercase. A
-// field named :authority or user-agent replaces the default.
-func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
+// newClientConn starts an HTTP/2 client on an established connection, which may be encrypted, and
+// takes ownership of it. See [NewClient] for the header fields.
+func newClientConn(n net.Conn, authority string, header ...hpack.HeaderField) *clientConn {
 	scheme := "http"
 	if _, secure := n.(interface{ ConnectionState() tls.ConnectionState }); secure {
 		scheme = "https"
@@ -109,7 +98,7 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 			common = append(common, field)
 		}
 	}
-	c := &Conn{
+	c := &clientConn{
 		header:       common,
 		done:         make(chan struct{}),
 		calls:        map[uint32]*clientCall{},
@@ -118,11 +107,8 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 	}
 	c.init(n, maxClientBuffer, c.sendWaiting)
 	c.writeDirect = c.writeTail
-	switch n := n.(type) {
-	case *net.TCPConn:
-		c.rawConn = n
-	case SocketProvider:
-		c.rawConn = n.Socket()
+	if socket, ok := n.(*net.TCPConn); ok {
+		c.rawConn = socket
 	}
 	c.out = appendFrameHeader(append(c.out, http2.ClientPreface...), http2.FrameSettings, 0, 0, 2*settingSize)
 	c.out = appendSetting(c.out, http2.SettingEnablePush, 0)
@@ -140,12 +126,9 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 	return c
 }
 
-// Done returns a channel that is closed once the connection has failed or was closed.
-func (c *Conn) Done() <-chan struct{} { return c.done }
-
 // Close closes the connection, which fails the calls in flight, and waits for the read loop to
 // exit.
-func (c *Conn) Close() error {
+func (c *clientConn) Close() error {
 	err := c.netConn.Close() // the read loop notifies the callers
 	<-c.done
 	return err
@@ -154,7 +137,7 @@ func (c *Conn) Close() error {
 // roundTrip sends call.message, which starts with space for the message header, followed by tail,
 // and waits for the response. It doesn't retain tail. The response may be compressed, and is valid
 // until call is reused.
-func (c *Conn) roundTrip(ctx context.Context, method string, call *clientCall, tail []byte) ([]byte, error) {
+func (c *clientConn) roundTrip(ctx context.Context, method string, call *clientCall, tail []byte) ([]byte, error) {
 	binary.BigEndian.PutUint32(call.message[1:], uint32(len(call.message)-messageHeaderSize+len(tail)))
 	c.mu.Lock()
 	if err := c.openStream(ctx, method, call, tail); err != nil {
@@ -190,7 +173,7 @@ func (c *Conn) roundTrip(ctx context.Context, method string, call *clientCall, t
 
 // openStream waits until the server allows another stream, opens it, and buffers or queues the
 // request. It requires c.mu.
-func (c *Conn) openStream(ctx context.Context, method string, call *clientCall, tail []byte) error {
+func (c *clientConn) openStream(ctx context.Context, method string, call *clientCall, tail []byte) error {
 	if len(c.calls) >= c.maxStreams {
 		c.await(ctx, func() bool { return c.drainErr != nil || len(c.calls) < c.maxStreams })
 	}
@@ -225,9 +208,8 @@ func (c *Conn) openStream(ctx context.Context, method string, call *clientCall, 
 	return nil
 }
 
-// AwaitSettings waits for the server's first SETTINGS frame, before which [Conn.Available] returns
-// 0. Its error has a gRPC status.
-func (c *Conn) AwaitSettings(ctx context.Context) error {
+// awaitSettings waits for the server's first SETTINGS frame. Its error has a gRPC status.
+func (c *clientConn) awaitSettings(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.await(ctx, func() bool { return c.maxStreams > 0 || c.drainErr != nil })
@@ -239,7 +221,7 @@ func (c *Conn) AwaitSettings(ctx context.Context) error {
 
 // sendWaiting moves frames of the queued requests to the output buffer, as far as flow control
 // allows.
-func (c *Conn) sendWaiting() {
+func (c *clientConn) sendWaiting() {
 	for {
 		if _, sent := appendNextData(&c.frameWriter, &c.sending, http2.FlagDataEndStream); sent == 0 {
 			return
@@ -247,44 +229,9 @@ func (c *Conn) sendWaiting() {
 	}
 }
 
-// Available returns the size in bytes of the largest request that [Conn.Send] can currently send
-// immediately and in order.
-func (c *Conn) Available() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.calls) >= min(c.maxStreams, maxCalls/4) || len(c.sending) > 0 {
-		return 0
-	}
-	return min(c.connWindow, c.initialStreamWindow) - messageHeaderSize
-}
-
-// Send starts a call with an encoded request, which it copies, and never blocks. The response is
-// discarded. callback is called once with the call's error or nil, possibly before Send returns,
-// and must not block. The call fails if the server allows no more streams; see [Conn.Available].
-func (c *Conn) Send(method string, request []byte, callback func(error)) {
-	call := clientCallPool.Get().(*clientCall)
-	call.message = append(call.message[:messageHeaderSize], request...)
-	call.callback = callback
-	binary.BigEndian.PutUint32(call.message[1:], uint32(len(request)))
-	c.mu.Lock()
-	err := errNoStream
-	if len(c.calls) < c.maxStreams || c.drainErr != nil {
-		err = c.openStream(context.Background(), method, call, nil)
-	}
-	if err == nil {
-		c.tryFlush()
-	}
-	c.mu.Unlock()
-	if err != nil {
-		callback(err)
-	}
-}
-
-var errNoStream = unavailablef("the server allows no more concurrent streams")
-
 // await waits until ready returns true or ctx is done. It requires c.mu and releases it while
 // waiting.
-func (c *Conn) await(ctx context.Context, ready func() bool) {
+func (c *clientConn) await(ctx context.Context, ready func() bool) {
 	defer context.AfterFunc(ctx, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -297,7 +244,7 @@ func (c *Conn) await(ctx context.Context, ready func() bool) {
 
 // headerBlock returns the encoded request headers of a call. After the first few calls, all fields
 // are in the HPACK dynamic table and the block comes from the cache.
-func (c *Conn) headerBlock(method string, timeout time.Duration) []byte {
+func (c *clientConn) headerBlock(method string, timeout time.Duration) []byte {
 	millis := min(timeout.Milliseconds(), maxTimeoutValue)
 	c.cacheKey = append(strconv.AppendInt(c.cacheKey[:0], millis, 10), method...)
 	if block := c.headerEncoder.cache[string(c.cacheKey)]; block != nil {
@@ -310,7 +257,7 @@ func (c *Conn) headerBlock(method string, timeout time.Duration) []byte {
 	return c.headerEncoder.encode(string(c.cacheKey), fields)
 }
 
-func (c *Conn) resetStream(id uint32) {
+func (c *clientConn) resetStream(id uint32) {
 	c.out = appendUint32Frame(c.out, http2.FrameRSTStream, id, uint32(http2.ErrCodeCancel))
 	c.flushAsync()
 }
@@ -318,7 +265,7 @@ func (c *Conn) resetStream(id uint32) {
 // flushAndUnlock writes the output buffer on the caller's goroutine, unless a flush is already
 // running, and releases c.mu. It stops once call has its response or ctx is done. Long writes, and
 // writes that may block, which includes all writes with TLS, are left to another goroutine.
-func (c *Conn) flushAndUnlock(ctx context.Context, call *clientCall) {
+func (c *clientConn) flushAndUnlock(ctx context.Context, call *clientCall) {
 	defer c.mu.Unlock()
 	if c.writing {
 		return
@@ -337,7 +284,7 @@ func (c *Conn) flushAndUnlock(ctx context.Context, call *clientCall) {
 }
 
 // cancel resets the stream of a call. It returns false if the call has already finished.
-func (c *Conn) cancel(call *clientCall) bool {
+func (c *clientConn) cancel(call *clientCall) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.calls[call.id] != call {
@@ -348,7 +295,7 @@ func (c *Conn) cancel(call *clientCall) bool {
 	return true
 }
 
-func (c *Conn) remove(call *clientCall) {
+func (c *clientConn) remove(call *clientCall) {
 	if len(c.calls) == c.maxStreams {
 		c.changed.Broadcast()
 	}
@@ -360,7 +307,7 @@ func (c *Conn) remove(call *clientCall) {
 }
 
 // closeIfDrained closes a draining connection once its last call has finished.
-func (c *Conn) closeIfDrained() {
+func (c *clientConn) closeIfDrained() {
 	if c.drainErr != nil && len(c.calls) == 0 {
 		_ = c.netConn.Close() // this stops the read loop
 	}
@@ -368,7 +315,7 @@ func (c *Conn) closeIfDrained() {
 
 // finish completes a call with err, which may be nil. The caller is notified later, by
 // unlockAndNotify.
-func (c *Conn) finish(call *clientCall, err error) {
+func (c *clientConn) finish(call *clientCall, err error) {
 	c.remove(call)
 	if call.unsent() > 0 {
 		c.resetStream(call.id)
@@ -379,7 +326,7 @@ func (c *Conn) finish(call *clientCall, err error) {
 
 // unlockAndNotify starts a flush if frames are pending, releases c.mu, and notifies the callers
 // whose calls have finished.
-func (c *Conn) unlockAndNotify() {
+func (c *clientConn) unlockAndNotify() {
 	if len(c.out) > 0 || len(c.sending) > 0 { // the window may have grown
 		c.flushAsync()
 	}
@@ -387,18 +334,12 @@ func (c *Conn) unlockAndNotify() {
 	c.finished = c.finished[:0] // safe, because only the read loop appends to it
 	c.mu.Unlock()
 	for _, call := range finished {
-		if call.callback == nil {
-			call.done <- struct{}{}
-			continue
-		}
-		call.callback(call.err)
-		call.callback = nil
-		clientCallPool.Put(call)
+		call.done <- struct{}{}
 	}
 }
 
 // drain makes new calls fail with err, and closes the connection after the calls in flight.
-func (c *Conn) drain(err error) {
+func (c *clientConn) drain(err error) {
 	if c.drainErr == nil {
 		c.drainErr = err
 	}
@@ -408,7 +349,7 @@ func (c *Conn) drain(err error) {
 }
 
 // finishFrom fails the calls with stream IDs of at least from, and drains the connection.
-func (c *Conn) finishFrom(from uint32, err error) {
+func (c *clientConn) finishFrom(from uint32, err error) {
 	c.drain(err)
 	for id, call := range c.calls {
 		if id >= from {
@@ -418,7 +359,7 @@ func (c *Conn) finishFrom(from uint32, err error) {
 }
 
 // readLoop reads responses until the connection fails.
-func (c *Conn) readLoop() error {
+func (c *clientConn) readLoop() error {
 	buf := make([]byte, 64<<10) // room for several frames
 	have := 0
 	var extended time.Time

@@ -27,7 +27,7 @@ type responseHeader struct {
 }
 
 // ping sends a keepalive PING if any call is in flight, and reports whether it did.
-func (c *Conn) ping() bool {
+func (c *clientConn) ping() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.calls) == 0 {
@@ -40,7 +40,7 @@ func (c *Conn) ping() bool {
 
 // handleFrames handles the complete frames in data, notifies the callers whose calls have finished,
 // and returns the remaining bytes.
-func (c *Conn) handleFrames(data []byte) (rest []byte, err error) {
+func (c *clientConn) handleFrames(data []byte) (rest []byte, err error) {
 	c.mu.Lock()
 	defer c.unlockAndNotify()
 	for {
@@ -64,7 +64,7 @@ var minPayloadSizes = [...]int{
 	http2.FrameContinuation: 0,
 }
 
-func (c *Conn) handleFrame(f frame) error {
+func (c *clientConn) handleFrame(f frame) error {
 	if int(f.kind()) < len(minPayloadSizes) && len(f.payload()) < minPayloadSizes[f.kind()] {
 		return fmt.Errorf("a %v frame is truncated", f.kind())
 	}
@@ -118,7 +118,7 @@ func (c *Conn) handleFrame(f frame) error {
 	return nil
 }
 
-func (c *Conn) onData(call *clientCall, f frame) error {
+func (c *clientConn) onData(call *clientCall, f frame) error {
 	if c.unackedBytes += len(f.payload()); c.unackedBytes > maxWindowSize/2 {
 		c.out = appendUint32Frame(c.out, http2.FrameWindowUpdate, 0, uint32(c.unackedBytes))
 		c.unackedBytes = 0

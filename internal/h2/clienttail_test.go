@@ -71,7 +71,7 @@ func TestClientWriteTail(t *testing.T) {
 		raw, err := conns[1].SyscallConn()
 		require.NoError(t, err)
 		call := &clientCall{outgoingMessage: outgoingMessage{id: 1, tail: tail}}
-		c := &Conn{calls: map[uint32]*clientCall{1: call}, sending: []*clientCall{call}}
+		c := &clientConn{calls: map[uint32]*clientCall{1: call}, sending: []*clientCall{call}}
 		c.init(conns[1], maxClientBuffer, c.sendWaiting)
 		c.connWindow = window
 		c.initialStreamWindow = window
@@ -124,7 +124,7 @@ func TestCanceledCallWaitsForItsTail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 1 << 20
 		socket := stalledSocket{resume: make(chan struct{})}
-		c := &Conn{calls: map[uint32]*clientCall{}, nextStreamID: 1}
+		c := &clientConn{calls: map[uint32]*clientCall{}, nextStreamID: 1}
 		c.init(new(recordingConn), maxClientBuffer, c.sendWaiting)
 		c.writeDirect = c.writeTail
 		c.rawConn = socket

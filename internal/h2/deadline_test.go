@@ -102,9 +102,9 @@ func TestDeadlineWhileWriting(t *testing.T) {
 				server := http2.NewFramer(serverEnd, nil)
 				require.NoError(t, server.WriteWindowUpdate(0, 1<<30))
 				require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 8 << 20}))
-				client := &Client{conn: NewConn(wrap(clientEnd), "x")}
+				client := &Client{conn: newClientConn(wrap(clientEnd), "x")}
 				defer client.Close() //nolint:errcheck // always nil
-				testutil.Eventually(t, "the settings have arrived", func() bool { return client.conn.Available() > 0 })
+				require.NoError(t, client.conn.awaitSettings(testutil.Context(t)))
 				request := wrapperspb.Bytes(make([]byte, size))
 				for range max(2, 200_000/size) {
 					err := client.Invoke(testutil.ContextWithTimeout(t, 10*time.Millisecond), method, request, request)
@@ -132,22 +132,6 @@ func TestDeadlineWhileDialing(t *testing.T) {
 	assert.True(t, IsUnprocessed(err))
 	require.NoError(t, client.Close())
 	assert.Equal(t, codes.Canceled, status.Code(<-first))
-}
-
-// Send fails a call for which no stream is available, instead of waiting.
-func TestSendNeverBlocks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		clientEnd, _ := net.Pipe()
-		c := NewConn(clientEnd, "x")
-		var got []error
-		record := func(err error) { got = append(got, err) }
-		c.Send(method, nil, record)
-		require.NoError(t, c.Close())
-		c.Send(method, nil, record)
-		require.Len(t, got, 2)
-		assert.ErrorContains(t, got[0], "no more concurrent streams")
-		assert.ErrorContains(t, got[1], "the connection failed")
-	})
 }
 
 // The context of a call, which raftkv uses to forward it, is canceled when the stream closes.

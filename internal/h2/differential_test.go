@@ -410,7 +410,7 @@ func TestSameDeadlineForClients(t *testing.T) {
 		},
 		"h2": func(t *testing.T, r *testServer) invoker {
 			t.Helper()
-			c := NewConn(r.dial(t), "x", hpack.HeaderField{Name: "hold", Value: "1"})
+			c := newClientConn(r.dial(t), "x", hpack.HeaderField{Name: "hold", Value: "1"})
 			t.Cleanup(func() { _ = c.Close() })
 			return func(ctx context.Context) error {
 				// A pooled call has a channel that was created outside the synctest bubble.

@@ -42,7 +42,4 @@
 // buffer in which the response was assembled.
 //
 // A [Pool] opens further connections when the server limits the concurrent streams of each.
-//
-// [Conn.Send] starts a call on the caller's goroutine without ever blocking. The peer transport
-// uses it for Raft messages.
 package h2

@@ -122,7 +122,7 @@ func TestSharedWindow(t *testing.T) {
 func TestSmallRequestIsNotBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clientEnd, serverEnd := net.Pipe()
-		c := NewConn(clientEnd, "x")
+		c := newClientConn(clientEnd, "x")
 		server := http2.NewFramer(serverEnd, serverEnd)
 		require.NoError(t, server.WriteWindowUpdate(0, 1<<30))
 		require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))

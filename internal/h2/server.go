@@ -52,16 +52,6 @@ type Observer interface {
 	Release()
 }
 
-// Ordered is a Service that must receive the calls of a connection in the order in which they were
-// sent. Normally one call is delegated to grpc-go periodically, so that it does not close the
-// connection as idle. grpc-go runs each call on its own goroutine, which would reorder them, so
-// this is not done for an Ordered service. The server must therefore not set MaxConnectionIdle.
-type Ordered interface {
-	Service
-	// Ordered is a marker method. It is never called.
-	Ordered()
-}
-
 // Limited is a Service that decides on each call as soon as its headers have arrived, so that a
 // rejection takes neither memory nor much CPU time.
 type Limited interface {
@@ -99,12 +89,11 @@ func (h Handlers) Respond(c *Call, head []byte) (message, tail []byte, err error
 // Call is a unary RPC on the fast path. Calls are pooled, so a Service must not use one after its
 // response has been produced.
 type Call struct {
-	Method   string               // in the form /package.Service/Method
-	Request  []byte               // encoded request message; the service may retain it
-	Metadata []hpack.HeaderField  // read-only
-	State    any                  // owned by the service; it is preserved when the Call is reused
-	Client   credentials.AuthInfo // the result of the connection's handshake
-	Observer Observer             // may be set by the service
+	Method   string              // in the form /package.Service/Method
+	Request  []byte              // encoded request message; the service may retain it
+	Metadata []hpack.HeaderField // read-only
+	State    any                 // owned by the service; it is preserved when the Call is reused
+	Observer Observer            // may be set by the service
 
 	conn     *serverConn
 	header   *requestHeader
@@ -133,7 +122,7 @@ func (c *Call) Context() context.Context {
 		headers.Append(field.Name, field.Value)
 	}
 	ctx := metadata.NewIncomingContext(context.Background(), headers)
-	ctx = grpcpeer.NewContext(ctx, &grpcpeer.Peer{Addr: c.RemoteAddr(), AuthInfo: c.Client})
+	ctx = grpcpeer.NewContext(ctx, &grpcpeer.Peer{Addr: c.RemoteAddr(), AuthInfo: c.conn.client})
 	if c.deadline.IsZero() {
 		c.ctx, c.cancel = context.WithCancel(ctx)
 	} else {

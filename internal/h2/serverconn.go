@@ -327,7 +327,6 @@ func (c *serverConn) onHeaders(id uint32, r *requestHeader) {
 	call.header = r
 	call.Method = r.method
 	call.Metadata = r.metadata
-	call.Client = c.client
 	if r.timeout > 0 {
 		call.deadline = c.now.Add(r.timeout)
 	}
@@ -387,11 +386,7 @@ func (c *serverConn) resetStream(id uint32, code http2.ErrCode) {
 // keepaliveCallDue reports whether the next call must be delegated to grpc-go, so that grpc-go
 // doesn't close the connection as idle.
 func (c *serverConn) keepaliveCallDue() bool {
-	if c.now.Sub(c.lastDelegated) <= keepaliveCallInterval {
-		return false
-	}
-	_, ordered := c.service.(Ordered)
-	return !ordered
+	return c.now.Sub(c.lastDelegated) > keepaliveCallInterval
 }
 
 // delegateStream opens a stream in grpc-go by passing it the request headers.

@@ -41,7 +41,7 @@ func (c *serverConn) writeTail() bool {
 
 // writeTail writes frames of the next queued request straight from its tail, if nothing else is
 // waiting to be written. It implements frameWriter.writeDirect.
-func (c *Conn) writeTail() bool {
+func (c *clientConn) writeTail() bool {
 	if len(c.sending) == 0 || len(c.out) > 0 {
 		return false
 	}
@@ -63,7 +63,7 @@ func (c *Conn) writeTail() bool {
 
 // releaseTail waits until the connection no longer reads the tail of a call that has ended, which
 // takes at most one nonblocking write.
-func (c *Conn) releaseTail(call *clientCall) {
+func (c *clientConn) releaseTail(call *clientCall) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.writingTail == call {

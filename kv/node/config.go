@@ -77,8 +77,6 @@ type Config struct {
 	Compression string `setting:"compression" default:"none" values:"none,gzip,zstd"`
 	// Lanes determines whether votes and heartbeats get their own connection to each peer.
 	Lanes string `setting:"lanes" default:"split" kind:"strategy" values:"shared,split"`
-	// PeerFastPath determines whether small Raft messages bypass grpc-go.
-	PeerFastPath string `setting:"peer-fast-path" default:"auto" kind:"strategy" values:"auto,on,off"`
 
 	// LinkDelay is the simulated one-way network latency to each peer.
 	LinkDelay time.Duration `setting:"link-delay"`
@@ -165,13 +163,6 @@ const (
 	StorageWAL    = "wal"    // persists the Raft log in Config.DataDir
 )
 
-// Values of [Config.PeerFastPath].
-const (
-	FastPathAuto = "auto" // resolved by Config.Effective to one of the other two
-	FastPathOn   = "on"   // small Raft messages bypass grpc-go
-	FastPathOff  = "off"  // all Raft messages go through grpc-go
-)
-
 // PackingPacked is the value of [Config.Packing] that puts all commands of a proposal into one Raft
 // entry.
 const PackingPacked = replica.PackPacked
@@ -212,7 +203,7 @@ func (c Config) WithDefaults() Config {
 }
 
 // Effective returns c with all derived defaults filled in, such as the peer address and the chunk
-// size, and with peer-fast-path=auto resolved.
+// size.
 func (c Config) Effective() Config {
 	if c.PeerAddr == "" {
 		c.PeerAddr = defaultPeerAddr(c.Addr)
@@ -226,9 +217,6 @@ func (c Config) Effective() Config {
 			// Leave a margin, because Raft's size limit ignores framing overhead (pitfall 1).
 			c.AppendSize = c.ChunkSize - c.ChunkSize/8 - packOverhead
 		}
-	}
-	if c.PeerFastPath == FastPathAuto {
-		c.PeerFastPath = c.AutoFastPath()
 	}
 	c.LogRetentionEntries = cmp.Or(c.LogRetentionEntries, 10_000)
 	c.AdmissionOps = cmp.Or(c.AdmissionOps, 100_000)
@@ -247,27 +235,6 @@ func defaultPeerAddr(clientAddr string) string {
 		port += 1000
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port))
-}
-
-// AutoFastPath returns the value that peer-fast-path=auto resolves to: [FastPathOn], unless another
-// setting of c requires grpc-go for every message.
-func (c Config) AutoFastPath() string {
-	if c.fastPathConflict() != "" {
-		return FastPathOff
-	}
-	return FastPathOn
-}
-
-// fastPathConflict returns the setting that rules out the peer fast path as name=value, or "" if
-// there is none.
-func (c Config) fastPathConflict() string {
-	switch {
-	case c.PeerTransport == transport.PeerTransportUnary:
-		return "peer-transport=" + c.PeerTransport
-	case c.Compression != transport.CompressionNone:
-		return "compression=" + c.Compression
-	}
-	return ""
 }
 
 // Set parses value and stores it in the setting with the given name. It returns a *setting.Error if

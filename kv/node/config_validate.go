@@ -111,10 +111,6 @@ func (c Config) validateCombination() error {
 	switch {
 	case splitsAtChunkSize && c.ChunkSize > c.MaxMessageSize:
 		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size=%s", c.MaxMessageSize)
-	case c.PeerFastPath == FastPathOn && c.fastPathConflict() != "":
-		return setting.Errorf("peer-fast-path", c.PeerFastPath,
-			"can't be combined with %s, which sends every message through grpc-go: set peer-fast-path=off",
-			c.fastPathConflict())
 	case c.Batching == replica.BatchLinger && c.Linger >= c.electionTimeout():
 		return setting.Errorf("linger", c.Linger,
 			"must be less than the election timeout (tick=%s times election-ticks=%d)", c.Tick, c.ElectionTicks)

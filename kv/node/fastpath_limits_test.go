@@ -86,10 +86,9 @@ func (c *rawClient) call(headers []string, message []byte) string {
 // The client and peer ports enforce the same limits with and without the fast path.
 func TestFastPathEnforcesLimits(t *testing.T) {
 	const maxRequest, maxMessage = 2000, 1000
-	for server, peerFastPath := range map[string]string{"grpc-go": FastPathOff, grpcServerInline: FastPathOn} {
+	for _, server := range []string{"grpc-go", grpcServerInline} {
 		m := startCluster(t, 1, func(o *Options) {
 			o.Config.GRPCServer = server
-			o.Config.PeerFastPath = peerFastPath
 			o.Config.MaxRequestSize = maxRequest
 			o.Config.MaxMessageSize = maxMessage
 		})[0]

@@ -214,7 +214,6 @@ func (n *Node) setUpTransport(opts Options) {
 		Chunking:             n.cfg.Chunking,
 		MaxMessageSize:       int(n.cfg.MaxMessageSize),
 		ChunkSize:            int(n.cfg.ChunkSize),
-		FastPath:             n.cfg.PeerFastPath == FastPathOn,
 		MaxQueueBytes:        peerQueueSize,
 		Faults:               n.cfg.Faults(),
 		SnapshotRate:         int64(n.cfg.SnapshotRate),

@@ -110,11 +110,6 @@ func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 	}
 	for _, peer := range st.GetTransport() {
 		counters[results.CounterWireBytes] += peer.GetCounters()["wire_sent_bytes"]
-		// Older builds lack this counter.
-		if fastPath, ok := peer.GetCounters()["messages_sent_fast_path"]; ok {
-			counters["peer_messages_fast_path"] += fastPath
-			counters["peer_messages"] += peer.GetCounters()["messages_sent"]
-		}
 		for name, total := range chunkingTotals {
 			if n, ok := peer.GetCounters()[name]; ok {
 				counters[total] += n

@@ -15,7 +15,6 @@ func (m *Matrix) isBaseline(s Settings) bool {
 	if len(fields) == 0 || fields.applyTo(&baseline) != nil {
 		return false
 	}
-	m.resolveFastPath(&baseline)
 	baseline = baseline.Effective()
 
 	differs := func(f Field) bool { return s.Uses(f.Key) && s.Get(f.Key) != baseline.Get(f.Key) }

@@ -20,7 +20,6 @@ var techniques = map[string]string{
 	"grpc-server":    "send many operations over one stream",
 	"lanes":          "send heartbeats over a separate connection",
 	"packing":        "pack many commands into one Raft entry",
-	"peer-fast-path": "not in grpc-go; raftkv uses its own HTTP/2 code",
 	"peer-transport": "send Raft messages over one stream",
 }
 

@@ -1,12 +1,10 @@
 package experiment
 
 import (
-	"cmp"
 	"slices"
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
 
@@ -204,10 +202,7 @@ func (s star) validate(variants []Variant) error {
 // Center returns the settings of the first variant as the center of a star whose changes are not
 // known yet; see [NewVariant]. Unset values have not been derived, so that they follow each change.
 func (m *Matrix) Center() Settings {
-	e := m.experiment
 	c := m.Variants[0].requested
-	star{e}.size(&c)
-	// Expand has resolved peer-fast-path=auto, but a node with other settings may decide otherwise.
-	c.settings.Node.PeerFastPath = cmp.Or(e.Fixed.Map()[fastPathKey], node.DefaultConfig().PeerFastPath)
+	star{m.experiment}.size(&c)
 	return c.settings
 }

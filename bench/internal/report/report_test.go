@@ -147,9 +147,6 @@ func TestRanking(t *testing.T) {
 	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+counterpart)
 	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
 
-	r.Run.Variants[0].Config["peer-fast-path"] = "off"
-	Analyze(r)
-	assert.Contains(t, renderText(t, r), "Baseline (peer fast path off): 1k ops/s")
 	r.Run.Variants[0].Config["grpc-server"] = "grpc-go"
 	Analyze(r)
 	assert.Contains(t, renderText(t, r), "Baseline (stock grpc-go server): 1k ops/s")
@@ -233,23 +230,4 @@ func TestCensoredDowntime(t *testing.T) {
 		assert.NotContains(t, strings.ReplaceAll(output, "at least 250 ms", ""), "250 ms", format)
 	}
 	assert.Contains(t, renderJSON(t, r), `"censored": true`)
-}
-
-// The terminal and the page give the share of Raft messages that took the fast path.
-func TestFastPathShare(t *testing.T) {
-	r := rankingReport()
-	assert.NotContains(t, renderText(t, r), "fast path", "no node counted its messages")
-
-	r.Run.Variants[0].Name = "default"
-	r.Run.Variants[1].Name = "batching=none"
-	for id, fast := range map[string]uint64{"v01": 990, "v02": 0} {
-		for _, trial := range r.Run.TrialsOf(id, results.TrialMeasured) {
-			trial.Counters = map[string]uint64{"peer_messages": 1000, "peer_messages_fast_path": fast}
-		}
-	}
-	Analyze(r)
-	assert.InDelta(t, 0.99, r.Variant("v01").Metrics[results.MetricFastPathFraction].Center, 1e-9)
-	outputs := renderBoth(t, r)
-	assert.Contains(t, outputs["text"], "Raft messages on the peer fast path: from 0% (batching=none) to 99% (default).")
-	assert.Contains(t, outputs["HTML"], results.MetricByKey(results.MetricFastPathFraction).Title)
 }

@@ -17,13 +17,6 @@ func counterPerOp(counter string) func(*Trial) (float64, bool) {
 	}
 }
 
-// fastPathFraction returns the fraction of Raft messages that took the peer fast path. It is
-// unknown if no raftkv node sent a message.
-func fastPathFraction(t *Trial) (float64, bool) {
-	sent := t.Counters["peer_messages"]
-	return min(1, float64(t.Counters["peer_messages_fast_path"])/float64(max(sent, 1))), sent > 0
-}
-
 // leaderCPUPerOp returns the leader's CPU time per operation in nanoseconds. It is unknown if the
 // leader changed during the trial.
 func leaderCPUPerOp(t *Trial) (float64, bool) {

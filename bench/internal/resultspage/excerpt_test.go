@@ -26,12 +26,12 @@ func analyze(run *results.Run) *report.Report {
 func stackRun() *results.Run {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{
 		Name:        "grpc-stack",
-		Axes:        []string{"calls", "grpc-server", "peer-fast-path"},
+		Axes:        []string{"calls", "grpc-server"},
 		Repetitions: 4,
 		DurationS:   1,
 	})
-	b.AddMeasured(1e4, 1e6, "calls=unary", "grpc-server=grpc-go", "peer-fast-path=off").Baseline = true
-	b.AddMeasured(3e4, 1e6, "calls=unary-raw", "grpc-server=inline", "peer-fast-path=on").BaselineID = "v01"
+	b.AddMeasured(1e4, 1e6, "calls=unary", "grpc-server=grpc-go").Baseline = true
+	b.AddMeasured(3e4, 1e6, "calls=unary-raw", "grpc-server=inline").BaselineID = "v01"
 	b.AddTrials()
 	return b.Run
 }

@@ -130,7 +130,6 @@ func resultTitle(r *report.Report, result *analysis.Result) string {
 // These maps name the values of the settings that variantLabels does not show literally.
 var (
 	storeNames = map[string]string{"consul": "Consul", "valkey": "Valkey", "nats": "NATS", "hashicorp": "hashicorp/raft"}
-	peerPaths  = map[string]string{"off": "grpc-go", "on": "fast path"}
 	eventNames = map[string]string{
 		"none":                "no event",
 		"kill leader":         "leader killed",
@@ -162,7 +161,6 @@ func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 		return []doc.Property{
 			{Name: "client", Value: phrase.Calls(v.Config["calls"]).Tag},
 			{Name: "server", Value: v.Config["grpc-server"]},
-			{Name: "between nodes", Value: peerPaths[v.Config["peer-fast-path"]]},
 		}
 	}
 

@@ -24,7 +24,6 @@ var settingChoices = map[string][]string{
 	"batching":                {"none", "linger"},
 	"packing":                 {"entry"},
 	"grpc-server":             {"inline"},
-	"peer-fast-path":          {"off"},
 	"max-message-size":        {"16KiB", "64KiB"},
 	"snapshot-rate":           {"20KiB/s", "1MiB/s"},
 	"snapshot-threshold-size": {"4KiB", "64KiB"},

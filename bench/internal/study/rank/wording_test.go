@@ -47,7 +47,7 @@ func TestWording(t *testing.T) {
 		// A baseline may turn a default off. Turning it on again is no advice.
 		"a default":            improving("grpc-server=inline"),
 		"a default and a gain": improving("grpc-server=inline", "stream-workers=3"),
-		"two defaults":         improving("grpc-server=inline", "peer-fast-path=on"),
+		"two defaults":         improving("grpc-server=inline", "codec=zero-copy"),
 
 		"combination: not measured": withCombination(0),
 		"combination: better":       withCombination(1.6),

@@ -44,8 +44,6 @@ func TestSpaceHasOnlyServerSettings(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, s.Axes, experiment.Axis{Key: "batch-count", Values: []string{"1", "4096"}})
 	assert.Contains(t, s.Axes, experiment.Axis{Key: "grpc-server", Values: []string{"inline", "grpc-go"}})
-	assert.Contains(t, s.Axes, experiment.Axis{Key: "peer-fast-path", Values: []string{"auto", "off"}},
-		"on means the same as auto")
 	for _, key := range []string{"link-delay", "conns", "clients", "tick", "chunk-size"} {
 		assert.False(t, slices.ContainsFunc(s.Axes, func(a experiment.Axis) bool { return a.Key == key }), key)
 	}
