@@ -78,7 +78,7 @@ func (d *SnapshotDecoder) DiscardItems() {
 
 func (d *SnapshotDecoder) write(p []byte) error {
 	for len(p) > 0 {
-		// Fast path: decode complete records directly from p.
+		// Decode complete records directly from p.
 		for len(d.partial) == 0 {
 			size, err := peekRecordSize(p)
 			if err != nil {

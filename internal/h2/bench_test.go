@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// BenchmarkCall measures small calls with a deadline on the fast path, client and server together.
+// BenchmarkCall measures small inline calls with a deadline, client and server together.
 func BenchmarkCall(b *testing.B) {
 	for _, kind := range []string{"h2", "grpc-go"} {
 		for _, clients := range []int{1, 64} {

@@ -39,7 +39,7 @@ func TestDeadlineBeforeTheCallBegins(t *testing.T) {
 		assert.Equal(t, 200*time.Millisecond, time.Since(start))
 		addLoad(-maxInFlightBytes)
 		synctest.Wait()
-		assert.Zero(t, e.fastPathCalls.Load())
+		assert.Zero(t, e.inlineCalls.Load())
 		require.NoError(t, p.Close())
 	})
 }
@@ -55,7 +55,7 @@ func TestCanceledBeforeTheCallBegins(t *testing.T) {
 		_, err := p.Write(appendUint32Frame(frames, http2.FrameRSTStream, 1, uint32(http2.ErrCodeCancel)))
 		require.NoError(t, err)
 		synctest.Wait()
-		assert.Zero(t, e.fastPathCalls.Load())
+		assert.Zero(t, e.inlineCalls.Load())
 		require.NoError(t, p.Close())
 	})
 }

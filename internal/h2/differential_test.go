@@ -27,8 +27,8 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// These differential tests run each case in virtual time against grpc-go alone and against the fast
-// path, and expect the same behavior.
+// These differential tests run each case in virtual time against grpc-go alone and against the
+// inline server, and expect the same behavior.
 
 var testLimits = Limits{MaxRecvMsgSize: 1000, MaxHeaderListSize: 2000, MaxConcurrentStreams: 4}
 
@@ -93,20 +93,20 @@ func (b bufferedConn) Write(p []byte) (int, error) {
 type testServer struct {
 	*pipeListener
 
-	fastPath bool
-	service  echo
-	handled  atomic.Int64 // requests that grpc-go's handler has received
+	inline  bool
+	service echo
+	handled atomic.Int64 // requests that grpc-go's handler has received
 }
 
-// onBothServers runs a test with and without the fast path.
+// onBothServers runs a test with and without the inline server.
 func onBothServers(t *testing.T, test func(*testing.T, *testServer)) {
 	t.Helper()
-	for name, fastPath := range map[string]bool{"server=grpc-go": false, "server=fast-path": true} {
+	for name, inline := range map[string]bool{"server=grpc-go": false, "server=inline": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := &testServer{pipeListener: newPipeListener(), fastPath: fastPath}
+				r := &testServer{pipeListener: newPipeListener(), inline: inline}
 				creds := insecure.NewCredentials()
-				if fastPath {
+				if inline {
 					creds = Credentials(creds, &r.service, testLimits)
 				}
 				server := grpc.NewServer(grpc.Creds(creds), grpc.UnknownServiceHandler(r.handle),
@@ -140,7 +140,7 @@ func (r *testServer) handle(_ any, stream grpc.ServerStream) error {
 // begun returns the number of requests that reached the application, on either path.
 func (r *testServer) begun() int {
 	synctest.Wait()
-	return int(r.handled.Load() + r.service.fastPathCalls.Load())
+	return int(r.handled.Load() + r.service.inlineCalls.Load())
 }
 
 // recordingPeer is a peer that reads continuously and records what it receives.
@@ -273,7 +273,7 @@ func TestSameRequestsAreRejected(t *testing.T) {
 				assert.Equal(t, test.want, o.nextOutcome())
 				assert.Equal(t, test.want == ok, r.begun() == 1, "the call has begun")
 				if test.want == ok {
-					assert.Equal(t, r.fastPath, r.service.fastPathCalls.Load() == 1, "on the fast path")
+					assert.Equal(t, r.inline, r.service.inlineCalls.Load() == 1, "in the inline server")
 					assert.Equal(t, test.fields[slices.Index(test.fields, "content-type")+1], o.contentType.Load())
 				}
 			})
@@ -300,9 +300,9 @@ func TestSameLimitOnStreams(t *testing.T) {
 		require.Empty(t, call("hold", "1", "host", "for grpc-go"))
 		grpcStream := id
 		require.Empty(t, call("hold", "1"))
-		fastPathStream := id
+		inlineStream := id
 		require.Empty(t, call("hold", "1"))
-		for _, canceled := range []uint32{grpcStream, fastPathStream} {
+		for _, canceled := range []uint32{grpcStream, inlineStream} {
 			require.Empty(t, call("hold", "1"))
 			assert.Equal(t, "REFUSED_STREAM", call())
 			assert.Equal(t, "REFUSED_STREAM", call("host", "for grpc-go"))
@@ -358,7 +358,7 @@ func TestSameDeadlineOnTheServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onBothServers(t, func(t *testing.T, r *testServer) {
-				if name == "no window for the response" && !r.fastPath {
+				if name == "no window for the response" && !r.inline {
 					t.Skip("grpc-go stops the timer when its handler returns, and keeps the response")
 				}
 				o := r.connect(t, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 100})
@@ -444,7 +444,7 @@ func TestSameDeadlineForClients(t *testing.T) {
 					go invoke(t.Context()) //nolint:errcheck // ends with the test
 				}
 				expect(testutil.ContextWithTimeout(t, after), codes.DeadlineExceeded, after, 0) // waits for a stream
-				assert.Equal(t, r.fastPath, r.handled.Load() == 0, "calls with a deadline take the fast path")
+				assert.Equal(t, r.inline, r.handled.Load() == 0, "calls with a deadline are served inline")
 			})
 		})
 	}

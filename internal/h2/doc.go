@@ -1,13 +1,13 @@
-// Package h2 is raftlab's fast path for small unary RPCs. It takes a fraction of grpc-go's CPU time
-// per call, and on the wire its calls are ordinary gRPC over HTTP/2 (RFC 9113). It is not a
-// general-purpose server: calls on the fast path bypass grpc-go's stats handlers and interceptors,
-// including those that authenticate and authorize.
+// Package h2 is raftlab's inline server and raw HTTP/2 client for small unary RPCs. They take a
+// fraction of grpc-go's CPU time per call, and on the wire their calls are ordinary gRPC over
+// HTTP/2 (RFC 9113). This is not a general-purpose server: inline calls bypass grpc-go's stats
+// handlers and interceptors, including those that authenticate and authorize.
 //
 // # Server
 //
 // The package sits between the clients' connections and grpc-go. Small unary calls of selected
 // methods go to a [Service] in batches, without a goroutine per call. All other frames are
-// delegated to grpc-go, which is unaware of the fast path:
+// delegated to grpc-go, which is unaware of the inline server:
 //
 //	client --> serverConn.Read ---other frames--> grpc-go
 //	                 |                               |
@@ -20,13 +20,14 @@
 // grpc-go remains responsible for handshakes, keepalive, health checks and graceful shutdown. A
 // Service must repeat whatever checks the server's interceptors make. A call that exceeds the
 // [Limits], or whose headers are not obviously valid, is delegated to grpc-go, which rejects it.
-// The fast path itself enforces deadlines and the limit on concurrent streams, which it shares with
-// grpc-go.
+// The inline server itself enforces deadlines and the limit on concurrent streams, which it shares
+// with grpc-go.
 //
-// Streams share a connection round robin, one frame at a time. While grpc-go and the fast path both
-// have data to send, they alternate. They also share the connection's flow-control windows, so the
-// fast path adjusts the WINDOW_UPDATE frames that pass through it. On an unencrypted connection, a
-// large response may send up to 32 frames at a time, straight from the service's memory.
+// Streams share a connection round robin, one frame at a time. While grpc-go and the inline server
+// both have data to send, they alternate. They also share the connection's flow-control windows, so
+// the inline server adjusts the WINDOW_UPDATE frames that pass through it. On an unencrypted
+// connection, a large response may send up to 32 frames at a time, straight from the service's
+// memory.
 //
 // # Client
 //

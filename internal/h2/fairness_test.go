@@ -21,8 +21,8 @@ import (
 // a response of n KiB. Calls with a host header go to grpc-go.
 func serveSizes(t *testing.T) *peer {
 	t.Helper()
-	fast := Handlers{method: func(c *Call) ([]byte, error) { return proto.Marshal(responseTo(c.Request)) }}
-	server := grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), fast, Limits{})),
+	inline := Handlers{method: func(c *Call) ([]byte, error) { return proto.Marshal(responseTo(c.Request)) }}
+	server := grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), inline, Limits{})),
 		grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 			request := new(wrapperspb.BytesValue)
 			if err := stream.RecvMsg(request); err != nil {
@@ -54,8 +54,8 @@ func (p *peer) requestKiB(id uint32, kib int, path []string) {
 	synctest.Wait()
 }
 
-// paths holds the extra header fields that route a call to the fast path or to grpc-go.
-var paths = map[string][]string{"fast-path": nil, "grpc-go": {"host", "x"}}
+// paths holds the extra header fields that route a call to the inline server or to grpc-go.
+var paths = map[string][]string{"inline": nil, "grpc-go": {"host", "x"}}
 
 // Large responses don't cause head-of-line blocking for a small one, whichever path each takes, and
 // whether flow control or the socket is the bottleneck.
@@ -101,9 +101,10 @@ func TestSmallResponseIsNotBlocked(t *testing.T) {
 	}
 }
 
-// grpc-go and the fast path together stay within the connection's window, whichever uses it first.
+// grpc-go and the inline server together stay within the connection's window, whichever uses it
+// first.
 func TestSharedWindow(t *testing.T) {
-	for _, order := range [][]string{{"grpc-go", "fast-path"}, {"fast-path", "grpc-go"}} {
+	for _, order := range [][]string{{"grpc-go", "inline"}, {"inline", "grpc-go"}} {
 		synctest.Test(t, func(t *testing.T) {
 			o := &recordingPeer{peer: serveSizes(t), outcomes: make(chan string, 2)}
 			o.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)

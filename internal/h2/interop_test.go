@@ -18,7 +18,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// The fast path handles all small calls of the common gRPC implementations. Each file holds the
+// The inline server handles all small calls of the common gRPC implementations. Each file holds the
 // frames that one client sent: sequential calls, four concurrent ones, some with a deadline or
 // metadata, and a canceled one.
 func TestOtherClients(t *testing.T) {
@@ -61,7 +61,7 @@ func replay(t *testing.T, recorded []byte) {
 	synctest.Wait()
 
 	assert.Positive(t, calls)
-	assert.Equal(t, calls, e.fastPathCalls.Load(), "calls on the fast path")
+	assert.Equal(t, calls, e.inlineCalls.Load(), "inline calls")
 	for f, rest, _ := nextFrame(passed.Bytes()[len(http2.ClientPreface):]); f != nil; f, rest, _ = nextFrame(rest) {
 		assert.NotEqual(t, http2.FrameHeaders, f.kind(), "a call for grpc-go")
 	}

@@ -22,7 +22,8 @@ type requestHeader struct {
 	format   *contentFormat
 }
 
-// contentFormat is a content type that the fast path serves, with the matching response headers.
+// contentFormat is a content type that the inline server serves, with the matching response
+// headers.
 type contentFormat struct {
 	contentType string
 	headers     []hpack.HeaderField
@@ -36,13 +37,13 @@ func newContentFormat(contentType string) *contentFormat {
 
 var contentFormats = []*contentFormat{newContentFormat("application/grpc"), newContentFormat("application/grpc+proto")}
 
-// pseudoHeaders lists the pseudo-header fields that a call on the fast path must have, each exactly
+// pseudoHeaders lists the pseudo-header fields that an inline call must have, each exactly
 // once and before all other fields.
 var pseudoHeaders = [...]string{":method", ":scheme", ":path", ":authority"}
 
 // parseRequest parses the request headers of a call. It sets the method only if grpc-go would
 // certainly accept the call. All other calls are delegated to grpc-go, so that invalid ones are
-// rejected exactly as they would be without the fast path.
+// rejected exactly as they would be without the inline server.
 func (c *serverConn) parseRequest(fields []hpack.HeaderField) *requestHeader {
 	r := &requestHeader{fields: fields}
 	valid := hasPseudoHeaders(fields)

@@ -20,7 +20,7 @@ import (
 // requests are delegated to grpc-go.
 const MaxRequestSize = maxFrameSize - messageHeaderSize
 
-// Service handles calls on the fast path. Its methods must not block, and are called concurrently
+// Service handles inline calls. Its methods must not block, and are called concurrently
 // for different connections.
 //
 // A call that is already canceled or past its deadline is never passed to Begin. If it is canceled
@@ -86,8 +86,8 @@ func (h Handlers) Respond(c *Call, head []byte) (message, tail []byte, err error
 	return head, tail, err
 }
 
-// Call is a unary RPC on the fast path. Calls are pooled, so a Service must not use one after its
-// response has been produced.
+// Call is a unary RPC in the inline server. Calls are pooled, so a Service must not use one after
+// its response has been produced.
 type Call struct {
 	Method   string              // in the form /package.Service/Method
 	Request  []byte              // encoded request message; the service may retain it

@@ -35,17 +35,17 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const method = "/test.Echo/Call"
 
-// echo responds to calls with their request, on either path, and counts the calls on the fast path.
+// echo responds to calls with their request, on either path, and counts the inline calls.
 type echo struct {
-	fastPathCalls atomic.Int64
-	mu            sync.Mutex
-	held          []*Call // calls with the metadata "hold"
+	inlineCalls atomic.Int64
+	mu          sync.Mutex
+	held        []*Call // calls with the metadata "hold"
 }
 
 func (e *echo) Methods(credentials.AuthInfo) []string { return []string{method} }
 
 func (e *echo) Begin(calls []*Call) {
-	e.fastPathCalls.Add(int64(len(calls)))
+	e.inlineCalls.Add(int64(len(calls)))
 	for _, c := range calls {
 		if len(c.Metadata) == 0 || c.Metadata[0].Name != "hold" {
 			c.Finish()
@@ -128,7 +128,7 @@ func callEcho(ctx context.Context, c grpc.ClientConnInterface, size int, options
 	return err
 }
 
-// Small calls take the fast path while grpc-go serves all other calls on the same connection.
+// Small calls are served inline while grpc-go serves all other calls on the same connection.
 func TestSharedConnection(t *testing.T) {
 	e := &echo{}
 	address, _ := serve(t, e)
@@ -158,7 +158,7 @@ func TestSharedConnection(t *testing.T) {
 		})
 	}
 	all.Wait()
-	assert.Greater(t, e.fastPathCalls.Load(), int64(300),
+	assert.Greater(t, e.inlineCalls.Load(), int64(300),
 		"of 600 small calls; incomplete ones are delegated along with large ones")
 }
 
@@ -176,14 +176,14 @@ func TestCanceledCall(t *testing.T) {
 		}
 	}
 	require.NoError(t, p.call(1, 4, "hold", "1"))
-	testutil.Eventually(t, "the call has begun", func() bool { return e.fastPathCalls.Load() == 1 })
+	testutil.Eventually(t, "the call has begun", func() bool { return e.inlineCalls.Load() == 1 })
 	require.NoError(t, p.WriteRSTStream(1, http2.ErrCodeCancel))
 	responded(3) // so the server has read both
 	e.finish(t, 1)
 	responded(5)
 }
 
-// A graceful stop waits for the calls in flight on the fast path, and rejects new ones.
+// A graceful stop waits for the calls in flight in the inline server, and rejects new ones.
 func TestGracefulStop(t *testing.T) {
 	e := &echo{}
 	address, server := serve(t, e)
@@ -192,7 +192,7 @@ func TestGracefulStop(t *testing.T) {
 	for range 5 {
 		go func() { responded <- callEcho(metadata.AppendToOutgoingContext(t.Context(), "hold", "1"), conn, 40) }()
 	}
-	require.Eventually(t, func() bool { return e.fastPathCalls.Load() == 5 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return e.inlineCalls.Load() == 5 }, time.Minute, time.Millisecond)
 	stopped := make(chan struct{})
 	go func() {
 		server.GracefulStop()
@@ -220,7 +220,7 @@ func TestGoAwayLastStreamID(t *testing.T) {
 	for _, id := range []uint32{3, 5, 1} {
 		require.NoError(t, p.WriteData(id, true, make([]byte, messageHeaderSize)))
 	}
-	require.Eventually(t, func() bool { return e.fastPathCalls.Load() == 3 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return e.inlineCalls.Load() == 3 }, time.Minute, time.Millisecond)
 	go server.GracefulStop()
 	p.next(http2.FrameGoAway) // the first GOAWAY only announces the shutdown
 	require.NoError(t, p.WritePing(true, p.next(http2.FramePing).(*http2.PingFrame).Data))
@@ -233,7 +233,7 @@ func TestCloseWaitsForTheClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
 		c := newServerConn(server, &echo{}, nil, Limits{})
-		c.connWindow = 0 // the fast path has used up the window
+		c.connWindow = 0 // the inline server has used up the window
 		_, err := c.Write(append(appendFrameHeader(nil, http2.FrameData, http2.FlagDataEndStream, 1, 4), "last"...))
 		require.NoError(t, err)
 		require.NoError(t, c.Close())
@@ -260,8 +260,8 @@ func TestSettingsApplyOnceAcknowledged(t *testing.T) {
 	require.NoError(t, c.Close())
 }
 
-// A WINDOW_UPDATE first repays the window that the fast path has used, exactly once. grpc-go gets
-// the remainder.
+// A WINDOW_UPDATE first repays the window that the inline server has used, exactly once. grpc-go
+// gets the remainder.
 func TestSendWindowDebt(t *testing.T) {
 	_, server := net.Pipe()
 	c := newServerConn(server, &echo{}, nil, Limits{})
@@ -274,7 +274,7 @@ func TestSendWindowDebt(t *testing.T) {
 	require.NoError(t, server.Close())
 }
 
-// Close also waits for the calls on the fast path, which grpc-go doesn't know about.
+// Close also waits for the inline calls, which grpc-go doesn't know about.
 func TestCloseWaitsForTheService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
@@ -306,17 +306,17 @@ func TestCanceledCallsCountAsInFlight(t *testing.T) {
 		}
 		require.NoError(t, p.call(uint32(2*calls+1), size))
 		synctest.Wait()
-		assert.EqualValues(t, calls, e.fastPathCalls.Load())
+		assert.EqualValues(t, calls, e.inlineCalls.Load())
 		e.finish(t, calls)
 		synctest.Wait()
-		assert.EqualValues(t, calls+1, e.fastPathCalls.Load())
+		assert.EqualValues(t, calls+1, e.inlineCalls.Load())
 		c.shutdown(nil)
 		_ = p.Close()
 	})
 }
 
 // However old a connection is, only one call per keepaliveCallInterval is delegated to grpc-go.
-func TestOldConnectionsStayOnTheFastPath(t *testing.T) {
+func TestOldConnectionsAreStillServedInline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
 		p, c := connectWithoutGRPC(t, e)
@@ -325,7 +325,7 @@ func TestOldConnectionsStayOnTheFastPath(t *testing.T) {
 			require.NoError(t, p.call(id, 4))
 			time.Sleep(time.Second)
 		}
-		assert.InDelta(t, 115, e.fastPathCalls.Load(), 3, "of 120 calls in two minutes")
+		assert.InDelta(t, 115, e.inlineCalls.Load(), 3, "of 120 calls in two minutes")
 		c.shutdown(nil)
 		_ = p.Close()
 	})
@@ -410,8 +410,8 @@ func handshake(t testing.TB, conn net.Conn) *peer {
 	return p
 }
 
-// connectWithoutGRPC returns both ends of a connection that has a fast path but no grpc-go server
-// behind it.
+// connectWithoutGRPC returns both ends of a connection that has an inline server but no grpc-go
+// server behind it.
 func connectWithoutGRPC(t testing.TB, e *echo) (*peer, *serverConn) {
 	t.Helper()
 	client, server := net.Pipe()

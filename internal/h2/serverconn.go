@@ -18,7 +18,7 @@ import (
 
 // Per-connection limits. They bound the memory that a client can make the server use.
 const (
-	maxCalls         = 1024    // calls in flight on the fast path
+	maxCalls         = 1024    // calls in flight in the inline server
 	maxInFlightBytes = 4 << 20 // total cost of the calls that the service has not finished; not if Limited
 	maxWaitingBytes  = 1 << 20 // total cost of incomplete calls; beyond it they are delegated to grpc-go
 	maxServerBuffer  = 1 << 16 // bytes of frames that are waiting to be written
@@ -27,16 +27,17 @@ const (
 
 const (
 	// keepaliveCallInterval is how often one call is delegated to grpc-go. grpc-go doesn't see the
-	// calls on the fast path, and would otherwise close a busy connection as idle.
+	// inline calls, and would otherwise close a busy connection as idle.
 	keepaliveCallInterval = 20 * time.Second
 	// closeTimeout is how long Close waits for the remaining responses to be sent.
 	closeTimeout = 5 * time.Second
 )
 
-// serverConn is a client's connection as grpc-go sees it. Read handles the frames of the fast path
-// itself and returns only the others. Write merges grpc-go's frames with those of the fast path.
+// serverConn is a client's connection as grpc-go sees it. Read handles the frames of the inline
+// server itself and returns only the others. Write merges grpc-go's frames with those of the inline
+// server.
 //
-// A call on the fast path moves through waiting (the headers have arrived), batch (the request is
+// An inline call moves through waiting (the headers have arrived), batch (the request is
 // complete), calls (the service has it), finished, and blocked (flow control holds up its response).
 type serverConn struct {
 	net.Conn
@@ -64,7 +65,7 @@ type serverConn struct {
 	lastStreamID     uint32              // the highest stream ID that the client has used
 	waiting          []*Call             // calls whose request message is incomplete, ordered by stream ID
 	batch            []*Call             // complete calls for the next Service.Begin
-	recvWindowDebt   int                 // bytes received on the fast path that no WINDOW_UPDATE has covered yet
+	recvWindowDebt   int                 // bytes received by the inline server that no WINDOW_UPDATE has covered yet
 	toGRPC           net.Buffers         // frames for grpc-go to read
 	openStreamsBound int                 // an upper bound on the number of open streams
 	rejection        []hpack.HeaderField // the status of a call that was not admitted; nil before the first
@@ -72,15 +73,15 @@ type serverConn struct {
 
 	// These fields are guarded by mu.
 	closing         bool                // the connection is shutting down, so new streams are rejected
-	calls           map[uint32]*Call    // open streams of the fast path
+	calls           map[uint32]*Call    // open streams of the inline server
 	grpcStreams     map[uint32]struct{} // open streams of grpc-go
 	lastBegunID     uint32              // the highest stream ID that was added to calls
 	inFlightBytes   int                 // cost of the calls that the service has not finished, even if canceled
 	finished        []*Call             // calls that are ready for Service.Respond
 	blocked         []*Call             // calls with a partly sent response, in round-robin order
 	grpcNext        bool                // grpc-go sends the next frame, if it has one
-	sendWindowDebt  int                 // send window that the fast path has used without grpc-go's knowledge
-	pingAllowance   int                 // pings that the fast path still acknowledges itself
+	sendWindowDebt  int                 // send window that the inline server has used without grpc-go's knowledge
+	pingAllowance   int                 // pings that the inline server still acknowledges itself
 	responses       *hpackDecoder[[]hpack.HeaderField]
 	fromGRPC        []byte      // frames of grpc-go that are waiting to be scheduled
 	partial         []byte      // the start of a frame that grpc-go has not finished writing
@@ -113,8 +114,8 @@ func newServerConn(conn net.Conn, s Service, methods []string, limits Limits) *s
 	return c
 }
 
-// Read implements net.Conn. It handles the frames of the fast path and returns the others, which
-// are meant for grpc-go.
+// Read implements net.Conn. It handles the frames of the inline server and returns the others,
+// which are meant for grpc-go.
 func (c *serverConn) Read(p []byte) (int, error) {
 	c.readMu.Lock()
 	defer c.readMu.Unlock()
@@ -244,7 +245,7 @@ func (c *serverConn) onData(f frame) bool {
 	}
 	call := c.waiting[i]
 	request := append(call.Request, f.payload()...) //nolint:gocritic // grpc-go may yet take over
-	if !c.isFastPathMessage(request, last) {
+	if !c.isInlineMessage(request, last) {
 		return false
 	}
 	call.Request = request
@@ -257,9 +258,9 @@ func (c *serverConn) onData(f frame) bool {
 	return true
 }
 
-// isFastPathMessage reports whether data is a single, small, uncompressed message or, if complete
+// isInlineMessage reports whether data is a single, small, uncompressed message or, if complete
 // is false, the start of one.
-func (c *serverConn) isFastPathMessage(data []byte, complete bool) bool {
+func (c *serverConn) isInlineMessage(data []byte, complete bool) bool {
 	if len(data) < messageHeaderSize {
 		return !complete
 	}
@@ -308,7 +309,7 @@ func (c *serverConn) waitingIndex(id uint32) int {
 	return slices.IndexFunc(c.waiting, func(call *Call) bool { return call.response.id == id })
 }
 
-// onHeaders opens a stream, either on the fast path or in grpc-go.
+// onHeaders opens a stream, either in the inline server or in grpc-go.
 func (c *serverConn) onHeaders(id uint32, r *requestHeader) {
 	valid := id%2 == 1 && id > c.lastStreamID
 	c.lastStreamID = max(c.lastStreamID, id)
@@ -356,7 +357,7 @@ func (c *serverConn) reject(id uint32, format *contentFormat) {
 }
 
 // admit reports whether a new stream is within the limit on concurrent streams, and resets it if
-// not. The limit covers the streams of grpc-go and of the fast path together. Counting them
+// not. The limit covers the streams of grpc-go and of the inline server together. Counting them
 // requires the lock, so admit counts only when the limit may have been reached.
 func (c *serverConn) admit(id uint32) bool {
 	if c.openStreamsBound < c.limits.MaxConcurrentStreams {
@@ -499,7 +500,7 @@ func (c *serverConn) onControlFrame(f frame) bool {
 		delete(c.grpcStreams, f.streamID())
 	case kind == http2.FramePing && !f.has(http2.FlagPingAck) && n == 8 && c.pingAllowance > 0:
 		// grpc-go's keepalive policy allows few pings between two responses, and it doesn't see the
-		// responses of the fast path. So the fast path acknowledges these pings itself.
+		// responses of the inline server. So the inline server acknowledges these pings itself.
 		c.pingAllowance--
 		c.appendPingAck(f)
 		c.flushAsync()
@@ -512,7 +513,7 @@ func (c *serverConn) onControlFrame(f frame) bool {
 	return false
 }
 
-// onWindowUpdate handles a WINDOW_UPDATE frame. call is the fast-path call that it refers to, or nil.
+// onWindowUpdate handles a WINDOW_UPDATE frame. call is the inline call that it refers to, or nil.
 // A connection-level increment first repays sendWindowDebt, and f is rewritten to carry only the
 // remainder to grpc-go. onWindowUpdate returns false if the frame must go to grpc-go.
 func (c *serverConn) onWindowUpdate(f frame, call *Call) bool {
@@ -534,7 +535,7 @@ func (c *serverConn) onWindowUpdate(f frame, call *Call) bool {
 	return increment == repaid
 }
 
-// shutdown stops all writing and closes the streams of the fast path.
+// shutdown stops all writing and closes the streams of the inline server.
 func (c *serverConn) shutdown(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

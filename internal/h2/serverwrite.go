@@ -57,8 +57,8 @@ func (c *serverConn) Write(p []byte) (n int, err error) {
 }
 
 // relay moves grpc-go's frames to the output buffer. A DATA frame is queued in fromGRPC instead if
-// the fast path has used up the connection window or is competing for it. To preserve their order,
-// later stream frames are queued behind it.
+// the inline server has used up the connection window or is competing for it. To preserve their
+// order, later stream frames are queued behind it.
 func (c *serverConn) relay(frames []byte) {
 	for {
 		f, rest, err := nextFrame(frames)
@@ -127,8 +127,8 @@ func (c *serverConn) relayFrame(f frame) {
 			c.unackedSettings = c.unackedSettings[1:]
 		}
 	case http2.FrameGoAway:
-		// The final GOAWAY names the last stream that gets a response, which may be on the fast path.
-		// The maximum stream ID marks the advance warning of a graceful shutdown.
+		// The final GOAWAY names the last stream that gets a response, which may be in the inline
+		// server. The maximum stream ID marks the advance warning of a graceful shutdown.
 		if f.uint31() != math.MaxInt32 {
 			f = slices.Clone(f)
 			f.setUint31(max(f.uint31(), c.lastBegunID))

@@ -112,7 +112,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 
 // enqueue adds a call to its queue. It returns false if the stream is closed.
 //
-// As a fast path, the calling goroutine sends the next batch itself if gRPC is certain to accept it
+// To save time, the calling goroutine sends the next batch itself if gRPC is certain to accept it
 // without blocking. That saves a handoff to sendLoop.
 func (s *stream) enqueue(call *batchedCall) bool {
 	s.mu.Lock()

@@ -67,7 +67,7 @@ func authorize(caller auth.Identity, path string, req any) error {
 }
 
 // mayCall reports whether a client may call a method regardless of its request, which is how the
-// fast path authorizes.
+// inline server authorizes.
 func mayCall(client credentials.AuthInfo, method string) bool {
 	return isAuthorized(auth.IdentityFromAuthInfo(client), method, nil)
 }

@@ -350,8 +350,8 @@ func TestPlaintextOnTLSPort(t *testing.T) {
 	}
 }
 
-// With TLS, the fast path serves only authenticated clients, and checks the cluster ID.
-func TestFastPathWithTLS(t *testing.T) {
+// With TLS, the inline server serves only authenticated clients, and checks the cluster ID.
+func TestInlineServerWithTLS(t *testing.T) {
 	dir := t.TempDir()
 	m := startCluster(t, 1, func(o *Options) { withTLS(t, dir)(o); o.Config.GRPCServer = grpcServerInline })[0]
 	client := kvv1.NewKVClient(dialAs(t, dir, auth.Identity{Name: "app"}, m.Addr()))

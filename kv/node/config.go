@@ -168,7 +168,7 @@ const (
 const PackingPacked = replica.PackPacked
 
 const (
-	grpcServerInline = "inline" // the value of grpc-server that enables the client fast path
+	grpcServerInline = "inline" // the value of grpc-server that enables the inline server
 	clientAuthOff    = "off"    // the value of client-auth that admits clients without a certificate
 
 	failureDetectorConnection = "connection" // the value of failure-detector that enables early elections

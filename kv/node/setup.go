@@ -160,7 +160,7 @@ func (n *Node) setUpServices(pager *scan.Pager) {
 
 	kvDesc := kvcodec.WithPutBuffers(*metering.WithReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
 
-	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, kvservice.NewFastPath(n.kv, mayCall))
+	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, kvservice.NewInlineServer(n.kv, mayCall))
 	n.clientServer.RegisterService(kvDesc, n.kv)
 	n.clientServer.RegisterService(metering.WithReservations(clusterv1.Cluster_ServiceDesc, n.store), cluster)
 	n.clientServer.RegisterService(metering.WithReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)

@@ -216,7 +216,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		var end time.Duration
 		if op.Insert || op.followsGet {
 			result, end = e.perform(ctx, client, sender, work, start)
-		} else { // the fast path saves a call and a copy of the result
+		} else { // this saves a call and a copy of the result
 			result, end = e.send(ctx, client, sender, work.keyIndex, op, start)
 		}
 		e.complete(client, op.class(), start, end, result.Err)

@@ -268,7 +268,7 @@ func TestNothingLeaks(t *testing.T) {
 	})
 }
 
-// BenchmarkSmallCall measures what the limit adds to a call on the fast path.
+// BenchmarkSmallCall measures what the limit adds to an inline call.
 func BenchmarkSmallCall(b *testing.B) {
 	conn := newTestLimiter().NewConn(nil)
 	var call Call

@@ -6,7 +6,7 @@
 // It encodes responses without copying large values, because clients that don't read their
 // responses would otherwise fill the memory with copies.
 //
-// grpc-go uses the codec that [New] returns. The fast path calls [DecodeRequest] and
+// grpc-go uses the codec that [New] returns. The inline server calls [DecodeRequest] and
 // [AppendResponse].
 package kvcodec
 

@@ -1,7 +1,7 @@
 // Package kvservice implements the KV service, raftlab.kv.v1.KV, on top of a store and a replica.
 //
-// An operation arrives as a unary RPC through grpc-go (service.go), as a unary RPC on the fast
-// path, which needs no goroutine per call (fastpath.go), or in a message on a stream (stream.go).
+// An operation arrives as a unary RPC through grpc-go (service.go), as a unary RPC in the inline
+// server, which needs no goroutine per call (inline.go), or in a message on a stream (stream.go).
 // In each case it is validated (validate.go) and becomes a job (job.go). The job of a write
 // completes when the replica has applied or rejected it. The job of a read completes when the store
 // is recent enough, and the goroutine that sends the response then reads the key.

@@ -51,8 +51,8 @@ type Histograms struct {
 	Gets metric.Histogram `histogram:"get_nanos" usage:"latency of a get, from its arrival at this node until its response"`
 }
 
-// Service implements kvv1.KVServer. Its methods run on grpc-go's goroutines; [FastPath] serves some
-// of the same RPCs without them. It is safe for concurrent use.
+// Service implements kvv1.KVServer. Its methods run on grpc-go's goroutines; [InlineServer] serves
+// some of the same RPCs without them. It is safe for concurrent use.
 //
 // Its errors are gRPC statuses. The values in its responses may be shared with the store, so a
 // caller must not modify them.

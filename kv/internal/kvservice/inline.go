@@ -18,32 +18,32 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// fastPathCallBytes is the approximate memory in bytes of an RPC on the fast path, with a request
+// inlineCallBytes is the approximate memory in bytes of an inline RPC, with a request
 // or response of up to 1 KiB.
-const fastPathCallBytes = 3 << 10
+const inlineCallBytes = 3 << 10
 
-// FastPath serves the unary RPCs that carry a single operation without grpc-go, and without a
+// InlineServer serves the unary RPCs that carry a single operation without grpc-go, and without a
 // goroutine per call. It implements h2.Limited.
 //
-// The fast path bypasses grpc-go's interceptors and the wrappers around the service's methods, so
-// it repeats their work: authorization, the cluster check and the limit on memory in flight.
-type FastPath struct {
+// The inline server bypasses grpc-go's interceptors and the wrappers around the service's methods,
+// so it repeats their work: authorization, the cluster check and the limit on memory in flight.
+type InlineServer struct {
 	service *Service
 	mayCall func(client credentials.AuthInfo, method string) bool
 }
 
-// NewFastPath returns the fast path of s. mayCall reports whether a client is authorized to call a
-// method; the other calls are left to grpc-go.
-func NewFastPath(s *Service, mayCall func(client credentials.AuthInfo, method string) bool) *FastPath {
-	return &FastPath{service: s, mayCall: mayCall}
+// NewInlineServer returns the inline server of s. mayCall reports whether a client is authorized to
+// call a method; the other calls are left to grpc-go.
+func NewInlineServer(s *Service, mayCall func(client credentials.AuthInfo, method string) bool) *InlineServer {
+	return &InlineServer{service: s, mayCall: mayCall}
 }
 
-// fastPathMethod describes an RPC method that the fast path serves.
-type fastPathMethod struct {
+// inlineMethod describes an RPC method that the inline server serves.
+type inlineMethod struct {
 	request, response proto.Message // empty messages of the method's types
 }
 
-var fastPathMethods = map[string]fastPathMethod{
+var inlineMethods = map[string]inlineMethod{
 	kvv1.KV_Put_FullMethodName: {
 		request:  &kvv1.PutRequest{},
 		response: &kvv1.WriteResponse{},
@@ -62,45 +62,45 @@ var fastPathMethods = map[string]fastPathMethod{
 	},
 }
 
-func (m fastPathMethod) newRequest() proto.Message { return m.request.ProtoReflect().New().Interface() }
+func (m inlineMethod) newRequest() proto.Message { return m.request.ProtoReflect().New().Interface() }
 
-func (m fastPathMethod) newResponse() proto.Message {
+func (m inlineMethod) newResponse() proto.Message {
 	return m.response.ProtoReflect().New().Interface()
 }
 
 // Methods implements h2.Service. It returns the methods that the client is authorized to call.
-func (p *FastPath) Methods(client credentials.AuthInfo) []string {
-	return slices.DeleteFunc(slices.Collect(maps.Keys(fastPathMethods)), func(method string) bool {
+func (p *InlineServer) Methods(client credentials.AuthInfo) []string {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(inlineMethods)), func(method string) bool {
 		return !p.mayCall(client, method)
 	})
 }
 
 // The server finds the methods of h2.Limited with a type assertion.
-var _ h2.Limited = (*FastPath)(nil)
+var _ h2.Limited = (*InlineServer)(nil)
 
 // Admit implements h2.Limited.
-func (p *FastPath) Admit(rpc *h2.Call, headerSize int) bool {
-	c, _ := rpc.State.(*fastPathCall)
+func (p *InlineServer) Admit(rpc *h2.Call, headerSize int) bool {
+	c, _ := rpc.State.(*inlineCall)
 	if c == nil {
-		c = newFastPathCall(rpc)
+		c = newInlineCall(rpc)
 		rpc.State = c
 	}
 	rpc.Observer = c
 	c.service = p.service
-	err := c.flight.Begin(inflight.ConnOf(rpc.RemoteAddr()), fastPathCallBytes+int64(headerSize))
+	err := c.flight.Begin(inflight.ConnOf(rpc.RemoteAddr()), inlineCallBytes+int64(headerSize))
 	c.flight.AwaitRequest()
 	return err == nil
 }
 
 // Rejection implements h2.Limited.
-func (*FastPath) Rejection() error { return rpcerror.OverloadedStatus() }
+func (*InlineServer) Rejection() error { return rpcerror.OverloadedStatus() }
 
 // Begin implements h2.Service. It submits all calls to the replica as one batch.
-func (p *FastPath) Begin(rpcs []*h2.Call) {
+func (p *InlineServer) Begin(rpcs []*h2.Call) {
 	b := batch{writes: make([]replica.Write, 0, len(rpcs))}
 	now := time.Now()
 	for _, rpc := range rpcs {
-		c := rpc.State.(*fastPathCall)
+		c := rpc.State.(*inlineCall)
 		c.flight.RequestArrived()
 		c.arrived = now
 
@@ -122,7 +122,7 @@ func (p *FastPath) Begin(rpcs []*h2.Call) {
 }
 
 // decode checks that an RPC is meant for this node's cluster, and decodes its request into op.
-func (p *FastPath) decode(c *fastPathCall, op *kvv1.Operation) error {
+func (p *InlineServer) decode(c *inlineCall, op *kvv1.Operation) error {
 	rpc := c.rpc
 	for _, header := range rpc.Metadata {
 		if header.Name != dial.ClusterHeader {
@@ -144,8 +144,8 @@ func (p *FastPath) decode(c *fastPathCall, op *kvv1.Operation) error {
 
 // Respond implements h2.Service. It appends the encoded response to head, except for a large value,
 // which it returns as tail without copying it.
-func (p *FastPath) Respond(rpc *h2.Call, head []byte) (message, tail []byte, err error) {
-	c := rpc.State.(*fastPathCall)
+func (p *InlineServer) Respond(rpc *h2.Call, head []byte) (message, tail []byte, err error) {
+	c := rpc.State.(*inlineCall)
 	result := c.readResult(p.service)
 	if size := int64(len(result.Value)); size > kvcodec.MaxCopiedValueSize && !c.tryReserve(size) {
 		c.flight.CancelSend()

@@ -24,30 +24,30 @@ import (
 
 func allowAll(credentials.AuthInfo, string) bool { return true }
 
-// countingService counts the calls that take the fast path.
+// countingService counts the calls that are served inline.
 type countingService struct {
-	*FastPath
+	*InlineServer
 
 	calls atomic.Int64
 }
 
 func (c *countingService) Begin(calls []*h2.Call) {
 	c.calls.Add(int64(len(calls)))
-	c.FastPath.Begin(calls)
+	c.InlineServer.Begin(calls)
 }
 
-// The fast path returns the same responses as grpc-go, to both the grpc-go client and the h2
+// The inline server returns the same responses as grpc-go, to both the grpc-go client and the h2
 // client.
-func TestFastPathMatchesGRPCGo(t *testing.T) {
+func TestInlineServerMatchesGRPCGo(t *testing.T) {
 	key := []byte("k")
 	large := make([]byte, 192<<10)
 	for name, test := range map[string]struct {
-		req      proto.Message
-		set      func(*fakeReplica)
-		slowPath bool // the call is delegated to grpc-go
+		req       proto.Message
+		set       func(*fakeReplica)
+		viaGRPCGo bool // the call is delegated to grpc-go
 	}{
 		"put":                   {req: &kvv1.PutRequest{Key: key, Value: []byte("v")}},
-		"large put":             {req: &kvv1.PutRequest{Key: key, Value: large}, slowPath: true},
+		"large put":             {req: &kvv1.PutRequest{Key: key, Value: large}, viaGRPCGo: true},
 		"put without key":       {req: &kvv1.PutRequest{}},
 		"put with session ID 0": {req: &kvv1.PutRequest{Key: key, Session: &kvv1.SessionCommand{}}},
 		"put in an unknown session": {
@@ -79,7 +79,7 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 				f.read = func(replica.ReadWaiter) error { return replica.ErrNoLeader }
 			},
 		},
-		"scan": {req: &kvv1.ScanRequest{}, slowPath: true},
+		"scan": {req: &kvv1.ScanRequest{}, viaGRPCGo: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var responses []string
@@ -91,12 +91,12 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 					if test.set != nil {
 						test.set(f)
 					}
-					service := &countingService{FastPath: NewFastPath(s, allowAll)}
-					var fastPath h2.Service
+					service := &countingService{InlineServer: NewInlineServer(s, allowAll)}
+					var inlineServer h2.Service
 					if inline {
-						fastPath = service
+						inlineServer = service
 					}
-					address := serve(t, s, fastPath)
+					address := serve(t, s, inlineServer)
 					var client grpc.ClientConnInterface = dialPort(t, address)
 					if raw {
 						c := h2.NewClient(address, nil)
@@ -106,7 +106,7 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 					method, resp := methodOf(test.req)
 					err := client.Invoke(testutil.Context(t), method, test.req, resp)
 					responses = append(responses, fmt.Sprint(prototext.Format(resp), prototext.Format(status.Convert(err).Proto())))
-					assert.Equal(t, inline && !test.slowPath, service.calls.Load() == 1, "inline: %v", inline)
+					assert.Equal(t, inline && !test.viaGRPCGo, service.calls.Load() == 1, "inline: %v", inline)
 				}
 			}
 			for _, response := range responses[1:] {
@@ -118,14 +118,14 @@ func TestFastPathMatchesGRPCGo(t *testing.T) {
 
 // Calls that the client isn't authorized to make are left to grpc-go, whose interceptors reject
 // them.
-func TestFastPathServesOnlyAuthorizedMethods(t *testing.T) {
+func TestInlineServerServesOnlyAuthorizedMethods(t *testing.T) {
 	onlyGets := func(_ credentials.AuthInfo, method string) bool { return method == kvv1.KV_Get_FullMethodName }
-	assert.Equal(t, []string{kvv1.KV_Get_FullMethodName}, NewFastPath(nil, onlyGets).Methods(nil))
+	assert.Equal(t, []string{kvv1.KV_Get_FullMethodName}, NewInlineServer(nil, onlyGets).Methods(nil))
 }
 
 // methodOf returns the method that takes req, and an empty response of that method.
 func methodOf(req proto.Message) (method string, resp proto.Message) {
-	for method, m := range fastPathMethods {
+	for method, m := range inlineMethods {
 		if m.request.ProtoReflect().Descriptor() == req.ProtoReflect().Descriptor() {
 			return method, m.response.ProtoReflect().New().Interface()
 		}
@@ -145,7 +145,7 @@ func TestRejectedWriteDoesNotFailItsBatch(t *testing.T) {
 		together.Store(together.Load() || len(writes) > 1)
 		return replica.ErrFull
 	}
-	client := h2.NewClient(serve(t, s, NewFastPath(s, allowAll)), nil)
+	client := h2.NewClient(serve(t, s, NewInlineServer(s, allowAll)), nil)
 	defer client.Close() //nolint:errcheck // always nil
 	var clients sync.WaitGroup
 	for i := range 32 {

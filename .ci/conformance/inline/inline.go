@@ -1,5 +1,5 @@
-// Package fastpath adds raftlab's fast path to the gRPC test servers that ../run builds.
-package fastpath
+// Package inline adds raftlab's inline server to the gRPC test servers that ../run builds.
+package inline
 
 import (
 	"google.golang.org/grpc"
@@ -8,8 +8,8 @@ import (
 	"raftlab/internal/h2"
 )
 
-// NewServer returns a plaintext server whose fast path handles EmptyCall of gRPC's interoperability
-// tests.
+// NewServer returns a plaintext gRPC server whose inline server handles EmptyCall of gRPC's
+// interoperability tests.
 func NewServer(options ...grpc.ServerOption) *grpc.Server {
 	return grpc.NewServer(append(options, grpc.Creds(h2.Credentials(insecure.NewCredentials(), h2.Handlers{
 		"/grpc.testing.TestService/EmptyCall": func(*h2.Call) ([]byte, error) { return nil, nil },

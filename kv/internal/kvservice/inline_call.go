@@ -11,15 +11,15 @@ import (
 	"raftlab/kv/internal/metering"
 )
 
-// fastPathCall is the state of an RPC on the fast path. It is reused along with its h2.Call.
-type fastPathCall struct {
+// inlineCall is the state of an inline RPC. It is reused along with its h2.Call.
+type inlineCall struct {
 	*call
 
 	rpc               *h2.Call
 	service           *Service
 	forwardedResponse proto.Message // set if the RPC was forwarded to the leader
 
-	scratch       fastPathMethod // see scratchMessages
+	scratch       inlineMethod // see scratchMessages
 	scratchMethod string
 
 	flight     inflight.Call
@@ -27,8 +27,8 @@ type fastPathCall struct {
 	isReserved bool                 // whether response has been reserved
 }
 
-func newFastPathCall(rpc *h2.Call) *fastPathCall {
-	c := &fastPathCall{rpc: rpc}
+func newInlineCall(rpc *h2.Call) *inlineCall {
+	c := &inlineCall{rpc: rpc}
 	c.call = newCall(func() {
 		c.holdValue(&c.flight, &c.result)
 		if c.err != nil && forward.IsNotLeaderRejection(c.err) {
@@ -42,14 +42,14 @@ func newFastPathCall(rpc *h2.Call) *fastPathCall {
 
 // respond makes the server call Respond. The response is up to the client from now on, because the
 // server doesn't get to it while the connection is stalled.
-func (c *fastPathCall) respond() {
+func (c *inlineCall) respond() {
 	c.flight.Send(inflight.Reservation{})
 	c.rpc.Finish()
 }
 
 // forward forwards an RPC that this node rejected because it isn't the leader, and then finishes
-// it. It is the fast path's counterpart to Service.serve.
-func (c *fastPathCall) forward() {
+// it. It is the inline server's counterpart to Service.serve.
+func (c *inlineCall) forward() {
 	defer c.respond()
 	s := c.service
 	ctx := inflight.NewContext(c.rpc.Context(), &c.flight)
@@ -57,7 +57,7 @@ func (c *fastPathCall) forward() {
 		return
 	}
 
-	method := fastPathMethods[c.rpc.Method]
+	method := inlineMethods[c.rpc.Method]
 	req := method.newRequest()
 	if c.err = kvcodec.DecodeRequest(c.rpc.Request, req); c.err != nil {
 		return
@@ -72,7 +72,7 @@ func (c *fastPathCall) forward() {
 }
 
 // tryReserve reports whether the response has room for a value of size bytes without waiting.
-func (c *fastPathCall) tryReserve(size int64) bool {
+func (c *inlineCall) tryReserve(size int64) bool {
 	if !c.isReserved {
 		c.response, c.isReserved = c.flight.TryReserveResponse(size)
 	}
@@ -80,22 +80,22 @@ func (c *fastPathCall) tryReserve(size int64) bool {
 }
 
 // reserve waits for room for a value of size bytes, and sets c.err if the RPC ends first.
-func (c *fastPathCall) reserve(size int64) {
+func (c *inlineCall) reserve(size int64) {
 	c.response, c.err = c.flight.ReserveResponse(c.rpc.Context(), size)
 	c.isReserved = true
 }
 
 // waitForRoom reserves size bytes for the response, and then makes the server retry Respond.
-func (c *fastPathCall) waitForRoom(size int64) {
+func (c *inlineCall) waitForRoom(size int64) {
 	c.reserve(size)
 	c.respond()
 }
 
 // Progress implements h2.Observer.
-func (c *fastPathCall) Progress() { c.flight.Sent() }
+func (c *inlineCall) Progress() { c.flight.Sent() }
 
 // Release implements h2.Observer. It resets c for its next use.
-func (c *fastPathCall) Release() {
+func (c *inlineCall) Release() {
 	c.flight.End()
 	c.response = inflight.Reservation{}
 	c.isReserved = false
@@ -108,10 +108,10 @@ func (c *fastPathCall) Release() {
 // scratchMessages returns an empty request and response for the RPC's method, which the caller must
 // reset after use. They are kept for the next RPC, because creating them takes a tenth of the CPU
 // time of a get.
-func (c *fastPathCall) scratchMessages() fastPathMethod {
+func (c *inlineCall) scratchMessages() inlineMethod {
 	if c.scratchMethod != c.rpc.Method {
-		method := fastPathMethods[c.rpc.Method]
-		c.scratch = fastPathMethod{request: method.newRequest(), response: method.newResponse()}
+		method := inlineMethods[c.rpc.Method]
+		c.scratch = inlineMethod{request: method.newRequest(), response: method.newResponse()}
 		c.scratchMethod = c.rpc.Method
 	}
 	return c.scratch

@@ -83,8 +83,8 @@ func (c *rawClient) call(headers []string, message []byte) string {
 	}
 }
 
-// The client and peer ports enforce the same limits with and without the fast path.
-func TestFastPathEnforcesLimits(t *testing.T) {
+// The client and peer ports enforce the same limits with and without the inline server.
+func TestPortsEnforceLimits(t *testing.T) {
 	const maxRequest, maxMessage = 2000, 1000
 	for _, server := range []string{"grpc-go", grpcServerInline} {
 		m := startCluster(t, 1, func(o *Options) {
