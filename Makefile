@@ -48,13 +48,13 @@ build: ## build raftkv and raftbench into bin/
 image: ## build the container image as bin/image.tar; PUSH=REF also pushes it to a registry
 	@mkdir -p $(BIN)/linux-$(ARCH)
 	CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) $(GO) build -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/linux-$(ARCH)/ ./cmd/raftkv ./cmd/raftbench
-	$(GO) run -C .ci/image . -arch $(ARCH) -o $(BIN)/image.tar -name $(IMAGE) $(if $(PUSH),-push) $(BIN)/linux-$(ARCH)/raftkv $(BIN)/linux-$(ARCH)/raftbench
+	$(GO) run -C scripts/image . -arch $(ARCH) -o $(BIN)/image.tar -name $(IMAGE) $(if $(PUSH),-push) $(BIN)/linux-$(ARCH)/raftkv $(BIN)/linux-$(ARCH)/raftbench
 
 dist: ## build the release archives and their checksums into dist/ (PLATFORMS="linux/amd64 ...")
-	$(GO) run ./.ci/dist -ldflags '$(RAFTKV_FLAGS)' -time $(SOURCE_DATE_EPOCH) $(sort $(PLATFORMS))
+	$(GO) run ./scripts/dist -ldflags '$(RAFTKV_FLAGS)' -time $(SOURCE_DATE_EPOCH) $(sort $(PLATFORMS))
 
 check-dist: dist ## verify the checksums, and check the links and the programs in the archive for this host
-	./.ci/check-dist $(subst /,-,$(HOST))
+	./scripts/check-dist $(subst /,-,$(HOST))
 
 test-kubernetes: build ## test IMAGE=REF in the Kubernetes cluster of the current kubeconfig
 	RAFTLAB_IMAGE=$(IMAGE) $(GO) test -count=1 -v -timeout 15m -run TestKubernetes ./bench/raftbench
@@ -81,7 +81,7 @@ race: build ## run all tests in random order, those of concurrent code with the 
 		$(RACE_FIRST) $(filter-out $(NO_RACE) $(RACE_FIRST),$(shell $(GO) list ./...))
 
 lint: tools ## run the linters
-	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... ./.ci/dist
+	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./...
 	cd proto && $(TOOLS)/buf-$(BUF_VERSION) lint
 	$(TOOLS)/actionlint-$(ACTIONLINT_VERSION) $(wildcard .github/workflows/*.yml docs/deploy/*.yml)
 	@diff=$$($(GO) fix -diff ./... 2>&1); if [ -n "$$diff" ]; then echo "$$diff"; echo "go fix would change the above"; exit 1; fi
@@ -91,7 +91,7 @@ vet-cross: ## check that all code and tests compile for the other PLATFORMS
 	for p in $(filter-out $(HOST),$(PLATFORMS)); do CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet -trimpath ./... || exit; done
 
 fmt: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## format the code
-	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) fmt ./... ./.ci/dist
+	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) fmt ./...
 
 proto: $(TOOLS)/buf-$(BUF_VERSION) ## generate code from the .proto files
 	cd proto && $(TOOLS)/buf-$(BUF_VERSION) generate
@@ -115,13 +115,13 @@ check: build check-static test race scenario test-stores check-dist ## run every
 	@echo "check: all passed"
 
 fuzz: ## fuzz each target for 30 seconds (the tests only run the seed corpus)
-	./.ci/fuzz 30
+	./scripts/fuzz 30
 
 scenario: build ## take a three-process cluster through its life cycle, printing each command
-	./.ci/scenario $(BIN)/raftkv
+	./scripts/scenario $(BIN)/raftkv
 
 conformance: ## run the gRPC and HTTP/2 conformance suites against grpc-server=inline (2 minutes)
-	./.ci/conformance/run
+	./scripts/conformance/run
 
 soak: build ## try new random seeds; simulate clusters for 10 minutes; kill, pause and overload a real one
 	RAPID_CHECKS=1000 $(GO) test -short -count=1 -timeout 30m $(sort $(dir $(shell grep -rl --include='*_test.go' pgregory.net/rapid .)))
@@ -138,7 +138,7 @@ compare: build build-stores ## compare raftlab with etcd, NATS, hashicorp/raft a
 	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml
 
 results: ## measure everything in docs/results.md and docs/store-comparison.md, and rewrite them (about two hours)
-	./.ci/results $(RESULTS) $(FLAGS)
+	./scripts/results $(RESULTS) $(FLAGS)
 	@$(MAKE) --no-print-directory results-page
 
 results-page: ## rewrite those two pages and their charts from the runs of make results
@@ -164,7 +164,7 @@ detect-slowdown: ## check that a 3% slowdown is detected 5 times, and an unchang
 	RAFTLAB_DETECT=5 $(GO) test -count=1 -v -timeout 90m -run TestSlowdownIsFound ./bench/raftbench
 
 cluster: build ## run a three-node cluster on this host until Ctrl-C (FLAGS=..., BASE_PORT=...)
-	./.ci/cluster $(BIN)/raftkv $(BASE_PORT) $(FLAGS)
+	./scripts/cluster $(BIN)/raftkv $(BASE_PORT) $(FLAGS)
 
 clean: ## remove build output (results in profiles/ are kept)
 	rm -rf bin dist .tools/generated

@@ -33,7 +33,8 @@ var inventedStores = map[string]storeBehavior{
 	"nats":   {roundTrips: 1, opsPerS: 100, recovery: 5 * time.Second},
 }
 
-// writeComparison records the runs of .ci/results for invented stores, except for the missing ones.
+// writeComparison records the runs of scripts/results for invented stores, except for the missing
+// ones.
 func writeComparison(t *testing.T, missing ...string) string {
 	t.Helper()
 	faults := []string{"events=kill leader at 1s", "events=pause leader at 1s", "events=partition leader at 1s"}

@@ -1,5 +1,5 @@
 // Command resultspage writes docs/results.md, docs/store-comparison.md and their charts from the runs
-// that .ci/results recorded. Run it with `make results-page`.
+// that scripts/results recorded. Run it with `make results-page`.
 //
 // The prose of each page is in a template with its name, and every figure comes from the runs. Tables
 // that the overview has are selected from its sections by ID. The other tables are the pages' own,

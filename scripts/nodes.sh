@@ -1,5 +1,6 @@
-# Sourced by .ci/scenario and .ci/cluster: starts raftkv processes that exit with the shell that
-# started them, however that shell exits, because their stdin is a pipe that it holds open.
+# Sourced by scripts/scenario and scripts/cluster: starts raftkv processes that exit with the
+# shell that started them, however that shell exits, because their stdin is a pipe that it holds
+# open.
 
 nodes_dir=$(mktemp -d)
 mkfifo "$nodes_dir/alive"

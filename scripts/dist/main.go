@@ -1,7 +1,7 @@
 // Command dist builds the release archives and their checksums. `make dist` runs it in the root of
 // the repository.
 //
-//	go run ./.ci/dist [-ldflags FLAGS] [-time SECONDS] OS/ARCH...
+//	go run ./scripts/dist [-ldflags FLAGS] [-time SECONDS] OS/ARCH...
 //
 // An archive holds the programs, the licenses of their dependencies, and every file that Git tracks,
 // as it is in the working tree. The archives are reproducible: a clean checkout of the same commit

@@ -1,6 +1,6 @@
 // Packs the image that runs on Kubernetes; `make image` runs it. A module of its own, so that
 // nothing of it gets into raftlab's go.mod.
-module raftlab/ci/image
+module raftlab/scripts/image
 
 go 1.26.0
 

@@ -1,6 +1,6 @@
 // Judges of grpc-server inline; `make conformance` runs them. A module of its own, so that nothing of them
 // gets into raftlab's go.mod.
-module raftlab/ci/conformance
+module raftlab/scripts/conformance
 
 go 1.26.0
 
