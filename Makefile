@@ -4,6 +4,12 @@ GO       ?= go
 TOOLS    := $(CURDIR)/.tools/bin
 BIN      := $(CURDIR)/bin
 
+# Each set of flags compiles all dependencies again, so all targets use those of a release. They are
+# in the environment to reach the go commands that tests and scripts run, too.
+override GOFLAGS := $(filter-out -trimpath,$(or $(GOFLAGS),$(shell $(GO) env GOFLAGS))) -trimpath
+export GOFLAGS
+export CGO_ENABLED ?= 0
+
 # Choose versions that conda-forge has. .ci/run takes them from there, which saves minutes of compiling.
 BUF_VERSION        := v1.66.0
 GOLANGCI_VERSION   := v2.12.2
@@ -43,11 +49,11 @@ help: ## list the targets
 build: ## build raftkv and raftbench into bin/
 	@mkdir -p $(BIN)
 	@echo "Building bin/raftkv and bin/raftbench"
-	@$(GO) build -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/ ./cmd/raftkv ./cmd/raftbench
+	@$(GO) build -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/ ./cmd/raftkv ./cmd/raftbench
 
 image: ## build the container image as bin/image.tar; PUSH=REF also pushes it to a registry
 	@mkdir -p $(BIN)/linux-$(ARCH)
-	CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) $(GO) build -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/linux-$(ARCH)/ ./cmd/raftkv ./cmd/raftbench
+	CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) $(GO) build -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/linux-$(ARCH)/ ./cmd/raftkv ./cmd/raftbench
 	$(GO) run -C scripts/image . -arch $(ARCH) -o $(BIN)/image.tar -name $(IMAGE) $(if $(PUSH),-push) $(BIN)/linux-$(ARCH)/raftkv $(BIN)/linux-$(ARCH)/raftbench
 
 dist: ## build the release archives and their checksums into dist/ (PLATFORMS="linux/amd64 ...")
@@ -70,11 +76,13 @@ NO_RACE := $(addprefix raftlab/bench/internal/,labsim analysis stats experiment)
 # In alphabetical order this slow package would start last, and leave the other cores idle.
 RACE_FIRST := raftlab/kv/node
 
+# make lint runs vet, which would analyze all dependencies here. Most parallel tests wait for
+# timeouts, so more of them can run than there are cores.
 test: build ## run the short tests (make check runs all of them)
-	$(GO) test -short ./...
+	$(GO) test -vet=off -short -parallel 8 ./...
 
-# make test and make lint already run vet. The race detector requires cgo, but the programs that the
-# tests build keep the caller's setting, so that they come from the build cache.
+# The race detector requires cgo, but the programs that the tests build keep the setting of the
+# other targets, so that they come from the build cache.
 race: build ## run all tests in random order, those of concurrent code with the race detector
 	$(GO) test -vet=off -shuffle=on $(NO_RACE)
 	CGO_ENABLED=1 $(GO) test -vet=off -race -shuffle=on -timeout 20m -exec 'env CGO_ENABLED=$(CGO_ENABLED)' \
@@ -88,7 +96,7 @@ lint: tools ## run the linters
 
 # The flags are those of make dist, so that the packages are compiled once for both.
 vet-cross: ## check that all code and tests compile for the other PLATFORMS
-	for p in $(filter-out $(HOST),$(PLATFORMS)); do CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet -trimpath ./... || exit; done
+	for p in $(filter-out $(HOST),$(PLATFORMS)); do CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet ./... || exit; done
 
 fmt: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## format the code
 	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) fmt ./...
@@ -144,18 +152,17 @@ results: ## measure everything in docs/results.md and docs/store-comparison.md, 
 results-page: ## rewrite those two pages and their charts from the runs of make results
 	$(GO) run ./bench/internal/resultspage -runs $(RESULTS) -out $(RESULTS_PAGE)
 
-# All targets for bench/stores disable cgo, so that they share the compiled packages.
 test-stores: build build-stores ## test the adapters for the other stores
-	CGO_ENABLED=0 $(GO) test -C bench/stores -trimpath -vet=off -count=1 -timeout 20m ./...
+	$(GO) test -C bench/stores -vet=off -count=1 -timeout 20m ./...
 
 lint-stores: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## run the linters on the adapters for the other stores
-	cd bench/stores && CGO_ENABLED=0 $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
+	cd bench/stores && $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
 
 # The first build compiles etcd and NATS, which takes minutes.
 build-stores: ## build bin/raftbench-stores and the servers of the other stores
-	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -o $(BIN)/etcd go.etcd.io/etcd/server/v3
-	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -o $(BIN)/ ./raftnode github.com/nats-io/nats-server/v2
-	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/raftbench-stores .
+	$(GO) build -C bench/stores -o $(BIN)/etcd go.etcd.io/etcd/server/v3
+	$(GO) build -C bench/stores -o $(BIN)/ ./raftnode github.com/nats-io/nats-server/v2
+	$(GO) build -C bench/stores -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/raftbench-stores .
 
 aa: ## repeat an A/A control 20 times to measure the false positive rate (4 minutes)
 	RAFTLAB_AA=20 $(GO) test -count=1 -v -timeout 15m -run TestAARepeated ./bench/raftbench
