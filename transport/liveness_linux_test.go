@@ -66,6 +66,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		})
 	}
 	run("snapshot", func(t *testing.T) {
+		testutil.SkipIfShort(t)
 		a, _, wall := startPairBehindFirewall(t, Config{SnapshotResumeWindow: time.Minute, SnapshotTimeout: time.Minute})
 		a.snapshot = randomBytes(8<<20, 1)
 		var once sync.Once
@@ -85,6 +86,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 
 	// Neither a peer that is too busy to respond nor a message that takes long to arrive looks dead.
 	run("busy peer", func(t *testing.T) {
+		testutil.SkipIfShort(t)
 		a, b, _ := startPairBehindFirewall(t, Config{})
 		dials := a.peerStats().Dials.Load()
 		b.withLock(func() { // blocks Step
@@ -95,6 +97,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		assert.Equal(t, dials, a.peerStats().Dials.Load())
 	})
 	run("slow link", func(t *testing.T) {
+		testutil.SkipIfShort(t)
 		const size = 300_000
 		a, b, _ := startPairBehindFirewall(t, Config{Faults: Faults{Bandwidth: size / 4}})
 		dials := a.peerStats().Dials.Load()

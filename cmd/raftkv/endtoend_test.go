@@ -12,6 +12,7 @@ import (
 // The command line creates a cluster with three voters from nodes in this process. It then
 // writes, reads on each node, transfers leadership and removes a node.
 func TestEndToEnd(t *testing.T) {
+	t.Parallel()
 	var addr [4]string
 	var last *serving
 	for id := 1; id <= 3; id++ {

@@ -115,6 +115,7 @@ func TestServeExitsWithStdin(t *testing.T) {
 
 // A node keeps running, and shuts down gracefully, even if its log is not being read.
 func TestServeWithUnreadLog(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		lose func(t *testing.T, reader, writer *os.File)

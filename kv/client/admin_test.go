@@ -37,6 +37,7 @@ func TestAdministration(t *testing.T) {
 }
 
 func TestAdministrationRetries(t *testing.T) {
+	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	c := newClient(t, cluster)
 	node := cluster.Node(1)

@@ -376,6 +376,7 @@ func TestLargeValueFallsBackToUnary(t *testing.T) {
 
 // A suspended process still accepts connections, but opening a stream then blocks.
 func TestFailOverFromSuspendedNode(t *testing.T) {
+	t.Parallel()
 	var config net.ListenConfig
 	suspended, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -222,6 +222,7 @@ func TestFollowsTheLeader(t *testing.T) {
 
 // Calls wait for an election, even if some nodes are down and UnreachableTimeout is short.
 func TestWaitsForALeader(t *testing.T) {
+	t.Parallel()
 	cluster := clienttest.Start(t, 3)
 	cluster.SetLeader(0)
 	elect := clienttest.Step{Before: func() { cluster.SetLeader(2) }}

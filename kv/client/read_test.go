@@ -80,6 +80,7 @@ func TestRefreshFailsOverFromDeadNode(t *testing.T) {
 
 // Load-balanced reads skip a node that is down and use it again when it is back.
 func TestLoadBalancedReadsSkipDownNode(t *testing.T) {
+	t.Parallel()
 	cluster := clienttest.Start(t, 3)
 	c := newClient(t, cluster)
 	ctx := testutil.Context(t)

@@ -61,6 +61,7 @@ func TestSessionOperations(t *testing.T) {
 
 // The client retries OpenSession. A surplus session is harmless, because it has written nothing.
 func TestOpenSessionIsRetried(t *testing.T) {
+	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	c := newClient(t, cluster)
 	lost := clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")
@@ -109,6 +110,7 @@ func TestSessionDoesNotAcknowledgePendingWrite(t *testing.T) {
 // The cluster caches the results of all writes after the oldest pending one, up to a limit. The
 // client blocks writes beyond that limit, because the cluster would reject them.
 func TestSessionWindowBlocksWrites(t *testing.T) {
+	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	s := openSession(t, newClient(t, cluster))
 	ctx := testutil.Context(t)

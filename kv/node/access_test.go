@@ -190,6 +190,7 @@ var publicMethods = []string{
 
 // Clients are denied every method except publicMethods, over both gRPC and HTTP.
 func TestAdministrationNeedsAnAdministrator(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	secure := withTLS(t, dir)
 	m := startNode(t, 1, func(o *Options) {

@@ -17,6 +17,7 @@ import (
 // A node rejects writes before its disk is full. It can restart even if other programs use up the
 // remaining space, and deletes free space again.
 func TestFullDiskCanBeEmptied(t *testing.T) {
+	t.Parallel()
 	disk := storagetest.New()
 	const size = 64 << 20
 	disk.SetCapacity(size)
@@ -58,8 +59,10 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 // The leader rejects writes if too few voters have disk space to form a quorum, even though it has
 // space itself.
 func TestQuorumOutOfDiskSpace(t *testing.T) {
+	t.Parallel()
 	for voters, full := range map[int]int{3: 2, 4: 2} {
 		t.Run(fmt.Sprint(full, " of ", voters), func(t *testing.T) {
+			t.Parallel()
 			disks := map[uint64]*storagetest.FS{}
 			leader, others := waitForLeader(t, startCluster(t, voters, func(o *Options) {
 				disks[o.Config.ID] = storagetest.New()

@@ -124,6 +124,7 @@ func (m *testNode) debugPage(t *testing.T, path string) string {
 }
 
 func TestDebugPort(t *testing.T) {
+	t.Parallel()
 	m := startNode(t, 42, func(o *Options) { o.Config.DebugAddr = "127.0.0.1:0" })
 	ctx := testutil.Context(t)
 	index := m.debugPage(t, "/debug/pprof/")
@@ -158,6 +159,7 @@ func (r *rejectionCounter) Write(line []byte) (int, error) {
 
 // A hostile client of the debug port can't flood the log.
 func TestBrokenHTTP2IsLoggedOnce(t *testing.T) {
+	t.Parallel()
 	var logged rejectionCounter
 	m := startNode(t, 1, func(o *Options) {
 		o.Config.DebugAddr = "127.0.0.1:0"

@@ -147,12 +147,17 @@ func TestWritesWaitForTheElection(t *testing.T) {
 }
 
 func TestResetsOfOneFollowerCauseNoElection(t *testing.T) {
+	resets := 100
+	if testing.Short() {
+		resets = 5
+	}
+	const longestOutage = 2 * time.Second
 	synctest.Test(t, func(t *testing.T) {
 		c := startVirtualCluster(t, 3)
 		term := c.members[0].fetchStatus(t.Context(), t).GetTerm()
-		for i := range 100 {
+		for i := range resets {
 			c.resetAndRefuse(2)
-			time.Sleep(time.Duration(1+i) * 20 * time.Millisecond)
+			time.Sleep(longestOutage * time.Duration(1+i) / time.Duration(resets))
 			c.Heal()
 			time.Sleep(3 * time.Second)
 		}
@@ -161,7 +166,7 @@ func TestResetsOfOneFollowerCauseNoElection(t *testing.T) {
 		}
 		status, err := c.members[1].replica.Status(t.Context())
 		require.NoError(t, err)
-		assert.EqualValues(t, 100, status.Counters.LeadersSuspected)
+		assert.EqualValues(t, resets, status.Counters.LeadersSuspected)
 	})
 }
 

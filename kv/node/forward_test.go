@@ -303,6 +303,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 // A forwarded write ends one election timeout after a leader change, even if the previous leader
 // never responds.
 func TestForwardedWriteEndsAfterLeaderChange(t *testing.T) {
+	t.Parallel()
 	forBothServers(t, func(t *testing.T, server string) {
 		_, m := startWithFakeLeader(t, func(c *Config) {
 			c.GRPCServer = server
@@ -459,6 +460,7 @@ func TestUnreadForwardedResponses(t *testing.T) {
 
 // Forwarding gives neither a client nor a node any privilege that the leader would deny it.
 func TestForwardingGrantsNoRights(t *testing.T) {
+	t.Parallel()
 	forBothServers(t, func(t *testing.T, server string) {
 		dir := t.TempDir()
 		_, m := startWithLearner(t, func(o *Options) {

@@ -296,6 +296,7 @@ func TestHTTP(t *testing.T) {
 
 // Without a leader, the HTTP status tells the client to retry.
 func TestHTTPWithoutALeader(t *testing.T) {
+	t.Parallel()
 	alone := startNode(t, 1, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })
 	for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodDelete} {
 		status, response := curl(testutil.Context(t), t, alone, method, "/v1/keys/k", "")

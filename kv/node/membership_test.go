@@ -107,6 +107,7 @@ func TestRemovalCheckQueriesEachMember(t *testing.T) {
 // A member that restarts at new addresses remains a member, even if there is no quorum without its
 // vote. A copy of its data directory is rejected.
 func TestMemberMoves(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	dataDir := func(id uint64) func(*Options) { return withWAL(filepath.Join(dir, string('0'+rune(id))), 1) }
 	ctx := testutil.Context(t)

@@ -148,6 +148,7 @@ func waitForLeader(t *testing.T, members []*testNode) (leader *testNode, others 
 
 // A new user's first request may come before Init, and Init may be called twice.
 func TestOneNode(t *testing.T) {
+	t.Parallel()
 	m := startNode(t, 1, nil)
 	ctx := testutil.Context(t)
 	described, err := m.cluster.Describe(ctx, &clusterv1.DescribeRequest{})

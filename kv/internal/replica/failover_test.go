@@ -100,7 +100,11 @@ func TestFailoverPrefersTheLongestLog(t *testing.T) {
 // However the reports, messages and fsyncs interleave, a retry elects a leader long before the
 // election timeout would.
 func TestFailoverInAnyOrder(t *testing.T) {
-	for seed := range uint64(200) {
+	seeds := uint64(200)
+	if testing.Short() {
+		seeds = 20
+	}
+	for seed := range seeds {
 		env := votingCluster(t, 3+2*int(seed%2), 10, seed)
 		env.partitioned = 1
 		for range 300 {

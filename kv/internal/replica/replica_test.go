@@ -390,8 +390,10 @@ func TestRaftLogger(t *testing.T) {
 
 // A leader transfers leadership when it stops, and tries the other follower if one has just failed.
 func TestStopTransfersLeadership(t *testing.T) {
+	t.Parallel()
 	for _, dead := range []uint64{0, 2, 3} {
 		t.Run(fmt.Sprint(dead), func(t *testing.T) {
+			t.Parallel()
 			// Raft aborts a transfer after one election timeout, so make that long enough for a
 			// busy machine.
 			n, all := startReplicas(t, 3, func(c *Config) { c.Tick = 500 * time.Millisecond })

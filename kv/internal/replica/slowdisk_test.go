@@ -15,6 +15,11 @@ import (
 // In all other cases leadership stays where it is, however slow or noisy the disks are.
 func TestSlowLeaderTransfersLeadership(t *testing.T) {
 	const hangs = time.Hour
+	const tick = 10 * time.Millisecond
+	duration := time.Minute
+	if testing.Short() {
+		duration = 20 * time.Second
+	}
 	steady := func(disks ...time.Duration) func(int) time.Duration {
 		return func(node int) time.Duration { return disks[node] }
 	}
@@ -49,8 +54,8 @@ func TestSlowLeaderTransfersLeadership(t *testing.T) {
 			terms := len(env.leaders)
 			var due [3]time.Time
 			var batch [3]int // number of appends that each node's current fsync covers
-			for range 6000 { // one minute
-				env.now = env.now.Add(10 * time.Millisecond)
+			for range duration / tick {
+				env.now = env.now.Add(tick)
 				for i, n := range env.nodes {
 					n.core.Tick()
 					n.advance()

@@ -187,6 +187,7 @@ func TestVoteIsSentOnlyWhenDurable(t *testing.T) {
 // A leader that transfers leadership or stops still completes its proposals, even if its own disk
 // and one follower's are slow.
 func TestProposalsCompleteBeforeLeaderStepsDown(t *testing.T) {
+	t.Parallel()
 	stop := func(ctx context.Context, r *Replica) error { return r.Stop(ctx) }
 	transfer := func(ctx context.Context, r *Replica) error {
 		_, err := r.TransferLeadership(ctx, 3)

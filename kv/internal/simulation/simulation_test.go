@@ -37,7 +37,11 @@ func TestSimulation(t *testing.T) {
 		simulate(t, seed)
 		return
 	}
-	for seed := range uint64(5) {
+	seeds := uint64(5)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })
 	}
 	duration, _ := time.ParseDuration(os.Getenv("RAFTLAB_SIMULATE"))
