@@ -28,7 +28,9 @@ type Warning struct {
 	Subject string `json:"subject,omitempty"`
 	// Values fill in the wording. They are formatted for a reader.
 	Values map[string]string `json:"values,omitempty"`
-	// Estimate is the statistical evidence for a warning of the analysis, if it has any.
+	// Estimate is the evidence for a warning of the analysis, if it has any: the ratio of an A/A control
+	// to its baseline, or of the second half of the trials to the first; the fraction or the bound that
+	// the text states; or, for WarnCoordinatedOmission, the lowest throughput of any trial.
 	Estimate stats.Estimate `json:"estimate,omitzero"`
 }
 
