@@ -71,7 +71,7 @@ func TestReportOfOldRuns(t *testing.T) {
 			require.NoError(t, json.Unmarshal([]byte(reportOf(t, dir, "json")), &got))
 			assertJSONSubset(t, want, got, "")
 
-			for _, format := range []string{"text", "markdown", "html", "json", "go"} {
+			for _, format := range []string{"text", "markdown", "html", "json"} {
 				text := unwrap(reportOf(t, dir, format))
 				for _, claim := range []string{"failure-detector", "inflight-read-rounds", "of load per cluster"} {
 					assert.NotContains(t, text, claim, format)

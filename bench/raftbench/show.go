@@ -75,7 +75,7 @@ func loadSource(name string, targets *driver.Registry) (string, error) {
 // listTargetSettings lists the settings of a target file, or of a system that this program has added.
 func listTargetSettings(out io.Writer, name string, targets *driver.Registry) error {
 	system := targets.Lookup(name)
-	if system == nil || !system.OwnSettings {
+	if system == nil || system.IsRaftkv() {
 		if !targetfile.IsPath(name) && !slices.Contains(targetfile.Names(), name) {
 			return cli.Usagef(`%q is neither a target file nor one of %s; "show --fields" lists raftkv's settings`,
 				name, strings.Join(targetfile.Names(), ", "))

@@ -26,9 +26,6 @@ func Raftkv() *driver.Driver {
 		Usage: "a raftkv cluster",
 		Capabilities: driver.Capabilities{
 			Topologies:         []string{cluster.InProcess, cluster.Processes, cluster.Kubernetes, cluster.External},
-			ServesGRPC:         true,
-			RunsNodes:          true,
-			ReadyOnStart:       true,
 			SteadyOnStart:      true,
 			SuspendWhenIdle:    true,
 			SupportsLinks:      true,

@@ -21,7 +21,6 @@ func FromSystem(system target.System) *Driver {
 		Capabilities: Capabilities{
 			Topologies:       []string{cluster.Processes, cluster.External},
 			ExternalOnly:     system.Start == nil,
-			OwnSettings:      true,
 			SuspendWhenIdle:  system.SuspendWhenIdle,
 			SupportsLinks:    system.SupportsRelay,
 			NeedsRelay:       system.SupportsRelay,

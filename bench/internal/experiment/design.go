@@ -160,7 +160,7 @@ func (s star) combinations(base *Settings) []Fields {
 	for _, center := range slices.Clone(combinations) {
 		for _, change := range s.e.Changes {
 			// When a built-in experiment is run on another store, raftkv's settings are left out.
-			irrelevant := base.Driver().OwnSettings && !base.Uses(change.Key) && !s.e.IsExplicit(change.Key)
+			irrelevant := !base.Driver().IsRaftkv() && !base.Uses(change.Key) && !s.e.IsExplicit(change.Key)
 			if !irrelevant {
 				combinations = append(combinations, append(slices.Clone(center), change))
 			}
@@ -190,7 +190,7 @@ func (star) infeasibleReason(c *candidate) string { return c.settings.Problem() 
 func (s star) validate(variants []Variant) error {
 	center := &variants[0].Settings
 	switch {
-	case len(variants) > 1 || !center.Driver().OwnSettings:
+	case len(variants) > 1 || center.Driver().IsRaftkv():
 		return nil
 	case center.isExternal():
 		return results.Usagef("experiment %s has to start servers with different settings; remove --endpoints", s.e.Name)

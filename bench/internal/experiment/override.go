@@ -55,7 +55,7 @@ type adaptation struct {
 // store. It leaves the settings alone that a flag has chosen.
 func (e *Experiment) adaptToOtherStores(names []string) error {
 	a := e.forOtherStores
-	if a == nil || !slices.ContainsFunc(names, func(name string) bool { return e.targets.Lookup(name).OwnSettings }) {
+	if a == nil || !slices.ContainsFunc(names, func(name string) bool { return !e.targets.Lookup(name).IsRaftkv() }) {
 		return nil
 	}
 	e.forOtherStores = nil

@@ -44,7 +44,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 // implies reports whether the target behaves as a field asks, although it lacks the setting: the
 // clients of other systems make unary calls in any case.
 func implies(d *driver.Driver, f Field) bool {
-	return f.Key == "calls" && f.Value == results.CallsUnary && d.OwnSettings
+	return f.Key == "calls" && f.Value == results.CallsUnary && !d.IsRaftkv()
 }
 
 // checkUsed checks one setting for checkUnusedSettings. flag is the flag to blame if the setting
@@ -71,7 +71,7 @@ func (m *Matrix) checkUsed(candidates []candidate, flag, key, value string) erro
 			origin, key, value, s.Target)
 	case isMistake:
 		return results.Usagef("%s %s=%s has no effect without %s", origin, key, value, s.UnmetRequirement(key))
-	case s.Driver().OwnSettings && !e.IsExplicit(key) && !slices.Contains(conditionSettings, key):
+	case !s.Driver().IsRaftkv() && !e.IsExplicit(key) && !slices.Contains(conditionSettings, key):
 		// A built-in experiment sets this for raftkv, which is of no interest to this user.
 	default:
 		m.skip(map[string]string{key: value}, "no effect without "+s.UnmetRequirement(key))

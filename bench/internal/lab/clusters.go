@@ -57,7 +57,7 @@ func (c *launch) explain(ctx context.Context) error {
 	}
 	err := c.err
 	d := c.variant.Settings.Driver()
-	if ctx.Err() != nil && !d.ReadyOnStart && !load.IsPermanent(err) {
+	if ctx.Err() != nil && !d.IsRaftkv() && !load.IsPermanent(err) {
 		err = fmt.Errorf("%w; %s", err, startTimeoutAdvice)
 	}
 	return fmt.Errorf("target %s: %w", d.Name, err)

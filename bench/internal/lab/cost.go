@@ -88,7 +88,7 @@ func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration, policy 
 		overhead = podOverhead
 	case StartsStore(v):
 		overhead = storeOverhead
-	case !v.Settings.Driver().ReadyOnStart:
+	case !v.Settings.Driver().IsRaftkv():
 		overhead = externalOverhead
 	}
 	warmup := p.experiment.Measure.Warmup + p.extraWarmup(v, policy)
@@ -188,7 +188,7 @@ func isExpectedToBreak(s *experiment.Settings) bool {
 // default number of keys is small enough to be part of a trial's overhead. Other stores are left
 // out, because their speed is unknown and they may keep their keys from one trial to the next.
 func (p *Planner) preloadCost(s *experiment.Settings) time.Duration {
-	if !p.hasExplicitKeys(s) || p.maxRate(s) > 0 || !s.Driver().SupportsBatching {
+	if !p.hasExplicitKeys(s) || p.maxRate(s) > 0 || !s.Driver().IsRaftkv() {
 		return 0
 	}
 	keys := float64(s.Load.Keys)

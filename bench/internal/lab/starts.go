@@ -72,7 +72,7 @@ func (p *Planner) planStarts(b *Batch, hasSpares bool) startPlan {
 // StartsStore reports whether a variant starts servers that take an unknown time to get ready, as
 // those of other stores do.
 func StartsStore(v *experiment.Variant) bool {
-	return !v.Settings.Driver().ReadyOnStart && v.Settings.Cluster.Topology != cluster.External
+	return !v.Settings.Driver().IsRaftkv() && v.Settings.Cluster.Topology != cluster.External
 }
 
 // storeJobs returns the jobs for which StartsStore holds.

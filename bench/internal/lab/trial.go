@@ -135,7 +135,7 @@ func (t *trial) keyReporter(action string, total int) func(load.Interval) {
 // connect connects the load generator to servers that have just started.
 func (t *trial) connect(ctx context.Context) error {
 	s := &t.variant.Settings
-	if !s.Driver().ReadyOnStart && !usesExternalStore(s) {
+	if !s.Driver().IsRaftkv() && !usesExternalStore(s) {
 		if err := t.waitUntilServing(ctx); err != nil {
 			return err
 		}

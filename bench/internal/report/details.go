@@ -69,7 +69,7 @@ func Legend(r *Report) []doc.Property {
 		}
 	}
 	add("target", func(value string) string {
-		if system := r.Targets.Lookup(value); system != nil && system.OwnSettings {
+		if system := r.Targets.Lookup(value); system != nil && !system.IsRaftkv() {
 			return system.Usage
 		}
 		return ""
