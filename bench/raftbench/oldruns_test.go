@@ -15,11 +15,11 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// unpackOldRuns returns a directory of short runs that release 0.1.0 recorded. Each has run.json
+// unpackOldRuns returns a directory of short runs that a release recorded. Each has run.json
 // without the details of its machine, and the metrics and verdicts from that release's results.json.
-func unpackOldRuns(t *testing.T) string {
+func unpackOldRuns(t *testing.T, release string) string {
 	t.Helper()
-	archive, err := zip.OpenReader("testdata/runs-0.1.0.zip")
+	archive, err := zip.OpenReader("testdata/runs-" + release + ".zip")
 	require.NoError(t, err)
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, archive))
@@ -57,19 +57,25 @@ func assertJSONSubset(t *testing.T, want, got any, path string) {
 	}
 }
 
+// assertSameResults checks that an old run has the metrics and verdicts that its release found.
+func assertSameResults(t *testing.T, dir string) {
+	t.Helper()
+	recorded, err := os.ReadFile(filepath.Join(dir, "results.json"))
+	require.NoError(t, err)
+	var want, got any
+	require.NoError(t, json.Unmarshal(recorded, &want))
+	require.NoError(t, json.Unmarshal([]byte(reportOf(t, dir, "json")), &got))
+	assertJSONSubset(t, want, got, "")
+}
+
 // The runs of release 0.1.0 keep their metrics and verdicts, and their reports claim nothing that the
 // release did not record.
 func TestReportOfOldRuns(t *testing.T) {
-	root := unpackOldRuns(t)
+	root := unpackOldRuns(t, "0.1.0")
 	for _, name := range []string{"etcd", "failover", "gate", "ranking", "slo", "tune"} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(root, name)
-			recorded, err := os.ReadFile(filepath.Join(dir, "results.json"))
-			require.NoError(t, err)
-			var want, got any
-			require.NoError(t, json.Unmarshal(recorded, &want))
-			require.NoError(t, json.Unmarshal([]byte(reportOf(t, dir, "json")), &got))
-			assertJSONSubset(t, want, got, "")
+			assertSameResults(t, dir)
 
 			for _, format := range []string{"text", "markdown", "html", "json"} {
 				text := unwrap(reportOf(t, dir, format))
@@ -83,7 +89,7 @@ func TestReportOfOldRuns(t *testing.T) {
 
 // Release 0.1.0 did not record how long a warm-up took, so no longer one can be derived from it.
 func TestReportOfOldRunSuggestsNoWarmup(t *testing.T) {
-	dir := filepath.Join(unpackOldRuns(t), "etcd")
+	dir := filepath.Join(unpackOldRuns(t, "0.1.0"), "etcd")
 	run, err := results.ReadRun(dir)
 	require.NoError(t, err)
 	run.Variants[0].WarmupIncomplete = true
@@ -94,4 +100,26 @@ func TestReportOfOldRunSuggestsNoWarmup(t *testing.T) {
 	text := unwrap(reportOf(t, dir, "text"))
 	assert.Contains(t, text, "use a longer --warmup")
 	assert.NotContains(t, text, "Run longer trials")
+}
+
+// The ceilings in a run of release 0.2.0 are left out, although plain TCP beat the variants there.
+func TestReportOfOldRunOmitsCeilings(t *testing.T) {
+	dir := filepath.Join(unpackOldRuns(t, "0.2.0"), "ceilings")
+	assertSameResults(t, dir)
+	for format := range reportWriters {
+		text := unwrap(reportOf(t, dir, format))
+		assert.Regexp(t, "Keep `?grpc-server=inline", text, format)
+		assert.NotRegexp(t, `target=(echo|tcp)`, text, format)
+	}
+}
+
+// Removed targets that a run of release 0.2.0 asked for are shown like other stores, and are not
+// recommended.
+func TestReportOfOldRunWithRemovedTargets(t *testing.T) {
+	dir := filepath.Join(unpackOldRuns(t, "0.2.0"), "targets")
+	assertSameResults(t, dir)
+	for format := range reportWriters {
+		assert.Regexp(t, `direct 4.61x .* tcp 2.02x .* echo 1.05x`, unwrap(reportOf(t, dir, format)), format)
+	}
+	assert.NotContains(t, reportOf(t, dir, "text"), "Use target=")
 }

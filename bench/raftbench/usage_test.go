@@ -20,6 +20,7 @@ func TestUsageErrors(t *testing.T) {
 	placeholders := map[string]string{
 		"FILE":     experimentFile(t, "name: x\nfixed: {topology: in-process}\n"),
 		"INVALID":  experimentFile(t, "name: x\nfixed:\n  clients: many\n"),
+		"DIRECT":   experimentFile(t, "name: x\nfixed: {target: direct}\n"),
 		"NONEMPTY": nonEmptyDir,
 	}
 	t.Chdir(t.TempDir()) // a directory without runs
@@ -52,6 +53,10 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run FILE --set rate=0", want: "rate=0 would send nothing"},
 		{args: "run FILE --set key-distribution=gauss", want: `key-distribution="gauss" is not one of uniform, sequential`},
 		{args: "run FILE --set target=etcd", want: "target=etcd requires topology=processes"},
+		{args: "run FILE --set target=echo", want: "valkey; it was removed after release 0.2.0"},
+		{args: "run FILE --vary target=raftkv,tcp", want: "valkey; it was removed after release 0.2.0"},
+		{args: "run DIRECT", want: "valkey; it was removed after release 0.2.0"},
+		{args: "report latest --format go", want: `format "go" is not one of text, html, markdown, json`},
 		{args: "run FILE --vary clients=", want: `--vary "clients=" is not of the form SETTING=A,B`},
 		{args: "run FILE --vary clients=1,1", want: "clients=1 is listed twice"},
 		{args: "run FILE --set clients=4 --vary clients=1,2", want: "--vary clients=1,2 conflicts with --set clients=4"},

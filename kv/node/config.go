@@ -20,10 +20,8 @@ import (
 // on a literal. `raftkv help serve` describes each setting in more detail.
 //
 // The struct tags are read by package setting. The "setting" tag is the name of the command-line
-// flag, the experiment field and the report column. kind:"strategy" marks a setting that the node
-// implements itself, as opposed to one that it passes to a library. "min" and "max" are inclusive,
-// and a "0|" prefix also allows 0. "needs" lists the conditions under which a setting has an
-// effect.
+// flag, the experiment field and the report column. "min" and "max" are inclusive, and a "0|"
+// prefix also allows 0. "needs" lists the conditions under which a setting has an effect.
 //
 // Some zero fields get a default that depends on other settings; see [Config.Effective]. Derived
 // defaults never conflict with each other, only explicit values can.
@@ -63,20 +61,20 @@ type Config struct {
 	Insecure bool `setting:"insecure" kind:"identity"`
 
 	// Chunking is the strategy for splitting large appends into messages.
-	Chunking string `setting:"chunking" default:"fragment" kind:"strategy" values:"none,raft,reactive,fragment"`
+	Chunking string `setting:"chunking" default:"fragment" values:"none,raft,reactive,fragment"`
 	// ChunkSize is the target size of a message between nodes. 0 selects a derived default.
-	ChunkSize setting.Size `setting:"chunk-size" min:"512" kind:"strategy" auto:"0"`
+	ChunkSize setting.Size `setting:"chunk-size" min:"512" auto:"0"`
 	// AppendSize is the maximum total size of the entries in one append. 0 selects a derived default.
 	AppendSize setting.Size `setting:"append-size" auto:"0"`
 
 	// PeerTransport is the type of RPC that carries Raft messages.
-	PeerTransport string `setting:"peer-transport" default:"stream" kind:"strategy" values:"unary,stream"`
+	PeerTransport string `setting:"peer-transport" default:"stream" values:"unary,stream"`
 	// Codec is the encoder for messages to peers.
-	Codec string `setting:"codec" default:"zero-copy" kind:"strategy" values:"proto,zero-copy"`
+	Codec string `setting:"codec" default:"zero-copy" values:"proto,zero-copy"`
 	// Compression is the compression algorithm for messages to peers.
 	Compression string `setting:"compression" default:"none" values:"none,gzip,zstd"`
 	// Lanes determines whether votes and heartbeats get their own connection to each peer.
-	Lanes string `setting:"lanes" default:"split" kind:"strategy" values:"shared,split"`
+	Lanes string `setting:"lanes" default:"split" values:"shared,split"`
 
 	// LinkDelay is the simulated one-way network latency to each peer.
 	LinkDelay time.Duration `setting:"link-delay"`
@@ -93,15 +91,15 @@ type Config struct {
 	SnapshotRate setting.Rate `setting:"snapshot-rate" min:"0|1KiB/s"`
 
 	// Batching is the strategy for batching queued commands into proposals.
-	Batching string `setting:"batching" default:"greedy" kind:"strategy" values:"none,greedy,linger"`
+	Batching string `setting:"batching" default:"greedy" values:"none,greedy,linger"`
 	// Linger is how long the first command of a batch waits for more commands.
-	Linger time.Duration `setting:"linger" needs:"batching=linger" default:"1ms" kind:"strategy"`
+	Linger time.Duration `setting:"linger" needs:"batching=linger" default:"1ms"`
 	// BatchCount is the maximum number of commands in one proposal.
-	BatchCount int `setting:"batch-count" needs:"batching=greedy,linger" default:"4096" min:"1" kind:"strategy"`
+	BatchCount int `setting:"batch-count" needs:"batching=greedy,linger" default:"4096" min:"1"`
 	// BatchSize is the maximum total size of the commands in one proposal.
-	BatchSize setting.Size `setting:"batch-size" needs:"batching=greedy,linger" default:"8MiB" min:"1" kind:"strategy"`
+	BatchSize setting.Size `setting:"batch-size" needs:"batching=greedy,linger" default:"8MiB" min:"1"`
 	// Packing determines whether the commands of a proposal share one Raft entry.
-	Packing string `setting:"packing" default:"packed" kind:"strategy" values:"entry,packed"`
+	Packing string `setting:"packing" default:"packed" values:"entry,packed"`
 
 	// Tick is the interval of Raft's logical clock.
 	Tick time.Duration `setting:"tick" guarantee:"true" default:"100ms" min:"1ms"`
@@ -109,16 +107,16 @@ type Config struct {
 	ElectionTicks int `setting:"election-ticks" guarantee:"true" default:"10" min:"2"`
 	// FailureDetector determines whether a follower also takes lost connections as a sign that the
 	// leader has crashed, or only the election timeout.
-	FailureDetector string `setting:"failure-detector" guarantee:"true" default:"connection" kind:"strategy" values:"connection,timeout"`
+	FailureDetector string `setting:"failure-detector" guarantee:"true" default:"connection" values:"connection,timeout"`
 	// InflightMessages is the maximum number of unacknowledged appends to a peer.
 	InflightMessages int `setting:"inflight-messages" default:"256" min:"1"`
 	// InflightReadRounds is the maximum number of ReadIndex rounds in flight.
-	InflightReadRounds int `setting:"inflight-read-rounds" needs:"peer-transport=stream" default:"16" min:"1" max:"1024" kind:"strategy"`
+	InflightReadRounds int `setting:"inflight-read-rounds" needs:"peer-transport=stream" default:"16" min:"1" max:"1024"`
 
 	// Storage determines whether the Raft log is kept in memory or in a write-ahead log (WAL).
-	Storage string `setting:"storage" guarantee:"true" default:"memory" kind:"strategy" values:"memory,wal"`
+	Storage string `setting:"storage" guarantee:"true" default:"memory" values:"memory,wal"`
 	// Sync determines when the WAL is synced to disk.
-	Sync string `setting:"sync" guarantee:"true" needs:"storage=wal" default:"batched" kind:"strategy" values:"batched,never"`
+	Sync string `setting:"sync" guarantee:"true" needs:"storage=wal" default:"batched" values:"batched,never"`
 	// DataDir is the directory for the WAL and snapshots.
 	DataDir string `setting:"data-dir" kind:"identity"`
 	// SnapshotThresholdSize is the amount of WAL data that triggers a snapshot.
@@ -136,7 +134,7 @@ type Config struct {
 	// connections to peers, and otherwise gRPC's default.
 	GRPCWriteBuffer setting.Size `setting:"grpc-write-buffer" min:"0|4KiB" max:"64MiB"`
 	// GRPCServer selects the server for unary RPCs that carry a single operation.
-	GRPCServer string `setting:"grpc-server" default:"inline" kind:"strategy" values:"grpc-go,inline"`
+	GRPCServer string `setting:"grpc-server" default:"inline" values:"grpc-go,inline"`
 	// StreamWorkers is the number of goroutines that grpc-go reuses for client RPCs.
 	StreamWorkers int `setting:"stream-workers" default:"256" max:"65536"`
 	// MemoryLimit is the soft memory limit of the process; see [Config.ConfigureRuntime].

@@ -30,7 +30,7 @@
 //	needs    what the setting requires to have an effect; see Setting.UnmetRequirement
 //	source   the option of Raft, gRPC or the Go runtime that the setting controls
 //	try      values worth comparing with the default, separated by commas
-//	kind     "identity" or "strategy"; see Setting.IsIdentity and Setting.IsStrategy
+//	kind     "identity"; see Setting.IsIdentity
 //	auto     if not empty, zero means that the value is derived automatically
 //
 // The tag guarantee:"true" sets Setting.AffectsGuarantee.

@@ -46,7 +46,6 @@ func parseTag(tag reflect.StructTag) Setting {
 		Values:           splitList(tag.Get("values")),
 		Candidates:       splitList(tag.Get("try")),
 		IsIdentity:       tag.Get("kind") == "identity",
-		IsStrategy:       tag.Get("kind") == "strategy",
 		AffectsGuarantee: tag.Get("guarantee") == "true",
 		AllowsAuto:       tag.Get("auto") != "",
 		defaultTag:       tag.Get("default"),

@@ -38,8 +38,7 @@ func newGrouping(run *results.Run) *grouping {
 	return g
 }
 
-// ComparesStores reports whether a run measures different stores. The direct, echo and tcp targets
-// don't count, since they are only parts of raftkv.
+// ComparesStores reports whether a run measures different stores.
 func ComparesStores(run *results.Run) bool {
 	stores := map[results.RecordedTarget]bool{}
 	for _, v := range run.MeasuredVariants() {
@@ -81,7 +80,7 @@ func (g *grouping) isCondition(axis string) bool {
 }
 
 // conditionsOf returns a variant's conditions. A condition that does not apply to the variant is
-// inherited from its baseline: target=direct, for example, has no calls setting.
+// inherited from its baseline: target=etcd, for example, has no calls setting.
 func (g *grouping) conditionsOf(v *results.Variant) map[string]string {
 	conditions := map[string]string{}
 	if baseline := g.variants[v.BaselineID]; baseline != nil {

@@ -3,13 +3,11 @@ package builtin
 import (
 	"context"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/internal/h2"
 	"raftlab/internal/sharedfield"
@@ -28,62 +26,43 @@ const (
 	getValueField protowire.Number = 7
 )
 
-// unaryConn is a connection that makes unary RPCs: a *grpc.ClientConn or an *h2.Client.
-type unaryConn interface {
-	grpc.ClientConnInterface
-	Close() error
-}
-
-// unaryCaller makes the RPCs of one load client. It reuses its messages and call options to avoid
-// allocations, so it is not safe for concurrent use.
+// unaryCaller makes the RPCs of one load client. It reuses its messages to avoid allocations,
+// so it is not safe for concurrent use.
 type unaryCaller struct {
 	putReq  kvv1.PutRequest
 	putResp kvv1.WriteResponse
 	getReq  kvv1.GetRequest
 	getResp kvv1.GetResponse
-	options []grpc.CallOption
 	read    client.ReadMode
 
-	// These fields are used only with an *h2.Client.
 	request  []byte      // the encoded request, except for the value of a put
 	response h2.Response // the memory that a large value in getResp refers to
 }
 
-func newUnaryCaller(cfg driver.ClientConfig) *unaryCaller {
-	maxRequestSize := int(cfg.Node.MaxRequestSize)
-	c := &unaryCaller{options: []grpc.CallOption{
-		grpc.StaticMethod(),
-		grpc.MaxCallRecvMsgSize(maxRequestSize + 1<<20),
-		grpc.MaxCallSendMsgSize(maxRequestSize),
-	}}
-	c.read = cfg.ReadMode
-	c.getReq.Consistency = cfg.ReadMode.Consistency()
+func newUnaryCaller(read client.ReadMode) *unaryCaller {
+	c := &unaryCaller{read: read}
+	c.getReq.Consistency = read.Consistency()
 	return c
 }
 
-func (c *unaryCaller) call(ctx context.Context, conn unaryConn, op *load.Op) load.Result {
+func (c *unaryCaller) call(ctx context.Context, conn *h2.Client, op *load.Op) load.Result {
 	c.getResp.Value = nil
 	c.response.Release()
 	if op.Kind == load.Scan {
 		return c.scan(ctx, conn, op)
 	}
-	rawConn, isRaw := conn.(*h2.Client)
 	if op.Kind == load.Get {
 		c.getReq.Key = op.Key
-		if isRaw {
-			err := c.getWithoutCopy(ctx, rawConn)
-			return getResult(&c.getResp, err)
-		}
-		err := conn.Invoke(ctx, kvv1.KV_Get_FullMethodName, &c.getReq, &c.getResp, c.options...)
+		err := c.getWithoutCopy(ctx, conn)
 		return getResult(&c.getResp, err)
 	}
-	if isRaw && len(op.Value) >= minSharedValueSize {
-		err := c.putWithoutCopy(ctx, rawConn, op)
+	if len(op.Value) >= minSharedValueSize {
+		err := c.putWithoutCopy(ctx, conn, op)
 		return load.Result{ModRevision: c.putResp.ModRevision, Err: err}
 	}
 	c.putReq.Key = op.Key
 	c.putReq.Value = op.Value
-	err := conn.Invoke(ctx, kvv1.KV_Put_FullMethodName, &c.putReq, &c.putResp, c.options...)
+	err := conn.Invoke(ctx, kvv1.KV_Put_FullMethodName, &c.putReq, &c.putResp)
 	return load.Result{ModRevision: c.putResp.ModRevision, Err: err}
 }
 

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"google.golang.org/grpc"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/internal/h2"
 	"raftlab/internal/testutil"
+	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -45,8 +45,8 @@ func TestRawCallerKeepsValuesIntact(t *testing.T) {
 	conn := h2.NewClient(lis.Addr().String(), nil)
 	defer conn.Close() //nolint:errcheck // always nil
 
-	caller := newUnaryCaller(driver.ClientConfig{})
-	other := newUnaryCaller(driver.ClientConfig{})
+	caller := newUnaryCaller(client.ReadLinearizable)
+	other := newUnaryCaller(client.ReadLinearizable)
 	for i, size := range []int{1 << 20, 1, minSharedValueSize, minSharedValueSize - 1, minSharedValueSize - 20} {
 		key := fmt.Append(nil, "key", i)
 		value := bytes.Repeat(key, size)[:size]

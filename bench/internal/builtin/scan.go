@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"raftlab/bench/internal/load"
-	"raftlab/kv/client"
+	"raftlab/internal/h2"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -15,16 +15,14 @@ func newScanRequest(op *load.Op) *kvv1.ScanRequest {
 	return &kvv1.ScanRequest{Start: op.Key, End: op.Range.End, Limit: uint32(op.Range.Limit), StopAtLimit: true}
 }
 
-// scanPages carries out a scan with as many calls of the Scan RPC as the node's page size requires.
-func scanPages(
-	op *load.Op, read client.ReadMode, fetch func(*kvv1.ScanRequest) (*kvv1.ScanResponse, error),
-) load.Result {
+// scan carries out a scan with as many calls of the Scan RPC as the node's page size requires.
+func (c *unaryCaller) scan(ctx context.Context, conn *h2.Client, op *load.Op) load.Result {
 	req := newScanRequest(op)
-	req.Consistency = read.Consistency()
+	req.Consistency = c.read.Consistency()
 	scanned := 0
 	for {
-		resp, err := fetch(req)
-		if err != nil {
+		resp := &kvv1.ScanResponse{}
+		if err := conn.Invoke(ctx, kvv1.KV_Scan_FullMethodName, req, resp); err != nil {
 			return load.Result{Err: err}
 		}
 		scanned += len(resp.GetItems())
@@ -34,13 +32,6 @@ func scanPages(
 		req.PageToken = resp.GetNextPageToken()
 		req.Limit = uint32(op.Range.Limit - scanned)
 	}
-}
-
-func (c *unaryCaller) scan(ctx context.Context, conn unaryConn, op *load.Op) load.Result {
-	return scanPages(op, c.read, func(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
-		resp := &kvv1.ScanResponse{}
-		return resp, conn.Invoke(ctx, kvv1.KV_Scan_FullMethodName, req, resp, c.options...)
-	})
 }
 
 // scan uses the iterator of the Go client, which sends unary RPCs even with calls=batched.

@@ -60,7 +60,7 @@ func (c *rawClient) Open(ctx context.Context, clientIndex int) (load.Sender, err
 	if r, err := c.pickRoute(ctx, false, clientIndex); err == nil {
 		_ = r.conn(clientIndex).Connect(ctx)
 	}
-	caller := newUnaryCaller(c.cfg)
+	caller := newUnaryCaller(c.cfg.ReadMode)
 	return func(ctx context.Context, op *load.Op) load.Result {
 		anyNode := isRead(op) && c.cfg.ReadMode.IsLoadBalanced()
 		r, err := c.pickRoute(ctx, anyNode, clientIndex)

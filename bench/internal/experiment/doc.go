@@ -5,9 +5,9 @@
 // [Experiment.SetVary] apply the overrides from the command line.
 //
 // [Expand] then computes the [Matrix] of variants. It drops settings that have no effect on a
-// variant, merges identical variants, and skips infeasible ones with a reason. It also adds a ceiling
-// for each workload, which is an echo server or the plain-TCP reference, and an A/A control that
-// shows the level of noise. The matrix depends only on the experiment and its overrides.
+// variant, merges identical variants, and skips infeasible ones with a reason. It also adds an A/A
+// control that shows the level of noise. The matrix depends only on the experiment and its
+// overrides.
 //
 // The matrix is a full factorial design or, if the experiment has the key "each", a star. What a
 // target supports follows from its driver.Capabilities, and [Settings.Driver] leads from each variant

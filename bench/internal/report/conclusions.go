@@ -34,7 +34,7 @@ func (r *Report) Conclusions() []doc.Conclusion {
 		if isImpreciseReference && slices.ContainsFunc(all, hasComparisons) { // the table has its interval
 			continue
 		}
-		text := r.Findings.finding(n).Conclusion
+		text := r.Findings.conclusion(n)
 		i := slices.IndexFunc(merged, func(c doc.Conclusion) bool { return c.Text == text })
 		if i < 0 {
 			i = len(merged)

@@ -88,7 +88,7 @@ func newJSONDocument(r *Report) jsonDocument {
 		Warnings:   []jsonWarning{},
 	}
 	for i, result := range r.Summary.Results {
-		entry := jsonResult{Result: result, Conclusion: r.Findings.finding(i).Conclusion}
+		entry := jsonResult{Result: result, Conclusion: r.Findings.conclusion(i)}
 		if result.Attribution != nil {
 			entry.Explanation = formatAttribution(r, result.Attribution)
 		}

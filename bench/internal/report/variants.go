@@ -35,8 +35,8 @@ func variantsSection(r *Report) doc.Section {
 	}}
 }
 
-// referencesTable lists the variants that are measured only for reference, such as the echo server
-// and the A/A controls.
+// referencesTable lists the variants that are measured only for reference, such as the A/A
+// controls.
 func referencesTable(r *Report) doc.ExpandableTable {
 	var group variantGroup
 	for i := range r.Summary.Variants {

@@ -180,14 +180,14 @@ type Trial struct {
 	Violations []string `json:"violations,omitempty"`
 
 	// Processes holds the resource usage of each process. The keys are "node1", "node2" and so on;
-	// ProcessGenerator; "echo" and its followers "follower2" and so on; or ProcessShared.
+	// ProcessGenerator; or ProcessShared.
 	Processes map[string]Process `json:"processes,omitempty"`
 	// Counters holds the increase of each counter, summed over all nodes.
 	Counters map[string]uint64 `json:"counters,omitempty"`
 	// Oversized is nil with chunking=fragment, which splits appends in advance, and for servers that
 	// the run did not start.
 	Oversized *OversizedAppends `json:"oversized_appends,omitempty"`
-	// Stages holds the histograms of the nodes. It is nil for echo servers and if no node responded.
+	// Stages holds the histograms of the nodes. It is nil if no node responded.
 	Stages *Stages `json:"stages,omitempty"`
 	// Relay is nil unless the nodes reached each other through a relay.
 	Relay *Relay `json:"relay,omitempty"`

@@ -61,6 +61,7 @@ const (
 	WarnWorkloadFields   WarningKind = "workload-fields"
 	WarnWorkloadIgnored  WarningKind = "workload-ignored"
 	WarnWorkloadModified WarningKind = "workload-modified"
+	WarnCeilingIgnored   WarningKind = "ceiling-ignored"
 	WarnJoinReplaced     WarningKind = "join-replaced"
 	WarnKeysLowered      WarningKind = "keys-lowered"
 	WarnUncheckedWrites  WarningKind = "unchecked-writes"
@@ -324,6 +325,11 @@ var wordings = []wording{
 	{kind: WarnWorkloadFields, fact: "{{.property}} has no effect, because a put writes the whole record"},
 	{kind: WarnWorkloadIgnored, fact: "these properties are ignored: {{.properties}}"},
 	{kind: WarnWorkloadModified, fact: "workload={{.workload}} is modified: {{.changes}}"},
+	{
+		kind:   WarnCeilingIgnored,
+		fact:   `"ceiling: {{.ceiling}}" has no effect, because ceilings were removed after release 0.2.0`,
+		remedy: "delete it from the experiment file",
+	},
 	{
 		kind: WarnJoinReplaced,
 		fact: "target={{.target}} cannot add a node, so a follower is partitioned while the keys are loaded, and " +
