@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -208,4 +209,18 @@ func TestHeadOfLineBlocking(t *testing.T) {
 			})
 		}
 	}
+}
+
+// With chunking=reactive, a lane keeps a message only until the peer has acknowledged it.
+func TestReactiveChunkingForgetsAcknowledgedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _ := startPairInMemory(t, Config{Chunking: ChunkingReactive})
+		for i := range uint64(4 * ackAfterFrames) {
+			a.transport.Send([]*pb.Message{appendMessage(i, 100)})
+			synctest.Wait()
+		}
+		unacked := (*a.transport.peers.Load())[2].lanes[1].unacked
+		assert.NotEmpty(t, unacked)
+		assert.LessOrEqual(t, len(unacked), ackAfterFrames+1)
+	})
 }
