@@ -64,8 +64,8 @@ const (
 
 // Names of the leader's histograms that describe messages and batches.
 const (
-	histogramFrames    = "frame_bytes"
-	histogramProposals = "commands_per_proposal"
+	HistogramFrames    = "frame_bytes"
+	HistogramProposals = "commands_per_proposal"
 )
 
 // metricMessages is the key of the number of messages per write from the leader to all followers.
@@ -73,7 +73,7 @@ const metricMessages = "leader-messages/write"
 
 // addMessages records the number of messages per write of a trial that has valid stages.
 func (s *Samples) addMessages(t *results.Trial) {
-	frames, ok := t.Stages.OnLeader[histogramFrames]
+	frames, ok := t.Stages.OnLeader[HistogramFrames]
 	if writes := t.Stages.Writes; ok && writes != nil && writes.Count > 0 {
 		s.values.set(metricMessages, t.Repetition, float64(frames.Count)/float64(writes.Count))
 	}
@@ -158,7 +158,7 @@ func (s *Samples) setting(name string) float64 {
 func (s *Samples) writeProfile() WriteProfile {
 	center := func(metric string) float64 { return s.Estimate(metric).Center }
 	p := WriteProfile{
-		BatchCount:  center(LeaderHistogram(histogramProposals).MeanKey()),
+		BatchCount:  center(LeaderHistogram(HistogramProposals).MeanKey()),
 		WireBytes:   center(results.MetricWireBytes),
 		QueueNs:     center(StageQueue.MeanKey()),
 		latencyNs:   center(metricWriteLatency),

@@ -1,0 +1,42 @@
+package importtest
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/kv/node"
+)
+
+// Linking the server doubles the time that it takes to link a test binary. Unlike the rules of
+// depguard, this check covers indirect imports and those of tests.
+func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-test",
+		"-f", `{{.ImportPath}}:{{join .Imports " "}}`,
+		"raftlab/bench/internal/analysis",
+		"raftlab/bench/internal/cpuprofile",
+		"raftlab/bench/internal/doc",
+		"raftlab/bench/internal/doc/chart",
+		"raftlab/bench/internal/history",
+		"raftlab/bench/internal/load",
+		"raftlab/bench/internal/report/phrase",
+		"raftlab/bench/internal/results",
+		"raftlab/bench/internal/stats",
+	).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	for line := range strings.Lines(string(out)) {
+		name, imports, _ := strings.Cut(line, ":")
+		assert.NotContains(t, strings.Fields(imports), "raftlab/kv/node", "imports of %s", name)
+	}
+}
+
+// Since the analysis does not link the server, it refers to a node's histograms by name. A wrong
+// name would silently leave slopes unexplained.
+func TestHistogramsOfTheAnalysisExist(t *testing.T) {
+	assert.Contains(t, node.MetricNames(), analysis.HistogramFrames)
+	assert.Contains(t, node.MetricNames(), analysis.HistogramProposals)
+}
