@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
+	"raftlab/internal/testutil"
 )
 
 // TestStall checks that the load generator avoids coordinated omission. It pauses the only node of
@@ -31,12 +32,9 @@ import (
 // An open loop must report these latencies. A closed loop sends nothing while it waits, so only one
 // operation per client is slow, and its p99 hides the stall. Service times hide it too.
 func TestStall(t *testing.T) {
+	testutil.SkipIfShort(t)
 	window := 10 * time.Second
 	stall := time.Second
-	if testing.Short() {
-		window = 2 * time.Second
-		stall = 200 * time.Millisecond
-	}
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
 	client, err := builtin.Raftkv().NewClient(driver.Options{Endpoints: c.Endpoints(), Conns: 1})
 	require.NoError(t, err)

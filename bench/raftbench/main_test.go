@@ -3,6 +3,7 @@ package raftbench
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,7 +20,8 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// binDir holds the raftkv and raftbench binaries that TestMain builds.
+// binDir holds the raftkv and raftbench binaries that TestMain builds. With -short it is empty,
+// because linking them takes several seconds.
 var binDir string
 
 func TestMain(m *testing.M) {
@@ -28,9 +30,12 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	if err := testutil.Build(context.Background(), binDir, "raftlab/cmd/raftkv", "raftlab/cmd/raftbench"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	flag.Parse()
+	if !testing.Short() {
+		if err := testutil.Build(context.Background(), binDir, "raftlab/cmd/raftkv", "raftlab/cmd/raftbench"); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
 	}
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 		_ = os.RemoveAll(binDir) // the system cleans up temporary files eventually

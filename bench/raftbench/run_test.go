@@ -286,6 +286,7 @@ func TestReproduceCommand(t *testing.T) {
 
 // A run completes and saves its report even if nobody reads its output.
 func TestRunWithClosedOutput(t *testing.T) {
+	testutil.SkipIfShort(t)
 	file := experimentFile(t, `
 name: x
 fixed: {topology: in-process, keys: 50}

@@ -52,6 +52,7 @@ func TestRunProfilesItself(t *testing.T) {
 }
 
 func TestInterruptedRunWritesItsProfile(t *testing.T) {
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	cmd := raftbenchProcess(t, "run", experimentFile(t, selfProfileExperiment), "--duration", "1h",
 		"--out", newRunPath(t), "--profile", "cpu", "--profile-dir", dir)

@@ -62,6 +62,7 @@ func TestTargetFileSteps(t *testing.T) {
 
 // Nothing that a target file has started outlives raftbench, however that ends.
 func TestTargetFileLeavesNoProcess(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
 		dir := t.TempDir()
 		file := filepath.Join(dir, "sleeper.yaml")

@@ -83,11 +83,15 @@ func TestTLSFlags(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			address, client := tt.start(t)
-			for _, flags := range [][]string{
+			spellings := [][]string{
 				{"--tls-ca", client.CA, "--tls-cert", client.Cert, "--tls-key", client.Key},
 				{"--cacert", client.CA, "--cert", client.Cert, "--key", client.Key},
 				{"--cacert", client.CA, "--tls-ca", client.CA, "--tls-cert", client.Cert, "--key", client.Key},
-			} {
+			}
+			if testing.Short() {
+				spellings = spellings[2:] // the one that mixes names and aliases
+			}
+			for _, flags := range spellings {
 				retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
 					dir := newRunPath(t)
 					run := []string{"run", file, "--endpoints", address, "--out", dir, "--no-profiles"}

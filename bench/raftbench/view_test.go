@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // chdirToRuns changes to a temporary directory whose runsRoot holds two small runs and a corrupt
@@ -43,6 +44,7 @@ measure: {warmup: 0s, duration: 300ms, repetitions: 1, profile-duration: 0s}
 
 // The command serves reports until it is interrupted, and then exits with code 0.
 func TestView(t *testing.T) {
+	testutil.SkipIfShort(t)
 	chdirToRuns(t)
 	cmd := raftbenchProcess(t, "view")
 	stdout, err := cmd.StdoutPipe()

@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/testutil"
 )
 
 // runBenchstat compares the results.txt of some runs with the benchstat version in go.mod, and
@@ -51,6 +52,7 @@ func runBenchstat(t *testing.T, runs []*results.Run) [][]string {
 
 // benchstat computes the same medians and confidence intervals from results.txt as we do.
 func TestBenchstatAgrees(t *testing.T) {
+	testutil.SkipIfShort(t)
 	random := rand.New(rand.NewPCG(13, 14))
 	draw := func(repetitions int, level, noise float64) []float64 {
 		var values []float64

@@ -164,6 +164,7 @@ func verifyReadBack(t *testing.T, targetClient driver.Client, r *load.Recording,
 
 // Each read mode sends its gets to the expected number of nodes.
 func TestReadRouting(t *testing.T) {
+	t.Parallel()
 	cfg := clustertest.WithStableLeader(cluster.Config{})
 	c := clustertest.Start(t, cfg)
 	count := func(name string) (counts []uint64) {

@@ -47,6 +47,7 @@ func forwardedRequests(t *testing.T, c *cluster.Cluster) (requests uint64) {
 // All operations of a load pass through a proxy, even though the nodes' own addresses are
 // reachable.
 func TestLoadStaysOnAProxy(t *testing.T) {
+	t.Parallel()
 	nodes := startStableCluster(t).Endpoints()
 	slices.Reverse(nodes)
 	const rounds = 6
@@ -84,6 +85,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 // The load stays on a follower that the user named. If the leader is among the endpoints, the load
 // follows it.
 func TestLoadUsesLeaderOnlyIfItIsAnEndpoint(t *testing.T) {
+	t.Parallel()
 	c := startStableCluster(t)
 	ctx := testutil.Context(t)
 	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
@@ -114,6 +116,7 @@ func TestLoadUsesLeaderOnlyIfItIsAnEndpoint(t *testing.T) {
 
 // The Go client connects to the leader if it can, and still works if it cannot.
 func TestGoClientPrefersReachableLeader(t *testing.T) {
+	t.Parallel()
 	c := startStableCluster(t)
 	ctx := testutil.Context(t)
 	var ports []string

@@ -42,6 +42,9 @@ func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 		"target=mystore endpoints": general,
 		"endpoints":                slices.Concat(general, []string{"grpc-stack", "memory", "reads"}),
 	} {
+		if testing.Short() && args != "target=mystore" {
+			continue
+		}
 		var runnable []string
 		for _, name := range Names() {
 			if slices.Contains(rankings, name) { // they rank the target's own settings

@@ -104,8 +104,12 @@ func TestWriteRunIsAtomic(t *testing.T) {
 	run := sampleRun()
 	dir := writeRun(t, t.TempDir(), run)
 	done := make(chan error, 1)
+	writes := 200
+	if testing.Short() {
+		writes = 20
+	}
 	go func() {
-		for i := range 200 {
+		for i := range writes {
 			run.TrialsCompleted = i
 			if err := dir.WriteRun(run); err != nil {
 				done <- err

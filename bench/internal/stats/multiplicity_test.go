@@ -25,6 +25,9 @@ func TestInterimAnalyses(t *testing.T) {
 // At most 5% of A/A comparisons are significant, even though each run stops at its first
 // significant result. Without the correction, about 15% would be.
 func TestEarlyStoppingFalsePositiveRate(t *testing.T) {
+	if testing.Short() {
+		t.Skip("skipped with -short because it simulates thousands of runs")
+	}
 	const runs = 2000
 	r := rand.New(rand.NewPCG(3, 1))
 	var corrected, uncorrected int // false positives

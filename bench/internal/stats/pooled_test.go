@@ -99,6 +99,9 @@ func TestPooledRatiosCoverage(t *testing.T) {
 		"single alternative": {truth: []float64{0.95}, repetitions: 3, rounds: 24, start: normalStart(0.015)},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if testing.Short() && name != "sweep" {
+				t.Skip("with -short, only the sweep is simulated")
+			}
 			var compared []int
 			for i := range run.truth {
 				compared = append(compared, i+1)
