@@ -175,7 +175,8 @@ func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 			m, err := Expand(e)
 			switch {
 			case err != nil:
-				const want = "^no (variant|event) is feasible: |cannot answer its question"
+				const reasons = "^no (variant|event) is feasible: |cannot answer its question|compares settings of raftkv"
+				const want = reasons
 				assert.Regexp(t, want, err.Error(), "%s with %s", name, override)
 			case isExternal:
 				assert.Empty(t, m.Variants[0].Config["storage"], "%s records the storage of external nodes", name)
