@@ -265,7 +265,7 @@ func printTuningPlan(w io.Writer, p *preparedRun, tuning tune.Study) {
 		settings = append(settings, axis.Key)
 		values += len(axis.Values) - 1
 	}
-	duration := tuning.Budget + study.MaxSustained*p.session.Experiment.Measure.Sustain
+	duration := tuning.Budget + study.MaxSustained*p.session.Plan().Options.Sustain
 	_, _ = fmt.Fprintf(w, "%s: %s\n", p.session.Experiment.Name, p.session.Experiment.Question)
 	_, _ = fmt.Fprintf(w, "%s of %s, at most about %v; seed %d; run directory %s\n",
 		humanize.Plural(values, "other value"), humanize.Plural(len(settings), "setting"),

@@ -46,7 +46,7 @@ func TestOneFailedTrial(t *testing.T) {
 	assert.Equal(t, len(runtest.Quiet)-1, v.Metrics["ops/s"].N)
 	assert.Equal(t, 1000.0, v.Metrics["ops/s"].Center)
 	assert.Equal(t, []*results.Trial{bad}, run.InvalidTrials())
-	assert.Equal(t, []results.WarningKind{results.WarnInvalidTrials}, warningKinds(run))
+	assert.Equal(t, []results.WarningKind{results.WarnTrialFailed}, warningKinds(run))
 
 	// After the run gives up on a variant, the variant keeps its earlier results.
 	const problem = "no operation was acknowledged"

@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -72,7 +73,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 		}
 	}
 
-	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
+	for _, t := range run.AttemptsOf(v.ID, results.TrialMeasured) {
 		if s.Error == "" {
 			s.Error = t.Problem
 		}
@@ -80,7 +81,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 		if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
 			s.UnusableTrials++
 		}
-		if t.Outcome == results.OutcomeOK && t.Operations > 0 {
+		if t.Outcome == results.OutcomeOK && t.Operations > 0 && !t.Superseded {
 			s.addTrial(run, t, metrics)
 		}
 	}
@@ -217,19 +218,23 @@ func (s *Samples) errorRate(op string) float64 {
 
 // ErrorRates returns a variant's error rate in each repetition, for one operation type or for
 // [results.AllOperations]. A trial that failed or is invalid has an error rate of 1 if
-// countUnusable is set, and of NaN otherwise.
+// countUnusable is set, and of NaN otherwise. Another attempt can make up for an invalid trial, but
+// not for a failure, so a repetition has the highest rate of its attempts.
 func ErrorRates(run *results.Run, variantID, op string, countUnusable bool) []float64 {
 	rates := sampleTable{}
-	for _, t := range run.TrialsOf(variantID, results.TrialMeasured) {
+	for _, t := range run.AttemptsOf(variantID, results.TrialMeasured) {
 		rate := math.NaN()
 		switch {
 		case t.Outcome == results.OutcomeOK:
 			acknowledged, failed := t.Counts(op)
 			rate = float64(failed) / max(1, float64(failed+acknowledged))
+		case t.Superseded && t.Outcome == results.OutcomeInvalid:
 		case countUnusable && t.Outcome != results.OutcomeLate:
 			rate = 1
 		}
-		rates.set(op, t.Repetition, rate)
+		if earlier := rates[op]; t.Attempt == 0 || len(earlier) < t.Repetition || cmp.Less(earlier[t.Repetition-1], rate) {
+			rates.set(op, t.Repetition, rate)
+		}
 	}
 	return rates[op]
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"gonum.org/v1/gonum/stat"
 
@@ -66,6 +67,9 @@ type Sustained struct {
 	Expected stats.Estimate `json:"expected,omitzero"`
 	// Problem says why there is no Ratio.
 	Problem string `json:"problem,omitempty"`
+	// OutOfStorageS is the time after which Variant, unlike Baseline, neared a storage limit, in seconds.
+	// It is 0 otherwise.
+	OutOfStorageS float64 `json:"out_of_storage_s,omitempty"`
 }
 
 // Revises reports whether the conclusion held, but with a ratio that is clearly not that of the short
@@ -207,6 +211,15 @@ func (a *Analyzer) withdraw(s *Sustained) {
 // two variants.
 func (a *Analyzer) CheckSustained(c *Comparison, claim Claim) *Sustained {
 	s := &Sustained{Outcome: NotChecked, Variant: c.Variant, Baseline: c.Baseline, Metric: c.Metric, Expected: c.Ratio}
+	if t := a.Run.SustainedTrial(c.Variant); t != nil && t.OutOfStorage { // it ran only because the baseline had room
+		s.OutOfStorageS = t.LoadS
+		s.Problem = "only with " + cmp.Or(a.samples[c.Variant].Name, "the candidate") + ", " + t.Problem
+		if !claim.IsUpperBound {
+			s.Outcome = Contradicted
+		}
+		return s
+	}
+
 	var isUsable bool
 	favored, other := c.Variant, c.Baseline
 	if claim.IsUpperBound {
@@ -294,6 +307,13 @@ func (a *Analyzer) sustainedValue(s *Sustained, id string) (value float64, isUsa
 		s.Problem = "with " + cmp.Or(a.samples[id].Name, "the baseline") + ", " + s.Problem
 	}
 	return 0, false
+}
+
+// WithinStorage returns a length for a sustained check, in whole seconds, that should end before a
+// storage limit which a trial has neared after the given number of seconds.
+func WithinStorage(seconds float64) time.Duration {
+	const fraction = 0.8
+	return time.Duration(fraction*seconds) * time.Second
 }
 
 // Unfinished says why a sustained trial, which may be nil, did not run to its end. It returns "" if it did.

@@ -28,7 +28,8 @@ type Job struct {
 	Failure string
 }
 
-// Batch is a set of trials that are measured together.
+// Batch is a set of trials that are measured together. The lab measures it as it is, and never
+// changes it.
 type Batch struct {
 	// Jobs must not be empty. Several jobs require a Slicing other than Whole; see [Planner.Split].
 	Jobs []Job
@@ -39,11 +40,7 @@ type Batch struct {
 
 	// Window is the time for which each trial is measured.
 	Window time.Duration
-	// AdjustWindow, if not nil, is called with the number of working clusters once these are ready.
-	// Its result replaces Window.
-	AdjustWindow func(clusters int) time.Duration
-	// Slicing says how the windows are divided. A batch with a single job is measured in one piece, and
-	// so are the jobs of a batch in which slices have turned out to mislead; see deferredwork.go.
+	// Slicing says how the windows are divided. A batch with a single job is measured in one piece.
 	Slicing Slicing
 	// Policy holds the remaining choices, which are usually the same for a whole run.
 	Policy Policy
@@ -53,6 +50,8 @@ type Batch struct {
 	// Position determines the order of the slices, together with Seed. It should differ between
 	// batches, as the number of earlier trials does.
 	Position int
+	// Attempt is the number of times that the same jobs have been measured before.
+	Attempt int
 
 	// Report, if not nil, is called at the start of each trial and after each interval. Calls never
 	// overlap, and a slow call delays the trial. The keys of an external store may be deleted after
@@ -78,8 +77,8 @@ const (
 	// spends little time on slow ones.
 	Racing
 	// Sustained runs the jobs one after another, each alone and without pause for the batch's window,
-	// and measures the second half of that time. Its jobs must be of kind results.TrialSustained. If
-	// storage is short, all of them get a shorter window, or none is measured.
+	// and measures the second half of that time. Its jobs must be of kind results.TrialSustained. A
+	// trial that nears a storage limit is stopped, and is the last of its batch.
 	Sustained
 )
 
@@ -114,27 +113,16 @@ type Policy struct {
 	ToleratesFailedStarts bool
 }
 
-// alone returns a batch that measures one of b's jobs on a cluster of its own.
-func (b *Batch) alone(j Job) *Batch {
-	single := *b
-	single.Jobs = []Job{j}
-	single.Upcoming = nil
-	single.AdjustWindow = nil
-	if b.Slicing != Sustained {
-		single.Slicing = Whole
-	}
-	return &single
+// with returns a batch like b with only the given jobs, whose clusters no other batch shares.
+func (b *Batch) with(jobs ...Job) *Batch {
+	part := *b
+	part.Jobs = jobs
+	part.Upcoming = nil
+	return &part
 }
 
 // usesShortSlices reports whether the batch is measured in short slices.
 func (b *Batch) usesShortSlices() bool { return len(b.Jobs) > 1 && b.Slicing.isShort() }
-
-// adjustWindow lets the study change the window, now that the given number of clusters are ready.
-func (b *Batch) adjustWindow(clusters int) {
-	if b.AdjustWindow != nil && clusters > 0 {
-		b.Window = b.AdjustWindow(clusters)
-	}
-}
 
 // Activity is what a trial is doing.
 type Activity struct {

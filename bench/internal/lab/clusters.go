@@ -110,12 +110,8 @@ func (l *Lab) provideClusters(ctx context.Context, b *Batch) error {
 	}
 	l.closeSpares(func(spare *launch) bool { return spare.isUsed })
 
-	plan := l.planner.planStarts(b, len(l.spares) > 0)
-	l.runPilots(ctx, b, plan.pilots)
-	l.startTogether(ctx, b, slices.DeleteFunc(slices.Clone(plan.together), func(j Job) bool {
-		needsPilot := slices.Contains(plan.pilots, j) && l.planner.DetectsWarmup(j.Variant, b.Policy)
-		return needsPilot || l.failures.known(j) != ""
-	}))
+	jobs := slices.Clone(l.planner.startedTogether(b, len(l.spares) > 0))
+	l.startTogether(ctx, b, slices.DeleteFunc(jobs, func(j Job) bool { return l.failures.known(j) != "" }))
 	return ctx.Err()
 }
 
@@ -179,8 +175,8 @@ func (l *Lab) passOnCluster(ctx context.Context, t *trial) {
 	if err := t.emptyStore(ctx, l.planner.startTimes[name]); err != nil {
 		if ctx.Err() == nil {
 			l.planner.needsFreshClusters[name] = true
-			l.listener.CostsChanged(fmt.Sprintf("clusters of %s are not reused, because deleting the keys failed (%v)",
-				name, err))
+			l.notify(fmt.Sprintf("the run will take longer: clusters of %s cannot be reused, because deleting the keys "+
+				"failed (%v)", name, err))
 		}
 		return
 	}

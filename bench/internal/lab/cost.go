@@ -37,29 +37,14 @@ const (
 	coldSlowdownPercent        = 150                    // time that the same work takes while the heap grows
 )
 
-// Cost returns how long the lab is expected to take for a list of batches, from the start of the run.
+// Cost returns how long the lab is expected to take for a list of batches. It serves only to
+// inform the user.
 func (p *Planner) Cost(plan []Batch) time.Duration {
-	plan = p.asMeasured(plan)
-	total := p.discardedTime + p.calibrationCost(plan) + p.startCost(plan) + p.pacingCost(plan)
+	total := p.startCost(plan) + p.pacingCost(plan)
 	for i := range plan {
 		total += p.batchCost(&plan[i])
 	}
 	return total
-}
-
-// asMeasured returns a plan in which each job that will be measured alone has a batch of its own.
-func (p *Planner) asMeasured(plan []Batch) []Batch {
-	var batches []Batch
-	for _, b := range plan {
-		if b.Slicing != Sustained && !p.slicesMislead(&b) {
-			batches = append(batches, b)
-			continue
-		}
-		for _, j := range b.Jobs {
-			batches = append(batches, *b.alone(j))
-		}
-	}
-	return batches
 }
 
 // StartTime returns how long jobs are expected to wait for other stores that they start together. The
@@ -76,9 +61,6 @@ func (p *Planner) StartTime(jobs ...Job) time.Duration {
 	return longest
 }
 
-// PilotTime returns the time that the lab has spent on pilot clusters so far.
-func (p *Planner) PilotTime() time.Duration { return p.pilotTime }
-
 // TrialTime returns the expected duration of one trial that is measured in one uninterrupted window.
 // It leaves out the [Planner.StartTime].
 func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration, policy Policy) time.Duration {
@@ -91,64 +73,47 @@ func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration, policy 
 	case !v.Settings.Driver().IsRaftkv():
 		overhead = externalOverhead
 	}
-	warmup := p.experiment.Measure.Warmup + p.extraWarmup(v, policy)
-	return warmup + window + overhead + p.preloadCost(&v.Settings)
+	return p.Warmup(v, policy) + window + overhead + p.preloadCost(&v.Settings)
 }
 
-// calibrationCost returns the time that a plan spends on steady-state detection. It assumes the
-// minimum for the starts that have not been observed yet.
-func (p *Planner) calibrationCost(plan []Batch) time.Duration {
-	var total time.Duration
-	seen := map[string]bool{}
-	for _, b := range plan {
-		for _, j := range b.Jobs {
-			key := p.warmupKey(j.Variant, b.Policy)
-			if seen[key] {
-				continue
-			}
-			seen[key] = true
-			total += p.warmups[key].spent
-			if p.DetectsWarmup(j.Variant, b.Policy) {
-				total += minWarmupIntervals * warmupInterval
-			}
+// CalibrationCost returns the shortest time that [Lab.Calibrate] is expected to take for a batch.
+func (p *Planner) CalibrationCost(b Batch) time.Duration {
+	minIntervals, _ := p.observationLimits()
+	loadTime := time.Duration(minIntervals) * warmupInterval
+	if b.Slicing != Whole {
+		loadTime += minSlices * (1 + restingSlices) * (minSkip + minSliceLength)
+	}
+
+	pilots := map[string]time.Duration{} // by what they calibrate
+	for _, j := range b.Jobs {
+		switch v := j.Variant; {
+		case p.needsObservation(v, &b):
+			pilots[p.calibrationKey(v, b.Policy)] = p.StartTime(j) + loadTime
+		case p.needsPilot(v, &b):
+			pilots[v.Settings.Target] = p.StartTime(j)
 		}
+	}
+	var total time.Duration
+	for _, took := range pilots {
+		total += took
 	}
 	return total
 }
 
-// startCost returns the time that a plan spends waiting for other stores to start. It replays the
-// plan with a planner that learns as the lab would, so that both make the same decisions.
+// startCost returns the time that a plan spends waiting for other stores to start.
 func (p *Planner) startCost(plan []Batch) time.Duration {
-	replay := NewPlanner(p.experiment, p.matrix, 0)
-	replay.needsFreshClusters = p.needsFreshClusters
-	learn := func(j Job, policy Policy) {
-		replay.observeStart(j.Variant, p.StartTime(j))
-		replay.warmups[p.warmupKey(j.Variant, policy)] = warmupEstimate{durations: []time.Duration{0}}
-	}
-
 	var total time.Duration
 	var spares []Job // the jobs whose clusters have been started, or passed on
 	for i := range plan {
 		b := &plan[i]
 		isProvided := func(j Job) bool { return slices.Contains(spares, j) }
 		if !slices.ContainsFunc(b.Jobs, isProvided) {
-			starts := replay.planStarts(b, len(spares) > 0)
-			for _, j := range starts.pilots {
-				if replay.DetectsWarmup(j.Variant, b.Policy) {
-					pilots := max(1, len(p.warmups[p.warmupKey(j.Variant, b.Policy)].durations))
-					total += time.Duration(pilots) * p.StartTime(j)
-					learn(j, b.Policy)
-				}
-			}
 			total += p.StartTime(b.Jobs...)
-			spares = append(spares, starts.together...)
+			spares = append(spares, p.startedTogether(b, len(spares) > 0)...)
 		}
 
 		spares = slices.DeleteFunc(spares, func(j Job) bool { return slices.Contains(b.Jobs, j) })
-		for _, j := range b.Jobs {
-			learn(j, b.Policy)
-		}
-		if len(replay.reusableVariants(b)) > 0 {
+		if len(p.reusableVariants(b)) > 0 {
 			spares = append(spares, b.Upcoming[0]...)
 		}
 	}
@@ -167,7 +132,7 @@ func (p *Planner) batchCost(b *Batch) time.Duration {
 			continue
 		}
 		total += p.TrialTime(j.Variant, b.Window, b.Policy)
-		if b.Slicing != Whole && b.Slicing != Sustained {
+		if len(b.Jobs) > 1 && b.Slicing != Sustained {
 			total += p.interleavingCost(b, j.Variant) + heapWarmups[i]
 		}
 	}

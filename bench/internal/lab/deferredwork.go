@@ -3,217 +3,143 @@ package lab
 import (
 	"context"
 	"errors"
-	"maps"
+	"math"
 	"slices"
+	"syscall"
 	"time"
 
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/lab/external"
-	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/timer"
 )
 
-// A store that defers work catches up between its time slices or its trials, and then looks faster than
-// it is. The observation of its warm-up has run it alone and without pause, so the first short trial of a
-// variant is compared with that. If the two differ widely, both measurements are repeated, because the
-// machine may merely have changed its speed during either. If that confirms the difference, the variant
-// keeps that warm-up, and all trials that share a batch with it are measured one at a time.
+// A store that defers work is fast until its buffers are full, and catches up while it rests. Short
+// trials and time slices then flatter it. A pilot looks for both signs: a slowdown after its start, and
+// a throughput in slices that differs from that without pause.
 
-// measureChecked measures a batch as its study has asked, unless that turns out to mislead.
-func (l *Lab) measureChecked(ctx context.Context, b *Batch) ([]results.Trial, error) {
-	measure := l.measureInterleaved
-	kind := results.WarnNotInterleaved
-	if len(b.Jobs) == 1 {
-		measure = l.measureWhole
-		kind = results.WarnWarmupExtended
-	}
-	isFinal := func(trials []results.Trial, err error) bool {
-		// A violation is a result, and is never discarded.
-		hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
-		return err != nil || len(trials) < len(b.Jobs) || slices.ContainsFunc(trials, hasViolations)
-	}
-	p := l.planner
-	began, pilotTime, discardedTime := time.Now(), p.pilotTime, p.discardedTime
-	trials, err := measure(ctx, b)
-	if isFinal(trials, err) {
-		return trials, err
-	}
-	for i, j := range b.Jobs {
-		d, err := l.checkShortTrial(ctx, b, j, &trials[i])
-		if err != nil {
-			// The measurements are under suspicion, but the failures stand.
-			isMeasured := func(t results.Trial) bool { return t.Outcome != results.OutcomeFailed }
-			return slices.DeleteFunc(trials, isMeasured), err
-		}
-		if d == nil {
-			continue
-		}
-		repeatedAt := time.Now()
-		l.closeSpares(anySpare) // they are warmer than those of the first attempt were
-		again := *b
-		again.AdjustWindow = nil // the window has been chosen
-		repeated, err := measureAgain(ctx, measure, again, trials)
-		if isFinal(repeated, err) {
-			return repeated, err
-		}
-		if repeated[i].Outcome == results.OutcomeOK && !d.holdsFor(repeated[i].OpsPerS) {
-			// The first attempt was disturbed, and its histogram logs have been overwritten.
-			trials = repeated
-			p.discardedTime += time.Since(repeatedAt)
-			continue
-		}
+const (
+	// maxNoiseFactor is the largest ratio of two speeds that is ever put down to noise.
+	maxNoiseFactor = 1 + 2*maxTolerance
+	// sliceChecks is the number of times that a pilot alternates between slices and uninterrupted load
+	// before a difference counts. The machine may merely have changed its speed between two of them.
+	sliceChecks = 2
+	// restingSlices is the number of slices for which a pilot rests after each of its own, as it would
+	// beside a baseline and an A/A control.
+	restingSlices = 2
+)
 
-		p.shortTrialsMislead[p.warmupKey(j.Variant, b.Policy)] = true
-		p.discardedTime = discardedTime + time.Since(began) - (p.pilotTime - pilotTime)
-		w := kind.New("variant", p.matrix.NameOf(j.Variant),
-			"short", humanize.Count(trials[i].OpsPerS), "long", humanize.Count(d.aloneOpsPerS))
-		l.notes.warn(w.About(j.Variant.ID))
-		l.listener.CostsChanged(w.Fact())
-		return measureAgain(ctx, l.measureInTurn, *b, repeated)
+// findSlowdown returns how much faster the first intervals were than the steady state, or nil if noise
+// explains that. It also looks at throughput, because stalls hardly show in the median latency.
+func (o observation) findSlowdown(intervals []load.Interval, latencies []time.Duration) *results.Slowdown {
+	const sigmas = 3 // of a count of random arrivals
+	var speeds []float64
+	for i, iv := range intervals {
+		operations := float64(iv.Operations) - sigmas*math.Sqrt(float64(iv.Operations))
+		byThroughput := operations / max(1, o.opsPerS*warmupInterval.Seconds())
+		speeds = append(speeds, max(byThroughput, float64(o.latency)/float64(latencies[i])))
 	}
-	return trials, nil
+	// The first interval of a fresh cluster may be slow for other reasons.
+	fast := slices.IndexFunc(speeds, func(speed float64) bool { return speed <= o.noiseFactor() })
+	if min(speeds[1], speeds[2]) > o.noiseFactor() {
+		fast = max(fast, int(o.warmup/warmupInterval))
+	}
+	if fast <= 0 {
+		return nil
+	}
+	return &results.Slowdown{Factor: slices.Max(speeds[:fast]), AfterS: float64(fast) * warmupInterval.Seconds()}
 }
 
-// measureFunc measures a batch and returns its trials in the order of the jobs. Some may be missing.
-type measureFunc func(context.Context, *Batch) ([]results.Trial, error)
-
-// measureAgain repeats a batch of which earlier has one trial per job. The trials that have failed are
-// returned as they are, and their jobs are not started: a crash may not happen again, and another trial
-// would overwrite its logs.
-func measureAgain(ctx context.Context, measure measureFunc, b Batch, earlier []results.Trial) ([]results.Trial, error) {
-	b.Jobs = slices.Clone(b.Jobs)
-	for i, e := range earlier {
-		if e.Outcome == results.OutcomeFailed {
-			b.Jobs[i].Failure = e.Problem
+// slowdown returns the largest and latest slowdown that the pilots have shown, or nil. One that only a
+// single start has shown counts if it is too large for noise: a busy machine can keep the load from
+// filling a buffer.
+func (c calibration) slowdown() *results.Slowdown {
+	var worst results.Slowdown
+	seen := 0
+	for _, o := range c.starts {
+		if o.slowdown != nil {
+			seen++
+			worst.Factor = max(worst.Factor, o.slowdown.Factor)
+			worst.AfterS = max(worst.AfterS, o.slowdown.AfterS)
 		}
 	}
-	repeated, err := measure(ctx, &b)
+	switch {
+	case seen > 1 || worst.Factor > maxNoiseFactor:
+		return &worst
+	case c.sliceFactor > 1: // a buffer has filled up unnoticed
+		return &results.Slowdown{Factor: c.sliceFactor, AfterS: minWarmupIntervals / 2 * warmupInterval.Seconds()}
+	}
+	return nil
+}
 
-	var trials []results.Trial
-	for _, e := range earlier {
-		isRepeated := len(repeated) > 0 && repeated[0].Variant == e.Variant
-		switch {
-		case e.Outcome == results.OutcomeFailed:
-			trials = append(trials, e)
-		case isRepeated:
-			trials = append(trials, repeated[0])
+// checkInterleaving decides whether a variant may be interleaved, on the pilot that c has last observed.
+func (l *Lab) checkInterleaving(ctx context.Context, t *trial, c *calibration) (err error) {
+	suspends := l.planner.suspendsIdleServers()
+	name := l.planner.matrix.NameOf(t.job.Variant)
+	if c.slowdown() != nil && !suspends {
+		c.runsAlone = true
+		l.notes.warn(results.WarnCatchesUp.New("variant", name).About(t.variant.ID))
+		return nil
+	}
+	if !c.isConclusive() || c.neverSteady() {
+		return nil
+	}
+
+	sliced, alone, err := newSlicedTrial(t, suspends).compareSlices(ctx, c.starts[len(c.starts)-1])
+	if sliced > 0 && alone > 0 {
+		c.sliceFactor = sliced / alone
+		c.runsAlone = true
+		w := results.WarnNotInterleaved.New("variant", name, "short", humanize.Count(sliced), "long", humanize.Count(alone))
+		l.notes.warn(w.About(t.variant.ID))
+	}
+	return err
+}
+
+// compareSlices alternates between slices and uninterrupted load on a pilot that is in the steady state
+// of an observation. If each change moves the throughput by more than the noise, it returns the last
+// throughput of either kind, and otherwise zeros.
+func (t *slicedTrial) compareSlices(ctx context.Context, o observation) (sliced, alone float64, err error) {
+	if t.session, err = t.trial.generator.newSession(ctx, t.trial.loadConfig()); err != nil {
+		return 0, 0, err
+	}
+	defer func() { err = errors.Join(err, t.signal(syscall.SIGCONT)) }()
+	if err := t.signal(syscall.SIGSTOP); err != nil {
+		return 0, 0, err
+	}
+
+	skip, length, _ := planSlices(t.trial.batch.Slicing, t.trial.batch.Window, o.latency)
+	cycle := (1 + restingSlices) * (skip + length)
+	alone = o.opsPerS
+	isFaster, isSlower := true, true
+	for step := range 2 * sliceChecks {
+		if step%2 == 0 {
+			sliced, err = t.throughput(ctx, minSlices, cycle-skip-length, skip, length)
+		} else { // the buffers get as much time to fill again as they had to drain
+			alone, err = t.throughput(ctx, 1, 0, minSlices*cycle, minSlices*length)
 		}
-		if isRepeated {
-			repeated = repeated[1:]
+		isFaster = isFaster && sliced > alone*o.noiseFactor()
+		isSlower = isSlower && sliced < alone/o.noiseFactor()
+		if err != nil || !isFaster && !isSlower {
+			return 0, 0, err
 		}
 	}
-	return trials, err
+	return sliced, alone, nil
 }
 
-// discrepancy is the claim that a variant is faster or slower alone than in a short trial.
-type discrepancy struct {
-	aloneOpsPerS  float64
-	isFasterAlone bool
-	// noiseFactor is the largest ratio of the two throughputs that noise explains.
-	noiseFactor float64
-}
-
-// holdsFor reports whether a short trial with the given throughput supports the claim.
-func (d *discrepancy) holdsFor(shortOpsPerS float64) bool {
-	if d.isFasterAlone {
-		return d.aloneOpsPerS > d.noiseFactor*shortOpsPerS
-	}
-	return d.aloneOpsPerS < shortOpsPerS/d.noiseFactor
-}
-
-// checkShortTrial compares a job's short trial with the observation of its variant, if it is the first
-// that can be compared. It returns a discrepancy if one more cluster that is measured alone confirms it,
-// and otherwise nil. It returns an error only if the run must stop.
-func (l *Lab) checkShortTrial(ctx context.Context, b *Batch, j Job, short *results.Trial) (d *discrepancy, err error) {
-	p := l.planner
-	key := p.warmupKey(j.Variant, b.Policy)
-	estimate := p.warmups[key]
-	pilot := estimate.last
-	_, isChecked := p.shortTrialsMislead[key]
-	hasSameLoad := maps.Equal(estimate.config, j.Variant.Config) && j.Rate == 0 && j.Variant.Settings.Load.Rate == 0
-	isUndisturbed := short.Outcome == results.OutcomeOK && len(short.Events) == 0 && j.Profile == nil
-	// The window of such a trial was no earlier than that of the observation.
-	isLong := len(b.Jobs) == 1 && short.LoadS-short.WindowS >= pilot.firstHalf.Seconds()
-	if isChecked || pilot.opsPerS == 0 || estimate.neverSteady || !hasSameLoad || !isUndisturbed || isLong {
-		return nil, nil
-	}
-	p.shortTrialsMislead[key] = false
-
-	// Both measurements have noise, so they may differ by twice the tolerance.
-	d = &discrepancy{
-		aloneOpsPerS:  pilot.opsPerS,
-		isFasterAlone: pilot.opsPerS > short.OpsPerS,
-		noiseFactor:   1 + 2*pilot.tolerance,
-	}
-	if !d.holdsFor(short.OpsPerS) {
-		return nil, nil
-	}
-	alone, err := l.measureThroughput(ctx, b.alone(j), pilot.firstHalf)
-	if errors.Is(err, external.ErrSpaceLimit) {
-		return nil, err
-	}
-	if err == nil { // otherwise the pilot stands, and the variant's own trials will record the failure
-		d.aloneOpsPerS = alone
-	}
-	if ctx.Err() != nil || !d.holdsFor(short.OpsPerS) {
-		return nil, ctx.Err()
-	}
-	return d, nil
-}
-
-// observesFixedWarmup reports whether the second half of a variant's next warm-up stands in for the
-// observation that a warm-up of the user's choice rules out.
-func (p *Planner) observesFixedWarmup(v *experiment.Variant, policy Policy) bool {
-	const minWarmup = time.Second
-	measure := &p.experiment.Measure
-	key := p.warmupKey(v, policy)
-	return measure.FixedWarmup && measure.Warmup >= minWarmup && key != "" && p.warmups[key].config == nil
-}
-
-// observeFixedWarmup records the mean latency of a closed loop at the end of such a warm-up.
-func (p *Planner) observeFixedWarmup(v *experiment.Variant, policy Policy, meanLatency time.Duration) {
-	if meanLatency > 0 {
-		opsPerS := float64(v.Settings.Load.Clients) / meanLatency.Seconds()
-		last := observation{tolerance: maxTolerance, opsPerS: opsPerS}
-		p.warmups[p.warmupKey(v, policy)] = warmupEstimate{last: last, config: v.Config}
-	}
-}
-
-// measureThroughput returns the throughput of a batch's only job in one uninterrupted window after at
-// least the given warm-up. It records nothing.
-func (l *Lab) measureThroughput(ctx context.Context, b *Batch, warmup time.Duration) (opsPerS float64, err error) {
-	t := l.newTrial(b, b.Jobs[0])
-	defer func() { err = errors.Join(err, t.close(ctx)) }()
-	if err := l.prepare(ctx, t); err != nil {
-		return 0, err
-	}
-	t.extraWarmup = max(t.extraWarmup, warmup)
-	result, err := t.run(ctx, t.newTask(remote.Measure, t.loadConfig()))
-	if err != nil {
-		return 0, err
-	}
-	return result.Recording.OpsPerSecond(), nil
-}
-
-// slicesMislead reports whether a batch has several jobs, and one that must not be interleaved.
-func (p *Planner) slicesMislead(b *Batch) bool {
-	return len(b.Jobs) > 1 && slices.ContainsFunc(b.Jobs, func(j Job) bool {
-		return p.shortTrialsMislead[p.warmupKey(j.Variant, b.Policy)]
-	})
-}
-
-// measureInTurn measures the jobs of a batch one after another, each in one uninterrupted window.
-func (l *Lab) measureInTurn(ctx context.Context, b *Batch) ([]results.Trial, error) {
-	l.closeSpares(anySpare)
-	b.adjustWindow(len(b.Jobs))
-	var trials []results.Trial
-	for _, j := range b.Jobs {
-		measured, err := l.measureWhole(ctx, b.alone(j))
-		if err != nil {
-			return trials, err
+// throughput runs count slices, each after a rest, and returns their operations per second. It returns
+// 0 if the trial cannot run them.
+func (t *slicedTrial) throughput(ctx context.Context, count int, rest, skip, length time.Duration) (float64, error) {
+	var operations, seconds float64
+	for range count {
+		if err := timer.Sleep(ctx, rest); err != nil || !t.canRunSlice() {
+			return 0, err
 		}
-		trials = append(trials, measured...)
+		iv, err := t.runSlice(ctx, t.session.RunSlice, skip, length)
+		if err != nil || iv.Length <= 0 {
+			return 0, err
+		}
+		operations += float64(iv.Operations)
+		seconds += iv.Length.Seconds()
 	}
-	return trials, nil
+	return operations / seconds, nil
 }

@@ -2,7 +2,9 @@
 // results mean, is up to a study (see package study), and whatever a study needs from the lab is a
 // field of [Batch].
 //
-// A [Lab] lives for one run. Its [Planner] tells in advance what a list of batches will cost.
+// A [Lab] lives for one run, which flows one way. [Lab.Calibrate] observes the variants on pilot
+// clusters. The study then plans its batches with the help of the [Planner], and [Lab.Measure] measures
+// each of them once. The lab never repeats a trial.
 //
 // # Trials
 //
@@ -20,15 +22,14 @@
 // # Sustained load
 //
 // Slices give a store time to catch up on deferred work, and short trials end before it has deferred
-// much. The lab stops interleaving a variant whose slices disagree with its pilot; see deferredwork.go.
+// much. Calibration looks for signs of both; see deferredwork.go.
 // A study checks the rest with a batch of long trials; see sustained.go.
 //
 // # Starts
 //
 // Some stores take more than ten seconds to start, so the clusters of a batch are started together.
-// Pilot clusters determine beforehand how long these need to warm up. A trial's cluster is fresh,
-// unless its store starts slowly and the previous trial differed only in its load. The planner
-// makes these decisions, both for the lab and for its estimates; see starts.go.
+// A trial's cluster is fresh, unless its store starts slowly and the previous trial differed only in
+// its load. The planner makes these decisions, both for the lab and for its estimates; see starts.go.
 //
 // # Validity
 //

@@ -447,7 +447,7 @@ func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 			o.Endpoints = c.Endpoints()
 			o.Generator = remote
 		})
-		require.ErrorContains(t, err, "permanent error")
+		require.ErrorContains(t, err, "every variant has failed")
 		for _, trial := range run.Trials {
 			assert.Contains(t, trial.Problem, "1048576")
 		}

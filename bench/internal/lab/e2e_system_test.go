@@ -44,8 +44,9 @@ func TestSystemReturnsNothing(t *testing.T) {
 			Start:        func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
 			Connect:      func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
 		})
-		run := execute(t, "name: x\nfixed: {target: mystore, topology: processes, keys: 10}\n"+
-			"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
+		run, _, err := tryExecute(t, "fixed: {target: mystore, topology: processes, keys: 10}\n"+
+			"measure: {warmup: 0s, duration: 50ms, repetitions: 1}\n", nil)
+		assert.ErrorContains(t, err, c.problem)
 		assert.Contains(t, run.Trials[0].Problem, c.problem)
 	}
 }

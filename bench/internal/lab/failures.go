@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,13 +21,23 @@ const maxFailedStarts = 3
 type failures struct {
 	matrix *experiment.Matrix
 
-	permanent map[string]string // errors that no retry can fix, by variant ID
+	permanent map[string]string // why a variant has been given up, by its ID
 	starts    int               // number of consecutive trials, of any variant, that failed to start
-	pilots    map[string]bool   // the warm-up keys whose pilot has failed
 }
 
 // known returns the problem that makes a job pointless, or "".
 func (f *failures) known(j Job) string { return cmp.Or(f.permanent[j.Variant.ID], j.Failure) }
+
+// countTransient returns how many of some failed trials might have worked in another attempt.
+func (f *failures) countTransient(trials []results.Trial) int {
+	isPermanent := func(t results.Trial) bool { return f.permanent[t.Variant] != "" }
+	return len(slices.DeleteFunc(slices.Clone(trials), isPermanent))
+}
+
+// tooManyFailedStarts returns the error that stops a run, given that of the last start.
+func tooManyFailedStarts(v *experiment.Variant, err error) error {
+	return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w", maxFailedStarts, v.Name, err)
+}
 
 // checkAll returns an error if every measured variant has failed permanently.
 func (f *failures) checkAll() error {
@@ -36,7 +47,7 @@ func (f *failures) checkAll() error {
 		if !failed {
 			return nil
 		}
-		first = cmp.Or(first, fmt.Errorf("every variant failed with a permanent error: %s", message))
+		first = cmp.Or(first, fmt.Errorf("every variant has failed: %s", message))
 	}
 	return first
 }

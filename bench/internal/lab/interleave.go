@@ -60,7 +60,6 @@ func (l *Lab) measureInterleaved(ctx context.Context, b *Batch) (_ []results.Tri
 	}
 
 	runnable := runnableTrials(trials)
-	b.adjustWindow(len(runnable))
 	order := rand.New(rand.NewPCG(b.Seed, uint64(b.Position))) //nolint:gosec // the order must be reproducible
 	if b.usesShortSlices() {
 		err = runShortSlices(ctx, b, runnable, order)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"runtime"
 	"time"
 
@@ -31,21 +30,12 @@ type Config struct {
 	Verify bool
 }
 
-// Listener receives the news of a [Lab]. Calls overlap neither each other nor those of Batch.Report.
-type Listener interface {
-	// Notify receives messages that the user needs even if the run never produces a report, such as
-	// the prefix of its keys.
-	Notify(message string)
-	// CostsChanged says that the planner has learned something, such as "etcd took 1.1s to start".
-	CostsChanged(reason string)
-}
-
-// Lab measures the batches of one run. Call Open before the first batch, and Close after the last.
-// It is not safe for concurrent use.
+// Lab measures the batches of one run. Call Open and Calibrate before the first batch, and Close after
+// the last. It is not safe for concurrent use.
 type Lab struct {
-	config   Config
-	planner  *Planner
-	listener Listener
+	config  Config
+	planner *Planner
+	notify  func(message string)
 
 	notes    notebook
 	failures failures
@@ -58,21 +48,22 @@ type Lab struct {
 }
 
 // New returns a lab for the planner's experiment. If that uses an external store, New tells the user
-// how to delete the run's keys, before any of them is written.
+// how to delete the run's keys, before any of them is written. notify receives such messages, which the
+// user needs even if the run never produces a report. Its calls do not overlap those of Batch.Report.
 //
 // The lab records the conditions of the measurements in run: its warnings, server notes, server
 // versions, key prefix and background load, and each variant's environment and warm-up. It does not
 // add the trials, and does not save the run.
-func New(cfg Config, planner *Planner, run *results.Run, listener Listener) *Lab {
+func New(cfg Config, planner *Planner, run *results.Run, notify func(message string)) *Lab {
 	budget := cmp.Or(cfg.Space, &external.Budget{})
 	notes := notebook{run: run}
 	l := &Lab{
 		config:   cfg,
 		planner:  planner,
-		listener: listener,
+		notify:   notify,
 		notes:    notes,
-		failures: failures{matrix: planner.matrix, permanent: map[string]string{}, pilots: map[string]bool{}},
-		store:    external.NewStore(run.ID, cfg.Endpoints, planner.matrix, budget, listener.Notify),
+		failures: failures{matrix: planner.matrix, permanent: map[string]string{}},
+		store:    external.NewStore(run.ID, cfg.Endpoints, planner.matrix, budget, notify),
 		defaults: loweredDefaults{notes: notes, reported: map[string]bool{}},
 	}
 	if len(cfg.Endpoints) > 0 {
@@ -109,7 +100,7 @@ func (l *Lab) Close(ctx context.Context) {
 	}
 }
 
-// Measure runs the trials of a batch, and returns them in the order of the jobs.
+// Measure runs each trial of a batch once, and returns them in the order of the jobs.
 //
 // The failure of a single trial is recorded in that trial. Measure returns an error only if the run
 // cannot continue, for example because every variant has failed permanently, and then also returns
@@ -121,23 +112,19 @@ func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	}
 	defer configureRuntime(b.Jobs)()
 
-	measure := l.measureChecked
-	switch {
-	case b.Slicing == Sustained:
-		measure = l.measureSustained
-	case l.planner.slicesMislead(&b):
-		measure = l.measureInTurn
+	if b.Slicing == Sustained { // its failures don't take away from the results so far
+		return l.measureSustained(ctx, &b)
+	}
+	measure := l.measureInterleaved
+	if len(b.Jobs) == 1 {
+		measure = l.measureWhole
 	}
 	trials, err := measure(ctx, &b)
-	if b.Slicing == Sustained { // its failures don't take away from the results so far
-		return trials, err
-	}
 	return trials, cmp.Or(err, l.failures.checkAll())
 }
 
-// open starts the servers and the load generator of a trial, preloads its keys, and waits for a
-// steady state. If that fails, it marks the trial as failed. It returns an error only if the run
-// must stop.
+// open starts the servers and the load generator of a trial, and preloads its keys. If that fails, it
+// marks the trial as failed. It returns an error only if the run must stop.
 func (l *Lab) open(ctx context.Context, t *trial) error {
 	t.result.Started = time.Now() // the trial may have waited for the others in its batch
 	t.report(load.Interval{})
@@ -150,23 +137,23 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		t.result.Started = t.launch.began
 	}
 	t.failsFast = l.failures.starts > 0
-	err := l.prepare(ctx, t)
+	err := l.start(ctx, t)
+	if err == nil {
+		err = l.provideData(ctx, t)
+	}
 	if err == nil {
 		l.failures.starts = 0
 		return nil
 	}
 	err = errors.Join(err, t.close(ctx))
-	switch {
-	case errors.As(err, new(*results.UsageError)):
-		return fmt.Errorf("%s: %w", t.variant.Name, err)
-	case errors.Is(err, external.ErrSpaceLimit):
-		return err
+	switch fatal := t.fatal(err); {
+	case fatal != nil:
+		return fatal
 	case load.IsPermanent(err), t.batch.Policy.ToleratesFailedStarts: // the other variants may still start
 		l.failures.starts = 0
 	default:
 		if l.failures.starts++; l.failures.starts == maxFailedStarts {
-			return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w",
-				maxFailedStarts, t.variant.Name, err)
+			return tooManyFailedStarts(&t.variant, err)
 		}
 	}
 	t.fail(err)
@@ -174,38 +161,30 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 	return nil
 }
 
-// prepare does everything that precedes a trial's own warm-up.
-func (l *Lab) prepare(ctx context.Context, t *trial) error {
-	defer runtime.GC() // so that this trial does not pay for the garbage of the previous one
-	s := &t.variant.Settings
-	startCtx, cancel := context.WithTimeout(ctx, startTimeout(s))
+// start starts a trial's servers, unless it has claimed a spare, and connects its load generator.
+func (l *Lab) start(ctx context.Context, t *trial) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout(&t.variant.Settings))
 	defer cancel()
-
 	if t.launch == nil {
-		t.launch = l.startCluster(startCtx, t.batch, t.job)
+		t.launch = l.startCluster(ctx, t.batch, t.job)
 	}
-	if err := t.launch.explain(startCtx); err != nil {
+	if err := t.launch.explain(ctx); err != nil {
 		return err
 	}
 	l.notes.describeServers(&t.variant, t.launch.bed)
-	if err := t.unlessServerExits(startCtx, t.connect); err != nil {
+	if err := t.unlessServerExits(ctx, t.connect); err != nil {
 		return err
 	}
-	if reason := l.planner.observeStart(t.job.Variant, time.Since(t.launch.began)); reason != "" {
-		l.listener.CostsChanged(reason)
-	}
+	return fault.Prepare(ctx, t.launch.bed, &t.variant.Settings)
+}
 
-	if err := fault.Prepare(startCtx, t.launch.bed, s); err != nil {
-		return err
-	}
-	if usesExternalStore(s) {
+// provideData gives a trial that has started the keys that its load expects.
+func (l *Lab) provideData(ctx context.Context, t *trial) error {
+	defer runtime.GC() // so that this trial does not pay for the garbage of the previous one
+	if s := &t.variant.Settings; usesExternalStore(s) {
 		t.keys = l.store.Claim(ctx, s, storeClient{trial: t})
 	}
-	preload := func(ctx context.Context) error { return t.preload(ctx, &l.defaults) }
-	if err := t.unlessServerExits(ctx, preload); err != nil {
-		return err
-	}
-	return l.ensureWarm(ctx, t)
+	return t.unlessServerExits(ctx, func(ctx context.Context) error { return t.preload(ctx, &l.defaults) })
 }
 
 // finish closes a trial and completes its result. measureErr is the error that the measurement
@@ -215,13 +194,9 @@ func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
 		l.passOnCluster(ctx, t)
 	}
 	err := errors.Join(measureErr, t.close(ctx))
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case errors.Is(err, external.ErrSpaceLimit):
-		return err
-	case errors.As(err, new(*results.UsageError)): // without a preload, an invalid --quota surfaces only now
-		return err
+	switch fatal := cmp.Or(ctx.Err(), t.fatal(err)); {
+	case fatal != nil:
+		return fatal
 	case load.IsPermanent(err):
 		t.fail(err)
 	case err != nil:

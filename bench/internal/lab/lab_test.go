@@ -30,12 +30,6 @@ func (*electingStore) Get(context.Context, []byte) ([]byte, bool, error) { retur
 
 func (*electingStore) Close() error { return nil }
 
-type silentListener struct{}
-
-func (silentListener) Notify(string) {}
-
-func (silentListener) CostsChanged(string) {}
-
 // After a failed start, the next trial does not wait for servers that reject puts. A pilot does.
 func TestWaitingAfterAFailedStart(t *testing.T) {
 	connections := 0 // since the last start
@@ -60,11 +54,13 @@ func TestWaitingAfterAFailedStart(t *testing.T) {
 	require.NoError(t, err)
 	defer dir.Close()
 
-	l := New(Config{Site: testbed.Site{Dir: dir}}, NewPlanner(e, m, 0), &results.Run{}, silentListener{})
+	l := New(Config{Site: testbed.Site{Dir: dir}}, NewPlanner(e, m, 0), &results.Run{}, func(string) {})
 	l.failures.starts = 1
 	b := Batch{Jobs: []Job{{Variant: &m.Variants[0]}}}
 	synctest.Test(t, func(t *testing.T) { // each put is retried for a second
-		require.NoError(t, l.Calibrate(t.Context(), b))
+		failed, err := l.Calibrate(t.Context(), b)
+		require.NoError(t, err)
+		assert.Empty(t, failed)
 
 		trials, err := l.Measure(t.Context(), b)
 		require.NoError(t, err)

@@ -89,7 +89,7 @@ func (t *trial) keepOutput() {
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(output)) {
-		name := fmt.Sprintf("logs/%s-%s.log", t.logPrefix(), testbed.NodeName(id))
+		name := fmt.Sprintf("logs/%s-%s.log", r.FilePrefix(), testbed.NodeName(id))
 		err := t.config.Dir.CreateFile(name, func(w io.Writer) error {
 			_, err := io.WriteString(w, output[id])
 			return err
@@ -112,12 +112,4 @@ func (t *trial) addQuote(quote string) {
 	if problem, isPermanent := t.failures.permanent[t.variant.ID]; isPermanent {
 		t.failures.permanent[t.variant.ID] = problem + "; " + quote
 	}
-}
-
-// logPrefix tells the trial's log files from those of other trials.
-func (t *trial) logPrefix() string {
-	if t.result.Kind == results.TrialMeasured {
-		return fmt.Sprintf("%s-r%d", t.result.Variant, t.result.Repetition)
-	}
-	return fmt.Sprintf("%s-%s%d", t.result.Variant, t.result.Kind, t.result.Repetition)
 }

@@ -19,18 +19,15 @@ const maxBatchSize = 24
 
 // Planner knows what the trials of an experiment need: which of them fit into one batch, how their
 // clusters are started and warmed up, and how long all that takes. At first it relies on typical
-// values, which the [Lab] replaces with what it observes. It is not safe for concurrent use.
+// values, which [Lab.Calibrate] replaces with what it observes. It is not safe for concurrent use.
 type Planner struct {
 	experiment *experiment.Experiment
 	matrix     *experiment.Matrix
 	memory     setting.Size // available to all nodes of a batch
 
-	startTimes         map[string]time.Duration  // of the first cluster, by target; only for other stores
-	needsFreshClusters map[string]bool           // the targets whose keys could not be deleted
-	warmups            map[string]warmupEstimate // by warmupKey
-	pilotTime          time.Duration             // spent on pilot clusters so far
-	discardedTime      time.Duration             // spent on batches that turned out to mislead
-	shortTrialsMislead map[string]bool           // by warmupKey, for those that have been checked
+	startTimes         map[string]time.Duration // of the first pilot, by target; only for other stores
+	calibrations       map[string]calibration   // by calibrationKey
+	needsFreshClusters map[string]bool          // the targets whose keys could not be deleted
 }
 
 // NewPlanner returns a planner for an experiment. memoryBytes is the memory of this machine or
@@ -42,8 +39,7 @@ func NewPlanner(e *experiment.Experiment, m *experiment.Matrix, memoryBytes uint
 		memory:             memoryForNodes(memoryBytes),
 		startTimes:         map[string]time.Duration{},
 		needsFreshClusters: map[string]bool{},
-		warmups:            map[string]warmupEstimate{},
-		shortTrialsMislead: map[string]bool{},
+		calibrations:       map[string]calibration{},
 	}
 }
 
@@ -114,18 +110,43 @@ func (p *Planner) CanInterleave() bool {
 	})
 }
 
-// Split divides jobs that should be measured together into sets of similar size, as few as the
-// slicing and the memory allow. Each set can be a batch.
-func (p *Planner) Split(jobs []Job, slicing Slicing) [][]Job {
-	parts := len(jobs)
-	if slicing != Whole {
-		_, required := requiredResources(jobs...)
-		parts = min(parts, max(ceilDiv(len(jobs), maxBatchSize), int(ceilDiv(required, p.memory))))
-	}
-	return slices.Collect(slices.Chunk(jobs, ceilDiv(len(jobs), parts)))
+// RunsAlone reports whether calibration has shown that time slices may misrepresent a variant.
+func (p *Planner) RunsAlone(v *experiment.Variant, policy Policy) bool {
+	return p.calibrationOf(v, policy).runsAlone
 }
 
-func ceilDiv[T int | setting.Size](a, b T) T { return (a-1)/b + 1 }
+// Split divides a batch into batches of similar size, as few as its slicing, the calibration of its
+// variants and the memory allow. If one variant may not be interleaved, none is, so that all are
+// treated alike.
+func (p *Planner) Split(b Batch) []Batch {
+	runsAlone := func(j Job) bool { return p.RunsAlone(j.Variant, b.Policy) }
+	isTooLarge := func(jobs []Job) bool {
+		_, required := requiredResources(jobs...)
+		return len(jobs) > maxBatchSize || required > p.memory
+	}
+	n := 1
+	if b.Slicing == Whole || slices.ContainsFunc(b.Jobs, runsAlone) {
+		n = len(b.Jobs)
+	}
+	for n < len(b.Jobs) && slices.ContainsFunc(divide(b.Jobs, n), isTooLarge) {
+		n++
+	}
+
+	var batches []Batch
+	for _, jobs := range divide(b.Jobs, n) {
+		batches = append(batches, *b.with(jobs...))
+	}
+	return batches
+}
+
+// divide cuts jobs into n parts whose lengths differ by at most one.
+func divide(jobs []Job, n int) [][]Job {
+	var parts [][]Job
+	for i := range n {
+		parts = append(parts, jobs[i*len(jobs)/n:(i+1)*len(jobs)/n])
+	}
+	return parts
+}
 
 // MaxClusters returns how many clusters of a variant fit into one batch. It may be 0.
 func (p *Planner) MaxClusters(v *experiment.Variant) int {

@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
+	"raftlab/kv/setting"
 )
 
 // newTestPlanner returns a planner for an experiment of the built-in targets.
@@ -42,6 +43,30 @@ func TestCanInterleave(t *testing.T) {
 		"fixed: {topology: processes}\nmetric: " + results.MetricMemoryRatio: false,
 	} {
 		assert.Equal(t, want, newTestPlanner(t, source).CanInterleave(), source)
+	}
+}
+
+// Every batch fits into the memory, also if that has room for a fraction of another cluster, and if
+// the clusters differ in size.
+func TestSplitKeepsToTheMemory(t *testing.T) {
+	for _, axis := range []string{"chunk-size: [16KiB, 64KiB, 256KiB, 1MiB, 2MiB]", "nodes: [7, 5, 3, 1]"} {
+		p := newTestPlanner(t, "fixed: {topology: processes, value-size: 1MiB}\nvary: {"+axis+"}")
+		whole := Batch{Slicing: Long}
+		for _, v := range p.matrix.Measured() {
+			whole.Jobs = append(whole.Jobs, Job{Variant: v})
+		}
+		_, largest := requiredResources(whole.Jobs[0])
+		for _, clusters := range []float64{1, 1.3, 1.7, 2.5, 5} {
+			p.memory = setting.Size(clusters * float64(largest))
+			var jobs []Job
+			for _, b := range p.Split(whole) {
+				_, required := requiredResources(b.Jobs...)
+				assert.LessOrEqual(t, required, p.memory, "%s with room for %v clusters", axis, clusters)
+				jobs = append(jobs, b.Jobs...)
+			}
+			assert.Equal(t, whole.Jobs, jobs)
+		}
+		assert.Len(t, p.Split(whole), 1, "all clusters fit")
 	}
 }
 
@@ -88,10 +113,10 @@ func TestCostOfSlowStarts(t *testing.T) {
 		looksAhead bool
 		starts     time.Duration
 	}{
-		"fast starts":          {source: loads, startTime: time.Second, looksAhead: true, starts: 3},
-		"a reused cluster":     {source: loads, startTime: time.Minute, looksAhead: true, starts: 1},
-		"nothing upcoming":     {source: loads, startTime: time.Minute, starts: 3},
-		"two started together": {source: failover, startTime: time.Minute, looksAhead: true, starts: 2},
+		"fast starts":      {source: loads, startTime: time.Second, looksAhead: true, starts: 3},
+		"a reused cluster": {source: loads, startTime: time.Minute, looksAhead: true, starts: 1},
+		"nothing upcoming": {source: loads, startTime: time.Minute, starts: 3},
+		"started together": {source: failover, startTime: time.Minute, looksAhead: true, starts: 1},
 	} {
 		e, err := experiment.Parse([]byte("name: x\n"+tt.source), "x.yaml", targets)
 		require.NoError(t, err)
@@ -99,7 +124,7 @@ func TestCostOfSlowStarts(t *testing.T) {
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
 		p := NewPlanner(e, m, 0)
-		p.observeStart(&m.Variants[0], tt.startTime)
+		p.startTimes["mystore"] = tt.startTime
 
 		var jobs [][]Job
 		for _, v := range m.Measured() {

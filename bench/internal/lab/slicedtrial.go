@@ -65,20 +65,7 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	if t.session, err = t.trial.generator.newSession(ctx, cfg); err != nil {
 		return err
 	}
-	if !t.trial.planner.observesFixedWarmup(t.trial.job.Variant, t.trial.batch.Policy) {
-		return t.runWarmup(ctx, cfg.Warmup)
-	}
-	if err := t.runWarmup(ctx, cfg.Warmup/2); err != nil {
-		return err
-	}
-	if err := t.signal(syscall.SIGCONT); err != nil {
-		return err
-	}
-	if err := t.runWarmup(ctx, cfg.Warmup/2); err != nil {
-		return err
-	}
-	t.trial.planner.observeFixedWarmup(t.trial.job.Variant, t.trial.batch.Policy, t.meanLatency)
-	return nil
+	return t.runWarmup(ctx, cfg.Warmup)
 }
 
 // runWarmup runs the load for a time without measuring it, and then suspends the cluster.

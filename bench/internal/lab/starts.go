@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 	"time"
@@ -12,16 +11,10 @@ import (
 )
 
 // A cluster spends most of its startup waiting, above all for its first election, and some stores
-// wait for more than ten seconds. This file decides how to save that time, in three ways.
+// wait for more than ten seconds. This file decides how to save that time, in two ways.
 //
 // The clusters of a batch are started together, and those of upcoming batches may be started ahead.
 // Until a trial claims such a cluster, it is a spare.
-//
-// Steady-state detection needs a cluster that has just started, on an otherwise idle machine. One
-// that was started together with others and has waited for its turn may look steady from the first
-// moment, and later trials would then be measured cold. So before a batch starts its clusters
-// together, pilot clusters determine their warm-up. Nothing else is measured on a pilot, which also
-// keeps its extra load out of the comparisons.
 //
 // If a store starts slowly, a trial passes its cluster on to the next one when only their loads
 // differ. Three rules keep the results apart:
@@ -42,31 +35,22 @@ const (
 	maxStartsAhead = 8
 )
 
-// startPlan says what happens before the trials of a batch are opened. A trial that then finds no
-// spare starts its own cluster.
-type startPlan struct {
-	// pilots are the jobs whose warm-up is determined first, as far as it is unknown.
-	pilots []Job
-	// together are the jobs whose clusters are started together. Those among the pilots are left out
-	// if their warm-up remains unknown.
-	together []Job
-}
-
-// planStarts decides how a batch that reuses no clusters gets them. hasSpares reports that an earlier
-// batch has started some ahead.
-func (p *Planner) planStarts(b *Batch, hasSpares bool) startPlan {
+// startedTogether returns the jobs whose clusters are started before the trials of a batch are opened,
+// unless it reuses clusters. A trial that then finds no spare starts its own. hasSpares reports that an
+// earlier batch has started some ahead.
+func (p *Planner) startedTogether(b *Batch, hasSpares bool) []Job {
 	stores := storeJobs(b.Jobs)
-	cannotWait := func(j Job) bool { return !p.startsAhead(j) || p.DetectsWarmup(j.Variant, b.Policy) }
 	switch {
 	case b.usesShortSlices():
-		return startPlan{together: b.Jobs}
+		return b.Jobs
 	case len(stores) > 1:
-		return startPlan{pilots: stores, together: stores}
-	case len(stores) == 1 && !hasSpares && !cannotWait(stores[0]):
+		return stores
+	case len(stores) == 1 && !hasSpares && p.startsAhead(stores[0]):
+		cannotWait := func(j Job) bool { return !p.startsAhead(j) }
 		jobs := slices.DeleteFunc(slices.Concat(stores, slices.Concat(b.Upcoming...)), cannotWait)
-		return startPlan{together: jobs[:min(len(jobs), maxStartsAhead)]}
+		return jobs[:min(len(jobs), maxStartsAhead)]
 	}
-	return startPlan{}
+	return nil
 }
 
 // StartsStore reports whether a variant starts servers that take an unknown time to get ready, as
@@ -80,7 +64,7 @@ func storeJobs(jobs []Job) []Job {
 	return slices.DeleteFunc(slices.Clone(jobs), func(j Job) bool { return !StartsStore(j.Variant) })
 }
 
-// startsSlowly reports whether the first start of a job's store has taken at least minSlowStart.
+// startsSlowly reports whether the pilot of a job's store has taken at least minSlowStart to start.
 func (p *Planner) startsSlowly(j Job) bool {
 	return p.startTimes[j.Variant.Settings.Target] >= minSlowStart
 }
@@ -89,21 +73,6 @@ func (p *Planner) startsSlowly(j Job) bool {
 // although the trials run one at a time. Idle clusters would show in the tail latency of another
 // trial, but not in its downtime.
 func (p *Planner) startsAhead(j Job) bool { return p.measuresDowntime() && p.startsSlowly(j) }
-
-// observeStart records how long a variant's store took to start, if it is the first of its kind. It
-// then describes the finding, and otherwise returns "".
-func (p *Planner) observeStart(v *experiment.Variant, took time.Duration) string {
-	name := v.Settings.Target
-	if _, timed := p.startTimes[name]; timed || !StartsStore(v) {
-		return ""
-	}
-	p.startTimes[name] = took
-	precision := 100 * time.Millisecond
-	if took < time.Second {
-		precision = time.Millisecond
-	}
-	return fmt.Sprintf("%s took %v to start", name, took.Round(precision))
-}
 
 // reusableVariants returns the IDs of the variants whose clusters a batch passes on to the next one,
 // if all goes well.
@@ -115,9 +84,11 @@ func (p *Planner) reusableVariants(b *Batch) []string {
 	stores := storeJobs(next)
 	// The peak memory of a process includes its earlier trials.
 	measuresMemory := p.experiment.Metric == results.MetricMemoryRatio || p.experiment.Metric == results.MetricPeakMemory
-	// Only a fresh cluster shows how long a warm-up takes.
-	detectsWarmup := slices.ContainsFunc(next, func(j Job) bool { return p.DetectsWarmup(j.Variant, b.Policy) })
-	if measuresMemory || detectsWarmup || !slices.ContainsFunc(stores, p.startsSlowly) {
+	// The next trial would inherit the work that a store has deferred.
+	defersWork := slices.ContainsFunc(b.Jobs, func(j Job) bool {
+		return p.calibrationOf(j.Variant, b.Policy).slowdown() != nil
+	})
+	if measuresMemory || defersWork || !slices.ContainsFunc(stores, p.startsSlowly) {
 		return nil
 	}
 	var variants []*experiment.Variant

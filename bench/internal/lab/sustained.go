@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -14,52 +13,28 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-const (
-	// minSustained is the shortest window of a sustained batch.
-	minSustained = 2 * time.Second
-	// maxQuotaUse is the fraction of its own quota that a store may fill in a sustained trial.
-	maxQuotaUse = 0.9
-	// shortenedFraction is the fraction of the time until a trial ran out of storage that the next attempt
-	// gets.
-	shortenedFraction = 0.8
-)
+// maxQuotaUse is the fraction of its own quota that a store may fill in a sustained trial.
+const maxQuotaUse = 0.9
 
-// errStorageLimit is wrapped by the reason for stopping a sustained trial before storage runs out.
+// errStorageLimit is the reason for stopping a sustained trial before storage runs out.
 var errStorageLimit = errors.New("storage limit")
 
+// MaxWindow returns the window of a sustained batch, or a shorter one if an external store has no room
+// for it. What such a store may take is known in advance, and cannot be had back. The servers that the
+// run starts are watched instead.
+func (l *Lab) MaxWindow(b Batch) time.Duration { return l.store.TimeLeft(len(b.Jobs), b.Window) }
+
 // measureSustained measures a batch with the slicing Sustained.
-//
-// What an external store may take is known in advance, and cannot be had back. The servers that the
-// run starts are watched instead, and if one of them nears a limit, all jobs start over with a
-// window that ends before then.
 func (l *Lab) measureSustained(ctx context.Context, b *Batch) ([]results.Trial, error) {
-	planned := b.Window
-	b.Window = l.store.TimeLeft(len(b.Jobs), planned)
-	limit := "the run may use only half of the store's free space"
-
 	var trials []results.Trial
-	for len(trials) < len(b.Jobs) && b.Window >= minSustained {
-		t, err := l.sustain(ctx, b.alone(b.Jobs[len(trials)]))
-		trials = append(trials, t)
-		switch {
-		case errors.Is(err, errStorageLimit):
-			limit = t.Problem
-			b.Window = time.Duration(shortenedFraction*min(t.LoadS, b.Window.Seconds())) * time.Second
-			// A lost write is a result, even if its trial is not compared with any other.
-			if slices.ContainsFunc(trials, func(t results.Trial) bool { return len(t.Violations) > 0 }) {
-				return trials, nil
-			}
-			trials = nil
-		case err != nil:
-			return slices.DeleteFunc(trials, func(t results.Trial) bool { return len(t.Timeline) == 0 }), err
+	for _, j := range b.Jobs {
+		t, err := l.sustain(ctx, b.with(j))
+		if err == nil || len(t.Timeline) > 0 {
+			trials = append(trials, t)
 		}
-	}
-
-	switch {
-	case b.Window < minSustained:
-		l.notes.warn(results.WarnSustainedOmitted.New("limit", limit))
-	case b.Window < planned:
-		l.notes.warn(results.WarnSustainedShortened.New("planned", planned, "actual", b.Window, "limit", limit))
+		if err != nil || t.Stopped {
+			return trials, err
+		}
 	}
 	return trials, nil
 }
@@ -96,7 +71,8 @@ func (l *Lab) sustain(ctx context.Context, b *Batch) (results.Trial, error) {
 	r.Problem = "the run was stopped"
 	if limit := t.timeline.limit; limit != "" && ctx.Err() == nil {
 		r.Problem = fmt.Sprintf("%s after %s", limit, humanize.Seconds(r.LoadS))
-		err = errStorageLimit
+		r.OutOfStorage = true
+		return *r, nil
 	}
 	return *r, err
 }

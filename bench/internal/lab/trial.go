@@ -50,8 +50,7 @@ type trial struct {
 
 	failsFast    bool           // the previous trial failed to start, so this one does not wait for the whole timeout
 	throttle     *load.Throttle // nil unless the store is external
-	insertedKeys int            // by the loads that preceded the measured one
-	extraWarmup  time.Duration  // time that the servers need to reach a steady state
+	insertedKeys int            // by a pilot's loads so far
 	loadTime     time.Duration  // for which the servers have been under load, not counting the preload
 	timeline     *timeline      // nil unless the trial is a sustained one
 }
@@ -64,6 +63,7 @@ func (l *Lab) newTrial(b *Batch, j Job) *trial {
 		result: results.Trial{
 			Variant:    j.Variant.ID,
 			Repetition: j.Repetition,
+			Attempt:    b.Attempt,
 			Kind:       j.Kind,
 			Rate:       j.Rate,
 			Outcome:    results.OutcomeOK,
@@ -107,6 +107,18 @@ func (t *trial) fail(err error) {
 		t.result.Limit = limitOf(&t.variant.Settings, err)
 		t.failures.permanent[t.variant.ID] = err.Error()
 	}
+}
+
+// fatal returns the error with which the run must stop after an error of the trial, or nil if it can
+// continue.
+func (t *trial) fatal(err error) error {
+	switch {
+	case errors.As(err, new(*results.UsageError)): // such as an invalid --quota, which the first put reveals
+		return fmt.Errorf("%s: %w", t.variant.Name, err)
+	case errors.Is(err, external.ErrSpaceLimit):
+		return err
+	}
+	return nil
 }
 
 // isRunnable reports whether the trial has not failed so far.

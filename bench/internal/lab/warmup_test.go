@@ -50,7 +50,7 @@ func TestBuildsLearnTheirWarmup(t *testing.T) {
 		for _, v := range p.matrix.Measured() {
 			b.Jobs = append(b.Jobs, Job{Variant: v})
 		}
-		assert.Equal(t, builds*minWarmupIntervals*warmupInterval, p.calibrationCost([]Batch{b, b}), source)
+		assert.Equal(t, builds*minWarmupIntervals*warmupInterval, p.CalibrationCost(b), source)
 	}
 }
 

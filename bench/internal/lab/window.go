@@ -24,7 +24,6 @@ func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, erro
 	}
 	var measureErr error
 	if t.isRunnable() {
-		b.adjustWindow(1)
 		measureErr = t.measureWindow(ctx)
 	}
 	if err := l.finish(ctx, t, measureErr); err != nil {

@@ -98,7 +98,7 @@ func TestLab(t *testing.T) {
 		{
 			name:   "a faster value",
 			truth:  groundTruth{Effects: large, Spread: 0.01},
-			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
+			args:   "quick --set op=put --set clients=4 --vary cache=off,large --duration 3s",
 			kind:   analysis.UseBest,
 			advice: `Use cache=large: .* \+\d+% vs. cache=off`,
 		},

@@ -40,7 +40,7 @@ func TestClustersStartTogether(t *testing.T) {
 	assert.Contains(t, slow.report(), "all variants used the warm-up time that was measured for the default settings")
 
 	assert.NotContains(t, fast.stderr, "instead of")
-	assert.Contains(t, slow.stderr, "ranked took 12s to start, so the run will take about ")
+	assert.Contains(t, slow.stderr, "takes up to 12s to start and 150ms to warm up, so the run will take about ")
 	assert.InEpsilon(t, slow.elapsed.Seconds(), slow.lastEstimate(t).Seconds(), 0.1, slow.stderr)
 }
 
@@ -90,9 +90,13 @@ func TestClusterIsReusedForOtherLoads(t *testing.T) {
 				assert.Less(t, len(current.stores), trials-2)
 				assert.Contains(t, o.report(), "reused a cluster within each repetition")
 			} else {
-				assert.Len(t, current.stores, trials)
+				assert.Len(t, current.stores, 1+trials, "a pilot times the start")
 			}
-			assert.InEpsilon(t, o.elapsed.Seconds(), o.lastEstimate(t).Seconds(), 0.2, o.stderr)
+			if c.cannotDelete {
+				assert.Contains(t, o.stderr, "the run will take longer")
+			} else {
+				assert.InEpsilon(t, o.elapsed.Seconds(), o.lastEstimate(t).Seconds(), 0.2, o.stderr)
+			}
 
 			want := map[string]float64{"20": 200 / 1.1, "100": 200 / 1.5, "200": 200 / 2.0}
 			run, err := results.ReadRun("profiles/latest")
@@ -114,7 +118,7 @@ func TestRankingFitsItsTime(t *testing.T) {
 		Effects: map[string]float64{"shards=4": math.Log(0.85)},
 	}
 	o := runCommand(t, truth, 1, "settings --set target=ranked --set clients=4")
-	assert.InDelta(t, 220, o.elapsed.Seconds(), 20, o.stderr)
+	assert.InDelta(t, 210, o.elapsed.Seconds(), 30, o.stderr)
 	assert.Contains(t, o.report(), "Largest slowdown: shards=4 ")
 	for _, c := range o.results[0].Results[0].Comparisons {
 		assert.NotEqual(t, stats.Inconclusive, c.Verdict, c.Name)

@@ -71,6 +71,8 @@ type groundTruth struct {
 	// Wear returns the factor on the service time after the given number of operations, or 0 if the
 	// operation fails.
 	Wear func(operations int) float64
+	// Quota, if not 0, is the number of operations that fill such a store. Other stores never grow.
+	Quota int
 }
 
 // matches reports whether the settings meet a condition. No settings meet the empty condition.
@@ -318,6 +320,16 @@ func (s *store) Delete(ctx context.Context, key []byte) error {
 		return target.Permanent(errors.New("it cannot delete"))
 	}
 	return s.serve(ctx, func() { delete(s.values, string(key)) })
+}
+
+func (s *store) Space(context.Context) (target.Space, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	space := target.Space{Quota: int64(s.Quota) << 20}
+	if s.defers {
+		space.Used = int64(s.operations) << 20
+	}
+	return space, nil
 }
 
 func (s *store) Close() error { return nil }

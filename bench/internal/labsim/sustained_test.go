@@ -31,6 +31,9 @@ var (
 	decay = func(n int) float64 { return 0.6 + max(0, float64(n-2000))/1000 }
 )
 
+// bothBuilds is a condition that the default settings of either build meet.
+const bothBuilds = "cache=off"
+
 const oneBuild = "quick --set op=put --set clients=4 --set build=new"
 
 // TestDeferredWork checks the advice for stores whose short trials mislead. The old build does 100 ops/s.
@@ -80,7 +83,7 @@ func TestDeferredWork(t *testing.T) {
 			name:   "a backlog without slices",
 			truth:  groundTruth{Backlog: 120},
 			args:   twoBuilds + " --slices off",
-			report: `=> Keep build=old: build=new lowers throughput \(-20%.* so its warm-up was extended`,
+			report: `=> Keep build=old: build=new lowers throughput \(-20%`,
 		},
 		{
 			name:  "debt without a check",
@@ -132,6 +135,27 @@ func TestDeferredWork(t *testing.T) {
 			code:    3,
 			outcome: analysis.Contradicted,
 			report:  `=> REGRESSION: The sustained check contradicted the short trials: .*it failed`,
+		},
+		{
+			name:    "a leak in a gate",
+			truth:   groundTruth{Quota: 2000},
+			args:    gate,
+			code:    4,
+			outcome: analysis.Contradicted,
+			report:  `=> INCONCLUSIVE: .* only with build=new, the store had nearly reached its quota .* --sustain 1\ds`,
+		},
+		{
+			name:    "a gain with a leak",
+			truth:   groundTruth{Quota: 4000, Wear: step(0, 0.5, 0.5)},
+			args:    twoBuilds + " --sustain 50s",
+			outcome: analysis.Contradicted,
+		},
+		{
+			name:    "a quota that the faster of two builds reaches sooner",
+			truth:   groundTruth{Quota: 3000, Defers: bothBuilds, Effects: map[string]float64{"build=new": 0.5}},
+			args:    gate,
+			outcome: analysis.Held,
+			report:  `=> PASSED: .* shortened from 50s to 1\ds`,
 		},
 		{
 			name:    "a late bloomer in a gate",
@@ -226,7 +250,8 @@ func TestTuneWithdrawsAGainThatDoesNotLast(t *testing.T) {
 	assert.Equal(t, results.TuningContradicted, run.Tuning.Verdict)
 }
 
-// The checks add no time where they find nothing, and less than two minutes where they run by default.
+// The checks start no further cluster where they find nothing, and add less than two minutes where they
+// run by default.
 func TestTimeOfTheChecks(t *testing.T) {
 	truth := groundTruth{Throughput: 100, Deterministic: true, Spread: 0.02}
 	o := runCommand(t, truth, 1, twoBuilds)
@@ -238,72 +263,6 @@ func TestTimeOfTheChecks(t *testing.T) {
 		added := runCommand(t, truth, 1, args).elapsed - runCommand(t, truth, 1, args+" --sustain 0").elapsed
 		assert.InDelta(t, 110, added.Seconds(), 10, args)
 	}
-}
-
-// A machine that changes its speed between the pilot and the first slices is no reason to give them up.
-func TestSlowPilotKeepsTheSlices(t *testing.T) {
-	slowMachine := func(time.Duration) float64 { return slowFor(8*time.Second, 2)(time.Since(current.begin)) }
-	truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowMachine}
-	o := runCommand(t, truth, 1, oneBuild)
-	assert.Len(t, current.stores, 1+1+4*2, "one more cluster settles it")
-	assert.NotContains(t, o.report(), "without interleaving")
-}
-
-// Nor is a machine that changes its speed only during the first slices.
-func TestUnusualFirstTrialKeepsTheSlices(t *testing.T) {
-	for _, factor := range []float64{0.5, 2} {
-		machine := func(time.Duration) float64 {
-			if started := len(current.stores); started == 2 || started == 3 { // the variant and its control
-				return factor
-			}
-			return 1
-		}
-		truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: machine}
-		o := runCommand(t, truth, 1, oneBuild)
-		assert.Len(t, current.stores, 1+1+2+4*2, "one more cluster and one more batch settle it")
-		throughput := o.results[0].Variants[0].Metrics[results.MetricThroughput]
-		assert.InEpsilon(t, throughput.Lo, throughput.Hi, 0.02, "the repeated trial replaces the unusual one")
-		assert.NotContains(t, o.report(), "without interleaving")
-	}
-}
-
-// A batch that is measured again must not lose the trials that failed, whether the repetition refutes the
-// first attempt or confirms it.
-func TestRepeatedBatchKeepsItsFailures(t *testing.T) {
-	slowFirstBatch := func(time.Duration) float64 {
-		if current.starts > 2 && current.starts <= 2+3 { // after two pilots come both builds and the control
-			return 2
-		}
-		return 1
-	}
-	for name, truth := range map[string]groundTruth{
-		"refuted":   {Cold: "build=new", ColdSlowdown: slowFirstBatch},
-		"confirmed": {Defers: "build=new", Backlog: 100},
-	} {
-		truth.Throughput, truth.Deterministic = 100, true
-		for truth.FailedStart = 2 + 1; truth.FailedStart <= 2+3; truth.FailedStart++ {
-			o := runCommand(t, truth, 1, twoBuilds)
-			assert.Contains(t, o.report(), "it broke", "%s, start %d", name, truth.FailedStart)
-		}
-	}
-}
-
-// Nor may an interruption lose them, whichever of the measurements that check the first attempt it hits.
-func TestInterruptedRepetitionKeepsItsFailures(t *testing.T) {
-	const line = "raftbench run --out run --no-profiles --seed 1 --set target=sim " + twoBuilds
-	truth := groundTruth{Throughput: 100, Deterministic: true, Defers: "build=new", Backlog: 100, FailedStart: 2 + 1}
-	var starts []int
-	for timeout := 22 * time.Second; timeout <= 30*time.Second; timeout += 4 * time.Second {
-		t.Chdir(t.TempDir())
-		o := runIn(t, truth, timeout, line)
-		assert.Equal(t, 130, o.code)
-		record, err := os.ReadFile("run/run.json")
-		require.NoError(t, err)
-		assert.Contains(t, string(record), "it broke", "interrupted after %v", timeout)
-		starts = append(starts, current.starts)
-	}
-	// After two pilots and the batch come one cluster alone, the two jobs that are left, and the same in turn.
-	assert.Equal(t, []int{5 + 1, 5 + 1 + 2, 5 + 1 + 2 + 1}, starts, "each measurement was interrupted")
 }
 
 func TestInterruptedLongRunHasAReport(t *testing.T) {

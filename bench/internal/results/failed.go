@@ -11,7 +11,7 @@ func (r *Run) FailedVariants() map[string]string {
 	hasWorked := map[string]bool{}
 	consecutiveFailures := map[string]int{}
 
-	for _, t := range r.TrialsOf("", TrialMeasured) {
+	for _, t := range r.AttemptsOf("", TrialMeasured) {
 		if t.Outcome != OutcomeFailed {
 			hasWorked[t.Variant] = true
 			consecutiveFailures[t.Variant] = 0

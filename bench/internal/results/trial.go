@@ -19,6 +19,8 @@ const (
 	// TrialSustained is an extra trial that runs alone and without pause for a long time, to check what
 	// the others have shown. Its window is the second half of its load.
 	TrialSustained = "sustained"
+	// TrialPilot is an extra trial that calibrates a variant. It is recorded only if it has failed.
+	TrialPilot = "pilot"
 )
 
 // Outcome says whether the results of a trial are valid.
@@ -47,9 +49,14 @@ const NotableLagFraction = 0.1
 type Trial struct {
 	// Variant is the ID of the variant.
 	Variant string `json:"variant"`
-	// Repetition counts from 1. It is 0 for a profile trial and for a sustained one.
+	// Repetition counts from 1. It is 0 for the extra trials.
 	Repetition int `json:"repetition"`
-	// Kind is TrialMeasured, TrialProfile, TrialSearch or TrialSustained.
+	// Attempt is the number of times that the trial's batch had been measured before.
+	Attempt int `json:"attempt,omitempty"`
+	// Superseded reports that the batch was measured again. No metric includes such a trial, but its
+	// failures count.
+	Superseded bool `json:"superseded,omitempty"`
+	// Kind is TrialMeasured, TrialProfile, TrialSearch, TrialSustained or TrialPilot.
 	Kind string `json:"kind"`
 	// Started is the wall-clock time at which the trial started.
 	Started time.Time `json:"started"`
@@ -132,6 +139,8 @@ type Trial struct {
 	EarlierBackgroundCPU float64 `json:"earlier_background_cpu,omitempty"`
 	// Stopped reports that an interrupt or a lack of storage ended a sustained trial early.
 	Stopped bool `json:"stopped,omitempty"`
+	// OutOfStorage reports that it was stopped because its servers neared the limit that Problem names.
+	OutOfStorage bool `json:"out_of_storage,omitempty"`
 
 	// Events lists the injected faults and their consequences.
 	Events []Event `json:"events,omitempty"`
@@ -206,6 +215,18 @@ type Trial struct {
 
 // Failed returns the number of operations that returned an error or never finished.
 func (t *Trial) Failed() uint64 { return t.Errors + t.Unfinished }
+
+// FilePrefix returns the beginning of the names of the trial's files, such as v01-r2.
+func (t *Trial) FilePrefix() string {
+	prefix := fmt.Sprintf("%s-%s%d", t.Variant, t.Kind, t.Repetition)
+	if t.Kind == TrialMeasured {
+		prefix = fmt.Sprintf("%s-r%d", t.Variant, t.Repetition)
+	}
+	if t.Attempt > 0 {
+		prefix += fmt.Sprint("-retry", t.Attempt)
+	}
+	return prefix
+}
 
 // Censored reports whether the trial's value of a metric is only a bound.
 func (t *Trial) Censored(metric string) bool { return slices.Contains(t.CensoredMetrics, metric) }

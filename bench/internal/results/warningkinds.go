@@ -3,6 +3,7 @@ package results
 // The kinds of warnings. Their entries in wordings say what they mean, and which values they take.
 const (
 	WarnLostWrites          WarningKind = "lost-writes"
+	WarnTrialFailed         WarningKind = "trial-failed"
 	WarnWarmupIncomplete    WarningKind = "warmup-incomplete"
 	WarnSlowingDown         WarningKind = "slowing-down"
 	WarnSpeedup             WarningKind = "speedup"
@@ -52,7 +53,7 @@ const (
 	WarnSustainedOmitted   WarningKind = "sustained-omitted"
 	WarnSustainedShortened WarningKind = "sustained-shortened"
 	WarnNotInterleaved     WarningKind = "not-interleaved"
-	WarnWarmupExtended     WarningKind = "warmup-extended"
+	WarnCatchesUp          WarningKind = "catches-up"
 	WarnTargetNote         WarningKind = "target-note"
 	WarnStreamLimit        WarningKind = "stream-limit"
 	WarnConnsAdded         WarningKind = "conns-added"
@@ -75,7 +76,6 @@ const (
 	WarnColocated        WarningKind = "colocated"
 	WarnEnvWithheld      WarningKind = "env-withheld"
 	WarnDefaultLowered   WarningKind = "default-lowered"
-	WarnPilotFailed      WarningKind = "pilot-failed"
 	WarnFixedWarmup      WarningKind = "fixed-warmup"
 	WarnSharedWarmup     WarningKind = "shared-warmup"
 	WarnClusterReused    WarningKind = "cluster-reused"
@@ -111,6 +111,7 @@ var wordings = []wording{
 			"and the linearizability check failed for {{.}}{{end}}; this is not a violation, because " +
 			"{{.reason}}",
 	},
+	{kind: WarnTrialFailed, fact: "the trial failed: {{.problem}}"},
 	{
 		kind:   WarnWarmupIncomplete,
 		fact:   "{{.variant}} was still speeding up when its warm-up ended",
@@ -302,9 +303,9 @@ var wordings = []wording{
 			"so it was measured without interleaving, as was anything compared with it",
 	},
 	{
-		kind: WarnWarmupExtended,
-		fact: "{{.variant}} reached {{.short}} ops/s in a short trial but {{.long}} ops/s in a longer one, so its " +
-			"warm-up was extended",
+		kind: WarnCatchesUp,
+		fact: "{{.variant}} slows down under load and may catch up between time slices, " +
+			"so it was measured without interleaving, as was anything compared with it",
 	},
 	{kind: WarnTargetNote, fact: "{{.note}}"},
 	{
@@ -384,7 +385,6 @@ var wordings = []wording{
 		fact:   "{{.default}} was lowered to {{.lowered}} because target {{.target}} is too slow for the default",
 		remedy: "use --set {{.default}} to keep it",
 	},
-	{kind: WarnPilotFailed, fact: "{{.variant}} failed in the extra start that determines its warm-up: {{.error}}"},
 	{
 		kind:   WarnFixedWarmup,
 		fact:   "warmup={{.warmup}} was given, so the servers may not have reached a steady state",

@@ -1,7 +1,6 @@
 package study
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"regexp"
@@ -32,7 +31,7 @@ const (
 
 // profileCount returns the number of profile trials that the run plans.
 func (r *Repetitions) profileCount() int {
-	measure := &r.Session.Experiment.Measure
+	measure := r.Options
 	if measure.ProfileDuration == 0 {
 		return 0
 	}
@@ -52,7 +51,7 @@ func (r *Repetitions) profileCount() int {
 // profileWindow returns the whole number of seconds for which to profile a variant whose leader keeps
 // the given number of cores busy. cores is 0 if that is unknown.
 func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.Duration {
-	measure := &r.Session.Experiment.Measure
+	measure := r.Options
 	if measure.FixedProfileDuration {
 		return measure.ProfileDuration.Truncate(time.Second)
 	}
@@ -104,7 +103,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 	s := r.Session
 	summary := s.Summarize()
 	ids := analysis.MostDifferent(s.Run, &summary)
-	if s.Experiment.Measure.ProfileVariants == experiment.ProfileAll {
+	if r.Options.ProfileVariants == experiment.ProfileAll {
 		ids = nil
 		for _, v := range summary.Variants {
 			if v.Variant.Role == results.RoleMeasured && v.Worked() {
@@ -159,8 +158,8 @@ func (r *Repetitions) Profile(ctx context.Context) error {
 		// A profile should show as much garbage collection as the measured trials had.
 		policy := r.Policy
 		policy.StableMemory = policy.StableMemory || r.HasShortSlices(j.Variant)
-		trials, err := s.Measure(ctx, s.NewBatch([]lab.Job{j}, lab.Whole, policy))
-		if err := cmp.Or(err, s.Record(trials)); err != nil {
+		b := lab.Batch{Jobs: []lab.Job{j}, Window: r.Options.Duration, Policy: policy}
+		if err := s.Measure(ctx, b, nil); err != nil {
 			return err
 		}
 		s.clock.profiles = s.clock.profiles[1:]

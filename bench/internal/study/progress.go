@@ -34,51 +34,55 @@ type Status struct {
 	Remaining time.Duration
 }
 
-// clock holds the estimated duration of a run.
+// clock holds the estimated duration of a plan. It only informs the user, and never decides what is
+// measured.
 type clock struct {
+	began      time.Time       // when the plan was made
+	pilots     int             // the number of trials that had been recorded by then
 	planned    time.Duration   // without the extra trials
 	profiles   []time.Duration // for each trial that takes profiles and has not ended yet
 	sustained  []time.Duration // for each trial of the sustained check
-	announced  time.Duration   // for the whole run, as the user has last been told
 	batchStart time.Time       // of the current batch
 }
 
+// total returns the expected duration with the extra trials, rounded to seconds.
+func (c clock) total() time.Duration {
+	total := c.planned
+	for _, d := range c.extras() {
+		total += d
+	}
+	return total.Round(time.Second)
+}
+
 // extras returns the expected duration of each trial that follows the planned batches.
-func (c *clock) extras() []time.Duration { return slices.Concat(c.profiles, c.sustained) }
+func (c clock) extras() []time.Duration { return slices.Concat(c.profiles, c.sustained) }
 
 // Estimate returns the expected number of trials of the run and its duration, rounded to seconds. For
 // a schedule that may end early, both are upper bounds.
 func (s *Session) Estimate() (trials int, duration time.Duration) {
 	plan := s.Plan()
-	return CountTrials(plan.Batches...) + len(plan.Profiles) + len(plan.Sustained), s.Duration(plan)
+	return CountTrials(plan.Batches...) + len(plan.Profiles) + len(plan.Sustained), s.newClock(plan).total()
 }
-
-// Duration returns the expected duration of a plan with its extra trials, rounded to seconds.
-func (s *Session) Duration(plan Plan) time.Duration { return s.newClock(plan).announced }
 
 // newClock estimates the duration of a plan.
 func (s *Session) newClock(plan Plan) clock {
-	c := clock{profiles: plan.Profiles, sustained: plan.Sustained}
-	c.planned = s.Planner.Cost(plan.Batches).Round(time.Second)
-	total := c.planned
-	for _, d := range c.extras() {
-		total += d
+	return clock{
+		began:     time.Now(),
+		pilots:    len(s.Run.Trials),
+		planned:   (s.Planner.CalibrationCost(plan.Calibration) + s.Planner.Cost(plan.Batches)).Round(time.Second),
+		profiles:  plan.Profiles,
+		sustained: plan.Sustained,
 	}
-	c.announced = total.Round(time.Second)
-	return c
 }
-
-// TimeLeft returns what remains of the estimated duration, without the extra trials. It may be negative.
-func (s *Session) TimeLeft() time.Duration { return s.clock.planned - time.Since(s.Run.Started) }
 
 // status extrapolates the time until the run ends from the completed trials. Until there are any, it
 // uses the estimate.
 func (s *Session) status() Status {
 	c := &s.clock
 	done := len(s.Run.Trials)
-	remaining := s.TimeLeft()
-	if done > 0 {
-		perTrial := max(0, c.batchStart.Sub(s.Run.Started)-s.Planner.PilotTime()) / time.Duration(done)
+	remaining := c.planned - time.Since(c.began)
+	if done > c.pilots {
+		perTrial := c.batchStart.Sub(c.began) / time.Duration(done-c.pilots)
 		remaining = perTrial*time.Duration(s.Run.TrialsPlanned-done-len(c.extras())) - time.Since(c.batchStart)
 	}
 	for _, d := range c.extras() {
@@ -100,28 +104,17 @@ func (s *Session) Reporter(jobs int, status func() Status) func(lab.Activity) {
 // Notify tells the user something at once.
 func (s *Session) Notify(message string) { s.observer.Notify(message) }
 
-// CostsChanged implements lab.Listener. It estimates the duration of the run again, and tells the user
-// if the result is far from what was announced.
-func (s *Session) CostsChanged(reason string) {
+// reviseEstimate tells the user if the plan that follows calibration takes much more or less time than
+// was announced.
+func (s *Session) reviseEstimate(plan Plan, announced time.Duration) {
 	const (
 		minChange         = 10 * time.Second
 		minRelativeChange = 0.1
 	)
-	if s.Refit != nil {
-		s.Refit()
-		s.Run.Experiment.DurationS = s.Experiment.Measure.Duration.Seconds()
-	}
-	c := &s.clock
-	revised := s.newClock(s.Plan())
-	c.planned = revised.planned
-	if len(s.Run.Trials) == 0 { // later, the profiles may already be in progress
-		c.profiles = revised.profiles
-	}
-
-	total := revised.announced
-	change := (total - c.announced).Abs()
-	if change >= minChange && change.Seconds() >= minRelativeChange*c.announced.Seconds() {
-		s.Notify(fmt.Sprintf("%s, so the run will take about %v instead of %v", reason, total, c.announced))
-		c.announced = total
+	total := (time.Since(s.Run.Started) + s.clock.total()).Round(time.Second)
+	change := (total - announced).Abs()
+	if len(plan.Batches) > 0 && change >= minChange && change.Seconds() >= minRelativeChange*announced.Seconds() {
+		reason := s.Planner.DescribeCalibration(plan.Calibration)
+		s.Notify(fmt.Sprintf("%s, so the run will take about %v instead of %v", reason, total, announced))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
@@ -59,10 +60,10 @@ func TestScheduleFitsMemory(t *testing.T) {
 	}{
 		{experiment: "small-values", size: "256", gib: 16, batches: 1},
 		{experiment: "small-values", size: "256", gib: 2, batches: 3},
-		{experiment: "small-values", size: "256", gib: 1, batches: 7},
+		{experiment: "small-values", size: "256", gib: 1, batches: 6},
 		{experiment: "settings", size: "1MiB", gib: 16, batches: 1},
-		{experiment: "settings", size: "4MiB", gib: 1, batches: 11},
-		{experiment: "quick", size: "256", gib: 1, batches: 6},
+		{experiment: "settings", size: "4MiB", gib: 1, batches: 21},
+		{experiment: "quick", size: "256", gib: 1, batches: 8},
 		{experiment: "quick", size: "64MiB", gib: 1},
 	} {
 		e, m := expandWith(t, tt.experiment, "value-size="+tt.size)
@@ -74,7 +75,8 @@ func TestScheduleFitsMemory(t *testing.T) {
 			continue
 		}
 		assert.NoError(t, s.Planner.CheckMemory(), "%+v", tt)
-		assert.Len(t, s.Plan().Batches, tt.batches*e.Measure.Repetitions, "%+v", tt)
+		plan := s.Plan()
+		assert.Equal(t, tt.batches, len(plan.Batches)/plan.Options.Repetitions, "%+v", tt)
 	}
 }
 
@@ -110,8 +112,8 @@ func TestProblemIsReportedAtOnce(t *testing.T) {
 	}
 }
 
-// A batch with an invalid trial is retried, twice per run at most. The invalid trial stays on record,
-// and the others of its batch are discarded. A consistency violation is never retried.
+// A batch with an invalid trial is retried, twice per run at most. All its trials stay on record,
+// as superseded ones. A consistency violation is never retried.
 func TestRetry(t *testing.T) {
 	for name, tt := range map[string]struct {
 		outcome    results.Outcome
@@ -137,9 +139,36 @@ func TestRetry(t *testing.T) {
 		}}
 		l.Run(t, s)
 		assert.Len(t, l.Batches, 4+tt.retries, name)
-		assert.Len(t, s.Run.TrialsOf("v01", results.TrialMeasured), 4+tt.retries, name)
+		assert.Len(t, s.Run.AttemptsOf("v02", results.TrialMeasured), 4+tt.retries, name)
 		assert.Len(t, s.Run.TrialsOf("v02", results.TrialMeasured), 4, name)
 		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned, name)
+	}
+}
+
+// A crash is reported although its batch is repeated, and the files of its trial are not overwritten.
+// No metric comes from that attempt.
+func TestRetryKeepsACrash(t *testing.T) {
+	s := newSession(t, "fixed: {topology: processes}\nvary: {batching: [greedy, none]}\nbaseline: {batching: greedy}")
+	var l labtest.Lab
+	l.Complete = func(j lab.Job, trial *results.Trial) {
+		switch {
+		case len(l.Batches) > 1:
+		case j.Variant.Baseline:
+			trial.Downgrade(results.OutcomeInvalid, "acknowledged writes could not be read back")
+		case j.Variant.Role == results.RoleMeasured:
+			trial.Downgrade(results.OutcomeFailed, "node 2 exited")
+		}
+	}
+	l.Run(t, s)
+
+	summary := s.Summarize()
+	assert.Contains(t, summary.Warnings.Strings(), "batching=none, repetition 1: the trial failed: node 2 exited")
+	assert.Equal(t, 1.0, analysis.ErrorRates(s.Run, "v02", results.AllOperations, true)[0], "a gate counts the crash")
+	assert.Zero(t, analysis.ErrorRates(s.Run, "v01", results.AllOperations, true)[0], "but not the invalid trial")
+	attempts := s.Run.AttemptsOf("v02", results.TrialMeasured)
+	assert.NotEqual(t, attempts[0].FilePrefix(), attempts[1].FilePrefix())
+	for _, v := range summary.Variants {
+		assert.Equal(t, s.Run.Experiment.Repetitions, v.Trials, v.Variant.Name)
 	}
 }
 

@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 )
 
 // Schedule decides what one run measures, and in which order.
 type Schedule interface {
-	// Plan returns the longest course that the run can take, given what is known now. It may be
-	// called at any time, and changes nothing.
+	// Plan returns the longest course that the run can take. It changes nothing.
 	Plan() Plan
 	// Run measures batches in the session's lab and records their trials, until the study has its
 	// result. It returns an error only if the run cannot continue.
@@ -20,6 +20,10 @@ type Schedule interface {
 
 // Plan is what a schedule intends to measure.
 type Plan struct {
+	// Options are the measurement options of the experiment, as the study has adapted them.
+	Options experiment.Measure
+	// Calibration holds a job for each variant; see [lab.Lab.Calibrate].
+	Calibration lab.Batch
 	// Batches are all batches from the start of the run, without the extra trials below. A schedule
 	// that keeps to a budget of its own has none.
 	Batches []lab.Batch
@@ -39,7 +43,8 @@ type Plan struct {
 // that runs in virtual time.
 type Lab interface {
 	Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error)
-	Calibrate(ctx context.Context, b lab.Batch) error
+	Calibrate(ctx context.Context, b lab.Batch) (failed []results.Trial, err error)
+	MaxWindow(b lab.Batch) time.Duration
 }
 
 // CountTrials returns the number of trials in the batches.

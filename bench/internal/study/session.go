@@ -19,7 +19,7 @@ import (
 // lab, keeps the record of the run, and tells the user about its progress. It is not safe for
 // concurrent use.
 type Session struct {
-	// Experiment is the experiment to run. The schedule may adapt its measurement options.
+	// Experiment is the experiment to run. Nothing modifies it.
 	Experiment *experiment.Experiment
 	// Matrix holds the variants of the experiment. The schedule may modify them and add to them.
 	Matrix *experiment.Matrix
@@ -31,9 +31,6 @@ type Session struct {
 	// Lab measures the batches, and Dir receives the record. Both are nil until the run starts.
 	Lab Lab
 	Dir *results.RunDir
-	// Refit, if not nil, lets the schedule change Experiment.Measure whenever the costs have changed,
-	// until the first trial is measured.
-	Refit func()
 
 	study    Study
 	schedule Schedule
@@ -88,7 +85,7 @@ func (s *Session) Plan() Plan { return s.schedule.Plan() }
 func (s *Session) Execute(ctx context.Context, cfg lab.Config, observer Observer) error {
 	defer cfg.Dir.Close()
 	s.begin(cfg.Dir, observer)
-	l := lab.New(cfg, s.Planner, s.Run, s)
+	l := lab.New(cfg, s.Planner, s.Run, s.Notify)
 	if err := s.Save(); err != nil {
 		return err
 	}
@@ -97,7 +94,7 @@ func (s *Session) Execute(ctx context.Context, cfg lab.Config, observer Observer
 	}
 
 	s.Lab = l
-	err := s.schedule.Run(ctx)
+	err := s.run(ctx)
 	l.Close(ctx)
 	return s.end(err)
 }
@@ -107,7 +104,7 @@ func (s *Session) Simulate(ctx context.Context, l Lab, dir *results.RunDir, obse
 	defer dir.Close()
 	s.begin(dir, observer)
 	s.Lab = l
-	return s.end(s.schedule.Run(ctx))
+	return s.end(s.run(ctx))
 }
 
 // begin completes the record with its variants, its plan, and the warnings that are known before the
@@ -115,15 +112,9 @@ func (s *Session) Simulate(ctx context.Context, l Lab, dir *results.RunDir, obse
 func (s *Session) begin(dir *results.RunDir, observer Observer) {
 	s.Dir = dir
 	s.observer = observer
-	plan := s.Plan()
-	s.clock = s.newClock(plan)
-
 	run := s.Run
 	run.Started = time.Now()
-	run.Experiment.Interleaved = plan.Interleaved
-	run.Experiment.Repetitions = s.Experiment.Measure.Repetitions
-	run.Experiment.DurationS = s.Experiment.Measure.Duration.Seconds()
-	s.Expect(CountTrials(plan.Batches...))
+	s.adopt(s.Plan())
 	for _, v := range s.Matrix.Variants {
 		run.Variants = append(run.Variants, v.Variant)
 	}
@@ -132,8 +123,32 @@ func (s *Session) begin(dir *results.RunDir, observer Observer) {
 	for _, notice := range unchecked.Strings() {
 		s.Notify(notice)
 	}
-	run.Warnings.Add(slices.Concat(
-		s.Matrix.Warnings, unchecked, auditReads(s.Matrix), auditBuild(&run.Environment), plan.Warnings)...)
+	run.Warnings.Add(slices.Concat(s.Matrix.Warnings, unchecked, auditReads(s.Matrix), auditBuild(&run.Environment))...)
+}
+
+// adopt records a plan, and sets the clock by it.
+func (s *Session) adopt(plan Plan) {
+	s.clock = s.newClock(plan)
+	info := &s.Run.Experiment
+	info.Interleaved = plan.Interleaved
+	info.Repetitions = plan.Options.Repetitions
+	info.DurationS = plan.Options.Duration.Seconds()
+	s.Expect(CountTrials(plan.Batches...))
+}
+
+// run calibrates, plans and measures, in that order.
+func (s *Session) run(ctx context.Context) error {
+	announced := s.clock.total()
+	if err := s.Calibrate(ctx, s.Plan().Calibration); err != nil {
+		return err
+	}
+
+	s.schedule = s.study.Schedule(s)
+	plan := s.Plan()
+	s.adopt(plan)
+	s.Run.Warnings.Add(plan.Warnings...)
+	s.reviseEstimate(plan, announced)
+	return s.schedule.Run(ctx)
 }
 
 // end saves the record of a run whose schedule has returned err.
@@ -144,34 +159,63 @@ func (s *Session) end(err error) error {
 	return cmp.Or(err, s.Save())
 }
 
-// NewBatch returns a batch of jobs with the experiment's window and the run's seed.
-func (s *Session) NewBatch(jobs []lab.Job, slicing lab.Slicing, policy lab.Policy) lab.Batch {
-	window := s.Experiment.Measure.Duration
-	return lab.Batch{Jobs: jobs, Window: window, Slicing: slicing, Policy: policy, Seed: s.Run.Seed}
-}
-
 // DefaultPolicy returns the policy that suits the design of the experiment. Changing one setting at a
 // time gives dozens of variants, and so brief trials.
 func (s *Session) DefaultPolicy() lab.Policy {
 	return lab.Policy{StableMemory: s.Experiment.OneAtATime, SharedWarmup: s.Experiment.OneAtATime}
 }
 
-// Measure measures a batch with the experiment's current window, and shows its progress. It returns
-// what [lab.Lab.Measure] does. The caller passes the trials to [Session.Record], even after an error.
-func (s *Session) Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error) {
-	b.Window = s.Experiment.Measure.Duration
-	b.AdjustWindow = func(int) time.Duration { // starting the clusters may have caused a refit
-		s.Refit = nil
-		return s.Experiment.Measure.Duration
-	}
-	b.Position = len(s.Run.Trials)
-	b.Report = s.Reporter(len(b.Jobs), s.status)
-	s.clock.batchStart = time.Now()
-	return s.Lab.Measure(ctx, b)
+// Calibrate calibrates the variants of a batch, and records the pilots that fail. A schedule needs it
+// only for the variants that it adds during the run.
+func (s *Session) Calibrate(ctx context.Context, b lab.Batch) error {
+	b.Seed = s.Run.Seed
+	b.Report = s.Reporter(1, s.status)
+	failed, err := s.Lab.Calibrate(ctx, b)
+	s.Run.TrialsPlanned += len(failed)
+	return cmp.Or(err, s.record(failed))
 }
 
-// Record adds trials to the run and saves it.
-func (s *Session) Record(trials []results.Trial) error {
+// Review looks at the trials of a batch before they are recorded, and may annotate them. It returns the
+// batch that is to supersede them, or nil if they stand.
+type Review func(b lab.Batch, trials []results.Trial) *lab.Batch
+
+// Measure measures a batch with the run's seed, shows its progress and records its trials. The error is
+// that of [lab.Lab.Measure].
+//
+// This is the only place where trials are repeated, which happens for as long as review, if it is not
+// nil, asks for it. The earlier trials stay in the record, marked as superseded. A consistency violation
+// is a result, so its batch is never repeated.
+func (s *Session) Measure(ctx context.Context, b lab.Batch, review Review) error {
+	hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
+	for attempt := 0; ; attempt++ {
+		b.Attempt = attempt
+		b.Seed = s.Run.Seed
+		b.Position = len(s.Run.Trials)
+		b.Report = s.Reporter(len(b.Jobs), s.status)
+		s.clock.batchStart = time.Now()
+		trials, err := s.Lab.Measure(ctx, b)
+
+		var next *lab.Batch
+		if review != nil {
+			next = review(b, trials)
+		}
+		if err != nil || next == nil || slices.ContainsFunc(trials, hasViolations) {
+			return cmp.Or(err, s.record(trials))
+		}
+
+		for i := range trials {
+			trials[i].Superseded = true
+		}
+		s.Run.TrialsPlanned += len(trials)
+		if err := s.record(trials); err != nil {
+			return err
+		}
+		b = *next
+	}
+}
+
+// record appends trials to the run and saves it.
+func (s *Session) record(trials []results.Trial) error {
 	if len(trials) == 0 {
 		return nil
 	}
@@ -189,7 +233,8 @@ func (s *Session) notifyOfProblem(t *results.Trial) {
 	verbs := map[results.Outcome]string{results.OutcomeFailed: "failed", results.OutcomeInvalid: "is invalid"}
 	verb, ok := verbs[t.Outcome]
 	isAlike := func(other results.Trial) bool { return other.Variant == t.Variant && other.Outcome == t.Outcome }
-	if !ok || t.Kind != results.TrialMeasured || slices.ContainsFunc(s.Run.Trials, isAlike) {
+	shouldWork := t.Kind == results.TrialMeasured || t.Kind == results.TrialPilot
+	if !ok || !shouldWork || slices.ContainsFunc(s.Run.Trials, isAlike) {
 		return
 	}
 	notice := fmt.Sprintf("%s %s: %s", s.Run.TrialName(t), verb, t.Problem)

@@ -60,7 +60,9 @@ func TestAdaptRepetitions(t *testing.T) {
 		e, m := expandWith(t, tt.experiment, strings.Fields(tt.set)...)
 		e.Measure.FixedDuration = tt.explicit == "duration"
 		e.Measure.FixedRepetitions = tt.explicit == "repetitions"
-		study.NewSession(compare.Study{}, study.NewRun(e, m), e, m)
-		assert.Equal(t, tt.want, fmt.Sprintf("%d x %v", e.Measure.Repetitions, e.Measure.Duration), "%+v", tt)
+		given := e.Measure
+		options := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m).Plan().Options
+		assert.Equal(t, given, e.Measure, "the experiment is unchanged")
+		assert.Equal(t, tt.want, fmt.Sprintf("%d x %v", options.Repetitions, options.Duration), "%+v", tt)
 	}
 }

@@ -17,8 +17,9 @@ import (
 // The methods that take a run depend only on what the run has recorded, so a newer build can
 // evaluate an older run again. They do not modify the run.
 type Study interface {
-	// Schedule returns the schedule of a run that is about to start. It may adapt the measurement
-	// options of the session's experiment, as far as the user has not chosen them.
+	// Schedule returns the schedule of a run, given what the session's planner knows. It is called
+	// before calibration, to learn what to calibrate and to estimate the duration, and again afterwards.
+	// Only that second schedule is run. It must not modify the experiment.
 	Schedule(s *Session) Schedule
 
 	// Summarize analyzes the run of a, which may be incomplete. It may change a.Confidence.

@@ -1,53 +1,60 @@
 package study
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 )
 
-// MaxSustained is the number of variants that a sustained check runs at most.
-const MaxSustained = 2
+const (
+	// MaxSustained is the number of variants that a sustained check runs at most.
+	MaxSustained = 2
+	// MinSustained is the shortest window of a sustained check.
+	MinSustained = 2 * time.Second
+	// minSharedWork is the fraction of its baseline's operations that a candidate must complete before a
+	// storage limit, so that the two count as having reached the same one.
+	minSharedWork = 0.8
+)
 
-// SustainByDefault gives the run a sustained check, unless the user has chosen its length. It is for
-// studies whose result is acted on without a second look. Events are timed for a window, so a run with
-// events has no such check.
-func (s *Session) SustainByDefault() {
-	if measure := &s.Experiment.Measure; !measure.FixedSustain && !s.Matrix.HasEvents() {
-		measure.Sustain = experiment.DefaultSustain
+// SustainByDefault returns the length of the sustained check for a study whose result is acted on
+// without a second look. Such a run has a check unless the user has chosen otherwise, or it has events,
+// which are timed for a window.
+func (s *Session) SustainByDefault() time.Duration {
+	if measure := s.Experiment.Measure; measure.FixedSustain || s.Matrix.HasEvents() {
+		return measure.Sustain
 	}
+	return experiment.DefaultSustain
 }
 
-// EstimateSustained returns the expected duration of each trial of the sustained check, before it is known
+// EstimateSustained returns the expected duration of each trial of a sustained check, before it is known
 // which of the experiment's variants it runs.
-func (s *Session) EstimateSustained(policy lab.Policy) []time.Duration {
-	if s.Experiment.Measure.Sustain == 0 {
+func (s *Session) EstimateSustained(length time.Duration, policy lab.Policy) []time.Duration {
+	if length == 0 {
 		return nil
 	}
 	variants := s.Matrix.Measured()
-	return slices.Repeat([]time.Duration{s.sustainedCost(variants[0], policy)}, min(len(variants), MaxSustained))
+	return slices.Repeat([]time.Duration{s.sustainedCost(variants[0], length, policy)}, min(len(variants), MaxSustained))
 }
 
-func (s *Session) sustainedCost(v *experiment.Variant, policy lab.Policy) time.Duration {
-	half := s.Experiment.Measure.Sustain / 2
-	withWarmup := s.Planner.TrialTime(v, half, policy)
-	return s.Planner.StartTime(lab.Job{Variant: v}) + max(withWarmup, 2*half+lab.ProcessOverhead)
+func (s *Session) sustainedCost(v *experiment.Variant, length time.Duration, policy lab.Policy) time.Duration {
+	withWarmup := s.Planner.TrialTime(v, length/2, policy)
+	return s.Planner.StartTime(lab.Job{Variant: v}) + max(withWarmup, length+lab.ProcessOverhead)
 }
 
-// Sustain measures and records the trials of the sustained check, if the run has one. It is the last
-// step of a schedule. The jobs, of which the baseline's comes first, need only a variant and a rate.
-func (s *Session) Sustain(ctx context.Context, policy lab.Policy, jobs ...lab.Job) error {
-	duration := s.Experiment.Measure.Sustain
+// Sustain measures and records the trials of a sustained check, unless its length is 0. It is the last
+// step of a schedule. The jobs need only a variant. They are a baseline and its candidate, in that order,
+// or else have rates of their own.
+func (s *Session) Sustain(ctx context.Context, length time.Duration, policy lab.Policy, jobs ...lab.Job) error {
 	s.clock.profiles = nil
 	s.clock.sustained = nil
-	if duration == 0 || len(jobs) == 0 {
+	if length == 0 || len(jobs) == 0 {
 		s.Expect(0)
 		return nil
 	}
@@ -58,17 +65,70 @@ func (s *Session) Sustain(ctx context.Context, policy lab.Policy, jobs ...lab.Jo
 		j.Kind = results.TrialSustained
 		names = append(names, s.Matrix.NameOf(j.Variant))
 		s.Run.Sustained = append(s.Run.Sustained, j.Variant.ID)
-		s.clock.sustained = append(s.clock.sustained, s.sustainedCost(j.Variant, policy))
+		s.clock.sustained = append(s.clock.sustained, s.sustainedCost(j.Variant, length, policy))
 	}
 	s.Expect(0)
-	s.Notify(fmt.Sprintf("sustained check: up to %v of load on %s", duration, humanize.List(names)))
+	s.Notify(fmt.Sprintf("sustained check: up to %v of load on %s", length, humanize.List(names)))
 
-	b := s.NewBatch(jobs, lab.Sustained, policy)
-	b.Window = duration
-	s.clock.batchStart = time.Now()
-	b.Report = s.Reporter(len(jobs), s.status)
-	trials, err := s.Lab.Measure(ctx, b)
-	return cmp.Or(err, s.Record(trials))
+	b := lab.Batch{Jobs: jobs, Window: length, Slicing: lab.Sustained, Policy: policy}
+	b.Window = s.Lab.MaxWindow(b)
+	fit := storageFit{window: b.Window, limit: "the run may use only half of the store's free space"}
+	if b.Window >= MinSustained {
+		if err := s.Measure(ctx, b, fit.review); err != nil {
+			return err
+		}
+	}
+	switch {
+	case fit.window < MinSustained:
+		s.Run.Warnings.Add(results.WarnSustainedOmitted.New("limit", fit.limit))
+	case fit.window < length:
+		s.Run.Warnings.Add(results.WarnSustainedShortened.New("planned", length, "actual", fit.window, "limit", fit.limit))
+	}
+	return nil
+}
+
+// storageFit finds a window with which a sustained check stays within the storage limit.
+type storageFit struct {
+	window time.Duration
+	limit  string // why it is not longer
+	// baselineWork is the number of operations with which the first job has reached the limit, or 0.
+	baselineWork float64
+}
+
+// review is the [Review] that starts all jobs over with a shorter window if one of them has neared a
+// limit. A limit that only the candidate reaches is a result, as is any failure, and a shorter window
+// would hide it.
+func (f *storageFit) review(b lab.Batch, trials []results.Trial) *lab.Batch {
+	hasFailed := func(t results.Trial) bool { return t.Outcome == results.OutcomeFailed || len(t.Violations) > 0 }
+	i := slices.IndexFunc(trials, func(t results.Trial) bool { return t.OutOfStorage })
+	if i < 0 || slices.ContainsFunc(trials, hasFailed) {
+		return nil
+	}
+	stopped := &trials[i]
+	work := countOperations(stopped.Timeline)
+	if i == 0 {
+		f.baselineWork = work
+	}
+	isShared := f.baselineWork > 0 && work >= minSharedWork*f.baselineWork
+	if isCandidate := i > 0 && stopped.Rate == 0; isCandidate && !isShared {
+		return nil
+	}
+
+	f.limit = stopped.Problem
+	f.window = analysis.WithinStorage(min(stopped.LoadS, b.Window.Seconds()))
+	if b.Window = f.window; b.Window < MinSustained {
+		return nil
+	}
+	return &b
+}
+
+func countOperations(timeline []results.TimelinePoint) float64 {
+	var operations, start float64
+	for _, p := range timeline {
+		operations += p.OpsPerS * (p.EndS - start)
+		start = p.EndS
+	}
+	return operations
 }
 
 // Sustain runs the sustained check on the variants with the given IDs; see [Session.Sustain].
@@ -81,5 +141,5 @@ func (r *Repetitions) Sustain(ctx context.Context, ids []string) error {
 		// The memory limit is part of what has been compared.
 		policy.StableMemory = policy.StableMemory || r.HasShortSlices(v)
 	}
-	return r.Session.Sustain(ctx, policy, jobs...)
+	return r.Session.Sustain(ctx, r.Options.Sustain, policy, jobs...)
 }

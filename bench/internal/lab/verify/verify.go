@@ -102,7 +102,7 @@ func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeo
 
 	for i, index := range result.Violations {
 		h := rec.Histories[index]
-		name := fmt.Sprintf("histories/%s-r%d-key%d", t.Variant, t.Repetition, h.Key)
+		name := fmt.Sprintf("histories/%s-key%d", t.FilePrefix(), h.Key)
 		err := dir.CreateFile(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
 		check.Files = append(check.Files, name+".json")
 		if err == nil && i < maxVisualizations {

@@ -141,7 +141,7 @@ func TestCheckHistories(t *testing.T) {
 		lost.Accesses[0], {Kind: load.Get, Call: 3, Return: 4, Revision: 5, Found: true, ValueHash: 1},
 	}}
 	rec := &load.Recording{Histories: []load.History{fine, lost}}
-	trial := results.Trial{Variant: "v03", Repetition: 2, Outcome: results.OutcomeOK}
+	trial := results.Trial{Variant: "v03", Repetition: 2, Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
 	require.NoError(t, Histories(&trial, dir, rec, time.Minute))
 	files := []string{"histories/v03-r2-key7.json", "histories/v03-r2-key7.html"}
 	assert.NotEqual(t, results.OutcomeOK, trial.Outcome)

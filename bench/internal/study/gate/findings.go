@@ -34,6 +34,9 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		if g.Sustained != nil && !g.IsOverruled {
 			f.Sustained = []string{report.DescribeSustained(r, g.Sustained)}
 		}
+		if check := r.Summary.Contradiction(); check != nil {
+			f.Steps = compare.StepsAfter(r, check)
+		}
 		f.Failures = nil // the table shows the problem of each row
 		compare.ShowLoads(&f, rowsTable(r, g))
 	}

@@ -23,7 +23,7 @@ func (Study) Schedule(s *study.Session) study.Schedule {
 	r.Policy.EqualWarmup = true
 	// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
 	r.Policy.StrictLag = true
-	s.SustainByDefault()
+	r.Options.Sustain = s.SustainByDefault()
 	return schedule{Repetitions: r}
 }
 
@@ -36,7 +36,7 @@ func (s schedule) Plan() study.Plan {
 
 // Run implements study.Schedule.
 func (s schedule) Run(ctx context.Context) error {
-	planned := s.Session.Experiment.Measure.Repetitions
+	planned := s.Options.Repetitions
 	for n := 1; n <= planned; n++ {
 		if err := s.Measure(ctx, s.Repetition(n, nil)); err != nil {
 			return err

@@ -79,7 +79,8 @@ func (e *evaluator) applySustained(g *Result) {
 		row.MaxLoss = nil
 		sustained := analysis.Comparison{Metric: row.Metric, Ratio: check.Ratio}
 		isLoss := worse.SupportedBy(row.Metric, check.Ratio) && sustained.Speedup() < withinLimit.Speedup
-		if claim == withinLimit && (check.Problem != "" || isLoss) {
+		// A storage limit proves no regression, because a build may reach it first by being faster.
+		if claim == withinLimit && (check.Problem != "" || isLoss) && check.OutOfStorageS == 0 {
 			row.Gate = analysis.GateRegression
 			row.Verdict = stats.Worse
 		}

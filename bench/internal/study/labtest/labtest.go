@@ -24,7 +24,7 @@ type Lab struct {
 	// 1000 ops/s. Complete may sleep to make it take longer.
 	Complete func(j lab.Job, t *results.Trial)
 
-	// Batches are the batches that have been measured, with their final windows.
+	// Batches are the batches that have been measured.
 	Batches []lab.Batch
 	// Notices and Progress are what the user has been shown.
 	Notices  []string
@@ -72,9 +72,6 @@ func (l *Lab) Run(t *testing.T, s *study.Session) {
 
 // Measure implements study.Lab.
 func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
-	if b.AdjustWindow != nil {
-		b.Window = b.AdjustWindow(len(b.Jobs))
-	}
 	b.Jobs = slices.Clone(b.Jobs)
 	l.Batches = append(l.Batches, b)
 	b.Report(lab.Activity{Job: b.Jobs[0]})
@@ -85,6 +82,7 @@ func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
 		t := results.Trial{
 			Variant:    j.Variant.ID,
 			Repetition: j.Repetition,
+			Attempt:    b.Attempt,
 			Kind:       j.Kind,
 			Rate:       j.Rate,
 			Outcome:    results.OutcomeOK,
@@ -103,7 +101,10 @@ func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
 }
 
 // Calibrate implements study.Lab.
-func (l *Lab) Calibrate(context.Context, lab.Batch) error { return nil }
+func (l *Lab) Calibrate(context.Context, lab.Batch) ([]results.Trial, error) { return nil, nil }
+
+// MaxWindow implements study.Lab.
+func (l *Lab) MaxWindow(b lab.Batch) time.Duration { return b.Window }
 
 // Show implements study.Observer.
 func (l *Lab) Show(p *study.Progress) { l.Progress = append(l.Progress, *p) }

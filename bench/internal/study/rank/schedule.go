@@ -29,38 +29,34 @@ const (
 
 // schedule measures a ranking as a racing algorithm does: it eliminates the variants whose effect is
 // known well enough. It then confirms the combination of the settings that help.
-type schedule struct {
-	*study.Repetitions
-
-	measured []lab.Batch // all batches so far
-}
+type schedule struct{ *study.Repetitions }
 
 // Schedule implements study.Study.
 func (Study) Schedule(s *study.Session) study.Schedule {
 	r := study.NewRepetitions(s)
 	if r.Slicing != lab.Whole && lab.StartsStore(&s.Matrix.Variants[0]) {
-		adaptToStore(r)
+		r.Slicing = lab.Medium
+		r.Options = storeOptions(r)
 	} else {
-		r.Adapt()
+		r.Options = r.AdaptedOptions()
 	}
 	return &schedule{Repetitions: r}
 }
 
 // Run implements study.Schedule.
 func (s *schedule) Run(ctx context.Context) error {
-	var pending [][]lab.Batch // by repetition
-	for n := 1; n <= s.Session.Experiment.Measure.Repetitions; n++ {
-		pending = append(pending, s.Repetition(n, nil))
-	}
-	for done := 1; len(pending) > 0; done++ {
-		if err := s.Measure(ctx, pending[0]); err != nil {
+	var eliminated map[string]bool
+	for n, last := 1, s.Options.Repetitions; n <= last; n++ {
+		if err := s.Measure(ctx, s.Repetition(n, eliminated)); err != nil {
 			return err
 		}
-		s.measured = append(s.measured, pending[0]...)
-		pending = pending[1:]
 		// Before that it is too early to tell, and afterwards too late to save time.
-		if done >= stats.MinRepetitions && len(pending) > 0 {
-			pending = s.eliminate(done, pending)
+		if n >= stats.MinRepetitions && n < last {
+			var pending int
+			eliminated, pending = s.eliminate(eliminated, last-n)
+			last = n + pending
+			s.Session.Run.Experiment.Repetitions = last
+			s.Session.Expect(pending * study.CountTrials(s.Repetition(n+1, eliminated)...))
 		}
 	}
 	if err := s.confirm(ctx); err != nil {
@@ -69,51 +65,36 @@ func (s *schedule) Run(ctx context.Context) error {
 	return s.Finish(ctx)
 }
 
-// eliminate returns the repetitions that replace the pending ones after the first done. They omit the
-// variants that are clearly worse than their baseline or have only a minor effect. The trials that
-// were planned for the clearly worse variants go to the remaining ones, which get as many further
-// repetitions as fit into the planned duration.
-func (s *schedule) eliminate(done int, pending [][]lab.Batch) (revised [][]lab.Batch) {
+// eliminate returns the variants that are clearly worse than their baseline or have only a minor effect,
+// and the number of further repetitions of the others. These replace the pending repetitions, which
+// would have left out the variants in omitted. The time that was planned for the clearly worse variants
+// goes to the remaining ones.
+func (s *schedule) eliminate(omitted map[string]bool, pending int) (eliminated map[string]bool, repetitions int) {
 	session := s.Session
-	run := session.Run
 	eliminated, minor, anyRemain := classifyVariants(session.Summarize().Results)
-
-	// The budget consists of the trials still planned, except those of variants with a minor effect.
-	// Other stores are measured less precisely, without short slices, so they need those trials too.
-	budget := 0
-	for _, b := range slices.Concat(pending...) {
-		for _, j := range b.Jobs {
-			if anyRemain && (!minor[j.Variant.ID] || lab.StartsStore(j.Variant)) {
-				budget++
-			}
-		}
+	if !anyRemain {
+		return eliminated, 0
 	}
-	// Trials with slow operations take longer than planned, so the remaining time limits it too. A
-	// batch waits for its clusters however few trials it has.
-	timeLeft := session.TimeLeft()
-	inTrials := time.Since(run.Started) - session.Planner.PilotTime() - s.startTime(s.measured)
-	perTrial := max(0, inTrials) / time.Duration(len(run.Trials))
-
-	for {
-		next := s.Repetition(done+len(revised)+1, eliminated)
-		trials := study.CountTrials(next...)
-		budget -= trials
-		timeLeft -= s.startTime(next) + perTrial*time.Duration(trials)
-		if budget < 0 || timeLeft < 0 {
-			break
-		}
-		revised = append(revised, next)
+	// The time of variants with a minor effect is saved. Other stores are measured less precisely,
+	// without short slices, so they need that time too.
+	saved := map[string]bool{}
+	for i := range session.Matrix.Variants {
+		v := &session.Matrix.Variants[i]
+		saved[v.ID] = omitted[v.ID] || minor[v.ID] && !lab.StartsStore(v)
 	}
-	run.Experiment.Repetitions = done + len(revised)
-	session.Expect(study.CountTrials(slices.Concat(revised...)...))
-	return revised
+	budget := time.Duration(pending) * nominalTime(session.Planner, s.Repetition(1, saved))
+	return eliminated, int(budget / nominalTime(session.Planner, s.Repetition(1, eliminated)))
 }
 
-// startTime returns how long batches wait for other stores, if each starts its own clusters.
-func (s *schedule) startTime(batches []lab.Batch) time.Duration {
+// nominalTime returns the sum of the starts, warm-ups and windows of some batches. It follows from the
+// plan and the calibration alone, so a ranking measures the same however fast the machine is.
+func nominalTime(planner *lab.Planner, batches []lab.Batch) time.Duration {
 	var total time.Duration
 	for _, b := range batches {
-		total += s.Session.Planner.StartTime(b.Jobs...)
+		total += planner.StartTime(b.Jobs...)
+		for _, j := range b.Jobs {
+			total += planner.Warmup(j.Variant, b.Policy) + b.Window
+		}
 	}
 	return total
 }
@@ -140,22 +121,21 @@ func classifyVariants(ranked []analysis.Result) (eliminated, minor map[string]bo
 // baseline, in further repetitions. Settings that help one at a time may not help together.
 func (s *schedule) confirm(ctx context.Context) error {
 	session := s.Session
-	var pending [][]lab.Batch // by combination and repetition
+	first := session.Run.Experiment.Repetitions + 1
 	for _, combined := range s.addCombinations() {
 		pair := []*experiment.Variant{session.Matrix.Variant(combined.BaselineID), combined}
 		repetitions := confirmationRepetitions
 		if s.HasShortSlices(pair[0]) { // these trials are longer and more precise
 			repetitions = stats.MinRepetitions
 		}
-		for n := 1; n <= repetitions; n++ {
-			pending = append(pending, s.Batches(session.Run.Experiment.Repetitions+n, pair))
-		}
-	}
-
-	session.Expect(study.CountTrials(slices.Concat(pending...)...))
-	for _, batches := range pending {
-		if err := s.Measure(ctx, batches); err != nil {
+		session.Expect(repetitions * len(pair))
+		if err := session.Calibrate(ctx, s.Calibration(s.Batches(first, pair))); err != nil {
 			return err
+		}
+		for n := range repetitions {
+			if err := s.Measure(ctx, s.Batches(first+n, pair)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

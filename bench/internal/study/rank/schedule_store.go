@@ -3,7 +3,7 @@ package rank
 import (
 	"time"
 
-	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
 )
@@ -14,48 +14,39 @@ import (
 // interval needs, and windows as long as a fixed time allows.
 
 const (
-	// storeRankingTime is the time that a ranking of another store aims for, including its profiles.
-	storeRankingTime = 225 * time.Second
+	// storeRankingTime is the time that a ranking of another store divides among its starts, warm-ups and
+	// windows. With its pilot, its profiles and the changes between slices, it takes about four minutes.
+	storeRankingTime = 140 * time.Second
 	// The window stays within these limits, even if the ranking then takes more or less time.
 	minStoreWindow = time.Second
 	maxStoreWindow = 4 * time.Second
 )
 
-// adaptToStore chooses the slices of a ranking of another store, and its repetitions and window as far
-// as the user has not.
-func adaptToStore(r *study.Repetitions) {
-	r.Slicing = lab.Medium
-	s := r.Session
-	measure := &s.Experiment.Measure
+// storeOptions chooses the repetitions and the window of a ranking of another store, as far as the user
+// has not.
+func storeOptions(r *study.Repetitions) experiment.Measure {
+	options := r.Options
 	switch {
-	case measure.Repetitions < stats.MinPooledRepetitions: // the user wants no intervals
-	case measure.FixedDuration:
-		if !measure.FixedRepetitions {
-			measure.Repetitions = max(measure.Repetitions, stats.MinRepetitions)
+	case options.Repetitions < stats.MinPooledRepetitions: // the user wants no intervals
+	case options.FixedDuration:
+		if !options.FixedRepetitions {
+			options.Repetitions = max(options.Repetitions, stats.MinRepetitions)
 		}
 	default:
-		if !measure.FixedRepetitions {
-			measure.Repetitions = stats.MinRepetitions
+		if !options.FixedRepetitions {
+			options.Repetitions = stats.MinRepetitions
 		}
-		s.Refit = func() { fitWindow(r) }
-		s.Refit()
+		options.Duration = storeWindow(r)
 	}
+	return options
 }
 
-// fitWindow sets the longest window with which a ranking is expected to take storeRankingTime. More
+// storeWindow returns the window that the calibrated starts and warm-ups leave of storeRankingTime. More
 // repetitions than the minimum are meant to narrow the intervals, so they don't shorten the window.
-func fitWindow(r *study.Repetitions) {
+func storeWindow(r *study.Repetitions) time.Duration {
 	const step = 100 * time.Millisecond
-	measure := &r.Session.Experiment.Measure
-	repetitions := measure.Repetitions
-	defer func() { measure.Repetitions = repetitions }()
-
-	measure.Repetitions = stats.MinRepetitions
-	for measure.Duration = maxStoreWindow; measure.Duration > minStoreWindow; measure.Duration -= step {
-		plan := r.Plan()
-		plan.Sustained = nil // it comes on top
-		if r.Session.Duration(plan) <= storeRankingTime {
-			return
-		}
-	}
+	batches := r.Repetition(1, nil)
+	spare := storeRankingTime/stats.MinRepetitions - nominalTime(r.Session.Planner, batches)
+	window := r.Options.Duration + spare/time.Duration(study.CountTrials(batches...))
+	return min(max(window.Truncate(step), minStoreWindow), maxStoreWindow)
 }

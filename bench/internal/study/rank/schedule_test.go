@@ -86,9 +86,8 @@ func TestEliminateVariants(t *testing.T) {
 	assert.Equal(t, len(run.Trials), run.TrialsPlanned)
 	assert.Empty(t, rank.UnconfirmedCombinations(run))
 
-	// With slow trials, the remaining time suffices for fewer repetitions than were planned.
-	_, repetitions = simulateRanking(t, 2*time.Second)
-	assert.Less(t, repetitions["codec=proto"], 8)
+	_, withSlowTrials := simulateRanking(t, 2*time.Second)
+	assert.Equal(t, repetitions, withSlowTrials, "the clock does not decide what is measured")
 }
 
 // A ranking of another store has few repetitions, and windows that fill a fixed time.
@@ -110,6 +109,6 @@ func TestRankingOfAnotherStore(t *testing.T) {
 
 	_, duration := s.Estimate()
 	assert.InDelta(t, 220, duration.Seconds(), 5)
-	assert.Equal(t, stats.MinRepetitions, e.Measure.Repetitions)
+	assert.Equal(t, stats.MinRepetitions, s.Plan().Options.Repetitions)
 	assert.Equal(t, lab.Medium, s.Plan().Batches[0].Slicing)
 }

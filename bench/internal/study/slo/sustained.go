@@ -44,7 +44,7 @@ func (s *schedule) sustain(ctx context.Context) error {
 		jobs = append(jobs, lab.Job{Variant: s.session.Matrix.Variant(r.Variant), Rate: rate})
 	}
 
-	err := s.session.Sustain(ctx, s.policy, jobs...)
+	err := s.session.Sustain(ctx, s.options.Sustain, s.policy, jobs...)
 	for i := range run.SLO.Rates {
 		search := &run.SLO.Rates[i]
 		if check := checkSustained(run, search); check != nil && check.Outcome == analysis.Contradicted {

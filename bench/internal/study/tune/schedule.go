@@ -28,8 +28,6 @@ const (
 	minOpenLoopMeasurement   = 2 * time.Second
 	// minTailOperations is the number of operations of an open loop that must exceed its percentile.
 	minTailOperations = 3
-	// minOpenLoopWarmup lets the queues of an open loop build up.
-	minOpenLoopWarmup = 500 * time.Millisecond
 )
 
 // schedule lets package search choose the configurations, stage by stage, and measures each stage as
@@ -42,6 +40,7 @@ type schedule struct {
 	record  *results.Tuning
 	metric  *results.Metric
 
+	options        experiment.Measure
 	policy         lab.Policy
 	slicing        lab.Slicing
 	minMeasurement time.Duration
@@ -88,15 +87,15 @@ func (t Study) Schedule(session *study.Session) study.Schedule {
 	switch rate := s.start().Settings.Load.Rate; {
 	case rate > 0:
 		s.minMeasurement = openLoopMeasurement(rate, s.metric.Quantile)
-		e.Measure.Extend(minOpenLoopWarmup, 0)
 	case t.SLO != nil:
 		s.minMeasurement = minSLOMeasurement
 	}
 	if e.Measure.FixedDuration {
 		s.minMeasurement = e.Measure.Duration
 	}
-	e.Measure.Repetitions = stats.MinRepetitions
-	session.SustainByDefault()
+	s.options = e.Measure
+	s.options.Repetitions = stats.MinRepetitions
+	s.options.Sustain = session.SustainByDefault()
 	return s
 }
 
@@ -107,7 +106,7 @@ func (s *schedule) chooseSlicing() lab.Slicing {
 	// Short slices give no latencies.
 	allowsShort := s.record.SLO == nil && s.session.Experiment.Measure.Slices != experiment.LongSlices
 	switch {
-	case !s.session.Planner.CanInterleave():
+	case !s.session.Planner.CanInterleave(), s.session.Planner.RunsAlone(s.start(), s.policy):
 		return lab.Whole
 	case allowsShort && lab.SupportsShortSlices(&s.start().Settings):
 		return lab.Racing
@@ -124,8 +123,13 @@ func openLoopMeasurement(rate, quantile float64) time.Duration {
 	return max(minOpenLoopMeasurement, time.Duration(operations/rate*float64(time.Second)))
 }
 
-// Plan implements study.Schedule. The search keeps to its budget, so the plan has no batches.
-func (s *schedule) Plan() study.Plan { return study.Plan{Interleaved: s.slicing != lab.Whole} }
+// Plan implements study.Schedule. The search keeps to its budget, so the plan has no batches. All
+// configurations share the calibration of the starting one.
+func (s *schedule) Plan() study.Plan {
+	jobs := []lab.Job{{Variant: s.start()}}
+	start := lab.Batch{Jobs: jobs, Window: s.minMeasurement, Slicing: s.slicing, Policy: s.policy}
+	return study.Plan{Options: s.options, Calibration: start, Interleaved: s.slicing != lab.Whole}
+}
 
 // Run implements study.Schedule. If ctx is done or the search cannot continue, it still records what
 // is known so far.
@@ -149,19 +153,15 @@ func (s *schedule) sustain(ctx context.Context, candidate search.Config) error {
 		return nil
 	}
 	tuned := s.space.Variant(candidate, results.TunedID)
-	err := s.session.Sustain(ctx, s.policy, lab.Job{Variant: s.start()}, lab.Job{Variant: &tuned})
+	err := s.session.Sustain(ctx, s.options.Sustain, s.policy, lab.Job{Variant: s.start()}, lab.Job{Variant: &tuned})
 	if summary := s.session.Summarize(); s.record.Verdict == results.TuningImproved && summary.Contradiction() != nil {
 		s.record.Verdict = results.TuningContradicted
 	}
 	return err
 }
 
-// search determines the warm-up of the target, and spends the rest of the budget on the search.
+// search spends what calibration has left of the budget on the search.
 func (s *schedule) search(ctx context.Context) (search.Result, error) {
-	if err := s.determineWarmup(ctx); err != nil {
-		return search.Result{}, err
-	}
-
 	configs := search.Space{
 		Valid: func(config search.Config) bool { return s.space.Valid(config) },
 		Hints: []search.Config{s.space.Defaults()},
@@ -192,18 +192,6 @@ func (s *schedule) search(ctx context.Context) (search.Result, error) {
 		err = &results.UsageError{Err: tooShort}
 	}
 	return result, err
-}
-
-// determineWarmup observes how long the starting configuration takes to reach a steady state. All
-// configurations are then warmed up for that long.
-func (s *schedule) determineWarmup(ctx context.Context) error {
-	if !s.session.Planner.DetectsWarmup(s.start(), s.policy) {
-		return nil
-	}
-	s.session.Notify("determining the warm-up of " + s.start().Settings.Target)
-	b := s.session.NewBatch([]lab.Job{{Variant: s.start(), Kind: results.TrialTuning}}, lab.Whole, s.policy)
-	b.Report = s.reporter(1, 0, 1)
-	return s.session.Lab.Calibrate(ctx, b)
 }
 
 // reporter returns the Report function for a batch with the given number of jobs, which follows done

@@ -24,20 +24,20 @@ const sloPenalty = 10
 func (s *schedule) Measure(ctx context.Context, stage search.Stage) (search.Outcome, error) {
 	began := time.Now()
 	s.session.Notify(s.describeStage(&stage))
-	trials, window, err := s.measureStage(ctx, &stage)
+	trials, err := s.measureStage(ctx, &stage)
 	if err != nil {
 		return search.Outcome{}, err
 	}
 
 	// Whatever the clusters took beyond their measurement is overhead, including slices that ran over.
 	outcome := search.Outcome{Elapsed: time.Since(began)}
-	outcome.Overhead = max(0, outcome.Elapsed-time.Duration(len(trials))*window)
+	outcome.Overhead = max(0, outcome.Elapsed-time.Duration(len(trials))*stage.Measurement)
 	for i := range trials {
 		outcome.Measurements = append(outcome.Measurements, s.score(&trials[i]))
 	}
 	if stage.Kind == search.Confirm {
 		s.confirm(stage.Configs, trials, outcome.Measurements)
-		s.session.Run.Experiment.DurationS = window.Seconds()
+		s.session.Run.Experiment.DurationS = stage.Measurement.Seconds()
 	}
 
 	recorded := results.TuningStage{Kind: string(stage.Kind), ElapsedS: outcome.Elapsed.Seconds()}
@@ -67,39 +67,21 @@ func (s *schedule) describeStage(stage *search.Stage) string {
 		max(0, time.Until(s.deadline)).Round(time.Second))
 }
 
-// measureStage measures each configuration of a stage once. It returns the trials in the same order,
-// and their window, which it shortens if the clusters take longer than expected to get ready.
-func (s *schedule) measureStage(ctx context.Context, stage *search.Stage) ([]results.Trial, time.Duration, error) {
-	end := time.Now().Add(stage.Duration)
-	window := stage.Measurement
-	shorten := func(clusters int) time.Duration {
-		available := time.Until(end)/time.Duration(clusters) - lab.BriefReadBackTime
-		window = min(window, max(available, s.minMeasurement))
-		return window
-	}
-
+// measureStage measures each configuration of a stage once, and returns the trials in the same order.
+func (s *schedule) measureStage(ctx context.Context, stage *search.Stage) ([]results.Trial, error) {
 	seed := s.session.Run.Seed + uint64(s.clusters)
+	whole := lab.Batch{Jobs: s.newJobs(stage), Window: stage.Measurement, Slicing: s.slicing, Policy: s.policy, Seed: seed}
 	var trials []results.Trial
-	for _, jobs := range s.session.Planner.Split(s.newJobs(stage), s.slicing) {
-		b := lab.Batch{
-			Jobs:     jobs,
-			Window:   window,
-			Slicing:  s.slicing,
-			Policy:   s.policy,
-			Seed:     seed,
-			Position: len(trials),
-			Report:   s.reporter(len(jobs), len(trials), len(stage.Configs)),
-		}
-		if len(jobs) > 1 { // a whole window cannot share the remaining time with those that follow it
-			b.AdjustWindow = shorten
-		}
+	for _, b := range s.session.Planner.Split(whole) {
+		b.Position = len(trials)
+		b.Report = s.reporter(len(b.Jobs), len(trials), len(stage.Configs))
 		measured, err := s.session.Lab.Measure(ctx, b)
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		trials = append(trials, measured...)
 	}
-	return trials, window, nil
+	return trials, nil
 }
 
 // newJobs returns a job for each configuration of a stage. Their variants follow the starting

@@ -1,11 +1,9 @@
 package tune
 
 import (
-	"context"
 	"math"
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -17,7 +15,6 @@ import (
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/labtest"
-	"raftlab/bench/internal/study/tune/search"
 	"raftlab/bench/internal/study/tune/space"
 )
 
@@ -112,42 +109,4 @@ func TestTuningConfirmsTheBestConfiguration(t *testing.T) {
 	for _, trial := range s.Run.Trials {
 		assert.Equal(t, trial.Variant == results.TunedID, trial.OpsPerS >= 1500)
 	}
-}
-
-// slowLab takes a time to get the clusters of a batch ready.
-type slowLab struct {
-	labtest.Lab
-
-	delay time.Duration
-}
-
-func (l *slowLab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
-	time.Sleep(l.delay)
-	b.AdjustWindow(len(b.Jobs))
-	return nil, nil
-}
-
-// A stage whose clusters are late gets a shorter window.
-func TestStageEndsOnTime(t *testing.T) {
-	session := newSession(t, time.Minute)
-	s := &schedule{session: session, slicing: lab.Long, minMeasurement: 500 * time.Millisecond}
-	var err error
-	s.space, err = space.New(session.Experiment, nil, nil)
-	require.NoError(t, err)
-	start := make(search.Config, len(s.space.Axes))
-	stage := &search.Stage{Configs: []search.Config{start, start, start, start}, Duration: time.Minute}
-	stage.Measurement = 2 * time.Second
-
-	synctest.Test(t, func(t *testing.T) {
-		for delay, want := range map[time.Duration]time.Duration{
-			0:                2 * time.Second,
-			56 * time.Second: time.Second - lab.BriefReadBackTime,
-			61 * time.Second: 500 * time.Millisecond,
-		} {
-			session.Lab = &slowLab{delay: delay}
-			_, window, err := s.measureStage(t.Context(), stage)
-			require.NoError(t, err)
-			assert.Equal(t, want, window)
-		}
-	})
 }

@@ -69,8 +69,7 @@ func (m *simulatedMeasurer) Measure(_ context.Context, stage Stage) (Outcome, er
 		overhead += time.Duration(float64(m.overhead) * (0.8 + 0.4*m.random.Float64()))
 	}
 	m.step += int(overhead / noiseStep)
-	measurement := min(stage.Measurement, (stage.Duration-overhead)/time.Duration(n))
-	steps := int(max(measurement, m.trial, defaultMinMeasurement) / noiseStep)
+	steps := int(max(stage.Measurement, m.trial, defaultMinMeasurement) / noiseStep)
 
 	work := make([]float64, n)
 	run := func(cluster int) {

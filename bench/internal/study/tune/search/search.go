@@ -303,7 +303,6 @@ func (s *search) measure(
 		Kind:        kind,
 		Configs:     configs,
 		Measurement: measurement,
-		Duration:    s.budget.cost(len(configs), measurement),
 	})
 	// The clusters of an interrupted stage may look as if they had failed.
 	if err = cmp.Or(err, ctx.Err()); err != nil {

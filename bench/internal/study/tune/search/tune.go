@@ -82,10 +82,6 @@ type Stage struct {
 	// Measurement is the time for which to measure each cluster, summed over its time slices. It is
 	// at least [Options.MinMeasurement].
 	Measurement time.Duration
-	// Duration is the time that the whole stage should take, including the overhead of its
-	// clusters. If the overhead is larger than expected, the measurer should shorten the measurement
-	// to end on time, but not below [Options.MinMeasurement].
-	Duration time.Duration
 }
 
 // Measurement is the result of one cluster.
