@@ -88,6 +88,7 @@ type Claim struct {
 // The claims behind the usual advice.
 var (
 	ClaimBetter    = Claim{Speedup: 1}
+	ClaimWorse     = Claim{Speedup: 1, IsUpperBound: true}
 	ClaimNotBetter = Claim{Speedup: 1 + stats.EquivalenceMargin, IsUpperBound: true}
 )
 

@@ -21,9 +21,64 @@ func TestVariantsThatDeferWorkAreTreatedAlike(t *testing.T) {
 	}
 }
 
-// A backlog that fills too quickly to show as a slowdown still flatters time slices.
-func TestSmallBacklogIsNotInterleaved(t *testing.T) {
-	o := runCommand(t, groundTruth{Throughput: 100, Deterministic: true, Defers: "build=new", Backlog: 25}, 1, twoBuilds)
+// The new build fills its buffer in 3 s, and is 20% slower from then on. After its first pilot, the
+// machine gets so busy that this takes longer than any trial, in which the build then looks much faster.
+func TestNoAdviceRestsOnAFillingBuffer(t *testing.T) {
+	machine := func(time.Duration) float64 {
+		if current.starts > 2 { // one pilot of each build
+			return 2.2
+		}
+		return 1
+	}
+	truth := groundTruth{
+		Throughput: 100, Deterministic: true, Defers: "build=new", Backlog: 1000, Cold: bothBuilds, ColdSlowdown: machine,
+	}
+	const doubt = `build=new was up to 5.0x as fast in its first 3.5 s .* Run longer trials .* --warmup 18s`
+	for _, c := range someInShortMode([]struct {
+		flags, report string
+		code          int
+	}{
+		{report: `=> Inconclusive: ` + doubt},
+		{flags: " --sustain 4s", report: `=> Inconclusive: ` + doubt},
+		{flags: " --max-regression 5% --repetitions 4 --sustain 0", report: `=> INCONCLUSIVE: .*` + doubt, code: 4},
+		{flags: " --slo p99<500ms --sustain 0", report: `Inconclusive for the SLO p99<500ms: ` + doubt, code: 4},
+	}) {
+		o := runCommand(t, truth, 1, twoBuilds+c.flags)
+		assert.Regexp(t, c.report, o.report())
+		assert.Equal(t, c.code, o.code, c.flags)
+	}
+}
+
+// A gain of a build that defers work is advised once the suggested warm-up, or a sustained check, has
+// outlasted that.
+func TestLongerTrialsSettleTheDoubt(t *testing.T) {
+	truth := groundTruth{Throughput: 100, Deterministic: true, Defers: "build=new", Wear: step(1200, 0.25, 0.8)}
+	for _, c := range someInShortMode([]struct{ flags, report string }{
+		{flags: " --sustain 50s", report: `=> Use build=new: .*\+25%`},
+		{report: `=> Inconclusive: .* --warmup 15s`},
+		{flags: " --warmup 15s", report: `=> Use build=new: .*\+25%`},
+		{flags: " --max-regression 5% --repetitions 4", report: `=> PASSED`},
+	}) {
+		assert.Regexp(t, c.report, runCommand(t, truth, 1, twoBuilds+c.flags).report())
+	}
+}
+
+func TestTuneWithholdsAGainThatIsInDoubt(t *testing.T) {
+	t.Chdir(t.TempDir())
+	truth := groundTruth{
+		Throughput: 50, Deterministic: true, Defers: "build=old", Backlog: 500,
+		Effects: map[string]float64{"cache=large": 0.4},
+	}
+	o := runIn(t, truth, time.Hour, "raftbench tune --seed 1 --budget 3m --sustain 0 --set target=tuned --set clients=4")
+	assert.Equal(t, 4, o.code)
+	assert.Regexp(t, `=> UNCONFIRMED: cache=large.* may not have outlasted .*check.yaml --warmup 18s`, o.report())
+	assert.NotContains(t, o.stdout, "Flags of")
+}
+
+// A backlog that the preload has filled shows no slowdown, but still flatters time slices.
+func TestFullBacklogIsNotInterleaved(t *testing.T) {
+	truth := groundTruth{Throughput: 100, Deterministic: true, Defers: "build=new", Backlog: 100}
+	o := runCommand(t, truth, 1, twoBuilds+" --set keys=300")
 	assert.Regexp(t, `=> Keep build=old: build=new lowers throughput \(-20%.* ops/s in time slices but`, o.report())
 }
 

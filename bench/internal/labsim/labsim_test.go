@@ -71,6 +71,18 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 	return o
 }
 
+// someInShortMode returns the rows of a table, but only every fifth with -short.
+func someInShortMode[Row any](rows []Row) []Row {
+	if !testing.Short() {
+		return rows
+	}
+	var some []Row
+	for chunk := range slices.Chunk(rows, 5) {
+		some = append(some, chunk[0])
+	}
+	return some
+}
+
 func TestMain(m *testing.M) {
 	// This starts the runtime's signal goroutine, which must not be started inside a synctest bubble.
 	cli.IgnoreSIGPIPE()

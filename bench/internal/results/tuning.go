@@ -30,6 +30,8 @@ const (
 	// TuningContradicted means that fresh clusters confirmed a gain, which sustained load then
 	// contradicted.
 	TuningContradicted TuningVerdict = "contradicted"
+	// TuningInDoubt means that fresh clusters confirmed a gain, but may not have outlasted a slowdown.
+	TuningInDoubt TuningVerdict = "in-doubt"
 	// TuningUnconfirmed means that the run has not completed its confirmation.
 	TuningUnconfirmed TuningVerdict = "unconfirmed"
 )

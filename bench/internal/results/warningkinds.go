@@ -6,6 +6,7 @@ const (
 	WarnTrialFailed         WarningKind = "trial-failed"
 	WarnWarmupIncomplete    WarningKind = "warmup-incomplete"
 	WarnSlowingDown         WarningKind = "slowing-down"
+	WarnDeferredWork        WarningKind = "deferred-work"
 	WarnSpeedup             WarningKind = "speedup"
 	WarnSlowdown            WarningKind = "slowdown"
 	WarnContradicted        WarningKind = "contradicted"
@@ -121,6 +122,12 @@ var wordings = []wording{
 		kind:   WarnSlowingDown,
 		fact:   "{{.variant}} was still slowing down when its warm-up ended",
 		remedy: "use a longer --warmup",
+	},
+	{
+		kind: WarnDeferredWork,
+		fact: "{{.variant}} was up to {{.factor}} as fast in its first {{.after}} of load as later, " +
+			"and its short trials may not have outlasted that",
+		remedy: "use --warmup {{.warmup}}",
 	},
 	{
 		kind:   WarnSpeedup,

@@ -50,6 +50,14 @@ func (g *Result) NeedsRepetitions() bool {
 // under every load. Evaluate returns nil if no variant has a baseline.
 func Evaluate(run *results.Run) *Result { return newEvaluator(analysis.New(run)).evaluate() }
 
+// evaluateForSchedule is like [Evaluate], but leaves the doubt about slowdowns to the sustained check,
+// which is still to come.
+func evaluateForSchedule(run *results.Run) *Result {
+	a := analysis.New(run)
+	a.IgnoresSlowdowns = true
+	return newEvaluator(a).evaluate()
+}
+
 // evaluator compares variants with the limit of a gate.
 type evaluator struct {
 	analyzer    *analysis.Analyzer
@@ -172,7 +180,7 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 	baselinePercentileFailed := baseline.PercentileFailed(metric)
 	if !percentileFailed || !baselinePercentileFailed {
 		e.applyLimit(&row, v.Values(metric), baseline.Values(metric))
-		applyWarning(&row, v, baseline)
+		e.applyWarning(&row, v, baseline)
 	}
 
 	// A small slowdown may be acceptable, but failures that the baseline doesn't have are not. A
@@ -245,8 +253,8 @@ func (e *evaluator) applyLimit(row *analysis.Comparison, values, baseline []floa
 
 // applyWarning withdraws a row's ratio if its two sides are not comparable. The row is then
 // inconclusive, unless even the variant's lower bound is a regression.
-func applyWarning(row *analysis.Comparison, v, baseline *analysis.Samples) {
-	row.Warning = analysis.CheckComparable(row.Metric, v, baseline)
+func (e *evaluator) applyWarning(row *analysis.Comparison, v, baseline *analysis.Samples) {
+	row.Warning = cmp.Or(analysis.CheckComparable(row.Metric, v, baseline), e.doubt(row))
 	if row.Warning == nil {
 		return
 	}

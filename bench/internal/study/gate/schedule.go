@@ -64,7 +64,7 @@ func isConclusive(run *results.Run, repetitions, planned int) bool {
 	info := &run.Experiment
 	info.Repetitions = repetitions
 	info.Confidence = analyses[i].Confidence
-	if result := Evaluate(run); result != nil && !result.NeedsRepetitions() {
+	if result := evaluateForSchedule(run); result != nil && !result.NeedsRepetitions() {
 		return true
 	}
 	info.Repetitions = planned

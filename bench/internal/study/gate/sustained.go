@@ -13,7 +13,7 @@ import (
 // the load that fails the gate, or else of the one that writes the most. It returns nil if the gate has
 // failed for a reason that sustained load cannot change, such as errors.
 func toSustain(run *results.Run) []string {
-	g := Evaluate(run)
+	g := evaluateForSchedule(run)
 	if g == nil || len(g.Violations) > 0 {
 		return nil
 	}
@@ -40,13 +40,33 @@ func toSustain(run *results.Run) []string {
 	return []string{row.Baseline, row.Variant}
 }
 
+// withinLimit is the claim behind a row that passes.
+func (e *evaluator) withinLimit() analysis.Claim { return analysis.Claim{Speedup: 1 / (1 + e.limit)} }
+
+// doubt returns a warning if a slowdown could explain the status of a row, and the sustained check does
+// not settle that. A check that contradicts the row is left to applySustained.
+func (e *evaluator) doubt(row *analysis.Comparison) *results.Warning {
+	a := e.analyzer
+	if a.IgnoresSlowdowns || row.Gate == analysis.GateInconclusive {
+		return nil
+	}
+	claim := e.withinLimit()
+	if row.Gate == analysis.GateRegression {
+		claim = analysis.ClaimWorse
+	}
+	check := a.CheckSustained(row, claim)
+	if check.Outcome == analysis.Contradicted {
+		return nil
+	}
+	return analysis.Doubt(a.Run, row, claim, check)
+}
+
 // applySustained evaluates the sustained check for each row of its variant, and sets g.Sustained to the
 // first that is contradicted, or else to the first of all. After a contradiction, the gate no longer
 // passes, and is a regression only if the sustained trials or another load show one.
 func (e *evaluator) applySustained(g *Result) {
 	ids := e.analyzer.Run.Sustained
-	withinLimit := analysis.Claim{Speedup: 1 / (1 + g.MaxRegression)}
-	worse := analysis.Claim{Speedup: 1, IsUpperBound: true}
+	withinLimit := e.withinLimit()
 	if len(ids) < 2 {
 		return
 	}
@@ -55,7 +75,7 @@ func (e *evaluator) applySustained(g *Result) {
 	})
 	for i := range g.Rows {
 		row := &g.Rows[i]
-		if row.Variant != ids[1] {
+		if row.Variant != ids[1] || row.Warning != nil {
 			continue
 		}
 		claim := withinLimit
@@ -63,7 +83,7 @@ func (e *evaluator) applySustained(g *Result) {
 			if row.Speedup() >= 1 { // the gate has failed because of another row
 				continue
 			}
-			claim = worse
+			claim = analysis.ClaimWorse
 		}
 		check := e.analyzer.CheckSustained(row, claim)
 		g.Sustained = cmp.Or(g.Sustained, check)
@@ -78,7 +98,7 @@ func (e *evaluator) applySustained(g *Result) {
 		row.Ratio = stats.Estimate{}
 		row.MaxLoss = nil
 		sustained := analysis.Comparison{Metric: row.Metric, Ratio: check.Ratio}
-		isLoss := worse.SupportedBy(row.Metric, check.Ratio) && sustained.Speedup() < withinLimit.Speedup
+		isLoss := analysis.ClaimWorse.SupportedBy(row.Metric, check.Ratio) && sustained.Speedup() < withinLimit.Speedup
 		// A storage limit proves no regression, because a build may reach it first by being faster.
 		if claim == withinLimit && (check.Problem != "" || isLoss) && check.OutOfStorageS == 0 {
 			row.Gate = analysis.GateRegression

@@ -55,7 +55,8 @@ func asksForLongerTrials(r *report.Report, result *analysis.Result) bool {
 	search := result.Search
 	isOpen := search.Outcome == results.SearchInconclusive && search.Rate.N > 0 && r.Run.Complete
 	hasEnoughTrials := 2*r.Run.SLO.MaxTrials >= results.DefaultMaxTrials
-	return isOpen && hasEnoughTrials && !result.Diagnosis.GeneratorLimited && contradiction(r, result) == nil
+	isWithdrawn := contradiction(r, result) != nil || doubt(r.Run, search) != nil
+	return isOpen && hasEnoughTrials && !result.Diagnosis.GeneratorLimited && !isWithdrawn
 }
 
 // concludeSearch states the outcome of the search for the highest rate that meets an SLO.
@@ -85,6 +86,9 @@ func concludeSearch(r *report.Report, result *analysis.Result) string {
 	case results.SearchFailed:
 		text = fmt.Sprintf("No rate could be tested against the SLO %s: %s.", slo, search.Problem)
 	case results.SearchInconclusive:
+		if w := doubt(r.Run, search); w != nil && r.Run.Complete {
+			return fmt.Sprintf("Inconclusive for the SLO %s: %s.", slo, w)
+		}
 		if search.Rate.N > 0 && diagnosis.GeneratorLimited {
 			text = fmt.Sprintf("Inconclusive for the SLO %s: the load generator fell behind in %s. "+
 				"Use a quieter or larger machine.", slo, humanize.Plural(search.LateTrials, "trial"))

@@ -26,7 +26,7 @@ const (
 )
 
 // sustain checks the rates that were found for the first variant and for the best of the others, and
-// withdraws those that are contradicted.
+// withdraws those that are contradicted or in doubt.
 func (s *schedule) sustain(ctx context.Context) error {
 	run := s.session.Run
 	found := slices.DeleteFunc(slices.Clone(run.SLO.Rates), func(r results.SearchResult) bool {
@@ -47,11 +47,18 @@ func (s *schedule) sustain(ctx context.Context) error {
 	err := s.session.Sustain(ctx, s.options.Sustain, s.policy, jobs...)
 	for i := range run.SLO.Rates {
 		search := &run.SLO.Rates[i]
-		if check := checkSustained(run, search); check != nil && check.Outcome == analysis.Contradicted {
+		check := checkSustained(run, search)
+		isContradicted := check != nil && check.Outcome == analysis.Contradicted
+		if isContradicted || search.Outcome == results.SearchFound && doubt(run, search) != nil {
 			search.Outcome = results.SearchInconclusive
 		}
 	}
 	return err
+}
+
+// doubt returns a warning if the trials of a search may not have outlasted a slowdown, and otherwise nil.
+func doubt(run *results.Run, search *results.SearchResult) *results.Warning {
+	return analysis.CheckSlowdown(run, search.Variant, checkSustained(run, search))
 }
 
 // checkSustained evaluates the sustained trial of a search, or returns nil if it has planned none. Slow

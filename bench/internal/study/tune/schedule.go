@@ -147,15 +147,19 @@ func (s *schedule) Run(ctx context.Context) error {
 }
 
 // sustain checks a candidate whose confirmation is complete, and withdraws its gain if that is
-// contradicted. It takes no time from the budget.
+// contradicted or in doubt. It takes no time from the budget.
 func (s *schedule) sustain(ctx context.Context, candidate search.Config) error {
 	if !hasCandidate(s.record) {
 		return nil
 	}
 	tuned := s.space.Variant(candidate, results.TunedID)
 	err := s.session.Sustain(ctx, s.options.Sustain, s.policy, lab.Job{Variant: s.start()}, lab.Job{Variant: &tuned})
-	if summary := s.session.Summarize(); s.record.Verdict == results.TuningImproved && summary.Contradiction() != nil {
+	switch summary := s.session.Summarize(); {
+	case s.record.Verdict != results.TuningImproved:
+	case summary.Contradiction() != nil:
 		s.record.Verdict = results.TuningContradicted
+	case doubt(s.session.Run, &summary) != nil:
+		s.record.Verdict = results.TuningInDoubt
 	}
 	return err
 }

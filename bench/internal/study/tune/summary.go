@@ -50,6 +50,15 @@ func hasCandidate(t *results.Tuning) bool {
 	return len(t.Changes) > 0 && t.Ratio.HasInterval() && t.Verdict != results.TuningUnconfirmed
 }
 
+// doubt returns a warning if a slowdown could explain the gain of the candidate, and otherwise nil.
+func doubt(run *results.Run, summary *analysis.Summary) *results.Warning {
+	var check *analysis.Sustained
+	if len(summary.Sustained) > 0 {
+		check = &summary.Sustained[0]
+	}
+	return analysis.Doubt(run, &summary.Results[0].Comparisons[0], analysis.ClaimBetter, check)
+}
+
 // checkSustained tests the verdict of the confirmation. With an SLO, the advice also depends on the
 // latency staying near its limit, and on nothing else if the starting configuration misses it.
 func checkSustained(a *analysis.Analyzer, c *analysis.Comparison) *analysis.Sustained {

@@ -42,10 +42,12 @@ func (s Study) CheckMeasured(run *results.Run, summary *analysis.Summary) error 
 }
 
 // Outcome implements [study.Study]. A search that finds nothing better has succeeded too.
-func (Study) Outcome(run *results.Run, _ *analysis.Summary) error {
+func (Study) Outcome(run *results.Run, summary *analysis.Summary) error {
 	switch t := run.Tuning; {
 	case t.MissesSLO():
 		return study.Exitf(study.ExitMissed, "no configuration was confirmed to meet the SLO %s", t.SLO)
+	case t.Verdict == results.TuningInDoubt:
+		return study.Exitf(study.ExitInconclusive, "%s", doubt(run, summary))
 	case t.Verdict == results.TuningUnconfirmed:
 		budget := time.Duration(math.Round(t.BudgetS * float64(time.Second)))
 		return study.Exitf(study.ExitInconclusive, "--budget %v ran out before a result was confirmed; raise it", budget)
