@@ -47,12 +47,12 @@ func TestProgressInLog(t *testing.T) {
 		printer := newProgressPrinter(&log, dir)
 		for done := range 7 {
 			printer.Show(&study.Progress{
-				Status:   study.Status{Done: done, Planned: 8, Remaining: time.Duration(8-done) * 20 * time.Second},
+				Status:   study.Status{Done: done, Planned: 8, Remaining: time.Duration(6-done) * 20 * time.Second},
 				Activity: lab.Activity{Job: lab.Job{Variant: &experiment.Variant{}}},
 			})
 			time.Sleep(20 * time.Second)
 		}
-		assert.Equal(t, "3 of 8 trials done, 1m40s left\n6 of 8 trials done, 40s left\n", log.String())
+		assert.Equal(t, "3 of 8 trials done, 1m0s left\n6 of 8 trials done, taking longer than estimated\n", log.String())
 	})
 }
 

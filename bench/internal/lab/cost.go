@@ -2,6 +2,7 @@ package lab
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -199,8 +200,11 @@ func (p *Planner) interleavingCost(b *Batch, v *experiment.Variant) time.Duratio
 	}
 	// A slice waits for an operation that starts after its skipped part, however long that takes.
 	slice := max(skip+length+latency/2, 2*latency)
+	// A trial whose operations take longer than a slice gets fewer slices.
+	total := time.Duration(rounds) * length
+	count := time.Duration(math.Ceil(float64(total) / float64(max(length, latency))))
 	// The warm-up also ends by waiting for the operations in flight.
-	return latency + time.Duration(rounds)*(slice-length+switchTime)
+	return latency + count*(slice+switchTime) - total
 }
 
 // heapWarmupCosts returns the time by which filling its heaps extends the warm-up of each of the

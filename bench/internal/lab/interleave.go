@@ -158,10 +158,7 @@ func runSlices(ctx context.Context, b *Batch, trials []*slicedTrial, latency tim
 	for range rounds {
 		order.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
 		for _, t := range trials {
-			if !t.canRunSlice() {
-				continue
-			}
-			if _, err := t.runSlice(ctx, t.session.RunSlice, skip, length); err != nil {
+			if err := t.runLongSlice(ctx, skip, length); err != nil {
 				return err
 			}
 		}

@@ -3,9 +3,11 @@ package lab
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -14,6 +16,7 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
+	"raftlab/internal/timer"
 )
 
 // electingStore rejects puts until it has a leader.
@@ -30,12 +33,27 @@ func (*electingStore) Get(context.Context, []byte) ([]byte, bool, error) { retur
 
 func (*electingStore) Close() error { return nil }
 
+// newTestLab returns a lab for an experiment with a fixed warm-up, in which s is target=mystore.
+func newTestLab(t *testing.T, source string, s target.System) *Lab {
+	t.Helper()
+	s.Name = "mystore"
+	targets := experiment.NewRegistry()
+	require.NoError(t, targets.AddSystem(s))
+	e, err := experiment.Parse([]byte("name: x\n"+source), "x.yaml", targets)
+	require.NoError(t, err)
+	e.Measure.FixedWarmup = true
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	require.NoError(t, err)
+	t.Cleanup(dir.Close)
+	return New(Config{Site: testbed.Site{Dir: dir}}, NewPlanner(e, m, 0), &results.Run{}, func(string) {})
+}
+
 // After a failed start, the next trial does not wait for servers that reject puts. A pilot does.
 func TestWaitingAfterAFailedStart(t *testing.T) {
 	connections := 0 // since the last start
-	targets := experiment.NewRegistry()
-	require.NoError(t, targets.AddSystem(target.System{
-		Name: "mystore",
+	l := newTestLab(t, "fixed: {target: mystore, op: put}", target.System{
 		Start: func(context.Context, target.Cluster) (*target.Servers, error) {
 			connections = 0
 			return &target.Servers{Endpoints: []string{"here"}}, nil
@@ -44,19 +62,9 @@ func TestWaitingAfterAFailedStart(t *testing.T) {
 			connections++ // the second one tests whether the value of the first put was too large
 			return &electingStore{hasLeader: connections > 2}, nil
 		},
-	}))
-	e, err := experiment.Parse([]byte("name: x\nfixed: {target: mystore, op: put}"), "x.yaml", targets)
-	require.NoError(t, err)
-	e.Measure.FixedWarmup = true
-	m, err := experiment.Expand(e)
-	require.NoError(t, err)
-	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
-	require.NoError(t, err)
-	defer dir.Close()
-
-	l := New(Config{Site: testbed.Site{Dir: dir}}, NewPlanner(e, m, 0), &results.Run{}, func(string) {})
+	})
 	l.failures.starts = 1
-	b := Batch{Jobs: []Job{{Variant: &m.Variants[0]}}}
+	b := Batch{Jobs: []Job{{Variant: &l.planner.matrix.Variants[0]}}}
 	synctest.Test(t, func(t *testing.T) { // each put is retried for a second
 		failed, err := l.Calibrate(t.Context(), b)
 		require.NoError(t, err)
@@ -66,4 +74,51 @@ func TestWaitingAfterAFailedStart(t *testing.T) {
 		require.NoError(t, err)
 		assert.Contains(t, trials[0].Problem, "target mystore is not responding")
 	})
+}
+
+// delayingStore acknowledges each put after a delay.
+type delayingStore struct {
+	electingStore
+
+	delay time.Duration
+}
+
+func (s *delayingStore) Put(context.Context, []byte, []byte) error {
+	time.Sleep(s.delay)
+	return nil
+}
+
+// The window bounds the load of an interleaved trial however slow its operations are, apart from the
+// few responses that it has to wait for.
+func TestSlowOperationsKeepToTheWindow(t *testing.T) {
+	const window = 2 * time.Second
+	for _, slicing := range []Slicing{Long, Short, Racing} {
+		for _, latency := range []time.Duration{20 * time.Millisecond, 300 * time.Millisecond, 900 * time.Millisecond} {
+			const source = "fixed: {target: mystore, op: put, clients: 8}\nvary: {value-size: [32, 64]}\nmeasure: {warmup: 10ms}"
+			l := newTestLab(t, source, target.System{
+				StaleReads: true,
+				Start: func(context.Context, target.Cluster) (*target.Servers, error) {
+					return &target.Servers{Endpoints: []string{"here"}}, nil
+				},
+				Connect: func(context.Context, target.Connection) (target.Client, error) {
+					return &delayingStore{delay: latency}, nil
+				},
+			})
+			b := Batch{Window: window, Slicing: slicing}
+			for _, v := range l.planner.matrix.Measured() {
+				b.Jobs = append(b.Jobs, Job{Variant: v, Kind: results.TrialMeasured, Repetition: 1})
+			}
+			synctest.Test(t, func(t *testing.T) {
+				trials, err := l.Measure(timer.WithFakeTime(t.Context()), b)
+				require.NoError(t, err)
+				require.Len(t, trials, 2)
+				for _, trial := range trials {
+					name := fmt.Sprintf("slicing %d, latency %v", slicing, latency)
+					assert.Less(t, trial.LoadS, (window*5/4 + 5*latency).Seconds(), name)
+					assert.InEpsilon(t, 8/latency.Seconds(), trial.OpsPerS, 0.01, name)
+					assert.Equal(t, slicing.isShort(), trial.ShortSlices != nil, name)
+				}
+			})
+		}
+	}
 }

@@ -34,6 +34,8 @@ type slicedTrial struct {
 	// meanLatency is the mean latency during the warm-up or, later, the short slices. It is 0 if it
 	// is unknown.
 	meanLatency time.Duration
+	// timeOwed is the length of the long slices so far, less the time that they have measured.
+	timeOwed time.Duration
 	// shortSlices holds the short slices so far, and sliceCredit the fraction of another one that
 	// the trial is entitled to; see scheduleRound.
 	shortSlices []stats.Slice
@@ -104,6 +106,18 @@ func (t *slicedTrial) signal(sig syscall.Signal) error {
 // canRunSlice reports whether another slice of the trial would measure anything.
 func (t *slicedTrial) canRunSlice() bool {
 	return t.trial.isRunnable() && !t.session.Stalled && t.trial.failures.checkAll() == nil
+}
+
+// runLongSlice measures one slice of the trial's window. A slice waits for its operations however slow
+// they are, so a trial sits out while it is ahead by a whole slice. That keeps it to its window.
+func (t *slicedTrial) runLongSlice(ctx context.Context, skip, length time.Duration) error {
+	t.timeOwed += length
+	if t.timeOwed <= 0 || !t.canRunSlice() {
+		return nil
+	}
+	iv, err := t.runSlice(ctx, t.session.RunSlice, skip, length)
+	t.timeOwed -= iv.Length
+	return err
 }
 
 // sliceFunc is the RunSlice or the CountSlice method of a load.Session.

@@ -30,7 +30,7 @@ type Progress struct {
 type Status struct {
 	// Done is the number of trials that have ended, and Planned the number that is currently planned.
 	Done, Planned int
-	// Remaining is the estimated time until the run ends.
+	// Remaining is the estimated time until the run ends, or 0 if the run has outlasted its estimate.
 	Remaining time.Duration
 }
 
