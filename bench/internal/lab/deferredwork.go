@@ -21,6 +21,9 @@ import (
 const (
 	// maxNoiseFactor is the largest ratio of two speeds that is ever put down to noise.
 	maxNoiseFactor = 1 + 2*maxTolerance
+	// maxIdleFactor is how much slower the slices of a pilot may be because the whole machine is idle
+	// between them, which it is not in a batch. raftkv lost up to a third that way.
+	maxIdleFactor = 2
 	// sliceChecks is the number of times that a pilot alternates between slices and uninterrupted load
 	// before a difference counts. The machine may merely have changed its speed between two of them.
 	sliceChecks = 2
@@ -118,7 +121,7 @@ func (t *slicedTrial) compareSlices(ctx context.Context, o observation) (sliced,
 			alone, err = t.throughput(ctx, 1, 0, minSlices*cycle, minSlices*length)
 		}
 		isFaster = isFaster && sliced > alone*o.noiseFactor()
-		isSlower = isSlower && sliced < alone/o.noiseFactor()
+		isSlower = isSlower && sliced < alone/maxIdleFactor
 		if err != nil || !isFaster && !isSlower {
 			return 0, 0, err
 		}

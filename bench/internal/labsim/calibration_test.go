@@ -85,7 +85,7 @@ func TestFullBacklogIsNotInterleaved(t *testing.T) {
 // A machine that changes its speed while a pilot tries time slices is no reason to give them up,
 // whether the change lasts or not.
 func TestDriftKeepsTheSlices(t *testing.T) {
-	for _, factor := range []float64{0.5, 2} {
+	for _, factor := range []float64{0.5, 3} {
 		for _, until := range []time.Duration{12 * time.Second, time.Hour} {
 			machine := func(age time.Duration) float64 {
 				if age > 8200*time.Millisecond && age < until {
