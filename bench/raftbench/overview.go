@@ -90,14 +90,14 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 			errs = append(errs, err)
 			break
 		}
-		name := fmt.Sprintf("%d/%d %s", i+1, len(plans), p.session.Experiment.Name)
+		name := fmt.Sprintf("%d/%d %s", i+1, len(plans), p.runner.Experiment.Name)
 		progress.beginPart(name, durations[i], remaining-durations[i])
 		remaining -= durations[i]
 
 		runErr := p.execute(cmd.Context(), progress)
-		r, err := finish(path, p.session.Run, f.targets, f.verify, runErr)
+		r, err := finish(path, p.runner.Run, f.targets, f.verify, runErr)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", p.session.Experiment.Name, err))
+			errs = append(errs, fmt.Errorf("%s: %w", p.runner.Experiment.Name, err))
 		}
 		if r == nil || errors.Is(err, context.Canceled) {
 			break
@@ -117,7 +117,7 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (plans []*preparedRun, durat
 		if err != nil {
 			return nil, nil, err
 		}
-		_, duration := p.session.Estimate()
+		_, duration := p.runner.Estimate()
 		plans = append(plans, p)
 		durations = append(durations, duration)
 	}

@@ -19,7 +19,7 @@ import (
 
 // findServers locates the raftkv binary of each variant and records its build.
 func (p *preparedRun) findServers(ctx context.Context, targets *driver.Registry) error {
-	m := p.session.Matrix
+	m := p.runner.Matrix
 	builds := map[string]process.Build{} // by the value of server-bin
 	for i := range m.Variants {
 		v := &m.Variants[i]
@@ -46,7 +46,7 @@ func (p *preparedRun) findServers(ctx context.Context, targets *driver.Registry)
 // useServer makes a binary or an image the raftkv of all variants that name none.
 func (p *preparedRun) useServer(path string, build process.Build) {
 	p.config.ServerBin = path
-	env := &p.session.Run.Environment
+	env := &p.runner.Run.Environment
 	// A relative path makes the records of different machines comparable.
 	workDir, _ := os.Getwd()
 	env.ServerBin = strings.TrimPrefix(path, workDir+"/")
@@ -104,13 +104,13 @@ func (p *preparedRun) startPods(ctx context.Context, image string) (stop func() 
 	// The image has the same build as this program, because the load generator rejects any other.
 	build := process.CurrentBuild()
 	maxNodes := 0
-	for i := range p.session.Matrix.Variants {
-		v := &p.session.Matrix.Variants[i]
+	for i := range p.runner.Matrix.Variants {
+		v := &p.runner.Matrix.Variants[i]
 		v.Server = build.String()
 		maxNodes = max(maxNodes, v.Settings.Cluster.Nodes)
 	}
 
-	run := p.session.Run
+	run := p.runner.Run
 	pods, err := kube.Start(ctx, run.ID, image, maxNodes)
 	if err != nil {
 		return nil, err

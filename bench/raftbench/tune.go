@@ -125,7 +125,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 		return err
 	}
 	run := f.newRun(cmd, e, tuning.Space.Matrix, reproduceCommand(cmd, "tune"))
-	p, err := f.prepare(cmd.Context(), study.NewSession(tuning, run, e, tuning.Space.Matrix))
+	p, err := f.prepare(cmd.Context(), study.NewRunner(tuning, run, e, tuning.Space.Matrix))
 	if err != nil {
 		return err
 	}
@@ -265,13 +265,13 @@ func printTuningPlan(w io.Writer, p *preparedRun, tuning tune.Study) {
 		settings = append(settings, axis.Key)
 		values += len(axis.Values) - 1
 	}
-	duration := tuning.Budget + study.MaxSustained*p.session.Plan().Options.Sustain
-	_, _ = fmt.Fprintf(w, "%s: %s\n", p.session.Experiment.Name, p.session.Experiment.Question)
+	duration := tuning.Budget + study.MaxSustained*p.runner.Plan().Options.Sustain
+	_, _ = fmt.Fprintf(w, "%s: %s\n", p.runner.Experiment.Name, p.runner.Experiment.Question)
 	_, _ = fmt.Fprintf(w, "%s of %s, at most about %v; seed %d; run directory %s\n",
 		humanize.Plural(values, "other value"), humanize.Plural(len(settings), "setting"),
-		duration, p.session.Run.Seed, p.config.Dir.Path)
+		duration, p.runner.Run.Seed, p.config.Dir.Path)
 	_, _ = fmt.Fprintf(w, "may change %s\n", strings.Join(settings, ", "))
-	for _, warning := range p.session.Matrix.Warnings {
+	for _, warning := range p.runner.Matrix.Warnings {
 		_, _ = fmt.Fprintln(w, warning)
 	}
 }

@@ -97,7 +97,7 @@ func TestCatchUpWithoutJoins(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte(withoutStatus), 0o600))
 	_, _, err = expandBuiltIn(t, "catch-up", "target="+path)
 	require.ErrorContains(t, err, "requires nodes that report their applied index")
-	_, err = ParsePlan("slow 1 by 1ms at 1s for 1s; reconnect at 3s")
+	_, err = ParseScript("slow 1 by 1ms at 1s for 1s; reconnect at 3s")
 	assert.ErrorContains(t, err, "must not overlap")
 }
 

@@ -248,7 +248,7 @@ func TestRegisterSystemErrors(t *testing.T) {
 	}
 }
 
-// The built-in failover experiment doesn't restart the leader of another system, but a user's plan does.
+// The built-in failover experiment doesn't restart the leader of another system, but a user's script does.
 func TestKilledLeaderOfSystemStaysDown(t *testing.T) {
 	registerSystems(t)
 	const withRestart = "kill leader at 1s; restart killed at 3.5s"

@@ -22,7 +22,7 @@ type Job struct {
 	// per second.
 	Rate float64
 	// Profile, if not nil, makes the trial take profiles. Its window replaces that of the batch.
-	Profile *profile.Plan
+	Profile *profile.Options
 	// Failure, if not empty, is a problem that makes the trial pointless. The trial is recorded as
 	// having failed with it, and no cluster is started.
 	Failure string

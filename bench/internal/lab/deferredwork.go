@@ -102,7 +102,7 @@ func (l *Lab) checkInterleaving(ctx context.Context, t *trial, c *calibration) (
 // of an observation. If each change moves the throughput by more than the noise, it returns the last
 // throughput of either kind, and otherwise zeros.
 func (t *slicedTrial) compareSlices(ctx context.Context, o observation) (sliced, alone float64, err error) {
-	if t.session, err = t.trial.generator.newSession(ctx, t.trial.loadConfig()); err != nil {
+	if t.pool, err = t.trial.generator.newPool(ctx, t.trial.loadConfig()); err != nil {
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(err, t.signal(syscall.SIGCONT)) }()
@@ -137,7 +137,7 @@ func (t *slicedTrial) throughput(ctx context.Context, count int, rest, skip, len
 		if err := timer.Sleep(ctx, rest); err != nil || !t.canRunSlice() {
 			return 0, err
 		}
-		iv, err := t.runSlice(ctx, t.session.RunSlice, skip, length)
+		iv, err := t.runSlice(ctx, t.pool.RunSlice, skip, length)
 		if err != nil || iv.Length <= 0 {
 			return 0, err
 		}

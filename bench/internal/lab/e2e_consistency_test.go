@@ -139,7 +139,7 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 		"a failed event": {"clients: 2", "0s", "pause 3 at 0s for 1ms", "not supported in this topology"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plan, err := experiment.ParsePlan(c.events)
+			plan, err := experiment.ParseScript(c.events)
 			require.NoError(t, err)
 			source := "name: x\nfixed: {keys: 10, " + c.fields + "}\n" +
 				"measure: {warmup: " + c.warmup + ", duration: 1s, repetitions: 1, profile-duration: 0s}\n"

@@ -178,7 +178,7 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 		}
 		assert.Equal(t, c.wantKeys == 1500, len(m.Warnings.Strings()) == 1, "%q", m.Warnings.Strings())
 		e.Measure.ProfileDuration = 0
-		_, estimated := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
+		_, estimated := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
 		assert.Greater(t, estimated, c.minTime, c.fields)
 	}
 }

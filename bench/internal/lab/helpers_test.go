@@ -94,7 +94,7 @@ func executeSource(t *testing.T, source string, change func(*options)) (*results
 	if change != nil {
 		change(o)
 	}
-	err = study.NewSession(all.For(o.run), o.run, e, m).Execute(o.ctx, o.Config, o)
+	err = study.NewRunner(all.For(o.run), o.run, e, m).Execute(o.ctx, o.Config, o)
 	return o.run, o.notices, err
 }
 

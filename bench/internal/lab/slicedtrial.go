@@ -21,8 +21,8 @@ type slicedTrial struct {
 	trial    *trial
 	suspends bool // the servers are suspended between the slices
 
-	session *load.Session
-	before  testbed.Sample // taken after the warm-up
+	pool   *load.Pool
+	before testbed.Sample // taken after the warm-up
 	// generatorUsage is the resource usage of this process during the trial's slices.
 	generatorUsage results.Process
 	// serverCPU holds the CPU seconds that each server used during the trial's slices, and
@@ -64,7 +64,7 @@ func (t *slicedTrial) abandon(ctx context.Context, err error) {
 // warmUp connects the clients, runs the warm-up, and suspends the cluster.
 func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	cfg := t.trial.loadConfig()
-	if t.session, err = t.trial.generator.newSession(ctx, cfg); err != nil {
+	if t.pool, err = t.trial.generator.newPool(ctx, cfg); err != nil {
 		return err
 	}
 	return t.runWarmup(ctx, cfg.Warmup)
@@ -75,11 +75,11 @@ func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) err
 	alive, cancel := t.trial.watch(ctx, false)
 	defer cancel()
 	start := time.Now()
-	warmup, err := t.session.RunSlice(alive, duration, 0)
+	warmup, err := t.pool.RunSlice(alive, duration, 0)
 	switch {
 	case err != nil:
 		return cmp.Or(context.Cause(alive), err)
-	case t.session.Stalled:
+	case t.pool.Stalled:
 		problem := fmt.Sprintf("an operation got no response within %v", drainTimeout)
 		return errors.New(t.trial.launch.bed.AppendProblem(ctx, problem))
 	}
@@ -105,7 +105,7 @@ func (t *slicedTrial) signal(sig syscall.Signal) error {
 
 // canRunSlice reports whether another slice of the trial would measure anything.
 func (t *slicedTrial) canRunSlice() bool {
-	return t.trial.isRunnable() && !t.session.Stalled && t.trial.failures.checkAll() == nil
+	return t.trial.isRunnable() && !t.pool.Stalled && t.trial.failures.checkAll() == nil
 }
 
 // runLongSlice measures one slice of the trial's window. A slice waits for its operations however slow
@@ -115,12 +115,12 @@ func (t *slicedTrial) runLongSlice(ctx context.Context, skip, length time.Durati
 	if t.timeOwed <= 0 || !t.canRunSlice() {
 		return nil
 	}
-	iv, err := t.runSlice(ctx, t.session.RunSlice, skip, length)
+	iv, err := t.runSlice(ctx, t.pool.RunSlice, skip, length)
 	t.timeOwed -= iv.Length
 	return err
 }
 
-// sliceFunc is the RunSlice or the CountSlice method of a load.Session.
+// sliceFunc is the RunSlice or the CountSlice method of a load.Pool.
 type sliceFunc func(ctx context.Context, skip, length time.Duration) (load.Interval, error)
 
 // runSlice resumes the trial's servers, runs its load for one slice, and suspends them again. It
@@ -138,7 +138,7 @@ func (t *slicedTrial) runSlice(
 	before := process.Usage(nil)
 	var suspendErr error
 	start := time.Now()
-	t.session.OnSliceEnd = func() {
+	t.pool.OnSliceEnd = func() {
 		t.trial.loadTime += time.Since(start)
 		after := process.Usage(nil)
 		used := testbed.UsageBetween(before, after)
@@ -180,7 +180,7 @@ func (t *slicedTrial) evaluate(ctx context.Context) error {
 	if err := t.signal(syscall.SIGCONT); err != nil {
 		return err
 	}
-	m := &measurement{load: t.session.Recording(), before: t.before, wasSuspended: t.suspends}
+	m := &measurement{load: t.pool.Recording(), before: t.before, wasSuspended: t.suspends}
 	m.after = t.trial.sample(ctx)
 	// gRPC may have closed a connection while the node was suspended, and needs a retry to reconnect.
 	for retries := 0; m.after.Nodes() < m.before.Nodes() && retries < 3; retries++ {

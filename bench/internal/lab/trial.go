@@ -44,7 +44,7 @@ type trial struct {
 
 	// These belong to the trial until it is closed.
 	launch    *launch           // nil until the servers have been started
-	generator *generator        // nil until it has connected
+	generator *loadSource       // nil until it has connected
 	keys      *external.DataSet // nil unless others may be using the store
 	isClosed  bool
 
@@ -158,7 +158,7 @@ func (t *trial) connect(ctx context.Context) error {
 // openGenerator connects a new load generator to the trial's servers. If it fails, nothing is left
 // open.
 func (t *trial) openGenerator(ctx context.Context) error {
-	g := &generator{driver: t.variant.Settings.Driver(), notes: t.notes, addr: t.config.Generator}
+	g := &loadSource{driver: t.variant.Settings.Driver(), notes: t.notes, addr: t.config.Generator}
 	if err := g.connect(ctx, t.config.Pods, t.clientOptions()); err != nil {
 		return errors.Join(err, g.close())
 	}

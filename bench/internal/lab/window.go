@@ -37,9 +37,9 @@ func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, erro
 func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task := t.newTask(remote.Measure, t.loadConfig())
 	var profiler *profile.Profiler
-	if plan := t.job.Profile; plan != nil {
+	if options := t.job.Profile; options != nil {
 		processes := profile.Processes{Servers: t.launch.bed, Generator: t.generator.addr, Self: t.selfName()}
-		if profiler, err = profile.New(ctx, plan, processes, t.config.Dir); err != nil {
+		if profiler, err = profile.New(ctx, options, processes, t.config.Dir); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, profiler.Close()) }()

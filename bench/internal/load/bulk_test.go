@@ -71,7 +71,7 @@ func TestPermanentErrorStopsImmediately(t *testing.T) {
 			return ReadBack(ctx, cfg, target, make([]int, cfg.Keys), cfg.Keys, 0, time.Now())
 		},
 		"slice": func(ctx context.Context, target Target) (any, error) {
-			s, err := NewSession(ctx, cfg, target)
+			s, err := NewPool(ctx, cfg, target)
 			require.NoError(t, err)
 			defer s.Close()
 			return s.RunSlice(ctx, cfg.Warmup, cfg.Duration)

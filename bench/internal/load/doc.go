@@ -1,7 +1,7 @@
 // Package load is raftbench's load generator: it sends operations to a [Target] and records their
 // throughput and latency.
 //
-// [Run] measures a target in one uninterrupted window. A [Session] measures it in short time
+// [Run] measures a target in one uninterrupted window. A [Pool] measures it in short time
 // slices, so that several targets can be interleaved on one machine. [WriteKeys] and [ReadBack] do
 // the unmeasured work before and after a measurement.
 //

@@ -16,15 +16,15 @@ const (
 	maxBackoff = 100 * time.Millisecond
 )
 
-// execution runs the clients of a session through one window: that of Run, or one time slice. All
+// execution runs the clients of a pool through one window: that of Run, or one time slice. All
 // its times are offsets from base.
 type execution struct {
-	*Session
+	*Pool
 
 	base        time.Time // when the execution started
 	windowStart time.Duration
 	windowEnd   time.Duration
-	// origin is the start of the recording. It equals windowStart, except in a session's later slices.
+	// origin is the start of the recording. It equals windowStart, except in a pool's later slices.
 	origin time.Duration
 	// isSlice is set if the window is one of several time slices. A slice counts the operations
 	// that start in it.

@@ -170,7 +170,7 @@ func TestSlicesLeaveNoGapsBetweenInserts(t *testing.T) {
 		c := allOperationsConfig(Latest)
 		c.InsertedKeys = 50
 		store := newGrowingStore(c.Keys + c.InsertedKeys)
-		s, err := NewSession(ctx, c, store)
+		s, err := NewPool(ctx, c, store)
 		require.NoError(t, err)
 		defer s.Close()
 		for range 10 {

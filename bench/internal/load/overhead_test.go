@@ -104,7 +104,7 @@ func TestMemoryIsBounded(t *testing.T) {
 // CPU time.
 func BenchmarkInterval(b *testing.B) {
 	cfg := Config{Clients: 4, Keys: 10}.withDefaults()
-	s := &Session{
+	s := &Pool{
 		cfg:       cfg,
 		recorder:  newRecorder(&cfg, 2),
 		interval:  newCounts(&cfg),

@@ -39,7 +39,7 @@ type Recording struct {
 	Errors uint64
 	// ErrorsByCode breaks Errors down by the name of the gRPC status code, such as "Unavailable".
 	ErrorsByCode map[string]uint64
-	// CountSliceErrors is the number of operations that failed in [Session.CountSlice]. They are not
+	// CountSliceErrors is the number of operations that failed in [Pool.CountSlice]. They are not
 	// part of Errors, just as the acknowledged ones are not part of Operations.
 	CountSliceErrors uint64
 	// FirstError is the message of the first error.

@@ -17,7 +17,7 @@ import (
 // individual operations are counted in the recording, except that the first permanent error (see
 // [IsPermanent]) stops the load immediately and is returned.
 func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interval)) (*Recording, error) {
-	s, err := NewSession(ctx, cfg, target)
+	s, err := NewPool(ctx, cfg, target)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +26,7 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 		onInterval = func(Interval) {}
 	}
 
-	e := &execution{Session: s, windowStart: cfg.Warmup, windowEnd: cfg.Warmup + cfg.Duration}
+	e := &execution{Pool: s, windowStart: cfg.Warmup, windowEnd: cfg.Warmup + cfg.Duration}
 	var recordedUntil time.Duration
 	err = e.drive(ctx, func() (err error) {
 		recordedUntil, err = e.recordIntervals(s.ctx, onInterval)

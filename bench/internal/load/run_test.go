@@ -50,7 +50,7 @@ func (f *fakeTarget) Open(ctx context.Context, _ int) (Sender, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.senderContexts = append(f.senderContexts, ctx)
-	return (*fakeSession)(f).Do, nil
+	return (*fakePool)(f).Do, nil
 }
 
 // openSenders returns the number of senders whose context is not done.
@@ -63,9 +63,9 @@ func (f *fakeTarget) openSenders() (n int) {
 	return n
 }
 
-type fakeSession fakeTarget
+type fakePool fakeTarget
 
-func (s *fakeSession) Do(ctx context.Context, op *Op) Result {
+func (s *fakePool) Do(ctx context.Context, op *Op) Result {
 	start := time.Since(s.base)
 	r := s.handle(ctx, start, op)
 	if r.Err != nil {

@@ -23,7 +23,7 @@ func TestBuildIsAudited(t *testing.T) {
 		"uncommitted changes": {Dirty: "true"},
 		"race detector":       {Race: true},
 	} {
-		s := newSession(t, twoVariants+"measure: {repetitions: 4}")
+		s := newRunner(t, twoVariants+"measure: {repetitions: 4}")
 		s.Run.Environment = env
 		new(labtest.Lab).Run(t, s)
 		assert.Regexp(t, want, s.Run.Warnings.String())
@@ -43,7 +43,7 @@ func TestGetsOfDifferentConsistency(t *testing.T) {
 	for fixed, differs := range map[string]bool{"op: put": false, "op: get, read: stale": false, "op: get": true} {
 		source := "fixed: {" + fixed + "}\nvary: {target: [raftkv, mystore]}\nbaseline: {target: raftkv}\n"
 		e, m := labtest.Expand(t, source, targets)
-		s := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m)
+		s := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m)
 		new(labtest.Lab).Run(t, s)
 		assert.Equal(t, differs, slices.Contains(s.Run.Warnings.Strings(), warning), fixed)
 	}

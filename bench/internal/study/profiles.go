@@ -35,12 +35,12 @@ func (r *Repetitions) profileCount() int {
 	if measure.ProfileDuration == 0 {
 		return 0
 	}
-	variants := len(r.Session.Matrix.Measured())
+	variants := len(r.Runner.Matrix.Measured())
 	if measure.ProfileVariants == experiment.ProfileAll {
 		return variants
 	}
 	// These metrics time a single event. It is too short for a profile, and not bound by the CPU.
-	metric := r.Session.Experiment.Metric
+	metric := r.Runner.Experiment.Metric
 	timesEvent := metric == results.MetricDowntime || metric == results.MetricCatchUp
 	if timesEvent && !measure.FixedProfileDuration {
 		return 0
@@ -62,7 +62,7 @@ func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.D
 		seconds = min(seconds, measure.ProfileDuration.Seconds())
 	default:
 		// A short run stays short: a pair of profiles takes no longer than all measurements.
-		measuring := seconds * float64(measure.Repetitions*len(r.Session.Matrix.Measured()))
+		measuring := seconds * float64(measure.Repetitions*len(r.Runner.Matrix.Measured()))
 		needed := sampleMargin * results.MinProfileSamples / samplesPerCPUSecond / cores
 		seconds = min(needed, math.Floor(measuring/2), measure.ProfileDuration.Seconds())
 	}
@@ -76,7 +76,7 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 	if count == 0 {
 		return nil
 	}
-	variants := r.Session.Matrix.Measured()
+	variants := r.Runner.Matrix.Measured()
 	var total time.Duration
 	for _, v := range variants {
 		s := &v.Settings
@@ -90,7 +90,7 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 }
 
 func (r *Repetitions) profileCost(v *experiment.Variant, window time.Duration) time.Duration {
-	planner := r.Session.Planner
+	planner := r.Runner.Planner
 	return planner.StartTime(lab.Job{Variant: v}) + planner.TrialTime(v, window, r.Policy)
 }
 
@@ -100,9 +100,9 @@ func (r *Repetitions) profileJobs() []lab.Job {
 	if r.profileCount() == 0 {
 		return nil
 	}
-	s := r.Session
-	summary := s.Summarize()
-	ids := analysis.MostDifferent(s.Run, &summary)
+	runner := r.Runner
+	summary := runner.Summarize()
+	ids := analysis.MostDifferent(runner.Run, &summary)
 	if r.Options.ProfileVariants == experiment.ProfileAll {
 		ids = nil
 		for _, v := range summary.Variants {
@@ -115,12 +115,12 @@ func (r *Repetitions) profileJobs() []lab.Job {
 	var jobs []lab.Job
 	for _, id := range ids {
 		measured := summary.Variant(id)
-		v := s.Matrix.Variant(id)
-		jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialProfile, Profile: &profile.Plan{
+		v := runner.Matrix.Variant(id)
+		jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialProfile, Profile: &profile.Options{
 			Dir:    profileDir(measured),
-			Window: r.profileWindow(v, analysis.LeaderCores(s.Run, id)),
+			Window: r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
 			// Without this warm-up, the profile of large values would be dominated by page faults.
-			HeapWarmup: s.Planner.HeapWarmup(&v.Settings, measured.Metrics[results.MetricThroughput].Center),
+			HeapWarmup: runner.Planner.HeapWarmup(&v.Settings, measured.Metrics[results.MetricThroughput].Center),
 		}})
 	}
 	return jobs
@@ -146,23 +146,23 @@ func profileDir(v *analysis.VariantSummary) string {
 // Profile measures and records the trials that take profiles. They come after all repetitions, whose
 // results select the variants.
 func (r *Repetitions) Profile(ctx context.Context) error {
-	s := r.Session
+	runner := r.Runner
 	jobs := r.profileJobs()
-	s.clock.profiles = nil
+	runner.clock.profiles = nil
 	for _, j := range jobs {
-		s.clock.profiles = append(s.clock.profiles, r.profileCost(j.Variant, j.Profile.HeapWarmup+j.Profile.Window))
+		runner.clock.profiles = append(runner.clock.profiles, r.profileCost(j.Variant, j.Profile.HeapWarmup+j.Profile.Window))
 	}
-	s.Expect(0)
+	runner.Expect(0)
 
 	for _, j := range jobs {
 		// A profile should show as much garbage collection as the measured trials had.
 		policy := r.Policy
 		policy.StableMemory = policy.StableMemory || r.HasShortSlices(j.Variant)
 		b := lab.Batch{Jobs: []lab.Job{j}, Window: r.Options.Duration, Policy: policy}
-		if err := s.Measure(ctx, b, nil); err != nil {
+		if err := runner.Measure(ctx, b, nil); err != nil {
 			return err
 		}
-		s.clock.profiles = s.clock.profiles[1:]
+		runner.clock.profiles = runner.clock.profiles[1:]
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func TestProfileJobs(t *testing.T) {
 		"profile-duration: 1m": {"pprof/v01-batching=greedy": time.Minute, "pprof/v03-batching=none": time.Minute},
 		"profile-duration: 0s": {},
 	} {
-		s := newSession(t, "fixed: {topology: processes}\nvary: {batching: [greedy, linger, none]}\n"+
+		s := newRunner(t, "fixed: {topology: processes}\nvary: {batching: [greedy, linger, none]}\n"+
 			"baseline: {batching: greedy}\nmeasure: {repetitions: 4, "+measure+"}\n")
 		assert.Len(t, s.Plan().Profiles, len(want), measure)
 
@@ -53,6 +53,6 @@ func TestBuiltinExperimentsTakeProfiles(t *testing.T) {
 	for name, want := range map[string]int{
 		"small-values": 2, "chunk-size-short": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
 	} {
-		assert.Len(t, newSession(t, name).Plan().Profiles, want, name)
+		assert.Len(t, newRunner(t, name).Plan().Profiles, want, name)
 	}
 }

@@ -59,17 +59,17 @@ func (c clock) extras() []time.Duration { return slices.Concat(c.profiles, c.sus
 
 // Estimate returns the expected number of trials of the run and its duration, rounded to seconds. For
 // a schedule that may end early, both are upper bounds.
-func (s *Session) Estimate() (trials int, duration time.Duration) {
-	plan := s.Plan()
-	return CountTrials(plan.Batches...) + len(plan.Profiles) + len(plan.Sustained), s.newClock(plan).total()
+func (r *Runner) Estimate() (trials int, duration time.Duration) {
+	plan := r.Plan()
+	return CountTrials(plan.Batches...) + len(plan.Profiles) + len(plan.Sustained), r.newClock(plan).total()
 }
 
 // newClock estimates the duration of a plan.
-func (s *Session) newClock(plan Plan) clock {
+func (r *Runner) newClock(plan Plan) clock {
 	return clock{
 		began:     time.Now(),
-		pilots:    len(s.Run.Trials),
-		planned:   (s.Planner.CalibrationCost(plan.Calibration) + s.Planner.Cost(plan.Batches)).Round(time.Second),
+		pilots:    len(r.Run.Trials),
+		planned:   (r.Planner.CalibrationCost(plan.Calibration) + r.Planner.Cost(plan.Batches)).Round(time.Second),
 		profiles:  plan.Profiles,
 		sustained: plan.Sustained,
 	}
@@ -77,44 +77,44 @@ func (s *Session) newClock(plan Plan) clock {
 
 // status extrapolates the time until the run ends from the completed trials. Until there are any, it
 // uses the estimate.
-func (s *Session) status() Status {
-	c := &s.clock
-	done := len(s.Run.Trials)
+func (r *Runner) status() Status {
+	c := &r.clock
+	done := len(r.Run.Trials)
 	remaining := c.planned - time.Since(c.began)
 	if done > c.pilots {
 		perTrial := c.batchStart.Sub(c.began) / time.Duration(done-c.pilots)
-		remaining = perTrial*time.Duration(s.Run.TrialsPlanned-done-len(c.extras())) - time.Since(c.batchStart)
+		remaining = perTrial*time.Duration(r.Run.TrialsPlanned-done-len(c.extras())) - time.Since(c.batchStart)
 	}
 	for _, d := range c.extras() {
 		remaining += d
 	}
-	return Status{Done: done, Planned: s.Run.TrialsPlanned, Remaining: max(0, remaining)}
+	return Status{Done: done, Planned: r.Run.TrialsPlanned, Remaining: max(0, remaining)}
 }
 
 // Reporter returns the Report function for a batch with the given number of jobs. It is for a
 // schedule that calls the lab itself, and so knows best how far it has got.
-func (s *Session) Reporter(jobs int, status func() Status) func(lab.Activity) {
+func (r *Runner) Reporter(jobs int, status func() Status) func(lab.Activity) {
 	var failed uint64
 	return func(a lab.Activity) {
 		failed += a.Interval.Errors
-		s.observer.Show(&Progress{Status: status(), Activity: a, Running: jobs, Errors: failed})
+		r.observer.Show(&Progress{Status: status(), Activity: a, Running: jobs, Errors: failed})
 	}
 }
 
 // Notify tells the user something at once.
-func (s *Session) Notify(message string) { s.observer.Notify(message) }
+func (r *Runner) Notify(message string) { r.observer.Notify(message) }
 
 // reviseEstimate tells the user if the plan that follows calibration takes much more or less time than
 // was announced.
-func (s *Session) reviseEstimate(plan Plan, announced time.Duration) {
+func (r *Runner) reviseEstimate(plan Plan, announced time.Duration) {
 	const (
 		minChange         = 10 * time.Second
 		minRelativeChange = 0.1
 	)
-	total := (time.Since(s.Run.Started) + s.clock.total()).Round(time.Second)
+	total := (time.Since(r.Run.Started) + r.clock.total()).Round(time.Second)
 	change := (total - announced).Abs()
 	if len(plan.Batches) > 0 && change >= minChange && change.Seconds() >= minRelativeChange*announced.Seconds() {
-		reason := s.Planner.DescribeCalibration(plan.Calibration)
-		s.Notify(fmt.Sprintf("%s, so the run will take about %v instead of %v", reason, total, announced))
+		reason := r.Planner.DescribeCalibration(plan.Calibration)
+		r.Notify(fmt.Sprintf("%s, so the run will take about %v instead of %v", reason, total, announced))
 	}
 }

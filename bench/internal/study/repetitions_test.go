@@ -21,15 +21,15 @@ import (
 
 const twoVariants = "vary: {clients: [1, 2]}\n"
 
-func newSession(t *testing.T, source string) *study.Session {
+func newRunner(t *testing.T, source string) *study.Runner {
 	t.Helper()
-	return labtest.NewSession(t, compare.Study{}, source)
+	return labtest.NewRunner(t, compare.Study{}, source)
 }
 
 // Variants that are compared share a batch: a baseline, its A/A control and its alternatives.
 // A batch looks ahead only within its repetition.
 func TestComparedVariantsShareABatch(t *testing.T) {
-	s := newSession(t, "fixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
+	s := newRunner(t, "fixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
 		"baseline: {calls: unary}\nmeasure: {repetitions: 2, profile-duration: 0s}\n")
 	var l labtest.Lab
 	l.Run(t, s)
@@ -69,7 +69,7 @@ func TestScheduleFitsMemory(t *testing.T) {
 		e, m := expandWith(t, tt.experiment, "value-size="+tt.size)
 		run := study.NewRun(e, m)
 		run.Environment.MemoryBytes = uint64(tt.gib * (1 << 30))
-		s := study.NewSession(compare.Study{}, run, e, m)
+		s := study.NewRunner(compare.Study{}, run, e, m)
 		if tt.batches == 0 {
 			assert.ErrorContains(t, s.Planner.CheckMemory(), "need about", "%+v", tt)
 			continue
@@ -107,7 +107,7 @@ func TestProblemIsReportedAtOnce(t *testing.T) {
 				trial.Logs = []string{"logs/v01-r1-node1.log"}
 			}
 		}}
-		l.Run(t, newSession(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}"))
+		l.Run(t, newRunner(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}"))
 		assert.Equal(t, want, l.Notices, outcome)
 	}
 }
@@ -127,7 +127,7 @@ func TestRetry(t *testing.T) {
 		"always invalid": {outcome: results.OutcomeInvalid, times: 100, retries: 2},
 		"a lost write":   {outcome: results.OutcomeInvalid, violations: []string{"lost"}, times: 1},
 	} {
-		s := newSession(t, twoVariants+"fixed: {topology: processes}\nbaseline: {clients: 1}\n"+
+		s := newRunner(t, twoVariants+"fixed: {topology: processes}\nbaseline: {clients: 1}\n"+
 			"measure: {repetitions: 4, profile-duration: 0s}")
 		left := tt.times
 		l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
@@ -148,7 +148,7 @@ func TestRetry(t *testing.T) {
 // A crash is reported although its batch is repeated, and the files of its trial are not overwritten.
 // No metric comes from that attempt.
 func TestRetryKeepsACrash(t *testing.T) {
-	s := newSession(t, "fixed: {topology: processes}\nvary: {batching: [greedy, none]}\nbaseline: {batching: greedy}")
+	s := newRunner(t, "fixed: {topology: processes}\nvary: {batching: [greedy, none]}\nbaseline: {batching: greedy}")
 	var l labtest.Lab
 	l.Complete = func(j lab.Job, trial *results.Trial) {
 		switch {
@@ -174,7 +174,7 @@ func TestRetryKeepsACrash(t *testing.T) {
 
 // A variant that has failed twice in a row is not started again.
 func TestFailedVariantIsGivenUp(t *testing.T) {
-	s := newSession(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}")
+	s := newRunner(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}")
 	starts := map[string]int{}
 	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
 		if starts[j.Variant.ID]++; j.Variant.ID == "v02" {
@@ -188,7 +188,7 @@ func TestFailedVariantIsGivenUp(t *testing.T) {
 
 // The time left starts at the estimate, and then follows the trials.
 func TestTimeLeft(t *testing.T) {
-	s := newSession(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}")
+	s := newRunner(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}")
 	trials, estimate := s.Estimate()
 	l := labtest.Lab{Complete: func(lab.Job, *results.Trial) { time.Sleep(time.Minute) }}
 	l.Run(t, s)
@@ -202,7 +202,7 @@ func TestEstimateIncludesPreload(t *testing.T) {
 	estimateWith := func(keys string) (int, time.Duration) {
 		e, m := expandWith(t, "snapshot", "value-size=256", "keys="+keys)
 		e.Measure.ProfileDuration = 0
-		return study.NewSession(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
+		return study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
 	}
 	trials, few := estimateWith("1000")
 	_, many := estimateWith("1500000")
@@ -218,7 +218,7 @@ func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	for name, limit := range maxSeconds {
 		e, m := expandWith(t, name)
 		e.Measure.FixedRepetitions = true
-		s := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m)
+		s := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m)
 		_, duration := s.Estimate()
 		assert.LessOrEqual(t, duration.Seconds(), limit, name)
 		assert.Empty(t, s.Plan().Warnings, name)

@@ -13,7 +13,7 @@ import (
 type Schedule interface {
 	// Plan returns the longest course that the run can take. It changes nothing.
 	Plan() Plan
-	// Run measures batches in the session's lab and records their trials, until the study has its
+	// Run measures batches in the runner's lab and records their trials, until the study has its
 	// result. It returns an error only if the run cannot continue.
 	Run(ctx context.Context) error
 }

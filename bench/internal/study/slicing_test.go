@@ -33,7 +33,7 @@ func TestWhichExperimentsUseShortSlices(t *testing.T) {
 		"two sizes":        {fixed: ", large-value-size: 1MiB", rest: chunkSizes},
 		"different loads":  {rest: "vary: {calls: [unary, batched]}\nbaseline: {calls: unary}\n"},
 	} {
-		s := newSession(t, "fixed: {topology: processes"+tt.fixed+"}\n"+tt.rest)
+		s := newRunner(t, "fixed: {topology: processes"+tt.fixed+"}\n"+tt.rest)
 		for _, b := range s.Plan().Batches {
 			assert.Equal(t, tt.want, b.Slicing == lab.Short, name)
 		}
@@ -61,7 +61,7 @@ func TestAdaptRepetitions(t *testing.T) {
 		e.Measure.FixedDuration = tt.explicit == "duration"
 		e.Measure.FixedRepetitions = tt.explicit == "repetitions"
 		given := e.Measure
-		options := study.NewSession(compare.Study{}, study.NewRun(e, m), e, m).Plan().Options
+		options := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Plan().Options
 		assert.Equal(t, given, e.Measure, "the experiment is unchanged")
 		assert.Equal(t, tt.want, fmt.Sprintf("%d x %v", options.Repetitions, options.Duration), "%+v", tt)
 	}

@@ -26,8 +26,8 @@ const (
 // SustainByDefault returns the length of the sustained check for a study whose result is acted on
 // without a second look. Such a run has a check unless the user has chosen otherwise, or it has events,
 // which are timed for a window.
-func (s *Session) SustainByDefault() time.Duration {
-	if measure := s.Experiment.Measure; measure.FixedSustain || s.Matrix.HasEvents() {
+func (r *Runner) SustainByDefault() time.Duration {
+	if measure := r.Experiment.Measure; measure.FixedSustain || r.Matrix.HasEvents() {
 		return measure.Sustain
 	}
 	return experiment.DefaultSustain
@@ -35,27 +35,27 @@ func (s *Session) SustainByDefault() time.Duration {
 
 // EstimateSustained returns the expected duration of each trial of a sustained check, before it is known
 // which of the experiment's variants it runs.
-func (s *Session) EstimateSustained(length time.Duration, policy lab.Policy) []time.Duration {
+func (r *Runner) EstimateSustained(length time.Duration, policy lab.Policy) []time.Duration {
 	if length == 0 {
 		return nil
 	}
-	variants := s.Matrix.Measured()
-	return slices.Repeat([]time.Duration{s.sustainedCost(variants[0], length, policy)}, min(len(variants), MaxSustained))
+	variants := r.Matrix.Measured()
+	return slices.Repeat([]time.Duration{r.sustainedCost(variants[0], length, policy)}, min(len(variants), MaxSustained))
 }
 
-func (s *Session) sustainedCost(v *experiment.Variant, length time.Duration, policy lab.Policy) time.Duration {
-	withWarmup := s.Planner.TrialTime(v, length/2, policy)
-	return s.Planner.StartTime(lab.Job{Variant: v}) + max(withWarmup, length+lab.ProcessOverhead)
+func (r *Runner) sustainedCost(v *experiment.Variant, length time.Duration, policy lab.Policy) time.Duration {
+	withWarmup := r.Planner.TrialTime(v, length/2, policy)
+	return r.Planner.StartTime(lab.Job{Variant: v}) + max(withWarmup, length+lab.ProcessOverhead)
 }
 
 // Sustain measures and records the trials of a sustained check, unless its length is 0. It is the last
 // step of a schedule. The jobs need only a variant. They are a baseline and its candidate, in that order,
 // or else have rates of their own.
-func (s *Session) Sustain(ctx context.Context, length time.Duration, policy lab.Policy, jobs ...lab.Job) error {
-	s.clock.profiles = nil
-	s.clock.sustained = nil
+func (r *Runner) Sustain(ctx context.Context, length time.Duration, policy lab.Policy, jobs ...lab.Job) error {
+	r.clock.profiles = nil
+	r.clock.sustained = nil
 	if length == 0 || len(jobs) == 0 {
-		s.Expect(0)
+		r.Expect(0)
 		return nil
 	}
 
@@ -63,26 +63,26 @@ func (s *Session) Sustain(ctx context.Context, length time.Duration, policy lab.
 	for i := range jobs {
 		j := &jobs[i]
 		j.Kind = results.TrialSustained
-		names = append(names, s.Matrix.NameOf(j.Variant))
-		s.Run.Sustained = append(s.Run.Sustained, j.Variant.ID)
-		s.clock.sustained = append(s.clock.sustained, s.sustainedCost(j.Variant, length, policy))
+		names = append(names, r.Matrix.NameOf(j.Variant))
+		r.Run.Sustained = append(r.Run.Sustained, j.Variant.ID)
+		r.clock.sustained = append(r.clock.sustained, r.sustainedCost(j.Variant, length, policy))
 	}
-	s.Expect(0)
-	s.Notify(fmt.Sprintf("sustained check: up to %v of load on %s", length, humanize.List(names)))
+	r.Expect(0)
+	r.Notify(fmt.Sprintf("sustained check: up to %v of load on %s", length, humanize.List(names)))
 
 	b := lab.Batch{Jobs: jobs, Window: length, Slicing: lab.Sustained, Policy: policy}
-	b.Window = s.Lab.MaxWindow(b)
+	b.Window = r.Lab.MaxWindow(b)
 	fit := storageFit{window: b.Window, limit: "the run may use only half of the store's free space"}
 	if b.Window >= MinSustained {
-		if err := s.Measure(ctx, b, fit.review); err != nil {
+		if err := r.Measure(ctx, b, fit.review); err != nil {
 			return err
 		}
 	}
 	switch {
 	case fit.window < MinSustained:
-		s.Run.Warnings.Add(results.WarnSustainedOmitted.New("limit", fit.limit))
+		r.Run.Warnings.Add(results.WarnSustainedOmitted.New("limit", fit.limit))
 	case fit.window < length:
-		s.Run.Warnings.Add(results.WarnSustainedShortened.New("planned", length, "actual", fit.window, "limit", fit.limit))
+		r.Run.Warnings.Add(results.WarnSustainedShortened.New("planned", length, "actual", fit.window, "limit", fit.limit))
 	}
 	return nil
 }
@@ -131,15 +131,15 @@ func countOperations(timeline []results.TimelinePoint) float64 {
 	return operations
 }
 
-// Sustain runs the sustained check on the variants with the given IDs; see [Session.Sustain].
+// Sustain runs the sustained check on the variants with the given IDs; see [Runner.Sustain].
 func (r *Repetitions) Sustain(ctx context.Context, ids []string) error {
 	policy := r.Policy
 	var jobs []lab.Job
 	for _, id := range ids {
-		v := r.Session.Matrix.Variant(id)
+		v := r.Runner.Matrix.Variant(id)
 		jobs = append(jobs, lab.Job{Variant: v})
 		// The memory limit is part of what has been compared.
 		policy.StableMemory = policy.StableMemory || r.HasShortSlices(v)
 	}
-	return r.Session.Sustain(ctx, r.Options.Sustain, policy, jobs...)
+	return r.Runner.Sustain(ctx, r.Options.Sustain, policy, jobs...)
 }

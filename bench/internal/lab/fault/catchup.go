@@ -184,7 +184,7 @@ type sentTraffic struct {
 }
 
 // trafficTo returns what the leader has sent to a node, or nil if that is unknown. It does not wait
-// for an election, which would hold up the plan.
+// for an election, which would hold up the script.
 func (inj *Injector) trafficTo(ctx context.Context, id uint64) *sentTraffic {
 	if !inj.bed.HasStatus {
 		return nil

@@ -24,18 +24,18 @@ const (
 	undoTimeout = 5 * time.Second
 )
 
-// Injector executes a plan of faults and membership changes during a measurement window, and times
+// Injector executes a script of faults and membership changes during a measurement window, and times
 // the cluster's recovery from them.
 type Injector struct {
 	bed         *testbed.Testbed
 	valueSize   int // the mean, in bytes
-	plan        experiment.Plan
+	script      experiment.Script
 	baseFaults  transport.Faults // the configuration of links without an injected fault
 	windowStart time.Time
 	// recovery limits the wait for an election or a catch-up. It outlasts the window.
 	recovery context.Context
 
-	// Until done is closed, only the goroutine that executes the plan may use these fields.
+	// Until done is closed, only the goroutine that executes the script may use these fields.
 	undo    map[int]func(ctx context.Context) error // by step index
 	killed  []uint64                                // IDs of the nodes that can be restarted
 	missed  []string                                // steps that were skipped because the window had ended
@@ -79,7 +79,7 @@ func Start(
 	inj := &Injector{
 		bed:         bed,
 		valueSize:   s.MeanValueSize(),
-		plan:        s.Events,
+		script:      s.Events,
 		baseFaults:  s.Node.Faults(),
 		windowStart: windowStart,
 		recovery:    recovery,
@@ -97,8 +97,8 @@ func (inj *Injector) Wait() { <-inj.done }
 func (inj *Injector) run(window context.Context) {
 	defer close(inj.done)
 	started := map[int]time.Time{} // by step index
-	for _, transition := range inj.plan.Timeline() {
-		step := inj.plan[transition.Step]
+	for _, transition := range inj.script.Timeline() {
+		step := inj.script[transition.Step]
 		at := inj.windowStart.Add(transition.At)
 		if end := started[transition.Step].Add(step.Duration); transition.Undo && end.After(at) {
 			at = end // a fault that started late still lasts as long as planned
@@ -144,7 +144,7 @@ func (inj *Injector) Failed() bool { return inj.err != nil || len(inj.missed) > 
 // has returned.
 //
 // It invalidates the trial if a step failed or was missed. A profiling trial may miss steps,
-// because its window can be shorter than the plan.
+// because its window can be shorter than the script.
 func (inj *Injector) Record(t *results.Trial) {
 	t.Events = inj.events
 	t.CatchUpS = inj.catchUpTime.duration.Seconds()
@@ -172,7 +172,7 @@ func (inj *Injector) Record(t *results.Trial) {
 // startStep executes the step with the given index. If the step is a temporary fault, it registers
 // a function that undoes it.
 func (inj *Injector) startStep(ctx context.Context, index int) error {
-	step := inj.plan[index]
+	step := inj.script[index]
 	switch step.Action {
 	case experiment.ActionJoin:
 		return inj.join(ctx)

@@ -24,7 +24,7 @@ func newTestbed(c *cluster.Cluster) *testbed.Testbed {
 	return &testbed.Testbed{Nodes: c, Observe: builtin.Monitor(c).Observe}
 }
 
-// The steps of a plan are executed in order. A fault that is active when the window ends is undone.
+// The steps of a script are executed in order. A fault that is active when the window ends is undone.
 func TestEvents(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.Storage = node.StorageWAL
@@ -34,11 +34,11 @@ func TestEvents(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess, Node: cfg, DataRoot: t.TempDir()})
 	first, err := c.Leader(ctx)
 	require.NoError(t, err)
-	plan, err := experiment.ParsePlan("transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; " +
+	script, err := experiment.ParseScript("transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; " +
 		"slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
 	require.NoError(t, err)
 	window, end := context.WithCancel(ctx)
-	inj := Start(window, window, time.Now(), newTestbed(c), &experiment.Settings{Events: plan, Node: cfg})
+	inj := Start(window, window, time.Now(), newTestbed(c), &experiment.Settings{Events: script, Node: cfg})
 	// Poll for the last step, so that a slow machine only delays the test.
 	partitioned := func() bool {
 		inj.mu.Lock()
@@ -88,9 +88,9 @@ func TestEvents(t *testing.T) {
 // The trial records the time until another node became the leader.
 func TestElectionIsTimed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
-	plan, err := experiment.ParsePlan("kill leader at 0s")
+	script, err := experiment.ParseScript("kill leader at 0s")
 	require.NoError(t, err)
-	inj := Start(t.Context(), t.Context(), time.Now(), newTestbed(c), &experiment.Settings{Events: plan})
+	inj := Start(t.Context(), t.Context(), time.Now(), newTestbed(c), &experiment.Settings{Events: script})
 	<-inj.done
 	var trial results.Trial
 	inj.Record(&trial)
@@ -109,12 +109,12 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		if !awaited {
 			text = "kill follower at 0s; kill leader at 1ms"
 		}
-		plan, err := experiment.ParsePlan(text)
+		script, err := experiment.ParseScript(text)
 		require.NoError(t, err)
 		window, endWindow := context.WithCancel(t.Context())
 		recovery, endRecovery := context.WithCancel(t.Context())
-		inj := Start(window, recovery, time.Now(), newTestbed(c), &experiment.Settings{Events: plan})
-		require.Eventually(t, func() bool { return len(c.Nodes()) == 3-len(plan) }, time.Minute, time.Millisecond)
+		inj := Start(window, recovery, time.Now(), newTestbed(c), &experiment.Settings{Events: script})
+		require.Eventually(t, func() bool { return len(c.Nodes()) == 3-len(script) }, time.Minute, time.Millisecond)
 		endWindow()
 		if !awaited {
 			endRecovery()
@@ -210,9 +210,9 @@ func TestEventsFail(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c := clustertest.Start(t, cluster.Config{})
-	plan, err := experiment.ParsePlan("pause leader at 0s for 1ms")
+	script, err := experiment.ParseScript("pause leader at 0s for 1ms")
 	require.NoError(t, err)
-	inj := Start(ctx, ctx, time.Now(), newTestbed(c), &experiment.Settings{Events: plan})
+	inj := Start(ctx, ctx, time.Now(), newTestbed(c), &experiment.Settings{Events: script})
 	<-inj.done
 	assert.Regexp(t, `^event "pause leader at 0s for 1ms": not supported in this topology`, inj.err)
 }
@@ -220,9 +220,9 @@ func TestEventsFail(t *testing.T) {
 // A fault that starts late, as it may on a busy machine, still lasts as long as planned.
 func TestLateFaultKeepsItsDuration(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
-	plan, err := experiment.ParsePlan("partition leader at 0s for 100ms")
+	script, err := experiment.ParseScript("partition leader at 0s for 100ms")
 	require.NoError(t, err)
-	inj := Start(t.Context(), t.Context(), time.Now().Add(-time.Second), newTestbed(c), &experiment.Settings{Events: plan})
+	inj := Start(t.Context(), t.Context(), time.Now().Add(-time.Second), newTestbed(c), &experiment.Settings{Events: script})
 	<-inj.done
 	require.NoError(t, inj.err)
 	require.Len(t, inj.events, 3)
@@ -234,11 +234,11 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 // that selects a node by ID does not wait for a leader.
 func TestEventsMissed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
-	plan, err := experiment.ParsePlan("kill 1 at 0s; transfer-leadership at 1ms")
+	script, err := experiment.ParseScript("kill 1 at 0s; transfer-leadership at 1ms")
 	require.NoError(t, err)
 	canceled, end := context.WithCancel(t.Context())
 	end()
-	inj := Start(canceled, canceled, time.Now(), newTestbed(c), &experiment.Settings{Events: plan})
+	inj := Start(canceled, canceled, time.Now(), newTestbed(c), &experiment.Settings{Events: script})
 	<-inj.done
 	assert.NoError(t, inj.err)
 	assert.Len(t, c.Nodes(), 3)
@@ -268,11 +268,11 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 		"slow 3 by 5ms at 0s for 1h": {Delay: 25 * time.Millisecond},
 		"partition 3 at 0s for 1h":   {Delay: 20 * time.Millisecond, Partition: true},
 	} {
-		plan, err := experiment.ParsePlan(step)
+		script, err := experiment.ParseScript(step)
 		require.NoError(t, err)
 		inj := &Injector{
 			bed:         newTestbed(c),
-			plan:        plan,
+			script:      script,
 			baseFaults:  baseFaults,
 			windowStart: time.Now(),
 			recovery:    t.Context(),

@@ -24,8 +24,8 @@ import (
 	"raftlab/internal/process"
 )
 
-// Plan holds the parameters of a trial that takes profiles.
-type Plan struct {
+// Options holds the parameters of a trial that takes profiles.
+type Options struct {
 	// Dir receives the profiles. It is relative to the run directory.
 	Dir string
 	// Window is the time that the profiles cover, a whole number of seconds.
@@ -65,7 +65,7 @@ var errOwnCPUProfile = errors.New("--profile cpu is profiling the same process; 
 // Profiler collects the profiles of one trial. Call Start when the window begins, Finish after it,
 // and Close in any case.
 type Profiler struct {
-	plan        *Plan
+	options     *Options
 	dir         *results.RunDir
 	nodes       *cluster.Cluster
 	self        string            // see Processes
@@ -88,10 +88,10 @@ type capture struct {
 
 // New prepares to profile the processes of a trial. So that this process can be profiled in the same
 // way as the nodes, it serves pprof over HTTP until Close is called.
-func New(ctx context.Context, plan *Plan, processes Processes, dir *results.RunDir) (*Profiler, error) {
+func New(ctx context.Context, options *Options, processes Processes, dir *results.RunDir) (*Profiler, error) {
 	bed := processes.Servers
 	p := &Profiler{
-		plan:     plan,
+		options:  options,
 		dir:      dir,
 		nodes:    bed.Nodes,
 		self:     processes.Self,
@@ -147,7 +147,7 @@ func (p *Profiler) Close() error {
 func (p *Profiler) Start(ctx context.Context) {
 	for name := range p.baseURLs {
 		for kind, query := range windowProfiles {
-			p.wg.Go(func() { p.fetch(ctx, name, kind, fmt.Sprintf("%sseconds=%.0f", query, p.plan.Window.Seconds())) })
+			p.wg.Go(func() { p.fetch(ctx, name, kind, fmt.Sprintf("%sseconds=%.0f", query, p.options.Window.Seconds())) })
 		}
 	}
 }
@@ -230,7 +230,7 @@ func (p *Profiler) Finish(ctx context.Context, t *results.Trial) {
 
 // save writes a file to the directory of a process and lists it in the trial.
 func (p *Profiler) save(t *results.Trial, dir, file string, write func(io.Writer) error) error {
-	name := path.Join(p.plan.Dir, dir, file)
+	name := path.Join(p.options.Dir, dir, file)
 	if err := p.dir.CreateFile(name, write); err != nil {
 		return err
 	}
@@ -269,7 +269,7 @@ func (p *Profiler) summarize(t *results.Trial, name, dir string) error {
 			}
 		}
 	}
-	summary.Dir = path.Join(p.plan.Dir, dir)
+	summary.Dir = path.Join(p.options.Dir, dir)
 	summary.Shared = name == results.ProcessShared
 	t.LeaderProfile = summary
 	return nil

@@ -48,7 +48,7 @@ func TestProfilesFollowTheLeader(t *testing.T) {
 		t.Cleanup(dir.Close)
 		p := &Profiler{
 			dir:      dir,
-			plan:     &Plan{Dir: "pprof/v01", Window: time.Second},
+			options:  &Options{Dir: "pprof/v01", Window: time.Second},
 			baseURLs: map[string]string{},
 			captures: map[string]map[string]capture{},
 		}

@@ -15,15 +15,15 @@ import (
 type schedule struct{ *study.Repetitions }
 
 // Schedule implements study.Study.
-func (Study) Schedule(s *study.Session) study.Schedule {
-	r := study.NewRepetitions(s)
+func (Study) Schedule(runner *study.Runner) study.Schedule {
+	r := study.NewRepetitions(runner)
 	r.NoShortSlices = true // a gate has statistics of its own
 	r.KeepsTrying = true   // it must distinguish a flaky start from a regression
 	// Servers with different uptimes and amounts of data may differ by more than the threshold.
 	r.Policy.EqualWarmup = true
 	// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
 	r.Policy.StrictLag = true
-	r.Options.Sustain = s.SustainByDefault()
+	r.Options.Sustain = runner.SustainByDefault()
 	return schedule{Repetitions: r}
 }
 
@@ -41,14 +41,14 @@ func (s schedule) Run(ctx context.Context) error {
 		if err := s.Measure(ctx, s.Repetition(n, nil)); err != nil {
 			return err
 		}
-		if isConclusive(s.Session.Run, n, planned) {
+		if isConclusive(s.Runner.Run, n, planned) {
 			break
 		}
 	}
 	if err := s.Profile(ctx); err != nil {
 		return err
 	}
-	return s.Sustain(ctx, toSustain(s.Session.Run))
+	return s.Sustain(ctx, toSustain(s.Runner.Run))
 }
 
 // isConclusive reports whether a gate can stop after the given number of repetitions. It records the

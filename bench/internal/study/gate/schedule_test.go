@@ -14,13 +14,13 @@ import (
 	"raftlab/bench/internal/study/labtest"
 )
 
-func newGate(t *testing.T, repetitions int) *study.Session {
+func newGate(t *testing.T, repetitions int) *study.Runner {
 	t.Helper()
 	e, m := labtest.Expand(t, "fixed: {topology: processes}\nvary: {batching: [greedy, none]}\n"+
 		fmt.Sprintf("baseline: {batching: greedy}\nmeasure: {repetitions: %d, profile-duration: 0s}", repetitions), nil)
 	run := study.NewRun(e, m)
 	run.Experiment.MaxRegression = 0.02
-	return study.NewSession(all.For(run), run, e, m)
+	return study.NewRunner(all.For(run), run, e, m)
 }
 
 // A gate stops as soon as its result is conclusive. It uses no short slices, although a comparison of

@@ -54,20 +54,20 @@ func Expand(t *testing.T, source string, targets *driver.Registry) (*experiment.
 	return e, m
 }
 
-// NewSession schedules a study for an experiment of the built-in targets; see [Expand].
-func NewSession(t *testing.T, s study.Study, source string) *study.Session {
+// NewRunner schedules a study for an experiment of the built-in targets; see [Expand].
+func NewRunner(t *testing.T, s study.Study, source string) *study.Runner {
 	t.Helper()
 	e, m := Expand(t, source, nil)
-	return study.NewSession(s, study.NewRun(e, m), e, m)
+	return study.NewRunner(s, study.NewRun(e, m), e, m)
 }
 
-// Run runs a session to its end, and fails the test if it returns an error.
-func (l *Lab) Run(t *testing.T, s *study.Session) {
+// Run runs a study to its end, and fails the test if it returns an error.
+func (l *Lab) Run(t *testing.T, runner *study.Runner) {
 	t.Helper()
-	l.planner = s.Planner
+	l.planner = runner.Planner
 	dir, err := results.CreateRunDir(t.TempDir())
 	require.NoError(t, err)
-	synctest.Test(t, func(t *testing.T) { require.NoError(t, s.Simulate(t.Context(), l, dir, l)) })
+	synctest.Test(t, func(t *testing.T) { require.NoError(t, runner.Simulate(t.Context(), l, dir, l)) })
 }
 
 // Measure implements study.Lab.

@@ -32,9 +32,9 @@ const (
 type schedule struct{ *study.Repetitions }
 
 // Schedule implements study.Study.
-func (Study) Schedule(s *study.Session) study.Schedule {
-	r := study.NewRepetitions(s)
-	if r.Slicing != lab.Whole && lab.StartsStore(&s.Matrix.Variants[0]) {
+func (Study) Schedule(runner *study.Runner) study.Schedule {
+	r := study.NewRepetitions(runner)
+	if r.Slicing != lab.Whole && lab.StartsStore(&runner.Matrix.Variants[0]) {
 		r.Slicing = lab.Medium
 		r.Options = storeOptions(r)
 	} else {
@@ -55,8 +55,8 @@ func (s *schedule) Run(ctx context.Context) error {
 			var pending int
 			eliminated, pending = s.eliminate(eliminated, last-n)
 			last = n + pending
-			s.Session.Run.Experiment.Repetitions = last
-			s.Session.Expect(pending * study.CountTrials(s.Repetition(n+1, eliminated)...))
+			s.Runner.Run.Experiment.Repetitions = last
+			s.Runner.Expect(pending * study.CountTrials(s.Repetition(n+1, eliminated)...))
 		}
 	}
 	if err := s.confirm(ctx); err != nil {
@@ -70,20 +70,20 @@ func (s *schedule) Run(ctx context.Context) error {
 // would have left out the variants in omitted. The time that was planned for the clearly worse variants
 // goes to the remaining ones.
 func (s *schedule) eliminate(omitted map[string]bool, pending int) (eliminated map[string]bool, repetitions int) {
-	session := s.Session
-	eliminated, minor, anyRemain := classifyVariants(session.Summarize().Results)
+	runner := s.Runner
+	eliminated, minor, anyRemain := classifyVariants(runner.Summarize().Results)
 	if !anyRemain {
 		return eliminated, 0
 	}
 	// The time of variants with a minor effect is saved. Other stores are measured less precisely,
 	// without short slices, so they need that time too.
 	saved := map[string]bool{}
-	for i := range session.Matrix.Variants {
-		v := &session.Matrix.Variants[i]
+	for i := range runner.Matrix.Variants {
+		v := &runner.Matrix.Variants[i]
 		saved[v.ID] = omitted[v.ID] || minor[v.ID] && !lab.StartsStore(v)
 	}
-	budget := time.Duration(pending) * nominalTime(session.Planner, s.Repetition(1, saved))
-	return eliminated, int(budget / nominalTime(session.Planner, s.Repetition(1, eliminated)))
+	budget := time.Duration(pending) * nominalTime(runner.Planner, s.Repetition(1, saved))
+	return eliminated, int(budget / nominalTime(runner.Planner, s.Repetition(1, eliminated)))
 }
 
 // nominalTime returns the sum of the starts, warm-ups and windows of some batches. It follows from the
@@ -120,16 +120,16 @@ func classifyVariants(ranked []analysis.Result) (eliminated, minor map[string]bo
 // confirm compares each combination of the settings that the ranking would recommend with its
 // baseline, in further repetitions. Settings that help one at a time may not help together.
 func (s *schedule) confirm(ctx context.Context) error {
-	session := s.Session
-	first := session.Run.Experiment.Repetitions + 1
+	runner := s.Runner
+	first := runner.Run.Experiment.Repetitions + 1
 	for _, combined := range s.addCombinations() {
-		pair := []*experiment.Variant{session.Matrix.Variant(combined.BaselineID), combined}
+		pair := []*experiment.Variant{runner.Matrix.Variant(combined.BaselineID), combined}
 		repetitions := confirmationRepetitions
 		if s.HasShortSlices(pair[0]) { // these trials are longer and more precise
 			repetitions = stats.MinRepetitions
 		}
-		session.Expect(repetitions * len(pair))
-		if err := session.Calibrate(ctx, s.Calibration(s.Batches(first, pair))); err != nil {
+		runner.Expect(repetitions * len(pair))
+		if err := runner.Calibrate(ctx, s.Calibration(s.Batches(first, pair))); err != nil {
 			return err
 		}
 		for n := range repetitions {
@@ -143,8 +143,8 @@ func (s *schedule) confirm(ctx context.Context) error {
 
 // addCombinations adds a variant to the run for each combination that is yet to be confirmed.
 func (s *schedule) addCombinations() []*experiment.Variant {
-	run := s.Session.Run
-	matrix := s.Session.Matrix
+	run := s.Runner.Run
+	matrix := s.Runner.Matrix
 	known := len(matrix.Variants)
 	for _, combination := range UnconfirmedCombinations(run) {
 		baseline := slices.IndexFunc(run.Variants, func(v results.Variant) bool { return v.ID == combination.Baseline })

@@ -46,7 +46,7 @@ func storeOptions(r *study.Repetitions) experiment.Measure {
 func storeWindow(r *study.Repetitions) time.Duration {
 	const step = 100 * time.Millisecond
 	batches := r.Repetition(1, nil)
-	spare := storeRankingTime/stats.MinRepetitions - nominalTime(r.Session.Planner, batches)
+	spare := storeRankingTime/stats.MinRepetitions - nominalTime(r.Runner.Planner, batches)
 	window := r.Options.Duration + spare/time.Duration(study.CountTrials(batches...))
 	return min(max(window.Truncate(step), minStoreWindow), maxStoreWindow)
 }

@@ -26,7 +26,7 @@ import (
 // simulateRanking runs a ranking in which each trial takes a time longer than planned, and returns the
 // number of repetitions of each variant.
 func simulateRanking(t *testing.T, delay time.Duration) (*results.Run, map[string]int) {
-	s := labtest.NewSession(t, rank.Study{}, "fixed: {topology: processes}\n"+
+	s := labtest.NewRunner(t, rank.Study{}, "fixed: {topology: processes}\n"+
 		"each: {peer-transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, "+
 		"compression: gzip}\n"+
 		"measure: {repetitions: 8, slices: long, profile-duration: 0s}\n")
@@ -105,7 +105,7 @@ func TestRankingOfAnotherStore(t *testing.T) {
 	e, m := labtest.Expand(t, "fixed: {target: mystore, topology: processes}\n"+
 		"each: {shards: [2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]}", targets)
 	e.InFile = nil // as in a built-in experiment, whose variants share their warm-up
-	s := study.NewSession(rank.Study{}, study.NewRun(e, m), e, m)
+	s := study.NewRunner(rank.Study{}, study.NewRun(e, m), e, m)
 
 	_, duration := s.Estimate()
 	assert.InDelta(t, 220, duration.Seconds(), 5)

@@ -20,7 +20,7 @@ import (
 	"raftlab/bench/internal/study/slo"
 )
 
-func newSearch(t *testing.T, source string) *study.Session {
+func newSearch(t *testing.T, source string) *study.Runner {
 	t.Helper()
 	e, _ := labtest.Expand(t, source, nil)
 	objective, err := results.ParseSLO("p99<10ms")
@@ -30,7 +30,7 @@ func newSearch(t *testing.T, source string) *study.Session {
 	require.NoError(t, err)
 	run := study.NewRun(e, m)
 	run.SLO = objective
-	return study.NewSession(all.For(run), run, e, m)
+	return study.NewRunner(all.For(run), run, e, m)
 }
 
 func TestPrepare(t *testing.T) {

@@ -28,7 +28,7 @@ const (
 // sustain checks the rates that were found for the first variant and for the best of the others, and
 // withdraws those that are contradicted or in doubt.
 func (s *schedule) sustain(ctx context.Context) error {
-	run := s.session.Run
+	run := s.runner.Run
 	found := slices.DeleteFunc(slices.Clone(run.SLO.Rates), func(r results.SearchResult) bool {
 		return r.Outcome != results.SearchFound
 	})
@@ -41,10 +41,10 @@ func (s *schedule) sustain(ctx context.Context) error {
 	var jobs []lab.Job
 	for _, r := range found {
 		rate := results.RoundRate(min(r.Rate.Lo, sustainedRateFraction*r.Rate.Center))
-		jobs = append(jobs, lab.Job{Variant: s.session.Matrix.Variant(r.Variant), Rate: rate})
+		jobs = append(jobs, lab.Job{Variant: s.runner.Matrix.Variant(r.Variant), Rate: rate})
 	}
 
-	err := s.session.Sustain(ctx, s.options.Sustain, s.policy, jobs...)
+	err := s.runner.Sustain(ctx, s.options.Sustain, s.policy, jobs...)
 	for i := range run.SLO.Rates {
 		search := &run.SLO.Rates[i]
 		check := checkSustained(run, search)

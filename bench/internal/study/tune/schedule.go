@@ -34,11 +34,11 @@ const (
 // one batch. The run's variants are the starting configuration and the best one, and its trials are
 // those of the confirmation.
 type schedule struct {
-	session *study.Session
-	space   *space.Space
-	budget  time.Duration
-	record  *results.Tuning
-	metric  *results.Metric
+	runner *study.Runner
+	space  *space.Space
+	budget time.Duration
+	record *results.Tuning
+	metric *results.Metric
 
 	options        experiment.Measure
 	policy         lab.Policy
@@ -57,15 +57,15 @@ type confirmation struct {
 }
 
 // Schedule implements study.Study. It searches for the best configuration by the experiment's metric,
-// which must be throughput or a latency percentile, and confirms it on fresh clusters. The session's
+// which must be throughput or a latency percentile, and confirms it on fresh clusters. The runner's
 // matrix must be that of t.Space.
-func (t Study) Schedule(session *study.Session) study.Schedule {
-	e := session.Experiment
+func (t Study) Schedule(runner *study.Runner) study.Schedule {
+	e := runner.Experiment
 	s := &schedule{
-		session: session,
-		space:   t.Space,
-		budget:  t.Budget,
-		metric:  results.MetricByKey(e.Metric),
+		runner: runner,
+		space:  t.Space,
+		budget: t.Budget,
+		metric: results.MetricByKey(e.Metric),
 		// A search may well try several values in a row that do not work.
 		policy:         lab.Policy{StableMemory: true, SharedWarmup: true, ToleratesFailedStarts: true},
 		minMeasurement: minThroughputMeasurement,
@@ -81,7 +81,7 @@ func (t Study) Schedule(session *study.Session) study.Schedule {
 	for _, axis := range t.Space.Axes {
 		s.record.Searched = append(s.record.Searched, results.SearchedSetting{Name: axis.Key, Values: axis.Values})
 	}
-	session.Run.Tuning = s.record
+	runner.Run.Tuning = s.record
 	s.slicing = s.chooseSlicing()
 
 	switch rate := s.start().Settings.Load.Rate; {
@@ -95,18 +95,18 @@ func (t Study) Schedule(session *study.Session) study.Schedule {
 	}
 	s.options = e.Measure
 	s.options.Repetitions = stats.MinRepetitions
-	s.options.Sustain = session.SustainByDefault()
+	s.options.Sustain = runner.SustainByDefault()
 	return s
 }
 
 // start returns the starting configuration.
-func (s *schedule) start() *experiment.Variant { return &s.session.Matrix.Variants[0] }
+func (s *schedule) start() *experiment.Variant { return &s.runner.Matrix.Variants[0] }
 
 func (s *schedule) chooseSlicing() lab.Slicing {
 	// Short slices give no latencies.
-	allowsShort := s.record.SLO == nil && s.session.Experiment.Measure.Slices != experiment.LongSlices
+	allowsShort := s.record.SLO == nil && s.runner.Experiment.Measure.Slices != experiment.LongSlices
 	switch {
-	case !s.session.Planner.CanInterleave(), s.session.Planner.RunsAlone(s.start(), s.policy):
+	case !s.runner.Planner.CanInterleave(), s.runner.Planner.RunsAlone(s.start(), s.policy):
 		return lab.Whole
 	case allowsShort && lab.SupportsShortSlices(&s.start().Settings):
 		return lab.Racing
@@ -134,7 +134,7 @@ func (s *schedule) Plan() study.Plan {
 // Run implements study.Schedule. If ctx is done or the search cannot continue, it still records what
 // is known so far.
 func (s *schedule) Run(ctx context.Context) error {
-	s.deadline = s.session.Run.Started.Add(s.budget)
+	s.deadline = s.runner.Run.Started.Add(s.budget)
 	result, err := s.search(ctx)
 	err = cmp.Or(ctx.Err(), err)
 	if result.Verdict != search.Unconfirmed && result.Verdict != "" {
@@ -153,12 +153,12 @@ func (s *schedule) sustain(ctx context.Context, candidate search.Config) error {
 		return nil
 	}
 	tuned := s.space.Variant(candidate, results.TunedID)
-	err := s.session.Sustain(ctx, s.options.Sustain, s.policy, lab.Job{Variant: s.start()}, lab.Job{Variant: &tuned})
-	switch summary := s.session.Summarize(); {
+	err := s.runner.Sustain(ctx, s.options.Sustain, s.policy, lab.Job{Variant: s.start()}, lab.Job{Variant: &tuned})
+	switch summary := s.runner.Summarize(); {
 	case s.record.Verdict != results.TuningImproved:
 	case summary.Contradiction() != nil:
 		s.record.Verdict = results.TuningContradicted
-	case doubt(s.session.Run, &summary) != nil:
+	case doubt(s.runner.Run, &summary) != nil:
 		s.record.Verdict = results.TuningInDoubt
 	}
 	return err
@@ -174,7 +174,7 @@ func (s *schedule) search(ctx context.Context) (search.Result, error) {
 		configs.Settings = append(configs.Settings, search.Setting{Name: axis.Key, Values: axis.Values})
 	}
 
-	planner := s.session.Planner
+	planner := s.runner.Planner
 	maxClusters := maxStageClusters
 	startTime := planner.StartTime(lab.Job{Variant: s.start()})
 	if s.slicing != lab.Whole { // the clusters of a stage are started together, and share the memory
@@ -184,7 +184,7 @@ func (s *schedule) search(ctx context.Context) (search.Result, error) {
 
 	result, err := search.Search(ctx, configs, search.Options{
 		Budget:          max(time.Until(s.deadline), time.Nanosecond),
-		Seed:            s.session.Run.Seed,
+		Seed:            s.runner.Run.Seed,
 		MaxClusters:     maxClusters,
 		ClusterOverhead: startTime + planner.TrialTime(s.start(), 0, s.policy),
 		MinMeasurement:  s.minMeasurement,
@@ -192,7 +192,7 @@ func (s *schedule) search(ctx context.Context) (search.Result, error) {
 	if tooShort, ok := errors.AsType[*search.BudgetError](err); ok {
 		// The user's budget also includes the time before the search.
 		tooShort.Budget = s.budget
-		tooShort.Needed = (tooShort.Needed + time.Since(s.session.Run.Started)).Truncate(time.Second) + time.Second
+		tooShort.Needed = (tooShort.Needed + time.Since(s.runner.Run.Started)).Truncate(time.Second) + time.Second
 		err = &results.UsageError{Err: tooShort}
 	}
 	return result, err
@@ -201,7 +201,7 @@ func (s *schedule) search(ctx context.Context) (search.Result, error) {
 // reporter returns the Report function for a batch with the given number of jobs, which follows done
 // of the planned trials of its stage.
 func (s *schedule) reporter(jobs, done, planned int) func(lab.Activity) {
-	return s.session.Reporter(jobs, func() study.Status {
+	return s.runner.Reporter(jobs, func() study.Status {
 		return study.Status{Done: done, Planned: planned, Remaining: max(0, time.Until(s.deadline))}
 	})
 }

@@ -52,7 +52,7 @@ func (s *schedule) recordResult(result *search.Result) error {
 		return nil
 	}
 	write := func(w io.Writer) error { return s.space.WriteCheck(w, result.Candidate) }
-	return s.session.Dir.CreateFile(results.CheckFile, write)
+	return s.runner.Dir.CreateFile(results.CheckFile, write)
 }
 
 // reciprocal returns 1/x, or 0 for an x of 0, which means that there is no value.
@@ -66,7 +66,7 @@ func reciprocal(x float64) float64 {
 // recordConfirmation makes the best configuration a variant of the run, and the clusters that
 // confirmed it its trials.
 func (s *schedule) recordConfirmation(best search.Config) {
-	run := s.session.Run
+	run := s.runner.Run
 	var start, tuned []results.Trial
 	for _, c := range s.confirmations {
 		if slices.Equal(c.config, best) {

@@ -23,7 +23,7 @@ const sloPenalty = 10
 // Measure implements search.Measurer.
 func (s *schedule) Measure(ctx context.Context, stage search.Stage) (search.Outcome, error) {
 	began := time.Now()
-	s.session.Notify(s.describeStage(&stage))
+	s.runner.Notify(s.describeStage(&stage))
 	trials, err := s.measureStage(ctx, &stage)
 	if err != nil {
 		return search.Outcome{}, err
@@ -37,7 +37,7 @@ func (s *schedule) Measure(ctx context.Context, stage search.Stage) (search.Outc
 	}
 	if stage.Kind == search.Confirm {
 		s.confirm(stage.Configs, trials, outcome.Measurements)
-		s.session.Run.Experiment.DurationS = stage.Measurement.Seconds()
+		s.runner.Run.Experiment.DurationS = stage.Measurement.Seconds()
 	}
 
 	recorded := results.TuningStage{Kind: string(stage.Kind), ElapsedS: outcome.Elapsed.Seconds()}
@@ -51,7 +51,7 @@ func (s *schedule) Measure(ctx context.Context, stage search.Stage) (search.Outc
 		recorded.Clusters = append(recorded.Clusters, cluster)
 	}
 	s.record.Stages = append(s.record.Stages, recorded)
-	return outcome, s.session.Save()
+	return outcome, s.runner.Save()
 }
 
 // describeStage returns the progress line that announces a stage.
@@ -69,13 +69,13 @@ func (s *schedule) describeStage(stage *search.Stage) string {
 
 // measureStage measures each configuration of a stage once, and returns the trials in the same order.
 func (s *schedule) measureStage(ctx context.Context, stage *search.Stage) ([]results.Trial, error) {
-	seed := s.session.Run.Seed + uint64(s.clusters)
+	seed := s.runner.Run.Seed + uint64(s.clusters)
 	whole := lab.Batch{Jobs: s.newJobs(stage), Window: stage.Measurement, Slicing: s.slicing, Policy: s.policy, Seed: seed}
 	var trials []results.Trial
-	for _, b := range s.session.Planner.Split(whole) {
+	for _, b := range s.runner.Planner.Split(whole) {
 		b.Position = len(trials)
 		b.Report = s.reporter(len(b.Jobs), len(trials), len(stage.Configs))
-		measured, err := s.session.Lab.Measure(ctx, b)
+		measured, err := s.runner.Lab.Measure(ctx, b)
 		if err != nil {
 			return nil, err
 		}

@@ -77,20 +77,20 @@ func TestOpenLoopMeasurement(t *testing.T) {
 	assert.Equal(t, 30*time.Second, openLoopMeasurement(100, 1))
 }
 
-func newSession(t *testing.T, budget time.Duration) *study.Session {
+func newRunner(t *testing.T, budget time.Duration) *study.Runner {
 	t.Helper()
 	e, err := space.NewExperiment(experiment.NewRegistry())
 	require.NoError(t, err)
 	e.Metric = results.MetricThroughput
 	configs, err := space.New(e, nil, nil)
 	require.NoError(t, err)
-	return study.NewSession(Study{Space: configs, Budget: budget}, study.NewRun(e, configs.Matrix), e, configs.Matrix)
+	return study.NewRunner(Study{Space: configs, Budget: budget}, study.NewRun(e, configs.Matrix), e, configs.Matrix)
 }
 
 // The run's trials are only those that confirm the best configuration.
 func TestTuningConfirmsTheBestConfiguration(t *testing.T) {
 	const budget = 3 * time.Minute
-	s := newSession(t, budget)
+	s := newRunner(t, budget)
 	random := rand.New(rand.NewPCG(1, 1))
 	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
 		trial.OpsPerS *= 1 + 0.01*random.Float64()

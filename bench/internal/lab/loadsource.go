@@ -17,8 +17,8 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// generator is the load generator of a trial, which is either this process or a remote one.
-type generator struct {
+// loadSource is the load generator of a trial, which is either this process or a remote one.
+type loadSource struct {
 	driver *driver.Driver
 	notes  notebook
 
@@ -31,7 +31,7 @@ type generator struct {
 	closers []func() error
 }
 
-func (g *generator) connect(ctx context.Context, pods *kube.Pods, options driver.Options) (err error) {
+func (g *loadSource) connect(ctx context.Context, pods *kube.Pods, options driver.Options) (err error) {
 	if pods != nil {
 		var stop func()
 		if g.addr, stop, err = pods.ForwardGenerator(ctx); err != nil {
@@ -56,7 +56,7 @@ func (g *generator) connect(ctx context.Context, pods *kube.Pods, options driver
 }
 
 // openTarget opens connections from this process. They stay open until the generator is closed.
-func (g *generator) openTarget(options driver.Options) (tgt driver.Client, err error) {
+func (g *loadSource) openTarget(options driver.Options) (tgt driver.Client, err error) {
 	// The goroutines of the connections are part of the load generator.
 	asGenerator(context.Background(), func(context.Context) { tgt, err = g.driver.NewClient(options) })
 	if err == nil {
@@ -69,7 +69,7 @@ func (g *generator) openTarget(options driver.Options) (tgt driver.Client, err e
 }
 
 // Run implements remote.Generator.
-func (g *generator) Run(ctx context.Context, task *remote.Task) (result *remote.Result, err error) {
+func (g *loadSource) Run(ctx context.Context, task *remote.Task) (result *remote.Result, err error) {
 	if g.client != nil {
 		return g.client.Run(ctx, task)
 	}
@@ -85,22 +85,22 @@ func (g *generator) Run(ctx context.Context, task *remote.Task) (result *remote.
 	return result, err
 }
 
-// newSession starts a load that runs in time slices, until the generator is closed. It requires a
+// newPool starts a load that runs in time slices, until the generator is closed. It requires a
 // generator in this process.
-func (g *generator) newSession(ctx context.Context, cfg load.Config) (session *load.Session, err error) {
+func (g *loadSource) newPool(ctx context.Context, cfg load.Config) (pool *load.Pool, err error) {
 	if g.target == nil {
 		return nil, load.Permanent(errors.New("the load of a remote generator cannot be interleaved"))
 	}
-	asGenerator(ctx, func(ctx context.Context) { session, err = load.NewSession(ctx, cfg, g.target) })
+	asGenerator(ctx, func(ctx context.Context) { pool, err = load.NewPool(ctx, cfg, g.target) })
 	if err == nil {
-		g.onClose(session.Close)
+		g.onClose(pool.Close)
 	}
-	return session, err
+	return pool, err
 }
 
 // usage returns the resource usage of a remote generator, or nil if there is none or it does not
 // respond.
-func (g *generator) usage(ctx context.Context) *labv1.UsageResponse {
+func (g *loadSource) usage(ctx context.Context) *labv1.UsageResponse {
 	if g.conn == nil {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (g *generator) usage(ctx context.Context) *labv1.UsageResponse {
 }
 
 // onClose registers a cleanup function that cannot fail.
-func (g *generator) onClose(cleanup func()) {
+func (g *loadSource) onClose(cleanup func()) {
 	g.closers = append(g.closers, func() error {
 		cleanup()
 		return nil
@@ -117,7 +117,7 @@ func (g *generator) onClose(cleanup func()) {
 }
 
 // close runs the closers in reverse order of registration.
-func (g *generator) close() error {
+func (g *loadSource) close() error {
 	var errs []error
 	for _, closer := range slices.Backward(g.closers) {
 		errs = append(errs, closer())

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// Session is a set of connected clients whose load runs in time slices. No operation is in flight
-// between two slices, so the sessions of several targets can be interleaved on one machine while
+// Pool is a set of connected clients whose load runs in time slices. No operation is in flight
+// between two slices, so the pools of several targets can be interleaved on one machine while
 // each keeps its clients and connections. An open loop cannot be sliced; use [Run] for it.
 //
-// A Session is not safe for concurrent use.
-type Session struct {
+// A Pool is not safe for concurrent use.
+type Pool struct {
 	cfg       Config
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
@@ -27,7 +27,7 @@ type Session struct {
 	abandoned [numClasses]atomic.Uint64 // operations that were sent but received no response
 	backedOff atomic.Bool               // see Recording.BackedOff
 
-	// OnSliceEnd, if not nil, is called after the last response of each slice, before the session
+	// OnSliceEnd, if not nil, is called after the last response of each slice, before the pool
 	// spends CPU time on aggregating the results.
 	OnSliceEnd func()
 	// Stalled is set once a slice has ended with operations still in flight. Further slices would
@@ -35,11 +35,11 @@ type Session struct {
 	Stalled bool
 }
 
-// NewSession connects all clients, or fails if any of them cannot connect. They stay connected
+// NewPool connects all clients, or fails if any of them cannot connect. They stay connected
 // until ctx is done or Close is called. RunSlice ignores cfg.Warmup, cfg.Duration and cfg.Interval.
-func NewSession(ctx context.Context, cfg Config, target Target) (*Session, error) {
+func NewPool(ctx context.Context, cfg Config, target Target) (*Pool, error) {
 	cfg = cfg.withDefaults()
-	s := &Session{
+	p := &Pool{
 		cfg:       cfg,
 		workloads: newWorkloads(&cfg),
 		recorder:  newRecorder(&cfg, runtime.GOMAXPROCS(0)),
@@ -47,25 +47,25 @@ func NewSession(ctx context.Context, cfg Config, target Target) (*Session, error
 		interval:  newCounts(&cfg),
 	}
 	if cfg.isOpenLoop() {
-		s.pacer = newPacer(&cfg)
+		p.pacer = newPacer(&cfg)
 	}
 
-	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	p.ctx, p.cancel = context.WithCancelCause(ctx)
 	var err error
-	if s.senders, err = connect(s.ctx, target, cfg.Clients); err != nil {
-		s.cancel(nil)
+	if p.senders, err = connect(p.ctx, target, cfg.Clients); err != nil {
+		p.cancel(nil)
 		return nil, err
 	}
 	if cfg.isOpenLoop() {
-		for i, sender := range s.senders {
-			s.senders[i] = cfg.Throttle.shedding(sender, &s.backedOff)
+		for i, sender := range p.senders {
+			p.senders[i] = cfg.Throttle.shedding(sender, &p.backedOff)
 		}
 	}
-	return s, nil
+	return p, nil
 }
 
 // Close disconnects the clients.
-func (s *Session) Close() { s.cancel(nil) }
+func (p *Pool) Close() { p.cancel(nil) }
 
 // RunSlice sends operations for skip+length, waits for all responses, and returns the slice as an
 // interval. It records the operations that start after skip with their full latency, so a slow
@@ -77,71 +77,71 @@ func (s *Session) Close() { s.cancel(nil) }
 //
 // Operations without a response after Config.DrainTimeout are abandoned and counted as Unfinished.
 // RunSlice fails if ctx is done, or if an operation returns a permanent error, which also closes
-// the session.
-func (s *Session) RunSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
-	e := s.newSlice(skip, length)
-	iv, err := s.runSlice(ctx, e)
+// the pool.
+func (p *Pool) RunSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
+	e := p.newSlice(skip, length)
+	iv, err := p.runSlice(ctx, e)
 	if err != nil {
 		return Interval{}, err
 	}
-	s.recording.End = s.recording.End.Add(iv.Length)
-	return s.endInterval(iv), nil
+	p.recording.End = p.recording.End.Add(iv.Length)
+	return p.endInterval(iv), nil
 }
 
 // CountSlice is like RunSlice, but only counts the operations, which makes it cheap enough for
 // slices of a few milliseconds. The interval it returns has no latencies. In the recording, these
 // operations appear as warm-up and take up no time. Those that fail are in CountSliceErrors rather
 // than in Errors, which would overstate the error rate. length must be positive.
-func (s *Session) CountSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
-	e := s.newSlice(skip, length)
+func (p *Pool) CountSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
+	e := p.newSlice(skip, length)
 	e.countsOnly = true
-	iv, err := s.runSlice(ctx, e)
+	iv, err := p.runSlice(ctx, e)
 	iv.Operations = e.acknowledged.Load()
 	iv.Errors = e.failed.Load()
-	s.recording.CountSliceErrors += iv.Errors
+	p.recording.CountSliceErrors += iv.Errors
 	return iv, err
 }
 
-func (s *Session) newSlice(skip, length time.Duration) *execution {
+func (p *Pool) newSlice(skip, length time.Duration) *execution {
 	return &execution{
-		Session:     s,
+		Pool:        p,
 		windowStart: skip,
 		windowEnd:   skip + length,
 		isSlice:     true,
-		atLeastOne:  s.pacer == nil && length > 0,
+		atLeastOne:  p.pacer == nil && length > 0,
 	}
 }
 
 // runSlice runs the clients through a slice, and returns its interval without any counts.
-func (s *Session) runSlice(ctx context.Context, e *execution) (Interval, error) {
+func (p *Pool) runSlice(ctx context.Context, e *execution) (Interval, error) {
 	if err := e.drive(ctx, func() error { return nil }); err != nil {
 		return Interval{}, err
 	}
-	if s.OnSliceEnd != nil {
-		s.OnSliceEnd()
+	if p.OnSliceEnd != nil {
+		p.OnSliceEnd()
 	}
-	s.Stalled = s.Stalled || e.stopped.Load()
+	p.Stalled = p.Stalled || e.stopped.Load()
 
 	length := e.windowEnd - e.windowStart
-	iv := Interval{Offset: s.recording.Window(), Length: length, Warmup: length == 0}
+	iv := Interval{Offset: p.recording.Window(), Length: length, Warmup: length == 0}
 	if e.atLeastOne {
-		iv.Length = time.Duration(e.busyTime.Load()) / time.Duration(len(s.senders))
+		iv.Length = time.Duration(e.busyTime.Load()) / time.Duration(len(p.senders))
 	}
 	return iv, nil
 }
 
 // endInterval moves everything that was recorded since the previous interval into the recording,
 // and returns iv with its counts filled in.
-func (s *Session) endInterval(iv Interval) Interval {
-	c := s.interval
-	s.recorder.swap(c)
+func (p *Pool) endInterval(iv Interval) Interval {
+	c := p.interval
+	p.recorder.swap(c)
 	if iv.Warmup {
 		iv.Operations = c.warmupOperations
 		iv.Errors = c.warmupErrors
 		if c.warmupResponse != nil && iv.Operations > 0 {
 			iv.setPercentiles(c.warmupResponse)
 		}
-		s.recording.counts.warmupOperations += c.warmupOperations
+		p.recording.counts.warmupOperations += c.warmupOperations
 		// This goroutine wakes up some microseconds after the warm-up has ended, so c may already
 		// hold operations of the window. They stay in c and become part of the first interval.
 		c.resetWarmup()
@@ -152,49 +152,49 @@ func (s *Session) endInterval(iv Interval) Interval {
 	iv.Operations = c.operations
 	iv.Errors = c.totalErrors()
 	if !iv.isEmptyDrain() {
-		s.recording.addInterval(&iv, c)
+		p.recording.addInterval(&iv, c)
 	}
-	s.recording.counts.add(c)
+	p.recording.counts.add(c)
 	return iv
 }
 
 // Recording returns the combined result of all slices. Call it once, after the last slice. Its
 // window is the sum of the slices, and its WarmupOperations include the skipped operations.
-func (s *Session) Recording() *Recording {
-	r := s.recording
-	s.recorder.swap(r.counts) // CountSlice leaves its counts in the recorder
-	if s.pacer != nil {
+func (p *Pool) Recording() *Recording {
+	r := p.recording
+	p.recorder.swap(r.counts) // CountSlice leaves its counts in the recorder
+	if p.pacer != nil {
 		finished := r.counts.operations + r.counts.totalErrors()
-		r.Unfinished = s.due - min(s.due, finished)
+		r.Unfinished = p.due - min(p.due, finished)
 	}
-	r.finish(s.recorder)
-	r.BackedOff = s.backedOff.Load()
-	r.FailedByClass = s.failedByClass()
-	r.InsertedKeys = s.workloads[0].withInserted(s.cfg.Keys) - s.cfg.Keys
+	r.finish(p.recorder)
+	r.BackedOff = p.backedOff.Load()
+	r.FailedByClass = p.failedByClass()
+	r.InsertedKeys = p.workloads[0].withInserted(p.cfg.Keys) - p.cfg.Keys
 	return r
 }
 
 // failedByClass breaks the errors and the unfinished operations down by class. Operations that were
 // due but never sent have no class yet, so they are split according to the configured ratios.
-func (s *Session) failedByClass() [numClasses]uint64 {
-	failed := s.recording.counts.errorsByClass
-	unsent := s.recording.Unfinished
+func (p *Pool) failedByClass() [numClasses]uint64 {
+	failed := p.recording.counts.errorsByClass
+	unsent := p.recording.Unfinished
 	for class := range numClasses {
-		abandoned := min(unsent, s.abandoned[class].Load())
+		abandoned := min(unsent, p.abandoned[class].Load())
 		failed[class] += abandoned
 		unsent -= abandoned
 	}
 
 	// Rounding the cumulative shares makes the parts add up to unsent.
-	large := s.cfg.Large.ratio()
+	large := p.cfg.Large.ratio()
 	shares := [numClasses]float64{
-		SmallPut:        s.cfg.PutRatio() * (1 - large),
-		SmallGet:        s.cfg.ReadRatio * (1 - large),
-		LargePut:        s.cfg.PutRatio() * large,
-		LargeGet:        s.cfg.ReadRatio * large,
-		RangeScan:       s.cfg.ScanRatio,
-		Insert:          s.cfg.InsertRatio,
-		ReadModifyWrite: s.cfg.RMWRatio,
+		SmallPut:        p.cfg.PutRatio() * (1 - large),
+		SmallGet:        p.cfg.ReadRatio * (1 - large),
+		LargePut:        p.cfg.PutRatio() * large,
+		LargeGet:        p.cfg.ReadRatio * large,
+		RangeScan:       p.cfg.ScanRatio,
+		Insert:          p.cfg.InsertRatio,
+		ReadModifyWrite: p.cfg.RMWRatio,
 	}
 	var cumulativeShare float64
 	var assigned uint64

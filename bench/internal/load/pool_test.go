@@ -16,7 +16,7 @@ import (
 )
 
 // runFiveSlices runs five slices with a pause after each, as if other targets were interleaved.
-func runFiveSlices(t *testing.T, s *Session, skip, length time.Duration, before func()) *Recording {
+func runFiveSlices(t *testing.T, s *Pool, skip, length time.Duration, before func()) *Recording {
 	t.Helper()
 	for range 5 {
 		before()
@@ -33,7 +33,7 @@ func runFiveSlices(t *testing.T, s *Session, skip, length time.Duration, before 
 // Four clients with a latency of 7 ms each start 15 operations in the 100 ms that follow the
 // skipped 20 ms. Each client's last operation of a slice takes 500 ms, and must be recorded with
 // its full latency.
-func TestSessionRecordsSlowOperations(t *testing.T) {
+func TestPoolRecordsSlowOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Int64
 		start := time.Now()
@@ -44,7 +44,7 @@ func TestSessionRecordsSlowOperations(t *testing.T) {
 			}
 			return sleep(ctx, 7*time.Millisecond)
 		})
-		s, err := NewSession(timer.WithFakeTime(t.Context()), testConfig(), f)
+		s, err := NewPool(timer.WithFakeTime(t.Context()), testConfig(), f)
 		require.NoError(t, err)
 		rec := runFiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() { start = time.Now() })
 		checkRecording(t, rec, f)
@@ -60,13 +60,13 @@ func TestSessionRecordsSlowOperations(t *testing.T) {
 
 // All slices of a history use the same clock. Otherwise, operations of different slices would
 // appear to overlap, and a correct store would fail the linearizability check.
-func TestSessionHistoryUsesOneClock(t *testing.T) {
+func TestPoolHistoryUsesOneClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Clients = 1
 		cfg.Keys = 1
 		cfg.SampledKeys = 1
-		s, err := NewSession(t.Context(), cfg, newFakeTarget(fixedLatency(7*time.Millisecond)))
+		s, err := NewPool(t.Context(), cfg, newFakeTarget(fixedLatency(7*time.Millisecond)))
 		require.NoError(t, err)
 		all := runFiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() {}).Histories[0].Accesses
 		require.Greater(t, len(all), 50)
@@ -77,12 +77,12 @@ func TestSessionHistoryUsesOneClock(t *testing.T) {
 }
 
 // Two clients with a latency of 70 ms have a throughput of 2/70ms, whatever the slice length.
-func TestSessionThroughputIsIndependentOfSliceLength(t *testing.T) {
+func TestPoolThroughputIsIndependentOfSliceLength(t *testing.T) {
 	for _, length := range []time.Duration{10, 71, 100, 139, 400} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := testConfig()
 			cfg.Clients = 2
-			s, err := NewSession(timer.WithFakeTime(t.Context()), cfg, newFakeTarget(fixedLatency(70*time.Millisecond)))
+			s, err := NewPool(timer.WithFakeTime(t.Context()), cfg, newFakeTarget(fixedLatency(70*time.Millisecond)))
 			require.NoError(t, err)
 			rec := runFiveSlices(t, s, 15*time.Millisecond, length*time.Millisecond, func() {})
 			if rate := rec.OpsPerSecond(); math.Abs(rate-2/0.07) > 1e-6 {
@@ -93,11 +93,11 @@ func TestSessionThroughputIsIndependentOfSliceLength(t *testing.T) {
 }
 
 // Operations without a response are counted as unfinished when the drain times out.
-func TestSessionDrainTimeout(t *testing.T) {
+func TestPoolDrainTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.DrainTimeout = time.Second
-		s, err := NewSession(timer.WithFakeTime(t.Context()), cfg, newFakeTarget(fixedLatency(time.Hour)))
+		s, err := NewPool(timer.WithFakeTime(t.Context()), cfg, newFakeTarget(fixedLatency(time.Hour)))
 		require.NoError(t, err)
 		defer s.Close()
 		_, err = s.RunSlice(t.Context(), 0, 100*time.Millisecond)
@@ -115,12 +115,12 @@ func TestSessionDrainTimeout(t *testing.T) {
 }
 
 // Counted slices have the same throughput as recorded ones, but leave no trace in the window.
-func TestSessionCountSlice(t *testing.T) {
+func TestPoolCountSlice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Clients = 2
 		ctx := timer.WithFakeTime(t.Context())
-		s, err := NewSession(ctx, cfg, newFakeTarget(fixedLatency(10*time.Millisecond)))
+		s, err := NewPool(ctx, cfg, newFakeTarget(fixedLatency(10*time.Millisecond)))
 		require.NoError(t, err)
 		defer s.Close()
 
@@ -152,7 +152,7 @@ func TestCountSliceKeepsErrorRate(t *testing.T) {
 			return sleep(ctx, 10*time.Millisecond-minBackoff)
 		}
 		ctx := timer.WithFakeTime(t.Context())
-		s, err := NewSession(ctx, cfg, newFakeTarget(failEveryOther))
+		s, err := NewPool(ctx, cfg, newFakeTarget(failEveryOther))
 		require.NoError(t, err)
 		defer s.Close()
 

@@ -15,8 +15,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-func TestParsePlan(t *testing.T) {
-	for text, want := range map[string]Plan{
+func TestParseScript(t *testing.T) {
+	for text, want := range map[string]Script{
 		"none":               nil,
 		"kill leader at 1s":  {{Action: ActionKill, Node: NodeLeader, At: time.Second}},
 		"  join   at 500ms ": {{Action: ActionJoin, At: 500 * time.Millisecond}},
@@ -34,13 +34,13 @@ func TestParsePlan(t *testing.T) {
 			{Action: ActionRestart, At: 2 * time.Second},
 		},
 	} {
-		got, err := ParsePlan(text)
+		got, err := ParseScript(text)
 		assert.NoError(t, err, text)
 		assert.Empty(t, cmp.Diff(want, got, cmpopts.IgnoreFields(Step{}, "Text")), "%s (-want +got)", text)
 	}
 }
 
-func TestParsePlanErrors(t *testing.T) {
+func TestParseScriptErrors(t *testing.T) {
 	unknown := func(event string) string {
 		return fmt.Sprintf("has an unknown event %q; the valid events are: %s", event, strings.Join(stepSyntax, "; "))
 	}
@@ -126,7 +126,7 @@ func TestInfeasiblePlans(t *testing.T) {
 	}
 }
 
-// A plan is checked against the window after --duration has been applied.
+// A script is checked against the window after --duration has been applied.
 func TestPlanMustFitOverriddenWindow(t *testing.T) {
 	e := parse(t, "name: x\nfixed: {events: kill leader at 1s}\n")
 	e.Measure.Duration = time.Second
@@ -170,25 +170,25 @@ func drawStep(t *rapid.T) string {
 	return strings.Join(words, " ")
 }
 
-// A plan survives formatting and parsing, its timeline is in order, and each step that has a
+// A script survives formatting and parsing, its timeline is in order, and each step that has a
 // duration is undone exactly once.
 func TestPlanProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		text := strings.Join(rapid.SliceOfN(rapid.Custom(drawStep), 1, 6).Draw(t, "plan"), "; ")
-		plan, err := ParsePlan(text)
+		text := strings.Join(rapid.SliceOfN(rapid.Custom(drawStep), 1, 6).Draw(t, "script"), "; ")
+		script, err := ParseScript(text)
 		if err != nil {
 			// Only a restart before a kill and overlapping link faults can be invalid.
 			require.Regexp(t, "restart|slow|partition|reconnect", text, err)
 			return
 		}
-		reparsed, err := ParsePlan(plan.String())
+		reparsed, err := ParseScript(script.String())
 		require.NoError(t, err)
-		require.Equal(t, plan, reparsed)
+		require.Equal(t, script, reparsed)
 
 		started := map[int]bool{}
 		undone := map[int]bool{}
 		var previous time.Duration
-		for _, transition := range plan.Timeline() {
+		for _, transition := range script.Timeline() {
 			require.GreaterOrEqual(t, transition.At, previous)
 			previous = transition.At
 			if !transition.Undo {
@@ -199,7 +199,7 @@ func TestPlanProperties(t *testing.T) {
 			require.False(t, undone[transition.Step], "step %d is undone twice", transition.Step)
 			undone[transition.Step] = true
 		}
-		for i, step := range plan {
+		for i, step := range script {
 			require.True(t, started[i], "step %d never starts", i)
 			require.Equal(t, step.Duration > 0, undone[i], "whether step %d is undone", i)
 		}

@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// Plan is the schedule of faults and other events during a measurement window, ordered by time. Its
+// Script is the schedule of faults and other events during a measurement window, ordered by time. Its
 // text form is "none" or a list of steps separated by semicolons:
 //
 //	kill leader at 1s; restart killed at 2s
 //	slow follower by 50ms at 1s for 2s
 //
 // The syntax has no commas, so that --vary can take a list of plans.
-type Plan []Step
+type Script []Step
 
-// Step is one event of a Plan.
+// Step is one event of a Script.
 type Step struct {
 	// Action is one of the Action constants.
 	Action string
@@ -64,27 +64,27 @@ var stepSyntax = []string{
 	"reconnect at TIME",
 }
 
-const emptyPlan = "none"
+const emptyScript = "none"
 
-// ParsePlan parses the text form of a plan, whose steps may be in any order. As package setting
-// requires, the text of an error continues a sentence that starts with the plan.
-func ParsePlan(text string) (Plan, error) {
-	if text == emptyPlan {
+// ParseScript parses the text form of a script, whose steps may be in any order. As package setting
+// requires, the text of an error continues a sentence that starts with the script.
+func ParseScript(text string) (Script, error) {
+	if text == emptyScript {
 		return nil, nil
 	}
-	var plan Plan
+	var script Script
 	for stepText := range strings.SplitSeq(text, ";") {
 		step, err := parseStep(strings.TrimSpace(stepText))
 		if err != nil {
 			return nil, err
 		}
-		plan = append(plan, step)
+		script = append(script, step)
 	}
-	slices.SortStableFunc(plan, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
-	if err := plan.validateOrder(); err != nil {
+	slices.SortStableFunc(script, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	if err := script.validateOrder(); err != nil {
 		return nil, err
 	}
-	return plan, nil
+	return script, nil
 }
 
 // parseStep matches a step against the syntax of its action, word by word.
@@ -151,10 +151,10 @@ func (s *Step) setTime(keyword, word string) error {
 }
 
 // validateOrder checks that every restart follows a kill, and that link faults do not overlap.
-func (p Plan) validateOrder() error {
+func (sc Script) validateOrder() error {
 	killed := 0
 	var linkFault Step // the most recent one
-	for _, step := range p {
+	for _, step := range sc {
 		switch step.Action {
 		case ActionKill:
 			killed++
@@ -182,8 +182,8 @@ func (p Plan) validateOrder() error {
 }
 
 // validateWindow checks that every step starts and ends within the measurement window.
-func (p Plan) validateWindow(window time.Duration) error {
-	for _, step := range p {
+func (sc Script) validateWindow(window time.Duration) error {
+	for _, step := range sc {
 		if step.At >= window || step.At+step.Duration > window {
 			return fmt.Errorf("event %q does not fit into the measurement window of %v; raise --duration", step, window)
 		}
@@ -191,13 +191,13 @@ func (p Plan) validateWindow(window time.Duration) error {
 	return nil
 }
 
-// String returns the plan in the form that ParsePlan accepts.
-func (p Plan) String() string {
-	if len(p) == 0 {
-		return emptyPlan
+// String returns the script in the form that ParseScript accepts.
+func (sc Script) String() string {
+	if len(sc) == 0 {
+		return emptyScript
 	}
 	var steps []string
-	for _, step := range p {
+	for _, step := range sc {
 		steps = append(steps, step.String())
 	}
 	return strings.Join(steps, "; ")
@@ -206,55 +206,57 @@ func (p Plan) String() string {
 // String returns the step as it was written.
 func (s Step) String() string { return s.Text }
 
-// Type returns the placeholder for a plan in help texts.
-func (Plan) Type() string { return "EVENT;..." }
+// Type returns the placeholder for a script in help texts.
+func (Script) Type() string { return "EVENT;..." }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (p *Plan) UnmarshalText(text []byte) error {
-	plan, err := ParsePlan(string(text))
+func (sc *Script) UnmarshalText(text []byte) error {
+	script, err := ParseScript(string(text))
 	if err != nil {
 		return err
 	}
-	*p = plan
+	*sc = script
 	return nil
 }
 
 // HasAction reports whether any step performs one of the actions.
-func (p Plan) HasAction(actions ...string) bool {
-	return slices.ContainsFunc(p, func(s Step) bool { return slices.Contains(actions, s.Action) })
+func (sc Script) HasAction(actions ...string) bool {
+	return slices.ContainsFunc(sc, func(s Step) bool { return slices.Contains(actions, s.Action) })
 }
 
 // ChangesLinks reports whether any step gives the links of one node faults of their own.
-func (p Plan) ChangesLinks() bool { return p.HasAction(ActionPartition, ActionSlow, ActionReconnect) }
+func (sc Script) ChangesLinks() bool {
+	return sc.HasAction(ActionPartition, ActionSlow, ActionReconnect)
+}
 
 // HasBacklog reports whether a node has to catch up on all keys that were loaded before the window.
-func (p Plan) HasBacklog() bool { return p.HasAction(ActionJoin, ActionReconnect) }
+func (sc Script) HasBacklog() bool { return sc.HasAction(ActionJoin, ActionReconnect) }
 
 // HasCatchUp reports whether any step ends with a node that has to catch up.
-func (p Plan) HasCatchUp() bool {
-	return p.HasBacklog() || p.HasAction(ActionRestart, ActionPause, ActionPartition)
+func (sc Script) HasCatchUp() bool {
+	return sc.HasBacklog() || sc.HasAction(ActionRestart, ActionPause, ActionPartition)
 }
 
 // Transition is the start or the end of a step.
 type Transition struct {
 	// At is the time of the transition, relative to the start of the window.
 	At time.Duration
-	// Step is the index of the step in its plan.
+	// Step is the index of the step in its script.
 	Step int
 	// Undo is true at the end of a step, and false at its start.
 	Undo bool
 }
 
-// Timeline returns the transitions of the plan in chronological order. If one step ends when
+// Timeline returns the transitions of the script in chronological order. If one step ends when
 // another starts, the end comes first.
-func (p Plan) Timeline() []Transition {
+func (sc Script) Timeline() []Transition {
 	var timeline []Transition
-	for i, step := range p {
+	for i, step := range sc {
 		if step.Duration > 0 {
 			timeline = append(timeline, Transition{At: step.At + step.Duration, Step: i, Undo: true})
 		}
 	}
-	for i, step := range p {
+	for i, step := range sc {
 		timeline = append(timeline, Transition{At: step.At, Step: i})
 	}
 	slices.SortStableFunc(timeline, func(a, b Transition) int { return cmp.Compare(a.At, b.At) })
