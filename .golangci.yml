@@ -246,7 +246,7 @@ linters:
             - {pkg: raftlab/bench/internal/analysis, desc: the lab measures and draws no conclusions}
             - {pkg: raftlab/bench/internal/report, desc: measuring is independent of reporting}
             - {pkg: raftlab/bench/internal/doc, desc: measuring is independent of reporting}
-            - {pkg: raftlab/bench/internal/builtin, desc: the lab asks a driver for its capabilities}
+            - {pkg: raftlab/bench/internal/driver/builtin, desc: the lab asks a driver for its capabilities}
         studies:
           list-mode: lax
           files:

@@ -20,8 +20,8 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
 	"raftlab/internal/testutil"
 )

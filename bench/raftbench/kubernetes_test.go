@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/results"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"

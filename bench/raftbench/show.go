@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/targetfile"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/targetfile"
+	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/bench/stores/internal/options"
 	"raftlab/bench/target"
 )

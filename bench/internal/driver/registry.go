@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/targetfile"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )

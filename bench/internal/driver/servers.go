@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/procfs"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/kube"
-	"raftlab/bench/internal/relay"
+	"raftlab/bench/internal/driver/kube"
+	"raftlab/bench/internal/driver/relay"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 )

@@ -18,9 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver/service"
+	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/service"
-	"raftlab/bench/internal/targetfile"
 	"raftlab/bench/raftbench"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/relay"
+	"raftlab/bench/internal/driver/relay"
 )
 
 // expandBuiltIn expands a built-in experiment after some assignments. One with a comma is a --vary.

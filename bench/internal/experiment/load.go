@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/targetfile"
 	"raftlab/internal/cli"
 )
 

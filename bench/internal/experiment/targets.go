@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/targetfile"
+	"raftlab/bench/internal/driver/builtin"
+	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/kv/setting"
 )
 

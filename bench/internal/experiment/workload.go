@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/experiment/ycsb"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/ycsb"
 )
 
 // HasWorkload reports whether a YCSB workload has determined the settings of the load.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"

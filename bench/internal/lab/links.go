@@ -3,8 +3,8 @@ package lab
 import (
 	"time"
 
+	"raftlab/bench/internal/driver/relay"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/relay"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )

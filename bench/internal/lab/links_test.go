@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver/relay"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/relay"
 	"raftlab/bench/internal/results"
 )
 

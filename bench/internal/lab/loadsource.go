@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"raftlab/bench/internal/secret"
+	"raftlab/bench/internal/driver/secret"
 )
 
 const maxTailSize = 16 << 10

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"

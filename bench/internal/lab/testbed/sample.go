@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/relay"
+	"raftlab/bench/internal/driver/relay"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"

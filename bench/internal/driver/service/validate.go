@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/placeholder"
+	"raftlab/bench/internal/driver/placeholder"
 )
 
 // validator checks a description and compiles its regular expressions. It keeps the first error.

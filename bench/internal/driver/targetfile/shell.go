@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/placeholder"
-	"raftlab/bench/internal/service"
+	"raftlab/bench/internal/driver/placeholder"
+	"raftlab/bench/internal/driver/service"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 	"raftlab/internal/cli"

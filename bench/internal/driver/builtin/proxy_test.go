@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"

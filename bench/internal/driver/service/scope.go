@@ -7,8 +7,8 @@ import (
 	"os"
 	"strings"
 
-	"raftlab/bench/internal/placeholder"
-	"raftlab/bench/internal/secret"
+	"raftlab/bench/internal/driver/placeholder"
+	"raftlab/bench/internal/driver/secret"
 )
 
 // scope resolves the placeholders that are the same for all operations of a client.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver/placeholder"
+	"raftlab/bench/internal/driver/secret"
+	"raftlab/bench/internal/driver/service"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/placeholder"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/secret"
-	"raftlab/bench/internal/service"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/clienttest"
 )

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/placeholder"
+	"raftlab/bench/internal/driver/placeholder"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/kv/setting"

@@ -17,7 +17,7 @@ import (
 
 // vaultExample returns the file for Vault that the documentation shows.
 func vaultExample(t *testing.T) *File {
-	text, err := os.ReadFile("../../../docs/stores-reference.md")
+	text, err := os.ReadFile("../../../../docs/stores-reference.md")
 	require.NoError(t, err)
 	_, source, _ := strings.Cut(string(text), "### Example: Vault")
 	_, source, _ = strings.Cut(source, "```yaml\n")
@@ -128,7 +128,7 @@ func eventually(
 
 // The file for OpenRaft's example is valid, apart from the schema that it finds next to the server.
 func TestOpenRaftExampleIsValid(t *testing.T) {
-	source, err := os.ReadFile("../../../docs/targets/openraft.yaml")
+	source, err := os.ReadFile("../../../../docs/targets/openraft.yaml")
 	require.NoError(t, err)
 	system := mustLoad(t, strings.Replace(string(source), "proto: proto/app.proto\n", "", 1)).System()
 	assert.True(t, system.SupportsRelay)

@@ -45,7 +45,7 @@ func parseObjects(t *testing.T, text string) (all []object) {
 // The manifest in docs/deploy contains no Job, which could not be applied again after a change, and
 // raftkv accepts its flags.
 func TestManifest(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/deploy/kubernetes.yaml")
+	text, err := os.ReadFile("../../../../docs/deploy/kubernetes.yaml")
 	require.NoError(t, err)
 	var kinds []string
 	for _, o := range parseObjects(t, string(text)) {

@@ -1,8 +1,8 @@
 package targetfile
 
 import (
+	"raftlab/bench/internal/driver/service"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/service"
 )
 
 // storageText returns the value of ${storage}, before its own placeholders are replaced.

@@ -9,7 +9,7 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"raftlab/bench/internal/placeholder"
+	"raftlab/bench/internal/driver/placeholder"
 	"raftlab/internal/cli"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"raftlab/bench/internal/service"
+	"raftlab/bench/internal/driver/service"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver/service"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/service"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"

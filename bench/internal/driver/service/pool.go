@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/bench/internal/interrupt"
+	"raftlab/bench/internal/driver/interrupt"
 	"raftlab/internal/h2"
 )
 

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/clienttest"

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/bench/internal/placeholder"
-	"raftlab/bench/internal/service"
+	"raftlab/bench/internal/driver/placeholder"
+	"raftlab/bench/internal/driver/service"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )

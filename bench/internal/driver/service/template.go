@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"raftlab/bench/internal/placeholder"
+	"raftlab/bench/internal/driver/placeholder"
 )
 
 // arguments are what differs between the operations that use the same call.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/placeholder"
-	"raftlab/bench/internal/service"
+	"raftlab/bench/internal/driver/placeholder"
+	"raftlab/bench/internal/driver/service"
 	"raftlab/internal/cli"
 )
 

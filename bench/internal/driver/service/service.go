@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"raftlab/bench/internal/placeholder"
+	"raftlab/bench/internal/driver/placeholder"
 	"raftlab/bench/target"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"raftlab/bench/internal/driver/service"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/service"
 	"raftlab/bench/target"
 	"raftlab/internal/cli"
 )
