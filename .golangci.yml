@@ -205,7 +205,7 @@ linters:
             - "${base-path}/internal/shaper/*.go"
             - "${base-path}/internal/sharedfield/*.go"
             - "${base-path}/internal/timer/*.go"
-            - "${base-path}/bench/internal/stats/*.go"
+            - "${base-path}/bench/internal/analysis/stats/*.go"
             - "!$test"
           deny:
             - {pkg: raftlab/, desc: leaf packages depend on nothing else in raftlab}
@@ -227,7 +227,7 @@ linters:
           files:
             - "${base-path}/bench/internal/analysis/*.go"
             - "${base-path}/bench/internal/results/*.go"
-            - "${base-path}/bench/internal/history/*.go"
+            - "${base-path}/bench/internal/lab/history/*.go"
             - "!$test"
           deny:
             - {pkg: raftlab/, desc: analysis works on recorded results and must not link a node}
@@ -235,7 +235,7 @@ linters:
             - raftlab/bench/internal/humanize
             - raftlab/bench/internal/load
             - raftlab/bench/internal/results
-            - raftlab/bench/internal/stats
+            - raftlab/bench/internal/analysis/stats
             - raftlab/kv/setting
         lab:
           list-mode: lax
@@ -277,7 +277,7 @@ linters:
             - {pkg: raftlab/, desc: a document knows nothing about runs}
           allow:
             - raftlab/bench/internal/humanize
-            - raftlab/bench/internal/stats
+            - raftlab/bench/internal/analysis/stats
   exclusions:
     generated: lax
     rules:

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/internal/process"
 )
 
@@ -26,7 +26,7 @@ func TestGeneratorCommand(t *testing.T) {
 
 	var ready process.Ready
 	require.NoError(t, json.NewDecoder(stdout).Decode(&ready))
-	client, err := remote.Dial(ctx, ready.Addr)
+	client, err := generator.Dial(ctx, ready.Addr)
 	require.NoError(t, err)
 
 	interrupt()

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/stats"
 )
 
 func firstResult(run *results.Run) *analysis.Result { return &analysis.Summarize(run).Results[0] }

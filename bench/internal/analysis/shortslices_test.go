@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/stats"
 )
 
 // Two repetitions in short slices are enough for all three verdicts, although the machine's speed

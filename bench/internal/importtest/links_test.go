@@ -18,14 +18,14 @@ func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-test",
 		"-f", `{{.ImportPath}}:{{join .Imports " "}}`,
 		"raftlab/bench/internal/analysis",
-		"raftlab/bench/internal/cpuprofile",
+		"raftlab/bench/internal/analysis/cpuprofile",
 		"raftlab/bench/internal/doc",
 		"raftlab/bench/internal/doc/chart",
-		"raftlab/bench/internal/history",
+		"raftlab/bench/internal/lab/history",
 		"raftlab/bench/internal/load",
 		"raftlab/bench/internal/report/phrase",
 		"raftlab/bench/internal/results",
-		"raftlab/bench/internal/stats",
+		"raftlab/bench/internal/analysis/stats",
 	).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	for line := range strings.Lines(string(out)) {

@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
@@ -88,7 +88,7 @@ func executeSource(t *testing.T, source string, change func(*options)) (*results
 	o := &options{experiment: e, matrix: m, run: study.NewRun(e, m), ctx: ctx}
 	o.run.ID = "test"
 	o.run.Seed = 1
-	o.run.Environment = remote.Environment(process.Build{})
+	o.run.Environment = generator.Environment(process.Build{})
 	o.Dir, err = results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	if change != nil {
@@ -140,7 +140,7 @@ func TestMain(m *testing.M) {
 		lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 		if err == nil {
 			fmt.Printf("{\"event\": \"ready\", \"addr\": %q}\n", lis.Addr())
-			err = remote.Serve(context.Background(), lis, experiment.NewRegistry())
+			err = generator.Serve(context.Background(), lis, experiment.NewRegistry())
 		}
 		panic(err)
 	}

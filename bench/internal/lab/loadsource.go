@@ -10,8 +10,8 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/kube"
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/dial"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -25,7 +25,7 @@ type loadSource struct {
 	target driver.Client // the connections of the measured load; nil for a remote generator
 
 	addr   string // of a remote generator, or ""
-	client *remote.Client
+	client *generator.Client
 	conn   *grpc.ClientConn // for its resource usage
 
 	closers []func() error
@@ -44,7 +44,7 @@ func (g *loadSource) connect(ctx context.Context, pods *kube.Pods, options drive
 		return err
 	}
 
-	if g.client, err = remote.Dial(ctx, g.addr); err != nil {
+	if g.client, err = generator.Dial(ctx, g.addr); err != nil {
 		return err
 	}
 	g.closers = append(g.closers, g.client.Close)
@@ -68,17 +68,17 @@ func (g *loadSource) openTarget(options driver.Options) (tgt driver.Client, err 
 	return tgt, err
 }
 
-// Run implements remote.Generator.
-func (g *loadSource) Run(ctx context.Context, task *remote.Task) (result *remote.Result, err error) {
+// Run implements generator.Generator.
+func (g *loadSource) Run(ctx context.Context, task *generator.Task) (result *generator.Result, err error) {
 	if g.client != nil {
 		return g.client.Run(ctx, task)
 	}
 	// Unmeasured tasks get a client of their own, with their own options. A client that infers
 	// revisions must be reused instead, because only it remembers the values that were put.
 	tgt := g.target
-	if task.Kind != remote.Measure && g.driver.ReportsRevisions {
+	if task.Kind != generator.Measure && g.driver.ReportsRevisions {
 		if tgt, err = g.openTarget(task.Options); err != nil {
-			return &remote.Result{}, err
+			return &generator.Result{}, err
 		}
 	}
 	asGenerator(ctx, func(ctx context.Context) { result, err = task.Run(ctx, tgt) })
@@ -148,7 +148,7 @@ func configureRuntime(jobs []Job) (restore func()) {
 	}
 	cfg.MemoryLimit = 0
 	cfg.GOMAXPROCS = 0
-	restoreProcs := remote.RaiseGOMAXPROCS(maxRate)
+	restoreProcs := generator.RaiseGOMAXPROCS(maxRate)
 	restoreSettings := cfg.ConfigureRuntime()
 	return func() {
 		restoreSettings()
@@ -165,7 +165,7 @@ func PodEnvironment(ctx context.Context, pods *kube.Pods) (results.Environment, 
 		return results.Environment{}, err
 	}
 	defer stop()
-	client, err := remote.Dial(ctx, addr)
+	client, err := generator.Dial(ctx, addr)
 	if err != nil {
 		return results.Environment{}, err
 	}

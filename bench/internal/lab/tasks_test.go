@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 )
 
@@ -25,6 +25,6 @@ func TestTasksUseTheRunningNodes(t *testing.T) {
 	require.NoError(t, trial.connect(t.Context()))
 
 	require.NoError(t, bed.Nodes.Node(1).Kill())
-	task := trial.newBulkTask(remote.ReadBack, trial.loadConfig())
+	task := trial.newBulkTask(generator.ReadBack, trial.loadConfig())
 	assert.Equal(t, []string{bed.Nodes.Node(2).Addr, bed.Nodes.Node(3).Addr}, task.Options.Endpoints)
 }

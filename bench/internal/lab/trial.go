@@ -10,9 +10,9 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/external"
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/process"
 	"raftlab/internal/timer"
@@ -170,7 +170,7 @@ func (t *trial) openGenerator(ctx context.Context) error {
 // accept connections long before that.
 func (t *trial) waitUntilServing(ctx context.Context) error {
 	put := func(cfg load.Config) error {
-		task := t.newTask(remote.Preload, cfg)
+		task := t.newTask(generator.Preload, cfg)
 		tgt, err := t.variant.Settings.Driver().NewClient(task.Options)
 		if err != nil {
 			return load.Permanent(err)

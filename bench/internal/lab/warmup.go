@@ -6,10 +6,10 @@ import (
 	"math"
 	"time"
 
+	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 const (
@@ -57,7 +57,7 @@ func (t *trial) detectSteadyState(ctx context.Context) (observation, error) {
 	minIntervals, maxIntervals := t.planner.observationLimits()
 	var intervals []load.Interval
 	for {
-		result, err := t.run(ctx, t.newTask(remote.Measure, cfg))
+		result, err := t.run(ctx, t.newTask(generator.Measure, cfg))
 		if err != nil {
 			return observation{}, err
 		}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"raftlab/bench/internal/lab/fault"
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 )
 
@@ -35,7 +35,7 @@ func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, erro
 // measureWindow runs the load, injects the planned events, collects profiles if the job asks for
 // them, and evaluates the result.
 func (t *trial) measureWindow(ctx context.Context) (err error) {
-	task := t.newTask(remote.Measure, t.loadConfig())
+	task := t.newTask(generator.Measure, t.loadConfig())
 	var profiler *profile.Profiler
 	if options := t.job.Profile; options != nil {
 		processes := profile.Processes{Servers: t.launch.bed, Generator: t.generator.addr, Self: t.selfName()}

@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/stats"
 )
 
 // A load sweep gets a chart, with each marker at the position of its value.

@@ -7,12 +7,12 @@ import (
 	"strconv"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // timelinesSection shows how the throughput or the latency changed during typical trials.

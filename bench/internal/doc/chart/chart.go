@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/analysis/stats"
 )
 
 // Chart is a plot with its wording. It has either Bars along its X axis, or any of the other marks

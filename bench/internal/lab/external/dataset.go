@@ -9,21 +9,21 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/remote"
 	"raftlab/internal/timer"
 )
 
 // Client is a trial's connection to the store, through its load generator.
 type Client interface {
 	// Run executes a task without any check.
-	remote.Generator
+	generator.Generator
 	// Load returns the configuration of the trial's measured load.
 	Load() load.Config
 	// Target returns the connections of the load if this process generates it, and otherwise nil.
 	Target() load.Target
-	// ReadSpace runs a task of kind remote.ReadSpace.
-	ReadSpace(ctx context.Context) (*remote.Result, error)
+	// ReadSpace runs a task of kind generator.ReadSpace.
+	ReadSpace(ctx context.Context) (*generator.Result, error)
 	// Delete deletes keys of the trial. It has no overall timeout, and fails only if it stops making
 	// progress.
 	Delete(ctx context.Context, keys load.KeySet) error
@@ -116,15 +116,15 @@ func (d *DataSet) readSpace(ctx context.Context) error {
 	return err
 }
 
-// Run implements remote.Generator.
-func (d *DataSet) Run(ctx context.Context, task *remote.Task) (*remote.Result, error) {
-	isLoad := task.Kind == remote.Preload || task.Kind == remote.Measure
-	writes := task.Kind == remote.Preload || task.Load.Writes()
+// Run implements generator.Generator.
+func (d *DataSet) Run(ctx context.Context, task *generator.Task) (*generator.Result, error) {
+	isLoad := task.Kind == generator.Preload || task.Kind == generator.Measure
+	writes := task.Kind == generator.Preload || task.Load.Writes()
 	if !isLoad || (!writes && !d.settings.Driver().Evicts) {
 		return d.client.Run(ctx, task)
 	}
 	if err := d.readSpace(ctx); err != nil {
-		return &remote.Result{}, err
+		return &generator.Result{}, err
 	}
 	if !d.settings.Driver().Evicts {
 		return d.runWithinBudget(ctx, task)
@@ -132,7 +132,7 @@ func (d *DataSet) Run(ctx context.Context, task *remote.Task) (*remote.Result, e
 
 	// The measured load has the most clients, so a trial that cannot fit ends before its preload.
 	if err := d.store.budget.reserveBuffers(d.client.Load()); err != nil {
-		return &remote.Result{}, err
+		return &generator.Result{}, err
 	}
 	watched, stop := d.watchEvictions(ctx)
 	result, err := d.runWithinBudget(watched, task)
@@ -178,13 +178,13 @@ func (d *DataSet) watchEvictions(ctx context.Context) (_ context.Context, stop f
 }
 
 // runWithinBudget runs a preload or a measured load, limits its puts and records their keys.
-func (d *DataSet) runWithinBudget(ctx context.Context, task *remote.Task) (*remote.Result, error) {
+func (d *DataSet) runWithinBudget(ctx context.Context, task *generator.Task) (*generator.Result, error) {
 	cfg := &task.Load
 	budget := d.store.budget
-	isPreload := task.Kind == remote.Preload
+	isPreload := task.Kind == generator.Preload
 	// The budget counts in the smallest puts and keys. A larger one counts as several.
 	putSize := budget.initial.PutSize(len(cfg.AppendKey(nil, 0)) + int(cfg.SmallSizes().Min()))
-	task.PutScale = remote.PutScale{Space: budget.initial, Unit: putSize}
+	task.PutScale = generator.PutScale{Space: budget.initial, Unit: putSize}
 	preloadPuts := weighKeys(cfg, &task.PutScale)
 	weightedKeys := preloadPuts
 	if !isPreload && cfg.InsertRatio > 0 { // assume that every put adds a key
@@ -193,7 +193,7 @@ func (d *DataSet) runWithinBudget(ctx context.Context, task *remote.Task) (*remo
 	maxPuts := budget.maxPuts(cfg.KeyPrefix, weightedKeys, putSize)
 	if isPreload && task.TimeLimit == 0 && int64(weightedKeys) > maxPuts {
 		work := fmt.Sprintf("preloading keys=%d (up to %s)", cfg.Keys, formatBytes(int64(weightedKeys)*putSize))
-		return &remote.Result{}, budget.limitError(work)
+		return &generator.Result{}, budget.limitError(work)
 	}
 	task.MaxPuts = &maxPuts
 	result, err := d.client.Run(ctx, task)
@@ -222,14 +222,14 @@ func (d *DataSet) runWithinBudget(ctx context.Context, task *remote.Task) (*remo
 }
 
 // worstCasePuts returns the most that a task with MaxPuts can have written.
-func worstCasePuts(task *remote.Task) *remote.PutStats {
+func worstCasePuts(task *generator.Task) *generator.PutStats {
 	cfg := &task.Load
 	keys := cfg.Keys
-	if task.Kind == remote.Measure && cfg.InsertRatio > 0 {
+	if task.Kind == generator.Measure && cfg.InsertRatio > 0 {
 		// Each client may also have skipped a key that it claimed but never sent.
 		keys += cfg.InsertedKeys + int(*task.MaxPuts) + cfg.Clients
 	}
-	puts := &remote.PutStats{Sent: *task.MaxPuts, Acknowledged: true}
+	puts := &generator.PutStats{Sent: *task.MaxPuts, Acknowledged: true}
 	for key := range keys {
 		puts.Written.Add(key)
 	}
@@ -242,7 +242,7 @@ func worstCasePuts(task *remote.Task) *remote.PutStats {
 }
 
 // weighKeys returns the number of puts that writing each key of a load once counts as.
-func weighKeys(cfg *load.Config, scale *remote.PutScale) int {
+func weighKeys(cfg *load.Config, scale *generator.PutScale) int {
 	keySize := len(cfg.AppendKey(nil, 0))
 	if len(cfg.ValueSizes) == 0 {
 		return cfg.Keys + cfg.Large.Keys(cfg.Keys)*int(scale.Weight(keySize+cfg.Large.Size)-1)

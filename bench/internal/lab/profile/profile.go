@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/cpuprofile"
+	"raftlab/bench/internal/analysis/cpuprofile"
+	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/process"
 )
@@ -125,7 +125,7 @@ func New(ctx context.Context, options *Options, processes Processes, dir *result
 	}
 	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	serveErr := make(chan error, 1)
-	go func() { serveErr <- remote.Serve(serveCtx, lis, nil) }()
+	go func() { serveErr <- generator.Serve(serveCtx, lis, nil) }()
 	p.stopServing = func() error {
 		stop()
 		return <-serveErr

@@ -9,7 +9,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"raftlab/bench/internal/history"
+	"raftlab/bench/internal/lab/history"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 )

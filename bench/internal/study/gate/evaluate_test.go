@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/gate"
 )

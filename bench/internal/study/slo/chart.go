@@ -3,12 +3,12 @@ package slo
 import (
 	"fmt"
 
+	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // searchChart has a marker for each trial of a rate search, and a line at the SLO's limit.

@@ -3,9 +3,9 @@ package slo_test
 import (
 	"testing"
 
+	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/studytest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/analysis/stats"
 )
 
 // confirm compares the best configuration with the starting point on fresh clusters, and reaches

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/analysis/stats"
 )
 
 // The time between the last screening and the confirmation is divided at these points.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/analysis/stats"
 )
 
 // Setting is a setting that the search may change.

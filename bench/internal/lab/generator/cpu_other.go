@@ -1,6 +1,6 @@
 //go:build !linux && !darwin
 
-package remote
+package generator
 
 // cpuModel returns "", because the CPU model name is unknown on this system.
 func cpuModel() string { return "" }
