@@ -232,7 +232,7 @@ linters:
           deny:
             - {pkg: raftlab/, desc: analysis works on recorded results and must not link a node}
           allow:
-            - raftlab/bench/internal/humanize
+            - raftlab/bench/internal/report/humanize
             - raftlab/bench/internal/load
             - raftlab/bench/internal/results
             - raftlab/bench/internal/analysis/stats
@@ -245,16 +245,16 @@ linters:
           deny:
             - {pkg: raftlab/bench/internal/analysis, desc: the lab measures and draws no conclusions}
             - {pkg: raftlab/bench/internal/report, desc: measuring is independent of reporting}
-            - {pkg: raftlab/bench/internal/doc, desc: measuring is independent of reporting}
+            - {pkg: raftlab/bench/internal/report/doc, desc: measuring is independent of reporting}
             - {pkg: raftlab/bench/internal/driver/builtin, desc: the lab asks a driver for its capabilities}
         studies:
           list-mode: lax
           files:
             - "${base-path}/bench/internal/**"
             - "!${base-path}/bench/internal/study/**"
-            - "!${base-path}/bench/internal/overview/*.go"
-            - "!${base-path}/bench/internal/resultspage/*.go"
-            - "!${base-path}/bench/internal/view/*.go"
+            - "!${base-path}/bench/internal/report/overview/*.go"
+            - "!${base-path}/bench/internal/report/resultspage/*.go"
+            - "!${base-path}/bench/internal/report/view/*.go"
             - "!$test"
           deny:
             - {pkg: raftlab/bench/internal/study, desc: this package must not know which study is running}
@@ -262,21 +262,21 @@ linters:
           list-mode: lax
           files:
             - "${base-path}/bench/internal/report/**"
-            - "${base-path}/bench/internal/overview/*.go"
-            - "${base-path}/bench/internal/resultspage/*.go"
-            - "${base-path}/bench/internal/view/*.go"
+            - "${base-path}/bench/internal/report/overview/*.go"
+            - "${base-path}/bench/internal/report/resultspage/*.go"
+            - "${base-path}/bench/internal/report/view/*.go"
             - "!$test"
           deny:
             - {pkg: raftlab/bench/internal/lab, desc: a report is built from recorded results}
         doc:
           list-mode: lax
           files:
-            - "${base-path}/bench/internal/doc/**"
+            - "${base-path}/bench/internal/report/doc/**"
             - "!$test"
           deny:
             - {pkg: raftlab/, desc: a document knows nothing about runs}
           allow:
-            - raftlab/bench/internal/humanize
+            - raftlab/bench/internal/report/humanize
             - raftlab/bench/internal/analysis/stats
   exclusions:
     generated: lax

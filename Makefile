@@ -150,7 +150,7 @@ results: ## measure everything in docs/results.md and docs/store-comparison.md, 
 	@$(MAKE) --no-print-directory results-page
 
 results-page: ## rewrite those two pages and their charts from the runs of make results
-	$(GO) run ./bench/internal/resultspage -runs $(RESULTS) -out $(RESULTS_PAGE)
+	$(GO) run ./bench/internal/report/resultspage -runs $(RESULTS) -out $(RESULTS_PAGE)
 
 test-stores: build build-stores ## test the adapters for the other stores
 	$(GO) test -C bench/stores -vet=off -count=1 -timeout 20m ./...

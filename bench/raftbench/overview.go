@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/overview"
+	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 )

@@ -9,7 +9,7 @@ import (
 	"gonum.org/v1/gonum/stat"
 
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/doc/chart"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/doc/chart"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 )

@@ -2,7 +2,7 @@ package report
 
 import (
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 )
 

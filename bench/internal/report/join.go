@@ -3,7 +3,7 @@ package report
 import (
 	"slices"
 
-	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 )
 

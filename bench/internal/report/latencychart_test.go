@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/runtest"
 )

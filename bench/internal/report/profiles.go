@@ -12,8 +12,8 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"

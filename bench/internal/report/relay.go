@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/humanize"
 )
 
 // relayNote says which stores were relayed, and gives the measured round trip for each link delay.

@@ -25,8 +25,8 @@ import (
 	"path/filepath"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )

@@ -10,10 +10,10 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )

@@ -11,7 +11,7 @@ import (
 	"text/template"
 
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/humanize"
 )
 
 // Warning is a reason to doubt the metrics of a run, or something else that its reader must know.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/tune/search"
 )

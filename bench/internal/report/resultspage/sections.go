@@ -3,8 +3,8 @@ package main
 import (
 	"fmt"
 
-	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/overview"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )

@@ -4,7 +4,7 @@ import (
 	"html/template"
 	"strings"
 
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/humanize"
 )
 
 // Block is a part of a section. The types of this package that implement it are used as values, not

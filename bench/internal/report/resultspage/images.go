@@ -9,9 +9,9 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/doc/chart"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/doc"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 )
 

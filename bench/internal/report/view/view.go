@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"path/filepath"
 
-	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 )

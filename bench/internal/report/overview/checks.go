@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 )

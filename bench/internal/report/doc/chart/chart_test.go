@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/humanize"
 )
 
 // An axis covers its values, runs in the right direction, and has ticks whose labels don't overlap.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"text/template"
 
-	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc/chart"
 )
 
 //go:embed *.md.tmpl
