@@ -71,7 +71,7 @@ test race: export RAPID_SEED ?= 1
 
 # These packages run without the race detector, which would make them many times slower. labsim
 # simulates long runs of the lab, whose own tests use the detector. The others start no goroutines.
-NO_RACE := $(addprefix raftlab/bench/internal/,labsim analysis analysis/stats experiment) \
+NO_RACE := $(addprefix raftlab/bench/internal/,testsupport/labsim analysis analysis/stats experiment) \
 	$(shell $(GO) list ./bench/internal/study/...)
 # In alphabetical order this slow package would start last, and leave the other cores idle.
 RACE_FIRST := raftlab/kv/node

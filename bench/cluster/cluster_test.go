@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/subprocess"
+	"raftlab/bench/internal/testsupport/clustertest"
 )
 
 // environmentOf returns the environment of a process as the kernel reports it.

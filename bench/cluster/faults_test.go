@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"

@@ -28,8 +28,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/subprocess"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	transportv1 "raftlab/proto/raftlab/transport/v1"

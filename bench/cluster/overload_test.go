@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	"raftlab/kv/node"

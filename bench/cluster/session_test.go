@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"

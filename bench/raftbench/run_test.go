@@ -19,10 +19,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"
 )

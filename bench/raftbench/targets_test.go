@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 	"raftlab/transport/auth"

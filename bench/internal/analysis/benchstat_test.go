@@ -18,7 +18,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 func onlyCurve(t *testing.T, run *results.Run) analysis.Curve {

@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // A variant has not failed because of one failed trial, or of several that are not consecutive.

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // The slowest size class decides, unless one of the variants doesn't have it.

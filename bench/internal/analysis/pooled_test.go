@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // For an M/M/1 queue, the pooled p99 is within 15% of the true one, or else the trials are reported

@@ -9,7 +9,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // Two repetitions in short slices are enough for all three verdicts, although the machine's speed

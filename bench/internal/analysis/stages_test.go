@@ -9,7 +9,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 func TestStageMetrics(t *testing.T) {

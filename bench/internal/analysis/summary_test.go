@@ -10,7 +10,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 func TestSummarize(t *testing.T) {

@@ -16,12 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 	"raftlab/kv"
 )

@@ -13,7 +13,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 const plateauOfCurveReport = `chunk-size=256KiB to 1MiB are within \d% of the best throughput \(2\d\d MB/s\)\.`

@@ -14,7 +14,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // referenceRun is a real run that is part of the repository.

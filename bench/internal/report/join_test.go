@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // The rates of a join are in every format, whether or not the catch-up time is the primary metric.

@@ -14,7 +14,7 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // uniformHistogram has n latencies that are spread evenly up to longest.

@@ -11,8 +11,8 @@ import (
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 func TestReportComparesEachSizeClass(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // profiledReport returns a report whose leaders take 10 µs and 40 µs per operation. The difference is

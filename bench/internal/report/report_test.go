@@ -18,11 +18,11 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/golden"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // twoTargetsReport compares two targets under one load for each ratio of the second to the first.

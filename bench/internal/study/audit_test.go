@@ -13,7 +13,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
-	"raftlab/bench/internal/study/labtest"
+	"raftlab/bench/internal/testsupport/labtest"
 	"raftlab/bench/target"
 )
 

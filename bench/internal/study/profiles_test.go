@@ -8,7 +8,7 @@ import (
 
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/labtest"
+	"raftlab/bench/internal/testsupport/labtest"
 )
 
 func TestProfileJobs(t *testing.T) {

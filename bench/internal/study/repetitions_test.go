@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
-	"raftlab/bench/internal/study/labtest"
+	"raftlab/bench/internal/testsupport/labtest"
 )
 
 const twoVariants = "vary: {clients: [1, 2]}\n"

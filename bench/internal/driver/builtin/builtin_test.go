@@ -10,11 +10,11 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"

@@ -10,11 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 	"raftlab/kv/node"
 	"raftlab/transport"

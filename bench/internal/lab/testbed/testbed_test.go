@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/golden"
+	"raftlab/bench/internal/testsupport/golden"
 )
 
 // fakeFigure is a chart that consists of its title.

@@ -17,13 +17,13 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/golden"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // simulateBuiltIn returns a run with the variants of a built-in experiment, so that the overview is

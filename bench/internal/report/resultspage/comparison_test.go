@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/golden"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // storeBehavior is what an invented store does in each experiment of the comparison.

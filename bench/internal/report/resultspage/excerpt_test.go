@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/golden"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 func analyze(run *results.Run) *report.Report {

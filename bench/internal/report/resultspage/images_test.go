@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // parsedFigure is a figure as a browser reads it.

@@ -21,8 +21,8 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // serve requests a path from a handler for root.

@@ -10,9 +10,9 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study/all"
-	"raftlab/bench/internal/study/studytest"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 )
 
 // Every built-in experiment asks a question, gets results with a confidence level, and has an A/A

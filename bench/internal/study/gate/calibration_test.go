@@ -15,8 +15,8 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study/gate"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
 )
 

@@ -15,9 +15,9 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/gate"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 var quiet, noisy = runtest.Quiet, runtest.Noisy

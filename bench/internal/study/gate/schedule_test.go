@@ -11,7 +11,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
-	"raftlab/bench/internal/study/labtest"
+	"raftlab/bench/internal/testsupport/labtest"
 )
 
 func newGate(t *testing.T, repetitions int) *study.Runner {

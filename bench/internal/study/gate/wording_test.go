@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/study/studytest"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 )
 
 func TestWording(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/rank"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 var quiet = runtest.Quiet

@@ -18,8 +18,8 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
-	"raftlab/bench/internal/study/labtest"
 	"raftlab/bench/internal/study/rank"
+	"raftlab/bench/internal/testsupport/labtest"
 	"raftlab/bench/target"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/study/studytest"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 )
 
 // improving returns a ranking of settings that all help, the first most of all. If there are

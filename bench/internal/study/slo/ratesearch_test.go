@@ -15,10 +15,10 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/slo"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/cli"
 )
 

@@ -13,11 +13,11 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
-	"raftlab/bench/internal/study/labtest"
 	"raftlab/bench/internal/study/slo"
+	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 func newSearch(t *testing.T, source string) *study.Runner {

@@ -5,8 +5,8 @@ import (
 
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
-	"raftlab/bench/internal/study/studytest"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 )
 
 // openLoop returns a trial of a search for p99<10ms, in which a fraction of the operations took 50

@@ -14,8 +14,8 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
-	"raftlab/bench/internal/study/labtest"
 	"raftlab/bench/internal/study/tune/space"
+	"raftlab/bench/internal/testsupport/labtest"
 )
 
 func TestScoreExcludesAnyError(t *testing.T) {

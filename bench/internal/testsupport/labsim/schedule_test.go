@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/golden"
+	"raftlab/bench/internal/testsupport/golden"
 )
 
 // trace records what a command does to the simulated stores, with a line for each point in time at

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc/mem"
 
 	"raftlab/bench/cluster"
-	_ "raftlab/bench/internal/clustertest"
 	_ "raftlab/bench/internal/report"
 	_ "raftlab/bench/internal/study/all"
+	_ "raftlab/bench/internal/testsupport/clustertest"
 	_ "raftlab/bench/target"
 	_ "raftlab/internal/clienttest"
 	"raftlab/internal/testutil"

@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/golden"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/golden"
 )
 
 // Wording returns the sentences of a run's results.json, one per line: the conclusions, the further

@@ -11,7 +11,7 @@ import (
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/runtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // LoadExperiment returns a built-in experiment.
