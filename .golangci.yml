@@ -245,13 +245,17 @@ linters:
           deny:
             - {pkg: raftlab/bench/internal/analysis, desc: the lab measures and draws no conclusions}
             - {pkg: raftlab/bench/internal/report, desc: measuring is independent of reporting}
-            - {pkg: raftlab/bench/internal/report/doc, desc: measuring is independent of reporting}
             - {pkg: raftlab/bench/internal/driver/builtin, desc: the lab asks a driver for its capabilities}
+          allow:
+            - raftlab/bench/internal/analysis/cpuprofile
+            - raftlab/bench/internal/analysis/stats
+            - raftlab/bench/internal/report/humanize
         studies:
           list-mode: lax
           files:
             - "${base-path}/bench/internal/**"
             - "!${base-path}/bench/internal/study/**"
+            - "!${base-path}/bench/internal/testsupport/**"
             - "!${base-path}/bench/internal/report/overview/*.go"
             - "!${base-path}/bench/internal/report/resultspage/*.go"
             - "!${base-path}/bench/internal/report/view/*.go"
@@ -262,9 +266,6 @@ linters:
           list-mode: lax
           files:
             - "${base-path}/bench/internal/report/**"
-            - "${base-path}/bench/internal/report/overview/*.go"
-            - "${base-path}/bench/internal/report/resultspage/*.go"
-            - "${base-path}/bench/internal/report/view/*.go"
             - "!$test"
           deny:
             - {pkg: raftlab/bench/internal/lab, desc: a report is built from recorded results}
