@@ -285,6 +285,9 @@ func TestPrefixIsAnnouncedBeforeTheFirstWrite(t *testing.T) {
 // An explicit number of keys is preloaded completely, however long that takes. The preload runs
 // once for all trials, and uses more clients than the measured load.
 func TestLargeDataSet(t *testing.T) {
+	if testing.Short() {
+		t.Skip("loads a large data set")
+	}
 	const keys = 25_000
 	store := &meteredStore{}
 	addStore(t, store)

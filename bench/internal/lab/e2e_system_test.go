@@ -78,6 +78,9 @@ func (s *slowStore) Close() error { return nil }
 // A built-in experiment adapts to a store with a throughput of 200 ops/s: it lowers the number of
 // keys and the rate, and warns about both.
 func TestSlowSystem(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for the time limit of a preload")
+	}
 	addSystem(t, target.System{})
 	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
 		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n",

@@ -99,7 +99,7 @@ func TestMain(m *testing.M) {
 // TestLab checks the exit code, the JSON results and the advice for stores with known behavior.
 func TestLab(t *testing.T) {
 	large := map[string]float64{"cache=large": math.Log(1.3)}
-	for _, c := range []struct {
+	for _, c := range someInShortMode([]struct {
 		name   string
 		truth  groundTruth
 		args   string
@@ -217,7 +217,7 @@ func TestLab(t *testing.T) {
 			code:   1,
 			advice: "Experiment 1: VIOLATION: .* ✓ Experiment 2: ",
 		},
-	} {
+	}) {
 		t.Run(c.name, func(t *testing.T) {
 			if c.truth.Throughput == 0 {
 				c.truth.Throughput = 100

@@ -15,7 +15,7 @@ func TestMixedLoad(t *testing.T) {
 	const builds = "--vary build=old,new "
 	always := map[string]time.Duration{"build=old": 200 * time.Millisecond}
 	newBuild := map[string]time.Duration{"build=new": 200 * time.Millisecond}
-	for _, c := range []struct {
+	for _, c := range someInShortMode([]struct {
 		name  string
 		truth groundTruth
 		args  string
@@ -101,7 +101,7 @@ func TestMixedLoad(t *testing.T) {
 			args: mixed + "0.5 --slo p99<100ms",
 			want: `=> Throughput at the SLO p99<\S+ (between )?4\d\d .* Puts and gets each meet the SLO`,
 		},
-	} {
+	}) {
 		t.Run(c.name, func(t *testing.T) {
 			c.truth.Throughput = 500
 			o := runCommand(t, c.truth, 1, c.args)

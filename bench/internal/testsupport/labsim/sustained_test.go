@@ -39,7 +39,7 @@ const oneBuild = "quick --set op=put --set clients=4 --set build=new"
 // TestDeferredWork checks the advice for stores whose short trials mislead. The old build does 100 ops/s.
 func TestDeferredWork(t *testing.T) {
 	const gate = twoBuilds + " --max-regression 5%"
-	for _, c := range []struct {
+	for _, c := range someInShortMode([]struct {
 		name    string
 		truth   groundTruth
 		args    string
@@ -212,7 +212,7 @@ func TestDeferredWork(t *testing.T) {
 			outcome: analysis.Held,
 			report:  `=> Throughput at the SLO p99<100ms: .* Sustained check: held for 50 s`,
 		},
-	} {
+	}) {
 		t.Run(c.name, func(t *testing.T) {
 			c.truth.Throughput = 100
 			c.truth.Deterministic = true
@@ -253,6 +253,9 @@ func TestTuneWithdrawsAGainThatDoesNotLast(t *testing.T) {
 // The checks start no further cluster where they find nothing, and add less than two minutes where they
 // run by default.
 func TestTimeOfTheChecks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates four gates and searches")
+	}
 	truth := groundTruth{Throughput: 100, Deterministic: true, Spread: 0.02}
 	o := runCommand(t, truth, 1, twoBuilds)
 	assert.Len(t, current.stores, 2+4*3, "a pilot for each build, and the trials of both and of the control")

@@ -63,7 +63,7 @@ var together = map[string]float64{
 
 func TestTune(t *testing.T) {
 	bothHelp := map[string]float64{"cache=large": math.Log(1.5), "shards=4": math.Log(1.25)}
-	for _, c := range []struct {
+	for _, c := range someInShortMode([]struct {
 		name   string
 		truth  groundTruth
 		args   string
@@ -143,7 +143,7 @@ func TestTune(t *testing.T) {
 			code:   3,
 			report: `=> No configuration was confirmed to meet the SLO p99<1ms with clients=4`,
 		},
-	} {
+	}) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			c.truth.Throughput = 100
