@@ -68,6 +68,6 @@ func TestProgressFields(t *testing.T) {
 	p = &study.Progress{Status: study.Status{Done: 2, Planned: 9}, Running: 3, Errors: 2}
 	p.Job.Variant = variant
 	assert.Equal(t,
-		"[[trials 3-5 of 9] [ETA 0s] [ops/s –] [p50 –] [p99 –] [errors 2] [variant clients=1]]",
+		"[[trials 3-5 of 9] [ETA –] [ops/s –] [p50 –] [p99 –] [errors 2] [variant clients=1]]",
 		fmt.Sprint(progressFields(p)))
 }

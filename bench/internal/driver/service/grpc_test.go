@@ -26,7 +26,7 @@ import (
 
 const (
 	grpcCalls = "put: raftlab.kv.v1.KV/Put\nget: raftlab.kv.v1.KV.Get\n"
-	kvProto   = "proto: ../../../proto/raftlab/kv/v1/kv.proto\n"
+	kvProto   = "proto: ../../../../proto/raftlab/kv/v1/kv.proto\n"
 )
 
 type grpcStore struct {

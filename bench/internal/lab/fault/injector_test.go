@@ -222,7 +222,8 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	script, err := experiment.ParseScript("partition leader at 0s for 100ms")
 	require.NoError(t, err)
-	inj := Start(t.Context(), t.Context(), time.Now().Add(-time.Second), newTestbed(c), &experiment.Settings{Events: script})
+	start := time.Now().Add(-time.Second)
+	inj := Start(t.Context(), t.Context(), start, newTestbed(c), &experiment.Settings{Events: script})
 	<-inj.done
 	require.NoError(t, inj.err)
 	require.Len(t, inj.events, 3)
