@@ -59,7 +59,7 @@ measure: {warmup: 0s, duration: 100ms, repetitions: 3, profile-duration: 0s}
 		assert.Equal(try, problem, affected.Problem)
 		assert.Positive(try, affected.Operations)
 		assert.Positive(try, affected.VerifiedKeys)
-		assert.Contains(try, unwrap(stdout), ", repetition 1: "+problem)
+		assert.Contains(try, unwrap(stdout), ", repetition 1: the trial failed: "+problem)
 
 		assert.Equal(try, results.OutcomeOK, run.Trials[1].Outcome)
 		assert.Equal(try, results.OutcomeOK, run.Trials[2].Outcome)

@@ -26,7 +26,7 @@ func checkRelay(run *results.Run) []results.Warning {
 		var shares, utilizations []float64
 		for _, t := range run.Trials {
 			p50 := t.Service[results.AllOperations].P50Ns
-			if t.Variant != v.ID || t.Relay == nil || t.Outcome != results.OutcomeOK || p50 == 0 {
+			if t.Variant != v.ID || t.Relay == nil || t.Outcome != results.OutcomeOK || t.Superseded || p50 == 0 {
 				continue
 			}
 			share := 0.0

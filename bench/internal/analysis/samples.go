@@ -38,7 +38,7 @@ func divide(numerators, denominators []float64) []float64 {
 type Samples struct {
 	VariantSummary // without Metrics and Comparison
 
-	// UnusableTrials is the number of trials that failed or are invalid.
+	// UnusableTrials is the number of trials that failed or are invalid, including pilots.
 	UnusableTrials int
 
 	values           sampleTable                     // by metric
@@ -65,6 +65,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	}
 	s.Error, s.Failed = failed[v.ID]
 	s.Limit = run.LimitOf(v.ID)
+	s.UnusableTrials = len(run.TrialsOf(v.ID, results.TrialPilot))
 
 	var metrics []*results.Metric
 	for i := range results.Metrics {

@@ -2,7 +2,6 @@ package analysis
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"raftlab/bench/internal/analysis/stats"
@@ -15,23 +14,28 @@ import (
 // only flatter the variant, and by no more than the factor of the slowdown. Advice that this could
 // explain is withheld.
 
-// CheckSlowdown returns a warning if the trials of a variant may not have outlasted its slowdown, and
+// CheckSlowdown returns a warning if the trials of a variant may not have outlasted a slowdown, and
 // otherwise nil. check may be nil. If it has held for long enough, it settles the doubt.
+//
+// A variant is its baseline with some changes, so it may have the baseline's slowdown even if no pilot
+// has shown that. The warning is about the variant in which the slowdown was seen.
 func CheckSlowdown(run *results.Run, id string, check *Sustained) *results.Warning {
 	v := run.Variant(id)
+	if baseline := run.Variant(v.BaselineID); v.Slowdown == nil && baseline.Config["target"] == v.Config["target"] {
+		v = baseline
+	}
 	if v.Slowdown == nil || v.HasEvents() { // the time to recover from an event hardly depends on speed
 		return nil
 	}
-	safe := v.Slowdown.SafeWarmup()
-	isEarly := func(t *results.Trial) bool { return t.Operations > 0 && math.Round(t.LoadS-t.WindowS) < safe.Seconds() }
+	isEarly := func(t *results.Trial) bool { return t.Operations > 0 && !v.Slowdown.IsOutlastedBy(t.LoadS-t.WindowS) }
 	trials := slices.Concat(run.TrialsOf(id, results.TrialMeasured), run.TrialsOf(id, results.TrialSearch))
-	isSettled := check != nil && check.Outcome == Held && check.DurationS/2 >= safe.Seconds()
+	isSettled := check != nil && check.Outcome == Held && v.Slowdown.IsOutlastedBy(check.DurationS/2)
 	if isSettled || !slices.ContainsFunc(trials, isEarly) {
 		return nil
 	}
 	w := results.WarnDeferredWork.New("variant", v.Name, "factor", fmt.Sprintf("%.1fx", v.Slowdown.Factor),
-		"after", humanize.Seconds(v.Slowdown.AfterS), "warmup", safe)
-	return new(w.About(id))
+		"after", humanize.Seconds(v.Slowdown.AfterS), "warmup", v.Slowdown.SafeWarmup())
+	return new(w.About(v.ID))
 }
 
 // checkSlowdowns returns one warning for the run, about the variant that needs the longest warm-up.
@@ -39,7 +43,7 @@ func checkSlowdowns(run *results.Run) []results.Warning {
 	var latest []results.Warning
 	var afterS float64
 	for _, v := range run.MeasuredVariants() {
-		if w := CheckSlowdown(run, v.ID, nil); w != nil && v.Slowdown.AfterS > afterS {
+		if w := CheckSlowdown(run, v.ID, nil); w != nil && v.Slowdown != nil && v.Slowdown.AfterS > afterS {
 			latest = []results.Warning{*w}
 			afterS = v.Slowdown.AfterS
 		}
@@ -59,10 +63,10 @@ func Doubt(run *results.Run, c *Comparison, claim Claim, check *Sustained) *resu
 		check = nil
 	}
 	w := CheckSlowdown(run, favored, check)
-	if w == nil {
-		return nil
+	if isTail := results.MetricByKey(c.Metric).Quantile > 0.5; w == nil || isTail { // the factor does not bound stalls
+		return w
 	}
-	factor := run.Variant(favored).Slowdown.Factor
+	factor := run.Variant(w.Variants[0]).Slowdown.Factor
 	if claim.SupportedBy(c.Metric, stats.Estimate{Lo: c.Ratio.Lo / factor, Hi: c.Ratio.Hi * factor}) {
 		return nil
 	}

@@ -212,9 +212,12 @@ func (a *Analyzer) withdraw(s *Sustained) {
 // two variants.
 func (a *Analyzer) CheckSustained(c *Comparison, claim Claim) *Sustained {
 	s := &Sustained{Outcome: NotChecked, Variant: c.Variant, Baseline: c.Baseline, Metric: c.Metric, Expected: c.Ratio}
-	if t := a.Run.SustainedTrial(c.Variant); t != nil && t.OutOfStorage { // it ran only because the baseline had room
+	if t := a.Run.SustainedTrial(c.Variant); t != nil && t.OutOfStorage { // the baseline ran first, and was not stopped
 		s.OutOfStorageS = t.LoadS
 		s.Problem = "only with " + cmp.Or(a.samples[c.Variant].Name, "the candidate") + ", " + t.Problem
+		if baseline := a.Run.SustainedTrial(c.Baseline); baseline != nil && baseline.Outcome == results.OutcomeFailed {
+			s.Problem += ", but the baseline failed: " + baseline.Problem
+		}
 		if !claim.IsUpperBound {
 			s.Outcome = Contradicted
 		}

@@ -65,53 +65,50 @@ func (c calibration) warmup() time.Duration {
 // its trials fail without being started. The error is as in [Lab.Measure].
 func (l *Lab) Calibrate(ctx context.Context, b Batch) (failed []results.Trial, err error) {
 	p := l.planner
-	problems := map[string]string{} // by variant ID
-	hasWorked := false
-	for b.Attempt = range results.MaxConsecutiveFailures {
-		for _, j := range p.pilotJobs(&b) {
-			for p.needsPilot(j.Variant, &b) && l.failures.known(j) == "" {
-				pilot, err := l.runPilot(ctx, &b, j)
-				if err != nil {
-					return failed, err
-				}
-				if pilot.Outcome != results.OutcomeOK {
-					failed = append(failed, pilot)
-					problems[j.Variant.ID] = pilot.Problem
-					break
-				}
-				hasWorked = true
+	log := pilotLog{attempts: map[string]int{}, problems: map[string]string{}, targets: map[string]targetPilots{}}
+	mayTry := func(v *experiment.Variant) bool { return l.failures.permanent[v.ID] == "" && log.mayTry(v) }
+	// A variant whose pilot fails gets its next one after the others have had theirs.
+	for _, v := range slices.Repeat(pilotOrder(b.Jobs), results.MaxConsecutiveFailures) {
+		if owner := p.matrix.Variant(p.calibrationKey(v, b.Policy)); owner != nil && mayTry(owner) {
+			v = owner // variants that share a calibration take it from their baseline, if that works
+		}
+		for p.needsPilot(v, &b) && mayTry(v) {
+			b.Attempt = log.attempts[v.ID]
+			pilot, err := l.runPilot(ctx, &b, Job{Variant: v, Kind: results.TrialPilot})
+			if err != nil {
+				return failed, err
 			}
-			if problem := problems[j.Variant.ID]; !hasWorked && l.failures.countTransient(failed) == maxFailedStarts {
-				return failed, tooManyFailedStarts(j.Variant, errors.New(problem))
+			log.add(v, pilot.Problem, l.failures.permanent[v.ID] != "")
+			if pilot.Outcome != results.OutcomeOK {
+				failed = append(failed, pilot)
+				break
 			}
 		}
 	}
 
 	for _, j := range b.Jobs {
-		v := j.Variant
-		if p.needsPilot(v, &b) && len(p.calibrationOf(v, b.Policy).starts) == 0 {
-			l.failures.permanent[v.ID] = cmp.Or(problems[v.ID], problems[v.BaselineID])
+		if v := j.Variant; p.needsPilot(v, &b) {
+			l.failures.permanent[v.ID] = log.problemOf(v)
 		}
-		l.recordCalibration(v, b.Policy)
+		l.recordCalibration(j.Variant, b.Policy)
 	}
 	return failed, l.failures.checkAll()
 }
 
-// pilotJobs returns the jobs of a batch as pilots. The baselines come first, because variants that share
-// a calibration take it from them.
-func (p *Planner) pilotJobs(b *Batch) []Job {
-	var baselines, others []Job
-	for _, j := range b.Jobs {
-		pilot := Job{Variant: j.Variant, Kind: results.TrialPilot}
-		switch {
-		case j.Variant.Role == results.RoleAA:
-		case j.Variant.Baseline && p.calibrationKey(j.Variant, b.Policy) == j.Variant.ID:
-			baselines = append(baselines, pilot)
+// pilotOrder returns the variants that may get a pilot. Loads that write come first, because several
+// loads can share a calibration, and a store defers little work for reads.
+func pilotOrder(jobs []Job) []*experiment.Variant {
+	var writers, readers []*experiment.Variant
+	for _, j := range jobs {
+		switch v := j.Variant; {
+		case v.Role == results.RoleAA:
+		case v.Settings.Op == "get" || v.Settings.Op == "scan":
+			readers = append(readers, v)
 		default:
-			others = append(others, pilot)
+			writers = append(writers, v)
 		}
 	}
-	return append(baselines, others...)
+	return append(writers, readers...)
 }
 
 // needsPilot reports whether another pilot of a variant would tell anything new.
@@ -176,7 +173,7 @@ func (l *Lab) observe(ctx context.Context, t *trial) error {
 	c := l.planner.calibrations[key]
 	c.target = t.variant.Settings.Target
 	c.starts = append(c.starts, observed)
-	if t.batch.Slicing != Whole && !c.runsAlone {
+	if t.batch.Slicing != Whole && c.isConclusive() {
 		err = l.checkInterleaving(ctx, t, &c)
 	}
 	if err == nil && t.isRunnable() {
@@ -201,7 +198,9 @@ func (l *Lab) recordCalibration(v *experiment.Variant, policy Policy) {
 
 	c := p.calibrations[key]
 	listed := l.notes.run.Variant(v.ID)
-	listed.Slowdown = c.slowdown()
+	if key != v.BaselineID { // otherwise it is that of the baseline
+		listed.Slowdown = c.slowdown()
+	}
 	listed.WarmupIncomplete = c.neverSteady() && !measure.FixedWarmup
 	listed.SlowingDown = listed.WarmupIncomplete && c.starts[len(c.starts)-1].slowdown != nil
 }

@@ -42,10 +42,10 @@ func (o observation) findSlowdown(intervals []load.Interval, latencies []time.Du
 		byThroughput := operations / max(1, o.opsPerS*warmupInterval.Seconds())
 		speeds = append(speeds, max(byThroughput, float64(o.latency)/float64(latencies[i])))
 	}
-	// The first interval of a fresh cluster may be slow for other reasons.
-	fast := slices.IndexFunc(speeds, func(speed float64) bool { return speed <= o.noiseFactor() })
-	if min(speeds[1], speeds[2]) > o.noiseFactor() {
-		fast = max(fast, int(o.warmup/warmupInterval))
+	isSettled := func(speed float64) bool { return speed <= o.noiseFactor() }
+	fast := slices.IndexFunc(speeds, isSettled)
+	if !isSettled(speeds[1]) && !isSettled(speeds[2]) { // the first interval may be slow for other reasons
+		fast = max(1+slices.IndexFunc(speeds[1:], isSettled), int(o.warmup/warmupInterval))
 	}
 	if fast <= 0 {
 		return nil
@@ -53,21 +53,22 @@ func (o observation) findSlowdown(intervals []load.Interval, latencies []time.Du
 	return &results.Slowdown{Factor: slices.Max(speeds[:fast]), AfterS: float64(fast) * warmupInterval.Seconds()}
 }
 
-// slowdown returns the largest and latest slowdown that the pilots have shown, or nil. One that only a
-// single start has shown counts if it is too large for noise: a busy machine can keep the load from
-// filling a buffer.
+// slowdown returns the largest and latest slowdown that the pilots have shown, or nil. A pilot without
+// one refutes it only if it was calm enough to notice. Nothing refutes a slowdown that is too large for
+// noise, because a busy machine can keep the load from filling a buffer.
 func (c calibration) slowdown() *results.Slowdown {
 	var worst results.Slowdown
-	seen := 0
 	for _, o := range c.starts {
 		if o.slowdown != nil {
-			seen++
 			worst.Factor = max(worst.Factor, o.slowdown.Factor)
 			worst.AfterS = max(worst.AfterS, o.slowdown.AfterS)
 		}
 	}
+	isRefuted := worst.Factor <= maxNoiseFactor && slices.ContainsFunc(c.starts, func(o observation) bool {
+		return o.slowdown == nil && o.noiseFactor() < worst.Factor
+	})
 	switch {
-	case seen > 1 || worst.Factor > maxNoiseFactor:
+	case worst.Factor > 0 && !isRefuted:
 		return &worst
 	case c.sliceFactor > 1: // a buffer has filled up unnoticed
 		return &results.Slowdown{Factor: c.sliceFactor, AfterS: minWarmupIntervals / 2 * warmupInterval.Seconds()}
@@ -84,7 +85,7 @@ func (l *Lab) checkInterleaving(ctx context.Context, t *trial, c *calibration) (
 		l.notes.warn(results.WarnCatchesUp.New("variant", name).About(t.variant.ID))
 		return nil
 	}
-	if !c.isConclusive() || c.neverSteady() {
+	if c.neverSteady() {
 		return nil
 	}
 
@@ -105,7 +106,7 @@ func (t *slicedTrial) compareSlices(ctx context.Context, o observation) (sliced,
 	if t.pool, err = t.trial.generator.newPool(ctx, t.trial.loadConfig()); err != nil {
 		return 0, 0, err
 	}
-	defer func() { err = errors.Join(err, t.signal(syscall.SIGCONT)) }()
+	defer func() { err = errors.Join(err, t.signal(syscall.SIGCONT), t.checkStall(ctx)) }()
 	if err := t.signal(syscall.SIGSTOP); err != nil {
 		return 0, 0, err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -28,17 +27,6 @@ type failures struct {
 // known returns the problem that makes a job pointless, or "".
 func (f *failures) known(j Job) string { return cmp.Or(f.permanent[j.Variant.ID], j.Failure) }
 
-// countTransient returns how many of some failed trials might have worked in another attempt.
-func (f *failures) countTransient(trials []results.Trial) int {
-	isPermanent := func(t results.Trial) bool { return f.permanent[t.Variant] != "" }
-	return len(slices.DeleteFunc(slices.Clone(trials), isPermanent))
-}
-
-// tooManyFailedStarts returns the error that stops a run, given that of the last start.
-func tooManyFailedStarts(v *experiment.Variant, err error) error {
-	return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w", maxFailedStarts, v.Name, err)
-}
-
 // checkAll returns an error if every measured variant has failed permanently.
 func (f *failures) checkAll() error {
 	var first error
@@ -50,6 +38,47 @@ func (f *failures) checkAll() error {
 		first = cmp.Or(first, fmt.Errorf("every variant has failed: %s", message))
 	}
 	return first
+}
+
+// pilotLog remembers the pilots of a calibration. A variant is given up after as many failures as in its
+// trials, and a whole target if its first maxFailedStarts pilots fail, each of which may wait for a timeout.
+type pilotLog struct {
+	attempts map[string]int          // the number of failed pilots, by variant ID
+	problems map[string]string       // of the last of these, by variant ID
+	targets  map[string]targetPilots // by name
+}
+
+type targetPilots struct {
+	hasWorked bool
+	failures  int    // without permanent ones, which concern only their variants
+	problem   string // of the last failure
+}
+
+// add records a pilot, whose problem is empty if it has worked.
+func (log pilotLog) add(v *experiment.Variant, problem string, isPermanent bool) {
+	target := log.targets[v.Settings.Target]
+	if problem == "" {
+		target.hasWorked = true
+	} else {
+		log.attempts[v.ID]++
+		log.problems[v.ID] = problem
+		target.problem = problem
+		if !isPermanent {
+			target.failures++
+		}
+	}
+	log.targets[v.Settings.Target] = target
+}
+
+func (log pilotLog) mayTry(v *experiment.Variant) bool {
+	target := log.targets[v.Settings.Target]
+	return log.attempts[v.ID] < results.MaxConsecutiveFailures && (target.hasWorked || target.failures < maxFailedStarts)
+}
+
+// problemOf says why a variant has been given up.
+func (log pilotLog) problemOf(v *experiment.Variant) string {
+	notTried := "not started, because other variants failed: " + log.targets[v.Settings.Target].problem
+	return cmp.Or(log.problems[v.ID], notTried)
 }
 
 // limitOf returns the limit that explains the error of a trial, or nil.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"time"
 
@@ -153,7 +154,8 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		l.failures.starts = 0
 	default:
 		if l.failures.starts++; l.failures.starts == maxFailedStarts {
-			return tooManyFailedStarts(&t.variant, err)
+			return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w",
+				maxFailedStarts, t.variant.Name, err)
 		}
 	}
 	t.fail(err)

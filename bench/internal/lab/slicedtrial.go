@@ -76,12 +76,11 @@ func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) err
 	defer cancel()
 	start := time.Now()
 	warmup, err := t.pool.RunSlice(alive, duration, 0)
-	switch {
-	case err != nil:
+	if err != nil {
 		return cmp.Or(context.Cause(alive), err)
-	case t.pool.Stalled:
-		problem := fmt.Sprintf("an operation got no response within %v", drainTimeout)
-		return errors.New(t.trial.launch.bed.AppendProblem(ctx, problem))
+	}
+	if err := t.checkStall(ctx); err != nil {
+		return err
 	}
 
 	t.trial.loadTime += time.Since(start)
@@ -92,6 +91,16 @@ func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) err
 	}
 	t.before = t.trial.sample(ctx)
 	return t.signal(syscall.SIGSTOP)
+}
+
+// checkStall returns an error if a slice of a trial that has not failed otherwise has ended with
+// operations in flight.
+func (t *slicedTrial) checkStall(ctx context.Context) error {
+	if !t.pool.Stalled || !t.trial.isRunnable() {
+		return nil
+	}
+	problem := fmt.Sprintf("an operation got no response within %v", drainTimeout)
+	return errors.New(t.trial.launch.bed.AppendProblem(ctx, problem))
 }
 
 // signal suspends or resumes the trial's servers, unless idle servers keep running. A server that

@@ -17,7 +17,7 @@ func relayNote(reports []*Report) string {
 	roundTrips := map[int64][]int64{} // by link delay
 	for _, r := range reports {
 		for _, t := range r.Run.Trials {
-			if t.Relay == nil {
+			if t.Relay == nil || t.Superseded {
 				continue
 			}
 			if v := r.Run.Variant(t.Variant); v != nil && !slices.Contains(targets, v.Config["target"]) {

@@ -126,7 +126,7 @@ var wordings = []wording{
 	{
 		kind: WarnDeferredWork,
 		fact: "{{.variant}} was up to {{.factor}} as fast in its first {{.after}} of load as later, " +
-			"and its short trials may not have outlasted that",
+			"and the short trials may not have outlasted that",
 		remedy: "use --warmup {{.warmup}}",
 	},
 	{

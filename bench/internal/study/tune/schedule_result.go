@@ -99,7 +99,6 @@ func (s *schedule) recordConfirmation(best search.Config) {
 		return
 	}
 	run.Variants = append(run.Variants, s.space.Variant(best, results.TunedID).Variant)
-	run.Variant(results.TunedID).Slowdown = run.Variant(results.StartID).Slowdown // they share a calibration
 	run.Variants[0].Params = map[string]string{}
 	for _, change := range s.record.Changes {
 		run.Experiment.Axes = append(run.Experiment.Axes, change.Name)

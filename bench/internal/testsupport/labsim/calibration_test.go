@@ -33,7 +33,7 @@ func TestNoAdviceRestsOnAFillingBuffer(t *testing.T) {
 	truth := groundTruth{
 		Throughput: 100, Deterministic: true, Defers: "build=new", Backlog: 1000, Cold: bothBuilds, ColdSlowdown: machine,
 	}
-	const doubt = `build=new was up to 5.0x as fast in its first 3.5 s .* Run longer trials .* --warmup 18s`
+	const doubt = `build=new was up to 5.0x as fast in its first 3.5 s .* Run longer trials .* --warmup 25s`
 	for _, c := range someInShortMode([]struct {
 		flags, report string
 		code          int
@@ -55,8 +55,8 @@ func TestLongerTrialsSettleTheDoubt(t *testing.T) {
 	truth := groundTruth{Throughput: 100, Deterministic: true, Defers: "build=new", Wear: step(1200, 0.25, 0.8)}
 	for _, c := range someInShortMode([]struct{ flags, report string }{
 		{flags: " --sustain 50s", report: `=> Use build=new: .*\+25%`},
-		{report: `=> Inconclusive: .* --warmup 15s`},
-		{flags: " --warmup 15s", report: `=> Use build=new: .*\+25%`},
+		{report: `=> Inconclusive: .* --warmup 21s`},
+		{flags: " --warmup 21s", report: `=> Use build=new: .*\+25%`},
 		{flags: " --max-regression 5% --repetitions 4", report: `=> PASSED`},
 	}) {
 		assert.Regexp(t, c.report, runCommand(t, truth, 1, twoBuilds+c.flags).report())
@@ -71,7 +71,7 @@ func TestTuneWithholdsAGainThatIsInDoubt(t *testing.T) {
 	}
 	o := runIn(t, truth, time.Hour, "raftbench tune --seed 1 --budget 3m --sustain 0 --set target=tuned --set clients=4")
 	assert.Equal(t, 4, o.code)
-	assert.Regexp(t, `=> UNCONFIRMED: cache=large.* may not have outlasted .*check.yaml --warmup 18s`, o.report())
+	assert.Regexp(t, `=> UNCONFIRMED: starting configuration .* may not have outlasted .*check.yaml --warmup 25s`, o.report())
 	assert.NotContains(t, o.stdout, "Flags of")
 }
 
@@ -110,6 +110,21 @@ func TestFailedStartIsReported(t *testing.T) {
 		assert.Regexp(t, "the trial failed: target sim: it broke", o.report())
 		assert.InDelta(t, 0.8, o.results[0].Results[0].Comparisons[0].Ratio.Center, 0.015, o.stdout)
 	}
+}
+
+// A ranking takes its warm-up from the baseline, even if the first pilot of that fails.
+func TestRankingIsCalibratedOnItsBaseline(t *testing.T) {
+	truth := groundTruth{Throughput: 100, Deterministic: true, FailedStart: 1}
+	runCommand(t, truth, 1, "settings --set target=ranked --set clients=4 --repetitions 1")
+	assert.Contains(t, current.trace.text.String(), "{old off 1} does not start, start s0 {old off 1}")
+}
+
+// A store that never starts is not tried with every variant.
+func TestBrokenStoreIsGivenUp(t *testing.T) {
+	o := runCommand(t, groundTruth{FailsToStart: bothBuilds}, 1, "quick --set op=put --vary clients=1,2,3,4,5")
+	assert.Equal(t, 1, o.code)
+	assert.Regexp(t, "every variant has failed: .*it broke", o.stderr)
+	assert.Equal(t, 3, current.starts)
 }
 
 func TestInterruptedCalibrationKeepsItsFailures(t *testing.T) {
