@@ -77,10 +77,9 @@ func (c calibration) slowdown() *results.Slowdown {
 }
 
 // checkInterleaving decides whether a variant may be interleaved, on the pilot that c has last observed.
-func (l *Lab) checkInterleaving(ctx context.Context, t *trial, c *calibration) (err error) {
-	suspends := l.planner.suspendsIdleServers()
+func (l *Lab) checkInterleaving(ctx context.Context, t *trial, c *calibration) error {
 	name := l.planner.matrix.NameOf(t.job.Variant)
-	if c.slowdown() != nil && !suspends {
+	if c.slowdown() != nil { // on a busy machine, even a suspended store has idle time around its slices
 		c.runsAlone = true
 		l.notes.warn(results.WarnCatchesUp.New("variant", name).About(t.variant.ID))
 		return nil
@@ -89,7 +88,8 @@ func (l *Lab) checkInterleaving(ctx context.Context, t *trial, c *calibration) (
 		return nil
 	}
 
-	sliced, alone, err := newSlicedTrial(t, suspends).compareSlices(ctx, c.starts[len(c.starts)-1])
+	pilot := newSlicedTrial(t, l.planner.suspendsIdleServers())
+	sliced, alone, err := pilot.compareSlices(ctx, c.starts[len(c.starts)-1])
 	if sliced > 0 && alone > 0 {
 		c.sliceFactor = sliced / alone
 		c.runsAlone = true

@@ -3,6 +3,7 @@ package labsim
 import (
 	"math"
 	"os"
+	"regexp"
 	"testing"
 	"time"
 
@@ -33,18 +34,20 @@ func TestNoAdviceRestsOnAFillingBuffer(t *testing.T) {
 	truth := groundTruth{
 		Throughput: 100, Deterministic: true, Defers: "build=new", Backlog: 1000, Cold: bothBuilds, ColdSlowdown: machine,
 	}
-	const doubt = `build=new was up to 5.0x as fast in its first 3.5 s .* Run longer trials .* --warmup 25s`
+	const doubt = `build=new was up to 5.0x as fast in its first 3.5 s .* Run longer trials .* --warmup 25s --slices off`
 	for _, c := range someInShortMode([]struct {
 		flags, report string
 		code          int
 	}{
 		{report: `=> Inconclusive: ` + doubt},
+		{flags: " --warmup 7s", report: `=> Inconclusive: ` + doubt},
 		{flags: " --sustain 4s", report: `=> Inconclusive: ` + doubt},
 		{flags: " --max-regression 5% --repetitions 4 --sustain 0", report: `=> INCONCLUSIVE: .*` + doubt, code: 4},
 		{flags: " --slo p99<500ms --sustain 0", report: `Inconclusive for the SLO p99<500ms: ` + doubt, code: 4},
 	}) {
 		o := runCommand(t, truth, 1, twoBuilds+c.flags)
 		assert.Regexp(t, c.report, o.report())
+		assert.NotContains(t, o.report(), "omit it", "the remedies must agree")
 		assert.Equal(t, c.code, o.code, c.flags)
 	}
 }
@@ -55,8 +58,8 @@ func TestLongerTrialsSettleTheDoubt(t *testing.T) {
 	truth := groundTruth{Throughput: 100, Deterministic: true, Defers: "build=new", Wear: step(1200, 0.25, 0.8)}
 	for _, c := range someInShortMode([]struct{ flags, report string }{
 		{flags: " --sustain 50s", report: `=> Use build=new: .*\+25%`},
-		{report: `=> Inconclusive: .* --warmup 21s`},
-		{flags: " --warmup 21s", report: `=> Use build=new: .*\+25%`},
+		{report: `=> Inconclusive: .* --warmup 21s --slices off`},
+		{flags: " --warmup 21s --slices off", report: `=> Use build=new: .*\+25%`},
 		{flags: " --max-regression 5% --repetitions 4", report: `=> PASSED`},
 	}) {
 		assert.Regexp(t, c.report, runCommand(t, truth, 1, twoBuilds+c.flags).report())
@@ -71,8 +74,11 @@ func TestTuneWithholdsAGainThatIsInDoubt(t *testing.T) {
 	}
 	o := runIn(t, truth, time.Hour, "raftbench tune --seed 1 --budget 3m --sustain 0 --set target=tuned --set clients=4")
 	assert.Equal(t, 4, o.code)
-	assert.Regexp(t, `=> UNCONFIRMED: starting configuration .* may not have outlasted .*check.yaml --warmup 25s`, o.report())
+	assert.Regexp(t, `=> UNCONFIRMED: starting configuration .* may not have outlasted .*check.yaml --warmup 25s --slices off`, o.report())
 	assert.NotContains(t, o.stdout, "Flags of")
+	for _, command := range regexp.MustCompile(`raftbench tune .*`).FindAllString(o.stdout, -1) {
+		assert.Zero(t, runIn(t, truth, time.Hour, command+" --help").code, "tune accepts the suggested flags")
+	}
 }
 
 // A backlog that the preload has filled shows no slowdown, but still flatters time slices.
