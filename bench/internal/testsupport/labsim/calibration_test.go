@@ -74,7 +74,8 @@ func TestTuneWithholdsAGainThatIsInDoubt(t *testing.T) {
 	}
 	o := runIn(t, truth, time.Hour, "raftbench tune --seed 1 --budget 3m --sustain 0 --set target=tuned --set clients=4")
 	assert.Equal(t, 4, o.code)
-	assert.Regexp(t, `=> UNCONFIRMED: starting configuration .* may not have outlasted .*check.yaml --warmup 25s --slices off`, o.report())
+	assert.Regexp(t, `=> UNCONFIRMED: starting configuration .* may not have outlasted `+
+		`.*check.yaml --warmup 25s --slices off`, o.report())
 	assert.NotContains(t, o.stdout, "Flags of")
 	for _, command := range regexp.MustCompile(`raftbench tune .*`).FindAllString(o.stdout, -1) {
 		assert.Zero(t, runIn(t, truth, time.Hour, command+" --help").code, "tune accepts the suggested flags")
