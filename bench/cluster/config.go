@@ -25,6 +25,9 @@ const (
 	TLSOn  = "on"  // all ports require mutual TLS
 )
 
+// maxBasePort leaves room for the ports of the other nodes, and for the peer ports.
+const maxBasePort = 64_500
+
 // Config describes a cluster. The zero value describes three nodes in this process.
 type Config struct {
 	// Topology determines where the nodes run. The default is [InProcess].
@@ -37,6 +40,16 @@ type Config struct {
 	// ServerBin is the raftkv executable for the [Processes] topology. If it is empty, [FindServer]
 	// searches for one.
 	ServerBin string `setting:"server-bin" usage:"path to the raftkv executable for topology=processes (default: the raftkv next to raftbench, or else the one on PATH)"`
+	// ServerArgs are further arguments for raftkv serve in the [Processes] topology, such as
+	// --log-level=debug.
+	ServerArgs []string
+	// LogDir is an existing directory in which the nodes of the [Processes] topology keep their whole
+	// logs; see [Cluster.LogFile]. [Cluster.Close] leaves them there. By default, there is only
+	// [Node.Output].
+	LogDir string
+	// BasePort is the client port of node 1 on this host. Node 2 uses the next port, and so on. A node's
+	// peer port is 1000 higher. By default, the nodes use any free ports.
+	BasePort int
 	// TLS is [TLSOff] by default. With [TLSOn], [Start] creates a CA and certificates for the cluster.
 	TLS string `setting:"tls" guarantee:"true" values:"off,on" usage:"whether all ports of the nodes use mutual TLS"`
 	// DataRoot is the directory under which the certificates and the nodes' data are stored until
@@ -44,8 +57,9 @@ type Config struct {
 	DataRoot string
 	// Endpoints are the client addresses of the cluster in the [External] topology.
 	Endpoints []string
-	// Certificate is the client certificate for the [External] topology, or nil for plaintext.
-	// Membership changes require an administrator's certificate.
+	// Certificate is the client certificate for the [External] topology, or for nodes that share the
+	// certificate in Node. It is nil for plaintext. Membership changes require
+	// an administrator's certificate.
 	Certificate *auth.Certificate
 	// Launcher starts the nodes in the [Kubernetes] topology. raftbench provides it.
 	Launcher Launcher
@@ -83,6 +97,10 @@ func (c *Config) validate() error {
 		return errors.New("topology=kubernetes requires Config.Launcher")
 	case c.Topology == External && len(c.Endpoints) == 0:
 		return errors.New("topology=external requires endpoints")
+	case c.BasePort < 0 || c.BasePort > maxBasePort:
+		return setting.Errorf("base-port", c.BasePort, "must be between 0 and %d", maxBasePort)
+	case c.Topology != Processes && (c.LogDir != "" || len(c.ServerArgs) > 0):
+		return setting.Errorf("topology", c.Topology, "does not support Config.LogDir and Config.ServerArgs")
 	}
 	return setting.Validate(c)
 }

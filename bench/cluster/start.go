@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -74,15 +75,19 @@ func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg 
 	var n *Node
 	var err error
 	for range maxStartAttempts {
-		if previous != nil {
+		switch {
+		case previous != nil:
 			cfg.Addr = previous.Addr
 			cfg.PeerAddr = previous.PeerAddr
-		} else {
+		case c.cfg.BasePort != 0:
+			cfg.Addr = loopbackAddress(c.cfg.BasePort + int(id) - 1)
+			cfg.PeerAddr = ""
+		default:
 			cfg.Addr = FreeAddress()
 			cfg.PeerAddr = FreeAddress()
 		}
 		if c.cfg.Topology == Processes {
-			n, err = startChildNode(ctx, c.serverBin, cfg)
+			n, err = c.startChildNode(ctx, cfg)
 		} else {
 			n, err = startLocalNode(cfg)
 		}
@@ -109,10 +114,10 @@ func startLocalNode(cfg node.Config) (*Node, error) {
 	return &Node{ID: cfg.ID, Addr: n.Addr(), PeerAddr: n.PeerAddr(), HTTPAddr: n.HTTPAddr(), local: n}, nil
 }
 
-func startChildNode(ctx context.Context, bin string, cfg node.Config) (*Node, error) {
+func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, error) {
 	cfg.DebugAddr = "127.0.0.1:0"
-	args := append([]string{"serve", "--exit-with-stdin"}, serveFlags(cfg, true)...)
-	child, err := StartProcess(ctx, bin, args...)
+	args := slices.Concat([]string{"serve", "--exit-with-stdin"}, serveFlags(cfg, true), c.cfg.ServerArgs)
+	child, err := startProcess(ctx, Server{Bin: c.serverBin, Args: args, logFile: c.LogFile(cfg.ID)})
 	if err != nil {
 		return nil, err
 	}
