@@ -41,14 +41,7 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	for _, s := range setting.List(&config) {
-		usage := s.Usage
-		if s.Source != "" {
-			usage += " [" + s.Source + "]"
-		}
-		flag := flags.VarPF(s, s.Name, "", usage)
-		if s.Type() == "bool" {
-			flag.NoOptDefVal = "true" // --insecure needs no value
-		}
+		cli.SettingFlag(flags, s)
 	}
 	flags.BoolVar(&exitWithStdin, "exit-with-stdin", false,
 		"shut down when stdin is closed, so that the node exits with the program that started it")

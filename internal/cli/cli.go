@@ -245,3 +245,15 @@ func FormatFlag(flags *pflag.FlagSet, format *string, name, short, usage string)
 		return nil
 	})
 }
+
+// SettingFlag adds a flag that assigns its value to a setting.
+func SettingFlag(flags *pflag.FlagSet, s setting.Setting) {
+	usage := s.Usage
+	if s.Source != "" {
+		usage += " [" + s.Source + "]"
+	}
+	flag := flags.VarPF(s, s.Name, "", usage)
+	if s.Type() == "bool" {
+		flag.NoOptDefVal = "true" // --insecure needs no value
+	}
+}

@@ -18,13 +18,16 @@ type FlagGroup struct {
 	Flags []string
 	// Common is true if the short help describes the flags. Otherwise it only names them.
 	Common bool
+	// Summary replaces the names in the short help, for a group with too many flags to name.
+	Summary string
 }
 
 // Keys of the annotations in which GroupFlags stores the groups of a command.
 const (
-	titlesAnnotation = "raftlab-groups"  // the titles, one per line
-	flagsAnnotation  = "raftlab-flags:"  // followed by a title: the names of the flags
-	commonAnnotation = "raftlab-common:" // followed by a title: present if the group is common
+	titlesAnnotation  = "raftlab-groups"   // the titles, one per line
+	flagsAnnotation   = "raftlab-flags:"   // followed by a title: the names of the flags
+	commonAnnotation  = "raftlab-common:"  // followed by a title: present if the group is common
+	summaryAnnotation = "raftlab-summary:" // followed by a title: the summary
 )
 
 // GroupFlags makes the help of cmd list its flags in the given groups. It panics if cmd lacks one
@@ -46,6 +49,7 @@ func GroupFlags(cmd *cobra.Command, groups ...FlagGroup) {
 		}
 		cmd.Annotations[titlesAnnotation] += group.Title + "\n"
 		cmd.Annotations[flagsAnnotation+group.Title] = strings.Join(group.Flags, " ")
+		cmd.Annotations[summaryAnnotation+group.Title] = group.Summary
 		if group.Common {
 			cmd.Annotations[commonAnnotation+group.Title] = ""
 		}
@@ -59,7 +63,8 @@ func flagGroups(cmd *cobra.Command) []FlagGroup {
 		title := strings.TrimSuffix(line, "\n")
 		_, isCommon := cmd.Annotations[commonAnnotation+title]
 		names := strings.Fields(cmd.Annotations[flagsAnnotation+title])
-		groups = append(groups, FlagGroup{Title: title, Flags: names, Common: isCommon})
+		summary := cmd.Annotations[summaryAnnotation+title]
+		groups = append(groups, FlagGroup{Title: title, Flags: names, Common: isCommon, Summary: summary})
 	}
 	return groups
 }
@@ -101,6 +106,7 @@ type flagSection struct {
 	title    string
 	flags    []*pflag.Flag
 	isCommon bool
+	summary  string
 }
 
 // flagSections divides the visible flags of cmd into sections, none of which is empty.
@@ -108,7 +114,7 @@ func flagSections(cmd *cobra.Command) []flagSection {
 	var sections []flagSection
 	rest := flagSection{title: "Flags", flags: visibleFlags(cmd.LocalFlags())}
 	for _, group := range flagGroups(cmd) {
-		section := flagSection{title: group.Title, isCommon: group.Common}
+		section := flagSection{title: group.Title, isCommon: group.Common, summary: group.Summary}
 		for _, name := range group.Flags {
 			section.flags = append(section.flags, cmd.Flags().Lookup(name))
 		}

@@ -178,7 +178,7 @@ func formatFlags(flags []*pflag.Flag, column, width int, isShort bool) string {
 	return b.String()
 }
 
-// formatFlagNames lists the title of each section with the names of its flags.
+// formatFlagNames lists the title of each section with its summary or the names of its flags.
 func formatFlagNames(sections []flagSection, width int) string {
 	titleWidth := 0
 	for _, s := range sections {
@@ -195,7 +195,7 @@ func formatFlagNames(sections []flagSection, width int) string {
 			b.WriteString("  " + s.title + "\n")
 			prefix = "    "
 		}
-		b.WriteString(wrapLine(prefix, strings.Join(names, " "), width))
+		b.WriteString(wrapLine(prefix, cmp.Or(s.summary, strings.Join(names, " ")), width))
 	}
 	return b.String()
 }
