@@ -171,7 +171,7 @@ detect-slowdown: ## check that a 3% slowdown is detected 5 times, and an unchang
 	RAFTLAB_DETECT=5 $(GO) test -count=1 -v -timeout 90m -run TestSlowdownIsFound ./bench/raftbench
 
 cluster: build ## run a three-node cluster on this host until Ctrl-C (FLAGS=..., BASE_PORT=...)
-	./scripts/cluster $(BIN)/raftkv $(BASE_PORT) $(FLAGS)
+	@bin/raftbench cluster --base-port $(BASE_PORT) $(FLAGS)
 
 clean: ## remove build output (results in profiles/ are kept)
 	rm -rf bin dist .tools/generated

@@ -55,7 +55,7 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 	assert.ElementsMatch(t, experiment.Names(), names, "list B is from experimentGroups")
 }
 
-// The help of each command fits a screen, and still names every flag that is not hidden.
+// The help of each command fits a screen, and the full help names every flag that is not hidden.
 func TestHelpFitsAScreen(t *testing.T) {
 	const maxLines = 45
 	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
@@ -67,10 +67,8 @@ func TestHelpFitsAScreen(t *testing.T) {
 		assert.LessOrEqual(t, strings.Count(short, "\n"), maxLines, short)
 		assert.NotContains(t, short+full, "true|false")
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-			for _, help := range []string{short, full} {
-				isNamed := slices.Contains(strings.Fields(help), "--"+flag.Name)
-				assert.Equal(t, !flag.Hidden, isNamed, "%s --%s", cmd.Name(), flag.Name)
-			}
+			isNamed := slices.Contains(strings.Fields(full), "--"+flag.Name)
+			assert.Equal(t, !flag.Hidden, isNamed, "%s --%s", cmd.Name(), flag.Name)
 		})
 	}
 }

@@ -28,7 +28,7 @@ var overviewParts = []struct {
 }
 
 // overviewFlags are the flags of the run command that also apply to an overview.
-var overviewFlags = []string{"duration", "warmup", "repetitions", "sustain", "seed", "out", "no-profiles"}
+var overviewFlags = []string{"set", "duration", "warmup", "repetitions", "sustain", "seed", "out", "no-profiles"}
 
 func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 	f := &runFlags{targets: targets}
@@ -55,6 +55,9 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 		cmd.Flags().AddFlag(all.Lookup(name))
 	}
 	cmd.Flags().Lookup("out").Usage = "record the runs in `DIR` (default: " + runsRoot + "/DATE-overview-ID)"
+	addSettingFlags(cmd,
+		cli.FlagGroup{Title: "Flags", Common: true, Flags: overviewFlags},
+		cli.FlagGroup{Title: "Common settings", Common: true, Flags: []string{"nodes", "storage", "link-delay", "tls"}})
 	return cmd
 }
 
@@ -71,6 +74,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 		remaining += duration
 	}
 
+	f.noteUnusedEndpoints(cmd)
 	dir := f.newRunPath("overview", newRunID())
 	if err := results.CreateOverviewDir(dir); err != nil {
 		return err

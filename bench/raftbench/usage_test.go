@@ -37,7 +37,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run --xyzzy 3", want: "unknown flag --xyzzy; see raftbench run --help"},
 		{args: "run --repetition 3", want: "did you mean --repetitions?"},
 		{args: "run FILE --repetitions x", want: `repetitions="x" is not`},
-		{args: "run FILE --duration 5", want: `duration="5" is not a duration such as 500ms or 2s`},
+		{args: "run FILE --duration 5x", want: `duration="5x" is not a duration such as 500ms or 2s`},
 		{args: "run FILE --duration 0", want: "duration=0s must be at least 50ms"},
 
 		// Experiments.
@@ -59,15 +59,15 @@ func TestUsageErrors(t *testing.T) {
 		{args: "report latest --format go", want: `format "go" is not one of text, html, markdown, json`},
 		{args: "run FILE --vary clients=", want: `--vary "clients=" is not of the form SETTING=A,B`},
 		{args: "run FILE --vary clients=1,1", want: "clients=1 is listed twice"},
-		{args: "run FILE --set clients=4 --vary clients=1,2", want: "--vary clients=1,2 conflicts with --set clients=4"},
-		{args: "run FILE --vary clients=1 --vary clients=2", want: "--vary clients=2 conflicts with --vary clients=1"},
-		{args: "run FILE --set op=get --set op=put", want: "--set op=put conflicts with --set op=get"},
-		{args: "run quick --set sync=never", want: "--set sync=never has no effect without storage=wal"},
-		{args: "run quick --vary sync=never,batched", want: "--vary sync=never,batched has no effect without storage=wal"},
+		{args: "run FILE --set clients=4 --vary clients=1,2", want: "clients=1,2 conflicts with clients=4"},
+		{args: "run FILE --vary clients=1 --vary clients=2", want: "clients=2 conflicts with clients=1"},
+		{args: "run FILE --set op=get --set op=put", want: "op=put conflicts with op=get"},
+		{args: "run quick --set sync=never", want: "sync=never has no effect without storage=wal"},
+		{args: "run quick --vary sync=never,batched", want: "sync=never,batched has no effect without storage=wal"},
 
 		// Server binaries.
-		{args: "run FILE --set server-bin=x", want: "--set server-bin=x" + needsBinary},
-		{args: "run FILE --vary server-bin=a,b", want: "--vary server-bin=a,b" + needsBinary},
+		{args: "run FILE --set server-bin=x", want: "server-bin=x" + needsBinary},
+		{args: "run FILE --vary server-bin=a,b", want: "server-bin=a,b" + needsBinary},
 		{args: withServers + " --set server-bin=/nonexistent/raftkv", want: "server-bin"},
 		{args: withServers + " --set server-bin=/bin/false", want: "is not a raftkv binary"},
 

@@ -10,19 +10,15 @@ import (
 	"raftlab/internal/cli"
 )
 
-// checkDuplicates rejects a setting that appears in more than one --set or --vary flag.
+// checkDuplicates rejects a setting that appears in more than one flag.
 func (f *runFlags) checkDuplicates() error {
-	flagByKey := map[string]string{}
-	for i, arg := range slices.Concat(f.set, f.vary) {
-		flag := "--set " + arg
-		if i >= len(f.set) {
-			flag = "--vary " + arg
-		}
+	argByKey := map[string]string{}
+	for _, arg := range slices.Concat(f.set, f.vary) {
 		key, _, _ := strings.Cut(arg, "=")
-		if earlier, ok := flagByKey[key]; ok {
-			return cli.Usagef("%s conflicts with %s; give each setting only once", flag, earlier)
+		if earlier, ok := argByKey[key]; ok {
+			return cli.Usagef("%s conflicts with %s; give each setting only once", arg, earlier)
 		}
-		flagByKey[key] = flag
+		argByKey[key] = arg
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 func (e *Experiment) Set(key, value string) error {
 	if e.isRemoved(key) {
 		if err := cli.CheckPeerFastPath(value); err != nil {
-			return results.Usagef("--set: %w", err)
+			return &results.UsageError{Err: err}
 		}
 		return nil
 	}
@@ -27,7 +27,7 @@ func (e *Experiment) Set(key, value string) error {
 	}
 	value, err := canonical(e.targets, key, value)
 	if err != nil {
-		return results.Usagef("--set: %w", err)
+		return &results.UsageError{Err: err}
 	}
 
 	e.Overridden = append(e.Overridden, key)
@@ -127,7 +127,7 @@ func (e *Experiment) SetVary(key string, values []string) error {
 	}
 	axis, err := newAxis(e.targets, key, values)
 	if err != nil {
-		return results.Usagef("--vary: %w", err)
+		return &results.UsageError{Err: err}
 	}
 	copy(values, axis.Values)
 	if key == "target" {

@@ -36,19 +36,19 @@ func TestSet(t *testing.T) {
 
 func TestOverrideErrors(t *testing.T) {
 	for _, tt := range []struct{ set, vary, want string }{
-		{set: "color=red", want: `--set: unknown setting "color"; the settings are target, workload, op, value-size, `},
-		{set: "clints=3", want: `--set: unknown setting "clints" (did you mean clients?)`},
-		{set: "transport=unary", want: `--set: unknown setting "transport" (did you mean peer-transport?)`},
+		{set: "color=red", want: `unknown setting "color"; the settings are target, workload, op, value-size, `},
+		{set: "clints=3", want: `unknown setting "clints" (did you mean clients?)`},
+		{set: "transport=unary", want: `unknown setting "transport" (did you mean peer-transport?)`},
 		{set: "save-after=1MiB", want: `(did you mean snapshot-threshold-size?)`},
 		{set: "calls=gathered", want: `(did you mean batched?)`},
-		{set: "max-message=1MiB", want: `--set: unknown setting "max-message" (did you mean max-message-size?)`},
+		{set: "max-message=1MiB", want: `unknown setting "max-message" (did you mean max-message-size?)`},
 		{set: "link-rate=1MB/s", want: "link-bandwidth"},
 		{set: "log-size=1MiB", want: "log-retention"},
-		{set: "clients=x", want: `--set: clients="x" is not an integer`},
-		{vary: "value-size=1,1B", want: "--vary: value-size=1 is listed twice"},
-		{vary: "tick=fast", want: `--vary: tick="fast" is not a duration such as 5ms or 1s`},
-		{vary: "server-bin=a,./a", want: "--vary: server-bin=a is listed twice"},
-		{vary: "server-bin=a,", want: "--vary: server-bin must not be empty"},
+		{set: "clients=x", want: `clients="x" is not an integer`},
+		{vary: "value-size=1,1B", want: "value-size=1 is listed twice"},
+		{vary: "tick=fast", want: `tick="fast" is not a duration such as 5ms or 1s`},
+		{vary: "server-bin=a,./a", want: "server-bin=a is listed twice"},
+		{vary: "server-bin=a,", want: "server-bin must not be empty"},
 	} {
 		t.Run(tt.set+tt.vary, func(t *testing.T) {
 			e, err := Parse([]byte(sampleYAML), "sample.yaml", targets)

@@ -128,7 +128,7 @@ func TestSetWithoutEffect(t *testing.T) {
 			require.NoError(t, set(e, tt.set))
 			m, err := Expand(e)
 			if tt.wantMissing != "" {
-				assert.EqualError(t, err, "--set "+tt.set+" has no effect without "+tt.wantMissing)
+				assert.EqualError(t, err, tt.set+" has no effect without "+tt.wantMissing)
 				return
 			}
 			require.NoError(t, err)

@@ -60,12 +60,12 @@ func TestExpandWithSystems(t *testing.T) {
 		{source: mystore, set: "calls=unary", want: "axes target\nv01 target=mystore\n"},
 		{source: mystore, set: "events=kill 1 at 0s; restart killed at 1ms", want: "axes target\nv01 target=mystore\n"},
 
-		{source: base, set: "shards=8", wantErr: "--set shards=8 has no effect without target=mystore"},
-		{source: base, set: "shards=0", wantErr: "--set: shards=0 must be at least 1"},
+		{source: base, set: "shards=8", wantErr: "shards=8 has no effect without target=mystore"},
+		{source: base, set: "shards=0", wantErr: "shards=0 must be at least 1"},
 		{
 			source:  mystore,
 			set:     "read=stale",
-			wantErr: `--set read=stale applies only to raftkv; "show --fields" lists the settings of target=mystore`,
+			wantErr: `read=stale applies only to raftkv; "show --fields" lists the settings of target=mystore`,
 		},
 		{
 			source: mystore,
@@ -76,7 +76,7 @@ func TestExpandWithSystems(t *testing.T) {
 		{
 			source: base,
 			set:    "target=other",
-			wantErr: `--set: target="other" is not one of raftkv, mystore, remote, consul, etcd, valkey; ` +
+			wantErr: `target="other" is not one of raftkv, mystore, remote, consul, etcd, valkey; ` +
 				"it may also be the path of a target file, as docs/stores.md explains",
 		},
 		{
@@ -196,7 +196,7 @@ func TestVaryRejectsMissingProgram(t *testing.T) {
 	require.NoError(t, e.Set("target", "other"))
 	require.NoError(t, vary(e, "other-bin=/bin/sh"))
 	assert.EqualError(t, vary(e, "other-bin=/bin/sh,/typo"),
-		`--vary: other-bin="/typo" is not an executable file: stat /typo: no such file or directory`)
+		`other-bin="/typo" is not an executable file: stat /typo: no such file or directory`)
 }
 
 // Systems may share the name of a setting with each other and with raftkv.

@@ -25,7 +25,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 		if f.isDefault(m.experiment.targets) || implies(candidates[0].settings.Driver(), f) {
 			continue
 		}
-		if err := m.checkUsed(candidates, "--set", f.Key, f.Value); err != nil {
+		if err := m.checkUsed(candidates, f.Key, f.Value); err != nil {
 			return err
 		}
 	}
@@ -34,7 +34,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 		if len(values) == 0 {
 			continue
 		}
-		if err := m.checkUsed(candidates, "--vary", key, strings.Join(values, ",")); err != nil {
+		if err := m.checkUsed(candidates, key, strings.Join(values, ",")); err != nil {
 			return err
 		}
 	}
@@ -47,18 +47,17 @@ func implies(d *driver.Driver, f Field) bool {
 	return f.Key == "calls" && f.Value == results.CallsUnary && !d.IsRaftkv()
 }
 
-// checkUsed checks one setting for checkUnusedSettings. flag is the flag to blame if the setting
-// was overridden on the command line.
-func (m *Matrix) checkUsed(candidates []candidate, flag, key, value string) error {
+// checkUsed checks one setting for checkUnusedSettings.
+func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 	if slices.ContainsFunc(candidates, func(c candidate) bool { return c.settings.Uses(key) }) {
 		return nil
 	}
 
 	e := m.experiment
 	overridden := slices.Contains(e.Overridden, key)
-	origin := "experiment " + e.Name + ":"
+	origin := "experiment " + e.Name + ": "
 	if overridden {
-		origin = flag
+		origin = ""
 	}
 	// A flag such as --endpoints can make a setting in a file ineffective, which is not a mistake in
 	// that file.
@@ -67,10 +66,10 @@ func (m *Matrix) checkUsed(candidates []candidate, flag, key, value string) erro
 	s := &candidates[0].settings
 	switch {
 	case isMistake && s.isRaftkvOnly(key):
-		return results.Usagef(`%s %s=%s applies only to raftkv; "show --fields" lists the settings of target=%s`,
+		return results.Usagef(`%s%s=%s applies only to raftkv; "show --fields" lists the settings of target=%s`,
 			origin, key, value, s.Target)
 	case isMistake:
-		return results.Usagef("%s %s=%s has no effect without %s", origin, key, value, s.UnmetRequirement(key))
+		return results.Usagef("%s%s=%s has no effect without %s", origin, key, value, s.UnmetRequirement(key))
 	case !s.Driver().IsRaftkv() && !e.IsExplicit(key) && !slices.Contains(conditionSettings, key):
 		// A built-in experiment sets this for raftkv, which is of no interest to this user.
 	default:

@@ -1,0 +1,167 @@
+package raftbench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"raftlab/bench/cluster"
+	"raftlab/internal/cli"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+	"raftlab/transport/auth"
+)
+
+// clusterStartTimeout leaves room for the dozens of round trips that form a cluster over slow links.
+const clusterStartTimeout = 2 * time.Minute
+
+var (
+	// assignedSettings differ between the nodes, and are chosen by package cluster.
+	assignedSettings = []string{"id", "addr", "peer-addr", "debug-addr", "advertise", "advertise-peer", "join"}
+	// logFlags are flags of raftkv serve that are not settings.
+	logFlags = []string{"log-level", "log-format"}
+)
+
+func newClusterCommand() *cobra.Command {
+	cfg := cluster.Config{Topology: cluster.Processes, Node: node.DefaultConfig()}
+	cmd := &cobra.Command{
+		Use:   "cluster",
+		Short: "Run a three-node cluster on this host until Ctrl-C",
+		Long: `Run a three-node cluster on this host until Ctrl-C. This is what "make cluster" runs. ` +
+			"The cluster is for tests: its data and logs are deleted when it stops.\n\n" +
+			"Each node is a process. If you kill one, the others keep running.",
+		Example: `  # Run a cluster with a WAL, and with a round trip of 10 ms between the nodes.
+  raftbench cluster --storage wal --link-delay 5ms`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runCluster(cmd, cfg) },
+	}
+
+	flags := cmd.Flags()
+	flags.IntVar(&cfg.BasePort, "base-port", 21001,
+		"client `PORT` of node 1; the other nodes use the ports after it (0: any free ports)")
+	nodeFlags := cli.FlagGroup{Title: "Nodes", Summary: `the settings of "raftkv serve", which apply to every node`}
+	for _, s := range setting.List(&cfg.Node) {
+		if slices.Contains(assignedSettings, s.Name) {
+			continue
+		}
+		cli.SettingFlag(flags, s)
+		nodeFlags.Flags = append(nodeFlags.Flags, s.Name)
+	}
+	flags.Lookup("data-dir").Usage = "directory in which each node gets a temporary one, with storage=wal"
+	for _, name := range logFlags {
+		flags.Func(name, "pass `VALUE` on to this flag of raftkv serve", func(value string) error {
+			cfg.ServerArgs = append(cfg.ServerArgs, "--"+name+"="+value)
+			return nil
+		})
+	}
+	cli.GroupFlags(cmd, cli.FlagGroup{Title: "Flags", Common: true, Flags: []string{"base-port"}},
+		nodeFlags, cli.FlagGroup{Title: "Logs", Flags: logFlags})
+	return cmd
+}
+
+func runCluster(cmd *cobra.Command, cfg cluster.Config) (err error) {
+	cli.IgnoreSIGPIPE()
+	if err := checkNodeSettings(cfg.Node, cmd.Flags().Changed); err != nil {
+		return err
+	}
+	files := auth.Files{Cert: cfg.Node.TLSCert, Key: cfg.Node.TLSKey, CA: cfg.Node.TLSCA}
+	if cfg.Certificate, err = cli.LoadCertificate(files); err != nil {
+		return err
+	}
+	if cfg.DataRoot = cfg.Node.DataDir; cfg.DataRoot != "" {
+		if err := os.MkdirAll(cfg.DataRoot, 0o750); err != nil {
+			return err
+		}
+	}
+	if cfg.LogDir, err = os.MkdirTemp("", "raftlab-logs-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(cfg.LogDir)) }()
+
+	startCtx, cancel := context.WithTimeout(cmd.Context(), clusterStartTimeout)
+	defer cancel()
+	c, err := cluster.Start(startCtx, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close()) }()
+
+	printCluster(cmd.OutOrStdout(), c, programPath(cmd), files)
+	return watchNodes(cmd.Context(), c, cmd.ErrOrStderr())
+}
+
+// checkNodeSettings finds invalid settings once, before each of the nodes would.
+func checkNodeSettings(cfg node.Config, changed func(flag string) bool) error {
+	cfg.ID = 1
+	if cfg.Storage == node.StorageWAL {
+		cfg.DataDir = os.TempDir()
+	}
+	if cfg.HTTPAddr != "" && !strings.HasSuffix(cfg.HTTPAddr, ":0") {
+		return setting.Errorf("http-addr", cfg.HTTPAddr, "must have port 0, so that each node gets a port of its own")
+	}
+	return cfg.ValidateExplicit(changed)
+}
+
+// printCluster lists the nodes, and the commands that use them. program is the path of raftbench.
+func printCluster(out io.Writer, c *cluster.Cluster, program string, tls auth.Files) {
+	table := newTable(out)
+	_, _ = fmt.Fprintln(table, "node\tpid\taddress\tpprof\tlog")
+	var details string
+	for _, n := range c.AllNodes() {
+		_, _ = fmt.Fprintf(table, "%d\t%d\t%s\thttp://%s/debug/pprof/\t%s\n",
+			n.ID, n.PID, n.Addr, n.DebugAddr, c.LogFile(n.ID))
+		if dir := c.DataDir(n.ID); dir != "" {
+			details += fmt.Sprintf("Node %d keeps its WAL in %s\n", n.ID, dir)
+		}
+		if n.HTTPAddr != "" {
+			details += fmt.Sprintf("Node %d serves the HTTP API at %s\n", n.ID, n.HTTPAddr)
+		}
+	}
+	_ = table.Flush()
+
+	endpoints := strings.Join(c.Endpoints(), ",")
+	variables := "RAFTKV_ENDPOINTS=" + endpoints
+	if tls.Cert != "" {
+		variables += fmt.Sprintf(" RAFTKV_TLS_CA=%s RAFTKV_TLS_CERT=%s RAFTKV_TLS_KEY=%s",
+			cli.ShellQuote(tls.CA), cli.ShellQuote(tls.Cert), cli.ShellQuote(tls.Key))
+	}
+	raftkv := program[:strings.LastIndex(program, "/")+1] + "raftkv"
+	_, _ = fmt.Fprintf(out, `%s
+In another shell:
+
+    export %s
+    %s put hello world
+    %[3]s cluster status
+    %s run --endpoints %s
+
+Ctrl-C stops the nodes, and deletes their data and logs.
+`, details, variables, cli.ShellQuote(raftkv), cli.ShellQuote(program), endpoints)
+}
+
+// watchNodes reports each node that exits. It returns nil once ctx is done, and an error if no node
+// is left before then.
+func watchNodes(ctx context.Context, c *cluster.Cluster, stderr io.Writer) error {
+	nodes := c.AllNodes()
+	exited := make(chan *cluster.Node, len(nodes))
+	for _, n := range nodes {
+		go func() {
+			<-n.Done()
+			exited <- n
+		}()
+	}
+	for range nodes {
+		select {
+		case <-ctx.Done():
+			return nil
+		case n := <-exited:
+			_, _ = fmt.Fprintln(stderr, n.ExitError())
+		}
+	}
+	return errors.New("all nodes have exited")
+}

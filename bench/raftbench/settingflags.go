@@ -1,0 +1,62 @@
+package raftbench
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/internal/cli"
+	"raftlab/kv/setting"
+)
+
+// settingShorthands are the one-letter names that other load generators have established.
+var settingShorthands = map[string]string{"clients": "c"}
+
+// settingFlag is the flag for one setting. It passes a single value on to --set and a list to --vary,
+// so nothing else has to know that a setting can be given in two ways.
+type settingFlag struct {
+	setting setting.Setting
+	cmd     *cobra.Command
+}
+
+// String returns no default, because that depends on the experiment.
+func (settingFlag) String() string { return "" }
+
+func (f settingFlag) Type() string { return f.setting.Type() }
+
+func (f settingFlag) Set(text string) error {
+	name := f.setting.Name
+	flags := f.cmd.Flags()
+	if text == "" {
+		return fmt.Errorf("--%s requires a value", name)
+	}
+	_, values, err := parseVary(name + "=" + text)
+	switch {
+	case err != nil:
+		return err
+	case len(values) == 1:
+		return flags.Set("set", name+"="+values[0])
+	case flags.Lookup("vary") == nil:
+		return fmt.Errorf("%s takes one value for --%s, not %d; to compare them, use: %s run --%[2]s %[5]s",
+			f.cmd.Name(), name, len(values), f.cmd.Root().Name(), cli.ShellQuote(text))
+	}
+	return flags.Set("vary", name+"="+text)
+}
+
+// addSettingFlags gives a command that has --set a flag for each setting of raftkv and of the load.
+// The help lists the flags in the given groups, followed by the settings that these leave out.
+func addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) {
+	others := cli.FlagGroup{
+		Title:   "Other settings",
+		Summary: `every setting is a flag; "show --fields" lists them`,
+	}
+	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
+		cmd.Flags().VarP(settingFlag{setting: s, cmd: cmd}, s.Name, settingShorthands[s.Name], s.Usage)
+		if !slices.ContainsFunc(groups, func(g cli.FlagGroup) bool { return slices.Contains(g.Flags, s.Name) }) {
+			others.Flags = append(others.Flags, s.Name)
+		}
+	}
+	cli.GroupFlags(cmd, slices.Concat(groups, []cli.FlagGroup{others})...)
+}

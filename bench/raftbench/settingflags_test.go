@@ -1,0 +1,66 @@
+package raftbench
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+)
+
+func TestEverySettingIsAFlag(t *testing.T) {
+	targets := experiment.NewRegistry()
+	for _, s := range new(experiment.DefaultSettings(targets)).All() {
+		f := &runFlags{targets: targets}
+		require.NoError(t, f.command().ParseFlags([]string{"--" + s.Name, "a", "--" + s.Name, "b,c"}))
+		assert.Equal(t, []string{s.Name + "=a"}, f.set)
+		assert.Equal(t, []string{s.Name + "=b,c"}, f.vary)
+		assert.NoError(t, newOverviewCommand(targets).ParseFlags([]string{"--" + s.Name, "a"}))
+	}
+}
+
+// The order of the lists matters, because a gate compares the values of the first.
+func TestSettingFlagsAreRecordedOnceAndInOrder(t *testing.T) {
+	cmd := newRunCommand(experiment.NewRegistry())
+	require.NoError(t, cmd.ParseFlags(strings.Fields(
+		`-c64 -d 3s --tls off,on --vary nodes=1,3 --batching greedy,none --server-bin "a,b"`)))
+	assert.Equal(t, "--duration 3s --set clients=64 --set server-bin=a,b "+
+		"--vary tls=off,on --vary nodes=1,3 --vary batching=greedy,none", strings.Join(reproduceCommand(cmd)[1:], " "))
+}
+
+func TestSettingFlagErrors(t *testing.T) {
+	for args, want := range map[string]string{
+		"run -c many":               `clients="many" is not an integer`,
+		"run -c 1 --set clients=2":  "clients=2 conflicts with clients=1; give each setting only once",
+		"run --linger 5ms":          "linger=5ms has no effect without batching=linger",
+		"run --clients=":            "--clients requires a value",
+		"run --chunksize 1MiB":      "unknown flag --chunksize (did you mean --chunk-size?)",
+		"cluster --base-port 70000": "base-port=70000 must be between 0 and 64500",
+		"cluster --sync never":      "sync=never has no effect without storage=wal",
+		"overview --nodes 3,5": "overview takes one value for --nodes, not 2; " +
+			"to compare them, use: raftbench run --nodes 3,5",
+	} {
+		code, _, stderr := raftbench(t.Context(), strings.Fields(args)...)
+		assert.Equal(t, exitUsage, code, args)
+		assert.Equal(t, "raftbench: "+want+"\n", stderr)
+	}
+}
+
+func TestUnusedEndpointsAreNoted(t *testing.T) {
+	t.Setenv("RAFTKV_ENDPOINTS", "127.0.0.1:1")
+	// The run stops at its directory, before anything is measured.
+	args := []string{"run", "--topology", "in-process", "--out", experimentFile(t, "")}
+	_, _, stderr := raftbench(t.Context(), args...)
+	assert.Contains(t, stderr, "RAFTKV_ENDPOINTS is not used")
+
+	f := &runFlags{}
+	cmd := f.command()
+	var out bytes.Buffer
+	cmd.SetErr(&out)
+	require.NoError(t, cmd.ParseFlags([]string{"--endpoints", "127.0.0.1:1"}))
+	f.noteUnusedEndpoints(cmd)
+	assert.Empty(t, out.String())
+}
