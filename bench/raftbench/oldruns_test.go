@@ -41,11 +41,14 @@ func reportOf(t *testing.T, dir, format string) string {
 var changedFields = regexp.MustCompile(
 	`^\.(schema|warnings\[\d+]\.(kind|name|message)|variants\[\d+]\.metrics\.fast-path-fraction)$`)
 
+// tailFields matches the percentiles that some of these short runs have too few samples for.
+var tailFields = regexp.MustCompile(`\.metrics\..*p9[\d.]+(-latency-ns)?$`)
+
 // assertJSONSubset checks that a decoded JSON value has all the fields of want, with the same values.
-// It ignores changedFields.
+// It ignores changedFields, and allows tailFields to be missing.
 func assertJSONSubset(t *testing.T, want, got any, path string) {
 	t.Helper()
-	if changedFields.MatchString(path) {
+	if changedFields.MatchString(path) || got == nil && tailFields.MatchString(path) {
 		return
 	}
 	switch want := want.(type) {

@@ -215,7 +215,7 @@ func (c *Curve) setMetric(metric string, variants []*Samples) {
 	var values [][]float64
 	for _, v := range variants {
 		e := v.Estimate(metric)
-		if e.N == 0 {
+		if e.N == 0 || metric != c.Metrics[0] && !v.Supports(metric, e) {
 			continue
 		}
 		c.Point(v.Variant.ID).Metrics[metric] = e

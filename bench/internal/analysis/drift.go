@@ -69,7 +69,7 @@ func checkDrift(run *results.Run) []results.Warning {
 	return checkEach(run, variants, func(run *results.Run, v *results.Variant) (results.Warning, bool) {
 		drift := variantDrift(run, v.ID, level)
 		w := driftWarning(run, drift)
-		w.Subject = v.Name
+		w.Subject = v.Label()
 		return w, isLarge(drift)
 	})
 }

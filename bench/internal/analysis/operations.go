@@ -118,8 +118,10 @@ func (v *VariantSummary) SetTrial(run *results.Run, t *results.Trial) {
 	v.Errors = t.Failed()
 	v.countOperations(t)
 	for _, m := range results.Metrics {
-		if value, ok := m.Value(t); ok && m.Quantile > 0 && isReported(run, &v.Variant, &m) {
-			v.Metrics[m.Key] = stats.Estimate{Center: value, N: 1}
+		value, ok := m.Value(t)
+		e := stats.Estimate{Center: value, N: 1}
+		if ok && m.Quantile > 0 && isReported(run, &v.Variant, &m) && v.Supports(m.Key, e) {
+			v.Metrics[m.Key] = e
 		}
 	}
 }

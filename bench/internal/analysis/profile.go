@@ -48,7 +48,8 @@ type LeaderProfile struct {
 	Cores float64 `json:"cores"`
 	// CPUNs is the CPU time per unit of work, in nanoseconds.
 	CPUNs float64 `json:"cpu_ns"`
-	// Layers splits the CPU time by [results.Layer]. This and the other lists are in descending order.
+	// Layers splits the CPU time by [results.Layer]. This and the other lists are in descending order,
+	// and omit what has fewer than [MinSamples].
 	Layers []CPUShare `json:"layers"`
 	// Flat has the top functions by their own CPU time.
 	Flat []CPUShare `json:"flat"`
@@ -148,7 +149,7 @@ func newLeaderProfile(t *results.Trial, unit results.WorkUnit) LeaderProfile {
 	top := func(counts sampleCounts, limit int) []CPUShare {
 		shares := []CPUShare{}
 		for _, name := range slices.Sorted(maps.Keys(counts)) {
-			if n := float64(counts[name]); n > 0 {
+			if n := float64(counts[name]); n >= MinSamples {
 				shares = append(shares, CPUShare{Name: name, Share: n / float64(cpu.Samples), CPUNs: n * weight})
 			}
 		}

@@ -64,7 +64,7 @@ func nameSome(run *results.Run, ids []string) string {
 	var names []string
 	for _, v := range run.MeasuredVariants() {
 		if slices.Contains(ids, v.ID) {
-			names = append(names, v.Name)
+			names = append(names, v.Label())
 		}
 	}
 	if len(names) == len(run.MeasuredVariants()) {

@@ -33,7 +33,7 @@ func CheckSlowdown(run *results.Run, id string, check *Sustained) *results.Warni
 	if isSettled || !slices.ContainsFunc(trials, isEarly) {
 		return nil
 	}
-	w := results.WarnDeferredWork.New("variant", v.Name, "factor", fmt.Sprintf("%.1fx", v.Slowdown.Factor),
+	w := results.WarnDeferredWork.New("variant", v.Label(), "factor", fmt.Sprintf("%.1fx", v.Slowdown.Factor),
 		"after", humanize.Seconds(v.Slowdown.AfterS), "warmup", v.Slowdown.SafeWarmup())
 	return new(w.About(v.ID))
 }

@@ -88,7 +88,9 @@ func (s Stage) Name() string {
 func (s Stage) MeanKey() string { return string(s) + "/mean" }
 
 // P99Key returns the key of the stage's p99 in [VariantSummary.Metrics].
-func (s Stage) P99Key() string { return string(s) + "/p99" }
+func (s Stage) P99Key() string { return string(s) + stageP99Suffix }
+
+const stageP99Suffix = "/p99"
 
 // isPartOfWrite reports whether a report presents the stage as time that a write waits for.
 func (s Stage) isPartOfWrite() bool {
@@ -239,7 +241,7 @@ type TailStage struct {
 
 // FindTailStage returns the stage that dominates the slowest writes of a trial, or nil.
 func FindTailStage(t *results.Trial) *TailStage {
-	if t.Stages == nil || t.Stages.Writes == nil || len(t.Stages.Writes.P99) == 0 {
+	if t.Stages == nil || t.Stages.Writes == nil || len(t.Stages.Writes.P99) == 0 || !HasSamplesFor(0.99, t.Operations) {
 		return nil
 	}
 	writes := t.Stages.Writes

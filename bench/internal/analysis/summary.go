@@ -70,6 +70,7 @@ type VariantSummary struct {
 	Error string `json:"error,omitempty"`
 	// Metrics holds the estimates, most of which are medians over the repetitions. The keys are those
 	// of [results.Metrics] and of each [Stage], plus [MetricGeneratorCPU] and [MetricTotalCPU].
+	// It omits the percentiles that have too few samples, except for the primary metric.
 	Metrics map[string]stats.Estimate `json:"metrics"`
 	// Samples counts the acknowledged operations of all repetitions.
 	Samples uint64 `json:"samples"`

@@ -81,7 +81,7 @@ func checkLosses(run *results.Run, v *results.Variant) (results.Warning, bool) {
 		}
 	}
 	w := results.WarnLostWrites.New("lost", lost, "verified", humanize.Plural(verified, "key"), "reason", reason)
-	w.Subject = v.Name
+	w.Subject = v.Label()
 	if nonlinearizable > 0 {
 		w.Values["nonlinearizable"] = humanize.Plural(nonlinearizable, "key")
 	}
@@ -93,7 +93,7 @@ func checkMisses(run *results.Run, v *results.Variant) (results.Warning, bool) {
 	reads := TotalReads(run, v.ID)
 	found, known := reads.FoundFraction()
 	w := results.WarnMisses.New("share", humanize.PercentDown(found))
-	w.Subject = v.Name
+	w.Subject = v.Label()
 	w.Estimate.Center = found
 	return w, known && found < minFoundFraction
 }

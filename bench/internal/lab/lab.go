@@ -155,7 +155,7 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 	default:
 		if l.failures.starts++; l.failures.starts == maxFailedStarts {
 			return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w",
-				maxFailedStarts, t.variant.Name, err)
+				maxFailedStarts, t.variant.Label(), err)
 		}
 	}
 	t.fail(err)

@@ -114,7 +114,7 @@ func (t *trial) fail(err error) {
 func (t *trial) fatal(err error) error {
 	switch {
 	case errors.As(err, new(*results.UsageError)): // such as an invalid --quota, which the first put reveals
-		return fmt.Errorf("%s: %w", t.variant.Name, err)
+		return fmt.Errorf("%s: %w", t.variant.Label(), err)
 	case errors.Is(err, external.ErrSpaceLimit):
 		return err
 	}

@@ -108,7 +108,7 @@ func TestBestNeedsSignificantLead(t *testing.T) {
 func TestSearchOfSixVariants(t *testing.T) {
 	b := runtest.NewBuilder(5, results.ExperimentInfo{
 		Name: "search", Question: "Which rate?", Axes: []string{"clients"},
-		Metric: results.MetricP99, Repetitions: 3, DurationS: 1,
+		Metric: results.MetricP99, Repetitions: 3, DurationS: 2,
 	})
 	b.Run.SLO = &results.SLO{Metric: results.MetricP99, LimitNs: 10e6}
 	for i := range 6 {
@@ -136,7 +136,7 @@ func TestSearchOfSixVariants(t *testing.T) {
 	assert.Len(t, chart.Points(c.Series[:6]), 18)
 	assert.Len(t, c.Legend, 6)
 	assert.Equal(t, chart.Limit, c.Series[6].Style)
-	assert.Contains(t, renderText(t, r), "1         2.5k  2.4k–2.6k  0 ns  8 ms?\n")
+	assert.Contains(t, renderText(t, r), "1         2.5k  2.4k–2.6k  0 ns  8 ms\n")
 }
 
 // An error bar that extends below the lowest median is drawn in full, on linear and log axes.

@@ -123,25 +123,11 @@ func numberColumns(metrics ...string) []doc.Column {
 
 func (c *column) format(value float64) string { return phrase.Value(&c.Metric, value) }
 
-// FewSamplesMark follows a percentile that rests on too few samples. FewSamplesNote explains it.
-const (
-	FewSamplesMark = "?"
-	FewSamplesNote = FewSamplesMark + " marks a percentile with too few samples to be reliable."
-)
-
 // Cell is the formatted value of one variant in one column.
 type Cell doc.Cell
 
-// FewSamples reports whether the value is a percentile that rests on too few samples.
-func (c Cell) FewSamples() bool { return c.Tone == doc.Faint }
-
 // PlainText returns the cell for a table without styles.
-func (c Cell) PlainText() string {
-	if c.FewSamples() {
-		return c.Text + FewSamplesMark
-	}
-	return cmp.Or(c.Text, doc.Missing)
-}
+func (c Cell) PlainText() string { return cmp.Or(c.Text, doc.Missing) }
 
 // MetricCell formats a variant's value of the metric with the given key, as the table of variants does.
 func MetricCell(v *analysis.VariantSummary, metric string) Cell { return columnOf(metric).cell(v) }
@@ -157,9 +143,6 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 	var out Cell
 	if e := v.Metrics[c.Key]; e.N > 0 || e.Center != 0 {
 		out.Text = phrase.Estimate(&c.Metric, e)
-		if c.hasFewSamples(v) {
-			out.Tone = doc.Faint
-		}
 		if !c.HideInterval {
 			out.Range = phrase.Range(e, c.format)
 		}
@@ -174,22 +157,6 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 		}
 	}
 	return out
-}
-
-// MinSlowerSamples is the number of samples that must exceed a percentile for it to be reliable.
-const MinSlowerSamples = 10
-
-// hasFewSamples reports whether the column is a percentile that fewer than ten operations of an
-// average trial exceed.
-func (c *column) hasFewSamples(v *analysis.VariantSummary) bool {
-	if c.Quantile == 0 || c.Quantile == 1 {
-		return false
-	}
-	samples := v.Samples
-	if counts, ok := v.Operations[c.Operation()]; ok {
-		samples = counts.Samples
-	}
-	return float64(samples)/float64(max(v.Trials, 1)) < MinSlowerSamples/(1-c.Quantile)
 }
 
 var verdictTones = map[stats.Verdict]doc.Tone{stats.Better: doc.Better, stats.Worse: doc.Worse}

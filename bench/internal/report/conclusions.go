@@ -93,7 +93,7 @@ func failedShare(run *results.Run) string {
 		text += " or were not sent"
 	}
 	if len(run.MeasuredVariants()) > 1 {
-		text += " with " + variant.Name
+		text += " with " + variant.Label()
 	}
 	if len(all) > 1 {
 		text += fmt.Sprintf(" (the most of %d affected variants)", len(all))

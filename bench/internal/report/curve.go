@@ -142,19 +142,6 @@ func isSideCurve(summary *analysis.Summary, c *analysis.Curve) bool {
 	return c.Best == "" && slices.ContainsFunc(summary.Results, isUncovered)
 }
 
-// curveHasFewSamples reports whether a percentile of a curve rests on too few samples.
-func curveHasFewSamples(summary *analysis.Summary, c *analysis.Curve) bool {
-	return slices.ContainsFunc(c.Metrics, func(metric string) bool { return metricHasFewSamples(summary, c, metric) })
-}
-
-// metricHasFewSamples is like curveHasFewSamples for one metric.
-func metricHasFewSamples(summary *analysis.Summary, c *analysis.Curve, metric string) bool {
-	return slices.ContainsFunc(c.Points, func(p analysis.CurvePoint) bool {
-		_, ok := p.Metrics[metric]
-		return ok && columnOf(metric).hasFewSamples(summary.Variant(p.Variant))
-	})
-}
-
 // CurveBaseline returns the ID of the variant with which all other points of a curve are compared,
 // or "" if there is none.
 func CurveBaseline(r *Report, c *analysis.Curve) string {

@@ -27,9 +27,8 @@ func TestCurveInAllFormats(t *testing.T) {
 		assert.Regexp(t, `=4KiB \(-7\d% vs\. \w+\): leader CPU per MB rises from 1\S+ ms to 7\S+ ms`, output, format)
 	}
 	assert.Regexp(t, "=> "+plateauOfCurveReport, outputs["text"])
-	assert.Regexp(t, `MB/s vs baseline \[95% CI\] p99 leader CPU/MB memory `+
+	assert.Regexp(t, `MB/s vs baseline \[95% CI\] leader CPU/MB memory `+
 		`4KiB 6\S+ (██▉|███▏?) -7\d% .* 16KiB .* 256KiB .* equivalent .* 1MiB .* baseline`, outputs["text"])
-	assert.Contains(t, outputs["text"], FewSamplesNote)
 	assert.NotContains(t, outputs["text"], "variant", "the curve replaces the table of variants")
 	for line := range strings.Lines(renderText(t, r)) {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.TextWidth+1, line)
@@ -61,8 +60,7 @@ func TestCurveOverTheLoad(t *testing.T) {
 	}
 	sweep := []string{"op=put clients=1", "op=put clients=4", "op=put clients=16"}
 	assert.Contains(t, loadReport(sweep...), "By clients with op=put clients ops/s 95% CI p99 leader CPU memory 1 ")
-	assert.Regexp(t, `put 1 .* put 4 .* get 1 .* The HTML report has 1 curve\.`,
-		loadReport(append(sweep, "op=get clients=1")...))
+	assert.Regexp(t, `put 1 .* put 4 .* get 1 `, loadReport(append(sweep, "op=get clients=1")...))
 }
 
 func TestFormatPlateau(t *testing.T) {
@@ -81,9 +79,7 @@ func TestCurveChart(t *testing.T) {
 	sections := curveSections(r, false)
 	require.Len(t, sections, 1)
 	charts := chartsOf(sections[0].Blocks)
-	require.Len(t, charts, 4)
-	assert.NotContains(t, charts[0].Caption, "Too few samples")
-	assert.Contains(t, charts[1].Caption, "Too few samples", "p99 of about 100 operations")
+	require.Len(t, charts, 3, "there are too few samples for p99")
 	assert.Contains(t, renderHTML(t, r), ">chunk-size, log scale</text>")
 
 	curve := &r.Summary.Curves[0]

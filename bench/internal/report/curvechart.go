@@ -27,9 +27,6 @@ func curveSections(r *Report, side bool) []doc.Section {
 		var charts []*chart.Chart
 		for _, metric := range c.Metrics {
 			if plot := curveChart(c, columnOf(metric)); plot != nil {
-				if metricHasFewSamples(&r.Summary, c, metric) {
-					plot.AddCaption("Too few samples for a reliable percentile.")
-				}
 				charts = append(charts, plot)
 			}
 		}

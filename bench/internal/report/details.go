@@ -24,9 +24,13 @@ func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []d
 	if command := pprofCommand(r, v.Variant.ID); command != "" {
 		profile.Items = []doc.Command{{Line: command}}
 	}
+	origin := "Its files in the run directory start with " + v.Variant.ID + "."
+	if v.Samples > 0 {
+		origin = "Its latencies rest on " + phrase.Count(v.Samples) + " requests. " + origin
+	}
 	return []doc.Block{
 		describeFailure(v),
-		doc.Paragraph{Text: "Its files in the run directory start with " + v.Variant.ID + ".", Tone: doc.Soft},
+		doc.Paragraph{Text: origin, Tone: doc.Soft},
 		metrics,
 		figures(timeSeriesCharts(r.Run, v.Variant.ID)),
 		profile,

@@ -60,10 +60,13 @@ type latencies struct {
 	requests   string // what they count, such as "requests" or "small puts"
 }
 
+// isDrawable reports whether a histogram has enough samples to show a distribution, which is up to p90.
+func isDrawable(h *results.Histogram) bool { return h != nil && analysis.HasSamplesFor(0.9, h.Count()) }
+
 // selectLatencies returns the histograms of the operation type that the primary metric is about, or
-// else of all operations. It returns nil if no variant has a histogram.
+// else of all operations. It returns nil if no variant has a histogram that is worth drawing.
 func selectLatencies(r *Report) *latencies {
-	s := selectVariants(r, func(v *analysis.VariantSummary) bool { return v.Latency != nil && v.Latency.Count() > 0 })
+	s := selectVariants(r, func(v *analysis.VariantSummary) bool { return isDrawable(v.Latency) })
 	if s == nil {
 		return nil
 	}
@@ -72,7 +75,7 @@ func selectLatencies(r *Report) *latencies {
 	ofType := &latencies{selection: s, requests: results.PluralOperation(op)}
 	for _, v := range s.variants {
 		all.histograms = append(all.histograms, v.Latency)
-		if h := v.OperationLatency[op]; h != nil && h.Count() > 0 {
+		if h := v.OperationLatency[op]; isDrawable(h) {
 			ofType.histograms = append(ofType.histograms, h)
 		} else if !v.Variant.Mixed() && v.Variant.HasOperation(op) { // it has no other operations
 			ofType.histograms = append(ofType.histograms, v.Latency)
@@ -138,22 +141,23 @@ func percentileChart(r *Report) *chart.Chart {
 }
 
 // percentileSeries returns the line of a histogram. Its x values count nines: 2 is the 99th
-// percentile. It has a marker at each whole nine and at its end.
+// percentile. It has a marker at each whole nine, and where its failed requests begin.
 func percentileSeries(h *results.Histogram, name string) chart.Series {
 	// The slowest acknowledged request is at the quantile 1-(Failed+1)/total, rounded up.
 	total := float64(h.Count() + h.Failed)
-	end := min(maxNines, math.Log10(total/(float64(h.Failed)+1)))
+	slowest := math.Log10(total / (float64(h.Failed) + 1))
+	end := min(maxNines, slowest, math.Log10(total/analysis.MinSamples))
 	line := chart.Series{Name: name}
 	for step := 0.0; ; step++ {
 		nines := min(end, step/stepsPerNine)
 		latency := h.Quantile(1 - math.Pow(10, -nines))
 		percentile := formatNines(nines)
-		if nines == end && end < maxNines {
+		if nines == slowest {
 			latency = time.Duration(h.MaxNs)
 			percentile = "slowest"
 		}
 		p := chart.Point{X: nines, Y: stats.Estimate{Center: float64(latency)}}
-		if nines == end || nines > 0 && nines == math.Trunc(nines) {
+		if nines == slowest || nines > 0 && nines == math.Trunc(nines) {
 			p.Tooltip = phrase.Join(", ", name, percentile+": "+humanize.Latency(latency))
 		}
 		line.Points = append(line.Points, p)
@@ -170,14 +174,14 @@ func formatNines(nines float64) string {
 
 // hasSamplesFor reports whether a histogram has enough samples for a reliable percentile.
 func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
-	return math.Round(float64(h.Count()+h.Failed)*(1-metric.Quantile)) >= MinSlowerSamples
+	return analysis.HasSamplesFor(metric.Quantile, h.Count()+h.Failed)
 }
 
-// describeTails compares the variants at p99, or at a lower percentile if some variant has too few
+// describeTails compares the variants at p99, or at p90 if some variant has too few
 // samples for that.
 func (l *latencies) describeTails() string {
 	var metric *results.Metric
-	for _, key := range []string{results.MetricP99, "p90-latency-ns", results.MetricP50} {
+	for _, key := range []string{results.MetricP99, "p90-latency-ns"} {
 		metric = results.MetricByKey(key)
 		hasTooFew := func(h *results.Histogram) bool { return !hasSamplesFor(h, metric) }
 		if !slices.ContainsFunc(l.histograms, hasTooFew) {

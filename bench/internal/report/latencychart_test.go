@@ -61,7 +61,7 @@ func TestPercentileChart(t *testing.T) {
 	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
 	c := percentileChart(r)
 	require.NotNil(t, c)
-	assert.Equal(t, chart.Tick{Value: 4, Label: "99.99%"}, c.X.Ticks[len(c.X.Ticks)-1], "four trials have 10,000 samples")
+	assert.Equal(t, chart.Tick{Value: 3, Label: "99.9%"}, c.X.Ticks[len(c.X.Ticks)-1], "four trials have 10,000 samples")
 	assert.InDelta(t, 10e6, c.Y.At(1), 1)
 	assert.Equal(t, []string{"codec=c0 (baseline)", "codec=c1"}, legendTexts(c.Legend))
 	assert.NotEqual(t, c.Series[0].Style, c.Series[1].Style)

@@ -53,7 +53,6 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 		mixed = mixed[:maxVariants]
 	}
 
-	fewSamples := false
 	for _, v := range mixed {
 		if len(measured) > 1 {
 			t.AddRow(cmp.Or(r.FullName(v), "baseline"))
@@ -64,7 +63,6 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 			row := []string{op, downtime.PlainText(), throughput.PlainText(), phrase.Count(v.Operations[op].Errors)}
 			for _, percentile := range percentiles {
 				latency := columnOf(op + "-" + percentile + "-latency-ns").cell(v)
-				fewSamples = fewSamples || latency.FewSamples()
 				row = append(row, latency.PlainText())
 			}
 			var delta Cell
@@ -73,9 +71,6 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 			}
 			t.AddRow(append(row, delta.Text, delta.Range)...)
 		}
-	}
-	if fewSamples {
-		t.Notes = append(t.Notes, FewSamplesNote)
 	}
 	t.Fit(len(t.Columns))
 	if slices.Contains(t.Headings(), "downtime") {

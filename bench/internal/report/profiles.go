@@ -124,8 +124,9 @@ func concludeProfiles(r *Report) []string {
 	if conditions := profileConditions(r); conditions != "" {
 		name += " (" + conditions + ")"
 	}
-	conclusions := []string{fmt.Sprintf("With %s, %s uses %s of a core, or %s of CPU time per %s: %s.", name, subject,
-		humanize.Percent(first.Cores), humanize.Latency(first.CPUNs), p.Unit, strings.Join(layers, "; "))}
+	usage := fmt.Sprintf("With %s, %s uses %s of a core, or %s of CPU time per %s", name, subject,
+		humanize.Percent(first.Cores), humanize.Latency(first.CPUNs), p.Unit)
+	conclusions := []string{phrase.Join(": ", usage, strings.Join(layers, "; ")) + "."}
 	if p.Change == nil {
 		return conclusions
 	}
@@ -190,10 +191,12 @@ func layersTable(r *Report) doc.Table {
 	for _, layer := range layers {
 		row := []string{layerName(layer)}
 		for _, leader := range leaders {
-			var share analysis.CPUShare
-			if i := slices.IndexFunc(leader.Layers, func(s analysis.CPUShare) bool { return s.Name == layer }); i >= 0 {
-				share = leader.Layers[i]
+			i := slices.IndexFunc(leader.Layers, func(s analysis.CPUShare) bool { return s.Name == layer })
+			if i < 0 {
+				row = append(row, doc.Missing, doc.Missing)
+				continue
 			}
+			share := leader.Layers[i]
 			row = append(row, formatCPUTime(share.CPUNs, leaders[0].CPUNs), humanize.Percent(share.Share))
 		}
 		if p.Change != nil {
@@ -231,6 +234,9 @@ func changedFunctionsTable(r *Report) doc.Table {
 }
 
 func functionsTable(title string, functions []analysis.CPUShare, unit results.WorkUnit) doc.Table {
+	if len(functions) == 0 {
+		return doc.Table{}
+	}
 	t := doc.Table{
 		Title:   title,
 		Columns: append(doc.TextColumns("function"), doc.NumberColumns("share", "per "+string(unit))...),

@@ -134,7 +134,7 @@ func TestRanking(t *testing.T) {
 	text := unwrap(renderText(t, r))
 	for _, want := range []string{
 		"Largest slowdowns: batching=none (-30%), grpc-window=64KiB (-10%). Keep the defaults.",
-		"Baseline (defaults): 1k ops/s",
+		"Baseline: 1k ops/s",
 		"batching=none greedy -30% [-30%, -29%] " + experiment.Counterpart(nil, "raftkv", "batching"),
 		"grpc-window=64KiB -10% [-11%, -9%] grpc.StaticStreamWindowSize",
 		"Equivalent within 2%: codec=proto [-1%, +1%]",
@@ -149,7 +149,7 @@ func TestRanking(t *testing.T) {
 
 	r.Run.Variants[0].Config["grpc-server"] = "grpc-go"
 	Analyze(r)
-	assert.Contains(t, renderText(t, r), "Baseline (stock grpc-go server): 1k ops/s")
+	assert.Contains(t, renderText(t, r), "grpc-go server", "the stack of a ranking is its baseline's")
 }
 
 func TestRankingWithoutEffectsHasNoTable(t *testing.T) {

@@ -147,7 +147,7 @@ func describeSustainedValues(r *Report, s *analysis.Sustained) string {
 	if s.Baseline == "" {
 		subject := "the store"
 		if len(r.Run.MeasuredVariants()) > 1 {
-			subject = v.Variant.Name
+			subject = v.Variant.Label()
 		}
 		return fmt.Sprintf("%s had %s, against %s in the short trials (%s)",
 			subject, value(s.Value), value(s.Reference), change)
@@ -158,7 +158,7 @@ func describeSustainedValues(r *Report, s *analysis.Sustained) string {
 	if len(r.Summary.Results) > 1 {
 		load, _ = analysis.SplitSettings(r.Run.Experiment.Axes, &v.Variant, &baseline.Variant)
 	}
-	text := fmt.Sprintf("%s had %s against %s with %s (%s)", phrase.Join(" at ", cmp.Or(v.Name, v.Variant.Name), load),
+	text := fmt.Sprintf("%s had %s against %s with %s (%s)", phrase.Join(" at ", cmp.Or(v.Name, v.Variant.Label()), load),
 		value(s.Value), value(s.Reference), phrase.OrBaseline(baseline.Name), change)
 	if s.Outcome == analysis.Contradicted {
 		text += "; the short trials showed " + phrase.Delta(s.Expected)
@@ -192,13 +192,14 @@ func sustainedSections(r *Report) []doc.Section {
 
 // timelineQuantity is one of the things that a timeline shows.
 type timelineQuantity struct {
-	title   string
-	axis    string
-	heading string
-	unit    string // follows a formatted value in a sentence
-	value   func(p *results.TimelinePoint) float64
-	format  func(float64) string
-	isRate  bool // a period is summarized by its mean, and not by its maximum
+	title    string
+	axis     string
+	heading  string
+	unit     string // follows a formatted value in a sentence
+	value    func(p *results.TimelinePoint) float64
+	format   func(float64) string
+	isRate   bool    // a period is summarized by its mean, and not by its maximum
+	quantile float64 // 0 unless it is a latency percentile
 }
 
 var timelineQuantities = []timelineQuantity{
@@ -208,7 +209,7 @@ var timelineQuantities = []timelineQuantity{
 		value: func(p *results.TimelinePoint) float64 { return p.OpsPerS },
 	},
 	{
-		title: "p99 latency", axis: "p99 latency", heading: "highest p99", format: humanize.Latency[float64],
+		title: "p99 latency", axis: "p99 latency", heading: "highest p99", quantile: 0.99, format: humanize.Latency[float64],
 		value: func(p *results.TimelinePoint) float64 { return float64(p.P99Ns) },
 	},
 	{
@@ -227,6 +228,16 @@ func formatMiB(size float64) string {
 		return humanize.Bytes(size * (1 << 20))
 	}
 	return humanize.Number(size) + " MiB"
+}
+
+// hasSamplesIn reports whether the average interval of a trial has enough samples for the quantity.
+func (q *timelineQuantity) hasSamplesIn(t *results.Trial) bool {
+	var requests, start float64
+	for _, p := range t.Timeline {
+		requests += p.OpsPerS * (p.EndS - start)
+		start = p.EndS
+	}
+	return q.quantile == 0 || analysis.HasSamplesFor(q.quantile, uint64(requests)/uint64(len(t.Timeline)))
 }
 
 // over summarizes the quantity over a period.
@@ -250,10 +261,10 @@ func periods(t *results.Trial) [][]results.TimelinePoint {
 func timelineTable(r *Report, t *results.Trial) doc.Table {
 	table := doc.Table{Title: "Sustained load over time", Columns: doc.NumberColumns("until")}
 	if len(r.Run.MeasuredVariants()) > 1 {
-		table.Title += ": " + r.Variant(t.Variant).Variant.Name
+		table.Title += ": " + r.Variant(t.Variant).Variant.Label()
 	}
 	quantities := slices.DeleteFunc(slices.Clone(timelineQuantities), func(q timelineQuantity) bool {
-		return q.over(t.Timeline) == 0
+		return q.over(t.Timeline) == 0 || !q.hasSamplesIn(t)
 	})
 	for _, q := range quantities {
 		table.Columns = append(table.Columns, doc.NumberColumns(q.heading)...)
@@ -276,6 +287,9 @@ func sustainedCharts(r *Report, trials []*results.Trial) []*chart.Chart {
 		var end, top float64
 		var trends []string
 		for i, t := range trials {
+			if !q.hasSamplesIn(t) {
+				continue
+			}
 			series := chart.Series{Style: chart.Color(i)}
 			for j := range t.Timeline {
 				p := &t.Timeline[j]
@@ -298,7 +312,7 @@ func sustainedCharts(r *Report, trials []*results.Trial) []*chart.Chart {
 				trend += " (peak " + q.format(peak) + ")"
 			}
 			if len(trials) > 1 {
-				name := phrase.OrBaseline(cmp.Or(r.Variant(t.Variant).Name, r.Variant(t.Variant).Variant.Name))
+				name := phrase.OrBaseline(cmp.Or(r.Variant(t.Variant).Name, r.Variant(t.Variant).Variant.Label()))
 				trend += " with " + name
 				c.Legend = append(c.Legend, chart.Key{Text: name, Sample: chart.PlainLine, Style: series.Style})
 			}

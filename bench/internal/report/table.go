@@ -12,10 +12,10 @@ import (
 	"raftlab/bench/internal/report/phrase"
 )
 
-// tablesSection has the main tables of the brief report, below the settings that all variants share.
+// tablesSection has the main tables of the brief report, below the conditions.
 func tablesSection(r *Report, maxVariants int) doc.Section {
 	return doc.Section{ID: "tables", Detail: doc.Brief, Blocks: slices.Concat(
-		doc.Paragraphs(formatProperties(FixedSettings(r))),
+		doc.Paragraphs(r.Conditions().Lines()...),
 		doc.Blocks(resultTables(r, maxVariants)),
 		[]doc.Block{joinTable(r, maxVariants)},
 	)}
@@ -65,7 +65,6 @@ func variantsTable(r *Report, maxVariants int) doc.Table {
 		total += len(group.Rows)
 	}
 	omitted := false
-	fewSamples := map[string]bool{} // by column heading
 	for _, group := range list.Groups {
 		for i, row := range group.Rows {
 			if useSubheadings && (i == 0 || group.Title == "") {
@@ -75,7 +74,7 @@ func variantsTable(r *Report, maxVariants int) doc.Table {
 				omitted = true
 				continue
 			}
-			t.AddRow(row.plainCells(axes, columns, fewSamples)...)
+			t.AddRow(row.plainCells(axes, columns)...)
 		}
 	}
 	if hasLimits { // make room for its text
@@ -88,15 +87,12 @@ func variantsTable(r *Report, maxVariants int) doc.Table {
 			fmt.Sprintf("Only baselines and recommended variants are shown; the HTML report has all %d.",
 				len(r.Run.MeasuredVariants())))
 	}
-	if slices.ContainsFunc(t.Headings(), func(heading string) bool { return fewSamples[heading] }) {
-		t.Notes = append(t.Notes, FewSamplesNote)
-	}
 	return t
 }
 
 // plainCells returns the row's conditions, name and values. The first value is followed by its
-// range. It adds the name of each column whose value carries the FewSamplesMark to fewSamples.
-func (row *variantRow) plainCells(axes []string, columns []column, fewSamples map[string]bool) []string {
+// range.
+func (row *variantRow) plainCells(axes []string, columns []column) []string {
 	var cells []string
 	for _, axis := range axes {
 		cells = append(cells, phrase.SettingValue(axis, row.Conditions[axis]))
@@ -110,9 +106,6 @@ func (row *variantRow) plainCells(axes []string, columns []column, fewSamples ma
 		}
 		if !row.Failed {
 			value = columns[i].cell(row.VariantSummary)
-		}
-		if value.FewSamples() {
-			fewSamples[columns[i].Name] = true
 		}
 		cells = append(cells, value.PlainText())
 		if i == 0 {

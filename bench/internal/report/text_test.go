@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -23,22 +22,12 @@ func TestPairingNote(t *testing.T) {
 	assert.Contains(t, renderText(t, r), "Changes are paired by repetition")
 }
 
-// Warnings name variants by their settings, and the mark for few samples is explained only if used.
+// Warnings name variants by their settings.
 func TestTextIsSelfExplanatory(t *testing.T) {
 	r := chunkSizeReport()
-	r.Summary.Curves = nil
-	assert.NotContains(t, renderText(t, r), FewSamplesNote, "there is no room for the p99 column")
-	r.Run.Experiment.Axes = slices.DeleteFunc(r.Run.Experiment.Axes, func(axis string) bool {
-		return axis == "link-bandwidth"
-	})
-	assert.Contains(t, renderText(t, r), FewSamplesNote)
-	for i := range r.Run.Trials {
-		r.Run.Trials[i].Operations = 1e6
-	}
 	r.Run.Trials[0].Warnings.Add(results.WarnElection.New())
 	Analyze(r)
 	text := unwrap(renderText(t, r))
-	assert.NotContains(t, text, FewSamplesNote)
 	assert.Contains(t, text, "chunking=raft/chunk-size=1MiB, repetition 1: a leader election occurred")
 	assert.NotContains(t, text, "v01")
 }
@@ -100,4 +89,15 @@ func TestBriefReportIsAbridged(t *testing.T) {
 	outputs := renderBoth(t, r)
 	assert.Contains(t, outputs["text"], "! failure 4 ! The HTML report has 2 more failures.")
 	assert.Contains(t, outputs["HTML"], "<li>failure 6</li>")
+}
+
+func TestSoleVariantGoesByItsTarget(t *testing.T) {
+	run := runAt(1000)
+	run.Variants = run.Variants[:1]
+	run.Variants[0].Name = results.Unnamed
+	run.Variants[0].WarmupIncomplete = true
+	run.Trials[0].Warnings.Add(results.WarnElection.New())
+	text := unwrap(renderText(t, newReport(run)))
+	assert.Contains(t, text, "raftkv was still speeding up")
+	assert.Contains(t, text, "raftkv, repetition 1: a leader election")
 }

@@ -199,31 +199,35 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 		return humanize.Count(y) + " ops/s"
 	})
 	throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
+	if len(chart.Points(latencies)) == 0 {
+		return []*chart.Chart{throughput}
+	}
 
 	latency := LineChart("Latency over time", x, latencies, "latency", humanize.Latency[float64])
 	latency.Rules = events
-	latency.Takeaway = describeSpread("p99", tails, humanize.Latency[float64])
-	latency.Legend = []chart.Key{
-		{Text: "p50", Sample: chart.PlainLine, Style: chart.Color(0)},
-		{Text: "p99", Sample: chart.PlainLine, Style: chart.Color(1)},
+	latency.Legend = []chart.Key{{Text: "p50", Sample: chart.PlainLine, Style: chart.Color(0)}}
+	if len(chart.Points(tails)) == 0 {
+		latency.Takeaway = describeSpread("p50", latencies, humanize.Latency[float64])
+	} else {
+		latency.Takeaway = describeSpread("p99", tails, humanize.Latency[float64])
+		latency.Legend = append(latency.Legend, chart.Key{Text: "p99", Sample: chart.PlainLine, Style: chart.Color(1)})
 	}
 	return []*chart.Chart{throughput, latency}
 }
 
-// describeSpread states the lowest and the highest value of time series.
+// describeSpread states the lowest and the highest value of time series, which must have points.
 func describeSpread(quantity string, all []chart.Series, format func(float64) string) string {
 	var values []float64
 	for _, p := range chart.Points(all) {
 		values = append(values, p.Y.Center)
 	}
-	if len(values) == 0 {
-		return "No request got a response."
-	}
 	return fmt.Sprintf("%s varied between %s and %s from one interval to another.",
 		quantity, format(slices.Min(values)), format(slices.Max(values)))
 }
 
-// trialSeries converts the time series of a trial, which must have at least two intervals.
+// trialSeries converts the time series of a trial, which must have at least two intervals. A
+// percentile is empty if the average interval has too few samples for it. Judging each interval by
+// itself would hide the stalls.
 func trialSeries(t *results.Trial) (throughput, p50, p99 chart.Series) {
 	throughput.Style = chart.Color(0)
 	if t.Outcome != results.OutcomeOK {
@@ -234,13 +238,16 @@ func trialSeries(t *results.Trial) (throughput, p50, p99 chart.Series) {
 
 	window := analysis.Window(t)
 	interval := window[1].OffsetS
+	perInterval := t.Operations / uint64(len(window))
 	for _, p := range window {
 		add := func(s *chart.Series, y float64) {
 			s.Points = append(s.Points, chart.Point{X: p.OffsetS + interval/2, Y: stats.Estimate{Center: y}})
 		}
 		add(&throughput, float64(p.Operations)/interval)
-		if p.P50Ns > 0 {
+		if p.P50Ns > 0 && analysis.HasSamplesFor(0.5, perInterval) {
 			add(&p50, float64(p.P50Ns))
+		}
+		if p.P50Ns > 0 && analysis.HasSamplesFor(0.99, perInterval) {
 			add(&p99, float64(p.P99Ns))
 		}
 	}

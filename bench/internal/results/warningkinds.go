@@ -13,6 +13,7 @@ const (
 	WarnControlFar          WarningKind = "control-far"
 	WarnCensored            WarningKind = "censored"
 	WarnCoordinatedOmission WarningKind = "coordinated-omission"
+	WarnFewSamples          WarningKind = "few-samples"
 	WarnInvalidTrials       WarningKind = "invalid-trials"
 	WarnLag                 WarningKind = "lag"
 	WarnMisses              WarningKind = "misses"
@@ -149,6 +150,11 @@ var wordings = []wording{
 		kind:   WarnCoordinatedOmission,
 		fact:   "{{.metric}} was measured in a closed loop, which hides stalls (coordinated omission)",
 		remedy: "measure latency at a fixed rate, such as --set rate={{.rate}}",
+	},
+	{
+		kind:   WarnFewSamples,
+		fact:   "{{.metric}} rests on {{.requests}}, and needs {{.needed}} to be reliable",
+		remedy: "use a longer --duration",
 	},
 	{
 		kind: WarnInvalidTrials,

@@ -137,7 +137,7 @@ func profileDir(v *analysis.VariantSummary) string {
 	case v.Variant.Baseline:
 		name = "baseline"
 	default:
-		name = v.Variant.Name
+		name = v.Variant.Label()
 	}
 	name = unsafeInPath.ReplaceAllString(name, ",")
 	return "pprof/" + v.Variant.ID + "-" + name[:min(len(name), maxProfileNameLength)]

@@ -48,6 +48,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Question:      e.Question,
 			Source:        e.Source,
 			Axes:          m.Axes,
+			Explicit:      e.Explicit(),
 			GroupBy:       slices.Clone(e.GroupBy),
 			GuaranteeAxes: m.GuaranteeAxes(),
 			OneAtATime:    e.OneAtATime,

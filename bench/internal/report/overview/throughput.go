@@ -154,7 +154,7 @@ func formatThousands(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
 // with the histogram. It omits the unit, and any percentile with fewer than ten slower operations.
 func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
 	quantile := results.MetricByKey(metric).Quantile
-	if v.Latency == nil || float64(v.Latency.Count())*(1-quantile) < report.MinSlowerSamples {
+	if v.Latency == nil || !analysis.HasSamplesFor(quantile, v.Latency.Count()+v.Latency.Failed) {
 		return doc.Missing
 	}
 	latency := v.Latency.Quantile(quantile)

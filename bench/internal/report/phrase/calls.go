@@ -1,6 +1,7 @@
 package phrase
 
 import (
+	"cmp"
 	"slices"
 
 	"raftlab/bench/internal/results"
@@ -52,4 +53,34 @@ func Calls(value string) CallMode {
 		return CallMode{}
 	}
 	return CallModes[i]
+}
+
+// Stack names the client and the server that some variants of raftkv share, as in "raw HTTP/2 client,
+// inline server". It omits either if it differs between them or is unknown.
+func Stack(variants ...*results.Variant) string {
+	shared := func(name string) string {
+		differs := func(v *results.Variant) bool { return v.Config[name] != variants[0].Config[name] }
+		if len(variants) == 0 || slices.ContainsFunc(variants, differs) {
+			return ""
+		}
+		return variants[0].Config[name]
+	}
+	// Up to version 0.2.0, Raft messages could bypass grpc-go.
+	bypassesGRPC := slices.ContainsFunc(variants, func(v *results.Variant) bool {
+		return cmp.Or(v.Config["peer-fast-path"], "off") != "off"
+	})
+
+	calls := Calls(shared("calls"))
+	server := shared("grpc-server")
+	if calls.Value == results.CallsUnary && server == "grpc-go" && !bypassesGRPC {
+		return "grpc-go from end to end"
+	}
+	var parts []string
+	if calls.Tag != "" {
+		parts = append(parts, calls.Tag+" client")
+	}
+	if server != "" {
+		parts = append(parts, server+" server")
+	}
+	return Join(", ", parts...)
 }

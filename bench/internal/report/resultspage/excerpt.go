@@ -9,7 +9,6 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -40,10 +39,7 @@ func (e excerpt) Load() string {
 }
 
 // Trials says how often and for how long each variant was measured.
-func (e excerpt) Trials() string {
-	info := &e.r.Run.Experiment
-	return humanize.Plural(info.Repetitions, "repetition") + " of " + humanize.Seconds(info.DurationS)
-}
+func (e excerpt) Trials() string { return e.r.Conditions().Trials }
 
 // Value returns a metric of one variant with its unit, such as "12.3k ops/s".
 func (e excerpt) Value(metric, selector string) (string, error) {

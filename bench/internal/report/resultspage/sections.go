@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -25,11 +26,13 @@ func (e excerpt) Ranking() (string, error) {
 		return "", err
 	}
 	baseline := e.r.Variant(e.r.Summary.Results[0].Baseline)
-	value := func(metric string) string {
-		return phrase.WithUnit(results.MetricByKey(metric), baseline.Metrics[metric])
+	var values []string
+	for _, metric := range []string{results.MetricThroughput, results.MetricP50, results.MetricP99} {
+		if e, ok := baseline.Metrics[metric]; ok {
+			values = append(values, phrase.Metric(metric, e))
+		}
 	}
-	table.Notes = []string{fmt.Sprintf("The baseline reaches %s, with a p50 latency of %s and a p99 of %s.",
-		value(results.MetricThroughput), value(results.MetricP50), value(results.MetricP99))}
+	table.Notes = []string{"The baseline has " + humanize.List(values) + "."}
 	return doc.Markdown(table), nil
 }
 

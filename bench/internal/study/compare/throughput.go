@@ -40,7 +40,8 @@ func throughputHeadline(r *report.Report) string {
 		peak[key] = max(peak[key], v.Metrics[results.MetricThroughput].Center)
 
 		p50 := v.Metrics[results.MetricP50].Center
-		if singleClient == "" && variant.Params["clients"] == "1" && !analysis.IsFailedLatency(results.MetricP50, p50) {
+		hasP50 := p50 > 0 && !analysis.IsFailedLatency(results.MetricP50, p50)
+		if singleClient == "" && variant.Params["clients"] == "1" && hasP50 {
 			subject := phrase.Join(" ", "Single-client", op, "latency")
 			singleClient = fmt.Sprintf(" %s: %s (p50).", subject, humanize.Latency(p50))
 		}

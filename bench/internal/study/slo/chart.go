@@ -3,6 +3,7 @@ package slo
 import (
 	"fmt"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
@@ -21,6 +22,12 @@ func searchChart(r *report.Report, slo *results.SLO) *chart.Chart {
 		if t.Met == nil || latency <= 0 {
 			continue
 		}
+		if *t.Met && (best == nil || t.Rate > best.Rate) {
+			best = t
+		}
+		if !analysis.HasSamplesFor(results.MetricByKey(slo.Metric).Quantile, t.Operations+t.Failed()) {
+			continue
+		}
 		all = chart.AddPoint(all, r.FullName(r.Variant(t.Variant)), chart.Point{
 			X:       t.Rate,
 			Y:       stats.Estimate{Center: latency},
@@ -28,9 +35,6 @@ func searchChart(r *report.Report, slo *results.SLO) *chart.Chart {
 			Hollow:  !*t.Met,
 		})
 		maxRate = max(maxRate, t.Rate)
-		if *t.Met && (best == nil || t.Rate > best.Rate) {
-			best = t
-		}
 	}
 	limit := stats.Estimate{Center: float64(slo.LimitNs)}
 	all = append(all, chart.Series{Style: chart.Limit, Points: []chart.Point{{X: 0, Y: limit}, {X: maxRate, Y: limit}}})

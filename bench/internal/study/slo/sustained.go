@@ -119,7 +119,7 @@ func describeSustained(r *report.Report, check *analysis.Sustained) string {
 	}
 	load := "at " + formatRate(t.Rate) + " ops/s"
 	if len(r.Summary.Results) > 1 {
-		load += " with " + r.Run.Variant(check.Variant).Name
+		load += " with " + r.Run.Variant(check.Variant).Label()
 	}
 	latency := humanize.Latency(check.Value)
 	if analysis.IsFailedLatency(check.Metric, check.Value) {

@@ -106,6 +106,9 @@ func tuningEffects(run *results.Run, start, tuned *analysis.Samples) []analysis.
 			continue
 		}
 		if i > 0 {
+			if !start.Supports(metric, effect.Before) || !tuned.Supports(metric, effect.After) {
+				continue
+			}
 			effect.Ratio = stats.PairedRatio(tuned.Values(metric), start.Values(metric), stats.Confidence)
 		}
 		effects = append(effects, effect)

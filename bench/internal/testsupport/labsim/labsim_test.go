@@ -230,3 +230,10 @@ func TestLab(t *testing.T) {
 		})
 	}
 }
+
+// The report states what the flags have set, even if it is a default.
+func TestReportNamesWhatTheUserSet(t *testing.T) {
+	o := runIn(t, groundTruth{Throughput: 100}, time.Hour,
+		"run "+oneBuild+" --set target=sim --no-profiles --set value-compressibility=0 --warmup 2s")
+	assert.Regexp(t, ` value-compressibility=0 warmup=2s 4 repetitions × 1 s · 3 s of load per cluster`, o.report())
+}

@@ -118,7 +118,7 @@ func TestTune(t *testing.T) {
 			name:   "latency at a rate",
 			truth:  groundTruth{PutDelay: map[string]time.Duration{"cache=off": 40 * time.Millisecond}},
 			args:   "--metric p99 --set rate=30 --duration 600ms --keep shards",
-			report: `=> Use cache=large: -\d\d% p99 latency \(95% CI \[-\d\d%, -\d\d%\]\).* ms\? .* too few samples`,
+			report: `=> Use cache=large: -\d\d% p99 latency \(95% CI \[-\d\d%, -\d\d%\]\).* p99 rests on \d+ requests`,
 		},
 		{
 			name:   "an SLO that the start misses",

@@ -1,0 +1,203 @@
+package report
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// Conditions says what the variants of a run have in common, and how they were measured. A field is
+// empty if it is unknown.
+type Conditions struct {
+	// Settings holds the load, the cluster, and everything else that the user set.
+	Settings []doc.Property
+	// Defaults holds what the user set for the variants that don't vary it.
+	Defaults []doc.Property
+	// Stack names raftkv's client and server, unless they vary: "grpc-go from end to end".
+	Stack string
+	// Trials counts the valid trials of a variant, and gives their window as it was measured:
+	// "4 repetitions × 0.2 s".
+	Trials string
+	// TimeUnderLoad includes the warm-up, but no sustained check: "1.3 s of load per cluster".
+	TimeUnderLoad string
+}
+
+// Conditions returns the conditions of the run.
+func (r *Report) Conditions() Conditions {
+	c := Conditions{Settings: FixedSettings(r), Stack: describeStack(r), Trials: describeTrials(r.Run)}
+	c.addChosenSettings(r)
+	if seconds := timeUnderLoad(r.Run); seconds > 0 && RecordsTimeUnderLoad(r.Run) {
+		c.TimeUnderLoad = formatLength(seconds) + " of load per cluster"
+	}
+	return c
+}
+
+// Lines returns the conditions for the brief report: first the settings, and then the rest.
+func (c Conditions) Lines() []string {
+	settings := formatProperties(c.Settings)
+	if len(c.Defaults) > 0 {
+		settings = phrase.Join(" · ", settings, formatProperties(c.Defaults)+" unless varied")
+	}
+	lines := []string{settings, phrase.Join(" · ", c.Stack, c.Trials, c.TimeUnderLoad)}
+	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+}
+
+// Properties returns the conditions for a page.
+func (c Conditions) Properties() []doc.Property {
+	var list []doc.Property
+	add := func(name, value string) {
+		if value != "" {
+			list = append(list, doc.Property{Name: name, Value: value})
+		}
+	}
+	for _, s := range c.Settings {
+		add(s.Name, phrase.SettingValue(s.Name, s.Value))
+	}
+	add("unless varied", formatProperties(c.Defaults))
+	add("stack", c.Stack)
+	add("measured", phrase.Join(", ", c.Trials, c.TimeUnderLoad))
+	return list
+}
+
+// addChosenSettings adds the settings that the user fixed, and the axes that have only one value.
+func (c *Conditions) addChosenSettings(r *Report) {
+	info := &r.Run.Experiment
+	varying := r.VaryingAxes()
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(info.Explicit)), info.Axes) {
+		isListed := slices.ContainsFunc(slices.Concat(c.Settings, c.Defaults), func(p doc.Property) bool {
+			return p.Name == name
+		})
+		setting := doc.Property{Name: name, Value: info.Explicit[name]}
+		if values := r.ValuesOf(name); len(values) == 1 { // the effective value, which resolves "auto"
+			setting.Value = cmp.Or(values[0], setting.Value)
+		}
+		switch {
+		case isListed, setting.Value == "":
+		case name == "rate" && r.Run.SLO != nil: // each trial has its own
+		case slices.Contains(varying, name):
+			c.Defaults = append(c.Defaults, setting)
+		default:
+			c.Settings = append(c.Settings, setting)
+		}
+	}
+}
+
+// describeStack names the stack of the variants of raftkv or, if each of them changes one setting,
+// of their baselines.
+func describeStack(r *Report) string {
+	variants := slices.DeleteFunc(r.Run.MeasuredVariants(), func(v *results.Variant) bool {
+		return !v.Target().IsRaftkv() || r.Run.Experiment.OneAtATime && !v.Baseline
+	})
+	stack := phrase.Stack(variants...)
+	if stack != "" && len(r.ValuesOf("target")) > 1 {
+		return "raftkv: " + stack
+	}
+	return stack
+}
+
+// describeTrials counts the valid trials of each variant, and gives their median window. Neither need
+// be what was planned: runs stop early, and slow operations or short slices shrink a window.
+func describeTrials(run *results.Run) string {
+	var counts, windows []float64
+	noun := "repetition"
+	suffix := ""
+	for _, v := range run.MeasuredVariants() {
+		var own []float64
+		for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
+			if t.Outcome == results.OutcomeOK && t.Operations > 0 {
+				own = append(own, t.WindowS)
+			}
+			if t.ShortSlices != nil {
+				suffix = " plus short slices"
+			}
+		}
+		for _, t := range run.TrialsOf(v.ID, results.TrialSearch) {
+			if t.Met != nil {
+				own = append(own, t.WindowS)
+				noun = "trial"
+			}
+		}
+		if len(own) > 0 {
+			counts = append(counts, float64(len(own)))
+			windows = append(windows, stats.UpperMedian(own))
+		}
+	}
+	if len(counts) == 0 {
+		return ""
+	}
+	if slices.Max(counts) > 1 {
+		noun += "s"
+	}
+	return formatSpan(counts, humanize.Number) + " " + noun + " × " + formatSpan(windows, formatLength) + suffix
+}
+
+// formatSpan formats the range of some values, or a single one if they all read the same.
+func formatSpan(values []float64, format func(float64) string) string {
+	span := stats.Estimate{Lo: slices.Min(values), Hi: slices.Max(values)}
+	if format(span.Lo) == format(span.Hi) {
+		return format(span.Hi)
+	}
+	return phrase.Range(span, format)
+}
+
+// formatLength formats a measured number of seconds without the digits that are only jitter.
+func formatLength(seconds float64) string {
+	scale := 10.0
+	if seconds < 1 {
+		scale = 100
+	}
+	return humanize.Seconds(math.Round(scale*seconds) / scale)
+}
+
+// contextSettings are the settings that a report states even if no variant changes them, because
+// the numbers mean little without them.
+var contextSettings = []string{
+	"target", "topology", "nodes", "workload", "op", "scan-ratio", "insert-ratio", "rmw-ratio",
+	"key-distribution", "key-size", "key-order", "value-size", "large-value-size", "large-value-ratio",
+	"clients", "rate", "storage", "sync", "link-delay", "link-bandwidth", "value-compressibility",
+}
+
+// unremarkableSettings holds the values of contextSettings that go without saying.
+var unremarkableSettings = map[string]string{
+	"target":           results.TargetRaftkv,
+	"workload":         results.NoWorkload,
+	"key-distribution": load.Uniform,
+	"key-size":         strconv.Itoa(load.DefaultKeySize),
+	"key-order":        load.Ordered,
+	"sync":             "batched",
+}
+
+// FixedSettings returns the contextSettings that all variants share, except for those that are off
+// or unremarkable.
+func FixedSettings(r *Report) []doc.Property {
+	var fixed []doc.Property
+	for _, name := range contextSettings {
+		if name == "large-value-ratio" && slices.Equal(r.ValuesOf("large-value-size"), []string{"0"}) {
+			continue
+		}
+		values := r.ValuesOf(name)
+		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", unremarkableSettings[name]}, values[0]) {
+			fixed = append(fixed, doc.Property{Name: name, Value: values[0]})
+		}
+	}
+	return fixed
+}
+
+// formatProperties lists settings as name=value.
+func formatProperties(settings []doc.Property) string {
+	var formatted []string
+	for _, s := range settings {
+		formatted = append(formatted, phrase.Setting(s.Name, s.Value))
+	}
+	return strings.Join(formatted, " ")
+}

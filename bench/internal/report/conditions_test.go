@@ -1,0 +1,70 @@
+package report
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// runAt returns four trials of 1 s for each of two variants with the given throughput.
+func runAt(opsPerS float64) *results.Run {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "x", Axes: []string{"codec"}, Repetitions: 4, DurationS: 1})
+	b.AddMeasured(opsPerS, 1e6, "codec=a").Baseline = true
+	b.AddMeasured(opsPerS, 1e6, "codec=b").BaselineID = "v01"
+	b.AddTrials()
+	return b.Run
+}
+
+func TestConditionsNameWhatTheUserSet(t *testing.T) {
+	run := runAt(1000)
+	run.Experiment.Explicit = map[string]string{
+		"value-size":       "256",  // is stated in any case
+		"max-message-size": "auto", // has an effective value
+		"chunk-size":       "4KiB", // affects only one variant
+		"codec":            "a",
+	}
+	run.Variants[0].Config["chunk-size"] = "1MiB"
+	run.Variants[1].Config["chunk-size"] = "4KiB"
+	r := newReport(run)
+	assert.Contains(t, renderText(t, r),
+		" value-size=256B storage=memory chunk-size=4KiB max-message-size=4MiB · codec=a unless varied\n")
+	assert.Contains(t, visibleText(renderHTML(t, r)), "chunk-size 4KiB")
+}
+
+func TestConditionsNameTheStack(t *testing.T) {
+	run := runAt(1000)
+	for _, step := range []struct{ setting, first, second, want string }{
+		{setting: "calls", first: "unary-raw", second: "unary-raw", want: "raw HTTP/2 client"},
+		{setting: "grpc-server", first: "inline", second: "inline", want: "raw HTTP/2 client, inline server"},
+		{setting: "calls", first: "unary", second: "batched", want: "inline server"},
+		{setting: "calls", first: "unary", second: "unary", want: "grpc-go client, inline server"},
+		{setting: "grpc-server", first: "grpc-go", second: "grpc-go", want: "grpc-go from end to end"},
+		{setting: "peer-fast-path", first: "auto", second: "auto", want: "grpc-go client, grpc-go server"},
+		{setting: "target", first: "raftkv", second: "etcd", want: "raftkv: grpc-go client, grpc-go server"},
+		{setting: "target", first: "etcd", second: "etcd", want: ""},
+	} {
+		run.Variants[0].Config[step.setting] = step.first
+		run.Variants[1].Config[step.setting] = step.second
+		assert.Equal(t, step.want, (&Report{Run: run}).Conditions().Stack, step)
+	}
+}
+
+func TestConditionsGiveTheTrialsAsMeasured(t *testing.T) {
+	run := runAt(1000)
+	assert.Equal(t, "4 repetitions × 1 s", describeTrials(run))
+
+	for i, trial := range run.TrialsOf("", results.TrialMeasured) {
+		trial.WindowS = 0.2 + float64(i)/1e4
+		trial.ShortSlices = &results.ShortSlices{}
+	}
+	assert.Equal(t, "4 repetitions × 0.2 s plus short slices", describeTrials(run))
+
+	for _, trial := range run.TrialsOf("v02", results.TrialMeasured) {
+		trial.WindowS = 0.35
+	}
+	run.Trials[0].Outcome = results.OutcomeInvalid
+	assert.Equal(t, "3–4 repetitions × 0.2–0.35 s plus short slices", describeTrials(run))
+}
