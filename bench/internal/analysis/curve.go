@@ -38,6 +38,8 @@ type Curve struct {
 	// Plateau holds the values that are nearly as good as the best. It is nil if the intervals are
 	// too wide to name any.
 	Plateau *Plateau `json:"plateau,omitempty"`
+	// Unexercised replaces Plateau if the load cannot tell the values on it apart.
+	Unexercised *Unexercised `json:"unexercised,omitempty"`
 	// Slopes describe the sides of Best on which the primary metric gets significantly worse.
 	Slopes []Slope `json:"slopes,omitempty"`
 	// LinkUtilization is the fraction of link-bandwidth that Best uses, if it saturates the link.
@@ -115,10 +117,15 @@ func settingOf(v *results.Variant, axis string) string { return cmp.Or(v.Params[
 // differOnlyIn reports whether two variants agree on all axes but one.
 func (a *Analyzer) differOnlyIn(axis string, v, w *results.Variant) bool {
 	return !slices.ContainsFunc(a.Run.Experiment.Axes, func(other string) bool {
-		// A setting that neither variant chooses may be derived from the axis.
-		isChosen := v.Params[other] != "" || w.Params[other] != ""
-		return other != axis && isChosen && settingOf(v, other) != settingOf(w, other)
+		return other != axis && differIn(other, v, w)
 	})
+}
+
+// differIn reports whether two variants differ in an axis that at least one of them chooses. Otherwise
+// its values are derived from other axes.
+func differIn(axis string, v, w *results.Variant) bool {
+	isChosen := v.Params[axis] != "" || w.Params[axis] != ""
+	return isChosen && settingOf(v, axis) != settingOf(w, axis)
 }
 
 // orderedPoints sorts variants by their value of an axis. It returns nil if the setting has no
@@ -186,6 +193,7 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
 	if !a.groups.isCondition(axis) && !results.IsWorkloadSetting(axis) {
 		a.findPlateau(&c, primary)
 		a.findSlopes(&c, primary)
+		a.findUnexercised(&c, primary)
 	}
 	return c
 }

@@ -35,6 +35,9 @@ type Result struct {
 	// Comparisons compare each of the other variants with Baseline. If the result recommends a
 	// variant, failures come first, followed by the significant differences from large to small.
 	Comparisons []Comparison `json:"comparisons"`
+	// Unexercised lists the variants that are left out of Comparisons, because the load did not exercise
+	// the setting in which they differ from Baseline.
+	Unexercised []Unexercised `json:"unexercised,omitempty"`
 	// Confidence is the level at which all intervals hold simultaneously. It is 0 if there are too
 	// few repetitions for an interval.
 	Confidence float64 `json:"confidence"`
@@ -58,6 +61,7 @@ type ResultKind string
 const (
 	NoData        ResultKind = "no-data"      // no variant has a value for the metric
 	Inconclusive  ResultKind = "inconclusive" // the measurements support no recommendation
+	NotExercised  ResultKind = "unexercised"  // the load exercises none of the settings that differ
 	SingleVariant ResultKind = "single"       // there is only one variant, so nothing to compare
 	UseBest       ResultKind = "use"          // Best beats the baseline, or nothing else works
 	KeepBaseline  ResultKind = "keep"         // no variant is significantly better than the baseline

@@ -42,6 +42,8 @@ func ConcludeCurve(c *analysis.Curve) string {
 	value := phrase.Metric(c.Metrics[0], best.Metrics[c.Metrics[0]])
 	name := phrase.Setting(c.Setting, best.Value)
 	switch {
+	case c.Unexercised != nil:
+		return phrase.Capitalize(concludeUnexercisedCurve(c))
 	case c.Plateau == nil:
 		return fmt.Sprintf("Inconclusive: %s measured best (%s), but could be up to %s worse than another value.",
 			name, value, formatBound(*best.MaxLoss))
@@ -178,6 +180,8 @@ func ConcludeCurveBriefly(r *Report, c *analysis.Curve) string {
 	}
 
 	switch {
+	case c.Unexercised != nil:
+		return concludeUnexercisedCurve(c)
 	case c.Plateau == nil && len(slower) > 0:
 		return fmt.Sprintf("avoid %s; the other sizes are inconclusive.", formatCurveValues(c, slower))
 	case c.Plateau == nil:

@@ -62,6 +62,14 @@ const (
 	CounterAppendChunks     = "peer_append_chunks"               // gRPC messages that carried them
 	CounterRejectedTooLarge = "peer_messages_rejected_too_large" // by the receiver
 	CounterDroppedTooLarge  = "peer_messages_dropped_too_large"  // by the sender
+
+	CounterCommands       = "commands_proposed"
+	CounterProposals      = "proposals" // batches of commands
+	CounterReads          = "reads"     // those that need a ReadIndex round
+	CounterLeaseReads     = "lease_reads"
+	CounterSnapshotsTaken = "snapshots_taken" // for followers
+	CounterSnapshotsSaved = "snapshots_saved" // to disk
+	CounterElections      = "elections_won"
 )
 
 // The keys of the metrics that describe chunking.

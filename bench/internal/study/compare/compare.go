@@ -10,7 +10,7 @@ type Study struct{}
 
 // Summarize implements [study.Study].
 func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
-	summary := a.SummarizeBy(a.Choose)
+	summary := a.SummarizeBy(a.IfExercised(a.Choose))
 	summary.Kind = Classify(a.Run, summary.Results)
 	return summary
 }

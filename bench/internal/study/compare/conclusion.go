@@ -22,6 +22,8 @@ func Conclude(r *report.Report, result *analysis.Result) string {
 	switch result.Kind {
 	case analysis.Inconclusive:
 		return ConcludeInconclusive(r, result, result.Comparisons)
+	case analysis.NotExercised:
+		return "" // qualify says why
 	case analysis.SingleVariant:
 		return concludeSingleVariant(r, result)
 	case analysis.UseBest:
@@ -43,6 +45,8 @@ func Conclude(r *report.Report, result *analysis.Result) string {
 func qualify(r *report.Report, result *analysis.Result, text string) string {
 	if curve := r.CurveOf(result); curve != nil {
 		text = report.ConcludeCurve(curve)
+	} else {
+		text = phrase.Join(" ", text, r.ExplainUnexercised(result))
 	}
 	switch differences := result.OperationDifferences(r.Run.Experiment.Margin); {
 	case len(differences) == 0:

@@ -110,5 +110,10 @@ func loadsHeadline(r *report.Report) string {
 	if len(exceptions) > 0 {
 		text += " Exceptions: " + humanize.ShortList(exceptions, phrase.MaxNamed) + "."
 	}
+	for _, result := range r.Summary.Results {
+		if result.Kind == analysis.NotExercised {
+			return text + " The other loads did not exercise " + result.Unexercised[0].Setting + "."
+		}
+	}
 	return text
 }

@@ -35,13 +35,13 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 // not work, or if the result compares builds. A warning about one setting says nothing about the
 // others.
 func judge(a *analysis.Analyzer) func(*analysis.Result) {
-	return func(r *analysis.Result) {
+	return a.IfExercised(func(r *analysis.Result) {
 		if a.Samples(r.Baseline).Variant.Baseline && !a.VariesIn(r, results.ServerBinKey) {
 			rank(a, r)
 		} else {
 			a.ChooseAmongValid(r)
 		}
-	}
+	})
 }
 
 // rank orders the effects of single settings and selects the variant to recommend. That is the

@@ -105,6 +105,12 @@ func classifyVariants(ranked []analysis.Result) (eliminated, minor map[string]bo
 	eliminated = map[string]bool{}
 	minor = map[string]bool{}
 	for _, result := range ranked {
+		for _, u := range result.Unexercised {
+			for _, id := range u.Variants {
+				minor[id] = true
+				eliminated[id] = true
+			}
+		}
 		for _, c := range result.Comparisons {
 			halfWidth := (c.Ratio.Hi - c.Ratio.Lo) / 2 / max(1, c.Ratio.Center)
 			largeLoss := c.Verdict == stats.Worse && max(c.Ratio.Lo, 1/c.Ratio.Hi) >= 1+minClearLoss

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 )
 
@@ -39,4 +40,10 @@ func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 func TestHistogramsOfTheAnalysisExist(t *testing.T) {
 	assert.Contains(t, node.MetricNames(), analysis.HistogramFrames)
 	assert.Contains(t, node.MetricNames(), analysis.HistogramProposals)
+	for _, name := range []string{
+		results.CounterCommands, results.CounterProposals, results.CounterReads, results.CounterLeaseReads,
+		results.CounterSnapshotsTaken, results.CounterSnapshotsSaved, results.CounterElections,
+	} {
+		assert.Contains(t, node.MetricNames(), name)
+	}
 }
