@@ -132,7 +132,7 @@ func TestListForAnotherStore(t *testing.T) {
 	code, stdout, stderr := raftbench(t.Context(), "list", "--set", "target=etcd")
 	require.Equal(t, exitDone, code, stderr)
 	applicable, others, _ := strings.Cut(stdout, "do not apply")
-	assert.Regexp(t, `^Start here:\n  quick +\d(?s:.*)\n  wan +\d`, applicable)
+	assert.Regexp(t, `^Start here:\n  throughput +\d(?s:.*)\n  wan +\d`, applicable)
 	assert.NotContains(t, applicable, "chunking:", "a group without experiments has no heading")
 	assert.Regexp(t, `\n  chunk-size +it has no setting chunk-size\n`, others)
 }

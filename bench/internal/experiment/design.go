@@ -181,7 +181,10 @@ func (s star) size(c *candidate) {
 }
 
 func (star) redundantReason(c, first *candidate) string {
-	return NoChunkingReason(c.fields, &first.settings, &c.settings)
+	if reason := NoChunkingReason(c.fields, &first.settings, &c.settings); reason != "" {
+		return reason + "; try a larger value-size"
+	}
+	return ""
 }
 
 func (star) infeasibleReason(c *candidate) string { return c.settings.Problem() }

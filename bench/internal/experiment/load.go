@@ -17,6 +17,12 @@ import (
 //go:embed experiments/*.yaml
 var builtInFiles embed.FS
 
+// successors has the arguments of the run command that replace each experiment of an earlier release.
+var successors = map[string]string{
+	"small-values": "settings",
+	"large-values": "settings --set value-size=4MiB",
+}
+
 // Names returns the names of the built-in experiments in alphabetical order.
 func Names() []string {
 	files, err := fs.Glob(builtInFiles, "experiments/*.yaml")
@@ -40,6 +46,9 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 			return nil, err
 		}
 		return parseBuiltIn(source, name+".yaml", targets)
+	}
+	if successor, ok := successors[name]; ok {
+		return nil, results.Usagef(`experiment %s was removed after release 0.2.0; use "run %s"`, name, successor)
 	}
 	if slices.Contains(targetfile.Names(), name) || targetfile.IsTargetFile(name) {
 		return nil, results.Usagef("%s is a target, not an experiment; measure it with --set target=%[1]s", name)

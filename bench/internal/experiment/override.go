@@ -55,7 +55,7 @@ type adaptation struct {
 // store. It leaves the settings alone that a flag has chosen.
 func (e *Experiment) adaptToOtherStores(names []string) error {
 	a := e.forOtherStores
-	if a == nil || !slices.ContainsFunc(names, func(name string) bool { return !e.targets.Lookup(name).IsRaftkv() }) {
+	if a == nil || !slices.ContainsFunc(names, e.isOtherStore) {
 		return nil
 	}
 	e.forOtherStores = nil
@@ -134,9 +134,15 @@ func (e *Experiment) SetVary(key string, values []string) error {
 		if err := e.adaptToOtherStores(axis.Values); err != nil {
 			return err
 		}
+		// Other gRPC stores are called with the raw HTTP/2 client, so grpc-go's would handicap raftkv.
+		if slices.ContainsFunc(axis.Values, e.isOtherStore) && !e.IsExplicit("calls") {
+			e.Fixed = slices.DeleteFunc(e.Fixed, hasKey("calls"))
+		}
 	}
 	return e.design().vary(axis)
 }
+
+func (e *Experiment) isOtherStore(target string) bool { return !e.targets.Lookup(target).IsRaftkv() }
 
 // repeatsComparison reports whether the existing comparison is to be repeated for each value of a
 // setting, instead of the values being compared with each other.

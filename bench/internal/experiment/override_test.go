@@ -107,14 +107,13 @@ func TestVarySetsBaseline(t *testing.T) {
 			baselines: 4, variants: 8, baseline: "[{chunk-size 1KiB}]",
 		},
 		{
-			experiment: "large-values", vary: "grpc-window=8MiB,2MiB server-bin=old,new",
+			experiment: "settings-short", vary: "grpc-window=8MiB,2MiB server-bin=old,new",
 			baselines: 2, variants: 4, baseline: "[{server-bin old}]",
 		},
 		{
-			experiment: "large-values", vary: "lanes=split,shared",
-			baselines: 1, variants: 8,
-			baseline: "[{grpc-window 8MiB} {grpc-write-buffer 0} {chunk-size 0} " +
-				"{codec zero-copy} {peer-transport stream} {lanes split}]",
+			experiment: "settings-short", vary: "lanes=split,shared",
+			baselines: 1, variants: 5,
+			baseline: "[{peer-transport stream} {batching greedy} {compression none} {lanes split}]",
 		},
 	} {
 		t.Run(tt.experiment+" "+tt.vary, func(t *testing.T) {

@@ -34,7 +34,7 @@ func expandWith(t *testing.T, name string, args ...string) (*Matrix, error) {
 // be listed here, or to name its subject.
 func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 	registerSystems(t)
-	rankings := []string{"large-values", "settings", "settings-short", "small-values"}
+	rankings := []string{"settings", "settings-short"}
 	general := []string{"concurrency", "quick", "throughput", "value-size"}
 	for args, want := range map[string][]string{
 		"target=mystore":           slices.Concat(general, []string{"failover", "storage"}),

@@ -48,10 +48,10 @@ func TestProfileJobs(t *testing.T) {
 	}
 }
 
-// Every built-in experiment takes profiles, unless it times a single event.
+// Built-in experiments take profiles, except for those that time a single event.
 func TestBuiltinExperimentsTakeProfiles(t *testing.T) {
 	for name, want := range map[string]int{
-		"small-values": 2, "chunk-size-short": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
+		"settings-short": 2, "chunk-size": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
 	} {
 		assert.Len(t, newRunner(t, name).Plan().Profiles, want, name)
 	}

@@ -58,9 +58,9 @@ func TestScheduleFitsMemory(t *testing.T) {
 		gib              float64
 		batches          int // per repetition, or 0 for an error
 	}{
-		{experiment: "small-values", size: "256", gib: 16, batches: 1},
-		{experiment: "small-values", size: "256", gib: 2, batches: 3},
-		{experiment: "small-values", size: "256", gib: 1, batches: 6},
+		{experiment: "settings", size: "256", gib: 16, batches: 1},
+		{experiment: "settings", size: "256", gib: 2, batches: 5},
+		{experiment: "settings", size: "256", gib: 1, batches: 9},
 		{experiment: "settings", size: "1MiB", gib: 16, batches: 1},
 		{experiment: "settings", size: "4MiB", gib: 1, batches: 21},
 		{experiment: "quick", size: "256", gib: 1, batches: 8},
@@ -213,7 +213,7 @@ func TestEstimateIncludesPreload(t *testing.T) {
 // enough repetitions as it is written.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	maxSeconds := map[string]float64{
-		"quick": 150, "chunk-size": 360, "chunk-size-short": 150, "reads": 150, "wan": 130, "failover": 360,
+		"quick": 150, "chunk-size": 360, "chunk-size-short": 75, "reads": 150, "wan": 130, "failover": 360,
 	}
 	for name, limit := range maxSeconds {
 		e, m := expandWith(t, name)

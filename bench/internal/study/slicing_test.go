@@ -47,15 +47,15 @@ func TestAdaptRepetitions(t *testing.T) {
 		explicit   string // a measurement option that the user chose
 		want       string
 	}{
-		{experiment: "small-values", want: "4 x 1.13s"},
-		{experiment: "small-values", set: "storage=wal", want: "8 x 400ms"},
-		{experiment: "small-values", explicit: "repetitions", want: "8 x 1s"},
-		{experiment: "small-values", set: "storage=wal", explicit: "repetitions", want: "8 x 400ms"},
-		{experiment: "small-values", explicit: "duration", want: "8 x 400ms"},
-		{experiment: "large-values", want: "2 x 2s"},
-		{experiment: "large-values", set: "link-delay=1ms", want: "4 x 1s"},
-		{experiment: "large-values", set: "link-delay=1ms", explicit: "duration", want: "4 x 2s"},
-		{experiment: "large-values", set: "link-delay=1ms", explicit: "repetitions", want: "2 x 2s"},
+		{experiment: "settings", want: "4 x 1.07s"},
+		{experiment: "settings", set: "storage=wal", want: "6 x 600ms"},
+		{experiment: "settings", explicit: "repetitions", want: "6 x 1s"},
+		{experiment: "settings", set: "storage=wal", explicit: "repetitions", want: "6 x 600ms"},
+		{experiment: "settings", explicit: "duration", want: "6 x 600ms"},
+		{experiment: "settings-short", want: "3 x 1s"},
+		{experiment: "settings-short", set: "link-delay=1ms", want: "4 x 670ms"},
+		{experiment: "settings-short", set: "link-delay=1ms", explicit: "duration", want: "4 x 1s"},
+		{experiment: "settings-short", set: "link-delay=1ms", explicit: "repetitions", want: "3 x 1s"},
 	} {
 		e, m := expandWith(t, tt.experiment, strings.Fields(tt.set)...)
 		e.Measure.FixedDuration = tt.explicit == "duration"

@@ -1,4 +1,5 @@
-# Start here: puts and gets on three nodes, with unary RPCs and with client-side batching.
+# Seven loads on raftkv's default server, for comparing builds and stores. "list" leaves it out,
+# because the experiment throughput answers the same question.
 name: quick
 question: What throughput and latency does raftkv achieve?
 fixed: {topology: processes, nodes: 3, value-size: 256, keys: 10000}
