@@ -1,31 +1,28 @@
 package raftbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 )
-
-// overviewParts lists the experiments of an overview, in the order in which they run.
-var overviewParts = []struct {
-	experiment string
-	dir        string
-}{
-	{experiment: "throughput", dir: results.OverviewThroughput},
-	{experiment: "chunk-size-short", dir: results.OverviewChunkSize},
-	{experiment: "settings-short", dir: results.OverviewSettings},
-}
 
 // overviewFlags are the flags of the run command that also apply to an overview.
 var overviewFlags = []string{"set", "duration", "warmup", "repetitions", "sustain", "seed", "out", "no-profiles"}
@@ -35,9 +32,9 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "overview",
 		Short: "Measure throughput, latency, chunk sizes and the main settings",
-		Long: "Measure throughput, latency, chunk sizes and the main settings, in about four minutes.\n\n" +
-			`This is what "make bench" runs. It runs the experiments throughput, chunk-size-short and ` +
-			"settings-short, prints a summary of all three, and writes one HTML report with charts and CPU " +
+		Long: "Measure throughput, latency, chunk sizes and the main settings, in about two minutes.\n\n" +
+			`This is what "make bench" runs. It prints the result of each part ` +
+			"as soon as the part ends, and writes one HTML report with charts and CPU " +
 			`profiles. To change a setting or the workload, use the "run" command. ` +
 			`For the exit codes, see "help run".`,
 		Example: `  # Measure this machine.
@@ -61,80 +58,121 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 	return cmd
 }
 
-// runOverview runs the experiments of an overview and reports on them together. If it is interrupted
-// or an experiment fails, it still reports what it has measured.
+// plannedPart is a part of an overview that is ready to run.
+type plannedPart struct {
+	*preparedRun
+	id       string
+	duration time.Duration // an estimate
+}
+
+// runOverview runs the parts of an overview, and prints each one when it ends. If it is interrupted or
+// a part fails, it still reports what it has measured.
 func (f *runFlags) runOverview(cmd *cobra.Command) error {
 	cli.IgnoreSIGPIPE()
-	plans, durations, err := f.planOverview(cmd)
+	parts, plan, err := f.planOverview(cmd)
 	if err != nil {
 		return err
 	}
 	var remaining time.Duration
-	for _, duration := range durations {
-		remaining += duration
+	for _, p := range parts {
+		remaining += p.duration
 	}
 
 	f.noteUnusedEndpoints(cmd)
-	dir := f.newRunPath("overview", newRunID())
-	if err := results.CreateOverviewDir(dir); err != nil {
+	o := &overview.Overview{Dir: f.newRunPath("overview", newRunID()), Plan: plan, Runs: map[string]*report.Report{}}
+	if err := results.CreateOverviewDir(o.Dir, plan...); err != nil {
 		return err
 	}
+	stdout := &continuation{out: cmd.OutOrStdout()}
 	stderr := cmd.ErrOrStderr()
-	_, _ = fmt.Fprintf(stderr, "Running %d experiments in about %v, into %s\n", len(plans), remaining, dir)
+	_, _ = fmt.Fprintf(stderr, "Running %s in about %v, into %s\n",
+		humanize.Plural(len(parts), "experiment"), remaining, o.Dir)
 
 	var errs []error
-	for i, p := range plans {
+	for i, p := range parts {
 		if err := cmd.Context().Err(); err != nil { // interrupted after the last trial of the previous part
 			errs = append(errs, err)
 			break
 		}
-		path := filepath.Join(dir, overviewParts[i].dir)
+		path := filepath.Join(o.Dir, p.id)
 		progress, err := p.createDir(path, stderr)
 		if err != nil {
 			errs = append(errs, err)
 			break
 		}
-		name := fmt.Sprintf("%d/%d %s", i+1, len(plans), p.runner.Experiment.Name)
-		progress.beginPart(name, durations[i], remaining-durations[i])
-		remaining -= durations[i]
+		remaining -= p.duration
+		progress.beginPart(fmt.Sprintf("%d/%d %s", i+1, len(parts), p.id), p.duration, remaining)
 
 		runErr := p.execute(cmd.Context(), progress)
 		r, err := finish(path, p.runner.Run, f.targets, f.verify, runErr)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", p.runner.Experiment.Name, err))
+			errs = append(errs, fmt.Errorf("%s: %w", p.id, err))
+		}
+		if r != nil {
+			o.Runs[p.id] = r
+			errs = append(errs, stdout.print(o.Progress()))
 		}
 		if r == nil || errors.Is(err, context.Canceled) {
 			break
 		}
 	}
-	return errors.Join(append(errs, f.reportOverview(cmd.OutOrStdout(), stderr, dir))...)
+
+	if len(o.Runs) > 0 {
+		errs = append(errs, o.Save())
+		f.linkLatest(stderr, o.Dir)
+		errs = append(errs, stdout.print(o.Digest()))
+	}
+	return errors.Join(errs...)
 }
 
-// planOverview prepares all experiments of an overview and estimates their durations, so that
-// mistakes are found before anything runs.
-func (f *runFlags) planOverview(cmd *cobra.Command) (plans []*preparedRun, durations []time.Duration, err error) {
+// continuation prints a document that grows at its end.
+type continuation struct {
+	out     io.Writer
+	printed string
+}
+
+// print prints what d has gained since the last call. The results have been saved, so a closed output
+// is not a failure.
+func (c *continuation) print(d doc.Document) error {
+	text := d.Text()
+	_, err := io.WriteString(c.out, strings.TrimPrefix(text, c.printed))
+	c.printed = text
+	if errors.Is(err, syscall.EPIPE) {
+		return nil
+	}
+	return err
+}
+
+// planOverview prepares the parts of an overview, so that mistakes are found before anything runs. The
+// plan also lists the parts that don't suit the user's settings. Settings that suit none are an error.
+func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan []results.OverviewPart, err error) {
 	if f.space, err = f.spaceBudget(); err != nil {
 		return nil, nil, err
 	}
-	for _, part := range overviewParts {
-		p, err := new(*f).prepareNamed(cmd, part.experiment)
-		if err != nil {
+	var firstErr error
+	for _, part := range overview.Parts {
+		p, err := new(*f).prepareNamed(cmd, part.Experiment)
+		firstErr = cmp.Or(firstErr, err)
+		skipped := ""
+		switch lost, isLost := errors.AsType[*experiment.SubjectError](err); {
+		case err != nil && len(f.set) == 0:
 			return nil, nil, err
+		case isLost:
+			skipped = "for target=" + lost.Target + ", " + lost.Reason
+		case err != nil:
+			skipped = err.Error()
+		case part.Pointless != nil:
+			skipped = part.Pointless(p.runner.Matrix)
 		}
-		_, duration := p.runner.Estimate()
-		plans = append(plans, p)
-		durations = append(durations, duration)
-	}
-	return plans, durations, nil
-}
 
-// reportOverview saves and prints the report of the overview in dir, unless nothing was measured.
-func (f *runFlags) reportOverview(stdout, stderr io.Writer, dir string) error {
-	o, err := overview.Load(dir, f.targets)
-	if err != nil || len(o.Reports()) == 0 {
-		return err
+		plan = append(plan, results.OverviewPart{Dir: part.ID, Skipped: skipped})
+		if skipped == "" {
+			_, duration := p.runner.Estimate()
+			parts = append(parts, plannedPart{preparedRun: p, id: part.ID, duration: duration})
+		}
 	}
-	saveErr := o.Save()
-	f.linkLatest(stderr, dir)
-	return errors.Join(saveErr, printDigest(stdout, o.Digest()))
+	if len(parts) == 0 {
+		return nil, nil, firstErr
+	}
+	return parts, plan, nil
 }

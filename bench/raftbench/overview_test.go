@@ -2,13 +2,20 @@ package raftbench
 
 import (
 	"context"
+	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/overview"
+	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
 
@@ -29,15 +36,7 @@ func (c canceledByFile) Err() error {
 // experiments, so the command must not succeed.
 func TestInterruptionBetweenExperiments(t *testing.T) {
 	testutil.SkipIfShort(t)
-	file := experimentFile(t, `
-name: x
-fixed: {topology: in-process, nodes: 1, keys: 50, clients: 1}
-measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}`)
-	original := slices.Clone(overviewParts)
-	t.Cleanup(func() { overviewParts = original })
-	for i := range overviewParts {
-		overviewParts[i].experiment = file
-	}
+	file := shortenOverview(t)
 
 	for runDirs, args := range map[string][]string{"*/*": {"overview"}, "*-x-*": {"run", file, file}} {
 		retry(t, func(try *attempt) {
@@ -47,4 +46,96 @@ measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}`)
 			assert.Equal(try, exitInterrupted, code, "%s: %s", args[0], stderr)
 		})
 	}
+}
+
+// shortenOverview replaces the experiments of all parts with a tiny one, and returns its file.
+func shortenOverview(t *testing.T) string {
+	t.Helper()
+	file := experimentFile(t, `
+name: x
+fixed: {topology: in-process, nodes: 1, keys: 50, clients: 1}
+measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}`)
+	original := slices.Clone(overview.Parts)
+	t.Cleanup(func() { overview.Parts = original })
+	for i := range overview.Parts {
+		overview.Parts[i].Experiment = file
+		overview.Parts[i].Pointless = nil
+	}
+	return file
+}
+
+// writerFunc passes what is written to a function.
+type writerFunc func(text string)
+
+func (w writerFunc) Write(p []byte) (int, error) {
+	w(string(p))
+	return len(p), nil
+}
+
+func TestOverviewPrintsEachPartOnceWhenItEnds(t *testing.T) {
+	testutil.SkipIfShort(t)
+	shortenOverview(t)
+	retry(t, func(try *attempt) {
+		dir := t.TempDir()
+		tables := 0
+		cmd := newOverviewCommand(experiment.NewRegistry())
+		cmd.SetArgs([]string{"--out", dir})
+		cmd.SetErr(io.Discard)
+		cmd.SetOut(writerFunc(func(text string) {
+			if strings.Contains(text, "Throughput and latency") {
+				tables++
+				assert.NoDirExists(try, filepath.Join(dir, overview.Parts[1].ID))
+			}
+		}))
+		assert.NoError(try, cmd.ExecuteContext(t.Context()))
+		assert.Equal(try, 1, tables)
+	})
+}
+
+func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []results.OverviewPart, error) {
+	t.Helper()
+	f := &runFlags{targets: experiment.NewRegistry()}
+	cmd := f.command()
+	cmd.SetContext(t.Context())
+	f.set = strings.Fields(settings)
+	return f.planOverview(cmd)
+}
+
+func TestOverviewSkipsPointlessParts(t *testing.T) {
+	for settings, want := range map[string]string{
+		"clients=8 storage=wal link-delay=5ms nodes=5 batching=none value-size=1MiB": "^$",
+
+		"value-size=1KiB":        "^chunk-size: .* use at least value-size=1MiB;$",
+		"chunk-size=64KiB":       "^chunk-size: chunk-size=64KiB leaves no sizes to compare;$",
+		"max-message-size=64KiB": "^chunk-size: .*max-message-size",
+		"chunking=none":          "^chunk-size: .*chunk-size has no effect",
+		"op=get":                 "^chunk-size: op=get replicates no values;$",
+		"rate=100":               "^chunk-size: rate=100 fixes the throughput",
+		"nodes=1 batching=none":  "^chunk-size: nodes=1 .*;settings: every setting",
+	} {
+		_, plan, err := planOverviewWith(t, settings)
+		require.NoError(t, err, settings)
+		var skipped strings.Builder
+		for _, part := range plan {
+			if part.Skipped != "" {
+				skipped.WriteString(part.Dir + ": " + part.Skipped + ";")
+			}
+		}
+		assert.Regexp(t, want, skipped.String(), settings)
+	}
+
+	_, _, err := planOverviewWith(t, "linger=2ms")
+	assert.ErrorContains(t, err, "has no effect without batching=linger")
+}
+
+func TestOverviewIsPlannedForTwoMinutes(t *testing.T) {
+	parts, _, err := planOverviewWith(t, "")
+	require.NoError(t, err)
+	require.Len(t, parts, len(overview.Parts))
+	var total time.Duration
+	for _, p := range parts {
+		total += p.duration
+	}
+	assert.LessOrEqual(t, parts[0].duration, 35*time.Second)
+	assert.LessOrEqual(t, total, 125*time.Second)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
@@ -116,9 +117,9 @@ func TestMakeBench(t *testing.T) {
 
 	latest := filepath.Join(sh.dir, runsRoot, results.LatestLink)
 	assert.FileExists(t, filepath.Join(latest, "report.html"))
-	for _, part := range overviewParts {
-		run, err := results.ReadRun(filepath.Join(latest, part.dir))
+	for _, part := range overview.Parts {
+		run, err := results.ReadRun(filepath.Join(latest, part.ID))
 		require.NoError(t, err)
-		assert.True(t, run.Complete, part.experiment)
+		assert.True(t, run.Complete, part.Experiment)
 	}
 }

@@ -2,6 +2,7 @@ package results
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,32 +10,54 @@ import (
 	"path/filepath"
 )
 
-// The names of the run directories inside the directory of an overview, which is what `make bench`
-// records. An overview that was interrupted lacks the later ones.
-const (
-	OverviewThroughput = "throughput"
-	OverviewChunkSize  = "chunk-size"
-	OverviewSettings   = "settings"
-)
-
-// overviewFile marks a directory as that of an overview. It is empty.
+// overviewFile marks a directory as that of an overview, which is what `make bench` records. It lists
+// the parts in JSON.
 const overviewFile = ".overview"
+
+// OverviewPart is one of the runs that an overview has planned.
+type OverviewPart struct {
+	// Dir is the name of its run directory, which is missing if the overview was interrupted.
+	Dir string `json:"dir"`
+	// Skipped says why the part is not measured. It is empty if it is.
+	Skipped string `json:"skipped,omitempty"`
+}
 
 // LatestLink is the name of the symbolic link to the most recently recorded run or overview.
 const LatestLink = "latest"
 
 // CreateOverviewDir creates the directory of an overview. If the directory exists, it must be empty.
 // Errors are of type *UsageError.
-func CreateOverviewDir(path string) error {
+func CreateOverviewDir(path string, parts ...OverviewPart) error {
+	plan, err := json.Marshal(parts)
+	if err != nil {
+		return err
+	}
 	dir, err := CreateRunDir(path)
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
-	if err := os.WriteFile(filepath.Join(path, overviewFile), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(path, overviewFile), plan, 0o600); err != nil {
 		return Usagef("create run directory: %w", err)
 	}
 	return nil
+}
+
+// ReadOverviewParts returns the parts that were passed to [CreateOverviewDir].
+func ReadOverviewParts(dir string) ([]OverviewPart, error) {
+	path := filepath.Join(dir, overviewFile)
+	plan, err := os.ReadFile(path) //nolint:gosec // the user chooses the directory
+	if err != nil {
+		return nil, err
+	}
+	if len(plan) == 0 { // up to version 0.2.0, the parts were always the same
+		return []OverviewPart{{Dir: "throughput"}, {Dir: "chunk-size"}, {Dir: "settings"}}, nil
+	}
+	var parts []OverviewPart
+	if err := json.Unmarshal(plan, &parts); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return parts, nil
 }
 
 // IsOverview reports whether dir is the directory of an overview.

@@ -1,13 +1,11 @@
 package overview
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/humanize"
@@ -18,28 +16,42 @@ import (
 // checksID is the anchor of the checks on the page.
 const checksID = "checks"
 
-// briefChecks has what a reader must know to trust the overview, and says where to find more. It
-// lists some warnings, and counts the omitted ones.
-func briefChecks(o *Overview, shown []string, omitted int) doc.Section {
+// maxPartWarnings keeps the warnings of a noisy machine from pushing the results off the screen.
+const maxPartWarnings = 2
+
+// partChecks has what a reader must know to trust one run. It leaves out the warnings that are in
+// shown, and adds its own.
+func partChecks(r *report.Report, shown map[string]bool) doc.Section {
 	var violations, caveats []string
-	for _, r := range o.Reports() {
-		for _, violation := range r.Run.Violations() {
-			violations = append(violations, r.Run.Experiment.Name+": VIOLATION: "+violation)
+	for _, violation := range r.Run.Violations() {
+		violations = append(violations, "VIOLATION: "+violation)
+	}
+	omitted := 0
+	for _, text := range warnings([]*report.Report{r}) {
+		switch {
+		case shown[text]:
+		case len(caveats) == maxPartWarnings:
+			omitted++
+		default:
+			shown[text] = true
+			caveats = append(caveats, text)
 		}
 	}
-	if note, isCPUBound := report.CPUNote(o.Reports()); isCPUBound {
-		caveats = append(caveats, strings.TrimSuffix(note, "."))
-	}
-	caveats = append(caveats, shown...)
 	if omitted > 0 {
 		caveats = append(caveats, "The HTML report has "+humanize.Plural(omitted, "more warning"))
 	}
-	return doc.Section{ID: checksID, Blocks: []doc.Block{
+	return doc.InBrief(
 		doc.Note{Severity: doc.Alert, Items: violations},
-		doc.Note{Severity: doc.Warning, Items: problems(o)},
+		doc.Note{Severity: doc.Warning, Items: append(runProblems(r), caveats...)},
+	)
+}
+
+// briefChecks ends the brief form with what concerns all parts, and says where to find more.
+func briefChecks(o *Overview) doc.Section {
+	return doc.Section{ID: checksID, Blocks: []doc.Block{
+		doc.Note{Severity: doc.Warning, Items: missingParts(o)},
 		doc.Note{Severity: doc.Passed, Text: strings.TrimSuffix(readBackCheck(o.Reports()), ".")},
-		doc.Note{Severity: doc.Warning, Items: caveats},
-		doc.Section{Attached: true, Blocks: doc.Paragraphs(reach(o)...)},
+		doc.Section{Attached: true, Blocks: doc.Paragraphs(sustainedChecks(o)...)},
 		doc.Commands{Items: paths(o)},
 	}}
 }
@@ -56,59 +68,55 @@ func fullChecks(o *Overview) doc.Section {
 	}}
 }
 
-// reach says how much time under load the results cover: in one line, or in one for each experiment if
-// they have been checked under sustained load.
-func reach(o *Overview) []string {
-	reports := o.Reports()
-	if !slices.ContainsFunc(reports, func(r *report.Report) bool { return len(r.Run.Sustained) > 0 }) {
-		extent := "each cluster was under load for " + report.TimeUnderLoad(reports...)
-		if !slices.ContainsFunc(reports, func(r *report.Report) bool { return report.RecordsTimeUnderLoad(r.Run) }) {
-			extent = "each trial took " + report.TimeUnderLoad(reports...) + " after a warm-up"
-		}
-		return []string{fmt.Sprintf("Short-run results: %s; --sustain %v checks them.",
-			extent, experiment.DefaultSustain)}
-	}
+// sustainedChecks has a line for each run that has been checked under sustained load.
+func sustainedChecks(o *Overview) []string {
 	var lines []string
-	for _, r := range reports {
-		lines = append(lines, r.Run.Experiment.Name+": "+report.Reach(r))
+	for _, r := range o.Reports() {
+		for _, outcome := range r.Findings.Sustained {
+			lines = append(lines, r.Run.Experiment.Name+": "+outcome)
+		}
 	}
 	return lines
 }
 
-// problems lists the variants that failed, and says which results are missing or contradicted.
+// problems lists the runProblems of all runs, and the parts without a run.
 func problems(o *Overview) []string {
 	var problems []string
 	for _, r := range o.Reports() {
-		prefix := r.Run.Experiment.Name + ": "
-		for _, failure := range r.Findings.Failures {
-			problems = append(problems, prefix+failure)
-		}
-		if r.Summary.Contradiction() != nil {
-			problems = append(problems, prefix+"DON'T RELY ON THESE RESULTS: "+r.Findings.Headline)
-		}
-		if note := r.Findings.Incomplete; note != "" {
-			problems = append(problems, prefix+"INCOMPLETE: "+note)
+		for _, problem := range runProblems(r) {
+			problems = append(problems, r.Run.Experiment.Name+": "+problem)
 		}
 	}
-	if missing := notRun(o); len(missing) > 0 {
-		problems = append(problems, "INCOMPLETE: no results for "+humanize.List(missing))
+	return append(problems, missingParts(o)...)
+}
+
+// runProblems lists the variants that failed, and says whether results are missing or contradicted.
+func runProblems(r *report.Report) []string {
+	problems := slices.Clone(r.Findings.Failures)
+	if r.Summary.Contradiction() != nil {
+		problems = append(problems, "DON'T RELY ON THESE RESULTS: "+r.Findings.Headline)
+	}
+	if note := r.Findings.Incomplete; note != "" {
+		problems = append(problems, "INCOMPLETE: "+note)
 	}
 	return problems
 }
 
-// notRun names the parts of the overview that have no run.
-func notRun(o *Overview) []string {
-	var names []string
-	if o.Throughput == nil {
-		names = append(names, "throughput")
+// missingParts says which parts were skipped and why, and which others have no run.
+func missingParts(o *Overview) []string {
+	var lines, notRun []string
+	for _, part := range o.Plan {
+		switch {
+		case part.Skipped != "":
+			lines = append(lines, "Skipped "+part.Dir+": "+part.Skipped)
+		case o.Runs[part.Dir] == nil:
+			notRun = append(notRun, part.Dir)
+		}
 	}
-	if o.ChunkSize == nil {
-		names = append(names, "chunk sizes")
+	if len(notRun) > 0 {
+		lines = append(lines, "INCOMPLETE: no results for "+humanize.List(notRun))
 	}
-	if o.Settings == nil {
-		names = append(names, "settings")
-	}
-	return names
+	return lines
 }
 
 // warnings returns each distinct warning once, after the names of its experiments unless all have
@@ -154,8 +162,8 @@ func paths(o *Overview) []doc.Command {
 	if _, err := os.Stat(filepath.Join(dir, report.HTMLFile)); err == nil { // an overview that was killed has no page
 		paths = append(paths, doc.Command{Purpose: "Report", Line: cli.ShellQuote(filepath.Join(dir, report.HTMLFile))})
 	}
-	if o.Settings != nil && o.Settings.LeaderProfileDir() != "" {
-		profile := filepath.Join(o.Settings.LeaderProfileDir(), results.CPUProfileFile)
+	if r := o.Runs[SettingsID]; r != nil && r.LeaderProfileDir() != "" {
+		profile := filepath.Join(r.LeaderProfileDir(), results.CPUProfileFile)
 		if below, err := filepath.Rel(o.Dir, profile); err == nil {
 			line := report.PprofViewer + " " + cli.ShellQuote(filepath.Join(dir, below))
 			paths = append(paths, doc.Command{Purpose: "Profile", Line: line})

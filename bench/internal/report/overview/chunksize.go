@@ -1,27 +1,56 @@
 package overview
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
+
+// pointlessChunkSizes implements [Part.Pointless]. Every chunk size has to split the values.
+func pointlessChunkSizes(m *experiment.Matrix) string {
+	s := &m.Variants[0].Settings
+	var largest setting.Size
+	isCompared := false
+	for _, v := range m.Measured() {
+		largest = max(largest, v.Settings.Node.ChunkSize)
+		isCompared = isCompared || v.BaselineID != ""
+	}
+	switch {
+	case !slices.Contains(m.Axes, "chunk-size"):
+		return "chunk-size=" + s.Get("chunk-size") + " leaves no sizes to compare"
+	case !isCompared && len(m.Skipped) > 0:
+		return m.Skipped[0].Reason
+	case s.Cluster.Nodes == 1:
+		return "nodes=1 has no follower to send chunks to"
+	case s.Op == "get" || s.Op == "scan":
+		return "op=" + s.Op + " replicates no values"
+	case s.Load.Rate > 0:
+		return "rate=" + s.Get("rate") + " fixes the throughput by which chunk sizes are compared"
+	case max(s.ValueSize.Max(), s.LargeValueSize) < largest:
+		return fmt.Sprintf("value-size=%s is below the largest chunk; use at least value-size=%s", s.ValueSize, largest)
+	}
+	return ""
+}
 
 // chunkSizeSections has a table of the run's curves for the brief form. The page has the run's own
 // sections instead, under titles that a newcomer can read.
 func chunkSizeSections(r *report.Report) []doc.Section {
 	list := []doc.Section{
-		{ID: "chunk-size", Title: "Chunk size", Detail: doc.Brief, Blocks: []doc.Block{curvesTable(r)}},
+		{ID: ChunkSizeID, Title: "Chunk size", Detail: doc.Brief, Blocks: []doc.Block{curvesTable(r)}},
 	}
 	ofRun := report.Sections(r)
 	for i, c := range r.Summary.Curves {
-		name, conditions := describeTransfer(&r.Variant(c.Points[0].Variant).Variant)
+		name, conditions := describeTransfer(r, &r.Variant(c.Points[0].Variant).Variant)
 		for _, s := range doc.Select(ofRun, report.CurveID(i)) {
 			s.Title = fmt.Sprintf("Chunk size, %s: %s", name, conditions)
 			list = append(list, s)
@@ -32,16 +61,7 @@ func chunkSizeSections(r *report.Report) []doc.Section {
 		return append(list, doc.InFull(detailsLink(r)))
 	}
 	last.Blocks = append(last.Blocks, detailsLink(r))
-	return list
-}
-
-// describeProfiledTransfer says what the profiles of the run are about.
-func describeProfiledTransfer(r *report.Report) string {
-	if r.LeaderProfileDir() == "" {
-		return "large values"
-	}
-	name, _ := describeTransfer(&r.Variant(r.Summary.Profiles.Leaders[0].Variant).Variant)
-	return "large values, " + name
+	return append(list, profileSections(r)...)
 }
 
 // curvesTable puts the run's curves side by side, with one row for each value of their setting.
@@ -53,17 +73,22 @@ func curvesTable(r *report.Report) doc.Table {
 	}
 	first := &curves[0]
 	t := doc.Table{
-		Title:   "put throughput by the size of the pieces in which the leader replicates a value",
+		Title:   phrase.Join(", ", describeLoad(r), r.Conditions().Stack),
 		Columns: doc.NumberColumns(first.Setting),
 	}
-	for _, p := range first.Points {
+	var points []analysis.CurvePoint
+	for _, c := range curves {
+		points = append(points, c.Points...)
+	}
+	slices.SortFunc(points, func(a, b analysis.CurvePoint) int { return cmp.Compare(a.X, b.X) })
+	for _, p := range slices.CompactFunc(points, func(a, b analysis.CurvePoint) bool { return a.X == b.X }) {
 		t.AddRow(p.Value)
 	}
 
 	for i := range curves {
 		c := &curves[i]
 		variant := &r.Variant(c.Points[0].Variant).Variant
-		name, conditions := describeTransfer(variant)
+		name, conditions := describeTransfer(r, variant)
 		primary := results.MetricByKey(c.Metrics[0])
 		t.Groups = append(t.Groups, doc.ColumnGroup{First: len(t.Columns), Heading: name + ", " + conditions})
 		t.Columns = slices.Concat(t.Columns,
@@ -73,7 +98,10 @@ func curvesTable(r *report.Report) doc.Table {
 			t.Rows[j] = append(row, curveCells(r, c, row[0])...)
 		}
 		if conclusion := report.ConcludeCurveBriefly(r, c); conclusion != "" {
-			if variant.Config["peer-transport"] != "unary" {
+			switch {
+			case len(r.ValuesOf("peer-transport")) < len(curves): // the curves differ only in their links
+				name += ", " + conditions
+			case variant.Config["peer-transport"] != "unary":
 				name += " (the default)"
 			}
 			t.Notes = append(t.Notes, phrase.Capitalize(name)+": "+conclusion)
@@ -103,7 +131,7 @@ func curveCells(r *report.Report, c *analysis.Curve, value string) []string {
 }
 
 // describeTransfer says how a variant sends its chunks, and under which conditions.
-func describeTransfer(v *results.Variant) (name, conditions string) {
+func describeTransfer(r *report.Report, v *results.Variant) (name, conditions string) {
 	name = "streamed"
 	if v.Config["peer-transport"] == "unary" {
 		name = "one RPC per chunk"
@@ -112,5 +140,11 @@ func describeTransfer(v *results.Variant) (name, conditions string) {
 	if delay, err := time.ParseDuration(v.Config["link-delay"]); err == nil && delay > 0 {
 		link = humanize.Latency(2*delay) + " RTT"
 	}
-	return name, formatValueSize(v) + ", " + link
+	if bandwidth := v.Config["link-bandwidth"]; bandwidth != "0" {
+		link = phrase.Join(" at ", link, bandwidth)
+	}
+	if len(r.ValuesOf("value-size")) > 1 { // as in version 0.2.0
+		return name, formatValueSize(v) + ", " + link
+	}
+	return name, link
 }

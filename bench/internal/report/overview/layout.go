@@ -2,43 +2,28 @@ package overview
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 )
 
-// maxLines leaves five lines of a 60-line screen for the progress of `make bench`.
-const maxLines = 55
-
-// The IDs of the sections that other documents select from [Overview.Sections], in addition to
-// [report.ResultID].
-const (
-	ThroughputID = "throughput"
-	SettingsID   = "settings"
-)
-
 // Sections lists the sections of the overview that precede its checks, in the order of every
 // format.
 func (o *Overview) Sections() []doc.Section {
 	list := []doc.Section{resultSection(o)}
-	if r := o.Throughput; r != nil {
-		list = append(list, throughputSection(r), histogramSection(r))
-	}
-	if r := o.ChunkSize; r != nil {
-		list = append(list, chunkSizeSections(r)...)
-	}
-	if r := o.Settings; r != nil {
-		list = append(list, settingsSection(r), leaderCPUSection(r))
-		list = append(list, profileSections(r, "small values")...)
-	}
-	if r := o.ChunkSize; r != nil {
-		list = append(list, profileSections(r, describeProfiledTransfer(r))...)
+	for _, part := range Parts {
+		if r := o.Runs[part.ID]; r != nil {
+			list = append(list, part.sections(r)...)
+		}
 	}
 	return list
 }
@@ -46,26 +31,35 @@ func (o *Overview) Sections() []doc.Section {
 // Page returns the overview as a document for [doc.Document.WriteHTML]. It links to the page of
 // each run.
 func (o *Overview) Page() doc.Document {
+	preface := phrase.Join(" · ", append(header(o.Reports()[0]), duration(o.Reports()))...)
 	return doc.Document{
 		Name:     "Overview · raftlab",
-		Preface:  []doc.Block{doc.Paragraph{Text: header(o.Reports()), Tone: doc.Soft}},
+		Preface:  []doc.Block{doc.Paragraph{Text: preface, Tone: doc.Soft}},
 		Title:    "Raft over gRPC: throughput, latency and chunk sizes",
 		Sections: append(o.Sections(), fullChecks(o)),
 	}
 }
 
-// Digest returns the overview as a document for the terminal or Markdown. Unless something failed,
-// its text takes at most 55 lines, and leaves the warnings that don't fit to the page.
+// Digest returns the overview as a document for the terminal or Markdown: its [Overview.Progress], the
+// checks that cover all parts, and the paths of the report and the profile.
 func (o *Overview) Digest() doc.Document {
-	d := doc.Document{Preface: doc.Paragraphs(header(o.Reports())), Compact: true}
-	body := slices.Clip(o.Sections())
-	lines := warnings(o.Reports())
-	for shown := len(lines); ; shown-- {
-		d.Sections = append(body, briefChecks(o, lines[:shown], len(lines)-shown))
-		if shown == 0 || strings.Count(d.Text(), "\n") <= maxLines {
-			return d
+	d := o.Progress()
+	d.Sections = append(d.Sections, briefChecks(o))
+	return d
+}
+
+// Progress returns the parts that have a run so far, each with its warnings. A further run only
+// appends to its text, so it can be printed piece by piece.
+func (o *Overview) Progress() doc.Document {
+	d := doc.Document{Preface: doc.Paragraphs(header(o.Reports()[0])...), Compact: true}
+	shown := map[string]bool{}
+	for _, part := range Parts {
+		if r := o.Runs[part.ID]; r != nil {
+			d.Sections = append(d.Sections, part.sections(r)...)
+			d.Sections = append(d.Sections, partChecks(r, shown))
 		}
 	}
+	return d
 }
 
 // resultSection leads the page with the key results, each under its heading.
@@ -76,18 +70,18 @@ func resultSection(o *Overview) doc.Section {
 			conclusions = append(conclusions, doc.Conclusion{Conditions: []string{heading}, Text: text})
 		}
 	}
-	if r := o.Throughput; r != nil {
+	if r := o.Runs[ThroughputID]; r != nil {
 		if v := featuredVariant(r); v != nil {
 			add("Throughput", describeThroughput(r, v))
 			add("Latency", describeLatency(r, v))
 		}
 	}
-	if r := o.ChunkSize; r != nil {
+	if r := o.Runs[ChunkSizeID]; r != nil {
 		add("Chunk size", strings.Join(curvesTable(r).Notes, " "))
 	}
-	if r := o.Settings; r != nil {
+	if r := o.Runs[SettingsID]; r != nil {
 		if total, layers := leaderCPU(r); total != "" {
-			add("Leader CPU", fmt.Sprintf("%s per put, under the load of the section Settings: %s.", total, layers))
+			add("Leader CPU", fmt.Sprintf("%s per operation, under the load of the section Settings: %s.", total, layers))
 		}
 	}
 
@@ -101,7 +95,7 @@ func resultSection(o *Overview) doc.Section {
 		caveats.LinkText = fmt.Sprintf("See the warnings about this run (%d).", n)
 	}
 	cpu, _ := report.CPUNote(o.Reports())
-	caveats.Text = phrase.Join(" ", strings.Join(reach(o), " "), cpu, caveats.LinkText)
+	caveats.Text = phrase.Join(" ", strings.Join(sustainedChecks(o), " "), cpu, caveats.LinkText)
 	blocks = append(blocks, conclusions, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
@@ -117,28 +111,45 @@ func detailsLink(r *report.Report) doc.Paragraph {
 	}
 }
 
-// profileSections returns the section of a run on its profiles, with their subject in its title.
-func profileSections(r *report.Report, subject string) []doc.Section {
+// profileSections returns the section of a run on its profiles, with its values in the title.
+func profileSections(r *report.Report) []doc.Section {
 	selected := doc.Select(report.Sections(r), report.ProfilesID)
 	for i := range selected {
 		selected[i].ID = filepath.Base(r.Dir) + "-" + report.ProfilesID
-		selected[i].Title += " with " + subject
+		if r.LeaderProfileDir() != "" {
+			selected[i].Title += " with " + formatValueSize(r.Run.Variant(r.Summary.Profiles.Leaders[0].Variant))
+		}
 	}
 	return selected
 }
 
-// header names the build, the cluster and the machine, and gives the duration.
-func header(reports []*report.Report) string {
-	first := reports[0].Run
-	last := reports[len(reports)-1].Run
-	nodes := ""
-	if variants := first.MeasuredVariants(); len(variants) > 0 {
-		nodes = variants[0].Config["nodes"] + " nodes, multi-process, in-memory log (not durable)"
+// header has a line that names the build, the cluster and the machine of the first run, and one with
+// the settings that the user gave to all runs, if there are any.
+func header(first *report.Report) []string {
+	run := first.Run
+	setup := ""
+	if variants := run.MeasuredVariants(); len(variants) > 0 {
+		config := variants[0].Config
+		nodes, _ := strconv.Atoi(config["nodes"])
+		topology := config["topology"]
+		if topology == cluster.Processes {
+			topology = "multi-process"
+		}
+		setup = phrase.Join(", ", humanize.Plural(nodes, "node"), topology, describeStorage(variants[0]))
 	}
-	hardware := humanize.Plural(first.Environment.Cores, "core")
-	duration := ""
-	if total := last.Ended.Sub(first.Started); total > 0 {
-		duration = humanize.Seconds(total.Round(time.Second).Seconds())
+	hardware := humanize.Plural(run.Environment.Cores, "core")
+	lines := []string{phrase.Join(" · ", report.FormatBuild(run.Environment), setup, hardware)}
+	if explicit := run.Experiment.Explicit; len(explicit) > 0 {
+		lines = append(lines, "All parts with "+phrase.Settings(explicit, slices.Sorted(maps.Keys(explicit))))
 	}
-	return phrase.Join(" · ", report.FormatBuild(first.Environment), nodes, hardware, duration)
+	return lines
+}
+
+// duration returns the time that some consecutive runs took, or "" if the last one has not ended.
+func duration(reports []*report.Report) string {
+	total := reports[len(reports)-1].Run.Ended.Sub(reports[0].Run.Started)
+	if total <= 0 {
+		return ""
+	}
+	return humanize.Seconds(total.Round(time.Second).Seconds())
 }

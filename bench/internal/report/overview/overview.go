@@ -1,4 +1,4 @@
-// Package overview reports on the three runs of `make bench` together.
+// Package overview reports on the runs of `make bench` together.
 //
 // Its page selects sections from the reports of the runs. Its tables are terser than theirs,
 // because all of them have to fit on one screen.
@@ -7,7 +7,6 @@ package overview
 import (
 	"errors"
 	"path/filepath"
-	"slices"
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report"
@@ -15,48 +14,45 @@ import (
 	"raftlab/bench/internal/study/all"
 )
 
-// Overview is the joint report of the three runs of `make bench`. A run is nil if it has no trial,
-// as after an interruption. Its documents need at least one run.
+// Overview is the joint report of the [Parts] of `make bench`. Its documents need at least one run.
 type Overview struct {
 	// Dir is the directory that holds the run directories.
 	Dir string
-	// Throughput measures throughput and latency under several loads.
-	Throughput *report.Report
-	// ChunkSize has the curves over the chunk size.
-	ChunkSize *report.Report
-	// Settings changes one setting at a time.
-	Settings *report.Report
+	// Plan lists the parts that were to be measured or skipped.
+	Plan []results.OverviewPart
+	// Runs holds the runs that have a trial, by the ID of their part.
+	Runs map[string]*report.Report
 }
 
 // Load reads and analyzes the runs of the overview in dir, which may be incomplete. It returns the
 // errors of [all.Load], to which it passes targets.
 func Load(dir string, targets *driver.Registry) (*Overview, error) {
-	var errs []error
-	load := func(name string) *report.Report {
-		path := filepath.Join(dir, name)
+	plan, err := results.ReadOverviewParts(dir)
+	errs := []error{err}
+	o := &Overview{Dir: dir, Plan: plan, Runs: map[string]*report.Report{}}
+	for _, part := range Parts {
+		path := filepath.Join(dir, part.ID)
 		if !results.IsRun(path) {
-			return nil
+			continue
 		}
 		r, err := all.Load(path, targets)
-		if err != nil || r.Run.TrialsCompleted == 0 {
-			errs = append(errs, err)
-			return nil
+		errs = append(errs, err)
+		if err == nil && r.Run.TrialsCompleted > 0 {
+			o.Runs[part.ID] = r
 		}
-		return r
-	}
-	o := &Overview{
-		Dir:        dir,
-		Throughput: load(results.OverviewThroughput),
-		ChunkSize:  load(results.OverviewChunkSize),
-		Settings:   load(results.OverviewSettings),
 	}
 	return o, errors.Join(errs...)
 }
 
-// Reports returns the runs that are not nil.
+// Reports returns the runs in the order of their parts.
 func (o *Overview) Reports() []*report.Report {
-	reports := []*report.Report{o.Throughput, o.ChunkSize, o.Settings}
-	return slices.DeleteFunc(reports, func(r *report.Report) bool { return r == nil })
+	var reports []*report.Report
+	for _, part := range Parts {
+		if r := o.Runs[part.ID]; r != nil {
+			reports = append(reports, r)
+		}
+	}
+	return reports
 }
 
 // Save writes report.html and results.json to the overview's directory. It attempts both files even

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"html"
 	"math"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,10 +30,15 @@ import (
 
 // simulateBuiltIn returns a run with the variants of a built-in experiment, so that the overview is
 // tested with the rows that it really has. opsPerS gives the true throughput of each variant.
-func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]string) float64) *results.Run {
+func simulateBuiltIn(
+	t *testing.T, name string, set map[string]string, opsPerS func(config map[string]string) float64,
+) *results.Run {
 	t.Helper()
 	e, err := experiment.Load(name, experiment.NewRegistry())
 	require.NoError(t, err)
+	for key, value := range set {
+		require.NoError(t, e.Set(key, value))
+	}
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 
@@ -39,6 +46,7 @@ func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]s
 		Name:        e.Name,
 		Question:    e.Question,
 		Axes:        m.Axes,
+		Explicit:    set,
 		GroupBy:     e.GroupBy,
 		OneAtATime:  e.OneAtATime,
 		Metric:      e.Metric,
@@ -92,9 +100,15 @@ func logNormalHistogram(median time.Duration, sigma float64) *results.Histogram 
 // saveOverview saves an overview in root, of which only the named parts have run.
 func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 	t.Helper()
+	return saveOverviewWith(t, root, nil, parts...)
+}
+
+// saveOverviewWith is like saveOverview, with settings that the user gave.
+func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ...string) *Overview {
+	t.Helper()
 	factors := map[string]float64{
-		"calls=unary-raw": 2.1, "calls=batched": 2.3, "op=get": 1.3, "topology=in-process": 1.2, "storage=wal": 0.7,
-		"batching=none": 0.6, "compression=gzip": 0.55, "grpc-server=grpc-go": 0.5, "peer-transport=unary": 0.2,
+		"calls=unary-raw": 2.1, "calls=batched": 2.3, "op=get": 1.3, "storage=wal": 0.7,
+		"batching=none": 0.6, "compression=gzip": 0.55, "grpc-server=inline": 1.5, "peer-transport=unary": 0.2,
 	}
 	smallValues := func(config map[string]string) float64 {
 		clients := analysis.LoadValue(config["clients"])
@@ -114,13 +128,17 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 		return 1 / (0.012 + 5e-6*chunks)
 	}
 	runs := map[string]func() *results.Run{
-		results.OverviewThroughput: func() *results.Run { return simulateBuiltIn(t, "throughput", smallValues) },
-		results.OverviewChunkSize:  func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", largeValues) },
-		results.OverviewSettings:   func() *results.Run { return simulateBuiltIn(t, "settings-short", smallValues) },
+		ThroughputID: func() *results.Run { return simulateBuiltIn(t, "throughput", set, smallValues) },
+		ChunkSizeID:  func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", set, largeValues) },
+		SettingsID:   func() *results.Run { return simulateBuiltIn(t, "settings-short", set, smallValues) },
 	}
 
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
-	require.NoError(t, results.CreateOverviewDir(dir))
+	var plan []results.OverviewPart
+	for _, id := range allParts {
+		plan = append(plan, results.OverviewPart{Dir: id})
+	}
+	require.NoError(t, results.CreateOverviewDir(dir, plan...))
 	for _, part := range parts {
 		runtest.Save(t, filepath.Join(dir, part), runs[part]())
 	}
@@ -130,7 +148,7 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 	return o
 }
 
-var allParts = []string{results.OverviewThroughput, results.OverviewChunkSize, results.OverviewSettings}
+var allParts = []string{ThroughputID, ChunkSizeID, SettingsID}
 
 func renderPage(t *testing.T, o *Overview) string {
 	t.Helper()
@@ -168,20 +186,20 @@ func TestPage(t *testing.T) {
 	page := html.UnescapeString(renderPage(t, saveOverview(t, t.TempDir(), allParts...)))
 	rest := page
 	for _, want := range []string{
-		"puts/s from 256 clients (the stock grpc-go client, raftkv's own gRPC server), with the log in memory",
-		"k with a WAL and fsync",
+		"put ops/s from 256 clients: grpc-go from end to end, in-memory log",
+		"k with WAL and fsync",
 		"With 256 clients: p50 4.08 ms, p99 13.11 ms",
 		"Streamed (the default): use chunk-size=64KiB to 1MiB",
 		"syscalls 60%, gRPC 25%, Raft 15%",
 		"Latency by percentile",
-		"Latency histogram of op=put calls=unary clients=256",
+		"Latency histogram of op=put calls=unary grpc-server=grpc-go clients=256",
 		"Throughput and p99 latency by clients",
 		"with storage=wal",
 		`href="throughput/report.html"`,
-		"Chunk size, streamed: 4MiB values, loopback",
-		"Chunk size, one RPC per chunk: 250KiB values, 2 ms RTT",
+		"Chunk size, streamed: loopback",
+		"Chunk size, one RPC per chunk: 2 ms RTT",
 		"greedy → none",
-		"Where the leader's CPU time goes with small values",
+		"Where the leader's CPU time goes with 256 B values",
 		"settings/pprof/v01-baseline/leader/cpu.pb.gz",
 	} {
 		var found bool
@@ -201,12 +219,12 @@ func TestWithManyWarnings(t *testing.T) {
 	}
 	for i := range 30 {
 		warning := results.WarnTargetNote.New("note", "problem "+strconv.Itoa(i))
-		o.Settings.Summary.Warnings = append(o.Settings.Summary.Warnings, warning)
+		o.Runs[SettingsID].Summary.Warnings = append(o.Runs[SettingsID].Summary.Warnings, warning)
 	}
 
 	text := o.Digest().Text()
 	assertFitsOnScreen(t, text)
-	shown := strings.Count(text, "! settings-short: problem")
+	shown := strings.Count(text, "! problem")
 	assert.Positive(t, shown)
 	assert.Contains(t, text, fmt.Sprintf("! The HTML report has %d more warnings", 30-shown))
 	assert.Contains(t, renderPage(t, o), "settings-short: problem 29")
@@ -227,29 +245,29 @@ func TestMergesWarnings(t *testing.T) {
 }
 
 func TestFlagsShortProfile(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), results.OverviewSettings)
-	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile.Samples = 250
-	all.Analyze(o.Settings)
+	o := saveOverview(t, t.TempDir(), SettingsID)
+	o.Runs[SettingsID].Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile.Samples = 250
+	all.Analyze(o.Runs[SettingsID])
 	assert.Contains(t, o.Digest().Text(), "(only 250 samples)")
 }
 
 // If the fastest sizes cannot be ranked, the significantly slower ones are still worth naming.
 func TestWithoutPlateau(t *testing.T) {
-	r := saveOverview(t, t.TempDir(), results.OverviewChunkSize).ChunkSize
+	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
 	unary := &r.Summary.Curves[1]
 	unary.Plateau = nil
-	assert.Equal(t, "avoid chunk-size=4KiB to 64KiB; the other sizes are inconclusive.",
+	assert.Equal(t, "avoid chunk-size=64KiB to 256KiB; the other sizes are inconclusive.",
 		report.ConcludeCurveBriefly(r, unary))
 
 	for _, p := range unary.Points {
 		r.Variant(p.Variant).Verdict = stats.Inconclusive
 	}
-	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; 256KiB measured best")
+	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; 1MiB measured best")
 }
 
 func TestShowsViolations(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), results.OverviewChunkSize, results.OverviewSettings)
-	o.ChunkSize.Run.Trials[0].Violations = []string{"key k1 was lost"}
+	o := saveOverview(t, t.TempDir(), ChunkSizeID, SettingsID)
+	o.Runs[ChunkSizeID].Run.Trials[0].Violations = []string{"key k1 was lost"}
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		assert.Regexp(t, `key\s+k1\s+was\s+lost`, output)
 		assert.NotContains(t, output, "0 lost")
@@ -258,24 +276,24 @@ func TestShowsViolations(t *testing.T) {
 
 // The line about the leader's CPU time doesn't name its variant, so it must be about the defaults.
 func TestWithoutProfileOfBaseline(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), results.OverviewSettings)
-	total, _ := leaderCPU(o.Settings)
+	o := saveOverview(t, t.TempDir(), SettingsID)
+	total, _ := leaderCPU(o.Runs[SettingsID])
 	require.NotEmpty(t, total)
 
-	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].Variant = "v02"
-	all.Analyze(o.Settings)
-	total, _ = leaderCPU(o.Settings)
+	o.Runs[SettingsID].Run.TrialsOf("v01", results.TrialProfile)[0].Variant = "v02"
+	all.Analyze(o.Runs[SettingsID])
+	total, _ = leaderCPU(o.Runs[SettingsID])
 	assert.Empty(t, total)
 }
 
 func TestInterruptedOverview(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), results.OverviewThroughput)
-	o.Throughput.Run.Complete = false
-	o.Throughput.Run.Trials = o.Throughput.Run.Trials[1:3]
-	o.Throughput.Run.TrialsCompleted = 2
-	all.Analyze(o.Throughput)
+	o := saveOverview(t, t.TempDir(), ThroughputID)
+	o.Runs[ThroughputID].Run.Complete = false
+	o.Runs[ThroughputID].Run.Trials = o.Runs[ThroughputID].Run.Trials[1:3]
+	o.Runs[ThroughputID].Run.TrialsCompleted = 2
+	all.Analyze(o.Runs[ThroughputID])
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
-		assert.Contains(t, output, "INCOMPLETE: no results for chunk sizes and settings")
+		assert.Contains(t, output, "INCOMPLETE: no results for chunk-size and settings")
 		assert.Contains(t, output, "The results cover 2 of")
 	}
 }
@@ -300,4 +318,44 @@ func TestHistogramTable(t *testing.T) {
 		assert.Contains(t, strings.Join(words, " "), test.want)
 	}
 	assert.Empty(t, histogramTable(&analysis.VariantSummary{}).Rows)
+}
+
+// What has been printed after one part is the beginning of what is printed after the next.
+func TestProgressOnlyGrows(t *testing.T) {
+	whole := saveOverview(t, t.TempDir(), allParts...)
+	o := &Overview{Dir: whole.Dir, Plan: whole.Plan, Runs: map[string]*report.Report{}}
+	printed := ""
+	for _, id := range allParts {
+		o.Runs[id] = whole.Runs[id]
+		o.Runs[id].Summary.Warnings = results.Warnings{results.WarnTargetNote.New("note", "in every part")}
+		added, grows := strings.CutPrefix(o.Progress().Text(), printed)
+		require.True(t, grows && added != "", id)
+		printed += added
+	}
+	assert.True(t, strings.HasPrefix(whole.Digest().Text(), printed))
+	assert.Equal(t, 1, strings.Count(printed, "in every part"))
+}
+
+func TestTitlesFollowTheSettings(t *testing.T) {
+	set := map[string]string{
+		"storage": "wal", "sync": "never", "nodes": "5", "value-size": "3MiB", "clients": "4", "link-delay": "10ms",
+		"grpc-server": "inline",
+	}
+	o := saveOverviewWith(t, t.TempDir(), set, allParts...)
+	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
+		for _, want := range []string{"5 nodes, multi-process, WAL without fsync", "link-delay=10ms", "3MiB values"} {
+			assert.Contains(t, output, want)
+		}
+		assert.Empty(t, regexp.MustCompile(`in-memory log|, loopback|256 B|end to end|(,| and) fsync`).FindString(output))
+	}
+}
+
+// Version 0.2.0 marked an overview with an empty file.
+func TestOverviewWithoutPlan(t *testing.T) {
+	dir := saveOverview(t, t.TempDir(), ThroughputID, SettingsID).Dir
+	require.NoError(t, os.Truncate(filepath.Join(dir, ".overview"), 0))
+	o, err := Load(dir, experiment.NewRegistry())
+	require.NoError(t, err)
+	assert.Len(t, o.Reports(), 2)
+	assert.Equal(t, []string{"INCOMPLETE: no results for chunk-size"}, missingParts(o))
 }

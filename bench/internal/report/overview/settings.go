@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -14,6 +15,18 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/rank"
 )
+
+// pointlessSettings implements [Part.Pointless].
+func pointlessSettings(m *experiment.Matrix) string {
+	if len(m.Measured()) == 1 {
+		return "every setting that it compares is fixed or has no effect"
+	}
+	return ""
+}
+
+func settingsSections(r *report.Report) []doc.Section {
+	return append([]doc.Section{settingsSection(r), leaderCPUSection(r)}, profileSections(r)...)
+}
 
 // settingsSection shows the effect of each setting. The page also explains the settings.
 func settingsSection(r *report.Report) doc.Section {
@@ -41,7 +54,7 @@ func leaderCPUSection(r *report.Report) doc.Section {
 	return doc.Section{
 		ID:       "leader-cpu",
 		Title:    "Leader CPU",
-		Subtitle: total + " per put, with the load above and the default settings",
+		Subtitle: total + " per operation, for the baseline above",
 		Detail:   doc.Brief,
 		Blocks:   doc.Paragraphs(layers),
 	}
@@ -53,28 +66,30 @@ func settingsTable(r *report.Report) doc.Table {
 		return doc.Table{}
 	}
 	result := &r.Summary.Results[0]
-	baseline := r.Variant(result.Baseline)
-	config := baseline.Variant.Config
 	t := doc.Table{
-		Title: fmt.Sprintf("%s of %s, %s clients (%s); the defaults reach %s",
-			config["op"], formatValueSize(&baseline.Variant), config["clients"], phrase.Calls(config["calls"]).Label,
-			r.PrimaryValue(result, result.Baseline)),
+		Title: phrase.Join(", ", describeLoad(r), r.Conditions().Stack) + "; baseline " +
+			r.PrimaryValue(result, result.Baseline),
 		Columns: slices.Concat(
 			doc.TextColumns("setting", "default → tried"),
 			doc.NumberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
 			doc.TextColumns("verdict"),
 		),
-		Notes: []string{r.Findings.Caveat},
+		Notes: []string{r.ExplainUnexercised(result)},
+	}
+	addRow := func(c *analysis.Comparison, cells ...string) {
+		name := rank.ChangedSetting(r, c)
+		before, _ := rank.DescribeChange(r, c)
+		t.AddRow(append([]string{name, before + " → " + r.Variant(c.Variant).Variant.Params[name]}, cells...)...)
 	}
 	for _, c := range result.WithoutFailures() {
-		name := rank.ChangedSetting(r, &c)
-		before, _ := rank.DescribeChange(r, &c)
-		change := before + " → " + r.Variant(c.Variant).Variant.Params[name]
 		delta := doc.Missing
 		if c.Ratio.N > 0 {
 			delta = phrase.Delta(c.Ratio)
 		}
-		t.AddRow(name, change, delta, cmp.Or(phrase.DeltaBounds(c.Ratio), doc.Missing), phrase.Verdict(c.Ratio))
+		addRow(&c, delta, cmp.Or(phrase.DeltaBounds(c.Ratio), doc.Missing), phrase.Verdict(c.Ratio))
+	}
+	for _, u := range result.Unexercised {
+		addRow(&r.Variant(u.Variants[0]).Comparison, doc.Missing, doc.Missing, "not exercised")
 	}
 	return t
 }
@@ -87,7 +102,7 @@ var shortLayerNames = map[results.Layer]string{
 	results.LayerRaft:      "Raft",
 }
 
-// leaderCPU returns the leader's CPU time per operation with the default settings, and a list of
+// leaderCPU returns the leader's CPU time per operation in the baseline, and a list of
 // the layers that take most of it. Both are empty without such a profile.
 func leaderCPU(r *report.Report) (total, byLayer string) {
 	if r.LeaderProfileDir() == "" {

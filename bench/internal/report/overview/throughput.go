@@ -18,6 +18,10 @@ import (
 	"raftlab/bench/internal/results"
 )
 
+func throughputSections(r *report.Report) []doc.Section {
+	return []doc.Section{throughputSection(r), histogramSection(r)}
+}
+
 // throughputSection has the run's charts of latency, and a row for each of its variants.
 func throughputSection(r *report.Report) doc.Section {
 	charts, _ := doc.First[doc.Charts](doc.Select(report.Sections(r), report.LatencyID)...)
@@ -38,9 +42,8 @@ func histogramSection(r *report.Report) doc.Section {
 	if len(t.Rows) == 0 {
 		return doc.Section{}
 	}
-	config := v.Variant.Config
-	t.Title = fmt.Sprintf("%s, %s (%s): %s",
-		config["op"], humanize.Plural(clientsOf(v), "client"), phrase.Calls(config["calls"]).Label, t.Title)
+	load := phrase.Join(", ", v.Variant.LoadName(), humanize.Plural(clientsOf(v), "client"), phrase.Stack(&v.Variant))
+	t.Title = load + ": " + t.Title
 	return doc.Section{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{t}}
 }
 
@@ -56,15 +59,14 @@ func describeThroughput(r *report.Report, featured *analysis.VariantSummary) str
 		switch {
 		case v.Variant.BaselineID != featured.Variant.ID, config["topology"] == cluster.InProcess:
 		case config["storage"] != featured.Variant.Config["storage"]:
-			others = slices.Insert(others, 0, rateOf(v)+" with a WAL and fsync")
+			others = slices.Insert(others, 0, rateOf(v)+" with "+describeStorage(&v.Variant))
 		default:
-			others = append(others, rateOf(v)+" with "+phrase.Calls(config["calls"]).Client)
+			others = append(others, rateOf(v)+" ("+phrase.Stack(&v.Variant)+")")
 		}
 	}
-	config := featured.Variant.Config
-	text := fmt.Sprintf(
-		"%s %ss/s from %s (%s, raftkv's own gRPC server), with the log in memory, which is not durable.",
-		rateOf(featured), config["op"], humanize.Plural(clientsOf(featured), "client"), phrase.Calls(config["calls"]).Client)
+	text := fmt.Sprintf("%s %s ops/s from %s: %s.", rateOf(featured), featured.Variant.LoadName(),
+		humanize.Plural(clientsOf(featured), "client"),
+		phrase.Join(", ", phrase.Stack(&featured.Variant), describeStorage(&featured.Variant)))
 	if len(others) > 0 {
 		text += " The same load reaches " + humanize.List(others) + "."
 	}
@@ -94,7 +96,7 @@ func describeLatency(r *report.Report, featured *analysis.VariantSummary) string
 	return text
 }
 
-// throughputTable has a row for each variant of the run [results.OverviewThroughput] that worked.
+// throughputTable has a row for each variant of the run that worked.
 func throughputTable(r *report.Report) doc.Table {
 	latencies := []string{results.MetricP50, results.MetricP99, results.MetricP999}
 	variants := report.WorkingVariants(r)
@@ -107,21 +109,29 @@ func throughputTable(r *report.Report) doc.Table {
 	}
 
 	first := &variants[0].Variant
-	info := &r.Run.Experiment
+	loop := "closed loop"
+	if first.Rate() > 0 {
+		loop = "open loop at " + humanize.Count(first.Rate()) + " ops/s"
+	}
+	// A column has one unit, so that it lines up.
+	formatRate := func(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
+	if slices.ContainsFunc(rates, func(e stats.Estimate) bool { return e.Center < 1000 }) {
+		formatRate = func(x float64) string { return fmt.Sprintf("%.0f", x) }
+	}
 	t := doc.Table{
-		Title: fmt.Sprintf("%s, closed loop, %d × %s per row, grpc-server=%s", formatValueSize(first),
-			info.Repetitions, humanize.Seconds(info.DurationS), first.Config["grpc-server"]),
+		Title: phrase.Join(", ", formatValueSize(first), loop, r.Conditions().Trials),
 		Columns: slices.Concat(
-			doc.TextColumns("op", "client", "cluster"),
+			doc.TextColumns("op", "client", "server", "cluster"),
 			doc.NumberColumns("clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
 		),
 	}
 	for i, v := range variants {
 		config := v.Variant.Config
 		row := []string{
-			config["op"], cmp.Or(phrase.Calls(config["calls"]).Label, config["calls"]), describeCluster(&v.Variant),
-			config["clients"], formatThousands(rates[i].Center),
-			cmp.Or(phrase.Range(rates[i], formatThousands), doc.Missing),
+			v.Variant.LoadName(), cmp.Or(phrase.Calls(config["calls"]).Tag, doc.Missing),
+			cmp.Or(config["grpc-server"], doc.Missing), describeCluster(r, &v.Variant),
+			config["clients"], formatRate(rates[i].Center),
+			cmp.Or(phrase.Range(rates[i], formatRate), doc.Missing),
 		}
 		for _, metric := range latencies {
 			row = append(row, formatMilliseconds(v, metric))
@@ -131,24 +141,46 @@ func throughputTable(r *report.Report) doc.Table {
 	return t
 }
 
-// describeCluster says how a variant's cluster differs from the one that the header describes.
-func describeCluster(v *results.Variant) string {
-	var differences []string
-	if v.Config["topology"] == cluster.InProcess {
-		differences = append(differences, "in-process")
+// describeCluster names a variant's storage in a table cell. Version 0.2.0 also varied the topology.
+func describeCluster(r *report.Report, v *results.Variant) string {
+	switch {
+	case v.Config["topology"] == cluster.InProcess && len(r.ValuesOf("topology")) > 1:
+		return "in-process"
+	case v.Config["storage"] != "wal":
+		return "in memory"
+	case v.Config["sync"] == "never":
+		return "WAL, no fsync"
 	}
-	if v.Config["storage"] == "wal" {
-		differences = append(differences, "WAL, fsync")
+	return "WAL, fsync"
+}
+
+// describeStorage names a variant's storage in a sentence.
+func describeStorage(v *results.Variant) string {
+	switch {
+	case v.Config["storage"] != "wal":
+		return "in-memory log (not durable)"
+	case v.Config["sync"] == "never":
+		return "WAL without fsync"
 	}
-	return cmp.Or(strings.Join(differences, ", "), "in memory")
+	return "WAL and fsync"
+}
+
+// describeLoad names the operation of a run, and its values and clients unless they vary.
+func describeLoad(r *report.Report) string {
+	first := r.Variant(r.Run.MeasuredVariants()[0].ID)
+	text := first.Variant.LoadName()
+	if len(r.ValuesOf("value-size")) == 1 {
+		text += " of " + formatValueSize(&first.Variant)
+	}
+	if len(r.ValuesOf("clients")) == 1 {
+		text += ", " + humanize.Plural(clientsOf(first), "client")
+	}
+	return text
 }
 
 func formatValueSize(v *results.Variant) string {
 	return phrase.SettingValue("value-size", v.Config["value-size"]) + " values"
 }
-
-// formatThousands formats a rate in the same unit whatever its size, so that a column lines up.
-func formatThousands(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
 
 // formatMilliseconds formats a latency percentile of all repetitions together, so that it agrees
 // with the histogram. It omits the unit, and any percentile with fewer than ten slower operations.

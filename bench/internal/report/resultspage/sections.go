@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/overview"
@@ -14,14 +15,14 @@ import (
 
 // Throughput returns the overview's table for the run of its throughput.
 func (e excerpt) Throughput() (string, error) {
-	table, err := bareTableOf((&overview.Overview{Throughput: e.r}).Sections(), overview.ThroughputID)
+	table, err := bareTableOf(e.r, overview.ThroughputID)
 	return doc.Markdown(table), err
 }
 
 // Ranking returns the overview's table for a run that changes one setting at a time, and describes
 // its baseline.
 func (e excerpt) Ranking() (string, error) {
-	table, err := bareTableOf((&overview.Overview{Settings: e.r}).Sections(), overview.SettingsID)
+	table, err := bareTableOf(e.r, overview.SettingsID)
 	if err != nil {
 		return "", err
 	}
@@ -36,10 +37,11 @@ func (e excerpt) Ranking() (string, error) {
 	return doc.Markdown(table), nil
 }
 
-// bareTableOf returns the table of a section without its title and notes, which the text of the
-// page replaces.
-func bareTableOf(sections []doc.Section, id string) (doc.Table, error) {
-	t, ok := doc.First[doc.Table](doc.Select(sections, id)...)
+// bareTableOf returns the table of a run as a part of the overview, without its title and notes, which
+// the text of the page replaces.
+func bareTableOf(r *report.Report, id string) (doc.Table, error) {
+	o := overview.Overview{Runs: map[string]*report.Report{id: r}}
+	t, ok := doc.First[doc.Table](doc.Select(o.Sections(), id)...)
 	if !ok || len(t.Rows) == 0 {
 		return doc.Table{}, fmt.Errorf("section %s: %w", id, errNoResults)
 	}

@@ -216,7 +216,7 @@ func TestOverviewIsServed(t *testing.T) {
 	assert.Contains(t, serve(t, root, prefix+"/report.html").Body.String(), "no results yet")
 
 	run := runtest.Quick()
-	runtest.Save(t, filepath.Join(dir, results.OverviewThroughput), run)
+	runtest.Save(t, filepath.Join(dir, "throughput"), run)
 	require.NoError(t, results.LinkLatest(dir))
 	index := serve(t, root, "/").Body.String()
 	assert.Contains(t, index, prefix+"/report.html")
