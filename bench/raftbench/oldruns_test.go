@@ -70,11 +70,15 @@ func assertJSONSubset(t *testing.T, want, got any, path string) {
 	}
 }
 
+// soleVariant matches what the old releases called the only variant in the name of a trial.
+var soleVariant = regexp.MustCompile(`default((/arm=aa)?, repetition)`)
+
 // assertSameResults checks that an old run has the metrics and verdicts that its release found.
 func assertSameResults(t *testing.T, dir string) {
 	t.Helper()
 	recorded, err := os.ReadFile(filepath.Join(dir, "results.json"))
 	require.NoError(t, err)
+	recorded = soleVariant.ReplaceAll(recorded, []byte("raftkv$1"))
 	var want, got any
 	require.NoError(t, json.Unmarshal(recorded, &want))
 	require.NoError(t, json.Unmarshal([]byte(reportOf(t, dir, "json")), &got))
@@ -92,7 +96,7 @@ func TestReportOfOldRuns(t *testing.T) {
 
 			for _, format := range []string{"text", "markdown", "html", "json"} {
 				text := unwrap(reportOf(t, dir, format))
-				for _, claim := range []string{"failure-detector", "inflight-read-rounds", "of load per cluster"} {
+				for _, claim := range []string{"failure-detector", "inflight-read-rounds", " s under load"} {
 					assert.NotContains(t, text, claim, format)
 				}
 			}

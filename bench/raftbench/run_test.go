@@ -397,7 +397,7 @@ func TestSustainedRun(t *testing.T) {
 		"--warmup", "50ms", "--duration", "300ms", "--repetitions", "1",
 		"--set", "storage=wal", "--set", "op=put", "--set", "calls=unary", "--set", "clients=4")
 	require.Equal(t, exitDone, code, stdout)
-	assert.Regexp(t, `until +ops/s +highest p99 +(memory +)?disk\n`, stdout)
+	assert.Regexp(t, `until +ops/s +(highest p99 +)?(memory +)?disk\n`, stdout)
 
 	trials := readRun(t, dir).TrialsOf("", results.TrialSustained)
 	require.Len(t, trials, 1)

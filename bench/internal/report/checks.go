@@ -42,11 +42,58 @@ func briefChecks(reports []*Report) doc.Section {
 		}
 		blocks = append(blocks,
 			list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
-			list(doc.Warning, "", r.Summary.Warnings.Strings()),
+			list(doc.Warning, "", warningsBesides(r, briefVerdicts(r))),
 			doc.Note{Severity: doc.Passed, Label: strings.TrimSpace(prefix), Text: strings.Join(passedChecks(r), " ")},
 		)
 	}
 	return doc.InBrief(blocks...)
+}
+
+// warningsBesides returns the warnings of a run, except for those that the given sentences quote as the
+// reason to withhold a verdict.
+func warningsBesides(r *Report, sentences []string) []string {
+	// The warning of a comparison may have a shorter name for its variant than the run's.
+	quotable := slices.Clone(r.Summary.Warnings)
+	comparisons := slices.Clone(r.Summary.Loads)
+	for _, result := range r.Summary.Results {
+		comparisons = append(comparisons, result.Comparisons...)
+	}
+	for _, c := range comparisons {
+		if c.Warning != nil {
+			quotable = append(quotable, *c.Warning)
+		}
+	}
+
+	text := strings.Join(sentences, "\n")
+	isQuoted := func(w results.Warning) bool {
+		if w.Kind == results.WarnFewRepetitions {
+			return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
+				return strings.Contains(text, phrase.TooFewRepetitions(result.Repetitions, result.MinRepetitions))
+			})
+		}
+		return len(w.Variants) > 0 && slices.ContainsFunc(quotable, func(q results.Warning) bool {
+			return q.Kind == w.Kind && slices.Equal(q.Variants, w.Variants) && strings.Contains(text, q.String())
+		})
+	}
+	return slices.DeleteFunc(slices.Clone(r.Summary.Warnings), isQuoted).Strings()
+}
+
+func conclusionTexts(r *Report) []string {
+	var texts []string
+	for _, c := range r.Conclusions() {
+		texts = append(texts, c.Text)
+	}
+	return texts
+}
+
+// briefVerdicts returns the conclusions that the brief report has room for, and the notes of its tables.
+func briefVerdicts(r *Report) []string {
+	texts := conclusionTexts(r)
+	texts = texts[:min(len(texts), analysis.MaxDetailedResults)]
+	for _, t := range r.Findings.Tables {
+		texts = append(texts, t.Notes...)
+	}
+	return texts
 }
 
 // fullChecks also has what the results leave out, and the variants that were measured for reference.
@@ -59,7 +106,7 @@ func fullChecks(r *Report) doc.Section {
 		skipped = append(skipped, s.String())
 	}
 	return doc.InFull(
-		Warnings(r.Summary.Warnings.Strings()),
+		Warnings(warningsBesides(r, conclusionTexts(r))),
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
 		foldedList("Passed checks", passedChecks(r)),

@@ -60,6 +60,16 @@ func (r *Report) Conclusions() []doc.Conclusion {
 	return leadWithFailures(r.Run, merged)
 }
 
+// reasonSection follows the tables of the brief report with the explanation of the first conclusion.
+// A report of several runs has no room for it.
+func reasonSection(r *Report, numRuns int) doc.Section {
+	conclusions := r.Conclusions()
+	if numRuns > 1 || len(conclusions) == 0 || len(conclusions[0].Reasons) == 0 {
+		return doc.Section{}
+	}
+	return doc.InBrief(doc.Paragraph{Text: conclusions[0].Reasons[0]})
+}
+
 // isComparison reports whether a result says more than the value of a single variant.
 func isComparison(result analysis.Result) bool {
 	return result.Kind != analysis.SingleVariant && result.Kind != analysis.NoData

@@ -28,7 +28,7 @@ type Conditions struct {
 	// Trials counts the valid trials of a variant, and gives their window as it was measured:
 	// "4 repetitions × 0.2 s".
 	Trials string
-	// TimeUnderLoad includes the warm-up, but no sustained check: "1.3 s of load per cluster".
+	// TimeUnderLoad includes the warm-up, but no sustained check: "1.3 s under load".
 	TimeUnderLoad string
 }
 
@@ -36,8 +36,8 @@ type Conditions struct {
 func (r *Report) Conditions() Conditions {
 	c := Conditions{Settings: FixedSettings(r), Stack: describeStack(r), Trials: describeTrials(r.Run)}
 	c.addChosenSettings(r)
-	if seconds := timeUnderLoad(r.Run); seconds > 0 && RecordsTimeUnderLoad(r.Run) {
-		c.TimeUnderLoad = formatLength(seconds) + " of load per cluster"
+	if seconds := timeUnderLoad(r.Run); seconds > 0 && recordsTimeUnderLoad(r.Run) {
+		c.TimeUnderLoad = formatLength(seconds) + " under load"
 	}
 	return c
 }

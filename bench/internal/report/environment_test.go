@@ -1,7 +1,6 @@
 package report
 
 import (
-	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -32,23 +31,18 @@ func TestFormatBuild(t *testing.T) {
 	}
 }
 
-// The first lines say whether writes wait for a disk, and whether the CPU limited throughput.
-func TestEnvironmentNotes(t *testing.T) {
-	const inMemory = "Storage is in memory (no fsync)."
+// The first line says whether the CPU limited throughput.
+func TestCPULimit(t *testing.T) {
 	r := topologyReport()
-	assert.Equal(t, []string{inMemory, "The load generator used up to 28% of the CPU."}, environmentNotes(r))
+	assert.Empty(t, CPULimit([]*Report{r}))
 
 	r.Run.BackgroundCPU = 0.15
 	Analyze(r)
-	assert.Equal(t, []string{
-		inMemory,
-		"CPU-bound: the load generator used up to 28% of the CPU; expect more on dedicated hosts.",
-	}, environmentNotes(r))
+	assert.Contains(t, renderText(t, r), "2 cores · CPU-bound (generator 28%) · 2m11s\n")
 
 	r.Run.BackgroundCPU = 0.9
 	Analyze(r)
-	assert.Contains(t, environmentNotes(r),
-		"CPU-bound: other programs used 90% of the CPU; expect higher throughput on an idle host.")
+	assert.Equal(t, "CPU-bound (other programs 90%)", CPULimit([]*Report{r}))
 
 	sleeping := topologyReport()
 	sleeping.Run.BackgroundCPU = 0.9
@@ -59,15 +53,10 @@ func TestEnvironmentNotes(t *testing.T) {
 		}
 	}
 	Analyze(sleeping)
-	note, _ := CPUNote([]*Report{sleeping})
-	assert.Regexp(t, "^The load generator used up to 1", note, "a store that mostly waits is not CPU-bound")
+	assert.Empty(t, CPULimit([]*Report{sleeping}), "a store that mostly waits is not CPU-bound")
 
 	for _, v := range r.Run.MeasuredVariants() {
 		v.Config["rate"] = "500"
 	}
-	_, isCPUBound := CPUNote([]*Report{r})
-	assert.False(t, isCPUBound, "in an open loop, the rate sets the throughput")
-
-	maps.Copy(r.Run.MeasuredVariants()[0].Config, map[string]string{"storage": "wal", "sync": "never"})
-	assert.Empty(t, StorageNote([]*Report{r}), "the variants differ in storage")
+	assert.Empty(t, CPULimit([]*Report{r}), "in an open loop, the rate sets the throughput")
 }

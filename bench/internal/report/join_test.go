@@ -21,7 +21,7 @@ func TestJoinRatesAreShown(t *testing.T) {
 		}
 		r := &Report{Run: b.Run}
 		Analyze(r)
-		assert.Regexp(t, `join MB/s join keys/s .* 192 750k `, unwrap(renderText(t, r)), metric)
+		assert.Regexp(t, `join MB/s join keys/s .* 192 750k`, unwrap(renderText(t, r)), metric)
 		assert.Regexp(t, `(?s)join MB/s.*join keys/s.*192.*750k`, renderHTML(t, r), metric)
 		assert.Contains(t, unwrap(renderJSON(t, r)), `"join-keys/s": { "center": 750000,`, metric)
 

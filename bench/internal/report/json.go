@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/json"
 	"io"
 	"strings"
@@ -24,6 +25,7 @@ type jsonDocument struct {
 	Question   string              `json:"question"`
 	Conclusion string              `json:"conclusion"`      // as in the report, one line per set of conditions
 	Reach      string              `json:"reach,omitempty"` // the time under load that it covers, in words
+	Conditions string              `json:"conditions"`      // as in the report
 	Complete   bool                `json:"complete"`
 	Gate       analysis.GateStatus `json:"gate,omitempty"`
 	Violations []string            `json:"violations"`
@@ -71,13 +73,15 @@ func newJSONDocument(r *Report) jsonDocument {
 	for _, c := range r.Conclusions() {
 		conclusions = append(conclusions, c.String())
 	}
+	conditions := r.Conditions()
 	out := jsonDocument{
 		Schema:     jsonSchema,
 		Run:        r.Run.ID,
 		Experiment: r.Run.Experiment.Name,
 		Question:   r.Run.Experiment.Question,
 		Conclusion: strings.Join(conclusions, "\n"),
-		Reach:      Reach(r),
+		Reach:      cmp.Or(SustainedOutcome(r), conditions.TimeUnderLoad),
+		Conditions: strings.Join(conditions.Lines(), "\n"),
 		Complete:   r.Run.Complete,
 		Gate:       r.Summary.Gate,
 		Violations: append([]string{}, r.Run.Violations()...),

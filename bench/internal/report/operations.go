@@ -73,9 +73,6 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 		}
 	}
 	t.Fit(len(t.Columns))
-	if slices.Contains(t.Headings(), "downtime") {
-		t.Notes = append(t.Notes, "While all clients wait for one type, the others count as down too.")
-	}
 	return t
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/humanize"
@@ -24,48 +23,13 @@ const maxTimelineRows = 10
 // UnfinishedCheck is [Findings.Incomplete] for a run that ended during its sustained check.
 const UnfinishedCheck = "The sustained check did not finish."
 
-// Reach says how much time under load the conclusions of a run cover: the outcome of its sustained
-// check, and the length of the trials of whatever that leaves out. It returns "" if there is nothing to
+// SustainedOutcome states the outcome of a run's sustained check. It returns "" if there is nothing to
 // add to the conclusions.
-func Reach(r *Report) string {
-	checked := 0
-	hasResult := func(s analysis.Sustained) bool { return s.Outcome != analysis.NotChecked }
-	if slices.ContainsFunc(r.Summary.Sustained, hasResult) {
-		checked = len(r.Run.Sustained)
-	}
-	var note string
-	switch seconds := timeUnderLoad(r.Run); {
-	case seconds == 0:
-	case !RecordsTimeUnderLoad(r.Run):
-		note = "Each cluster was measured for " + TimeUnderLoad(r) + " after a warm-up, " +
-			"which misses work that a store defers for longer."
-	case r.Summary.Contradiction() != nil:
-		note = "Unless they say otherwise, the tables show the short trials: " + TimeUnderLoad(r) + " of load per cluster."
-	case checked == 0 && seconds >= experiment.DefaultSustain.Seconds():
-		note = "Each cluster was under load for " + TimeUnderLoad(r) + "."
-	case checked == 0:
-		note = "Short-run result: " + TimeUnderLoad(r) + " of load per cluster misses work that a store defers for longer."
-	case checked < len(r.Run.MeasuredVariants()):
-		note = "The other variants were under load for " + TimeUnderLoad(r) + " per cluster."
-	}
+func SustainedOutcome(r *Report) string {
 	if !r.Run.Complete { // the report already says that the check did not finish
-		return note
+		return ""
 	}
-	return phrase.Join(" ", strings.Join(r.Findings.Sustained, " "), note)
-}
-
-// TimeUnderLoad formats the time for which the typical cluster of each run was under load, apart from a
-// sustained check: "1.3 s", or "1.3 s to 4 s".
-func TimeUnderLoad(reports ...*Report) string {
-	var times []float64
-	for _, r := range reports {
-		times = append(times, math.Round(10*timeUnderLoad(r.Run))/10)
-	}
-	length := humanize.Seconds(slices.Max(times))
-	if shortest := humanize.Seconds(slices.Min(times)); shortest != length {
-		return shortest + " to " + length
-	}
-	return length
+	return strings.Join(r.Findings.Sustained, " ")
 }
 
 // timeUnderLoad returns the seconds for which the typical cluster of a run was under load, or 0 if none
@@ -83,22 +47,10 @@ func timeUnderLoad(run *results.Run) float64 {
 	return stats.UpperMedian(times)
 }
 
-// RecordsTimeUnderLoad reports whether the time under load of a run includes the warm-up. Version
+// recordsTimeUnderLoad reports whether the time under load of a run includes the warm-up. Version
 // 0.1.0 did not record its length, which for other stores can be many times that of the window.
-func RecordsTimeUnderLoad(run *results.Run) bool {
+func recordsTimeUnderLoad(run *results.Run) bool {
 	return slices.ContainsFunc(run.Trials, func(t results.Trial) bool { return t.LoadS > 0 })
-}
-
-// sustainStep returns the command that adds a sustained check to a run. It has no line if the run has
-// one, or needs none.
-func sustainStep(r *Report) doc.Command {
-	seconds := timeUnderLoad(r.Run)
-	isShort := seconds > 0 && seconds < experiment.DefaultSustain.Seconds()
-	if !isShort || !r.Run.Complete || len(r.Run.Sustained) > 0 || r.Findings.NothingToSustain {
-		return doc.Command{}
-	}
-	line := r.RerunCommand("--sustain", experiment.DefaultSustain.String())
-	return doc.Command{Purpose: "Check under sustained load", Line: line}
 }
 
 // SteadyStateFlags returns the flags that give every trial the warm-up and the window of a sustained one,

@@ -14,12 +14,25 @@ import (
 	"raftlab/bench/internal/testsupport/golden"
 )
 
-// A change that differs from the ratio of the medians next to it is explained.
-func TestPairingNote(t *testing.T) {
-	r := chunkSizeReport()
-	assert.Empty(t, pairingNote(r))
-	r.Summary.Variants[1].Ratio.Center *= 1.05
-	assert.Contains(t, renderText(t, r), "Changes are paired by repetition")
+// The reason for withholding a verdict is given once, and other warnings remain.
+func TestWithheldVerdictIsNotRepeated(t *testing.T) {
+	for _, maxRegression := range []float64{0, 0.05} {
+		run := runAt(1000)
+		run.Experiment.MaxRegression = maxRegression
+		run.Variants[1].Name = "op=put/codec=b"
+		run.Variants[1].WarmupIncomplete = true
+		run.Trials[1].Warnings.Add(results.WarnElection.New())
+		for format, output := range renderBoth(t, newReport(run)) {
+			assert.Equal(t, 1, strings.Count(output, "was still speeding up"), format)
+			assert.Contains(t, output, "a leader election occurred", format)
+			assert.Contains(t, output, "Run longer trials", format)
+		}
+	}
+
+	run := runAt(1000)
+	run.Trials = run.Trials[:4]
+	run.Warnings.Add(results.WarnFewRepetitions.New("needed", 4, "repetitions", 2))
+	assert.Equal(t, 1, strings.Count(unwrap(renderText(t, newReport(run))), "this run has 2"))
 }
 
 // Warnings name variants by their settings.

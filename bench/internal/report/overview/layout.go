@@ -94,8 +94,8 @@ func resultSection(o *Overview) doc.Section {
 		caveats.Link = "#" + checksID
 		caveats.LinkText = fmt.Sprintf("See the warnings about this run (%d).", n)
 	}
-	cpu, _ := report.CPUNote(o.Reports())
-	caveats.Text = phrase.Join(" ", strings.Join(sustainedChecks(o), " "), cpu, caveats.LinkText)
+	cpu := report.CPULimit(o.Reports())
+	caveats.Text = phrase.Join(" · ", cpu, strings.Join(sustainedChecks(o), " "), caveats.LinkText)
 	blocks = append(blocks, conclusions, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }

@@ -22,7 +22,7 @@ var errNoResults = errors.New("the run has no such results")
 // footer describes the machine, and ends with notes.
 func footer(r *report.Report, notes ...string) string {
 	machine := "Nodes and load generator share " + humanize.Plural(r.Run.Environment.Cores, "core") + "."
-	return phrase.Join(" ", machine, report.StorageNote([]*report.Report{r}), phrase.Join(" ", notes...))
+	return phrase.Join(" ", machine, storageNote(r), phrase.Join(" ", notes...))
 }
 
 // barsImage draws the primary metric of each measured variant as a bar. It has a panel with its own
@@ -150,4 +150,12 @@ func curvePanel(curves []analysis.Curve, links []string) *chart.Chart {
 	panel.Y = chart.Linear(chart.Highest(panel.Series...))
 	panel.Y.Format = func(y float64) string { return phrase.WithUnit(metric, stats.Estimate{Center: y}) }
 	return panel
+}
+
+// storageNote says that writes don't wait for the disk, if that is true of all variants.
+func storageNote(r *report.Report) string {
+	if slices.Equal(r.ValuesOf("storage"), []string{"memory"}) {
+		return "Storage is in memory (no fsync)."
+	}
+	return ""
 }

@@ -29,7 +29,6 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		perLoad.Summary.Loads = nil // they are the gate's rows
 		f = s.Study.Findings(&perLoad)
 		f.Verdict = formatVerdict(r, g)
-		f.NothingToSustain = toSustain(r.Run) == nil
 		f.Sustained = nil
 		if g.Sustained != nil && !g.IsOverruled {
 			f.Sustained = []string{report.DescribeSustained(r, g.Sustained)}
@@ -142,9 +141,21 @@ func widestOpenRow(g *Result) *analysis.Comparison {
 
 func formatRow(row *analysis.Comparison) string {
 	if row.Problem != nil {
-		return phrase.Join(": ", row.Load, phrase.Problem(row)) + "."
+		return phrase.Join(": ", row.Load, formatProblem(row)) + "."
 	}
 	return phrase.Join(": ", row.Load, phrase.Comparison(row)) + "."
+}
+
+// formatProblem describes the problem of a row, and names the variant if the problem is its own.
+func formatProblem(row *analysis.Comparison) string {
+	switch row.Problem.Kind {
+	case analysis.ProblemFailed, analysis.ProblemFailedTrials, analysis.ProblemLimit: // they start with a verb
+		return phrase.Join(" ", row.Name, phrase.Problem(row))
+	case analysis.ProblemErrorRate, analysis.ProblemPercentileFailed, analysis.ProblemSlowStarts:
+		return phrase.Join(": ", row.Name, phrase.Problem(row))
+	default:
+		return phrase.Problem(row)
+	}
 }
 
 // formatMaxLoss formats the largest loss that a row has not ruled out. A bound is rounded up.

@@ -31,12 +31,12 @@ func TestGateProblems(t *testing.T) {
 		},
 		{
 			status: analysis.GateRegression, get: failed, put: failed,
-			conclusion: "REGRESSION: op=put: failed: " + cause + ".",
+			conclusion: "REGRESSION: op=put: build=new failed: " + cause + ".",
 			getVerdict: "failed",
 		},
 		{
 			status: analysis.GateRegression, get: failed, put: errorRate,
-			conclusion: "REGRESSION: op=put: 2% of operations failed.",
+			conclusion: "REGRESSION: op=put: build=new: 2% of operations failed.",
 			notes:      []string{"op=get: failed: " + cause + "."},
 			getVerdict: "failed",
 		},

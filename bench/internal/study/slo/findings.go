@@ -2,7 +2,6 @@ package slo
 
 import (
 	"fmt"
-	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
@@ -23,9 +22,6 @@ func (Study) Findings(r *report.Report) report.Findings {
 			f.Duration = report.LongerWindow(r.Run)
 		}
 	}
-	f.NothingToSustain = !slices.ContainsFunc(r.Run.SLO.Rates, func(search results.SearchResult) bool {
-		return search.Outcome == results.SearchFound
-	})
 	for i := range r.Summary.Sustained {
 		check := &r.Summary.Sustained[i]
 		if check.Outcome != analysis.Contradicted {

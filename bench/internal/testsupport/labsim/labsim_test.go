@@ -208,7 +208,7 @@ func TestLab(t *testing.T) {
 			name:   "keys that take long to write",
 			args:   "quick --set op=get --set clients=4 --set keys=1500",
 			kind:   analysis.SingleVariant,
-			advice: "=> Peak throughput: [0-9.]+ get ops/s. Short-run result: [12][.0-9]* s of load",
+			advice: "=> Peak throughput: [0-9.]+ get ops/s. .* · [12][.0-9]* s under load",
 		},
 		{
 			name:   "two experiments, the first is bad",
@@ -233,7 +233,6 @@ func TestLab(t *testing.T) {
 
 // The report states what the flags have set, even if it is a default.
 func TestReportNamesWhatTheUserSet(t *testing.T) {
-	o := runIn(t, groundTruth{Throughput: 100}, time.Hour,
-		"run "+oneBuild+" --set target=sim --no-profiles --set value-compressibility=0 --warmup 2s")
-	assert.Regexp(t, ` value-compressibility=0 warmup=2s 4 repetitions × 1 s · 3 s of load per cluster`, o.report())
+	o := runCommand(t, groundTruth{Throughput: 100}, 1, oneBuild+" --set value-compressibility=0 --warmup 2s")
+	assert.Regexp(t, ` value-compressibility=0 warmup=2s 4 repetitions × 1 s · 3 s under load`, o.report())
 }

@@ -26,8 +26,7 @@ func TestMixedLoad(t *testing.T) {
 			name:  "the report has each type",
 			truth: groundTruth{PutDelay: always},
 			args:  rare,
-			want: `By operation type op ops/s errors p50 p99 max put [\d.]+ 0 2\d\d ms\? 2\d\d ` +
-				`ms\? 2\d\d ms get \d+ 0 \d\d(\.\d)? ms`,
+			want:  `By operation type op ops/s errors p50 p99 max put [\d.]+ 0 2\d\d ms – 2\d\d ms get \d+ 0 \d\d(\.\d)? ms`,
 		},
 		{
 			name:  "a fixed rate",

@@ -86,11 +86,10 @@ func TestDeferredWork(t *testing.T) {
 			report: `=> Keep build=old: build=new lowers throughput \(-20%`,
 		},
 		{
-			name:  "debt without a check",
-			truth: groundTruth{Wear: debt},
-			args:  twoBuilds,
-			report: `=> Use build=new: .* Short-run result: 1\.\d s of load per cluster.* ` +
-				`Check under sustained load .* --sustain 50s`,
+			name:   "debt without a check",
+			truth:  groundTruth{Wear: debt},
+			args:   twoBuilds,
+			report: `=> Use build=new: .* · 1\.\d s under load`,
 		},
 		{
 			name:    "debt",

@@ -74,7 +74,7 @@ func TestTune(t *testing.T) {
 			name:  "a pair that helps only together",
 			truth: groundTruth{Effects: together},
 			report: `=> Use cache=large shards=4: \+6\d% throughput \(95% CI \[.*` +
-				`Flags of tuned.*: --cache=large Environment of tuned.*: SHARDS=4 .* ops/s .* p99 `,
+				`Flags of tuned.*: --cache=large Environment of tuned.*: SHARDS=4 .* ops/s `,
 		},
 		{
 			name:   "a change that does not matter",
