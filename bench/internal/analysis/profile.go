@@ -96,7 +96,7 @@ func summarizeProfiles(run *results.Run, summary *Summary) *Profiles {
 	p := &Profiles{Unit: results.PerMB, Leaders: []LeaderProfile{}}
 	trials := map[string]*results.Trial{}
 	var ids []string
-	for _, t := range run.TrialsOf("", results.TrialProfile) {
+	for _, t := range run.ProfiledTrials("") {
 		cpu := t.LeaderProfile
 		switch {
 		case cpu != nil && cpu.Samples > 0 && cpu.DurationS > 0 && t.OpsPerS > 0:

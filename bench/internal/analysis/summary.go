@@ -23,7 +23,7 @@ type Summary struct {
 	Loads []Comparison `json:"loads,omitempty"`
 	// Curves has the curves of the ordered settings. Regression gates and rate searches have none.
 	Curves []Curve `json:"curves,omitempty"`
-	// Profiles is nil unless the run has profile trials.
+	// Profiles is nil unless the run has taken profiles.
 	Profiles *Profiles `json:"profiles,omitempty"`
 	// TuningEffects is set if a tuning run has measured its best configuration beside the starting one.
 	TuningEffects []TuningEffect `json:"tuning_effects,omitempty"`

@@ -148,7 +148,7 @@ func TestAuditLag(t *testing.T) {
 		if c.downtime > 0 {
 			primaryMetric = results.MetricDowntime
 		}
-		auditLag(measured, time.Duration(c.lag*us), primaryMetric, c.isStrict)
+		auditLag(measured, time.Duration(c.lag*us), primaryMetric, Policy{StrictLag: c.isStrict})
 		assert.InDelta(t, c.fraction, measured.LagFraction, 1e-9)
 		assert.Equal(t, c.want != "", measured.Outcome == results.OutcomeLate)
 		assertWarning(t, c.want, "", measured.Problem)

@@ -101,6 +101,13 @@ type Policy struct {
 	// StrictLag lowers the lag of the load generator from which a trial counts as late to
 	// results.NotableLagFraction. Otherwise such a lag only causes a warning in the report.
 	StrictLag bool
+	// ToleratesLag keeps a trial from counting as late because of its p99 latency. The warning remains.
+	ToleratesLag bool
+	// DropsWarmupBacklog is as in [load.Config]. It does not apply to sustained trials.
+	DropsWarmupBacklog bool
+	// KeepsInterrupted evaluates the part of a whole window that precedes the cancellation of the run,
+	// unless the load generator is a remote one.
+	KeepsInterrupted bool
 	// BriefReadBack reads back as few keys after a whole window as after interleaved slices.
 	BriefReadBack bool
 	// Limits, if not nil, makes each trial count the operations that exceed these latency limits.

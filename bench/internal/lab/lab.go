@@ -106,7 +106,8 @@ func (l *Lab) Close(ctx context.Context) {
 // The failure of a single trial is recorded in that trial. Measure returns an error only if the run
 // cannot continue, for example because every variant has failed permanently, and then also returns
 // the trials that it has completed. If ctx is done, it discards the trials in progress and returns
-// ctx.Err(). Only a sustained trial is then returned too, with its timeline.
+// ctx.Err(). The exceptions are a sustained trial, which is returned with its timeline, and
+// Policy.KeepsInterrupted.
 func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	if len(b.Upcoming) == 0 {
 		defer l.closeSpares(anySpare)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -48,11 +49,13 @@ type trial struct {
 	keys      *external.DataSet // nil unless others may be using the store
 	isClosed  bool
 
-	failsFast    bool           // the previous trial failed to start, so this one does not wait for the whole timeout
-	throttle     *load.Throttle // nil unless the store is external
-	insertedKeys int            // by a pilot's loads so far
-	loadTime     time.Duration  // for which the servers have been under load, not counting the preload
-	timeline     *timeline      // nil unless the trial is a sustained one
+	failsFast    bool            // the previous trial failed to start, so this one does not wait for the whole timeout
+	throttle     *load.Throttle  // nil unless the store is external
+	insertedKeys int             // by a pilot's loads so far
+	loadTime     time.Duration   // for which the servers have been under load, not counting the preload
+	timeline     *timeline       // nil unless the trial is a sustained one
+	interrupt    <-chan struct{} // ends the window early; nil without Policy.KeepsInterrupted
+	hasWindow    atomic.Bool     // the measurement window has begun
 }
 
 func (l *Lab) newTrial(b *Batch, j Job) *trial {

@@ -11,7 +11,11 @@ import (
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/timer"
 )
+
+// interruptGrace is how long an interrupted trial may take to query its nodes and check its writes.
+const interruptGrace = 3 * time.Second
 
 // measureWhole measures the only job of a batch in one uninterrupted window.
 func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, error) {
@@ -21,6 +25,9 @@ func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, erro
 	t := l.newTrial(b, b.Jobs[0])
 	if err := l.open(ctx, t); err != nil {
 		return nil, err
+	}
+	if t.isRunnable() && b.Policy.KeepsInterrupted && t.generator.addr == "" {
+		return l.measureUntilInterrupt(ctx, t)
 	}
 	var measureErr error
 	if t.isRunnable() {
@@ -32,10 +39,34 @@ func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, erro
 	return []results.Trial{t.result}, nil
 }
 
+// measureUntilInterrupt measures and finishes an open trial. If ctx is done after its window has begun,
+// it returns what the trial has measured so far, together with ctx.Err().
+func (l *Lab) measureUntilInterrupt(ctx context.Context, t *trial) ([]results.Trial, error) {
+	detached := context.WithoutCancel(ctx)
+	extended, cancel := context.WithCancel(detached)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		if t.hasWindow.Load() {
+			_ = timer.Sleep(extended, interruptGrace) // it ends early if the trial does
+		}
+		cancel()
+	})()
+
+	t.interrupt = ctx.Done()
+	if err := l.finish(detached, t, t.measureWindow(extended)); err != nil {
+		return nil, err
+	}
+	if ctx.Err() != nil && t.result.Operations == 0 {
+		return nil, ctx.Err()
+	}
+	return []results.Trial{t.result}, ctx.Err()
+}
+
 // measureWindow runs the load, injects the planned events, collects profiles if the job asks for
 // them, and evaluates the result.
 func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task := t.newTask(generator.Measure, t.loadConfig())
+	task.Load.Interrupt = t.interrupt
 	var profiler *profile.Profiler
 	if options := t.job.Profile; options != nil {
 		processes := profile.Processes{Servers: t.launch.bed, Generator: t.generator.addr, Self: t.selfName()}
@@ -52,8 +83,9 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			windowStart := time.Now()
+			t.hasWindow.Store(true)
 			if profiler != nil {
-				profiler.Start(monitorCtx)
+				profiler.Start(monitorCtx, t.interrupt)
 			}
 			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &task.Load) })
 		}
@@ -80,12 +112,39 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	}
 
 	m.load = result.Recording
-	t.loadTime += task.Load.Warmup + task.Load.Duration
+	t.loadTime += task.Load.Warmup + m.load.Window()
 	t.evaluate(&m)
 	if profiler != nil {
 		profiler.Finish(ctx, &t.result)
 	}
-	return t.decideOutcome(ctx, &m)
+	if err := t.decideOutcome(ctx, &m); err != nil {
+		return err
+	}
+	if profiler == nil || !t.job.Profile.Detailed || !t.isRunnable() {
+		return nil
+	}
+	return t.profileContention(alive, profiler, m.load)
+}
+
+// profileContention resumes the load of a window for the block and mutex profiles.
+func (t *trial) profileContention(ctx context.Context, profiler *profile.Profiler, window *load.Recording) error {
+	cfg := t.loadConfig()
+	cfg.InsertedKeys = window.InsertedKeys
+	cfg.Warmup = 0
+	cfg.Duration = profile.ContentionWindow
+	cfg.MaxCompletions = 0
+	cfg.RecoveryTimeout = 0
+
+	var recording sync.WaitGroup
+	defer recording.Wait()
+	task := t.newTask(generator.Measure, cfg)
+	task.OnInterval = func(iv load.Interval) {
+		if iv.BeginsWindow() {
+			recording.Go(func() { profiler.RecordContention(ctx, &t.result) })
+		}
+	}
+	_, err := t.run(ctx, task)
+	return err
 }
 
 // monitorWindow samples all counters at both ends of the window and injects the planned events in
@@ -94,16 +153,21 @@ func (t *trial) monitorWindow(ctx context.Context, start time.Time, cfg *load.Co
 	end := start.Add(cfg.Duration)
 	window, cancelWindow := context.WithDeadline(ctx, end)
 	defer cancelWindow()
+	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(cfg.RecoveryTimeout))
+	defer cancelRecovery()
 	m := measurement{before: t.sample(ctx)}
 
 	if s := &t.variant.Settings; len(s.Events) > 0 {
-		recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(cfg.RecoveryTimeout))
-		defer cancelRecovery()
 		m.events = fault.Start(window, recovery, start, t.launch.bed, s)
 		defer m.events.Wait()
 	}
 
-	<-window.Done()
+	select {
+	case <-window.Done():
+	case <-cfg.Interrupt:
+		cancelWindow()
+		cancelRecovery()
+	}
 	if ctx.Err() == nil {
 		m.after = t.sample(ctx)
 	}

@@ -78,10 +78,16 @@ type Config struct {
 
 	// Warmup is how long the load runs before the measurement window.
 	Warmup time.Duration
+	// DropsWarmupBacklog makes an open loop skip the operations of the warm-up that it has not sent when
+	// the window begins. An overloaded target would otherwise spend the window on uncounted operations.
+	DropsWarmupBacklog bool `json:",omitempty"`
 	// TimesWarmup gives the intervals of the warm-up percentiles too.
 	TimesWarmup bool `json:",omitempty"`
 	// Duration is the length of the measurement window.
 	Duration time.Duration
+	// Interrupt, if it is closed during the window, ends the window at once and without a drain. The
+	// operations in flight then count neither as acknowledged nor as failed. Only Run uses it.
+	Interrupt <-chan struct{} `json:"-"`
 	// Interval is the resolution of the time series. The default is one second.
 	Interval time.Duration
 	// MaxCompletions is the capacity of Recording.Completions. Each entry takes 16 bytes.

@@ -38,6 +38,7 @@ type execution struct {
 	acknowledged   atomic.Uint64 // see countsOnly
 	failed         atomic.Uint64 // see countsOnly
 	stopped        atomic.Bool   // send no more operations: canceled, or the drain has timed out
+	interruptedAt  atomic.Int64  // when the window was ended early, or 0
 	unfinished     atomic.Int64  // operations that were abandoned; used only by a closed loop
 	lastCompletion atomic.Uint64 // when the last counted operation completed
 	// busyTime sums, over all clients, the time from the start of a client's first counted
@@ -309,6 +310,9 @@ func (e *execution) nextOperation(work *workload) (op *Op, ready, due time.Durat
 		return op, ready, ready
 	}
 	due, large := e.pacer.claim()
+	for e.cfg.DropsWarmupBacklog && due < e.windowStart && e.now() >= e.windowStart {
+		due, large = e.pacer.claim()
+	}
 	op = work.nextOfSize(large)
 	return op, e.now(), due
 }
@@ -334,6 +338,9 @@ func (e *execution) handleError(ctx context.Context, class Class, due time.Durat
 // abandon counts an operation that was sent but received no response.
 func (e *execution) abandon(class Class, due time.Duration) {
 	e.unfinished.Add(1)
+	if at := time.Duration(e.interruptedAt.Load()); at > due { // the interrupt must not hide a stall
+		atomicMax(&e.maxOverrun[class], uint64(at-due))
+	}
 	if e.pacer == nil || due >= e.windowStart { // an open loop ignores operations that were due in the warm-up
 		e.abandoned[class].Add(1)
 	}

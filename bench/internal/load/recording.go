@@ -14,12 +14,14 @@ type Recording struct {
 	Config Config
 	// Start and End delimit the measurement window.
 	Start, End time.Time
+	// Interrupted reports that Config.Interrupt has ended the window early.
+	Interrupted bool
 	// DrainTime is the time from End to the completion of the last counted operation. It is 0 in a
 	// closed loop.
 	DrainTime time.Duration
 	// MaxOverrun is, for each Class, the highest latency among the operations of a closed loop that
 	// were in flight at the end of the window and acknowledged later. These operations are not in
-	// the histograms.
+	// the histograms. After an interrupt, it is how long the operations in flight had waited.
 	MaxOverrun [numClasses]time.Duration
 
 	// Operations is the number of counted operations that were acknowledged.

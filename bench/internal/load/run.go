@@ -1,11 +1,14 @@
 package load
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
-
-	"raftlab/internal/timer"
 )
+
+// errInterrupted stops the clients when Config.Interrupt is closed.
+var errInterrupted = errors.New("the window was interrupted")
 
 // Run drives the target through warm-up, measurement window and drain, and returns the recording.
 //
@@ -32,10 +35,15 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 		recordedUntil, err = e.recordIntervals(s.ctx, onInterval)
 		return err
 	})
-	if err != nil {
+	if errors.Is(err, errInterrupted) {
+		e.windowEnd = min(e.windowEnd, time.Duration(e.interruptedAt.Load()))
+		s.recording.Interrupted = true
+		s.recording.Unfinished = 0
+		s.due = 0
+	} else if err != nil {
 		return nil, err
 	}
-	s.recording.End = s.recording.Start.Add(cfg.Duration)
+	s.recording.End = s.recording.Start.Add(e.windowEnd - e.windowStart)
 
 	// What remains is the last interval of a closed loop, or the drain of an open loop.
 	last := Interval{Offset: recordedUntil - e.windowStart, Length: e.windowEnd - recordedUntil}
@@ -59,11 +67,14 @@ func (e *execution) recordIntervals(ctx context.Context, onInterval func(Interva
 	var start time.Duration
 	for start < e.windowEnd {
 		end := min(start+e.cfg.Interval, e.windowEnd)
+		interrupt := e.cfg.Interrupt
 		if start < e.windowStart { // no interval spans the start of the window
 			end = min(end, e.windowStart)
+			interrupt = nil
 		}
-		if err := timer.Sleep(ctx, end-e.now()); err != nil {
-			return start, err
+		if !e.sleepUntil(ctx, end, interrupt) {
+			e.interruptedAt.Store(int64(e.now()))
+			return start, cmp.Or(ctx.Err(), errInterrupted)
 		}
 		if end == e.windowEnd && e.pacer == nil {
 			break

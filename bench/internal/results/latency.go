@@ -124,7 +124,9 @@ func (t *Trial) IncludeOverrun(rec *load.Recording) {
 			if overrun := int64(rec.MaxOverrun[class]); overrun > latency.MaxNs {
 				latency.MaxNs = overrun
 				t.Response[op] = latency
-				t.Service[op] = latency
+				if rec.Config.Rate == 0 { // an interrupted open loop has service times of its own
+					t.Service[op] = latency
+				}
 			}
 		}
 	}

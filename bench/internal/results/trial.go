@@ -137,7 +137,7 @@ type Trial struct {
 	// other programs may be the store.
 	BackgroundCPU        float64 `json:"background_cpu,omitempty"`
 	EarlierBackgroundCPU float64 `json:"earlier_background_cpu,omitempty"`
-	// Stopped reports that an interrupt or a lack of storage ended a sustained trial early.
+	// Stopped reports that an interrupt or a lack of storage ended the trial early.
 	Stopped bool `json:"stopped,omitempty"`
 	// OutOfStorage reports that it was stopped because its servers neared the limit that Problem names.
 	OutOfStorage bool `json:"out_of_storage,omitempty"`
@@ -207,9 +207,9 @@ type Trial struct {
 	Hlog string `json:"hlog,omitempty"`
 	// Profiles lists the names of the pprof files, relative to the run directory.
 	Profiles []string `json:"profiles,omitempty"`
-	// LeaderProfile summarizes the leader's CPU profile. It is set only in a profile trial.
+	// LeaderProfile summarizes the leader's CPU profile. It is set only in [Run.ProfiledTrials].
 	LeaderProfile *CPUProfile `json:"leader_profile,omitempty"`
-	// NoLeaderProfile says why a profile trial has no LeaderProfile.
+	// NoLeaderProfile says why such a trial has no LeaderProfile.
 	NoLeaderProfile string `json:"no_leader_profile,omitempty"`
 }
 

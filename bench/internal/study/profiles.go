@@ -91,7 +91,7 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 
 func (r *Repetitions) profileCost(v *experiment.Variant, window time.Duration) time.Duration {
 	planner := r.Runner.Planner
-	return planner.StartTime(lab.Job{Variant: v}) + planner.TrialTime(v, window, r.Policy)
+	return planner.StartTime(lab.Job{Variant: v}) + planner.TrialTime(v, window, r.Policy) + profile.ContentionWindow
 }
 
 // profileJobs returns the profile trials that the results so far call for: a baseline and the variant
@@ -117,8 +117,9 @@ func (r *Repetitions) profileJobs() []lab.Job {
 		measured := summary.Variant(id)
 		v := runner.Matrix.Variant(id)
 		jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialProfile, Profile: &profile.Options{
-			Dir:    profileDir(measured),
-			Window: r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
+			Dir:      profileDir(measured),
+			Window:   r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
+			Detailed: true,
 			// Without this warm-up, the profile of large values would be dominated by page faults.
 			HeapWarmup: runner.Planner.HeapWarmup(&v.Settings, measured.Metrics[results.MetricThroughput].Center),
 		}})

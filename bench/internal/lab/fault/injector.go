@@ -143,8 +143,8 @@ func (inj *Injector) Failed() bool { return inj.err != nil || len(inj.missed) > 
 // Record copies the events and the recovery times to the trial. It must not be called before Wait
 // has returned.
 //
-// It invalidates the trial if a step failed or was missed. A profiling trial may miss steps,
-// because its window can be shorter than the script.
+// It invalidates the trial if a step failed or was missed. A profiling or an interrupted trial may
+// miss steps, because its window can be shorter than the script.
 func (inj *Injector) Record(t *results.Trial) {
 	t.Events = inj.events
 	t.CatchUpS = inj.catchUpTime.duration.Seconds()
@@ -164,7 +164,7 @@ func (inj *Injector) Record(t *results.Trial) {
 
 	if inj.err != nil {
 		t.Downgrade(results.OutcomeInvalid, inj.err.Error())
-	} else if len(inj.missed) > 0 && t.Kind != results.TrialProfile {
+	} else if len(inj.missed) > 0 && t.Kind != results.TrialProfile && !t.Stopped {
 		t.Downgrade(results.OutcomeInvalid, "the window ended before events "+humanize.List(inj.missed))
 	}
 }

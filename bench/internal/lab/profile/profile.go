@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"path"
 	"slices"
 	"sync"
@@ -28,8 +30,12 @@ import (
 type Options struct {
 	// Dir receives the profiles. It is relative to the run directory.
 	Dir string
-	// Window is the time that the profiles cover, a whole number of seconds.
+	// Window is the time that the CPU profiles cover.
 	Window time.Duration
+	// Detailed restricts the allocation profiles to the window, which must be a whole number of seconds,
+	// and asks for block and mutex profiles after it. Otherwise nothing but the CPU profiler runs, and
+	// the allocation profiles cover the lifetime of each process.
+	Detailed bool
 	// HeapWarmup extends the warm-up until the heaps have reached their full size.
 	HeapWarmup time.Duration
 }
@@ -44,13 +50,13 @@ type Processes struct {
 	Self string
 }
 
-// windowProfiles maps the profiles that cover a whole window to their paths below /debug/pprof/.
-// Each path is ready for another query parameter.
-var windowProfiles = map[string]string{
-	cpuKind:  "profile?",
-	"allocs": "allocs?",
-	"mutex":  "mutex?rate=100&",   // sample one in 100 contention events
-	"block":  "block?rate=10000&", // sample one event per 10 µs spent blocked
+// ContentionWindow is the time that the block and mutex profiles cover.
+const ContentionWindow = time.Second
+
+// contentionRates holds the sampling rates of these profiles.
+var contentionRates = map[string]int{
+	"mutex": 100,    // sample one in 100 contention events
+	"block": 10_000, // sample one event per 10 µs spent blocked
 }
 
 const (
@@ -73,6 +79,8 @@ type Profiler struct {
 	client      http.Client
 	firstLeader string       // the leader before the window; set only if the nodes don't report their state
 	stopServing func() error // nil unless this process serves pprof
+
+	dirs map[string]string // by process name; set by Finish
 
 	wg       sync.WaitGroup
 	mu       sync.Mutex                    // guards captures
@@ -143,16 +151,44 @@ func (p *Profiler) Close() error {
 	return p.stopServing()
 }
 
-// Start begins to collect the profiles that cover the window, in the background.
-func (p *Profiler) Start(ctx context.Context) {
+// Start begins to collect the profiles that cover the window, in the background. Closing interrupt,
+// which may be nil, ends the CPU profiles early.
+func (p *Profiler) Start(ctx context.Context, interrupt <-chan struct{}) {
 	for name := range p.baseURLs {
-		for kind, query := range windowProfiles {
-			p.wg.Go(func() { p.fetch(ctx, name, kind, fmt.Sprintf("%sseconds=%.0f", query, p.options.Window.Seconds())) })
+		p.wg.Go(func() { p.fetchCPU(ctx, name, interrupt) })
+		if p.options.Detailed {
+			p.wg.Go(func() { p.fetch(ctx, name, "allocs", fmt.Sprintf("allocs?seconds=%.0f", p.options.Window.Seconds())) })
 		}
 	}
 }
 
-// fetch fetches one profile of a process and keeps the outcome for Finish.
+// fetchCPU fetches the CPU profile of a process. net/http/pprof accepts only whole seconds, and has no
+// request that stops a profile. But it responds with the samples so far if the client closes its half of
+// the connection.
+func (p *Profiler) fetchCPU(ctx context.Context, name string, interrupt <-chan struct{}) {
+	var windowEnd <-chan time.Time
+	if p.options.Window%time.Second != 0 {
+		windowEnd = time.After(p.options.Window)
+	}
+	fetched := make(chan struct{})
+	defer close(fetched)
+	endEarly := func(conn net.Conn) {
+		select {
+		case <-fetched:
+			return
+		case <-interrupt:
+		case <-windowEnd:
+		}
+		if duplex, ok := conn.(interface{ CloseWrite() error }); ok {
+			_ = duplex.CloseWrite() // if the connection is broken, the request fails too
+		}
+	}
+	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { go endEarly(info.Conn) }}
+	query := fmt.Sprintf("profile?seconds=%.0f", math.Ceil(p.options.Window.Seconds()))
+	p.fetch(httptrace.WithClientTrace(ctx, trace), name, cpuKind, query)
+}
+
+// fetch fetches one profile of a process and keeps the outcome until it is saved.
 func (p *Profiler) fetch(ctx context.Context, name, kind, query string) {
 	var c capture
 	if kind == cpuKind && name == p.self && process.Profiling() == cpuKind {
@@ -191,23 +227,48 @@ func (p *Profiler) get(ctx context.Context, url string) ([]byte, error) {
 // only causes a warning.
 func (p *Profiler) Finish(ctx context.Context, t *results.Trial) {
 	p.wg.Wait()
-	for name, baseURL := range p.baseURLs {
-		for _, kind := range []string{"mutex", "block"} {
-			_, _ = p.get(ctx, baseURL+"/debug/pprof/"+kind+"?rate=0") // the process may have been killed
-		}
-		for _, kind := range []string{"heap", "goroutine"} {
-			p.fetch(ctx, name, kind, kind)
+	for name := range p.baseURLs {
+		for _, kind := range []string{"allocs", "heap", "goroutine"} {
+			if _, coversWindow := p.captures[name][kind]; !coversWindow {
+				p.fetch(ctx, name, kind, kind)
+			}
 		}
 	}
 
 	leader := p.steadyLeader(ctx, t)
-	names := slices.Sorted(maps.Keys(p.captures))
-	dirs := roleDirs(names, leader)
-	for _, name := range names {
+	p.dirs = roleDirs(slices.Sorted(maps.Keys(p.captures)), leader)
+	subject := leader
+	if p.captures[results.ProcessShared] != nil {
+		subject = results.ProcessShared
+	}
+	if err := p.summarize(t, subject, p.dirs[subject]); err != nil {
+		t.NoLeaderProfile = err.Error()
+	}
+	p.saveCaptures(t)
+}
+
+// RecordContention takes block and mutex profiles for ContentionWindow, and adds them to the trial. It
+// follows Finish, because these profilers would account for several percent of a CPU profile.
+func (p *Profiler) RecordContention(ctx context.Context, t *results.Trial) {
+	for name, baseURL := range p.baseURLs {
+		for kind, rate := range contentionRates {
+			p.wg.Go(func() {
+				p.fetch(ctx, name, kind, fmt.Sprintf("%s?rate=%d&seconds=%.0f", kind, rate, ContentionWindow.Seconds()))
+				_, _ = p.get(ctx, baseURL+"/debug/pprof/"+kind+"?rate=0") // the process may have been killed
+			})
+		}
+	}
+	p.wg.Wait()
+	p.saveCaptures(t)
+}
+
+// saveCaptures moves the profiles that have been fetched to the run directory.
+func (p *Profiler) saveCaptures(t *results.Trial) {
+	for _, name := range slices.Sorted(maps.Keys(p.captures)) {
 		for _, kind := range slices.Sorted(maps.Keys(p.captures[name])) {
 			c := p.captures[name][kind]
 			if c.err == nil {
-				c.err = p.save(t, dirs[name], kind+".pb.gz", func(w io.Writer) error {
+				c.err = p.save(t, p.dirs[name], kind+".pb.gz", func(w io.Writer) error {
 					_, err := w.Write(c.data)
 					return err
 				})
@@ -217,14 +278,7 @@ func (p *Profiler) Finish(ctx context.Context, t *results.Trial) {
 			}
 		}
 	}
-
-	subject := leader
-	if p.captures[results.ProcessShared] != nil {
-		subject = results.ProcessShared
-	}
-	if err := p.summarize(t, subject, dirs[subject]); err != nil {
-		t.NoLeaderProfile = err.Error()
-	}
+	clear(p.captures)
 	slices.Sort(t.Profiles)
 }
 
