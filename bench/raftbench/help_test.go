@@ -52,7 +52,7 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 	for _, group := range experimentGroups {
 		names = append(names, group.names...)
 	}
-	names = append(names, "quick", "chunk-size-short", "settings-short") // they repeat the question of another
+	names = append(names, "load", "quick", "chunk-size-short", "settings-short") // they repeat the question of another
 	assert.ElementsMatch(t, experiment.Names(), names, "list B is from experimentGroups")
 }
 

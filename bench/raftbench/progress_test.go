@@ -71,3 +71,9 @@ func TestProgressFields(t *testing.T) {
 		"[[trials 3-5 of 9] [ETA –] [ops/s –] [p50 –] [p99 –] [errors 2] [variant clients=1]]",
 		fmt.Sprint(progressFields(p)))
 }
+
+func TestStatusLineShowsThatItIsCut(t *testing.T) {
+	fields := [][2]string{{"p50", "1 µs"}, {"variant", "clients=16"}}
+	assert.Equal(t, "p50 1 µs  variant clients=16", statusLine(fields, 28))
+	assert.Equal(t, "p50 1 µs  variant clients=…", statusLine(fields, 27))
+}

@@ -90,6 +90,7 @@ func TestServiceInOneLine(t *testing.T) {
 	})
 	assert.Contains(t, output, "the run deletes them when it ends")
 	assert.Regexp(t, `Read-back: .* 0 lost`, output)
+	assert.Contains(t, output, "found their key", "the load uses --get")
 
 	store.mu.Lock()
 	defer store.mu.Unlock()

@@ -108,6 +108,10 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run --profile 10s", want: "(did you mean --profile-duration?)"},
 		{args: "run --profile-dir x", want: "profile-dir=x has no effect without --profile"},
 		{args: "run --profile cpu --profile-dir x/y --out x", want: "--profile-dir x/y must be outside --out x"},
+		{args: "run --format yaml", want: "is not one of text, html, markdown, json"},
+		{args: "run --profile-duration 5s", want: "has no effect on a single load"},
+		{args: "run --profile-variants all", want: "has no effect without --vary"},
+		{args: "run --slices off", want: "has no effect without --vary"},
 		{args: "run --profile-variants some", want: "pair, all"},
 		{args: "run --profile-variants all --no-profiles", want: "has no effect on a run without profiles"},
 

@@ -14,6 +14,9 @@ import (
 	"raftlab/internal/cli"
 )
 
+// PlainLoad is the name of the built-in experiment that is [Experiment.Plain].
+const PlainLoad = "load"
+
 //go:embed experiments/*.yaml
 var builtInFiles embed.FS
 
@@ -45,7 +48,12 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 		if err != nil {
 			return nil, err
 		}
-		return parseBuiltIn(source, name+".yaml", targets)
+		e, err := parseBuiltIn(source, name+".yaml", targets)
+		if err != nil {
+			return nil, err
+		}
+		e.Plain = name == PlainLoad
+		return e, nil
 	}
 	if successor, ok := successors[name]; ok {
 		return nil, results.Usagef(`experiment %s was removed after release 0.2.0; use "run %s"`, name, successor)

@@ -35,7 +35,7 @@ func expandWith(t *testing.T, name string, args ...string) (*Matrix, error) {
 func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 	registerSystems(t)
 	rankings := []string{"settings", "settings-short"}
-	general := []string{"concurrency", "quick", "throughput", "value-size"}
+	general := []string{"concurrency", "load", "quick", "throughput", "value-size"}
 	for args, want := range map[string][]string{
 		"target=mystore":           slices.Concat(general, []string{"failover", "storage"}),
 		"target=raftkv,mystore":    slices.Concat(general, []string{"failover", "storage"}),

@@ -159,9 +159,13 @@ func profileWarnings(r *Report) []string {
 		if leader.FewSamples {
 			const margin = 1.2
 			needed := math.Ceil(margin * leader.DurationS * results.MinProfileSamples / float64(leader.Samples))
+			flag := "--profile-duration"
+			if len(r.Run.TrialsOf(leader.Variant, results.TrialProfile)) == 0 { // it covers a measured window
+				flag = "--duration"
+			}
 			warnings = append(warnings, fmt.Sprintf(
-				"The profile of %s has only %d of the %d samples that a flame graph needs; use --profile-duration %.0fs.",
-				name, leader.Samples, results.MinProfileSamples, needed))
+				"The profile of %s has only %d of the %d samples that a flame graph needs; use %s %.0fs.",
+				name, leader.Samples, results.MinProfileSamples, flag, needed))
 		}
 		if leader.Shared {
 			warnings = append(warnings, fmt.Sprintf(
@@ -284,7 +288,7 @@ func formatCPUChange(ns, scaleNs float64) string {
 
 // profileFilePattern matches the names that the lab gives to profiles. pprof would fetch other
 // names from the network if there is no such file.
-var profileFilePattern = regexp.MustCompile(`^pprof/\w[\w=.,-]*/\w[\w-]*/[\w-]+\.pb\.gz$`)
+var profileFilePattern = regexp.MustCompile(`^pprof/(\w[\w=.,-]*/)?\w[\w-]*/[\w-]+\.pb\.gz$`)
 
 // profilePath returns the path of a file in a profile's directory. It returns "" if the run has no
 // directory, or if it recorded a name that the lab would not have chosen.
@@ -312,7 +316,7 @@ func (r *Report) LeaderProfileDir() string {
 // unknown, the command merges the profiles of all processes. It returns "" if there are none.
 func pprofCommand(r *Report, variant string) string {
 	var paths []string
-	for _, t := range r.Run.TrialsOf(variant, results.TrialProfile) {
+	for _, t := range r.Run.ProfiledTrials(variant) {
 		for _, name := range t.Profiles {
 			dir := path.Dir(name)
 			file := path.Base(name)

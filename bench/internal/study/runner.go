@@ -52,6 +52,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			GroupBy:       slices.Clone(e.GroupBy),
 			GuaranteeAxes: m.GuaranteeAxes(),
 			OneAtATime:    e.OneAtATime,
+			Plain:         e.Plain,
 			Metric:        e.Metric,
 			Margin:        experiment.Margin,
 		},
@@ -82,7 +83,7 @@ func (r *Runner) Plan() Plan { return r.schedule.Plan() }
 //
 // The failure of a single trial is recorded in that trial. Execute returns an error only if the run
 // cannot continue, for example because every variant has failed permanently, and r.Run is then
-// incomplete. If ctx is done, it discards the trials in progress and returns ctx.Err().
+// incomplete. If ctx is done, it records what [lab.Lab.Measure] has kept, and returns ctx.Err().
 func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer) error {
 	defer cfg.Dir.Close()
 	r.begin(cfg.Dir, observer)

@@ -103,6 +103,7 @@ const (
 	Prominent   PropertyLayout = "properties progress" // side by side, in large type
 	Definitions PropertyLayout = "glossary"            // terms with their explanations
 	Legend      PropertyLayout = "glossary soft"       // the same, as secondary information
+	Aligned     PropertyLayout = "glossary aligned"    // like Definitions, and in two columns in the terminal too
 )
 
 // Properties is a list of labeled values. An empty value is shown as "unavailable".

@@ -20,6 +20,8 @@ const (
 	columnGap = 2
 	// minCompactLabelWidth keeps the commands of a compact document in the same column.
 	minCompactLabelWidth = 7
+	// alignedNameWidth keeps the values of all Aligned properties in the same column.
+	alignedNameWidth = 10
 )
 
 // conclusionMark and terminalMarks precede the text of conclusions and notes.
@@ -119,7 +121,12 @@ func (t *terminal) block(b Block) {
 	case Properties:
 		t.paragraph("", b.Title)
 		for _, p := range b.Items {
-			t.paragraph("", p.Name+": "+join(" ", cmp.Or(p.Value, unavailable), p.Range))
+			value := join(" ", cmp.Or(p.Value, unavailable), p.Range)
+			if b.Layout == Aligned {
+				t.wrap(fmt.Sprintf("%s%-*s  ", t.margin, alignedNameWidth, Sanitize(p.Name)), value)
+			} else {
+				t.paragraph("", p.Name+": "+value)
+			}
 		}
 	case Commands:
 		t.commands(b)

@@ -311,13 +311,13 @@ func TestHistogramTable(t *testing.T) {
 		{median: 250 * time.Microsecond, sigma: 0.3, want: "0.25–0.5 ms 48.9"},
 		{median: 8 * time.Millisecond, sigma: 2, want: "8–64 ms 35.0"},
 	} {
-		table := histogramTable(&analysis.VariantSummary{Latency: logNormalHistogram(test.median, test.sigma)})
-		assert.LessOrEqual(t, len(table.Rows), maxHistogramRows)
+		table := report.HistogramTable(&analysis.VariantSummary{Latency: logNormalHistogram(test.median, test.sigma)})
+		assert.LessOrEqual(t, len(table.Rows), 8)
 		assert.Equal(t, "100.00%", table.Rows[len(table.Rows)-1][2])
 		words := strings.Fields(doc.Document{Intro: []doc.Block{table}}.Text())
 		assert.Contains(t, strings.Join(words, " "), test.want)
 	}
-	assert.Empty(t, histogramTable(&analysis.VariantSummary{}).Rows)
+	assert.Empty(t, report.HistogramTable(&analysis.VariantSummary{}).Rows)
 }
 
 // What has been printed after one part is the beginning of what is printed after the next.

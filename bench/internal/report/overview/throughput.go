@@ -38,7 +38,7 @@ func histogramSection(r *report.Report) doc.Section {
 	if v == nil {
 		return doc.Section{}
 	}
-	t := histogramTable(v)
+	t := report.HistogramTable(v)
 	if len(t.Rows) == 0 {
 		return doc.Section{}
 	}

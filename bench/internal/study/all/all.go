@@ -7,6 +7,7 @@ import (
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/study/gate"
+	"raftlab/bench/internal/study/plain"
 	"raftlab/bench/internal/study/rank"
 	"raftlab/bench/internal/study/slo"
 	"raftlab/bench/internal/study/tune"
@@ -25,6 +26,8 @@ func For(run *results.Run) study.Study {
 		return slo.Study{}
 	case run.Experiment.MaxRegression > 0:
 		return gate.Study{Study: s}
+	case run.Experiment.Plain:
+		return plain.Study{}
 	}
 	return s
 }

@@ -1,4 +1,4 @@
-package overview
+package report
 
 import (
 	"fmt"
@@ -21,9 +21,9 @@ const (
 	histogramBarWidth = 40
 )
 
-// histogramTable returns a variant's latency histogram for the terminal, with the share of the
+// HistogramTable returns a variant's latency histogram for the terminal, with the share of the
 // requests in each range and the cumulative share. It has no rows if no request succeeded.
-func histogramTable(v *analysis.VariantSummary) doc.Table {
+func HistogramTable(v *analysis.VariantSummary) doc.Table {
 	h := v.Latency
 	if h == nil || h.Count() == 0 {
 		return doc.Table{}

@@ -1,0 +1,48 @@
+package report
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
+)
+
+// figuresDigest is the [Digest] of a single run that has [Findings.Figures]. Its preface consists of
+// [LoadConditions].
+func figuresDigest(r *Report) doc.Document {
+	f := &r.Findings
+	reports := []*Report{r}
+	notes := doc.Section{Blocks: []doc.Block{
+		failuresNote(f.Failures),
+		doc.Note{Severity: doc.Warning, Label: "INCOMPLETE:", Text: f.Incomplete},
+		doc.Paragraph{Text: strings.Join(f.Sustained, " ")},
+		briefChecks(reports),
+	}}
+	files := doc.Commands{Items: slices.Concat(viewSteps(reports), profileSteps(reports))}
+	return doc.Document{
+		Compact: true,
+		Preface: LoadConditions(r),
+		Sections: slices.Concat(f.Figures, []doc.Section{
+			{Blocks: []doc.Block{operationsTable(r, 1)}},
+			{Attached: true, Blocks: doc.Blocks(sustainedSections(r))},
+			notes,
+			{Blocks: []doc.Block{files}},
+		}),
+	}
+}
+
+// LoadConditions describes a run with a single variant. It needs only r.Run, which may have no trials yet.
+func LoadConditions(r *Report) []doc.Block {
+	c := r.Conditions()
+	loop := "closed loop"
+	if r.Run.Variants[0].Rate() > 0 {
+		loop = "open loop"
+	}
+	setup := phrase.Join(" · ", loop, c.Stack, describeHardware(r.Run))
+	items := []doc.Property{{Name: "Settings", Value: formatProperties(c.Settings)}, {Name: "Setup", Value: setup}}
+	if notes := serverNotes([]*Report{r}); len(notes) > 0 {
+		items = append(items, doc.Property{Name: "Servers", Value: strings.Join(notes, " ")})
+	}
+	return []doc.Block{doc.Properties{Layout: doc.Aligned, Items: items}}
+}

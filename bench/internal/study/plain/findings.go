@@ -1,0 +1,221 @@
+package plain
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/compare"
+)
+
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings {
+	m, ok := newMeasurement(r)
+	if !ok {
+		return compare.Study{}.Findings(r)
+	}
+	conclusion := phrase.Join(" ", "Throughput: "+m.throughput()+".", m.shortfall())
+	f := compare.NewFindings(r, func(*analysis.Result) string { return conclusion })
+	f.Repetitions = 0
+	f.Duration = 0
+	if len(r.Run.Sustained) == 0 && !r.Run.Complete {
+		planned := r.Run.Experiment.DurationS * float64(r.Run.Experiment.Repetitions)
+		f.Incomplete = fmt.Sprintf("The results cover %s of the planned %s.",
+			humanize.Seconds(m.seconds), humanize.Seconds(planned))
+	}
+	for i := range r.Summary.Sustained {
+		f.Sustained = append(f.Sustained, report.DescribeSustained(r, &r.Summary.Sustained[i]))
+	}
+	if len(f.Failures) > 0 { // the variant needs no name
+		f.Failures = []string{"The load failed: " + strings.TrimSuffix(m.Error, ".") + "."}
+	}
+
+	histogram := report.HistogramTable(m.VariantSummary)
+	histogram.Title = ""
+	f.Figures = []doc.Section{
+		{Blocks: []doc.Block{
+			figures(
+				doc.Property{Name: "Throughput", Value: m.throughput()},
+				doc.Property{Name: "Trials", Value: m.spread()},
+				doc.Property{Name: "Latency", Value: m.latency()},
+				doc.Property{Name: "Downtime", Value: m.downtime(r)},
+				doc.Property{Name: "Catch-up", Value: report.MetricCell(m.VariantSummary, results.MetricCatchUp).Text},
+			),
+			doc.Note{Severity: doc.Warning, Text: m.shortfall()},
+		}},
+		{Blocks: []doc.Block{histogram}},
+		{Blocks: []doc.Block{figures(m.cpu(r))}},
+	}
+	return f
+}
+
+// figures lists those of some properties that have a value.
+func figures(items ...doc.Property) doc.Properties {
+	items = slices.DeleteFunc(items, func(p doc.Property) bool { return p.Value == "" })
+	return doc.Properties{Layout: doc.Aligned, Items: items}
+}
+
+// measurement is what the trials of a load have measured.
+type measurement struct {
+	*analysis.VariantSummary
+	seconds float64 // the sum of their windows
+	maxNs   int64   // the highest latency in any of them
+}
+
+// newMeasurement summarizes the valid trials of a run. If there is none, it uses the others, because a
+// user who has overloaded a cluster still wants to know what it achieved. It reports whether any
+// operation was acknowledged.
+func newMeasurement(r *report.Report) (m measurement, ok bool) {
+	if len(r.Summary.Variants) == 0 {
+		return m, false
+	}
+	run := *r.Run
+	m.VariantSummary = &r.Summary.Variants[0]
+	if m.Trials == 0 {
+		run.Trials = slices.Clone(run.Trials)
+		for i := range run.Trials {
+			run.Trials[i].Outcome = results.OutcomeOK
+		}
+		m.VariantSummary = &analysis.Summarize(&run).Variants[0]
+	}
+	for _, t := range run.TrialsOf("", results.TrialMeasured) {
+		if t.Outcome == results.OutcomeOK {
+			m.seconds += t.WindowS
+			m.maxNs = max(m.maxNs, t.Response[results.AllOperations].MaxNs)
+		}
+	}
+	return m, m.Trials > 0
+}
+
+func (m measurement) throughput() string {
+	rate := func(metric string) string { return phrase.Metric(metric, m.Metrics[metric]) }
+	seconds := m.seconds
+	if m.shortfall() != "" { // the throughput also covers the time that the backlog took after the window
+		seconds = float64(m.Samples) / m.Metrics[results.MetricThroughput].Center
+	}
+	return fmt.Sprintf("%s, %s (%s in %s, %s)", rate(results.MetricThroughput), rate(results.MetricBytesPerSecond),
+		count(m.Samples, "request"), humanize.Seconds(seconds), count(m.Errors, "error"))
+}
+
+// count formats an exact number of things: "4,000 requests".
+func count(n uint64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return humanize.Integer(n) + " " + noun
+}
+
+// spread says how much the throughput differs between repetitions, or returns "" if there is only one.
+func (m measurement) spread() string {
+	if m.Trials < 2 {
+		return ""
+	}
+	text := fmt.Sprintf("median of %d", m.Trials)
+	if e := m.Metrics[results.MetricThroughput]; e.Hi > e.Lo {
+		text += fmt.Sprintf(", %s %s ops/s", phrase.IntervalHeading([]stats.Estimate{e}), phrase.Range(e, humanize.Count))
+	}
+	return text
+}
+
+// latency lists the percentiles that have enough samples, and the maximum of all trials.
+func (m measurement) latency() string {
+	var parts []string
+	for i := range results.Metrics {
+		metric := &results.Metrics[i]
+		if metric.Quantile == 0 || metric.Operation() != results.AllOperations {
+			continue
+		}
+		e := m.Metrics[metric.Key]
+		if metric.Quantile == 1 {
+			e.Center = float64(m.maxNs)
+		}
+		if e.Center > 0 && m.Supports(metric.Key, e) {
+			parts = append(parts, metric.Name+" "+phrase.Estimate(metric, e))
+		}
+		if analysis.IsFailedLatency(metric.Key, e.Center) { // and so have all higher ones
+			break
+		}
+	}
+	if m.maxNs >= results.FailedLatencyNs && m.Latency != nil {
+		parts = append(parts, "slowest success "+humanize.Latency(m.Latency.MaxNs))
+	}
+	return strings.Join(parts, " · ")
+}
+
+// downtime returns "" for a load without events.
+func (m measurement) downtime(r *report.Report) string {
+	if m.Metrics[results.MetricDowntime].Center == 0 {
+		return ""
+	}
+	return r.FormatDowntime(&m.Variant, func(metric string) stats.Estimate { return m.Metrics[metric] })
+}
+
+// shortfall says that an open loop stayed below its rate, or returns "".
+func (m measurement) shortfall() string {
+	const (
+		tolerance = 0.02
+		// The number of random arrivals has a Poisson distribution, whose variance equals its mean.
+		maxStandardDeviations = 3
+	)
+	rate := m.Variant.Rate()
+	if rate == 0 {
+		return ""
+	}
+	share := m.Metrics[results.MetricThroughput].Center / rate
+	if due := rate * m.seconds / float64(m.Trials); share >= 1-tolerance-maxStandardDeviations/math.Sqrt(due) {
+		return ""
+	}
+	return fmt.Sprintf("The load reached only %s of rate=%s.", humanize.Percent(share), experiment.FormatNumber(rate))
+}
+
+// cpu states the CPU time that the leader needs for an operation, and where most of it goes.
+func (m measurement) cpu(r *report.Report) doc.Property {
+	name := "Leader CPU"
+	metric := results.MetricLeaderCPU
+	var layers string
+	if p := r.Summary.Profiles; p != nil && len(p.Leaders) > 0 {
+		layers = topLayers(&p.Leaders[0])
+		if p.Leaders[0].Shared {
+			name = "Total CPU"
+			metric = results.MetricCPUPerOp
+		}
+	}
+	perOperation := report.MetricCell(m.VariantSummary, metric).Text
+	if perOperation == "" || m.shortfall() != "" { // the CPU time would miss the work on a backlog
+		return doc.Property{}
+	}
+	return doc.Property{Name: name, Value: phrase.Join(": ", perOperation+" per op", layers)}
+}
+
+// layerLabels has a short name for each layer whose key does not serve as one.
+var layerLabels = map[results.Layer]string{
+	results.LayerScheduler: "Go scheduler",
+	results.LayerMemory:    "allocation and GC",
+	results.LayerGRPC:      "gRPC",
+	results.LayerTLS:       "TLS",
+	results.LayerRaft:      "Raft",
+	results.LayerGenerator: "load generator",
+}
+
+// topLayers lists the layers that take the most CPU time, as far as they have enough samples.
+func topLayers(p *analysis.LeaderProfile) string {
+	const maxLayers = 4
+	var parts []string
+	for _, layer := range p.Layers[:min(len(p.Layers), maxLayers)] {
+		if math.Round(layer.Share*float64(p.Samples)) >= analysis.MinSamples {
+			label := cmp.Or(layerLabels[results.Layer(layer.Name)], layer.Name)
+			parts = append(parts, label+" "+humanize.Percent(layer.Share))
+		}
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,76 @@
+// Package plain is the study of "run" without an experiment. It sends one load to one cluster, as wrk or
+// ghz would, and reports what it measured without comparing or advising anything.
+package plain
+
+import (
+	"context"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/lab/profile"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/compare"
+)
+
+// Kind is the kind of a plain load's summary.
+const Kind analysis.ExperimentKind = "load"
+
+// Study measures the only variant of an experiment.
+type Study struct{ compare.Study }
+
+// Summarize implements [study.Study].
+func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
+	summary := s.Study.Summarize(a)
+	summary.Kind = Kind
+	if len(a.Run.Trials) == 1 { // there is no need to say which trial a warning is about
+		for i := range summary.Warnings {
+			summary.Warnings[i].Subject = ""
+		}
+	}
+	return summary
+}
+
+// Schedule implements [study.Study].
+func (Study) Schedule(runner *study.Runner) study.Schedule {
+	s := schedule{Repetitions: study.NewRepetitions(runner)}
+	s.Slicing = lab.Whole
+	s.Policy = lab.Policy{KeepsInterrupted: true, ToleratesLag: true, DropsWarmupBacklog: true}
+	return s
+}
+
+// schedule has only the trials that the user has asked for: no pilots, no retries and no profile trials.
+type schedule struct{ *study.Repetitions }
+
+// Plan implements [study.Schedule].
+func (s schedule) Plan() study.Plan {
+	plan := study.Plan{Options: s.Options, Sustained: s.Runner.EstimateSustained(s.Options.Sustain, s.Policy)}
+	for n := 1; n <= s.Options.Repetitions; n++ {
+		plan.Batches = append(plan.Batches, s.batch(n))
+	}
+	return plan
+}
+
+// batch returns the batch of a repetition. The first one takes the profiles, unless the servers are
+// external and their debug ports therefore unknown.
+func (s schedule) batch(repetition int) lab.Batch {
+	b := s.Repetition(repetition, nil)[0]
+	j := &b.Jobs[0]
+	if repetition == 1 && s.Options.ProfileDuration > 0 && j.Variant.Settings.Cluster.Topology != cluster.External {
+		j.Profile = &profile.Options{Dir: "pprof", Window: b.Window}
+	}
+	return b
+}
+
+// Run implements [study.Schedule].
+func (s schedule) Run(ctx context.Context) error {
+	for n := 1; n <= s.Options.Repetitions; n++ {
+		if err := s.Runner.Measure(ctx, s.batch(n), nil); err != nil {
+			return err
+		}
+	}
+	if v := &s.Runner.Summarize().Variants[0]; v.Worked() {
+		return s.Sustain(ctx, []string{v.Variant.ID})
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+package raftbench
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+)
+
+// intervalColumns is the format of the heading and the rows that an intervalPrinter prints.
+const intervalColumns = "%7s %8s %9s %9s %8s"
+
+// intervalPrinter displays the progress of a plain load as a table with a permanent row for each
+// interval, whether or not its output is a terminal. Outside of the measurement windows, it behaves like
+// its progressPrinter.
+type intervalPrinter struct {
+	*progressPrinter
+	run *results.Run
+
+	hasConditions bool // they have been printed
+}
+
+// Show implements [study.Observer].
+func (ip *intervalPrinter) Show(p *study.Progress) {
+	iv := &p.Interval
+	switch isMeasured := p.Job.Kind == results.TrialMeasured && p.Keys == nil; {
+	case isMeasured && iv.BeginsWindow():
+		ip.printHeading(p.Job.Repetition)
+	case isMeasured && iv.Drain:
+	case isMeasured && iv.Length > 0 && !iv.Warmup:
+		_ = ip.dir.WriteProgress(progressFields(p))
+		ip.Notify(formatInterval(iv))
+	default:
+		ip.progressPrinter.Show(p)
+	}
+}
+
+func (ip *intervalPrinter) printHeading(repetition int) {
+	if !ip.hasConditions {
+		ip.hasConditions = true
+		conditions := doc.Document{Compact: true, Preface: report.LoadConditions(&report.Report{Run: ip.run})}
+		ip.Notify(strings.TrimSuffix(conditions.Text(), "\n"))
+	}
+	ip.Notify("")
+	if total := ip.run.Experiment.Repetitions; total > 1 {
+		ip.Notify(fmt.Sprintf("Repetition %d of %d", repetition, total))
+	}
+	ip.Notify(fmt.Sprintf(intervalColumns, "time", "ops/s", "p50 ms", "p99 ms", "errors"))
+}
+
+// formatInterval returns the row of an interval, without the percentiles that have too few samples.
+func formatInterval(iv *load.Interval) string {
+	percentile := func(quantile float64, latency time.Duration) string {
+		if !analysis.HasSamplesFor(quantile, iv.Operations) {
+			return doc.Missing
+		}
+		return fmt.Sprintf("%.2f", float64(latency)/float64(time.Millisecond))
+	}
+	return fmt.Sprintf(intervalColumns,
+		(iv.Offset + iv.Length).Round(10*time.Millisecond),
+		humanize.Count(float64(iv.Operations)/iv.Length.Seconds()),
+		percentile(0.5, iv.P50), percentile(0.99, iv.P99), strconv.FormatUint(iv.Errors, 10))
+}

@@ -1,0 +1,64 @@
+package raftbench
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/experiment"
+	"raftlab/internal/cli"
+)
+
+// The trials that replace the single one of the plain load if it serves a comparison or a search.
+const (
+	briefWarmup = 300 * time.Millisecond
+	briefWindow = time.Second
+)
+
+// adaptPlainLoad changes the defaults of the plain load to suit the flags, before these are applied to it.
+func (f *runFlags) adaptPlainLoad(e *experiment.Experiment, changed func(flag string) bool) {
+	if changed("get") && !f.chooses("op") && !f.chooses("workload") {
+		f.set = slices.Concat(f.set, []string{"op=mixed"})
+	}
+	if len(f.vary) == 0 && f.sloText == "" && f.maxRegression == "" {
+		return
+	}
+
+	e.Plain = false
+	e.Measure.Warmup = briefWarmup
+	e.Measure.Interval = 0
+	e.Measure.Repetitions = stats.MinRepetitions
+	switch {
+	case f.chooses("events"): // they may be timed for the whole window
+	case f.chooses("rate"), f.sloText != "", f.maxRegression != "":
+		e.Measure.Duration = briefWindow
+	default: // this starts fewer clusters; a study that cannot use short slices divides the time anew
+		e.Measure.Repetitions = stats.MinPooledRepetitions
+		e.Measure.Duration = briefWindow * stats.MinRepetitions / stats.MinPooledRepetitions
+	}
+	if !changed("profile-variants") { // readable profiles would take as long as the comparison
+		e.Measure.ProfileDuration = 0
+	}
+	// A comparison gives advice, which must hold for the stack that most users have.
+	if len(f.vary) > 0 && len(f.endpoints) == 0 {
+		e.Fixed = append(e.Fixed,
+			experiment.Field{Key: "grpc-server", Value: "grpc-go"},
+			experiment.Field{Key: "codec", Value: "proto"},
+		)
+	}
+}
+
+// checkPlainLoad rejects the flags that have no effect on a plain load.
+func (f *runFlags) checkPlainLoad(e *experiment.Experiment, changed func(flag string) bool) error {
+	switch {
+	case !e.Plain:
+	case changed("profile-duration"):
+		return cli.Usagef("--profile-duration %v has no effect on a single load, whose profiles cover its window; "+
+			"use --duration", f.profileDuration)
+	case changed("profile-variants"):
+		return cli.Usagef("--profile-variants %s has no effect without --vary or an experiment", f.profileVariants)
+	case changed("slices"):
+		return cli.Usagef("--slices %s has no effect without --vary or an experiment", f.slices)
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package raftbench
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
+)
+
+func TestFlagsAdaptThePlainLoad(t *testing.T) {
+	for _, c := range []struct {
+		args     string
+		isPlain  bool
+		server   string
+		duration time.Duration
+	}{
+		{args: "", isPlain: true, server: "inline", duration: 10 * time.Second},
+		{args: "--set rate=5000", isPlain: true, server: "inline", duration: 10 * time.Second},
+		{args: "--set value-size=4MiB --vary chunk-size=16KiB,1MiB", server: "grpc-go", duration: 2 * time.Second},
+		{args: "--vary clients=1,2 --set grpc-server=inline", server: "inline", duration: 2 * time.Second},
+		{args: "--vary grpc-server=inline,grpc-go", server: "inline", duration: 2 * time.Second},
+		{args: "--vary clients=1,2 --endpoints localhost:1", duration: 2 * time.Second},
+		{args: "--vary batching=greedy,none --max-regression 5%", server: "grpc-go", duration: time.Second},
+		{args: "--slo p99<10ms --duration 3s", server: "inline", duration: 3 * time.Second},
+	} {
+		f := &runFlags{targets: experiment.NewRegistry()}
+		cmd := f.command()
+		require.NoError(t, cmd.ParseFlags(strings.Fields(c.args)))
+		e, m, err := f.expand(cmd, experiment.PlainLoad)
+		require.NoError(t, err, c.args)
+		assert.Equal(t, c.isPlain, e.Plain, c.args)
+		assert.Equal(t, c.duration, e.Measure.Duration, c.args)
+		assert.Equal(t, c.server, m.Variants[0].Config["grpc-server"], c.args)
+		assert.Equal(t, results.CallsUnary, m.Variants[0].Config["calls"], c.args)
+		assert.Empty(t, m.Skipped, c.args)
+	}
+}
+
+func TestPlainLoadProfilesItsOnlyTrial(t *testing.T) {
+	retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
+		out := newRunPath(t)
+		code, stdout, stderr := raftbench(t.Context(),
+			"run", "--set=topology=in-process", "--warmup=0s", "--duration=400ms", "--out", out)
+		if !assert.Equal(try, exitDone, code, stderr) {
+			return
+		}
+		assert.Contains(try, stdout, filepath.Join(out, "pprof", results.ProcessShared, results.CPUProfileFile))
+		assert.Regexp(try, `Total CPU .* per op`, stdout)
+
+		run := readRun(t, out)
+		require.Len(t, run.Trials, 1)
+		assert.NotRegexp(t, "block|mutex", strings.Join(run.Trials[0].Profiles, " "))
+		assert.Positive(try, all.Summarize(run).Variants[0].Metrics["allocs/op"].Center)
+	})
+}
