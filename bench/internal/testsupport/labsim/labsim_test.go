@@ -234,5 +234,5 @@ func TestLab(t *testing.T) {
 // The report states what the flags have set, even if it is a default.
 func TestReportNamesWhatTheUserSet(t *testing.T) {
 	o := runCommand(t, groundTruth{Throughput: 100}, 1, oneBuild+" --set value-compressibility=0 --warmup 2s")
-	assert.Regexp(t, ` value-compressibility=0 warmup=2s 4 repetitions × 1 s · 3 s under load`, o.report())
+	assert.Regexp(t, ` build=new value-compressibility=0 warmup=2s 4 repetitions × `, o.report())
 }

@@ -110,7 +110,7 @@ func TestDeferredWork(t *testing.T) {
 			truth:   groundTruth{Wear: debt},
 			args:    oneBuild + " --sustain 50s",
 			outcome: analysis.Contradicted,
-			report:  `=> The sustained check contradicted .* had 50(\.\d)? ops/s, against 200 ops/s .* 20 s 200 .* 25 s 5\d`,
+			report:  `=> The sustained check contradicted .* had 50(\.\d)? ops/s, against 200 ops/s .* 20 s 200 25 s 5\d`,
 		},
 		{
 			name:    "debt in a gate",
