@@ -2,6 +2,7 @@ package cpuprofile
 
 import (
 	"bytes"
+	"fmt"
 	"runtime/pprof"
 	"strings"
 	"testing"
@@ -92,4 +93,24 @@ func TestParseRejectsOtherData(t *testing.T) {
 	require.ErrorContains(t, err, "not a CPU profile")
 	_, err = Parse([]byte("<html>"))
 	require.Error(t, err)
+}
+
+func TestCallTree(t *testing.T) {
+	p := newProfile(t, "walk walk serve", "raw syscall.write serve", "raw syscall.write serve", "serve")
+	var format func(c *Call) string
+	format = func(c *Call) string {
+		var callees []string
+		for _, callee := range c.Callees {
+			callees = append(callees, format(callee))
+		}
+		return fmt.Sprintf("%s:%d%v", c.Function, c.Samples, callees)
+	}
+	root := p.CallTree(5, 3)
+	require.Equal(t, ":4[serve:4[syscall.write:2[raw:2[]] walk:1[walk:1[]]]]", format(root))
+	assert.Equal(t, ":4[serve:4[syscall.write:2[raw:2[]]]]", format(p.CallTree(4, 3)), "fewer calls")
+	assert.Equal(t, ":4[serve:4[syscall.write:2[] walk:1[]]]", format(p.CallTree(5, 2)), "fewer levels")
+
+	serve := root.Callees[0]
+	assert.Equal(t, results.LayerOther, serve.Layer)
+	assert.Equal(t, results.LayerSyscalls, serve.Callees[0].Callees[0].Layer, "a helper has the layer of its caller")
 }
