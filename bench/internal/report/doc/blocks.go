@@ -2,6 +2,7 @@ package doc
 
 import (
 	"html/template"
+	"slices"
 	"strings"
 
 	"raftlab/bench/internal/report/humanize"
@@ -43,6 +44,26 @@ func Paragraphs(texts ...string) []Block {
 		blocks = append(blocks, Paragraph{Text: text})
 	}
 	return blocks
+}
+
+// Stats are the large numbers that a page leads with. The other formats omit them.
+type Stats []Stat
+
+func (s Stats) isEmpty(form Detail) bool { return form != Full || len(s.Shown()) == 0 }
+
+// Shown returns those that have a value, in a new slice.
+func (s Stats) Shown() Stats {
+	return slices.DeleteFunc(slices.Clone(s), func(stat Stat) bool { return stat.Value == "" })
+}
+
+// Stat is a large number.
+type Stat struct {
+	Name    string // what was measured
+	Value   string
+	Unit    string // follows the value in smaller type
+	Subject string // what the value applies to
+	Detail  string // such as an interval
+	Tone    Tone
 }
 
 // Conclusions are the statements that a document leads with.

@@ -60,6 +60,7 @@ func everyBlock(s func(string) string) Document {
 		},
 		Sections: []Section{
 			{ID: s("result"), Title: s("Result"), HideTitle: true, Blocks: []Block{
+				Stats{{Name: s("Throughput"), Value: s("31k"), Unit: s("ops/s"), Subject: s("1 client"), Detail: s("30k–32k")}, {}},
 				Conclusions{{Conditions: []string{s("clients=1")}, Text: s("Use tls=off."), Reasons: []string{s("It is why.")}}},
 				Note{Severity: Alert, Label: s("Lost writes."), Text: s("Beware."), Items: []string{s("key 1")}},
 				Note{Severity: Warning, Items: []string{s("noisy"), s("short")}},

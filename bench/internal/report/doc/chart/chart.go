@@ -2,7 +2,7 @@
 //
 // A [Chart] holds values and wording, but no pixels. [Chart.HTML] draws it as a figure for a page,
 // and an [Image] draws several charts as the panels of a standalone file. A [DotPlot] is spread
-// over the rows of a table.
+// over the rows of a table, and a [FlameGraph] consists of nested HTML elements.
 //
 // Drawing escapes all text and does not modify a chart, so it is safe for concurrent use.
 package chart

@@ -25,10 +25,7 @@ const (
 
 // HTML draws the chart as a figure element. The page's stylesheet must define its classes.
 func (c *Chart) HTML() template.HTML {
-	f := &figure{Chart: c}
-	for _, key := range c.Legend {
-		f.Keys = append(f.Keys, newLegendKey(key))
-	}
+	f := &figure{Chart: c, Keys: newLegendKeys(c.Legend)}
 	if len(c.Bars) > 0 {
 		f.Stacks = newStacks(c)
 	} else {
@@ -63,6 +60,14 @@ type legendKey struct {
 	Class  string
 	IsArea bool
 	Marker *marker
+}
+
+func newLegendKeys(legend []Key) []legendKey {
+	var keys []legendKey
+	for _, key := range legend {
+		keys = append(keys, newLegendKey(key))
+	}
+	return keys
 }
 
 func newLegendKey(key Key) legendKey {

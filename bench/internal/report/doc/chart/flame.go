@@ -1,0 +1,61 @@
+package chart
+
+import (
+	"fmt"
+	"html/template"
+
+	"raftlab/bench/internal/report/humanize"
+)
+
+// FlameGraph shows a call tree with callers above their callees, as pprof does.
+//
+// It zooms without a script: each frame is the label of a radio button, and the page's stylesheet
+// widens the frames that contain the checked one and hides their siblings.
+type FlameGraph struct {
+	Title    string
+	Takeaway string
+	Root     Frame
+	Legend   []Key
+}
+
+// Frame is a box of a [FlameGraph].
+type Frame struct {
+	Label   string // shown as far as it fits
+	Details string // shown on hover, after the number of samples
+	Style   Style
+	Samples int64 // must be positive, and includes those of the callees
+	Callees []Frame
+}
+
+// placedFrame is a Frame with its width, as a percentage of that of its caller.
+type placedFrame struct {
+	Label, Tooltip, Width string
+	Style                 Style
+	Callees               []placedFrame
+}
+
+// HTML draws the graph as a figure element. The page's stylesheet must define its classes.
+func (g *FlameGraph) HTML() template.HTML {
+	return execute("flame", struct {
+		*FlameGraph
+		Placed placedFrame
+		Keys   []legendKey
+	}{FlameGraph: g, Placed: g.place(g.Root, g.Root.Samples), Keys: newLegendKeys(g.Legend)})
+}
+
+// Summary returns what a format without graphics shows of the graph.
+func (g *FlameGraph) Summary() (title, takeaway string) { return g.Title, g.Takeaway }
+
+func (g *FlameGraph) place(f Frame, callerSamples int64) placedFrame {
+	share := humanize.Percent(float64(f.Samples) / float64(g.Root.Samples))
+	placed := placedFrame{
+		Label:   f.Label,
+		Tooltip: fmt.Sprintf("%s (%s) · %s", share, humanize.Plural(int(f.Samples), "sample"), f.Details),
+		Width:   fmt.Sprintf("%.4g", 100*float64(f.Samples)/float64(callerSamples)),
+		Style:   f.Style,
+	}
+	for _, callee := range f.Callees {
+		placed.Callees = append(placed.Callees, g.place(callee, f.Samples))
+	}
+	return placed
+}
