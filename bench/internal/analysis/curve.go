@@ -32,8 +32,9 @@ type Curve struct {
 	Metrics []string `json:"metrics"`
 	// Points are in ascending order of the setting.
 	Points []CurvePoint `json:"points"`
-	// Best is the ID of the variant with the best estimate of the primary metric. It and the fields
-	// below are empty if the setting is a condition, such as the load, that users do not tune.
+	// Best is the ID of the variant with the best estimate of the primary metric, among those on the
+	// plateau if there is one. It and the fields below are empty if the setting is a condition, such as
+	// the load, that users do not tune.
 	Best string `json:"best,omitempty"`
 	// Plateau holds the values that are nearly as good as the best. It is nil if the intervals are
 	// too wide to name any.
@@ -54,8 +55,8 @@ type CurvePoint struct {
 	Value string `json:"value"`
 	// X is Value as a number, with sizes in bytes and durations in seconds.
 	X float64 `json:"x"`
-	// Metrics holds the estimates by key. Most come from [stats.Band], so they can differ from the
-	// medians in [VariantSummary.Metrics]. It is empty for a variant that did not work.
+	// Metrics holds the estimates by key. Their centers are those of [VariantSummary.Metrics], and most
+	// of their intervals come from [stats.Band]. It is empty for a variant that did not work.
 	Metrics map[string]stats.Estimate `json:"metrics"`
 	// MaxLoss is the one-sided 95% confidence bound on how much worse the primary metric is than at
 	// the truly best value: 0.05 is 5%. It is nil if it is unknown.
@@ -237,7 +238,16 @@ func (c *Curve) setMetric(metric string, variants []*Samples) {
 		}
 	}
 	for i, e := range stats.Band(values, confidence) {
-		c.Point(banded[i].Variant.ID).Metrics[metric] = e
+		if e.Hi <= e.Lo { // without any noise there is no band, and rounding errors must not make one
+			continue
+		}
+		// A variant has the same value everywhere in a report. The band surrounds the geometric mean, and
+		// keeps its coverage if it is widened to include the median.
+		metrics := c.Point(banded[i].Variant.ID).Metrics
+		e.Center = metrics[metric].Center
+		e.Lo = min(e.Lo, e.Center)
+		e.Hi = max(e.Hi, e.Center)
+		metrics[metric] = e
 	}
 }
 
@@ -255,12 +265,17 @@ func (a *Analyzer) findPlateau(c *Curve, metric string) {
 		if !ok || slices.ContainsFunc(c.Points, failsAgainst) {
 			continue
 		}
-		if c.Best == "" || (e.Center > best) == bool(Direction(metric)) {
+		p.MaxLoss = a.maxLoss(metric, v, c.variantIDs())
+		isOnPlateau := p.MaxLoss != nil && *p.MaxLoss <= stats.EquivalenceMargin
+		isBetter := c.Best == "" || (e.Center > best) == bool(Direction(metric))
+		if hasPlateau := plateau.Values != nil; isOnPlateau != hasPlateau {
+			isBetter = isOnPlateau
+		}
+		if isBetter {
 			c.Best = p.Variant
 			best = e.Center
 		}
-		p.MaxLoss = a.maxLoss(metric, v, c.variantIDs())
-		if p.MaxLoss != nil && *p.MaxLoss <= stats.EquivalenceMargin {
+		if isOnPlateau {
 			plateau.Values = append(plateau.Values, p.Value)
 			plateau.MaxLoss = max(plateau.MaxLoss, *p.MaxLoss)
 		}

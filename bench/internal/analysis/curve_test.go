@@ -204,3 +204,18 @@ func TestCausesOfSlopes(t *testing.T) {
 		assert.Zero(t, onlyCurve(t, run).LinkUtilization, name)
 	}
 }
+
+// A curve and the table of variants have the same value for a variant, even if an outlier moves its mean.
+func TestCurvesHaveTheValuesOfTheirVariants(t *testing.T) {
+	summary := analysis.Summarize(runtest.Comparison(runtest.Throughputs{
+		"tick=1ms": {500, 505, 495, 100},
+		"tick=2ms": {1000, 1010, 990, 200},
+		"tick=4ms": {700, 705, 695, 140},
+	}))
+	require.Len(t, summary.Curves, 1)
+	for _, p := range summary.Curves[0].Points {
+		e := p.Metrics[results.MetricThroughput]
+		assert.InDelta(t, summary.Variant(p.Variant).Metrics[results.MetricThroughput].Center, e.Center, 0, p.Value)
+		assert.True(t, e.Lo <= e.Center && e.Center <= e.Hi, "the band of %s must include its point", p.Value)
+	}
+}

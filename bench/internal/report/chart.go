@@ -62,7 +62,12 @@ func LoadChart(r *Report) *chart.Chart {
 	metric := columnOf(r.Summary.Results[0].Metric)
 	var all []chart.Series
 	var loads []float64
+	var firsts []*analysis.VariantSummary
 	for _, result := range r.Summary.Results {
+		firsts = append(firsts, r.Variant(result.Variants[0]))
+	}
+	for _, result := range r.Summary.Results {
+		name := r.labelAmong(r.Variant(result.Variants[0]), firsts, loadAxis)
 		for _, id := range result.Variants {
 			v := r.Variant(id)
 			e := v.Metrics[metric.Key]
@@ -73,7 +78,7 @@ func LoadChart(r *Report) *chart.Chart {
 			loads = append(loads, load)
 			value := phrase.Join(" ", phrase.Estimate(&metric.Metric, e), phrase.Range(e, metric.format))
 			p := chart.Point{X: load, Y: e, Tooltip: r.FullName(v) + ": " + value}
-			all = chart.AddPoint(all, r.FormatConditions(result.Conditions), p)
+			all = chart.AddPoint(all, name, p)
 		}
 	}
 	all = slices.DeleteFunc(all, func(s chart.Series) bool { return len(s.Points) < 2 }) // the table is enough
@@ -117,7 +122,7 @@ func withCondition(settings, sentence string) string {
 	if settings == "" {
 		return phrase.Capitalize(sentence)
 	}
-	return "With " + settings + ", " + sentence
+	return "With " + inSentence(settings) + ", " + sentence
 }
 
 // ErrorBarCaption says what the error bars of a chart are. It returns "" if there are none.

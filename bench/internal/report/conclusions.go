@@ -96,7 +96,7 @@ func failedShare(run *results.Run) string {
 	if len(all) == 0 {
 		return ""
 	}
-	worst := slices.MaxFunc(all, func(a, b analysis.Failures) int { return cmp.Compare(a.Share, b.Share) })
+	worst := mostFailures(all)
 	text := humanize.Percent(worst.Share) + " of the operations failed"
 	variant := run.Variant(worst.Variant)
 	if worst.BackedOff && variant.Rate() > 0 { // an open loop drops what is due during a pause
@@ -112,4 +112,8 @@ func failedShare(run *results.Run) string {
 		text += ", and the load backed off because the store reported overload or a rate limit"
 	}
 	return text + "."
+}
+
+func mostFailures(all []analysis.Failures) analysis.Failures {
+	return slices.MaxFunc(all, func(a, b analysis.Failures) int { return cmp.Compare(a.Share, b.Share) })
 }

@@ -66,17 +66,21 @@ func formatBound(fraction float64) string { return fmt.Sprintf("%.0f%%", math.Ce
 
 func formatPlateau(c *analysis.Curve) string { return formatCurveValues(c, c.Plateau.Values) }
 
-// formatCurveValues names some values of a curve: "chunk-size=64KiB to 1MiB" if they are neighbors,
-// and as a list otherwise.
+// formatCurveValues names some values of a curve with their setting: "chunk-size=64KiB to 1MiB".
 func formatCurveValues(c *analysis.Curve, values []string) string {
+	return listCurveValues(c, values, phrase.Setting)
+}
+
+// listCurveValues gives some values of a curve as a range if they are neighbors, and as a list otherwise.
+func listCurveValues(c *analysis.Curve, values []string, formatFirst func(name, value string) string) string {
 	indexOf := func(value string) int {
 		return slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == value })
 	}
 	last := len(values) - 1
 	if last > 0 && indexOf(values[last])-indexOf(values[0]) == last {
-		return phrase.Setting(c.Setting, values[0]) + " to " + values[last]
+		return formatFirst(c.Setting, values[0]) + " to " + values[last]
 	}
-	return humanize.List(append([]string{phrase.Setting(c.Setting, values[0])}, values[1:]...))
+	return humanize.List(append([]string{formatFirst(c.Setting, values[0])}, values[1:]...))
 }
 
 // explainCurve returns one sentence for each slope of a curve, and one for a saturated link.

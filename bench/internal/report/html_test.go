@@ -48,9 +48,10 @@ func attribute(n *html.Node, name string) string {
 var (
 	inertElements = strings.Fields(`html head meta title style body header main section figure figcaption
 		details summary h1 h2 h3 p b em small span code pre ul li dl dt dd div
-		table caption thead tbody tr th td svg desc g path text circle rect line`)
+		table caption thead tbody tr th td svg desc g path text circle rect line form label input`)
 	inertAttributes = strings.Fields(`lang charset name content class id role tabindex title scope colspan open
-		width height viewbox viewBox d x y x1 x2 y1 y2 dy cx cy r text-anchor`)
+		width height viewbox viewBox d x y x1 x2 y1 y2 dy cx cy r text-anchor type`)
+	inertStyle = regexp.MustCompile(`^width:[\d.]+%$`)
 )
 
 // activeContent lists everything in a page that could make a browser fetch or run something.
@@ -62,7 +63,8 @@ func activeContent(t *testing.T, page string) []string {
 			found = append(found, "<"+n.Data+">")
 		}
 		for _, a := range n.Attr {
-			if !slices.Contains(inertAttributes, a.Key) && !strings.HasPrefix(a.Key, "aria-") {
+			isWidth := a.Key == "style" && inertStyle.MatchString(a.Val)
+			if !isWidth && !slices.Contains(inertAttributes, a.Key) && !strings.HasPrefix(a.Key, "aria-") {
 				found = append(found, n.Data+" "+a.Key+"="+a.Val)
 			}
 		}
@@ -215,5 +217,38 @@ func TestChromium(t *testing.T) {
 				assert.LessOrEqual(t, height, 5*900, name)
 			}
 		}
+	}
+}
+
+// In a browser, the page starts with large numbers, and its flame graph zooms in and out although the
+// page has no script.
+func TestChromiumFlameGraph(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const probe = `<script>addEventListener("load", () => {
+  const found = document.body.dataset;
+  const number = document.querySelector(".stats .value");
+  found.leads = number.offsetTop < document.querySelector("main p").offsetTop &&
+    parseFloat(getComputedStyle(number).fontSize) > 24;
+  const [root, ...frames] = document.querySelector(".frames").querySelectorAll("label");
+  const share = frame => 100 * frame.offsetWidth / root.offsetWidth;
+  const isToScale = () => frames.every(frame => Math.abs(share(frame) - parseFloat(frame.title)) < 1);
+  found.scaled = isToScale();
+  found.colored = new Set(frames.map(frame => getComputedStyle(frame).backgroundColor)).size > 5;
+  const narrow = frames.findLast(frame => share(frame) < 2);
+  const isLabeled = () => getComputedStyle(narrow.querySelector("b")).opacity === "1";
+  found.uncluttered = !isLabeled();
+  narrow.click();
+  found.zoomed = share(narrow) === 100 && isLabeled() && share(frames[0]) === 0;
+  found.detailed = getComputedStyle(narrow, "::after").content !== "none";
+  root.click();
+  found.restored = isToScale();
+  found.fits = document.documentElement.scrollWidth <= innerWidth;
+});</script>`
+	r, err := Load(referenceRun, nil)
+	require.NoError(t, err)
+	page := strings.Replace(renderHTML(t, r), "<body>", "<body>"+probe, 1)
+	body := regexp.MustCompile(`<body[^>]*>`).FindString(openInBrowser(t, page, "500,900"))
+	for check := range strings.FieldsSeq("leads scaled colored uncluttered zoomed detailed restored fits") {
+		assert.Contains(t, body, "data-"+check+`="true"`)
 	}
 }

@@ -126,11 +126,8 @@ func percentileChart(r *Report) *chart.Chart {
 		Y:        y.Labeled("latency", humanize.Latency[float64]),
 	}
 	c.AddSeries(all...)
-	if len(all) == 1 && l.names[0] == "" {
-		c.Legend = nil
-	}
 
-	c.AddCaption(phrase.Capitalize(describeLoop(l.variants...)) + ", all repetitions merged.")
+	c.AddCaption(describeHistograms(l.variants...))
 	if hasFailures {
 		c.AddCaption("A line ends where its samples run out or its failed requests begin.")
 	} else {
@@ -138,6 +135,15 @@ func percentileChart(r *Report) *chart.Chart {
 	}
 	c.AddCaption(l.note)
 	return c
+}
+
+// describeHistograms says how the histograms of some variants were measured.
+func describeHistograms(variants ...*analysis.VariantSummary) string {
+	text := phrase.Capitalize(describeLoop(variants...))
+	if slices.ContainsFunc(variants, func(v *analysis.VariantSummary) bool { return v.Trials > 1 }) {
+		text += ", all repetitions merged"
+	}
+	return text + "."
 }
 
 // percentileSeries returns the line of a histogram. Its x values count nines: 2 is the 99th
@@ -177,6 +183,15 @@ func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
 	return analysis.HasSamplesFor(metric.Quantile, h.Count()+h.Failed)
 }
 
+// statedPercentile returns a percentile for the text of a chart of the histogram h. If that holds exactly
+// one trial, it returns the value in the variant's table, from which the buckets would deviate slightly.
+func statedPercentile(v *analysis.VariantSummary, h *results.Histogram, metric *results.Metric) float64 {
+	if exact := v.Metrics[metric.Key].Center; exact > 0 && v.Trials == 1 && v.Errors == 0 && h.Count() == v.Samples {
+		return exact
+	}
+	return float64(h.Quantile(metric.Quantile))
+}
+
 // describeTails compares the variants at p99, or at p90 if some variant has too few
 // samples for that.
 func (l *latencies) describeTails() string {
@@ -193,8 +208,10 @@ func (l *latencies) describeTails() string {
 	}
 	lowest := slices.MinFunc(l.histograms, byTail)
 	highest := slices.MaxFunc(l.histograms, byTail)
-	nameOf := func(h *results.Histogram) string { return l.names[slices.Index(l.histograms, h)] }
-	tailOf := func(h *results.Histogram) float64 { return float64(h.Quantile(metric.Quantile)) }
+	nameOf := func(h *results.Histogram) string { return inSentence(l.names[slices.Index(l.histograms, h)]) }
+	tailOf := func(h *results.Histogram) float64 {
+		return statedPercentile(l.variants[slices.Index(l.histograms, h)], h, metric)
+	}
 
 	switch {
 	case analysis.IsFailedLatency(metric.Key, tailOf(highest)):
@@ -231,11 +248,7 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 		numBins -= numBins % x.Steps()
 	}
 
-	name := r.FullName(v)
-	if isOnlyBaseline := v.Variant.Baseline && len(r.Summary.Results) == 1; isOnlyBaseline {
-		name = r.NameOf(v.Variant.ID)
-	}
-	c := &chart.Chart{Title: phrase.Join(" of ", "Latency histogram", name)}
+	c := &chart.Chart{Title: phrase.Join(" with ", "Latency histogram", inSentence(r.titleOf(v)))}
 	edge := func(i int) float64 { return x.At(float64(i) / float64(numBins)) }
 	highest := 0.0
 	for i := range numBins {
@@ -250,7 +263,7 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 	c.Y = chart.Linear(highest).Labeled("share of "+requests, humanize.Percent)
 	for _, key := range []string{results.MetricP50, results.MetricP99} {
 		metric := results.MetricByKey(key)
-		if latency := quantile(metric.Quantile); hasSamplesFor(h, metric) {
+		if latency := max(1, statedPercentile(v, h, metric)); hasSamplesFor(h, metric) {
 			c.Callouts = append(c.Callouts, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
 		}
 	}
@@ -258,7 +271,7 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s to %s, and the slowest took %s.",
 		humanize.Count(float64(h.Count())), requests,
 		humanize.Latency(quantile(0.1)), humanize.Latency(quantile(0.9)), humanize.Latency(h.MaxNs))
-	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ", all repetitions merged.")
+	c.AddCaption(describeHistograms(v))
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
 		c.AddCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",
 			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))

@@ -113,7 +113,7 @@ func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {
 func TestHistogramChart(t *testing.T) {
 	c := histogramChart(uniformReport(4*time.Millisecond, 9*time.Millisecond))
 	require.NotNil(t, c)
-	assert.Equal(t, "Latency histogram of codec=c0", c.Title)
+	assert.Equal(t, "Latency histogram with codec=c0", c.Title)
 	assert.InDelta(t, 4e6, c.X.At(1), 1)
 	assert.Regexp(t, `^The middle 80% of 10k requests took 40\d µs to 3.6 ms, and the slowest took 4 ms`, c.Takeaway)
 
@@ -162,7 +162,7 @@ func TestSaturationChart(t *testing.T) {
 	}
 	assert.Equal(t, []float64{30e3, 41e3, 75e3}, []float64{points[2].XLo, points[2].X, points[2].XHi})
 	assert.GreaterOrEqual(t, c.X.At(1), 75e3)
-	assert.Contains(t, histogramChart(r).Title, "clients=16", "the histogram is that of the saturated cluster")
+	assert.Contains(t, histogramChart(r).Title, "16 clients", "the histogram is that of the saturated cluster")
 
 	assert.Nil(t, saturationChart(chunkSizeReport()), "the load does not vary")
 	for i := range r.Run.Trials {
@@ -185,7 +185,7 @@ func TestStageChart(t *testing.T) {
 	setStages(0.5e6, 2.5e6)
 	c := stageChart(r)
 	require.NotNil(t, c)
-	assert.Contains(t, c.Takeaway, "a write takes 4 ms on average, and 62% of that is spent in replication.")
+	assert.Contains(t, c.Takeaway, "A write takes 4 ms on average, and 62% of that is spent in replication.")
 	var segments []string
 	for _, s := range c.Bars[0].Segments {
 		segments = append(segments, fmt.Sprint(s.Name, " ", s.Length/1e6))
@@ -242,4 +242,15 @@ func TestChartsFollowTheRules(t *testing.T) {
 		assert.Contains(t, beforeTables, "<h3>Latency by percentile", r.Run.Experiment.Name)
 		assert.Contains(t, beforeTables, "<h3>Latency histogram", r.Run.Experiment.Name)
 	}
+}
+
+func TestChartsOfOneTrialStateItsPercentiles(t *testing.T) {
+	r, err := Load(referenceRun, nil)
+	require.NoError(t, err)
+	r.Run.Trials = []results.Trial{*r.Run.TrialsOf("v01", results.TrialMeasured)[0]}
+	Analyze(r)
+	p99 := r.Variant("v01").Metrics[results.MetricP99].Center
+	require.NotEqual(t, p99, float64(r.Variant("v01").Latency.Quantile(0.99)))
+	assert.InDelta(t, p99, histogramChart(r).Callouts[1].X, 0)
+	assert.Contains(t, percentileChart(r).Takeaway, MetricCell(r.Variant("v01"), results.MetricP99).Text)
 }

@@ -55,17 +55,17 @@ func profilesSection(r *Report) doc.Section {
 	if len(p.Leaders) == 0 {
 		return section
 	}
-	blocks := slices.Concat(doc.Paragraphs(concludeProfiles(r)...), section.Blocks, []doc.Block{layersTable(r)})
+	blocks := slices.Concat(doc.Paragraphs(concludeProfiles(r)...), section.Blocks, flameGraphs(r))
+	blocks = append(blocks, layersTable(r))
 	if p.Change != nil && len(p.Change.Functions) > 0 {
 		blocks = append(blocks, changedFunctionsTable(r))
 	}
 	commands := doc.Commands{Title: "Open in pprof"}
-	for i, leader := range p.Leaders {
+	for _, leader := range p.Leaders {
 		name := profileName(r, leader.Variant)
 		blocks = append(blocks, doc.Fold{
 			Title: fmt.Sprintf("Top functions of %s (%d samples in %s)",
 				name, leader.Samples, humanize.Seconds(math.Round(leader.DurationS))),
-			Open: i == 0,
 			Blocks: []doc.Block{doc.Columns{Wide: true, Blocks: []doc.Block{
 				functionsTable("Flat: in the function itself", leader.Flat, p.Unit),
 				functionsTable("Cumulative: including callees, without wrappers", leader.Cumulative, p.Unit),
@@ -82,29 +82,20 @@ func profilesSection(r *Report) doc.Section {
 	return section
 }
 
-// profileName names a profiled variant by what distinguishes it from those it is compared with.
+// profileName names a variant by what distinguishes it from the others that were profiled.
 func profileName(r *Report, id string) string {
 	v := r.Variant(id)
-	leaders := r.Summary.Profiles.Leaders
-	switch {
-	case len(leaders) > 2 && len(r.Summary.Results) > 1:
-	case v.Name != "":
-		return v.Name
-	case v.Variant.Baseline:
-		return "the baseline"
-	}
-	return cmp.Or(r.FullName(v), id)
+	label := r.labelAmong(v, profiledVariants(r))
+	return inSentence(cmp.Or(label, r.titleOf(v), baselineLabel))
 }
 
-// profileConditions lists the conditions under which the first variant was profiled, if the run has
-// several sets of them.
-func profileConditions(r *Report) string {
-	for _, result := range r.Summary.Results {
-		if len(r.Summary.Results) > 1 && slices.Contains(result.Variants, r.Summary.Profiles.Leaders[0].Variant) {
-			return r.FormatConditions(result.Conditions)
-		}
+// profiledVariants returns the variants that have a profile of their leader.
+func profiledVariants(r *Report) []*analysis.VariantSummary {
+	var variants []*analysis.VariantSummary
+	for _, leader := range r.Summary.Profiles.Leaders {
+		variants = append(variants, r.Variant(leader.Variant))
 	}
-	return ""
+	return variants
 }
 
 // concludeProfiles says where the first leader's CPU time goes, and what differs in the second.
@@ -121,7 +112,7 @@ func concludeProfiles(r *Report) []string {
 		layers = append(layers, humanize.Percent(layer.Share)+" in "+layerName(layer.Name))
 	}
 	name := profileName(r, first.Variant)
-	if conditions := profileConditions(r); conditions != "" {
+	if conditions := r.SharedLabel(profiledVariants(r)...); conditions != "" && conditions != name {
 		name += " (" + conditions + ")"
 	}
 	usage := fmt.Sprintf("With %s, %s uses %s of a core, or %s of CPU time per %s", name, subject,

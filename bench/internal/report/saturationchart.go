@@ -18,7 +18,7 @@ const saturationMargin = 0.9
 
 // loadLine holds variants that differ only in one setting of the load, in its ascending order.
 type loadLine struct {
-	name     string
+	settings string // those that the variants share
 	variants []*analysis.VariantSummary
 }
 
@@ -44,11 +44,11 @@ func loadLines(r *Report, setting string) []loadLine {
 		if load(v) <= 0 || p99 <= 0 || analysis.IsFailedLatency(results.MetricP99, p99) {
 			continue
 		}
-		name := phrase.Settings(v.Variant.Params, others)
-		i := slices.IndexFunc(lines, func(l loadLine) bool { return l.name == name })
+		settings := phrase.Settings(v.Variant.Params, others)
+		i := slices.IndexFunc(lines, func(l loadLine) bool { return l.settings == settings })
 		if i < 0 {
 			i = len(lines)
-			lines = append(lines, loadLine{name: name})
+			lines = append(lines, loadLine{settings: settings})
 		}
 		lines[i].variants = append(lines[i].variants, v)
 	}
@@ -77,28 +77,6 @@ func saturationChart(r *Report) *chart.Chart {
 	return nil
 }
 
-// lineNames names the lines for a legend. If there are several that each differ from the first in only
-// one setting, that setting is their name.
-func lineNames(r *Report, setting string, lines []loadLine) []string {
-	first := lines[0].variants[0].Variant.Params
-	fullNames := []string{lines[0].name}
-	shortNames := []string{lines[0].name}
-	canShorten := len(lines) > 2
-	for _, l := range lines[1:] {
-		params := l.variants[0].Variant.Params
-		changed := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
-			return axis == setting || params[axis] == first[axis]
-		})
-		canShorten = canShorten && len(changed) == 1 && params[changed[0]] != ""
-		fullNames = append(fullNames, l.name)
-		shortNames = append(shortNames, "with "+phrase.Settings(params, changed))
-	}
-	if canShorten {
-		return shortNames
-	}
-	return fullNames
-}
-
 func plotSaturation(r *Report, setting string, allLines []loadLine) *chart.Chart {
 	lines := allLines[:min(len(allLines), chart.MaxSeries)]
 	throughput := columnOf(results.MetricThroughput)
@@ -107,9 +85,11 @@ func plotSaturation(r *Report, setting string, allLines []loadLine) *chart.Chart
 	}
 	var all []chart.Series
 	var variants []*analysis.VariantSummary
-	names := lineNames(r, setting, lines)
-	for i, l := range lines {
-		s := chart.Series{Name: names[i]}
+	for _, l := range lines {
+		variants = append(variants, l.variants...)
+	}
+	for _, l := range lines {
+		s := chart.Series{Name: r.labelAmong(l.variants[0], variants, setting)}
 		for _, v := range l.variants {
 			e := v.Metrics[throughput.Key]
 			p99 := plottedEstimate(v, results.MetricP99)
@@ -119,12 +99,11 @@ func plotSaturation(r *Report, setting string, allLines []loadLine) *chart.Chart
 			})
 		}
 		all = append(all, s)
-		variants = append(variants, l.variants...)
 	}
 
 	c := &chart.Chart{
-		Title:    "Throughput and p99 latency by " + setting,
-		Takeaway: describeSaturation(lines[0], setting, throughput),
+		Title:    phrase.Join(" with ", "Throughput and p99 latency by "+setting, r.SharedLabel(variants...)),
+		Takeaway: withCondition(all[0].Name, describeSaturation(lines[0], setting, throughput)),
 		X:        saturationAxis(lines, throughput),
 		Y:        saturationAxis(lines, columnOf(results.MetricP99)),
 	}
@@ -186,7 +165,7 @@ func describeSaturation(l loadLine, setting string, throughput *column) string {
 		return "from " + phrase.WithUnit(&metric.Metric, from.Metrics[metric.Key]) + " to " +
 			phrase.WithUnit(&metric.Metric, last.Metrics[metric.Key])
 	}
-	return withCondition(l.name, fmt.Sprintf("going from %s to %s takes throughput %s and p99 %s.",
+	return fmt.Sprintf("going from %s to %s takes throughput %s and p99 %s.",
 		phrase.Setting(setting, from.Variant.Config[setting]), last.Variant.Config[setting],
-		change(throughput), change(columnOf(results.MetricP99))))
+		change(throughput), change(columnOf(results.MetricP99)))
 }

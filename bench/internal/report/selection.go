@@ -73,10 +73,6 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 	}
 
 	s := &selection{}
-	isOneGroup := len(chosen) > 1 && !slices.ContainsFunc(chosen, isOutside)
-	if isOneGroup {
-		s.conditions = r.FormatConditions(result.Conditions)
-	}
 	for _, v := range candidates {
 		if !slices.Contains(chosen, v) {
 			continue
@@ -84,13 +80,10 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 		if v == reference {
 			s.reference = len(s.variants)
 		}
-		name := r.FullName(v)
-		if isOneGroup {
-			name = r.NameOf(v.Variant.ID)
-		}
 		s.variants = append(s.variants, v)
-		s.names = append(s.names, name)
 	}
+	s.names = r.Labels(s.variants)
+	s.conditions = r.SharedLabel(s.variants...)
 	if len(chosen) < len(candidates) {
 		s.note = fmt.Sprintf("Of %d variants, these %d differ most in latency or are the baseline or the best.",
 			len(candidates), len(chosen))
@@ -137,8 +130,8 @@ func mostDifferent(candidates, chosen []*analysis.VariantSummary) *analysis.Vari
 // label names the variant with the given index in a legend.
 func (s *selection) label(i int) string {
 	v := s.variants[i]
-	if s.names[i] == phrase.OrBaseline("") {
-		return "baseline"
+	if s.names[i] == baselineLabel || s.names[i] == "" {
+		return s.names[i]
 	}
 	isOtherBaseline := func(other *analysis.VariantSummary) bool { return other != v && other.Variant.Baseline }
 	if v.Variant.Baseline && !slices.ContainsFunc(s.variants, isOtherBaseline) {

@@ -233,6 +233,10 @@ func timelineTable(r *Report, t *results.Trial) doc.Table {
 
 // sustainedCharts returns a chart for each quantity that is known, with a line for each trial.
 func sustainedCharts(r *Report, trials []*results.Trial) []*chart.Chart {
+	var variants []*analysis.VariantSummary
+	for _, t := range trials {
+		variants = append(variants, r.Variant(t.Variant))
+	}
 	var charts []*chart.Chart
 	for _, q := range timelineQuantities {
 		c := &chart.Chart{Title: q.title + " under sustained load"}
@@ -264,7 +268,7 @@ func sustainedCharts(r *Report, trials []*results.Trial) []*chart.Chart {
 				trend += " (peak " + q.format(peak) + ")"
 			}
 			if len(trials) > 1 {
-				name := phrase.OrBaseline(cmp.Or(r.Variant(t.Variant).Name, r.Variant(t.Variant).Variant.Label()))
+				name := inSentence(cmp.Or(r.labelAmong(variants[i], variants), variants[i].Variant.Label()))
 				trend += " with " + name
 				c.Legend = append(c.Legend, chart.Key{Text: name, Sample: chart.PlainLine, Style: series.Style})
 			}

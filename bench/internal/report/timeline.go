@@ -111,7 +111,7 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 		return trialEstimate(t, results.MetricByKey(metric))
 	})
 	c := &chart.Chart{
-		Title:    cmp.Or(r.FullName(v), "Throughput over time"),
+		Title:    phrase.Join(" with ", "Throughput over time", inSentence(r.Label(v))),
 		Takeaway: describeEffect(t, timelineMetric(r.Run), downtime),
 		X:        chart.Linear(t.WindowS).Labeled(timeAxisTitle, humanize.Seconds),
 		Y:        chart.Linear(max(1, top)).Labeled("throughput (ops/s)", humanize.Count),

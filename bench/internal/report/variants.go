@@ -72,8 +72,11 @@ func expandableTable(r *Report, list variantList) doc.ExpandableTable {
 			if group.Plot != nil {
 				row.Plot = group.Plot.DotHTML(v.Plotted)
 			}
-			if group.Title == "" {
+			switch {
+			case v.Variant.Role != results.RoleMeasured:
 				row.Name = r.FullName(v.VariantSummary)
+			case group.Title == "":
+				row.Name = cmp.Or(r.Label(v.VariantSummary), r.FullName(v.VariantSummary))
 			}
 			if v.Variant.Baseline && (rows.Title != "" || rows.Axis != "") {
 				row.Badge = "baseline"

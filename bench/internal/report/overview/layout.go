@@ -62,29 +62,8 @@ func (o *Overview) Progress() doc.Document {
 	return d
 }
 
-// resultSection leads the page with the key results, each under its heading.
+// resultSection leads the page with large numbers, and with whatever limits them.
 func resultSection(o *Overview) doc.Section {
-	var conclusions doc.Conclusions
-	add := func(heading, text string) {
-		if text != "" {
-			conclusions = append(conclusions, doc.Conclusion{Conditions: []string{heading}, Text: text})
-		}
-	}
-	if r := o.Runs[ThroughputID]; r != nil {
-		if v := featuredVariant(r); v != nil {
-			add("Throughput", describeThroughput(r, v))
-			add("Latency", describeLatency(r, v))
-		}
-	}
-	if r := o.Runs[ChunkSizeID]; r != nil {
-		add("Chunk size", strings.Join(curvesTable(r).Notes, " "))
-	}
-	if r := o.Runs[SettingsID]; r != nil {
-		if total, layers := leaderCPU(r); total != "" {
-			add("Leader CPU", fmt.Sprintf("%s per operation, under the load of the section Settings: %s.", total, layers))
-		}
-	}
-
 	var blocks []doc.Block
 	for _, r := range o.Reports() {
 		blocks = append(blocks, report.Violations(r.Run))
@@ -96,7 +75,8 @@ func resultSection(o *Overview) doc.Section {
 	}
 	cpu := report.CPULimit(o.Reports())
 	caveats.Text = phrase.Join(" · ", cpu, strings.Join(sustainedChecks(o), " "), caveats.LinkText)
-	blocks = append(blocks, conclusions, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
+	blocks = append(blocks, leadingStats(o)...)
+	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
 

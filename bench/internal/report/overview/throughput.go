@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -26,7 +25,7 @@ func throughputSections(r *report.Report) []doc.Section {
 func throughputSection(r *report.Report) doc.Section {
 	charts, _ := doc.First[doc.Charts](doc.Select(report.Sections(r), report.LatencyID)...)
 	return doc.Section{ID: ThroughputID, Title: "Throughput and latency", Blocks: []doc.Block{
-		doc.InFull(charts),
+		doc.InFull(report.UsualSettings(r), charts),
 		throughputTable(r),
 		doc.InFull(doc.Properties{Layout: doc.Legend, Items: report.Legend(r)}, detailsLink(r)),
 	}}
@@ -47,55 +46,6 @@ func histogramSection(r *report.Report) doc.Section {
 	return doc.Section{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{t}}
 }
 
-// describeThroughput gives the throughput of the featured variant, and of those that are compared
-// with it. It leaves out the in-process topology, which nobody would deploy.
-func describeThroughput(r *report.Report, featured *analysis.VariantSummary) string {
-	rateOf := func(v *analysis.VariantSummary) string {
-		return humanize.Count(v.Metrics[results.MetricThroughput].Center)
-	}
-	var others []string
-	for _, v := range report.WorkingVariants(r) {
-		config := v.Variant.Config
-		switch {
-		case v.Variant.BaselineID != featured.Variant.ID, config["topology"] == cluster.InProcess:
-		case config["storage"] != featured.Variant.Config["storage"]:
-			others = slices.Insert(others, 0, rateOf(v)+" with "+describeStorage(&v.Variant))
-		default:
-			others = append(others, rateOf(v)+" ("+phrase.Stack(&v.Variant)+")")
-		}
-	}
-	text := fmt.Sprintf("%s %s ops/s from %s: %s.", rateOf(featured), featured.Variant.LoadName(),
-		humanize.Plural(clientsOf(featured), "client"),
-		phrase.Join(", ", phrase.Stack(&featured.Variant), describeStorage(&featured.Variant)))
-	if len(others) > 0 {
-		text += " The same load reaches " + humanize.List(others) + "."
-	}
-	return text
-}
-
-// describeLatency gives the percentiles of the featured variant, and the single-client latency.
-func describeLatency(r *report.Report, featured *analysis.VariantSummary) string {
-	describe := func(v *analysis.VariantSummary) string {
-		var percentiles []string
-		for _, metric := range []string{results.MetricP50, results.MetricP99, results.MetricP999} {
-			if ms := formatMilliseconds(v, metric); ms != doc.Missing && ms != "failed" {
-				percentiles = append(percentiles, results.MetricByKey(metric).Name+" "+ms+" ms")
-			}
-		}
-		if len(percentiles) == 0 {
-			return ""
-		}
-		return fmt.Sprintf("With %s: %s.", humanize.Plural(clientsOf(v), "client"), strings.Join(percentiles, ", "))
-	}
-	text := describe(featured)
-	for _, v := range report.WorkingVariants(r) {
-		if v != featured && clientsOf(v) == 1 {
-			return phrase.Join(" ", text, describe(v))
-		}
-	}
-	return text
-}
-
 // throughputTable has a row for each variant of the run that worked.
 func throughputTable(r *report.Report) doc.Table {
 	latencies := []string{results.MetricP50, results.MetricP99, results.MetricP999}
@@ -113,10 +63,10 @@ func throughputTable(r *report.Report) doc.Table {
 	if first.Rate() > 0 {
 		loop = "open loop at " + humanize.Count(first.Rate()) + " ops/s"
 	}
-	// A column has one unit, so that it lines up.
-	formatRate := func(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
+	// A column has one unit, and the three digits that a rate has everywhere else.
+	formatRate := func(x float64) string { return humanize.Number(x/1000) + "k" }
 	if slices.ContainsFunc(rates, func(e stats.Estimate) bool { return e.Center < 1000 }) {
-		formatRate = func(x float64) string { return fmt.Sprintf("%.0f", x) }
+		formatRate = func(x float64) string { return humanize.Number(results.RoundRate(x)) }
 	}
 	t := doc.Table{
 		Title: phrase.Join(", ", formatValueSize(first), loop, r.Conditions().Trials),

@@ -60,6 +60,29 @@ func Settings(params map[string]string, axes []string) string {
 	return strings.Join(settings, " ")
 }
 
+// Label lists a variant's values of the given axes for a legend or a title. It words the size of the load
+// and the cluster as a quantity: "storage=wal, 16 clients".
+func Label(v *results.Variant, axes []string) string {
+	var parts []string
+	for _, axis := range axes {
+		value := v.Params[axis]
+		switch count, err := strconv.Atoi(value); {
+		case value == "":
+		case err == nil && (axis == "clients" || axis == "nodes"):
+			parts = append(parts, humanize.Plural(count, strings.TrimSuffix(axis, "s")))
+		case axis == "target":
+			parts = append(parts, value)
+		case axis == "value-size":
+			parts = append(parts, SettingValue(axis, value)+" values")
+		case axis == "election-ticks":
+			parts = append(parts, WithElectionTimeout(Setting(axis, value), v))
+		default:
+			parts = append(parts, Setting(axis, value))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
 // WithElectionTimeout appends the election timeout to the name of a variant that varies
 // election-ticks, because a number of ticks means little to a reader.
 func WithElectionTimeout(name string, v *results.Variant) string {

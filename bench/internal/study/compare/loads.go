@@ -84,18 +84,7 @@ func loadsHeadline(r *report.Report) string {
 	loads := r.Summary.Loads[:last]
 	mean := &r.Summary.Loads[last]
 
-	var exceptions []string
-	for _, c := range loads {
-		if c.Verdict != mean.Verdict && c.Ratio.Significant() {
-			exceptions = append(exceptions, phrase.Effect(&c)+" at "+c.Load)
-		}
-		for _, op := range c.ByOperation {
-			if op.Verdict == stats.Worse && op.Exceeds(r.Run.Experiment.Margin) && mean.Verdict != stats.Worse {
-				exceptions = append(exceptions, phrase.Effect(&op)+" at "+c.Load)
-			}
-		}
-	}
-
+	exceptions := exceptionsToMean(r)
 	isTradeOff := func(result analysis.Result) bool { return result.Kind == analysis.TradeOff }
 	baseline := r.NameOf(loads[0].Baseline)
 	advice := "Compared with " + baseline
@@ -116,4 +105,22 @@ func loadsHeadline(r *report.Report) string {
 		}
 	}
 	return text
+}
+
+// exceptionsToMean describes the loads and operation types that contradict the mean over all loads.
+func exceptionsToMean(r *report.Report) []string {
+	last := len(r.Summary.Loads) - 1
+	mean := &r.Summary.Loads[last]
+	var exceptions []string
+	for _, c := range r.Summary.Loads[:last] {
+		if c.Verdict != mean.Verdict && c.Ratio.Significant() {
+			exceptions = append(exceptions, phrase.Effect(&c)+" at "+c.Load)
+		}
+		for _, op := range c.ByOperation {
+			if op.Verdict == stats.Worse && op.Exceeds(r.Run.Experiment.Margin) && mean.Verdict != stats.Worse {
+				exceptions = append(exceptions, phrase.Effect(&op)+" at "+c.Load)
+			}
+		}
+	}
+	return exceptions
 }

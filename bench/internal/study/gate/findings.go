@@ -28,6 +28,7 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		perLoad := *r
 		perLoad.Summary.Loads = nil // they are the gate's rows
 		f = s.Study.Findings(&perLoad)
+		f.Stats = leadingStats(r, g)
 		f.Verdict = formatVerdict(r, g)
 		f.Sustained = nil
 		if g.Sustained != nil && !g.IsOverruled {
@@ -43,6 +44,31 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		f.Repetitions = max(f.Repetitions, minSuggestedRepetitions)
 	}
 	return f
+}
+
+// leadingStats shows the status of a gate, and the number that decided it if there is one.
+func leadingStats(r *report.Report, g *Result) doc.Stats {
+	status := doc.Stat{
+		Name:   "Regression gate",
+		Value:  phrase.Capitalize(string(g.Status)),
+		Detail: "allows a loss of " + humanize.Percent(g.MaxRegression),
+	}
+	var evidence doc.Stat
+	switch g.Status {
+	case analysis.GatePassed:
+		status.Tone = doc.Better
+		if row := widestRow(g, analysis.GatePassed); row != nil {
+			name := "Largest possible loss in " + results.MetricByKey(row.Metric).Quantity
+			evidence = doc.Stat{Name: name, Value: formatMaxLoss(row), Subject: row.Load}
+		}
+	case analysis.GateRegression:
+		status.Tone = doc.Bad
+		if row := decisiveRow(g); row != nil {
+			evidence = report.ChangeStat(r, row)
+		}
+	case analysis.GateInconclusive, analysis.GateNotCompared:
+	}
+	return doc.Stats{status, evidence}
 }
 
 // rowsTable is the table of loads with the largest possible loss and the status of each row.
@@ -93,7 +119,7 @@ func formatVerdict(r *report.Report, g *Result) string {
 	}
 
 	text := "INCONCLUSIVE: " + loss + " is neither confirmed nor ruled out. "
-	if widest := widestOpenRow(g); widest != nil {
+	if widest := widestRow(g, analysis.GateInconclusive); widest != nil {
 		subject := phrase.Join(" at ", results.MetricByKey(widest.Metric).Quantity, widest.Load)
 		text += fmt.Sprintf("The %s may be up to %s worse. ", subject, formatMaxLoss(widest))
 	}
@@ -126,13 +152,13 @@ func decisiveRow(g *Result) *analysis.Comparison {
 	return problem
 }
 
-// widestOpenRow returns the inconclusive load with the largest possible loss, or nil.
-func widestOpenRow(g *Result) *analysis.Comparison {
+// widestRow returns the load with the largest possible loss among those with a status, or nil.
+func widestRow(g *Result, status analysis.GateStatus) *analysis.Comparison {
 	var widest *analysis.Comparison
 	for i := range g.Rows {
 		row := &g.Rows[i]
-		open := row.Gate == analysis.GateInconclusive && row.MaxLoss != nil && row.Load != analysis.Geomean
-		if open && (widest == nil || *row.MaxLoss > *widest.MaxLoss) {
+		matches := row.Gate == status && row.MaxLoss != nil && row.Load != analysis.Geomean
+		if matches && (widest == nil || *row.MaxLoss > *widest.MaxLoss) {
 			widest = row
 		}
 	}

@@ -28,7 +28,7 @@ func searchChart(r *report.Report, slo *results.SLO) *chart.Chart {
 		if !analysis.HasSamplesFor(results.MetricByKey(slo.Metric).Quantile, t.Operations+t.Failed()) {
 			continue
 		}
-		all = chart.AddPoint(all, r.FullName(r.Variant(t.Variant)), chart.Point{
+		all = chart.AddPoint(all, r.Label(r.Variant(t.Variant)), chart.Point{
 			X:       t.Rate,
 			Y:       stats.Estimate{Center: latency},
 			Tooltip: fmt.Sprintf("%s ops/s: %s", humanize.Count(t.Rate), phrase.Value(results.MetricByKey(slo.Metric), latency)),

@@ -32,8 +32,36 @@ func (Study) Findings(r *report.Report) report.Findings {
 		f.Steps = []doc.Command{{Purpose: "Use only long trials (slow)", Line: line}}
 	}
 	f.Metric = results.MetricThroughput // the rate that was found
+	f.Stats = leadingStats(r)
 	f.Chart = searchChart(r, r.Run.SLO)
 	return f
+}
+
+// leadingStats shows the outcome of the first searches, with a number only if a rate was confirmed.
+func leadingStats(r *report.Report) doc.Stats {
+	var list doc.Stats
+	for _, result := range r.Summary.Results[:min(len(r.Summary.Results), 2*report.StatsPerRow)] {
+		search := result.Search
+		stat := doc.Stat{Name: fmt.Sprintf("Throughput at %s", r.Run.SLO), Subject: r.Label(r.Variant(search.Variant))}
+		bounds := phrase.Range(search.Rate, formatRate)
+		switch {
+		case search.Outcome == results.SearchMissed:
+			stat.Value = "SLO missed"
+			stat.Tone = doc.Bad
+		case search.Outcome != results.SearchFound || contradiction(r, &result) != nil:
+			continue
+		case isWide(search.Rate):
+			stat.Value = bounds
+			stat.Unit = "ops/s"
+			stat.Detail = phrase.CILabel
+		default:
+			stat.Value = formatRate(search.Rate.Center)
+			stat.Unit = "ops/s"
+			stat.Detail = phrase.CILabel + " " + bounds
+		}
+		list = append(list, stat)
+	}
+	return list
 }
 
 // contradiction returns the sustained check of a result if it contradicts the search, and otherwise nil.

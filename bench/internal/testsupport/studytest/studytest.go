@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
@@ -52,12 +54,27 @@ func Wording(t *testing.T, run *results.Run) string {
 	return text
 }
 
-// CheckWording compares the [Wording] of some named runs with testdata/wording.txt.
+// CheckWording compares the [Wording] of some named runs with testdata/wording.txt, and the large
+// numbers of their pages with testdata/stats.txt.
 func CheckWording(t *testing.T, runs map[string]*results.Run) {
 	t.Helper()
-	var got strings.Builder
+	var got, stats strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(runs)) {
 		got.WriteString("-- " + name + " --\n" + Wording(t, runs[name]))
+		stats.WriteString("-- " + name + " --\n" + leadingStats(runs[name]))
 	}
 	golden.Check(t, "testdata/wording.txt", got.String())
+	golden.Check(t, "testdata/stats.txt", stats.String())
+}
+
+// leadingStats returns the large numbers of a run's page, one per line.
+func leadingStats(run *results.Run) string {
+	r := &report.Report{Run: run}
+	all.Analyze(r)
+	stats, _ := doc.First[doc.Stats](report.Sections(r)...)
+	var text strings.Builder
+	for _, s := range stats.Shown() {
+		text.WriteString(phrase.Join(" | ", s.Name, phrase.Join(" ", s.Value, s.Unit), s.Subject, s.Detail) + "\n")
+	}
+	return text.String()
 }

@@ -1,0 +1,152 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// The page states each setting of the variants in a chart once: in their [Report.Labels] if they differ
+// in it, in their [Report.SharedLabel] if it sets them apart from the rest of the run, and in
+// [UsualSettings] if most of the run has it.
+
+// alwaysLabeled holds the settings that a label names even if most variants have the same value, because
+// a throughput or a latency means nothing without them.
+var alwaysLabeled = []string{"target", "clients", "rate"}
+
+// Labels names each of some variants by what sets it apart from the others, such as "16 clients". It
+// ignores the given settings, which a chart may have on an axis. A single variant has an empty label.
+func (r *Report) Labels(variants []*analysis.VariantSummary, ignored ...string) []string {
+	var labels []string
+	for _, v := range variants {
+		labels = append(labels, r.labelAmong(v, variants, ignored...))
+	}
+	return labels
+}
+
+// Label returns the label of a variant among all measured ones.
+func (r *Report) Label(v *analysis.VariantSummary) string {
+	var all []*analysis.VariantSummary
+	for _, other := range r.Run.MeasuredVariants() {
+		all = append(all, r.Variant(other.ID))
+	}
+	return r.labelAmong(v, all)
+}
+
+func (r *Report) labelAmong(v *analysis.VariantSummary, others []*analysis.VariantSummary, ignored ...string) string {
+	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
+		return slices.Contains(ignored, axis) || agreeOn(axis, v, others)
+	})
+	if len(axes) == 0 {
+		return ""
+	}
+	unusual := phrase.Label(&v.Variant, r.unusualAxes(&v.Variant, axes))
+	complete := phrase.Label(&v.Variant, axes)
+	switch {
+	case len(axes) == 1 && complete != "":
+		return complete
+	case v.Variant.Baseline:
+		return cmp.Or(unusual, baselineLabel)
+	}
+	return cmp.Or(unusual, complete, "default settings")
+}
+
+// baselineLabel is the label of a baseline that has only the usual settings.
+const baselineLabel = "baseline"
+
+// inSentence adapts a label for use after a preposition.
+func inSentence(label string) string {
+	if label == baselineLabel {
+		return phrase.OrBaseline("")
+	}
+	return label
+}
+
+// SharedLabel names what one or more variants have in common, as far as it takes to tell them from the
+// rest of the run. Of several settings that always change together, it names the first.
+func (r *Report) SharedLabel(variants ...*analysis.VariantSummary) string {
+	first := &variants[0].Variant
+	var named []string
+	for _, axis := range r.unusualAxes(first, r.VaryingAxes()) {
+		implies := func(earlier string) bool { return r.changeTogether(earlier, axis) }
+		if first.Params[axis] != "" && agreeOn(axis, variants[0], variants) && !slices.ContainsFunc(named, implies) {
+			named = append(named, axis)
+		}
+	}
+	return phrase.Label(first, named)
+}
+
+// titleOf names a variant that is shown by itself. It returns "" if the run has no other.
+func (r *Report) titleOf(v *analysis.VariantSummary) string {
+	return cmp.Or(r.SharedLabel(v), r.Label(v))
+}
+
+// UsualSettings states the settings that labels leave out. It is empty if there are none.
+func UsualSettings(r *Report) doc.Paragraph {
+	usual := map[string]string{}
+	for _, axis := range r.VaryingAxes() {
+		usual[axis] = r.usualValue(axis)
+	}
+	settings := phrase.Settings(usual, r.VaryingAxes())
+	if settings == "" {
+		return doc.Paragraph{}
+	}
+	return doc.Paragraph{Text: "Unless labeled otherwise: " + settings, Tone: doc.Soft}
+}
+
+// unusualAxes returns those of some axes in which a variant does not have the usual value.
+func (r *Report) unusualAxes(v *results.Variant, axes []string) []string {
+	return slices.DeleteFunc(slices.Clone(axes), func(axis string) bool { return v.Params[axis] == r.usualValue(axis) })
+}
+
+// usualValue returns the value of an axis that more than half of the measured variants have. It returns
+// "" if there is none, or if some variant leaves the axis unset, which its label could not say.
+func (r *Report) usualValue(axis string) string {
+	variants := r.Run.MeasuredVariants()
+	counts := map[string]int{}
+	for _, v := range variants {
+		counts[v.Params[axis]]++
+	}
+	if counts[""] > 0 || slices.Contains(alwaysLabeled, axis) {
+		return ""
+	}
+	for value, count := range counts {
+		if 2*count > len(variants) {
+			return value
+		}
+	}
+	return ""
+}
+
+// changeTogether reports whether any two measured variants differ either in both axes or in neither.
+func (r *Report) changeTogether(a, b string) bool {
+	variants := r.Run.MeasuredVariants()
+	for i, v := range variants {
+		for _, w := range variants[:i] {
+			if (v.Params[a] == w.Params[a]) != (v.Params[b] == w.Params[b]) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// agreeOn reports whether all others have the same value of an axis as v.
+func agreeOn(axis string, v *analysis.VariantSummary, others []*analysis.VariantSummary) bool {
+	return !slices.ContainsFunc(others, func(other *analysis.VariantSummary) bool {
+		return other.Variant.Params[axis] != v.Variant.Params[axis]
+	})
+}
+
+// variantsOf returns the variants on a curve.
+func (r *Report) variantsOf(c *analysis.Curve) []*analysis.VariantSummary {
+	var variants []*analysis.VariantSummary
+	for _, p := range c.Points {
+		variants = append(variants, r.Variant(p.Variant))
+	}
+	return variants
+}

@@ -1,0 +1,72 @@
+package overview
+
+import (
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// leadingStats returns the large numbers of the page: a row about the featured load, and a row about the
+// chunk sizes and the settings.
+func leadingStats(o *Overview) []doc.Block {
+	var load, advice doc.Stats
+	if r := o.Runs[ThroughputID]; r != nil {
+		load = report.Vetted(r, loadStats(r))
+	}
+	if r := o.Runs[ChunkSizeID]; r != nil {
+		advice = report.Vetted(r, chunkSizeStats(r))
+	}
+	if r := o.Runs[SettingsID]; r != nil && len(r.Summary.Results) > 0 {
+		const maxChanges = 2
+		changes := report.ChangeStats(r, &r.Summary.Results[0])
+		advice = append(advice, report.Vetted(r, changes[:min(len(changes), maxChanges)])...)
+	}
+	return []doc.Block{load, advice}
+}
+
+// loadStats shows the throughput, latency and CPU time of the featured variant, and the single-client
+// latency.
+func loadStats(r *report.Report) doc.Stats {
+	featured := featuredVariant(r)
+	if featured == nil {
+		return nil
+	}
+	throughput := report.MetricStat(r, featured, results.MetricThroughput)
+	throughput.Subject = featured.Variant.LoadName() + ", " + humanize.Plural(clientsOf(featured), "client")
+	throughput.Detail = phrase.Join(", ", phrase.Stack(&featured.Variant), describeStorage(&featured.Variant))
+	list := doc.Stats{throughput, latencyStat(featured)}
+	for _, v := range report.WorkingVariants(r) {
+		if v != featured && clientsOf(v) == 1 {
+			list = append(list, latencyStat(v))
+			break
+		}
+	}
+	return append(list, report.MetricStat(r, featured, results.MetricLeaderCPU))
+}
+
+// latencyStat shows a variant's p50 and p99 as the overview's table has them.
+func latencyStat(v *analysis.VariantSummary) doc.Stat {
+	isKnown := func(ms string) bool { return ms != doc.Missing && ms != "failed" }
+	stat := doc.Stat{Name: "p50 latency", Subject: humanize.Plural(clientsOf(v), "client")}
+	if p50 := formatMilliseconds(v, results.MetricP50); isKnown(p50) {
+		stat.Value = p50 + " ms"
+	}
+	if p99 := formatMilliseconds(v, results.MetricP99); isKnown(p99) {
+		stat.Detail = "p99 " + p99 + " ms"
+	}
+	return stat
+}
+
+func chunkSizeStats(r *report.Report) doc.Stats {
+	var list doc.Stats
+	for _, c := range r.Summary.Curves {
+		stat := report.PlateauStat(r, &c)
+		name, conditions := describeTransfer(r, &r.Variant(c.Points[0].Variant).Variant)
+		stat.Subject = phrase.Join(", ", name, conditions)
+		list = append(list, stat)
+	}
+	return list
+}

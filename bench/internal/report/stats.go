@@ -1,0 +1,138 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// This file has the large numbers that a page leads with. A study chooses among them for Findings.Stats.
+// Each function returns the zero Stat, which is not shown, unless the run supports the number.
+
+// StatsPerRow is the number of large numbers that fill a row of the page.
+const StatsPerRow = 4
+
+// Vetted returns the large numbers that a page may show of a run. There are none after a consistency
+// violation, and a notable share of failed operations precedes them.
+func Vetted(r *Report, all doc.Stats) doc.Stats {
+	if len(r.Run.Violations()) > 0 {
+		return nil
+	}
+	failures := analysis.NotableFailures(r.Run)
+	if len(failures) == 0 {
+		return all
+	}
+	worst := mostFailures(failures)
+	return slices.Concat(doc.Stats{{
+		Name:    "Failed operations",
+		Value:   humanize.Percent(worst.Share),
+		Subject: r.titleOf(r.Variant(worst.Variant)),
+		Tone:    doc.Bad,
+	}}, all)
+}
+
+// MetricStat shows a variant's value of a metric, which is the one in the table of variants.
+func MetricStat(r *Report, v *analysis.VariantSummary, metric string) doc.Stat {
+	c := columnOf(metric)
+	cell := c.cell(v)
+	e := v.Metrics[metric]
+	isUnreliable := !v.Supports(metric, e) || analysis.IsFailedLatency(metric, e.Center) || r.Summary.Contradiction() != nil
+	if !v.Worked() || cell.Text == "" || isUnreliable {
+		return doc.Stat{}
+	}
+	stat := doc.Stat{Name: phrase.Capitalize(c.Quantity), Value: cell.Text, Subject: r.titleOf(v)}
+	if phrase.IsRate(&c.Metric) || c.Unit == results.UnitRatio {
+		stat.Unit = c.Name
+	}
+	if cell.Range != "" {
+		stat.Detail = phrase.IntervalHeading([]stats.Estimate{e}) + " " + cell.Range
+	}
+	if metric == results.MetricLeaderCPU {
+		stat.Name += " per operation"
+	}
+	return stat
+}
+
+// VariantStats shows a variant's primary metric, followed by its throughput, latency and CPU time unless
+// its load is only the background of a fault.
+func VariantStats(r *Report, v *analysis.VariantSummary, primary string) doc.Stats {
+	all := doc.Stats{MetricStat(r, v, primary)}
+	if primary == results.MetricDowntime || primary == results.MetricCatchUp {
+		return all.Shown()
+	}
+	others := []string{results.MetricThroughput, results.MetricP50, results.MetricP99, results.MetricLeaderCPU}
+	for _, metric := range others {
+		if columnOf(metric).Quantity != columnOf(primary).Quantity {
+			all = append(all, MetricStat(r, v, metric))
+		}
+	}
+	return all.Shown()
+}
+
+// ChangeStat shows the change of a comparison, provided that it is significant, that no operation type
+// pays for a gain, and that the sustained check has neither contradicted nor revised it.
+func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
+	isRevised := slices.ContainsFunc(r.Summary.Sustained, func(s analysis.Sustained) bool {
+		return s.Outcome == analysis.Contradicted || s.Revises() && (c.Variant == s.Variant || c.Load == analysis.Geomean)
+	})
+	isDecided := c.Verdict == stats.Worse || c.Improves(r.Run.Experiment.Margin)
+	if !isDecided || c.Problem != nil || c.Warning != nil || isRevised {
+		return doc.Stat{}
+	}
+	subject := c.Name
+	if c.Variant != "" {
+		pair := []*analysis.VariantSummary{r.Variant(c.Variant), r.Variant(c.Baseline)}
+		subject = phrase.Join(", ", r.Labels(pair)[0], r.SharedLabel(pair...))
+	}
+	return doc.Stat{
+		Name:    "Change in " + results.MetricByKey(c.Metric).Quantity,
+		Value:   phrase.Delta(c.Ratio),
+		Subject: subject,
+		Detail:  phrase.CI(c.Ratio),
+		Tone:    verdictTones[c.Verdict],
+	}
+}
+
+// ChangeStats shows the changes of a result that reach the experiment's margin: first that of the
+// recommended variant, and then the largest. There are none if a warning withholds the result's advice.
+func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
+	if !result.Conclusive() && (result.Warning() != nil || result.Repetitions < result.MinRepetitions) {
+		return nil
+	}
+	bySize := analysis.Result{Comparisons: slices.Clone(result.Comparisons)}
+	bySize.SortComparisons()
+	var changes doc.Stats
+	for _, c := range bySize.Comparisons {
+		switch {
+		case !c.Exceeds(r.Run.Experiment.Margin):
+		case c.Variant == result.Best:
+			changes = slices.Insert(changes, 0, ChangeStat(r, &c))
+		default:
+			changes = append(changes, ChangeStat(r, &c))
+		}
+	}
+	return changes.Shown()
+}
+
+// PlateauStat shows the values that a curve recommends.
+func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
+	if c.Plateau == nil || r.Summary.Contradiction() != nil {
+		return doc.Stat{}
+	}
+	stat := doc.Stat{
+		Name:    "Best " + c.Setting,
+		Value:   listCurveValues(c, c.Plateau.Values, phrase.SettingValue),
+		Subject: r.SharedLabel(r.variantsOf(c)...),
+	}
+	if c.Plateau.MaxLoss > 0 {
+		quantity := results.MetricByKey(c.Metrics[0]).Quantity
+		stat.Detail = fmt.Sprintf("within %s of the best %s", formatBound(c.Plateau.MaxLoss), quantity)
+	}
+	return stat
+}

@@ -1,0 +1,68 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+)
+
+// leadingStats chooses the large numbers of a comparison's page.
+func leadingStats(r *report.Report) doc.Stats {
+	if mean := meanStat(r); mean.Value != "" {
+		return doc.Stats{mean}
+	}
+	all := slices.DeleteFunc(slices.Clone(r.Summary.Results), func(result analysis.Result) bool {
+		return result.Baseline == "" || isTooShort(&result)
+	})
+	isAlone := func(result analysis.Result) bool { return len(result.Comparisons) == 0 }
+	if compared := slices.DeleteFunc(slices.Clone(all), isAlone); len(compared) > 0 {
+		all = compared
+	}
+	if len(all) > analysis.MaxDetailedResults { // a selection of the changes could hide a loss
+		return report.VariantStats(r, r.Variant(all[0].Baseline), all[0].Metric)
+	}
+
+	var list doc.Stats
+	for i := range all {
+		limit := report.StatsPerRow / len(all)
+		if !isAlone(all[i]) {
+			limit = max(limit, 2) // a value and its change
+		}
+		list = append(list, resultStats(r, &all[i], limit)...)
+	}
+	return list
+}
+
+// meanStat shows the average of one change over many loads, unless it would hide an exception.
+func meanStat(r *report.Report) doc.Stat {
+	last := len(r.Summary.Loads) - 1
+	if last < 0 || len(exceptionsToMean(r)) > 0 {
+		return doc.Stat{}
+	}
+	stat := report.ChangeStat(r, &r.Summary.Loads[last])
+	stat.Subject += fmt.Sprintf(", on average over %d loads", last)
+	return stat
+}
+
+// resultStats returns at most limit large numbers: the plateau of a curve, or else the values of the
+// baseline and the largest changes. Only one variant gets absolute values, because two of them would
+// suggest a difference whether or not it is significant.
+func resultStats(r *report.Report, result *analysis.Result, limit int) doc.Stats {
+	if curve := r.CurveOf(result); curve != nil && curve.Plateau != nil {
+		list := report.VariantStats(r, r.Variant(curve.Best), curve.Metrics[0])
+		list = slices.Insert(list, 0, report.PlateauStat(r, curve))
+		return list[:min(len(list), limit)]
+	}
+
+	var changes doc.Stats
+	if analysis.LoadAxis(r.Run) == "" { // another load is not an alternative
+		changes = report.ChangeStats(r, result)
+	}
+	changes = changes[:min(len(changes), limit-1)]
+	values := report.VariantStats(r, r.Variant(result.Baseline), result.Metric)
+	values = values[:min(len(values), limit-len(changes))]
+	return append(values, changes...)
+}
