@@ -57,6 +57,20 @@ func (c *Config) classTags() [numClasses]string {
 	return tags
 }
 
+// classShares returns the expected fraction of the operations that belong to each class.
+func (c *Config) classShares() [numClasses]float64 {
+	large := c.Large.ratio()
+	return [numClasses]float64{
+		SmallPut:        c.PutRatio() * (1 - large),
+		SmallGet:        c.ReadRatio * (1 - large),
+		LargePut:        c.PutRatio() * large,
+		LargeGet:        c.ReadRatio * large,
+		RangeScan:       c.ScanRatio,
+		Insert:          c.InsertRatio,
+		ReadModifyWrite: c.RMWRatio,
+	}
+}
+
 // PutRatio returns the fraction of operations that are plain puts, which is what the other ratios
 // leave. It is negative if they add up to more than 1.
 func (c *Config) PutRatio() float64 {

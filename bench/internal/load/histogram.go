@@ -161,6 +161,9 @@ func (h *Histogram) encode() string {
 		counts = binary.AppendVarint(counts, h.counts[i])
 		emptyRun = 0
 	}
+	if len(counts) == 0 { // the reference implementation writes at least the first bucket
+		counts = binary.AppendVarint(counts, 0)
+	}
 
 	var out, compressed bytes.Buffer
 	w := zlibWriters.Get().(*zlib.Writer)

@@ -2,6 +2,9 @@ package load
 
 import (
 	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -63,6 +66,40 @@ func TestHlogRoundTrip(t *testing.T) {
 		assert.EqualValues(t, r.Operations, count["lag"])
 		assert.Len(t, count, 5)
 		assert.Len(t, starts, 3, "puts in intervals that start at %v ms", starts)
+	})
+}
+
+// An outage leaves empty intervals under every tag, also in the recording of a remote load generator.
+func TestHlogKeepsEmptyIntervals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		target := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
+			if since >= time.Second && since < 3*time.Second {
+				return Result{Err: errors.New("no leader")}
+			}
+			return sleep(ctx, time.Millisecond)
+		})
+		cfg := Config{Clients: 1, Keys: 1, Rate: 10, Duration: 4 * time.Second}
+		local, err := Run(timer.WithFakeTime(t.Context()), cfg, target, nil)
+		require.NoError(t, err)
+		data, err := json.Marshal(local)
+		require.NoError(t, err)
+		var remote Recording
+		require.NoError(t, json.Unmarshal(data, &remote))
+		assert.Equal(t, local.ResponseAll(), remote.ResponseAll())
+
+		var b bytes.Buffer
+		require.NoError(t, remote.WriteHlog(&b))
+		counts := map[string][]int64{}
+		log := hdrhistogram.NewHistogramLogReader(&b)
+		for {
+			h, err := log.NextIntervalHistogram()
+			require.NoError(t, err)
+			if h == nil {
+				break
+			}
+			counts[h.Tag()] = append(counts[h.Tag()], h.TotalCount())
+		}
+		assert.Equal(t, map[string][]int64{"put": {10, 0, 0, 10}, "put-service": {10, 0, 0, 10}, "lag": {40}}, counts)
 	})
 }
 

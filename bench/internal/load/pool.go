@@ -186,19 +186,9 @@ func (p *Pool) failedByClass() [numClasses]uint64 {
 	}
 
 	// Rounding the cumulative shares makes the parts add up to unsent.
-	large := p.cfg.Large.ratio()
-	shares := [numClasses]float64{
-		SmallPut:        p.cfg.PutRatio() * (1 - large),
-		SmallGet:        p.cfg.ReadRatio * (1 - large),
-		LargePut:        p.cfg.PutRatio() * large,
-		LargeGet:        p.cfg.ReadRatio * large,
-		RangeScan:       p.cfg.ScanRatio,
-		Insert:          p.cfg.InsertRatio,
-		ReadModifyWrite: p.cfg.RMWRatio,
-	}
 	var cumulativeShare float64
 	var assigned uint64
-	for class, share := range shares {
+	for class, share := range p.cfg.classShares() {
 		cumulativeShare += share
 		cumulative := min(unsent, uint64(math.Round(cumulativeShare*float64(unsent))))
 		failed[class] += cumulative - assigned

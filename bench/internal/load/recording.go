@@ -181,8 +181,9 @@ func (r *Recording) addInterval(iv *Interval, c *counts) {
 	r.Intervals = append(r.Intervals, *iv)
 
 	var tags []string
-	for _, tag := range r.Config.classTags() {
-		if tag != "" {
+	shares := r.Config.classShares()
+	for class, tag := range r.Config.classTags() {
+		if tag != "" && (shares[class] > 0 || c.response[class].TotalCount() > 0) {
 			tags = append(tags, tag, tag+serviceTagSuffix)
 		}
 	}
