@@ -46,6 +46,7 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 	if env.CPU != Unavailable {
 		fmt.Fprintf(b, "cpu: %s\n", env.CPU)
 	}
+	writeBenchfmtSettings(b, run)
 
 	b.WriteString("Unit ops/s better=higher\n")
 	for _, m := range Metrics {
@@ -65,6 +66,25 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 		case perOperation:
 			fmt.Fprintf(b, "Unit %s better=higher\n", m.Key)
 		}
+	}
+}
+
+// writeBenchfmtSettings writes the settings that the names of the benchmarks leave out as configuration
+// lines, so that benchstat does not pool runs that differ in them. A setting that follows from an axis,
+// as conns does from clients, lists all its values, because the variants of a run belong in one table.
+func writeBenchfmtSettings(b *strings.Builder, run *Run) {
+	values := map[string][]string{}
+	for _, v := range run.MeasuredVariants() {
+		for name, value := range v.Config {
+			// Like the commit, the path of the build must not keep benchstat from comparing two builds.
+			if _, isInName := v.Params[name]; !isInName && value != "" && name != ServerBinKey {
+				values[name] = append(values[name], strings.Join(strings.Fields(value), " "))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		slices.Sort(values[name])
+		fmt.Fprintf(b, "%s: %s\n", strings.ToLower(name), strings.Join(slices.Compact(values[name]), ","))
 	}
 }
 

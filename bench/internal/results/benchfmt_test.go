@@ -47,7 +47,7 @@ func TestBenchfmtParses(t *testing.T) {
 	for _, line := range lines {
 		for _, config := range line.Config {
 			if config.File {
-				assert.Contains(t, []string{"goos", "goarch", "pkg"}, config.Key, "it would split benchstat's tables")
+				assert.Contains(t, []string{"goos", "goarch", "pkg", "op"}, config.Key, "it would split benchstat's tables")
 			}
 		}
 	}
@@ -68,6 +68,35 @@ func TestBenchfmtParses(t *testing.T) {
 		got, _ := lines[0].Value(unit)
 		assert.InEpsilon(t, want, got, 1e-9, unit)
 	}
+}
+
+// All variants of a run have the same configuration, which holds the settings that their names lack.
+func TestBenchfmtHasFixedSettings(t *testing.T) {
+	run := sampleRun()
+	for i := range run.Variants {
+		run.Variants[i].Role = RoleMeasured
+		run.Variants[i].Params = map[string]string{"clients": fmt.Sprint(i + 1)}
+		run.Variants[i].Config = map[string]string{
+			"clients":    fmt.Sprint(i + 1),
+			"conns":      fmt.Sprint(min(i+1, 2)),
+			"value-size": "1KiB",
+			"events":     "kill leader at 1s;\nrestart killed at 2s",
+			ServerBinKey: "old/raftkv",
+		}
+	}
+	reader := benchfmt.NewReader(strings.NewReader(benchfmtText(t, run)), ResultsFile)
+	lines := 0
+	for reader.Scan() {
+		if line, ok := reader.Result().(*benchfmt.Result); ok {
+			lines++
+			assert.Equal(t, "1KiB", line.GetConfig("value-size"))
+			assert.Equal(t, "1,2", line.GetConfig("conns"))
+			assert.Equal(t, "kill leader at 1s; restart killed at 2s", line.GetConfig("events"))
+			assert.Empty(t, line.GetConfig("clients"))
+			assert.Empty(t, line.GetConfig(ServerBinKey))
+		}
+	}
+	assert.Equal(t, 2, lines)
 }
 
 // benchstat compares with the first value of an axis that it sees. That must be the baseline's,
