@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
@@ -42,6 +43,23 @@ func infeasibleRelayReason(s *Settings, identifiesSenders bool) string {
 			"because only there can its relay tell which node has opened a connection", s.Target)
 	}
 	return ""
+}
+
+// waitsForLinks reports whether a put has to wait for a round trip over links that the run simulates.
+func (s *Settings) waitsForLinks() bool {
+	return s.Cluster.Nodes > 1 && s.Uses("link-delay") && !s.Driver().AsyncReplication
+}
+
+// shortTimeoutReason checks that attempt-timeout leaves a put the time to reach a quorum. Even a load
+// of gets begins with puts.
+func (s *Settings) shortTimeoutReason() string {
+	timeout, _ := time.ParseDuration(s.Get("attempt-timeout")) // 0 means no limit
+	roundTrip := 2 * (s.Node.LinkDelay - s.Node.LinkJitter)
+	if timeout == 0 || timeout > roundTrip || !s.Uses("attempt-timeout") || !s.waitsForLinks() {
+		return ""
+	}
+	return fmt.Sprintf("attempt-timeout=%v must exceed the round trip of %v that a put takes with link-delay=%v",
+		timeout, roundTrip, s.Node.LinkDelay)
 }
 
 // replaceJoins makes a built-in experiment use a follower that was cut off in place of a node that

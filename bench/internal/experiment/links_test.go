@@ -125,3 +125,27 @@ settings: {--chunk-size: [1000, 10, 1000, 100000]}
 	assert.Equal(t, []string{"1", "2"}, measuredValues(m, "chunk-size"))
 	assert.Equal(t, []string{"2KiB"}, measuredValues(m, "value-size"))
 }
+
+func TestFailoverHasEnoughClientsForItsLinks(t *testing.T) {
+	for assignments, want := range map[string]string{
+		"link-delay=1ms":               "64",
+		"link-delay=100ms":             "400",
+		"link-delay=100ms target=etcd": "400",
+		"link-delay=100ms clients=8":   "8",
+	} {
+		_, m, err := expandBuiltIn(t, "failover", strings.Fields(assignments)...)
+		require.NoError(t, err)
+		assert.Equal(t, []string{want}, measuredValues(m, "clients"), assignments)
+	}
+}
+
+func TestAttemptTimeoutMustExceedRoundTrip(t *testing.T) {
+	for _, target := range []string{"target=raftkv", "target=etcd"} {
+		_, _, err := expandBuiltIn(t, "failover", target, "link-delay=125ms", "attempt-timeout=200ms")
+		require.ErrorContains(t, err, "attempt-timeout=200ms must exceed the round trip of 250ms")
+		_, _, err = expandBuiltIn(t, "failover", target, "link-delay=125ms", "attempt-timeout=300ms")
+		require.NoError(t, err)
+	}
+	_, _, err := expandBuiltIn(t, "failover", "target=valkey", "link-delay=125ms", "attempt-timeout=200ms")
+	assert.NoError(t, err, "it does not wait for its replicas")
+}

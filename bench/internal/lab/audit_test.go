@@ -76,6 +76,7 @@ func TestAuditTrial(t *testing.T) {
 		seen          results.Trial
 		missing       uint64
 		shortErrors   uint64
+		backlog       uint64
 		want, problem string
 	}{
 		"clean": {seen: results.Trial{Counters: map[string]uint64{}}},
@@ -88,6 +89,11 @@ func TestAuditTrial(t *testing.T) {
 		"unfinished operations": {
 			seen: results.Trial{Counters: map[string]uint64{}, Unfinished: 2},
 			want: "2 operations still had no response 2s after",
+		},
+		"backlog": {
+			seen:    results.Trial{Counters: map[string]uint64{}},
+			backlog: 1190,
+			want:    "the load ended with a backlog",
 		},
 		"missing keys": {
 			seen:    results.Trial{Counters: map[string]uint64{}},
@@ -107,7 +113,7 @@ func TestAuditTrial(t *testing.T) {
 		tr := newTestTrial(newTestPlanner(t, ""), 0, 1)
 		tr.result = c.seen
 		measured := &tr.result
-		tr.audit(&load.Recording{NotFound: c.missing, CountSliceErrors: c.shortErrors, FirstError: "a bug"})
+		tr.audit(&load.Recording{NotFound: c.missing, CountSliceErrors: c.shortErrors, Backlog: c.backlog, FirstError: "a bug"})
 		assertWarning(t, c.want, name, measured.Warnings.String())
 		assertWarning(t, c.problem, name, measured.Problem)
 		assert.Equal(t, c.missing > 0, len(measured.Violations) > 0, "%s: a missing key is a violation", name)
@@ -217,7 +223,7 @@ func TestValueSizeIsBlamedOnlyWithEvidence(t *testing.T) {
 		})
 	}
 	err := blame(nil, errReset, nil)
-	require.ErrorContains(t, err, "not one of 1MiB")
+	require.EqualError(t, err, "puts of 8 bytes succeeded, but a put of 1MiB failed: connection reset by peer")
 	assert.True(t, load.IsPermanent(err))
 
 	assert.Equal(t, cause, blame(errReset), "the server is down")

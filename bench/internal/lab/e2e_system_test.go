@@ -340,10 +340,10 @@ func TestValueAboveMessageLimit(t *testing.T) {
 		"vary: {value-size: [100, 2KiB]}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	for _, trial := range run.TrialsOf("v01", results.TrialMeasured) {
-		assert.NotContains(t, trial.Problem, "accepts a value")
+		assert.NotContains(t, trial.Problem, "bytes succeeded")
 	}
 	problem := run.TrialsOf("v02", results.TrialMeasured)[0].Problem
-	assert.Contains(t, problem, "accepts a value of 8 bytes but not one of 2KiB")
+	assert.Contains(t, problem, "puts of 8 bytes succeeded, but a put of 2KiB failed")
 	assert.Contains(t, problem, errReset.Error())
 	assert.NotContains(t, problem, "start.timeout")
 }

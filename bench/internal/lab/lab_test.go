@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
@@ -72,8 +74,38 @@ func TestWaitingAfterAFailedStart(t *testing.T) {
 
 		trials, err := l.Measure(t.Context(), b)
 		require.NoError(t, err)
-		assert.Contains(t, trials[0].Problem, "target mystore is not responding")
+		assert.Contains(t, trials[0].Problem, "target mystore acknowledged no put")
+		assert.NotContains(t, trials[0].Problem, "start.timeout", "the trial did not wait that long")
 	})
+}
+
+// failingStore fails every put.
+type failingStore struct {
+	electingStore
+
+	err error
+}
+
+func (s *failingStore) Put(context.Context, []byte, []byte) error { return s.err }
+
+func TestAttemptTimeoutIsNotBlamedOnTheStart(t *testing.T) {
+	for cause, mayBeStarting := range map[error]bool{load.ErrAttemptTimeout: false, errors.New("no leader"): true} {
+		l := newTestLab(t, "fixed: {target: mystore, op: put}", target.System{
+			Start: func(context.Context, target.Cluster) (*target.Servers, error) {
+				return &target.Servers{Endpoints: []string{"here"}}, nil
+			},
+			Connect: func(context.Context, target.Connection) (target.Client, error) {
+				return &failingStore{err: cause}, nil
+			},
+		})
+		synctest.Test(t, func(t *testing.T) {
+			trials, err := l.Measure(t.Context(), Batch{Jobs: []Job{{Variant: &l.planner.matrix.Variants[0]}}})
+			require.NoError(t, err)
+			problem := trials[0].Problem
+			assert.Contains(t, problem, cause.Error())
+			assert.Equal(t, mayBeStarting, strings.Contains(problem, "start.timeout"), problem)
+		})
+	}
 }
 
 // delayingStore acknowledges each put after a delay.

@@ -194,9 +194,14 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 			lastErr = err
 		}
 		if t.failsFast || timer.Sleep(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("target %s is not responding: %w; %s", t.variant.Settings.Target, lastErr, startTimeoutAdvice)
+			break
 		}
 	}
+	err := fmt.Errorf("target %s acknowledged no put: %w", t.variant.Settings.Target, lastErr)
+	if t.failsFast || errors.Is(lastErr, load.ErrAttemptTimeout) { // the start timeout has cut nothing short
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, startTimeoutAdvice)
 }
 
 // watch returns a context that is canceled when a server exits, with the reason as its cause, unless

@@ -17,9 +17,9 @@ func singlePut(cfg load.Config) load.Config {
 }
 
 // blameValueSize finds out whether puts have failed with err because the values of cfg are too
-// large. Servers report their message limit in many ways, and some just close the connection, so it
-// tries the largest value between two tiny ones, using preload. If only the tiny ones are accepted,
-// it returns a permanent error that says so, and otherwise err.
+// large. It tries the largest value between two tiny ones, using preload. If only the tiny ones are
+// acknowledged, it returns a permanent error that says so, and otherwise err. That does not show why:
+// the value may exceed a limit, or take so long on a slow link that the leader steps down.
 func blameValueSize(err error, cfg load.Config, preload func(load.Config) error) error {
 	const tinySize = 8
 	largest := int(cfg.SmallSizes().Max())
@@ -43,6 +43,6 @@ func blameValueSize(err error, cfg load.Config, preload func(load.Config) error)
 	if rejection == nil || errors.Is(rejection, external.ErrSpaceLimit) || put(tinySize) != nil {
 		return err
 	}
-	return load.Permanent(fmt.Errorf("the server accepts a value of %d bytes but not one of %s: use smaller values, "+
-		"or raise its limit on the size of a message (%w)", tinySize, setting.Size(largest), rejection))
+	return load.Permanent(fmt.Errorf("puts of %d bytes succeeded, but a put of %s failed: %w",
+		tinySize, setting.Size(largest), rejection))
 }

@@ -60,7 +60,8 @@
 // After the window, both wait up to Config.DrainTimeout for operations in flight, but an open loop
 // that is behind its schedule waits only up to Config.BacklogTimeout. The operations that remain
 // are reported as Recording.Unfinished. If Config.RecoveryTimeout is set, both timeouts start when
-// the target serves again.
+// the target serves again, and the operations that were not sent in the window remain as
+// Recording.Backlog instead.
 //
 // Only acknowledged operations enter the latency histograms, which merge without loss. The counts
 // in the .hlog file, in the intervals and in Recording.Operations therefore agree. Errors are

@@ -120,6 +120,7 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 			return true
 		}
 		drainStart = e.now()
+		e.recovered.Store(ctx.Err() == nil)
 	}
 	if e.pacer != nil {
 		backlogDeadline := drainStart + min(e.cfg.BacklogTimeout, e.cfg.DrainTimeout)
@@ -222,6 +223,9 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		}
 		e.complete(client, op.class(), start, end, result.Err)
 		if result.Err != nil {
+			if e.pacer != nil && start >= e.windowEnd && e.stopped.Load() && e.recovered.Load() {
+				return // the operation is part of Recording.Backlog
+			}
 			if !e.handleError(ctx, op.class(), due, result.Err) {
 				return
 			}

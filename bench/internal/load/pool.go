@@ -26,6 +26,7 @@ type Pool struct {
 	due       uint64                    // number of operations that are due in an open loop's window
 	abandoned [numClasses]atomic.Uint64 // operations that were sent but received no response
 	backedOff atomic.Bool               // see Recording.BackedOff
+	recovered atomic.Bool               // the target was serving after the window; see Config.RecoveryTimeout
 
 	// OnSliceEnd, if not nil, is called after the last response of each slice, before the pool
 	// spends CPU time on aggregating the results.
@@ -166,6 +167,13 @@ func (p *Pool) Recording() *Recording {
 	if p.pacer != nil {
 		finished := r.counts.operations + r.counts.totalErrors()
 		r.Unfinished = p.due - min(p.due, finished)
+		if p.recovered.Load() {
+			r.Backlog = r.Unfinished
+			for class := range numClasses {
+				r.Backlog -= min(r.Backlog, p.abandoned[class].Load())
+			}
+			r.Unfinished -= r.Backlog
+		}
 	}
 	r.finish(p.recorder)
 	r.BackedOff = p.backedOff.Load()

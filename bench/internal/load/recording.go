@@ -49,8 +49,12 @@ type Recording struct {
 	// BackedOff reports that the target asked the load to slow down, and that Config.Throttle obeyed.
 	BackedOff bool
 	// Unfinished is the number of operations that had no response when the drain ended. In an open
-	// loop, it includes operations that were due in the window but never sent.
+	// loop, it includes operations that were due in the window but never sent, other than the Backlog.
 	Unfinished uint64
+	// Backlog is the number of operations of an open loop that were waiting for a free client at the end
+	// of the window, and that the drain was too short for, although the target was serving. They have not
+	// failed. It is 0 without Config.RecoveryTimeout.
+	Backlog uint64
 	// FailedByClass breaks the sum of Errors and Unfinished down by Class.
 	FailedByClass [numClasses]uint64
 	// WarmupOperations is the number of acknowledged operations that preceded the window.

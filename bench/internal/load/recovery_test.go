@@ -101,3 +101,32 @@ func TestRecovery(t *testing.T) {
 		}
 	}
 }
+
+// Operations that wait for a free client have failed only if the target is down.
+func TestBacklogIsNotAFailure(t *testing.T) {
+	for name, tt := range map[string]struct {
+		hangs               func(since time.Duration) bool
+		unfinished, backlog uint64
+	}{
+		"serving":           {hangs: func(time.Duration) bool { return false }, backlog: 86},
+		"one response lost": {hangs: func(since time.Duration) bool { return since == 0 }, unfinished: 1, backlog: 92},
+		"down":              {hangs: func(time.Duration) bool { return true }, unfinished: 100},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			target := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
+				if tt.hangs(since) {
+					return sleep(ctx, time.Hour)
+				}
+				return sleep(ctx, 300*time.Millisecond)
+			})
+			r, err := Run(timer.WithFakeTime(t.Context()), Config{
+				Clients: 2, Keys: 1, Rate: 100,
+				Duration: time.Second, DrainTimeout: time.Second, RecoveryTimeout: time.Second,
+			}, target, nil)
+			require.NoError(t, err)
+			assert.Equal(t, tt.backlog, r.Backlog, name)
+			assert.Equal(t, tt.unfinished, r.Unfinished, name)
+			assert.Equal(t, tt.unfinished, r.FailedByClass[SmallPut], name)
+		})
+	}
+}

@@ -102,6 +102,9 @@ type Trial struct {
 	// Unfinished is the number of operations that were still in flight at the end of the drain.
 	// They are acceptable only in a trial that injects faults.
 	Unfinished uint64 `json:"unfinished,omitempty"`
+	// Backlog is the number of operations that an experiment with faults had no time left for, although
+	// the cluster was serving. They count neither as failed nor in the latencies.
+	Backlog uint64 `json:"backlog,omitempty"`
 	// OpsPerS is the throughput in acknowledged operations per second. It equals Operations divided
 	// by WindowS, unless the trial has ShortSlices.
 	OpsPerS float64 `json:"ops_per_s"`

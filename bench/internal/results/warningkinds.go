@@ -26,6 +26,7 @@ const (
 	WarnNotCaughtUp        WarningKind = "not-caught-up"
 	WarnDowntimeUnknown    WarningKind = "downtime-unknown"
 	WarnClientLimit        WarningKind = "client-limit"
+	WarnBacklog            WarningKind = "backlog"
 	WarnElection           WarningKind = "election"
 	WarnNoCounters         WarningKind = "no-counters"
 	WarnErrors             WarningKind = "errors"
@@ -215,6 +216,12 @@ var wordings = []wording{
 		fact: "operations waited for a free client, so the bottleneck may be clients={{.clients}} and not the " +
 			"target",
 		remedy: "try --set clients={{.suggested}}",
+	},
+	{
+		kind: WarnBacklog,
+		fact: "clients={{.clients}} did not keep up with rate={{.rate}}, so the load ended with a backlog, which the " +
+			"errors and latencies omit",
+		remedy: "try --set clients={{.suggested}} or a lower rate",
 	},
 	{kind: WarnElection, fact: "a leader election occurred during the measurement window"},
 	{kind: WarnNoCounters, fact: "counters are missing because a node exited or did not respond"},

@@ -143,12 +143,18 @@ func (c *client) Close() error {
 
 // attempt makes one call to a node, within timeout unless that is 0.
 func (c *client) attempt(ctx context.Context, node int, op call, a arguments, timeout time.Duration) (reply, error) {
+	var deadline time.Time
 	if timeout > 0 {
+		deadline = time.Now().Add(timeout)
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
+		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
 	r, err := c.nodes.send(ctx, node, op, a)
+	// A connection or a server may notice the deadline before ctx does.
+	if err != nil && timeout > 0 && !time.Now().Before(deadline) {
+		err = fmt.Errorf("%w=%v: %w", load.ErrAttemptTimeout, timeout, err)
+	}
 	return r, c.nodes.explain(err, len(a.value))
 }
 

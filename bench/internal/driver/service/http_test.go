@@ -234,6 +234,9 @@ func TestFailover(t *testing.T) {
 
 		leader.Store(0)
 		paused.Store(1)
+		err := c.Put(t.Context(), []byte("k"), nil)
+		require.ErrorIs(t, err, load.ErrAttemptTimeout)
+		require.ErrorContains(t, err, "no response within attempt-timeout=300ms")
 		testutil.Eventually(t, "a put at the new leader", func() bool { return c.Put(t.Context(), []byte("k"), nil) == nil })
 		if f.HasLeader() {
 			number, err := f.Leader(t.Context(), f.connection)
