@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -321,6 +322,16 @@ func pprofCommand(r *Report, variant string) string {
 		return ""
 	}
 	return PprofViewer + " " + strings.Join(paths, " ")
+}
+
+// ProfilePerOperation returns the path of a leader's CPU profile that is scaled to one operation, or ""
+// if the run directory lacks it.
+func (r *Report) ProfilePerOperation(leader *results.CPUProfile) string {
+	file := profilePath(r.Dir, leader.Dir, results.PerOperation.ProfileFile())
+	if _, err := os.Stat(file); err != nil {
+		return ""
+	}
+	return file
 }
 
 // diffCommand returns a command that shows the difference in CPU time per unit of work between the

@@ -1,0 +1,136 @@
+package diff
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// mainMetrics are shown for every pair. A pair that has a table to itself also gets the moreMetrics.
+var (
+	mainMetrics = []string{
+		results.MetricThroughput, results.MetricP50, results.MetricP99, results.MetricCPUPerOp, results.MetricAllocs,
+	}
+	moreMetrics = []string{results.MetricAllocBytes, results.MetricLeaderCPU}
+)
+
+// headings replace the names of the metrics that do not say that they are per operation.
+var headings = map[string]string{results.MetricCPUPerOp: "CPU/op", results.MetricLeaderCPU: "leader CPU/op"}
+
+func heading(metric string) string { return cmp.Or(headings[metric], results.MetricByKey(metric).Name) }
+
+// changesSection compares the metrics of the pairs from two runs. shown has the differences that it
+// need not repeat.
+func changesSection(pairs []pair, shown []difference) doc.Section {
+	a := &pairs[0].variants[0].report.Run.Experiment
+	b := &pairs[0].variants[1].report.Run.Experiment
+	metrics := mainMetrics
+	// An experiment may be about something else, such as downtime.
+	if key := results.MetricByKey(a.Metric).Key; key != results.MetricBytesPerSecond && !slices.Contains(metrics, key) {
+		metrics = slices.Concat([]string{key}, metrics)
+	}
+
+	var table doc.Table
+	if len(pairs) == 1 {
+		table = pairTable(pairs[0], slices.Concat(metrics, moreMetrics))
+	} else {
+		table = pairsTable(pairs, metrics)
+	}
+	if others := describeOthers(commonDifferences(pairs), shown); others != "" {
+		table.Notes = append(table.Notes, "These runs also differ in "+others+".")
+	}
+	title := "Changes"
+	if pairs[0].name != "" {
+		title += " in " + humanize.List(slices.Compact([]string{a.Name, b.Name}))
+	}
+	return doc.Section{Title: title, Blocks: []doc.Block{table}}
+}
+
+// pairTable has a row for each metric that either variant has.
+func pairTable(p pair, metrics []string) doc.Table {
+	table := doc.Table{
+		Title:   p.name,
+		Columns: append(doc.TextColumns(""), doc.NumberColumns(labels[0], labels[1], "change")...),
+	}
+	for _, metric := range metrics {
+		a := p.variants[0].cell(metric)
+		b := p.variants[1].cell(metric)
+		if a.Text != "" || b.Text != "" {
+			table.AddRow(heading(metric), a.PlainText(), b.PlainText(), p.change(metric))
+		}
+	}
+	return table
+}
+
+// pairsTable has a row for each pair, with the values of the first metric and the changes in all. The
+// names come last, where they can wrap.
+func pairsTable(pairs []pair, metrics []string) doc.Table {
+	table := doc.Table{Columns: doc.NumberColumns(labels[0], labels[1], "change")}
+	table.Groups = []doc.ColumnGroup{{First: 0, Heading: heading(metrics[0])}, {First: 3, Heading: "change in"}}
+	for _, metric := range metrics[1:] {
+		table.Columns = append(table.Columns, doc.NumberColumns(heading(metric))...)
+	}
+	table.Columns = append(table.Columns, doc.TextColumns("variant")...)
+
+	usual := usualParams(pairs)
+	if settings := phrase.Settings(usual, pairs[0].axes()); settings != "" {
+		table.Title = settings + ", unless noted"
+	}
+	common := commonDifferences(pairs)
+	for _, p := range pairs {
+		row := []string{p.variants[0].cell(metrics[0]).PlainText(), p.variants[1].cell(metrics[0]).PlainText()}
+		for _, metric := range metrics {
+			row = append(row, p.change(metric))
+		}
+		params := p.params()
+		maps.DeleteFunc(params, func(name, value string) bool { return usual[name] == value })
+		name := cmp.Or(phrase.Settings(params, p.axes()), p.name)
+		table.AddRow(append(row, phrase.Join("; differs in ", name, describeOthers(p.differences(), common)))...)
+	}
+	return table
+}
+
+// usualParams returns the params that every pair has, and more than two thirds with the same value.
+func usualParams(pairs []pair) map[string]string {
+	usual := map[string]string{}
+	for _, axis := range pairs[0].axes() {
+		counts := map[string]int{}
+		for _, p := range pairs {
+			counts[p.params()[axis]]++
+		}
+		for value, count := range counts {
+			if counts[""] == 0 && 3*count > 2*len(pairs) {
+				usual[axis] = value
+			}
+		}
+	}
+	return usual
+}
+
+// cell formats the value of a metric as the variant's own report does.
+func (v variant) cell(metric string) report.Cell {
+	if !v.Worked() {
+		return report.Cell{}
+	}
+	return report.MetricCell(v.VariantSummary, metric)
+}
+
+// change formats the change in a metric. There is none unless both variants have an exact value.
+func (p pair) change(metric string) string {
+	var values [2]float64
+	for i, v := range p.variants {
+		e := v.Metrics[metric]
+		if !v.Worked() || e.Center <= 0 || e.Censored || analysis.IsFailedLatency(metric, e.Center) {
+			return doc.Missing
+		}
+		values[i] = e.Center
+	}
+	return humanize.Delta(values[1] / values[0])
+}

@@ -1,0 +1,187 @@
+// Package diff compares two recorded runs, which it calls A and B.
+//
+// It states changes without confidence intervals or verdicts. The repetitions of a run show the noise
+// within that run, but not how far the machine has drifted since the other one.
+package diff
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
+)
+
+const driftNote = "Separate runs include the machine's drift. For a verdict, compare within one run, with --vary."
+
+// labels name the two sides. Every array of two in this package is in this order.
+var labels = [2]string{"A", "B"}
+
+// Side is a run or an overview.
+type Side struct {
+	// Dir is its directory.
+	Dir string
+	// Reports has the run, or the runs of the overview. It must not be empty.
+	Reports []*report.Report
+}
+
+func (s Side) isOverview() bool { return s.Dir != s.Reports[0].Dir }
+
+// Digest returns what has changed from a to b, as a document for the terminal. The error is a
+// *results.UsageError, unless the sides have variants in common and only lack valid trials of them.
+func Digest(a, b Side) (doc.Document, error) {
+	sides := [2]Side{a, b}
+	if err := validate(sides); err != nil {
+		return doc.Document{}, err
+	}
+	parts, err := match(sides)
+	if err != nil {
+		return doc.Document{}, err
+	}
+	pairs := slices.Concat(parts...)
+	if !slices.ContainsFunc(pairs, pair.worked) {
+		i := slices.IndexFunc(pairs[0].variants[:], func(v variant) bool { return !v.Worked() })
+		return doc.Document{}, fmt.Errorf("no variant has a result in both runs: %s has %s",
+			sides[i].Dir, pairs[0].variants[i].problem())
+	}
+
+	d := doc.Document{Compact: true}
+	for i, s := range sides {
+		text := fmt.Sprintf("%s  %s · %s", labels[i], s.Dir, phrase.Time(s.Reports[0].Run.Started))
+		d.Preface = append(d.Preface, doc.Paragraph{Text: text})
+	}
+	d.Sections = append(d.Sections, differencesSection(pairs))
+	for _, part := range parts {
+		d.Sections = append(d.Sections, changesSection(part, commonDifferences(pairs)))
+	}
+	d.Sections = append(d.Sections,
+		doc.Section{Blocks: slices.Concat(caveats(a, 0, pairs), caveats(b, 1, pairs), doc.Paragraphs(driftNote))},
+		profilesSection(pairs),
+	)
+	return d, nil
+}
+
+func validate(sides [2]Side) error {
+	a, errA := os.Stat(sides[0].Dir)
+	b, errB := os.Stat(sides[1].Dir)
+	if errA == nil && errB == nil && os.SameFile(a, b) {
+		return results.Usagef("%s and %s are the same run; name two different ones", sides[0].Dir, sides[1].Dir)
+	}
+	for _, s := range sides {
+		if s.Reports[0].Run.SLO != nil {
+			return results.Usagef("%s is an SLO search, whose trials have no fixed load to compare; "+
+				`use "report" with both runs to see their results`, s.Dir)
+		}
+	}
+	return nil
+}
+
+// caveats returns what limits the results of one side, which has the given index in each pair.
+func caveats(s Side, index int, pairs []pair) []doc.Block {
+	label := labels[index]
+	alerts := doc.Note{Severity: doc.Alert}
+	warnings := doc.Note{Severity: doc.Warning}
+	warn := func(text string) {
+		if !slices.Contains(warnings.Items, text) {
+			warnings.Items = append(warnings.Items, text)
+		}
+	}
+
+	background := 0.0
+	for _, r := range s.Reports {
+		if violations := r.Run.Violations(); len(violations) > 0 {
+			alerts.Items = append(alerts.Items, label+" has consistency violations, such as "+violations[0])
+		}
+		if !r.Run.Complete {
+			warn(label + " did not run to its end.")
+		}
+		// At --endpoints, the other programs may be the store.
+		if r.Run.Noisy() && !slices.Contains(r.ValuesOf("topology"), cluster.External) {
+			background = max(background, r.Run.BackgroundCPU)
+		}
+	}
+	if background > 0 {
+		warn(fmt.Sprintf("Other programs used %s of the CPU time during %s.", humanize.Percent(background), label))
+	}
+
+	var doubts []string
+	for _, p := range pairs {
+		v := p.variants[index]
+		if problem := v.problem(); problem != "" {
+			warn(phrase.Join(" with ", label, p.name) + " has " + problem + ".")
+		}
+		for _, w := range v.report.Summary.Warnings {
+			if slices.Contains(w.Variants, v.Variant.ID) && !slices.Contains(doubts, w.Fact()) {
+				doubts = append(doubts, w.Fact())
+			}
+		}
+	}
+	if len(doubts) > 0 {
+		text := label + ": " + doubts[0]
+		if len(doubts) > 1 {
+			text += fmt.Sprintf(" (its report has %s)", humanize.Plural(len(doubts)-1, "more warning"))
+		}
+		warn(text + ".")
+	}
+
+	var unmatched doc.Paragraph
+	if total := len(s.variants()); total > len(pairs) {
+		unmatched.Text = fmt.Sprintf("%s has no counterpart for %d of the %d variants of %s.",
+			labels[1-index], total-len(pairs), total, label)
+	}
+	return []doc.Block{alerts, warnings, unmatched}
+}
+
+// problem says what has gone wrong with a variant, as the object of "has", or returns "".
+func (v variant) problem() string {
+	reason, _, _ := strings.Cut(v.Error, "\n")
+	switch {
+	case v.Failed:
+		return phrase.Join(": ", "failed", reason)
+	case v.Trials == 0:
+		return phrase.Join(": ", "no valid trial", reason)
+	case reason != "":
+		return "a trial that was excluded: " + reason
+	case v.Errors > 0:
+		return humanize.Plural(int(v.Errors), "failed operation")
+	}
+	return ""
+}
+
+// profilesSection has a command for each variant that both sides have profiled in the same way.
+func profilesSection(pairs []pair) doc.Section {
+	var commands []doc.Block
+	for _, p := range pairs {
+		a, sharedA := p.variants[0].profile()
+		b, sharedB := p.variants[1].profile()
+		if a == "" || b == "" || sharedA != sharedB {
+			continue
+		}
+		line := fmt.Sprintf("%s -diff_base \\\n  %s \\\n  %s", report.PprofViewer, cli.ShellQuote(a), cli.ShellQuote(b))
+		commands = append(commands, doc.Paragraph{Text: p.name}, doc.Code(line))
+	}
+	if commands == nil {
+		return doc.Section{Attached: true, Blocks: doc.Paragraphs("The runs have no CPU profiles that can be compared.")}
+	}
+	return doc.Section{Title: "Change in the CPU profile, per operation", Blocks: commands}
+}
+
+// profile returns the path of the CPU profile of the variant's leader, or "", and whether it also covers
+// the other nodes and the load generator.
+func (v variant) profile() (path string, shared bool) {
+	for _, kind := range []string{results.TrialMeasured, results.TrialProfile} {
+		for _, t := range v.report.Run.TrialsOf(v.Variant.ID, kind) {
+			if t.LeaderProfile != nil && t.Outcome == results.OutcomeOK {
+				return v.report.ProfilePerOperation(t.LeaderProfile), t.LeaderProfile.Shared
+			}
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,117 @@
+package diff
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/golden"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// newRun returns a run with one trial for each value of clients, in which each client has the given
+// throughput.
+func newRun(name string, opsPerS float64, clients ...int) *results.Run {
+	info := results.ExperimentInfo{Name: name, Axes: []string{"clients"}, Repetitions: 1, DurationS: 10}
+	b := runtest.NewBuilder(1, info)
+	for _, n := range clients {
+		v := b.AddMeasured(opsPerS*float64(n), 1e9/opsPerS, fmt.Sprint("clients=", n))
+		b.Run.Trials = append(b.Run.Trials, b.NewTrial(*v, 1))
+	}
+	return b.Run
+}
+
+// side returns a single run, or an overview of several.
+func side(dir string, runs ...*results.Run) Side {
+	s := Side{Dir: dir}
+	for _, run := range runs {
+		r := &report.Report{Dir: dir, Run: run}
+		if len(runs) > 1 {
+			r.Dir = filepath.Join(dir, run.Experiment.Name)
+		}
+		all.Analyze(r)
+		s.Reports = append(s.Reports, r)
+	}
+	return s
+}
+
+func text(t *testing.T, a, b Side) string {
+	t.Helper()
+	d, err := Digest(a, b)
+	require.NoError(t, err)
+	return d.Text()
+}
+
+func TestTwoLoads(t *testing.T) {
+	path, err := filepath.Abs("testdata/loads.txt")
+	require.NoError(t, err)
+	t.Chdir(t.TempDir())
+	a := newRun("one", 1000, 16)
+	b := newRun("other", 400, 64)
+	a.Variants[0].Config["peer-fast-path"] = "on"
+	a.Variants[0].Server = "2f6c1a9be0d1"
+	b.Variants[0].Server = "3c721a1821f3"
+	b.Environment.Cores = 8
+	b.Trials[0].WindowS = 4
+	b.Command = append(b.Command, "--warmup", "5s")
+	const leaderDir = "pprof/v01/leader"
+	for dir, run := range map[string]*results.Run{"a": a, "my b": b} {
+		run.Trials[0].LeaderProfile = &results.CPUProfile{Dir: leaderDir}
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, leaderDir), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, leaderDir, results.PerOperation.ProfileFile()), nil, 0o600))
+	}
+	golden.Check(t, path, text(t, side("a", a), side("my b", b)))
+
+	assert.NotContains(t, text(t, side("a", a), side("moved", b)), "diff_base", "the file is missing")
+	b.Trials[0].LeaderProfile.Shared = true
+	assert.NotContains(t, text(t, side("a", a), side("my b", b)), "diff_base", "it covers other processes")
+}
+
+func TestOverviews(t *testing.T) {
+	a := side("a", newRun("first", 1000, 1, 2, 4, 8), newRun("second", 50, 1))
+	first := newRun("first", 2000, 4, 2, 1)
+	first.Trials[0].Downgrade(results.OutcomeFailed, "node 2 exited")
+	first.Trials[1].Errors = 3
+	first.Trials[1].Violations = []string{"a write was lost"}
+	first.Trials[2].Warnings.Add(results.WarnElection.New())
+	first.Variants[2].Config["storage"] = "wal"
+	second := newRun("second", 25, 1)
+	second.Complete = false
+	second.BackgroundCPU = 0.4
+	second.Variants[0].Config["value-size"] = "1KiB"
+	golden.Check(t, "testdata/overviews.txt", text(t, a, side("b", first, second)))
+}
+
+func TestOtherExperimentsMatchByWorkload(t *testing.T) {
+	overview := side("a", newRun("first", 1000, 1, 2), newRun("second", 1000, 4, 8))
+	run := newRun("load", 1000, 8)
+	assert.Contains(t, text(t, overview, side("b", run)), "Changes in second and load   clients=8")
+	assert.Contains(t, text(t, side("b", run), overview), "A has no counterpart for 3 of the 4 variants of B")
+
+	run.Variants[0].Config["value-size"] = "1KiB"
+	_, err := Digest(overview, side("b", run))
+	assert.EqualError(t, err, "a and b have no variant in common; the closest two differ in value-size (256 B → 1KiB)")
+}
+
+func TestUnusableValuesHaveNoChange(t *testing.T) {
+	a := side("a", newRun("load", 1000, 1))
+	run := newRun("load", 1000, 1)
+	trial := &run.Trials[0]
+	trial.Response[results.AllOperations] = results.Latency{Count: 1, P50Ns: 1e6, P99Ns: results.FailedLatencyNs}
+	trial.CensoredMetrics = []string{results.MetricP50}
+	trial.Processes = nil
+	got := strings.Join(strings.Fields(text(t, a, side("b", run))), " ")
+	assert.Regexp(t, `at least 1 ms – p99 \S+ ms failed – CPU/op \S+ ms – – allocs/op 240 – –`, got)
+
+	trial.Superseded = true
+	_, err := Digest(a, side("b", run))
+	assert.EqualError(t, err, "no variant has a result in both runs: b has no valid trial")
+}

@@ -1,0 +1,135 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// difference is a setting or another condition that has different values in A and B.
+type difference struct{ name, a, b string }
+
+func formatDifferences(all []difference) []string {
+	var texts []string
+	for _, d := range all {
+		texts = append(texts, fmt.Sprintf("%s (%s → %s)", d.name, d.a, d.b))
+	}
+	return texts
+}
+
+// conditions describes how a variant was measured, apart from its settings. The names and their order
+// are the same for all variants.
+func (v variant) conditions() []doc.Property {
+	run := v.report.Run
+	env := run.Environment
+	if v.Variant.Server != "" { // a run can have several builds, and their paths do not matter
+		env.ServerBin = ""
+		env.ServerInfo = v.Variant.Server
+	}
+	var targetFile string
+	for _, file := range run.TargetFiles {
+		if file.Target == string(v.Variant.Target()) {
+			targetFile = fmt.Sprintf("SHA-256 %.12s", file.SHA256)
+		}
+	}
+	trials := run.TrialsOf(v.Variant.ID, results.TrialMeasured)
+	isProfiled := slices.ContainsFunc(trials, func(t *results.Trial) bool { return len(t.Profiles) > 0 })
+	duration := run.Experiment.DurationS
+	if len(trials) == 1 && v.Worked() && !run.Experiment.Interleaved { // an interrupt may have shortened it
+		duration = trials[0].WindowS
+	}
+	return append([]doc.Property{
+		{Name: "endpoints", Value: flagValue(run.Command, "--endpoints")},
+		{Name: "target file", Value: targetFile},
+		{Name: "warmup", Value: flagValue(run.Command, "--warmup")},
+		{Name: "duration", Value: humanize.Seconds(duration)},
+		{Name: "valid trials", Value: strconv.Itoa(v.Trials)},
+		{Name: "interleaved", Value: strconv.FormatBool(run.Experiment.Interleaved)},
+		{Name: "profiled while measured", Value: strconv.FormatBool(isProfiled)},
+		{Name: "machines", Value: strconv.Itoa(max(1, env.Machines))},
+	}, report.Machine(env)...)
+}
+
+// flagValue returns the values of a flag that a run records only in its command line.
+func flagValue(command []string, flag string) string {
+	var values []string
+	for i, arg := range command {
+		if value, ok := strings.CutPrefix(arg, flag+"="); ok || i > 0 && command[i-1] == flag {
+			values = append(values, value)
+		}
+	}
+	return strings.Join(values, ",")
+}
+
+// differences returns the settings and the other conditions in which the variants differ.
+func (p pair) differences() []difference {
+	all := slices.Clone(p.settings)
+	b := p.variants[1].conditions()
+	for i, a := range p.variants[0].conditions() {
+		if a.Value != b[i].Value {
+			all = append(all, difference{name: a.Name, a: cmp.Or(a.Value, doc.Missing), b: cmp.Or(b[i].Value, doc.Missing)})
+		}
+	}
+	return all
+}
+
+// commonDifferences returns the differences that all pairs have.
+func commonDifferences(pairs []pair) []difference {
+	common := pairs[0].differences()
+	for _, p := range pairs[1:] {
+		own := p.differences()
+		common = slices.DeleteFunc(common, func(d difference) bool { return !slices.Contains(own, d) })
+	}
+	return common
+}
+
+// describeOthers lists the differences that have not been shown yet. It returns "" if there are none.
+func describeOthers(all, shown []difference) string {
+	others := slices.DeleteFunc(slices.Clone(all), func(d difference) bool { return slices.Contains(shown, d) })
+	return humanize.List(formatDifferences(others))
+}
+
+// differencesSection shows the differences that all pairs have. The others are next to their results.
+func differencesSection(pairs []pair) doc.Section {
+	table := doc.Table{Columns: doc.TextColumns("", labels[0], labels[1])}
+	for _, d := range commonDifferences(pairs) {
+		table.AddRow(d.name, d.a, d.b)
+	}
+	for i, label := range labels {
+		if settings := exclusiveSettings(pairs, i); len(settings) > 0 {
+			table.Notes = append(table.Notes,
+				fmt.Sprintf("Only %s has recorded %s.", label, humanize.ShortList(settings, phrase.MaxNamed)))
+		}
+	}
+	if table.Notes == nil && !slices.ContainsFunc(pairs, func(p pair) bool { return len(p.differences()) > 0 }) {
+		table.Notes = []string{"The recorded settings, build and machine are the same."}
+	}
+	isUnidentified := func(v variant) bool { return v.report.Run.Environment.Dirty != "false" }
+	if isUnidentified(pairs[0].variants[0]) && isUnidentified(pairs[0].variants[1]) {
+		table.Notes = append(table.Notes, "The builds may differ in uncommitted changes.")
+	}
+	return doc.Section{Title: "Differences", Blocks: []doc.Block{table}}
+}
+
+// exclusiveSettings returns the settings that only the side with the given index has, because the
+// other one has another release or another target.
+func exclusiveSettings(pairs []pair, index int) []string {
+	settings := map[string]bool{}
+	for _, p := range pairs {
+		for name, value := range p.variants[index].Variant.Config {
+			if _, recorded := p.variants[1-index].Variant.Config[name]; !recorded && value != "" {
+				settings[phrase.Setting(name, value)] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(settings))
+}

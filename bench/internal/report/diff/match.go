@@ -1,0 +1,162 @@
+package diff
+
+import (
+	"cmp"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// variant is a variant together with its run.
+type variant struct {
+	*analysis.VariantSummary
+
+	report *report.Report
+}
+
+// setting returns the effective value of a setting, or "" if the run has not recorded it.
+func (v variant) setting(name string) string {
+	return cmp.Or(v.Variant.Config[name], v.Variant.Params[name])
+}
+
+// variants returns all variants but the A/A controls.
+func (s Side) variants() []variant {
+	var all []variant
+	for _, r := range s.Reports {
+		for i := range r.Summary.Variants {
+			if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleAA {
+				all = append(all, variant{VariantSummary: v, report: r})
+			}
+		}
+	}
+	return all
+}
+
+// pair is a variant of A with its counterpart in B.
+type pair struct {
+	variants [2]variant
+	// name lists the axes on which both agree. It is empty if neither run varies anything.
+	name string
+	// settings lists the settings that both have recorded, with different values.
+	settings []difference
+	// obstacles are those of these settings that keep the variants from being counterparts.
+	obstacles []difference
+}
+
+func (p pair) worked() bool { return p.variants[0].Worked() && p.variants[1].Worked() }
+
+// axes returns the settings that either run varies.
+func (p pair) axes() []string {
+	axes := p.variants[0].report.VaryingAxes()
+	for _, axis := range p.variants[1].report.VaryingAxes() {
+		if !slices.Contains(axes, axis) {
+			axes = append(axes, axis)
+		}
+	}
+	return axes
+}
+
+// params returns the settings that are in the name of either variant, and on which both agree.
+func (p pair) params() map[string]string {
+	params := map[string]string{}
+	for _, v := range p.variants {
+		maps.Copy(params, v.Variant.Params)
+	}
+	for _, d := range p.settings {
+		delete(params, d.name)
+	}
+	return params
+}
+
+// newPair finds out how two variants differ, and whether they can be compared all the same.
+func newPair(a, b variant, sameExperiment bool) pair {
+	p := pair{variants: [2]variant{a, b}}
+	axes := p.axes()
+	sameName := sameExperiment && maps.Equal(a.Variant.Params, b.Variant.Params)
+	for _, name := range slices.Sorted(maps.Keys(a.Variant.Config)) {
+		if _, recorded := b.Variant.Config[name]; !recorded || a.setting(name) == b.setting(name) {
+			continue
+		}
+		d := difference{
+			name: name,
+			a:    cmp.Or(phrase.SettingValue(name, a.setting(name)), "not set"),
+			b:    cmp.Or(phrase.SettingValue(name, b.setting(name)), "not set"),
+		}
+		p.settings = append(p.settings, d)
+
+		// Experiments choose the number of keys to fit into memory.
+		isWorkload := results.IsWorkloadSetting(name) && name != "keys" || name == "events"
+		if slices.Contains(axes, name) && !sameName || isWorkload && !sameExperiment {
+			p.obstacles = append(p.obstacles, d)
+		}
+	}
+	if len(axes) > 0 {
+		p.name = phrase.OrBaseline(phrase.Settings(p.params(), axes))
+	}
+	return p
+}
+
+// candidates returns every combination of a variant of A with one of B, except across the parts of two
+// overviews.
+func candidates(sides [2]Side) []pair {
+	as := sides[0].variants()
+	bs := sides[1].variants()
+	areOverviews := sides[0].isOverview() && sides[1].isOverview()
+	areSingle := len(as) == 1 && len(bs) == 1
+
+	var all []pair
+	for _, a := range as {
+		for _, b := range bs {
+			if areOverviews && filepath.Base(a.report.Dir) != filepath.Base(b.report.Dir) {
+				continue
+			}
+			sameExperiment := a.report.Run.Experiment.Name == b.report.Run.Experiment.Name
+			all = append(all, newPair(a, b, sameExperiment || areOverviews || areSingle))
+		}
+	}
+	return all
+}
+
+// match gives each variant at most one counterpart, starting with those that are most alike. It returns
+// the pairs in the order of A, grouped by their runs.
+func match(sides [2]Side) ([][]pair, error) {
+	all := candidates(sides)
+	byLikeness := slices.SortedStableFunc(slices.Values(all), func(p, q pair) int {
+		return cmp.Or(cmp.Compare(len(p.obstacles), len(q.obstacles)), cmp.Compare(len(p.settings), len(q.settings)))
+	})
+	counterparts := map[variant]variant{}
+	for _, p := range byLikeness {
+		_, hasA := counterparts[p.variants[0]]
+		_, hasB := counterparts[p.variants[1]]
+		if !hasA && !hasB && len(p.obstacles) == 0 {
+			counterparts[p.variants[0]] = p.variants[1]
+			counterparts[p.variants[1]] = p.variants[0]
+		}
+	}
+	if len(counterparts) == 0 {
+		var closest string
+		if len(all) > 0 {
+			closest = "; the closest two differ in " + humanize.List(formatDifferences(byLikeness[0].obstacles))
+		}
+		return nil, results.Usagef("%s and %s have no variant in common%s", sides[0].Dir, sides[1].Dir, closest)
+	}
+
+	var parts [][]pair
+	for _, a := range sides[0].Reports {
+		for _, b := range sides[1].Reports {
+			part := slices.DeleteFunc(slices.Clone(all), func(p pair) bool {
+				return p.variants[0].report != a || p.variants[1].report != b || counterparts[p.variants[0]] != p.variants[1]
+			})
+			if len(part) > 0 {
+				parts = append(parts, part)
+			}
+		}
+	}
+	return parts, nil
+}

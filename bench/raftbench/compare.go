@@ -1,0 +1,41 @@
+package raftbench
+
+import (
+	"github.com/spf13/cobra"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/report/diff"
+)
+
+func newCompareCommand(targets *driver.Registry) *cobra.Command {
+	return &cobra.Command{
+		Use:   "compare A B",
+		Short: "Show what changed between two recorded runs",
+		Long: "Show what changed between two recorded runs: their settings, build and machine, their throughput " +
+			"and latency, and their CPU time and allocations per operation.\n\n" +
+			"A and B are each the directory of a run or an overview, or its name or ID in ./" + runsRoot + ". " +
+			`"latest" is the most recent one there. Separate runs include the drift of the machine, so there is ` +
+			`no verdict. To get one, use "run --vary".`,
+		Example: `  # Compare the most recent run with the one whose ID is 1f0c.
+  raftbench compare 1f0c latest`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var sides [2]diff.Side
+			for i, name := range args {
+				reports, joint, err := loadReports(name, targets)
+				if err != nil {
+					return err
+				}
+				sides[i] = diff.Side{Dir: reports[0].Dir, Reports: reports}
+				if joint != nil {
+					sides[i].Dir = joint.Dir
+				}
+			}
+			digest, err := diff.Digest(sides[0], sides[1])
+			if err != nil {
+				return err
+			}
+			return printDigest(cmd.OutOrStdout(), digest)
+		},
+	}
+}
