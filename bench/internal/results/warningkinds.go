@@ -402,7 +402,7 @@ var wordings = []wording{
 	},
 	{
 		kind:   WarnDefaultLowered,
-		fact:   "{{.default}} was lowered to {{.lowered}} because target {{.target}} is too slow for the default",
+		fact:   "{{.default}} was lowered to {{.lowered}}, based on the speed at which target {{.target}} was preloaded",
 		remedy: "use --set {{.default}} to keep it",
 	},
 	{
