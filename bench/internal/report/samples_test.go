@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 )
 
@@ -57,4 +58,21 @@ func TestSharesOfAProfileNeedSamples(t *testing.T) {
 	})
 	assert.Equal(t, []string{"Raft and its log", "4 µs", "40%", "–", "–"}, layersTable(r).Rows[1][:5])
 	assert.Len(t, r.Summary.Profiles.Leaders[1].Flat, 1)
+}
+
+// During an outage, the throughput is zero and there is no latency to draw.
+func TestLatencyIsNotDrawnAcrossAnOutage(t *testing.T) {
+	r := newReport(runAt(20e3))
+	series := r.Run.TrialsOf("v01", results.TrialMeasured)[0].Series
+	series[3] = results.Point{OffsetS: series[3].OffsetS}
+	sustained := &results.Trial{Timeline: []results.TimelinePoint{
+		{EndS: 1, OpsPerS: 20e3, P99Ns: 1e6}, {EndS: 2}, {EndS: 3, OpsPerS: 20e3, P99Ns: 1e6},
+	}}
+	const brokenLine = `class="line[^"]*" d="M[^"]*M`
+	for _, charts := range [][]*chart.Chart{
+		timeSeriesCharts(r.Run, "v01"), sustainedCharts(r, []*results.Trial{sustained}),
+	} {
+		assert.NotRegexp(t, brokenLine, string(charts[0].HTML()))
+		assert.Regexp(t, brokenLine, string(charts[1].HTML()))
+	}
 }

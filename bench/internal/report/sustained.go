@@ -250,7 +250,9 @@ func sustainedCharts(r *Report, trials []*results.Trial) []*chart.Chart {
 			for j := range t.Timeline {
 				p := &t.Timeline[j]
 				if y := q.value(p); y > 0 || q.isRate {
-					series.Points = append(series.Points, chart.Point{X: p.EndS, Y: stats.Estimate{Center: y}})
+					point := chart.Point{X: p.EndS, Y: stats.Estimate{Center: y}}
+					point.AfterGap = !q.isRate && j > 0 && q.value(&t.Timeline[j-1]) == 0
+					series.Points = append(series.Points, point)
 					top = max(top, y)
 				}
 				end = max(end, p.EndS)

@@ -239,9 +239,13 @@ func trialSeries(t *results.Trial) (throughput, p50, p99 chart.Series) {
 	window := analysis.Window(t)
 	interval := window[1].OffsetS
 	perInterval := t.Operations / uint64(len(window))
-	for _, p := range window {
+	for i, p := range window {
 		add := func(s *chart.Series, y float64) {
-			s.Points = append(s.Points, chart.Point{X: p.OffsetS + interval/2, Y: stats.Estimate{Center: y}})
+			s.Points = append(s.Points, chart.Point{
+				X:        p.OffsetS + interval/2,
+				Y:        stats.Estimate{Center: y},
+				AfterGap: s != &throughput && i > 0 && window[i-1].Operations == 0, // an outage has no latency
+			})
 		}
 		add(&throughput, float64(p.Operations)/interval)
 		if p.P50Ns > 0 && analysis.HasSamplesFor(0.5, perInterval) {

@@ -65,9 +65,17 @@ func (c *canvas) addSeries(all []Series, x, y ruler) {
 }
 
 func (c *canvas) addLine(s *Series, x, y ruler) {
-	var vertices []string
-	for _, p := range s.Points {
-		vertices = append(vertices, x.coordinate(p.X)+" "+y.coordinate(p.Y.Center))
+	var line strings.Builder
+	for i, p := range s.Points {
+		vertex := x.coordinate(p.X) + " " + y.coordinate(p.Y.Center)
+		switch {
+		case p.AfterGap: // the short stroke keeps a point between two gaps visible
+			line.WriteString("M" + vertex + "h1")
+		case i == 0:
+			line.WriteString("M" + vertex)
+		default:
+			line.WriteString("L" + vertex)
+		}
 		if p.Y.Hi > p.Y.Lo {
 			errorBar := fmt.Sprintf("M%s %sV%s", x.coordinate(p.X), y.coordinate(p.Y.Hi), y.coordinate(p.Y.Lo))
 			c.Paths = append(c.Paths, path{Class: "whisker " + string(s.Style), D: errorBar})
@@ -78,8 +86,7 @@ func (c *canvas) addLine(s *Series, x, y ruler) {
 			c.Markers = append(c.Markers, m)
 		}
 	}
-	line := "M" + strings.Join(vertices, "L")
-	c.Paths = append(c.Paths, path{Class: "line " + string(s.Style), D: line, Title: s.Name})
+	c.Paths = append(c.Paths, path{Class: "line " + string(s.Style), D: line.String(), Title: s.Name})
 }
 
 func (c *canvas) addBand(s *Series, x, y ruler) {

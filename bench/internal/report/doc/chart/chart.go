@@ -50,6 +50,7 @@ type Point struct {
 	Tooltip  string
 	Label    string // shown next to the marker
 	Hollow   bool
+	AfterGap bool // the line does not connect it with the previous point
 }
 
 // Span is a range of the x axis. Only a bin has a Height.
