@@ -91,6 +91,7 @@ func TestServiceInOneLine(t *testing.T) {
 	assert.Contains(t, output, "the run deletes them when it ends")
 	assert.Regexp(t, `Read-back: .* 0 lost`, output)
 	assert.Contains(t, output, "found their key", "the load uses --get")
+	assert.NotContains(t, output, "between trials")
 
 	store.mu.Lock()
 	defer store.mu.Unlock()

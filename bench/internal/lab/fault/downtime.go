@@ -51,6 +51,8 @@ func MeasureDowntime(t *results.Trial, rec *load.Recording, operationTypes []str
 	}
 	if isCensored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricDowntime)
+	}
+	if isCensored && !rec.Interrupted { // an interrupted load does not wait for a recovery
 		t.Warnings.Add(results.WarnNotRecovered.New("timeout", rec.Config.RecoveryTimeout))
 	}
 	t.DowntimeNs = int64(longest.length)

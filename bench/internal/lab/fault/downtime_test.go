@@ -193,3 +193,15 @@ func TestOverrunIsTheMaximum(t *testing.T) {
 	tr.IncludeOverrun(&rec)
 	assert.Equal(t, map[string]results.Latency{"put": {MaxNs: 900}, "get": {MaxNs: 7}, "all": {MaxNs: 900}}, tr.Response)
 }
+
+func TestInterruptIsNotBlamedOnTheCluster(t *testing.T) {
+	rec := newRecording(append(openLoopCompletions(time.Second), load.Completion{End: time.Second, Failed: true}))
+	rec.Interrupted = true
+	trial := &results.Trial{WindowS: 1, Stopped: true, Outcome: results.OutcomeOK}
+	injector := &Injector{missed: []string{"kill leader at 8s"}, catchUpTime: maxWait{duration: ms, censored: true}}
+	injector.Record(trial)
+	MeasureDowntime(trial, rec, nil)
+	assert.ElementsMatch(t, []string{results.MetricCatchUp, results.MetricDowntime}, trial.CensoredMetrics)
+	assert.Empty(t, trial.Warnings)
+	assert.Equal(t, results.OutcomeOK, trial.Outcome)
+}

@@ -153,6 +153,8 @@ func (inj *Injector) Record(t *results.Trial) {
 	t.LeaderlessNs = int64(inj.electionTime.duration)
 	if inj.catchUpTime.censored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
+	}
+	if inj.catchUpTime.censored && !t.Stopped {
 		t.Warnings.Add(results.WarnNotCaughtUp.New())
 	}
 	if inj.joinCensored {

@@ -4,11 +4,13 @@ package plain
 
 import (
 	"context"
+	"slices"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/profile"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 )
@@ -23,7 +25,11 @@ type Study struct{ compare.Study }
 func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	summary := s.Study.Summarize(a)
 	summary.Kind = Kind
-	if len(a.Run.Trials) == 1 { // there is no need to say which trial a warning is about
+	if len(a.Run.Trials) == 1 {
+		// No other trial has left data behind, and a warning need not say which trial it is about.
+		summary.Warnings = slices.DeleteFunc(summary.Warnings, func(w results.Warning) bool {
+			return w.Kind == results.WarnExternalCluster
+		})
 		for i := range summary.Warnings {
 			summary.Warnings[i].Subject = ""
 		}
