@@ -64,6 +64,8 @@ func TestProgressFields(t *testing.T) {
 	assert.Equal(t,
 		"[[trial 3 of 9] [ETA 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0] [profiling clients=1 at 500 ops/s]]",
 		fmt.Sprint(progressFields(p)))
+	p.Interval.Operations = 999
+	assert.Contains(t, fmt.Sprint(progressFields(p)), "[p50 123 µs] [p99 –]")
 
 	p = &study.Progress{Status: study.Status{Done: 2, Planned: 9}, Running: 3, Errors: 2}
 	p.Job.Variant = variant

@@ -19,12 +19,9 @@ func variantsSection(r *Report) doc.Section {
 	if len(list.Groups) == 0 {
 		return doc.Section{}
 	}
-	help := "Values are medians with their 95% CI, or with min–max if there are fewer than six repetitions. " +
-		"Latencies at a fixed rate are estimated over all trials instead, and an SLO search shows those of one trial. " +
-		"Expand a row for its latency breakdown, resource usage and time series."
+	help := "Expand a row for its details."
 	if list.PlotTitle != "" {
-		help += " In the dot plot, the dashed line is the baseline, and a filled dot is significantly better " +
-			"than every other variant. Its axis does not always start at zero."
+		help += " The axis of the dot plot does not always start at zero."
 	}
 	sideCurves := curveSections(r, true)
 	return doc.Section{ID: "variants", Title: "Variants", Detail: doc.Full, Blocks: []doc.Block{

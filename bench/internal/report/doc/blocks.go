@@ -21,7 +21,6 @@ type Tone string
 // The tones, whose values are CSS classes. The zero Tone is that of normal text.
 const (
 	Soft   Tone = "soft"   // secondary information
-	Faint  Tone = "faint"  // an unreliable value
 	Bad    Tone = "bad"    // a failure
 	Better Tone = "better" // a change for the better
 	Worse  Tone = "worse"  // a change for the worse

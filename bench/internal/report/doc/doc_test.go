@@ -46,7 +46,7 @@ func everyBlock(s func(string) string) Document {
 			Badge:     s("baseline"),
 			Remark:    s("the default"),
 			Highlight: s("the best"),
-			Cells:     []Cell{{Text: s("2 ms"), Range: s("1–3"), Tone: Faint}},
+			Cells:     []Cell{{Text: s("2 ms"), Range: s("1–3"), Tone: Bad}},
 			Details:   Paragraphs(s("The details of a row.")),
 		}}}},
 	}
