@@ -113,7 +113,9 @@ func TestAuditTrial(t *testing.T) {
 		tr := newTestTrial(newTestPlanner(t, ""), 0, 1)
 		tr.result = c.seen
 		measured := &tr.result
-		tr.audit(&load.Recording{NotFound: c.missing, CountSliceErrors: c.shortErrors, Backlog: c.backlog, FirstError: "a bug"})
+		tr.audit(&load.Recording{
+			NotFound: c.missing, CountSliceErrors: c.shortErrors, Backlog: c.backlog, FirstError: "a bug",
+		})
 		assertWarning(t, c.want, name, measured.Warnings.String())
 		assertWarning(t, c.problem, name, measured.Problem)
 		assert.Equal(t, c.missing > 0, len(measured.Violations) > 0, "%s: a missing key is a violation", name)
