@@ -176,11 +176,9 @@ func profilesSection(pairs []pair) doc.Section {
 // profile returns the path of the CPU profile of the variant's leader, or "", and whether it also covers
 // the other nodes and the load generator.
 func (v variant) profile() (path string, shared bool) {
-	for _, kind := range []string{results.TrialMeasured, results.TrialProfile} {
-		for _, t := range v.report.Run.TrialsOf(v.Variant.ID, kind) {
-			if t.LeaderProfile != nil && t.Outcome == results.OutcomeOK {
-				return v.report.ProfilePerOperation(t.LeaderProfile), t.LeaderProfile.Shared
-			}
+	for _, t := range v.report.Run.ProfiledTrials(v.Variant.ID) {
+		if t.LeaderProfile != nil && t.Outcome == results.OutcomeOK {
+			return v.report.ProfilePerOperation(t.LeaderProfile), t.LeaderProfile.Shared
 		}
 	}
 	return "", false
