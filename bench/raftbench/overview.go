@@ -35,12 +35,12 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 		Long: "Measure throughput, latency, chunk sizes and the main settings, in about two minutes.\n\n" +
 			`This is what "make bench" runs. It prints the result of each part ` +
 			"as soon as the part ends, and writes one HTML report with charts and CPU " +
-			`profiles. To change a setting or the workload, use the "run" command. ` +
+			`profiles. Settings apply to all parts, and a part that they make pointless is skipped. ` +
 			`For the exit codes, see "help run".`,
 		Example: `  # Measure this machine.
   raftbench overview
 
-  # Narrow the confidence intervals, at twice the duration.
+  # Narrow the confidence intervals, at more than twice the duration.
   raftbench overview --repetitions 8`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.runOverview(cmd) },

@@ -94,10 +94,11 @@ func TestOverviewPrintsEachPartOnceWhenItEnds(t *testing.T) {
 
 func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []results.OverviewPart, error) {
 	t.Helper()
+	testutil.SkipIfShort(t) // a plan needs the raftkv binary
 	f := &runFlags{targets: experiment.NewRegistry()}
 	cmd := f.command()
 	cmd.SetContext(t.Context())
-	f.set = strings.Fields(settings)
+	f.set = append(strings.Fields(settings), "server-bin="+filepath.Join(binDir, "raftkv"))
 	return f.planOverview(cmd)
 }
 

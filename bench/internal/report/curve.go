@@ -173,7 +173,7 @@ func PlottedValue(p *analysis.CurvePoint, metric string) float64 {
 // ConcludeCurveBriefly is like ConcludeCurve, but leaves room for a prefix on the same line.
 func ConcludeCurveBriefly(r *Report, c *analysis.Curve) string {
 	best := c.Point(c.Best)
-	if best == nil || best.MaxLoss == nil {
+	if best == nil {
 		return ""
 	}
 	var slower []string // than the baseline
@@ -188,6 +188,8 @@ func ConcludeCurveBriefly(r *Report, c *analysis.Curve) string {
 		return concludeUnexercisedCurve(c)
 	case c.Plateau == nil && len(slower) > 0:
 		return fmt.Sprintf("avoid %s; the other sizes are inconclusive.", formatCurveValues(c, slower))
+	case best.MaxLoss == nil:
+		return "inconclusive; not every size has a confidence interval."
 	case c.Plateau == nil:
 		return fmt.Sprintf("inconclusive; %s measured best, but another size could be %s better.",
 			best.Value, formatBound(1/(1-*best.MaxLoss)-1))

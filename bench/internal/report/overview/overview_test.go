@@ -265,6 +265,9 @@ func TestWithoutPlateau(t *testing.T) {
 		r.Variant(p.Variant).Verdict = stats.Inconclusive
 	}
 	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; 1MiB measured best")
+
+	unary.Point(unary.Best).MaxLoss = nil
+	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; not every size")
 }
 
 func TestShowsViolations(t *testing.T) {

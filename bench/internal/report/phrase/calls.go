@@ -11,9 +11,7 @@ import (
 type CallMode struct {
 	Value       string // of the setting
 	Tag         string // for a column that is headed "client", and for a chart
-	Label       string // for any other table cell
 	Noun        string // completes "with ..."
-	Client      string // names the client alone, for a sentence that is about clients
 	Description string // for a legend
 }
 
@@ -22,25 +20,19 @@ var CallModes = []CallMode{
 	{
 		Value:       results.CallsUnary,
 		Tag:         "grpc-go",
-		Label:       "unary, grpc-go",
 		Noun:        "unary RPCs (grpc-go client)",
-		Client:      "the stock grpc-go client",
 		Description: "unary RPCs from a stock grpc-go client, which uses more CPU than the raw one",
 	},
 	{
 		Value:       results.CallsUnaryRaw,
 		Tag:         "raw HTTP/2",
-		Label:       "unary, raw HTTP/2",
 		Noun:        "unary RPCs (raw HTTP/2 client)",
-		Client:      "raftlab's raw HTTP/2 client",
 		Description: "unary RPCs from the load generator's own HTTP/2 client",
 	},
 	{
-		Value:  results.CallsBatched,
-		Tag:    "batching",
-		Label:  "batched stream",
-		Noun:   "client-side batching",
-		Client: "client-side batching",
+		Value: results.CallsBatched,
+		Tag:   "batching",
+		Noun:  "client-side batching",
 		Description: "client-side batching, as in raftlab's Go client; " +
 			"your own service needs a streaming or batch RPC for it",
 	},
