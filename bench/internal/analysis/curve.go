@@ -33,8 +33,8 @@ type Curve struct {
 	// Points are in ascending order of the setting.
 	Points []CurvePoint `json:"points"`
 	// Best is the ID of the variant with the best estimate of the primary metric, among those on the
-	// plateau if there is one. It and the fields below are empty if the setting is a condition, such as
-	// the load, that users do not tune.
+	// plateau if there is one. It and the fields below are empty if the setting is a condition, such
+	// as the load, that users do not tune.
 	Best string `json:"best,omitempty"`
 	// Plateau holds the values that are nearly as good as the best. It is nil if the intervals are
 	// too wide to name any.
@@ -55,8 +55,8 @@ type CurvePoint struct {
 	Value string `json:"value"`
 	// X is Value as a number, with sizes in bytes and durations in seconds.
 	X float64 `json:"x"`
-	// Metrics holds the estimates by key. Their centers are those of [VariantSummary.Metrics], and most
-	// of their intervals come from [stats.Band]. It is empty for a variant that did not work.
+	// Metrics holds the estimates by key. Their centers are those of [VariantSummary.Metrics], and
+	// most of their intervals come from [stats.Band]. It is empty for a variant that did not work.
 	Metrics map[string]stats.Estimate `json:"metrics"`
 	// MaxLoss is the one-sided 95% confidence bound on how much worse the primary metric is than at
 	// the truly best value: 0.05 is 5%. It is nil if it is unknown.

@@ -205,7 +205,8 @@ func TestCausesOfSlopes(t *testing.T) {
 	}
 }
 
-// A curve and the table of variants have the same value for a variant, even if an outlier moves its mean.
+// A curve and the table of variants have the same value for a variant, even if an outlier moves its
+// mean.
 func TestCurvesHaveTheValuesOfTheirVariants(t *testing.T) {
 	summary := analysis.Summarize(runtest.Comparison(runtest.Throughputs{
 		"tick=1ms": {500, 505, 495, 100},

@@ -12,9 +12,24 @@ import (
 	"raftlab/bench/internal/results"
 )
 
+// ChecksID is the anchor of the checks on a page.
+const ChecksID = "checks"
+
 // checksSection says how far the results can be trusted.
 func checksSection(reports []*Report) doc.Section {
-	return doc.Section{ID: "checks", Title: "Checks", Blocks: []doc.Block{briefChecks(reports), fullChecks(reports[0])}}
+	return doc.Section{ID: ChecksID, Title: "Checks", Blocks: []doc.Block{briefChecks(reports), fullChecks(reports[0])}}
+}
+
+// Caveats is the small print below the large numbers of a page. It ends with a link to the
+// warnings, if there are any.
+func Caveats(numWarnings int, notes ...string) doc.Paragraph {
+	p := doc.Paragraph{Tone: doc.Soft}
+	if numWarnings > 0 {
+		p.Link = "#" + ChecksID
+		p.LinkText = fmt.Sprintf("See the warnings about this run (%d).", numWarnings)
+	}
+	p.Text = phrase.Join(" · ", append(notes, p.LinkText)...)
+	return p
 }
 
 // briefChecks lists the violations, warnings and passed checks of all runs. A warning that several

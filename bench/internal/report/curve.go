@@ -71,7 +71,8 @@ func formatCurveValues(c *analysis.Curve, values []string) string {
 	return listCurveValues(c, values, phrase.Setting)
 }
 
-// listCurveValues gives some values of a curve as a range if they are neighbors, and as a list otherwise.
+// listCurveValues gives some values of a curve as a range if they are neighbors, and as a list
+// otherwise.
 func listCurveValues(c *analysis.Curve, values []string, formatFirst func(name, value string) string) string {
 	indexOf := func(value string) int {
 		return slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == value })

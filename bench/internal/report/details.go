@@ -1,6 +1,8 @@
 package report
 
 import (
+	"cmp"
+
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -8,18 +10,6 @@ import (
 
 // variantDetails returns what the page shows when a variant's row is expanded.
 func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []doc.Block {
-	var metrics doc.Columns
-	titles := []string{sectionOperations, sectionStageMeans, sectionStageTails, sectionMore, sectionResources}
-	for _, title := range titles {
-		list := doc.Properties{Title: title}
-		for _, c := range columns {
-			if value := c.cell(v); c.section == title && value.Text != "" {
-				list.Items = append(list.Items,
-					doc.Property{Name: c.Name, Hint: c.Title, Value: value.Text, Range: value.Range, Tone: value.Tone})
-			}
-		}
-		metrics.Blocks = append(metrics.Blocks, list)
-	}
 	profile := doc.Commands{Title: "CPU profile"}
 	if command := pprofCommand(r, v.Variant.ID); command != "" {
 		profile.Items = []doc.Command{{Line: command}}
@@ -31,10 +21,38 @@ func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []d
 	return []doc.Block{
 		describeFailure(v),
 		doc.Paragraph{Text: origin, Tone: doc.Soft},
-		metrics,
+		detailedMetrics(v, columns),
 		figures(timeSeriesCharts(r.Run, v.Variant.ID)),
 		profile,
 	}
+}
+
+// loadDetailsSection replaces the table of variants if there is only one, whose figures lead the
+// page.
+func loadDetailsSection(r *Report, columns []column) doc.Section {
+	v := &r.Summary.Variants[0]
+	return doc.Section{ID: "details", Title: "Details", Detail: doc.Full, Blocks: []doc.Block{
+		describeFailure(v),
+		figures(timeSeriesCharts(r.Run, v.Variant.ID)),
+		doc.Fold{Title: "All metrics", Blocks: []doc.Block{detailedMetrics(v, columns)}},
+	}}
+}
+
+// detailedMetrics lists a variant's values of some columns by their section.
+func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
+	var metrics doc.Columns
+	titles := []string{sectionOperations, sectionStageMeans, sectionStageTails, sectionMore, sectionResources}
+	for _, title := range titles {
+		list := doc.Properties{Title: title}
+		for _, c := range columns {
+			if value := c.cell(v); cmp.Or(c.section, sectionMore) == title && value.Text != "" {
+				list.Items = append(list.Items,
+					doc.Property{Name: c.Name, Hint: c.Title, Value: value.Text, Range: value.Range, Tone: value.Tone})
+			}
+		}
+		metrics.Blocks = append(metrics.Blocks, list)
+	}
+	return metrics
 }
 
 // describeFailure says why a variant failed or hit a limit, and what its metrics cover.

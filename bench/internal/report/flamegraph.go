@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"raftlab/bench/internal/analysis"
@@ -28,12 +29,12 @@ const (
 	maxFrames          = 1000
 	maxFlameDepth      = 48
 	maxFunctionNameLen = 160
-	// maxProfileSize limits a decompressed profile. One of ten seconds takes about 100 KiB.
+	// maxProfileSize limits a decompressed profile.
 	maxProfileSize = 16 << 20
 )
 
-// flameGraphs returns the flame graphs of the first leaders, all but one of them on demand. A profile
-// with too few samples has a warning instead.
+// flameGraphs returns the flame graphs of the first leaders, all but one of them on demand. A
+// profile with too few samples has a warning instead.
 func flameGraphs(r *Report) []doc.Block {
 	leaders := r.Summary.Profiles.Leaders
 	var blocks []doc.Block
@@ -78,15 +79,31 @@ func flameGraph(r *Report, leader *analysis.LeaderProfile) (*chart.FlameGraph, e
 	}
 	graph.Root.Label = "all"
 	graph.Root.Details = subject
-	for _, layer := range leader.Layers {
-		text := layerName(layer.Name) + " " + humanize.Percent(layer.Share)
-		graph.Legend = append(graph.Legend, chart.Key{Text: text, Sample: chart.Solid, Style: layerStyle(layer.Name)})
-	}
+	graph.Legend = flameLegend(root, leader)
 	return graph, nil
 }
 
-// readProfile reads a compressed CPU profile. The run may be untrusted, so the file can neither link
-// out of its directory nor expand to more than maxProfileSize.
+// flameLegend has a key for each layer in a tree. Those that have enough samples come first, with
+// their share.
+func flameLegend(root *cpuprofile.Call, leader *analysis.LeaderProfile) []chart.Key {
+	var legend []chart.Key
+	add := func(layer, share string) {
+		key := chart.Key{Text: phrase.Join(" ", layerName(layer), share), Sample: chart.Solid, Style: layerStyle(layer)}
+		if !slices.ContainsFunc(legend, func(other chart.Key) bool { return other.Style == key.Style }) {
+			legend = append(legend, key)
+		}
+	}
+	for _, layer := range leader.Layers {
+		add(layer.Name, humanize.Percent(layer.Share))
+	}
+	for queue := []*cpuprofile.Call{root}; len(queue) > 0; queue = append(queue[1:], queue[0].Callees...) {
+		add(string(queue[0].Layer), "")
+	}
+	return legend
+}
+
+// readProfile reads a compressed CPU profile. The run may be untrusted, so the file can neither
+// link out of its directory nor expand to more than maxProfileSize.
 func readProfile(runDir, name string) (*cpuprofile.Profile, error) {
 	file, err := os.OpenInRoot(runDir, name)
 	if err != nil {
@@ -126,8 +143,8 @@ func newFrame(call *cpuprofile.Call) chart.Frame {
 // receiverPunctuation removes what surrounds the type of a pointer receiver.
 var receiverPunctuation = strings.NewReplacer("(*", "", ")", "")
 
-// frameLabel drops the package from a function's name, because a narrow frame would show nothing else:
-// "grpc/internal/transport.(*loopyWriter).run" becomes "loopyWriter.run".
+// frameLabel drops the package from a function's name, because a narrow frame would show nothing
+// else: "grpc/internal/transport.(*loopyWriter).run" becomes "loopyWriter.run".
 func frameLabel(function string) string {
 	_, name, _ := strings.Cut(path.Base(function), ".")
 	return receiverPunctuation.Replace(cmp.Or(name, function))

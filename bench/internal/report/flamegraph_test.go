@@ -16,8 +16,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// encodeProfile returns a CPU profile in which each sample is in the given function, and then in callees
-// of its own.
+// encodeProfile returns a CPU profile in which each sample is in the given function, and then in
+// callees of its own.
 func encodeProfile(t *testing.T, function string, samples int) []byte {
 	t.Helper()
 	p := &profile.Profile{
@@ -42,8 +42,8 @@ func encodeProfile(t *testing.T, function string, samples int) []byte {
 	return data.Bytes()
 }
 
-// pageWithProfile returns the page of a run whose baseline has recorded some samples, and has the given
-// data as its profile.
+// pageWithProfile returns the page of a run whose baseline has recorded some samples, and has the
+// given data as its profile.
 func pageWithProfile(t *testing.T, samples int64, data []byte) string {
 	t.Helper()
 	r := profiledReport(func(baseline, _ *results.Trial) { baseline.LeaderProfile.Samples = samples })
@@ -60,6 +60,8 @@ func TestFlameGraph(t *testing.T) {
 		"1,000 samples in 10 s.",
 		`class="layer-raft" title="100% (1000 samples) · raft/v3.(*raft).Step · Raft and its log"`,
 		"<b>raft.Step</b>",
+		"Raft and its log 40%</li>",
+		"other code</li>",                          // the color of the root
 		"There is no flame graph of batching=none", // its file is missing
 	} {
 		assert.Contains(t, page, want)

@@ -48,7 +48,7 @@ func attribute(n *html.Node, name string) string {
 var (
 	inertElements = strings.Fields(`html head meta title style body header main section figure figcaption
 		details summary h1 h2 h3 p b em small span code pre ul li dl dt dd div
-		table caption thead tbody tr th td svg desc g path text circle rect line form label input`)
+		table caption thead tbody tr th td svg desc g path text circle rect line form label input a`)
 	inertAttributes = strings.Fields(`lang charset name content class id role tabindex title scope colspan open
 		width height viewbox viewBox d x y x1 x2 y1 y2 dy cx cy r text-anchor type`)
 	inertStyle = regexp.MustCompile(`^width:[\d.]+%$`)
@@ -64,7 +64,8 @@ func activeContent(t *testing.T, page string) []string {
 		}
 		for _, a := range n.Attr {
 			isWidth := a.Key == "style" && inertStyle.MatchString(a.Val)
-			if !isWidth && !slices.Contains(inertAttributes, a.Key) && !strings.HasPrefix(a.Key, "aria-") {
+			isAnchor := a.Key == "href" && a.Val == "#"+ChecksID
+			if !isWidth && !isAnchor && !slices.Contains(inertAttributes, a.Key) && !strings.HasPrefix(a.Key, "aria-") {
 				found = append(found, n.Data+" "+a.Key+"="+a.Val)
 			}
 		}
@@ -155,6 +156,30 @@ func TestHTML(t *testing.T) {
 	}
 }
 
+// The page of one load has no table of variants and no baseline, and points from its numbers to its
+// warnings.
+func TestPageOfPlainLoad(t *testing.T) {
+	r, err := Load(referenceRun, nil)
+	require.NoError(t, err)
+	trial := *r.Run.TrialsOf("v01", results.TrialMeasured)[0]
+	trial.LeaderProfile = r.Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile
+	r.Run.Trials = []results.Trial{trial}
+	r.Run.Variants = r.Run.Variants[:1]
+	r.Run.Experiment.Plain = true
+	r.Run.Warnings.Add(results.WarnTargetNote.New("note", "noisy"))
+	Analyze(r)
+
+	throughput := r.Findings.Stats[0].Value
+	assert.Contains(t, unwrap(renderText(t, r)), "Throughput "+throughput+" ops/s")
+	page, _, _ := strings.Cut(renderHTML(t, r), `id="checks"`)
+	for _, want := range []string{
+		throughput + " <small>ops/s", `href="#checks"`, "Throughput over time", "Flame graph of the leader<",
+	} {
+		assert.Contains(t, page, want)
+	}
+	assert.NotRegexp(t, `baseline|class="variants"`, page)
+}
+
 // openInBrowser opens a page in headless Chromium and returns the DOM after its scripts have run.
 func openInBrowser(t *testing.T, page, windowSize string) string {
 	t.Helper()
@@ -220,8 +245,8 @@ func TestChromium(t *testing.T) {
 	}
 }
 
-// In a browser, the page starts with large numbers, and its flame graph zooms in and out although the
-// page has no script.
+// In a browser, the page starts with large numbers, and its flame graph zooms in and out although
+// the page has no script.
 func TestChromiumFlameGraph(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const probe = `<script>addEventListener("load", () => {

@@ -10,16 +10,17 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// The page states each setting of the variants in a chart once: in their [Report.Labels] if they differ
-// in it, in their [Report.SharedLabel] if it sets them apart from the rest of the run, and in
-// [UsualSettings] if most of the run has it.
+// The page states each setting of the variants in a chart once: in their [Report.Labels] if they
+// differ in it, in their [Report.SharedLabel] if it sets them apart from the rest of the run, and
+// in [UsualSettings] if most of the run has it.
 
-// alwaysLabeled holds the settings that a label names even if most variants have the same value, because
-// a throughput or a latency means nothing without them.
+// alwaysLabeled holds the settings that a label names even if most variants have the same value,
+// because a throughput or a latency means nothing without them.
 var alwaysLabeled = []string{"target", "clients", "rate"}
 
-// Labels names each of some variants by what sets it apart from the others, such as "16 clients". It
-// ignores the given settings, which a chart may have on an axis. A single variant has an empty label.
+// Labels names each of some variants by what sets it apart from the others, such as "16 clients".
+// It ignores the given settings, which a chart may have on an axis. A single variant has an empty
+// label.
 func (r *Report) Labels(variants []*analysis.VariantSummary, ignored ...string) []string {
 	var labels []string
 	for _, v := range variants {
@@ -66,8 +67,8 @@ func inSentence(label string) string {
 	return label
 }
 
-// SharedLabel names what one or more variants have in common, as far as it takes to tell them from the
-// rest of the run. Of several settings that always change together, it names the first.
+// SharedLabel names what one or more variants have in common, as far as it takes to tell them from
+// the rest of the run. Of several settings that always change together, it names the first.
 func (r *Report) SharedLabel(variants ...*analysis.VariantSummary) string {
 	first := &variants[0].Variant
 	var named []string
@@ -103,8 +104,9 @@ func (r *Report) unusualAxes(v *results.Variant, axes []string) []string {
 	return slices.DeleteFunc(slices.Clone(axes), func(axis string) bool { return v.Params[axis] == r.usualValue(axis) })
 }
 
-// usualValue returns the value of an axis that more than half of the measured variants have. It returns
-// "" if there is none, or if some variant leaves the axis unset, which its label could not say.
+// usualValue returns the value of an axis that more than half of the measured variants have. It
+// returns "" if there is none, or if some variant leaves the axis unset, which its label could not
+// say.
 func (r *Report) usualValue(axis string) string {
 	variants := r.Run.MeasuredVariants()
 	counts := map[string]int{}
@@ -122,7 +124,8 @@ func (r *Report) usualValue(axis string) string {
 	return ""
 }
 
-// changeTogether reports whether any two measured variants differ either in both axes or in neither.
+// changeTogether reports whether any two measured variants differ either in both axes or in
+// neither.
 func (r *Report) changeTogether(a, b string) bool {
 	variants := r.Run.MeasuredVariants()
 	for i, v := range variants {

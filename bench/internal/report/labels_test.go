@@ -10,7 +10,8 @@ import (
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-// reportOfVariants returns a report with one variant for each list of settings. The first is a baseline.
+// reportOfVariants returns a report with one variant for each list of settings. The first is a
+// baseline.
 func reportOfVariants(axes string, variants ...string) *Report {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{Axes: strings.Fields(axes), Repetitions: 4, DurationS: 1})
 	for i, settings := range variants {
@@ -36,8 +37,8 @@ func TestLabelsNameOnlyWhatDiffers(t *testing.T) {
 	assert.Contains(t, renderHTML(t, r), "Unless labeled otherwise: op=put storage=memory<")
 }
 
-// A title needs only one of the settings that change together. A legend has all of them, or else it would
-// attribute their effect to that one.
+// A title needs only one of the settings that change together. A legend has all of them, or else it
+// would attribute their effect to that one.
 func TestLabelsOfSettingsThatChangeTogether(t *testing.T) {
 	r := reportOfVariants("tls value-size", "tls=off value-size=256", "tls=on value-size=1KiB")
 	all := WorkingVariants(r)

@@ -183,8 +183,9 @@ func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
 	return analysis.HasSamplesFor(metric.Quantile, h.Count()+h.Failed)
 }
 
-// statedPercentile returns a percentile for the text of a chart of the histogram h. If that holds exactly
-// one trial, it returns the value in the variant's table, from which the buckets would deviate slightly.
+// statedPercentile returns a percentile for the text of a chart of the histogram h. If that holds
+// exactly one trial, it returns the value in the variant's table, from which the buckets would
+// deviate slightly.
 func statedPercentile(v *analysis.VariantSummary, h *results.Histogram, metric *results.Metric) float64 {
 	if exact := v.Metrics[metric.Key].Center; exact > 0 && v.Trials == 1 && v.Errors == 0 && h.Count() == v.Samples {
 		return exact

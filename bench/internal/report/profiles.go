@@ -87,7 +87,7 @@ func profilesSection(r *Report) doc.Section {
 func profileName(r *Report, id string) string {
 	v := r.Variant(id)
 	label := r.labelAmong(v, profiledVariants(r))
-	return inSentence(cmp.Or(label, r.titleOf(v), baselineLabel))
+	return inSentence(cmp.Or(label, r.titleOf(v), "this load"))
 }
 
 // profiledVariants returns the variants that have a profile of their leader.
@@ -116,7 +116,7 @@ func concludeProfiles(r *Report) []string {
 	if conditions := r.SharedLabel(profiledVariants(r)...); conditions != "" && conditions != name {
 		name += " (" + conditions + ")"
 	}
-	usage := fmt.Sprintf("With %s, %s uses %s of a core, or %s of CPU time per %s", name, subject,
+	usage := fmt.Sprintf("With %s, %s uses %s of a core, or %s of sampled CPU time per %s", name, subject,
 		humanize.Percent(first.Cores), humanize.Latency(first.CPUNs), p.Unit)
 	conclusions := []string{phrase.Join(": ", usage, strings.Join(layers, "; ")) + "."}
 	if p.Change == nil {

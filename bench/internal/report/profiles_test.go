@@ -50,7 +50,7 @@ func TestProfileSection(t *testing.T) {
 	r := profiledReport(nil)
 	assert.Empty(t, profileWarnings(r))
 	assert.Equal(t, []string{
-		"With batching=greedy, the leader uses 100% of a core, or 10 µs of CPU time per op: " +
+		"With batching=greedy, the leader uses 100% of a core, or 10 µs of sampled CPU time per op: " +
 			"60% in system calls; 40% in Raft and its log.",
 		"With batching=none, it uses 40 µs per op (4.0x). The largest change is +29.9 µs in system calls.",
 	}, concludeProfiles(r))
@@ -76,7 +76,7 @@ func TestProfilesOfLargeValuesArePerMB(t *testing.T) {
 		baseline.BytesPerS = 1e5 * baseline.OpsPerS
 		variant.BytesPerS = 1e5 * variant.OpsPerS
 	})
-	assert.Contains(t, concludeProfiles(r)[0], "100 µs of CPU time per MB")
+	assert.Contains(t, concludeProfiles(r)[0], "100 µs of sampled CPU time per MB")
 	assert.Contains(t, diffCommand(r.Dir, r.Summary.Profiles), "cpu-per-MB.pb.gz")
 }
 

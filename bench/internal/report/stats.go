@@ -12,14 +12,15 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// This file has the large numbers that a page leads with. A study chooses among them for Findings.Stats.
-// Each function returns the zero Stat, which is not shown, unless the run supports the number.
+// This file has the large numbers that a page leads with. A study chooses among them for
+// Findings.Stats. Each function returns the zero Stat, which is not shown, unless the run supports
+// the number.
 
 // StatsPerRow is the number of large numbers that fill a row of the page.
 const StatsPerRow = 4
 
-// Vetted returns the large numbers that a page may show of a run. There are none after a consistency
-// violation, and a notable share of failed operations precedes them.
+// Vetted returns the large numbers that a page may show of a run. There are none after a
+// consistency violation, and a notable share of failed operations precedes them.
 func Vetted(r *Report, all doc.Stats) doc.Stats {
 	if len(r.Run.Violations()) > 0 {
 		return nil
@@ -42,8 +43,8 @@ func MetricStat(r *Report, v *analysis.VariantSummary, metric string) doc.Stat {
 	c := columnOf(metric)
 	cell := c.cell(v)
 	e := v.Metrics[metric]
-	isUnreliable := !v.Supports(metric, e) || analysis.IsFailedLatency(metric, e.Center) || r.Summary.Contradiction() != nil
-	if !v.Worked() || cell.Text == "" || isUnreliable {
+	isUnreliable := !v.Supports(metric, e) || analysis.IsFailedLatency(metric, e.Center)
+	if !v.Worked() || cell.Text == "" || isUnreliable || r.Summary.Contradiction() != nil {
 		return doc.Stat{}
 	}
 	stat := doc.Stat{Name: phrase.Capitalize(c.Quantity), Value: cell.Text, Subject: r.titleOf(v)}
@@ -59,8 +60,8 @@ func MetricStat(r *Report, v *analysis.VariantSummary, metric string) doc.Stat {
 	return stat
 }
 
-// VariantStats shows a variant's primary metric, followed by its throughput, latency and CPU time unless
-// its load is only the background of a fault.
+// VariantStats shows a variant's primary metric, followed by its throughput, latency and CPU time
+// unless its load is only the background of a fault.
 func VariantStats(r *Report, v *analysis.VariantSummary, primary string) doc.Stats {
 	all := doc.Stats{MetricStat(r, v, primary)}
 	if primary == results.MetricDowntime || primary == results.MetricCatchUp {
@@ -75,8 +76,8 @@ func VariantStats(r *Report, v *analysis.VariantSummary, primary string) doc.Sta
 	return all.Shown()
 }
 
-// ChangeStat shows the change of a comparison, provided that it is significant, that no operation type
-// pays for a gain, and that the sustained check has neither contradicted nor revised it.
+// ChangeStat shows the change of a comparison, provided that it is significant, that no operation
+// type pays for a gain, and that the sustained check has neither contradicted nor revised it.
 func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 	isRevised := slices.ContainsFunc(r.Summary.Sustained, func(s analysis.Sustained) bool {
 		return s.Outcome == analysis.Contradicted || s.Revises() && (c.Variant == s.Variant || c.Load == analysis.Geomean)
@@ -100,7 +101,8 @@ func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 }
 
 // ChangeStats shows the changes of a result that reach the experiment's margin: first that of the
-// recommended variant, and then the largest. There are none if a warning withholds the result's advice.
+// recommended variant, and then the largest. There are none if a warning withholds the result's
+// advice.
 func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 	if !result.Conclusive() && (result.Warning() != nil || result.Repetitions < result.MinRepetitions) {
 		return nil
@@ -126,7 +128,7 @@ func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
 		return doc.Stat{}
 	}
 	stat := doc.Stat{
-		Name:    "Best " + c.Setting,
+		Name:    "Recommended " + c.Setting,
 		Value:   listCurveValues(c, c.Plateau.Values, phrase.SettingValue),
 		Subject: r.SharedLabel(r.variantsOf(c)...),
 	}

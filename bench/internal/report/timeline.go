@@ -198,7 +198,9 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 	throughput.Takeaway = describeSpread("Throughput", throughputs, func(y float64) string {
 		return humanize.Count(y) + " ops/s"
 	})
-	throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
+	if len(throughputs) > 1 {
+		throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
+	}
 	if len(chart.Points(latencies)) == 0 {
 		return []*chart.Chart{throughput}
 	}

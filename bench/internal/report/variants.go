@@ -19,6 +19,9 @@ func variantsSection(r *Report) doc.Section {
 	if len(list.Groups) == 0 {
 		return doc.Section{}
 	}
+	if r.Findings.Figures != nil {
+		return loadDetailsSection(r, shownColumns(r))
+	}
 	help := "Expand a row for its details."
 	if list.PlotTitle != "" {
 		help += " The axis of the dot plot does not always start at zero."

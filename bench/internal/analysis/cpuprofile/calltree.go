@@ -20,9 +20,9 @@ type Call struct {
 	Callees []*Call
 }
 
-// CallTree merges the stacks of all samples. It keeps maxDepth levels below the root, and of these at
-// most maxCalls calls, those with the most samples. The samples of an omitted call still count toward
-// its callers.
+// CallTree merges the stacks of all samples. It keeps maxDepth levels below the root, and of these
+// at most maxCalls calls, those with the most samples. The samples of an omitted call still count
+// toward its callers.
 func (p *Profile) CallTree(maxCalls, maxDepth int) *Call {
 	root := &Call{Layer: results.LayerOther}
 	callees := map[*Call]map[string]*Call{root: {}}

@@ -13,9 +13,6 @@ import (
 	"raftlab/internal/cli"
 )
 
-// checksID is the anchor of the checks on the page.
-const checksID = "checks"
-
 // maxPartWarnings keeps the warnings of a noisy machine from pushing the results off the screen.
 const maxPartWarnings = 2
 
@@ -48,7 +45,7 @@ func partChecks(r *report.Report, shown map[string]bool) doc.Section {
 
 // briefChecks ends the brief form with what concerns all parts, and says where to find more.
 func briefChecks(o *Overview) doc.Section {
-	return doc.Section{ID: checksID, Blocks: []doc.Block{
+	return doc.Section{ID: report.ChecksID, Blocks: []doc.Block{
 		doc.Note{Severity: doc.Warning, Items: missingParts(o)},
 		doc.Note{Severity: doc.Passed, Text: strings.TrimSuffix(readBackCheck(o.Reports()), ".")},
 		doc.Section{Attached: true, Blocks: doc.Paragraphs(sustainedChecks(o)...)},
@@ -60,7 +57,7 @@ func briefChecks(o *Overview) doc.Section {
 func fullChecks(o *Overview) doc.Section {
 	reports := o.Reports()
 	machine := doc.Properties{Layout: doc.Definitions, Items: report.Machine(reports[0].Run.Environment)}
-	return doc.Section{ID: checksID, Title: "Checks", Blocks: []doc.Block{
+	return doc.Section{ID: report.ChecksID, Title: "Checks", Blocks: []doc.Block{
 		doc.Paragraph{Text: readBackCheck(reports)},
 		report.Warnings(warnings(reports)),
 		report.Glossary(),

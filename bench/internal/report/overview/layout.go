@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -68,13 +67,8 @@ func resultSection(o *Overview) doc.Section {
 	for _, r := range o.Reports() {
 		blocks = append(blocks, report.Violations(r.Run))
 	}
-	caveats := doc.Paragraph{Tone: doc.Soft}
-	if n := len(warnings(o.Reports())); n > 0 {
-		caveats.Link = "#" + checksID
-		caveats.LinkText = fmt.Sprintf("See the warnings about this run (%d).", n)
-	}
 	cpu := report.CPULimit(o.Reports())
-	caveats.Text = phrase.Join(" · ", cpu, strings.Join(sustainedChecks(o), " "), caveats.LinkText)
+	caveats := report.Caveats(len(warnings(o.Reports())), cpu, strings.Join(sustainedChecks(o), " "))
 	blocks = append(blocks, leadingStats(o)...)
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}

@@ -9,8 +9,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// leadingStats returns the large numbers of the page: a row about the featured load, and a row about the
-// chunk sizes and the settings.
+// leadingStats returns the large numbers of the page: a row about the featured load, and a row
+// about the chunk sizes and the settings.
 func leadingStats(o *Overview) []doc.Block {
 	var load, advice doc.Stats
 	if r := o.Runs[ThroughputID]; r != nil {
@@ -27,11 +27,11 @@ func leadingStats(o *Overview) []doc.Block {
 	return []doc.Block{load, advice}
 }
 
-// loadStats shows the throughput, latency and CPU time of the featured variant, and the single-client
-// latency.
+// loadStats shows the throughput, latency and CPU time of the featured variant, and the
+// single-client latency.
 func loadStats(r *report.Report) doc.Stats {
 	featured := featuredVariant(r)
-	if featured == nil {
+	if featured == nil || r.Summary.Contradiction() != nil {
 		return nil
 	}
 	throughput := report.MetricStat(r, featured, results.MetricThroughput)

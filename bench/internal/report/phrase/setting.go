@@ -60,8 +60,8 @@ func Settings(params map[string]string, axes []string) string {
 	return strings.Join(settings, " ")
 }
 
-// Label lists a variant's values of the given axes for a legend or a title. It words the size of the load
-// and the cluster as a quantity: "storage=wal, 16 clients".
+// Label lists a variant's values of the given axes for a legend or a title. It words the size of
+// the load and the cluster as a quantity: "storage=wal, 16 clients".
 func Label(v *results.Variant, axes []string) string {
 	var parts []string
 	for _, axis := range axes {

@@ -47,9 +47,9 @@ func meanStat(r *report.Report) doc.Stat {
 	return stat
 }
 
-// resultStats returns at most limit large numbers: the plateau of a curve, or else the values of the
-// baseline and the largest changes. Only one variant gets absolute values, because two of them would
-// suggest a difference whether or not it is significant.
+// resultStats returns at most limit large numbers: the plateau of a curve, or else the values of
+// the baseline and the largest changes. Only one variant gets absolute values, because two of them
+// would suggest a difference whether or not it is significant.
 func resultStats(r *report.Report, result *analysis.Result, limit int) doc.Stats {
 	if curve := r.CurveOf(result); curve != nil && curve.Plateau != nil {
 		list := report.VariantStats(r, r.Variant(curve.Best), curve.Metrics[0])

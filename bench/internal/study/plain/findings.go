@@ -26,6 +26,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	}
 	conclusion := phrase.Join(" ", "Throughput: "+m.throughput()+".", m.shortfall())
 	f := compare.NewFindings(r, func(*analysis.Result) string { return conclusion })
+	f.Stats = m.stats(r)
 	f.Repetitions = 0
 	f.Duration = 0
 	if len(r.Run.Sustained) == 0 && !r.Run.Complete {
@@ -95,6 +96,15 @@ func newMeasurement(r *report.Report) (m measurement, ok bool) {
 		}
 	}
 	return m, m.Trials > 0
+}
+
+// stats returns the large numbers of the page, which are among the figures in the terminal.
+func (m measurement) stats(r *report.Report) doc.Stats {
+	list := report.VariantStats(r, m.VariantSummary, results.MetricThroughput)
+	if m.downtime(r) != "" {
+		list = append(list, report.MetricStat(r, m.VariantSummary, results.MetricDowntime))
+	}
+	return list
 }
 
 func (m measurement) throughput() string {

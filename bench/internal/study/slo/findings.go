@@ -49,7 +49,7 @@ func leadingStats(r *report.Report) doc.Stats {
 			stat.Value = "SLO missed"
 			stat.Tone = doc.Bad
 		case search.Outcome != results.SearchFound || contradiction(r, &result) != nil:
-			continue
+			stat.Value = "No rate confirmed"
 		case isWide(search.Rate):
 			stat.Value = bounds
 			stat.Unit = "ops/s"
