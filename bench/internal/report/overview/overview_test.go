@@ -107,7 +107,7 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ...string) *Overview {
 	t.Helper()
 	factors := map[string]float64{
-		"calls=unary-raw": 2.1, "calls=batched": 2.3, "op=get": 1.3, "storage=wal": 0.7,
+		"calls=unary-raw": 2.1, "op=get": 1.3, "storage=wal": 0.7,
 		"batching=none": 0.6, "compression=gzip": 0.55, "grpc-server=inline": 1.5, "peer-transport=unary": 0.2,
 	}
 	smallValues := func(config map[string]string) float64 {
@@ -190,7 +190,7 @@ func TestPage(t *testing.T) {
 		"grpc-go from end to end, in-memory log",
 		">4.08 ms</dd><dd>256 clients",
 		"p99 13.11 ms",
-		">64KiB to 1MiB</dd><dd>streamed",
+		">256KiB to 1MiB</dd><dd>streamed",
 		"Change in throughput",
 		"Unless labeled otherwise: op=put calls=unary",
 		"Latency by percentile",
