@@ -113,7 +113,7 @@ func unwrap(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 func TestInformationalCommands(t *testing.T) {
 	for args, wants := range map[string][]string{
-		"list":          {"quick ", "chunk-size "},
+		"list":          {"throughput ", "chunk-size "},
 		"show quick":    {"name: quick"},
 		"show --fields": {"chunk-size ", "key-distribution "},
 		"version":       {"raftbench " + process.Version + " "},
