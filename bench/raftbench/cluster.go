@@ -112,15 +112,15 @@ func checkNodeSettings(cfg node.Config, changed func(flag string) bool) error {
 func printCluster(out io.Writer, c *cluster.Cluster, program string, tls auth.Files) {
 	table := newTable(out)
 	_, _ = fmt.Fprintln(table, "node\tpid\taddress\tpprof\tlog")
-	var details string
+	var details strings.Builder
 	for _, n := range c.AllNodes() {
 		_, _ = fmt.Fprintf(table, "%d\t%d\t%s\thttp://%s/debug/pprof/\t%s\n",
 			n.ID, n.PID, n.Addr, n.DebugAddr, c.LogFile(n.ID))
 		if dir := c.DataDir(n.ID); dir != "" {
-			details += fmt.Sprintf("Node %d keeps its WAL in %s\n", n.ID, dir)
+			fmt.Fprintf(&details, "Node %d keeps its WAL in %s\n", n.ID, dir)
 		}
 		if n.HTTPAddr != "" {
-			details += fmt.Sprintf("Node %d serves the HTTP API at %s\n", n.ID, n.HTTPAddr)
+			fmt.Fprintf(&details, "Node %d serves the HTTP API at %s\n", n.ID, n.HTTPAddr)
 		}
 	}
 	_ = table.Flush()
@@ -141,7 +141,7 @@ In another shell:
     %s run --endpoints %s
 
 Ctrl-C stops the nodes, and deletes their data and logs.
-`, details, variables, cli.ShellQuote(raftkv), cli.ShellQuote(program), endpoints)
+`, details.String(), variables, cli.ShellQuote(raftkv), cli.ShellQuote(program), endpoints)
 }
 
 // watchNodes reports each node that exits. It returns nil once ctx is done, and an error if no node

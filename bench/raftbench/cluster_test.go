@@ -13,10 +13,10 @@ import (
 	"syscall"
 	"testing"
 
-	"raftlab/bench/cluster"
-
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
 )
 
 func TestClusterCommand(t *testing.T) {
