@@ -88,7 +88,7 @@ func TestReadmeShowsRequiredUses(t *testing.T) {
 		}
 	}
 	for use, patterns := range map[string][]string{
-		"compare chunk sizes": {`^bin/raftbench run .*--vary chunk-size=\w+,\w+`},
+		"compare chunk sizes": {`^bin/raftbench run .*--chunk-size \w+,\w+`},
 		"run a cluster for functional tests": {
 			`^bin/raftkv serve --id 3 `, `^bin/raftkv cluster init`, `^bin/raftkv put `, `^bin/raftkv get `,
 		},
