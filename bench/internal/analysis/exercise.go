@@ -131,14 +131,17 @@ func (a *Analyzer) mayHave(v *results.Variant, activity Activity, limit float64)
 	})
 }
 
+// minOverrulingFactor is the effect that a confidence interval must exceed to overrule the counters. On a
+// busy machine, two clusters that do the same work can differ significantly by 10%.
+const minOverrulingFactor = 1.25
+
 // unexercised returns what the load lacks for a comparison, or nil if it exercises one of the
-// settings that differ. The counters give only means, so an effect that clearly exceeds the margin
-// overrules them.
+// settings that differ. The counters give only means, so a large effect overrules them.
 func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
 	v := &a.samples[c.Variant].Variant
 	baseline := &a.samples[c.Baseline].Variant
 	isClear := func(c Comparison) bool {
-		return c.Ratio.Significant() && max(c.Ratio.Lo, 1/c.Ratio.Hi) > 1+a.Run.Experiment.Margin
+		return c.Ratio.Significant() && max(c.Ratio.Lo, 1/c.Ratio.Hi) > minOverrulingFactor
 	}
 	hasEffect := c.Problem != nil || isClear(*c) || slices.ContainsFunc(c.ByOperation, isClear)
 	if hasEffect || !v.Target().IsRaftkv() {

@@ -1,6 +1,7 @@
 package compare_test
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 	"testing"
@@ -22,7 +23,8 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 	for _, tt := range []struct {
 		name, source string
 		counters     counters // replace those of batches of 8 small writes
-		slow         string   // the variant that has half the throughput
+		slow         string   // the variant that has less throughput
+		loss         float64  // how much less; half by default
 		want         string
 	}{
 		{name: "small values", source: chunks, want: `^No advice on chunk-size: .* split\. Try value-size=1MiB\.\s*$`},
@@ -31,6 +33,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{name: "cut before the append", source: chunks + "; fixed: {value-size: 4KiB}", want: "^Keep"},
 		{name: "rare large values", source: chunks + "; fixed: {value-size: '1:999+1MiB:1'}", want: "^Keep"},
 		{name: "clear effect", source: chunks, slow: "chunk-size=16KiB", want: "^Use chunk-size=1MiB"},
+		{name: "slow cluster", source: chunks, slow: "chunk-size=1MiB", loss: 0.12, want: "^No advice on chunk-size: "},
 		{name: "whole curve", source: curve, want: "^No advice on chunk-size: "},
 		{
 			name: "top of a curve", source: curve + "; fixed: {value-size: 250KiB}", slow: "chunk-size=64KiB",
@@ -62,7 +65,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 				trial := &run.Trials[i]
 				trial.OpsPerS = float64(1000 + i%3)
 				if run.Variant(trial.Variant).Name == tt.slow || run.Variant(trial.Variant).Name == tt.slow+"/arm=aa" {
-					trial.OpsPerS /= 2
+					trial.OpsPerS *= 1 - cmp.Or(tt.loss, 0.5)
 				}
 				trial.BytesPerS = 256 * trial.OpsPerS
 				trial.Counters = counters{
