@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -58,5 +59,19 @@ func TestPlainLoadProfilesItsOnlyTrial(t *testing.T) {
 		require.Len(t, run.Trials, 1)
 		assert.NotRegexp(t, "block|mutex", strings.Join(run.Trials[0].Profiles, " "))
 		assert.Positive(try, all.Summarize(run).Variants[0].Metrics["allocs/op"].Center)
+	})
+}
+
+func TestCombinedOutputHasTheConditionsOnce(t *testing.T) {
+	retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
+		file, err := os.Create(filepath.Join(t.TempDir(), "output"))
+		require.NoError(t, err)
+		args := strings.Fields("raftbench run --topology in-process --warmup 0s -d 200ms --no-profiles --out")
+		code := Run(t.Context(), append(args, newRunPath(t)), file, file)
+		require.NoError(t, file.Close())
+		output, err := os.ReadFile(file.Name())
+		require.NoError(t, err)
+		assert.Equal(try, exitDone, code, "%s", output)
+		assert.Equal(try, 1, strings.Count(string(output), "closed loop"), "%s", output)
 	})
 }

@@ -239,6 +239,12 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	if !ok || !shouldWork || slices.ContainsFunc(r.Run.Trials, isAlike) {
 		return
 	}
+	if r.Experiment.Plain && r.Run.Experiment.Repetitions == 1 { // the result follows at once, with the reason
+		if len(t.Logs) > 0 {
+			r.Notify("the logs of the servers are in " + filepath.Join(r.Dir.Path, filepath.Dir(t.Logs[0])))
+		}
+		return
+	}
 	notice := fmt.Sprintf("%s %s: %s", r.Run.TrialName(t), verb, t.Problem)
 	if len(t.Logs) > 0 {
 		notice += "; see " + filepath.Dir(t.Logs[0]) + "/ in the run directory"

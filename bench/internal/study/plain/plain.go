@@ -4,6 +4,7 @@ package plain
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"raftlab/bench/cluster"
@@ -35,6 +36,14 @@ func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 		}
 	}
 	return summary
+}
+
+// Outcome implements [study.Study]. It does not repeat a reason that the report has just given.
+func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
+	if len(run.Trials) == 1 && run.Trials[0].Operations > 0 && summary.Variants[0].Failed {
+		return errors.New("the load failed")
+	}
+	return s.Study.Outcome(run, summary)
 }
 
 // Schedule implements [study.Study].

@@ -58,6 +58,11 @@ func TestPlainLoadFollowsItsFlags(t *testing.T) {
 	}
 }
 
+func TestOverloadIsExplainedOnce(t *testing.T) {
+	o := runPlain(t, time.Hour, "--rate 5000 --duration 2s")
+	assert.Equal(t, 1, strings.Count(o.stderr+o.report(), "cannot sustain"), o.stderr+o.stdout)
+}
+
 func TestInterruptedPlainLoad(t *testing.T) {
 	for _, flags := range []string{"--verify", "--set rate=50"} {
 		o := runPlain(t, 4*time.Second, flags)
