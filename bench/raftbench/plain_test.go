@@ -28,7 +28,8 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 		{args: "--vary clients=1,2 --set grpc-server=inline", server: "inline", duration: 2 * time.Second},
 		{args: "--vary grpc-server=inline,grpc-go", server: "inline", duration: 2 * time.Second},
 		{args: "--vary clients=1,2 --endpoints localhost:1", duration: 2 * time.Second},
-		{args: "--vary batching=greedy,none --max-regression 5%", server: "grpc-go", duration: time.Second},
+		{args: "--vary batching=greedy,none --max-regression 5%", server: "inline", duration: time.Second},
+		{args: "--server-bin old,new", server: "inline", duration: 2 * time.Second},
 		{args: "--slo p99<10ms --duration 3s", server: "inline", duration: 3 * time.Second},
 	} {
 		f := &runFlags{targets: experiment.NewRegistry()}
