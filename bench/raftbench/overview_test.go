@@ -140,3 +140,8 @@ func TestOverviewIsPlannedForTwoMinutes(t *testing.T) {
 	assert.LessOrEqual(t, parts[0].duration, 35*time.Second)
 	assert.LessOrEqual(t, total, 125*time.Second)
 }
+
+// The overview's page suggests this flag if a profile is too short for a flame graph.
+func TestOverviewTakesProfileDuration(t *testing.T) {
+	assert.NoError(t, newOverviewCommand(experiment.NewRegistry()).ParseFlags([]string{"--profile-duration", "16s"}))
+}

@@ -56,3 +56,18 @@ func TestBuiltinExperimentsTakeProfiles(t *testing.T) {
 		assert.Len(t, newRunner(t, name).Plan().Profiles, want, name)
 	}
 }
+
+// The overview's profile is long enough for a flame graph. On two cores, its leader uses 0.8 of them, and
+// yields 73 samples per second.
+func TestOverviewProfilesLongEnough(t *testing.T) {
+	var window time.Duration
+	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+		if j.Profile != nil && j.Variant.Baseline {
+			window = j.Profile.Window
+		}
+		trial.Stages = &results.Stages{Leader: 1}
+		trial.Processes = map[string]results.Process{"node1": {CPUS: 0.8 * trial.WindowS}}
+	}}
+	l.Run(t, newRunner(t, "settings-short"))
+	assert.Greater(t, 73*window.Seconds(), float64(results.MinProfileSamples))
+}

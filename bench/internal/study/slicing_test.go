@@ -52,10 +52,10 @@ func TestAdaptRepetitions(t *testing.T) {
 		{experiment: "settings", explicit: "repetitions", want: "6 x 1s"},
 		{experiment: "settings", set: "storage=wal", explicit: "repetitions", want: "6 x 600ms"},
 		{experiment: "settings", explicit: "duration", want: "6 x 600ms"},
-		{experiment: "settings-short", want: "2 x 1s"},
-		{experiment: "settings-short", set: "link-delay=1ms", want: "4 x 500ms"},
-		{experiment: "settings-short", set: "link-delay=1ms", explicit: "duration", want: "4 x 1s"},
-		{experiment: "settings-short", set: "link-delay=1ms", explicit: "repetitions", want: "2 x 1s"},
+		{experiment: "settings-short", want: "2 x 1.25s"},
+		{experiment: "settings-short", set: "link-delay=1ms", want: "4 x 630ms"},
+		{experiment: "settings-short", set: "link-delay=1ms", explicit: "duration", want: "4 x 1.25s"},
+		{experiment: "settings-short", set: "link-delay=1ms", explicit: "repetitions", want: "2 x 1.25s"},
 	} {
 		e, m := expandWith(t, tt.experiment, strings.Fields(tt.set)...)
 		e.Measure.FixedDuration = tt.explicit == "duration"
