@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,7 +106,7 @@ func checkNodeSettings(cfg node.Config, changed func(flag string) bool) error {
 	if cfg.HTTPAddr != "" && !strings.HasSuffix(cfg.HTTPAddr, ":0") {
 		return setting.Errorf("http-addr", cfg.HTTPAddr, "must have port 0, so that each node gets a port of its own")
 	}
-	return cfg.ValidateExplicit(changed)
+	return cmp.Or(cfg.ValidateExplicit(changed), cfg.Effective().Validate())
 }
 
 // printCluster lists the nodes, and the commands that use them. program is the path of raftbench.

@@ -39,6 +39,7 @@ func TestSettingFlagErrors(t *testing.T) {
 		"run --clients=":            "--clients requires a value",
 		"run --chunksize 1MiB":      "unknown flag --chunksize (did you mean --chunk-size?)",
 		"cluster --base-port 70000": "base-port=70000 must be between 0 and 64500",
+		"cluster --data-dir d":      `data-dir="d" requires storage=wal: storage=memory writes nothing to disk`,
 		"cluster --sync never":      "sync=never has no effect without storage=wal",
 		"overview --nodes 3,5": "overview takes one value for --nodes, not 2; " +
 			"to compare them, use: raftbench run --nodes 3,5",
