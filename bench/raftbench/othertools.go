@@ -109,7 +109,7 @@ func (t *translation) addFlag(flag *pflag.Flag, value string) error {
 		t.note("some flags have other names in raftbench")
 	}
 
-	seconds, _ := strconv.Atoi(value) // 0 if there is a unit
+	seconds, _ := strconv.ParseFloat(value, 64) // 0 if there is a unit
 	switch {
 	case name == "duration" && strings.HasPrefix(value, "{"): // -d of ghz
 		t.note(reasonRequestBody)

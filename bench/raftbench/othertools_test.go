@@ -11,6 +11,7 @@ func TestCommandsOfOtherLoadGenerators(t *testing.T) {
 	for _, tt := range []struct{ typed, want string }{
 		{"-c 64 -d 10s", "--clients 64 --duration 10s"},
 		{"run -d 10", "--duration 10s"},
+		{"run -d 1.5", "--duration 1.5s"},
 		{"run -t4 -c100 -d30s --latency", "--clients 100 --duration 30s"},
 		{"run -c 100 -R2000 http://127.0.0.1:21001/", "--clients 100 --rate 2000 --endpoints 127.0.0.1:21001"},
 		{"run -n 10000 -c 50", "--clients 50"},
