@@ -124,13 +124,15 @@ func DeltaBounds(ratio, lo, hi float64) string {
 }
 
 // PercentChange formats a ratio as a signed percentage: "-86%". It shows a decimal only
-// below 1%.
+// below 1%, and where rounding would suggest that nothing is left.
 func PercentChange(ratio float64) string {
 	switch percent := 100 * (ratio - 1); {
 	case math.Abs(percent) < 0.05:
 		return "0%"
 	case math.Abs(percent) < 0.95:
 		return fmt.Sprintf("%+.1f%%", percent)
+	case ratio > 0 && percent <= -99.5:
+		return fmt.Sprintf("%+.1f%%", max(percent, -99.9))
 	default:
 		return fmt.Sprintf("%+.0f%%", percent)
 	}

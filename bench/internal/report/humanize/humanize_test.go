@@ -29,6 +29,8 @@ func TestFormats(t *testing.T) {
 		{got: Percent(0.634), want: "63%"},
 		{got: Percent(0.95), want: "95%"},
 		{got: Percent(1), want: "100%"},
+		{got: Delta(0.004), want: "-99.6%"},
+		{got: Delta(0), want: "-100%"},
 		{got: Bytes(3 << 20), want: "3 MiB"},
 		{got: Seconds(0.4), want: "0.4 s"},
 		{got: Seconds(120), want: "2m"},
