@@ -96,7 +96,7 @@ func TestReportOfOldRuns(t *testing.T) {
 
 			for _, format := range []string{"text", "markdown", "html", "json"} {
 				text := unwrap(reportOf(t, dir, format))
-				for _, claim := range []string{"failure-detector", "inflight-read-rounds", " s under load"} {
+				for _, claim := range []string{"failure-detector", "inflight-read-rounds", " s under load", "with warm-up"} {
 					assert.NotContains(t, text, claim, format)
 				}
 			}

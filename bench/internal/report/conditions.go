@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -28,17 +29,22 @@ type Conditions struct {
 	// Trials counts the valid trials of a variant, and gives their window as it was measured:
 	// "4 repetitions × 0.2 s".
 	Trials string
+	// TrialsWithWarmup adds the time under load, if it is known: "4 repetitions × 1 s (1.3 s with warm-up)".
+	TrialsWithWarmup string
 	// TimeUnderLoad includes the warm-up, but no sustained check: "1.3 s under load".
 	TimeUnderLoad string
 }
 
 // Conditions returns the conditions of the run.
 func (r *Report) Conditions() Conditions {
-	c := Conditions{Settings: FixedSettings(r), Stack: describeStack(r), Trials: describeTrials(r.Run)}
+	c := Conditions{Settings: FixedSettings(r), Stack: describeStack(r), Trials: describeTrials(r.Run, "")}
 	c.addChosenSettings(r)
+	var total string
 	if seconds := timeUnderLoad(r.Run); seconds > 0 && recordsTimeUnderLoad(r.Run) {
-		c.TimeUnderLoad = formatLength(seconds) + " under load"
+		total = formatLength(seconds)
+		c.TimeUnderLoad = total + " under load"
 	}
+	c.TrialsWithWarmup = describeTrials(r.Run, total)
 	return c
 }
 
@@ -48,7 +54,7 @@ func (c Conditions) Lines() []string {
 	if len(c.Defaults) > 0 {
 		settings = phrase.Join(" · ", settings, formatProperties(c.Defaults)+" unless varied")
 	}
-	lines := []string{settings, phrase.Join(" · ", c.Stack, c.Trials, c.TimeUnderLoad)}
+	lines := []string{settings, phrase.Join(" · ", c.Stack, c.TrialsWithWarmup)}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 
@@ -65,7 +71,7 @@ func (c Conditions) Properties() []doc.Property {
 	}
 	add("unless varied", formatProperties(c.Defaults))
 	add("stack", c.Stack)
-	add("measured", phrase.Join(", ", c.Trials, c.TimeUnderLoad))
+	add("measured", c.TrialsWithWarmup)
 	return list
 }
 
@@ -107,10 +113,11 @@ func describeStack(r *Report) string {
 
 // describeTrials counts the valid trials of each variant, and gives their median window. Neither need
 // be what was planned: runs stop early, and slow operations or short slices shrink a window.
-func describeTrials(run *results.Run) string {
+// total is the time under load of a trial, or "" to leave it out.
+func describeTrials(run *results.Run, total string) string {
 	var counts, windows []float64
 	noun := "repetition"
-	suffix := ""
+	hasShortSlices := false
 	for _, v := range run.MeasuredVariants() {
 		var own []float64
 		for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
@@ -118,7 +125,7 @@ func describeTrials(run *results.Run) string {
 				own = append(own, t.WindowS)
 			}
 			if t.ShortSlices != nil {
-				suffix = " plus short slices"
+				hasShortSlices = true
 			}
 		}
 		for _, t := range run.TrialsOf(v.ID, results.TrialSearch) {
@@ -138,7 +145,18 @@ func describeTrials(run *results.Run) string {
 	if slices.Max(counts) > 1 {
 		noun += "s"
 	}
-	return formatSpan(counts, humanize.Number) + " " + noun + " × " + formatSpan(windows, formatLength) + suffix
+
+	trials := formatSpan(counts, humanize.Number) + " " + noun
+	window := formatSpan(windows, formatLength)
+	switch {
+	case hasShortSlices && total == "":
+		return fmt.Sprintf("%s (latency from %s of each)", trials, window)
+	case hasShortSlices:
+		return fmt.Sprintf("%s × %s with warm-up (latency from %s of each)", trials, total, window)
+	case total == "", total == window:
+		return trials + " × " + window
+	}
+	return fmt.Sprintf("%s × %s (%s with warm-up)", trials, window, total)
 }
 
 // formatSpan formats the range of some values, or a single one if they all read the same.

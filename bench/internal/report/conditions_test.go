@@ -54,17 +54,18 @@ func TestConditionsNameTheStack(t *testing.T) {
 
 func TestConditionsGiveTheTrialsAsMeasured(t *testing.T) {
 	run := runAt(1000)
-	assert.Equal(t, "4 repetitions × 1 s", describeTrials(run))
+	assert.Equal(t, "4 repetitions × 1 s", describeTrials(run, ""))
+	assert.Equal(t, "4 repetitions × 1 s (1.3 s with warm-up)", describeTrials(run, "1.3 s"))
 
 	for i, trial := range run.TrialsOf("", results.TrialMeasured) {
 		trial.WindowS = 0.2 + float64(i)/1e4
 		trial.ShortSlices = &results.ShortSlices{}
 	}
-	assert.Equal(t, "4 repetitions × 0.2 s plus short slices", describeTrials(run))
+	assert.Equal(t, "4 repetitions × 1.3 s with warm-up (latency from 0.2 s of each)", describeTrials(run, "1.3 s"))
 
 	for _, trial := range run.TrialsOf("v02", results.TrialMeasured) {
 		trial.WindowS = 0.35
 	}
 	run.Trials[0].Outcome = results.OutcomeInvalid
-	assert.Equal(t, "3–4 repetitions × 0.2–0.35 s plus short slices", describeTrials(run))
+	assert.Equal(t, "3–4 repetitions (latency from 0.2–0.35 s of each)", describeTrials(run, ""))
 }

@@ -89,7 +89,7 @@ func TestDeferredWork(t *testing.T) {
 			name:   "debt without a check",
 			truth:  groundTruth{Wear: debt},
 			args:   twoBuilds,
-			report: `=> Use build=new: .* · 1\.\d s under load`,
+			report: `=> Use build=new: .*[ (]1\.\d s with warm-up`,
 		},
 		{
 			name:    "debt",
