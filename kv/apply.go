@@ -14,7 +14,8 @@ func (c change) modified() bool { return c.before != nil || c.after != nil }
 
 // Apply applies the normal entry with the given index and term. It appends one [Result] per command
 // to results and returns the extended slice. An entry without data, such as the one that a new
-// leader appends, only advances the applied index.
+// leader appends, only advances the applied index. A [Chunk] has a result only if it is the last of
+// its command.
 //
 // The store may retain parts of data, so the caller must not modify it afterward.
 //
@@ -28,6 +29,7 @@ func (s *Store) Apply(index, term uint64, data []byte, results []Result) ([]Resu
 
 	if len(data) == 0 {
 		if index > s.appliedIndex {
+			s.enterTerm(term)
 			s.appliedIndex = index
 			s.appliedTerm = term
 		}
@@ -42,6 +44,12 @@ func (s *Store) Apply(index, term uint64, data []byte, results []Result) ([]Resu
 		return results, fmt.Errorf("entry %d: %w", index, err)
 	}
 	s.sessions.advanceClock(s.decoder.elapsed)
+	s.enterTerm(term)
+	if s.decoder.hasChunk {
+		if err := s.applyChunk(); err != nil {
+			return results, fmt.Errorf("entry %d: %w", index, err)
+		}
+	}
 
 	var keys [prefetchWindow][]byte
 	for i := 0; ; i++ {

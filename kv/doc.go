@@ -17,6 +17,13 @@
 // Results depend only on the log. In particular, sessions expire according to the elapsed time
 // recorded in the entry headers, not according to a node's own clock.
 //
+// # Chunks
+//
+// A leader may spread a large command over several entries with [AppendChunkEntry]. The command takes
+// effect atomically with its last [Chunk]. Until then it is unfinished: no read sees it, but it is
+// part of the replicated state, so hashes and snapshots include it. Only an entry drops it, which is
+// either an abort or the first entry of a new term.
+//
 // # Revisions
 //
 // An empty store is at revision 1. Each command that modifies the store increments the revision,

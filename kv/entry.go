@@ -6,8 +6,12 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// entryFormat is the value of EntryHeader.format in proto/raftlab/kv/v1/command.proto.
-const entryFormat = 3
+// Values of EntryHeader.format in proto/raftlab/kv/v1/command.proto. Only chunks have the newer
+// version, so that release 0.2.0 can read a log without them.
+const (
+	entryFormat      = 3
+	chunkEntryFormat = 4
+)
 
 // HeaderSize is the number of bytes that [AppendHeader] appends. It is constant, so a caller that
 // batches commands can reserve space for the header in advance.
@@ -21,6 +25,7 @@ const headerBodySize = 2 + 9
 const (
 	tagEntryHeader  = 1<<3 | byte(protowire.BytesType)
 	tagEntryCommand = 2<<3 | byte(protowire.BytesType)
+	tagEntryChunk   = 3<<3 | byte(protowire.BytesType)
 
 	tagHeaderFormat  = 1<<3 | byte(protowire.VarintType)
 	tagHeaderElapsed = 2<<3 | byte(protowire.Fixed64Type)
@@ -42,8 +47,10 @@ const (
 //
 // elapsed is the time in nanoseconds since the leader proposed its previous entry or, for its first
 // entry, since it became the leader. It advances the clock by which sessions expire.
-func AppendHeader(dst []byte, elapsed int64) []byte {
-	dst = append(dst, tagEntryHeader, headerBodySize, tagHeaderFormat, entryFormat)
+func AppendHeader(dst []byte, elapsed int64) []byte { return appendHeader(dst, entryFormat, elapsed) }
+
+func appendHeader(dst []byte, format byte, elapsed int64) []byte {
+	dst = append(dst, tagEntryHeader, headerBodySize, tagHeaderFormat, format)
 	// Unlike proto.Marshal, write the field even if it is zero, so that the size is constant.
 	return protowire.AppendFixed64(append(dst, tagHeaderElapsed), uint64(elapsed))
 }

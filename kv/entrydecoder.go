@@ -15,6 +15,7 @@ import (
 // different versions could apply the same entry differently and diverge.
 type entryDecoder struct {
 	elapsed   int64     // from the entry's header, in nanoseconds
+	hasChunk  bool      // the entry holds a chunk instead of commands
 	entrySize int       // in bytes
 	command   Command   // the current command
 	rest      []byte    // the part of the entry that has not been decoded yet
@@ -70,10 +71,22 @@ func (d *entryDecoder) decodeHeader(b []byte) error {
 		}
 		b = b[1+n:]
 	}
-	if format != entryFormat {
-		return fmt.Errorf("entry has unknown format version %d; this build supports version %d", format, entryFormat)
+	d.hasChunk = format == chunkEntryFormat
+	if format != entryFormat && !d.hasChunk {
+		return fmt.Errorf("entry has unknown format version %d; this build supports versions %d and %d",
+			format, entryFormat, chunkEntryFormat)
 	}
 	return nil
+}
+
+// chunk returns the chunk that makes up the rest of the entry.
+func (d *entryDecoder) chunk() (Chunk, error) {
+	if len(d.rest) > 0 && d.rest[0] == tagEntryChunk {
+		if body, n := protowire.ConsumeBytes(d.rest[1:]); 1+n == len(d.rest) {
+			return decodeChunk(body)
+		}
+	}
+	return Chunk{}, errors.New("malformed entry: its format requires exactly one chunk")
 }
 
 // next returns the next command, or nil at the end of the entry. The command is valid until the

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -19,6 +20,8 @@ const MaxItemSize = 64 << 20
 const (
 	// snapshotFormat is the value of SnapshotHeader.format in proto/raftlab/kv/v1/command.proto.
 	snapshotFormat = 1
+	// chunkSnapshotFormat replaces it if there are unfinished commands, which release 0.2.0 cannot read.
+	chunkSnapshotFormat = 2
 
 	// snapshotBatchSize is the target size of a record that holds several items, in bytes. It is large
 	// enough to amortize the per-record overhead and small enough to buffer.
@@ -38,6 +41,7 @@ const (
 	tagRecordItems   = 2<<3 | byte(protowire.BytesType)
 	tagRecordTrailer = 3<<3 | byte(protowire.BytesType)
 	tagRecordSession = 4<<3 | byte(protowire.BytesType)
+	tagRecordChunk   = 5<<3 | byte(protowire.BytesType)
 )
 
 // Protobuf tags of the field of SnapshotItems and the fields of KeyValue.
@@ -54,8 +58,9 @@ const (
 // WriteSnapshot serializes v to w. Use a [SnapshotDecoder] to read it back.
 //
 // A snapshot is a sequence of length-delimited SnapshotRecord messages: a header, the items in key
-// order in records of about 64 KiB, the sessions in order of ID, and a trailer with a CRC-32C
-// checksum. The encoding is deterministic, so equal views produce identical bytes on every node.
+// order in records of about 64 KiB, the sessions in order of ID, the unfinished commands, and a
+// trailer with a CRC-32C checksum. The encoding is deterministic, so equal views produce identical
+// bytes on every node.
 //
 // WriteSnapshot buffers one record at a time, except that it passes large values to w straight from
 // the view. It does not block writes to the store. It stops at the first error from w and returns it
@@ -73,6 +78,9 @@ func WriteSnapshot(w io.Writer, v *View) error {
 		Membership:    v.membership,
 		ClockNanos:    uint64(v.sessions.clock),
 		LastSessionId: v.sessions.lastID,
+	}
+	if len(v.unfinished) > 0 {
+		header.Format = chunkSnapshotFormat
 	}
 	if err := s.writeRecord(&kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Header{Header: header}}); err != nil {
 		return fmt.Errorf("write snapshot header: %w", err)
@@ -123,7 +131,7 @@ func (s *snapshotWriter) writeRecord(m *kvv1.SnapshotRecord) error {
 	return s.write(data)
 }
 
-// writeContent writes the items and the sessions of a view.
+// writeContent writes the items, the sessions and the unfinished commands of a view.
 func (s *snapshotWriter) writeContent(v *View) error {
 	if err := s.writeItems(v.tree); err != nil {
 		return fmt.Errorf("write snapshot items: %w", err)
@@ -133,6 +141,25 @@ func (s *snapshotWriter) writeContent(v *View) error {
 		if err := s.writeRecord(m); err != nil {
 			return fmt.Errorf("write snapshot session %d: %w", sess.id, err)
 		}
+	}
+	for _, command := range v.unfinished {
+		if err := s.writeUnfinished(command); err != nil {
+			return fmt.Errorf("write unfinished command %d to snapshot: %w", command.ID, err)
+		}
+	}
+	return nil
+}
+
+// writeUnfinished writes the beginning of a command, in records of about snapshotBatchSize.
+func (s *snapshotWriter) writeUnfinished(command Chunk) error {
+	var record []byte
+	chunk := command
+	for chunk.Data = range slices.Chunk(command.Data, snapshotBatchSize) {
+		record = appendChunk(record[:0], tagRecordChunk, chunk)
+		if err := s.write(protowire.AppendVarint(nil, uint64(len(record))), record); err != nil {
+			return err
+		}
+		chunk.Offset += uint64(len(chunk.Data))
 	}
 	return nil
 }

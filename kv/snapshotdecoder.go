@@ -30,18 +30,19 @@ const maxReusedBufferSize = minSharedValueSize
 // Errors are sticky: after one, every call returns the same error. A SnapshotDecoder is not safe for
 // concurrent use.
 type SnapshotDecoder struct {
-	partial   []byte // the beginning of the next record, including its length prefix
-	received  int    // bytes passed to Write so far
-	lastKey   []byte // the key of the latest item
-	keys      uint64 // the number of items so far
-	discard   bool   // see DiscardItems
-	header    *kvv1.SnapshotHeader
-	trailer   *kvv1.SnapshotTrailer
-	tree      *tree
-	allocator allocator
-	sessions  sessionTable
-	crc       uint32 // checksum of the records before the current one
-	err       error
+	partial    []byte // the beginning of the next record, including its length prefix
+	received   int    // bytes passed to Write so far
+	lastKey    []byte // the key of the latest item
+	keys       uint64 // the number of items so far
+	discard    bool   // see DiscardItems
+	header     *kvv1.SnapshotHeader
+	trailer    *kvv1.SnapshotTrailer
+	tree       *tree
+	allocator  allocator
+	sessions   sessionTable
+	unfinished unfinishedCommands
+	crc        uint32 // checksum of the records before the current one
+	err        error
 }
 
 // NewSnapshotDecoder returns a decoder for a single snapshot.
@@ -190,6 +191,8 @@ func (d *SnapshotDecoder) decodeRecord(framed []byte, bufferSize int) error {
 		err = d.decodeItems(body, bufferSize)
 	case tagRecordSession:
 		err = d.decodeSession(body)
+	case tagRecordChunk:
+		err = d.decodeUnfinished(body)
 	case tagRecordTrailer:
 		err = d.decodeTrailer(body)
 	default:
@@ -205,8 +208,9 @@ func (d *SnapshotDecoder) decodeHeader(body []byte) error {
 	if err := proto.Unmarshal(body, header); err != nil {
 		return fmt.Errorf("malformed snapshot header: %w", err)
 	}
-	if format := header.GetFormat(); format != snapshotFormat {
-		return fmt.Errorf("snapshot has unknown format version %d; this build supports version %d", format, snapshotFormat)
+	if format := header.GetFormat(); format != snapshotFormat && format != chunkSnapshotFormat {
+		return fmt.Errorf("snapshot has unknown format version %d; this build supports versions %d and %d",
+			format, snapshotFormat, chunkSnapshotFormat)
 	}
 	if header.Membership == nil {
 		header.Membership = &kvv1.Membership{}
@@ -288,6 +292,20 @@ func (d *SnapshotDecoder) decodeSession(body []byte) error {
 	return nil
 }
 
+func (d *SnapshotDecoder) decodeUnfinished(body []byte) error {
+	chunk, err := decodeChunk(body)
+	switch {
+	case err != nil:
+		return err
+	case d.header.GetFormat() != chunkSnapshotFormat:
+		return errors.New("malformed snapshot: its format version allows no unfinished commands")
+	case chunk.Offset+uint64(len(chunk.Data)) == chunk.Size:
+		return fmt.Errorf("malformed snapshot: command %d is not unfinished", chunk.ID)
+	}
+	_, err = d.unfinished.add(chunk, 0) // the announced size must not cause an allocation
+	return err
+}
+
 func (d *SnapshotDecoder) decodeTrailer(body []byte) error {
 	trailer := &kvv1.SnapshotTrailer{}
 	if err := proto.Unmarshal(body, trailer); err != nil {
@@ -323,6 +341,7 @@ func (d *SnapshotDecoder) Finish() (*View, error) {
 	return &View{
 		tree:        d.tree,
 		sessions:    d.sessions,
+		unfinished:  d.unfinished,
 		membership:  d.header.GetMembership(),
 		openRecords: d.allocator.openRecords(),
 		state: State{

@@ -59,6 +59,7 @@ type Store struct {
 	appliedTerm  uint64
 	membership   *kvv1.Membership // replaced as a whole, never modified
 	sessions     sessionTable
+	unfinished   unfinishedCommands
 	view         *View // cached view of the current state, or nil
 	allocator    allocator
 	unloaded     bool
@@ -89,6 +90,7 @@ func (s *Store) SetMembership(index, term uint64, m *kvv1.Membership) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.view = nil
+	s.enterTerm(term)
 	s.appliedIndex = index
 	s.appliedTerm = term
 	s.membership = m
@@ -161,6 +163,7 @@ func (s *Store) View() *View {
 		s.view = &View{
 			tree:        s.tree.clone(),
 			sessions:    s.sessions.clone(),
+			unfinished:  s.unfinished.clone(),
 			state:       s.stateLocked(),
 			membership:  s.membership,
 			openRecords: s.allocator.openRecords(),
@@ -198,6 +201,7 @@ func (s *Store) Restore(v *View) {
 	s.appliedTerm = v.state.Term
 	s.membership = v.membership
 	s.sessions = sessions
+	s.unfinished = v.unfinished.clone()
 	s.view = nil
 	s.allocator = fresh
 	s.unloaded = v.state.Unloaded

@@ -18,6 +18,7 @@ type View struct {
 	cloneMu    sync.Mutex // cloning a copy-on-write tree modifies the original
 	tree       *tree
 	sessions   sessionTable
+	unfinished unfinishedCommands
 	state      State
 	membership *kvv1.Membership
 
@@ -38,6 +39,9 @@ func (v *View) State() State { return v.state }
 // and must not be modified.
 func (v *View) Membership() *kvv1.Membership { return v.membership }
 
+// UnfinishedCommands returns the number of commands of which the view has some chunks, but not all.
+func (v *View) UnfinishedCommands() int { return len(v.unfinished) }
+
 // Scan calls visit in key order for each item in the range [start, end), until visit returns false.
 // A nil end means that the range has no upper bound.
 //
@@ -51,8 +55,9 @@ func (v *View) Scan(start, end []byte, visit func(Item) bool) {
 	})
 }
 
-// Hash returns a SHA-256 hash of the view's revision, items and sessions. Nodes that have applied
-// the same entries get the same hash, whether or not they restored a snapshot along the way.
+// Hash returns a SHA-256 hash of the view's revision, items, sessions and unfinished commands.
+// Nodes that have applied the same entries get the same hash, whether or not they restored a snapshot
+// along the way.
 //
 // Hash reads every item. It panics if one of them is larger than [MaxItemSize].
 func (v *View) Hash() [sha256.Size]byte {

@@ -7,11 +7,12 @@
 package kvv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -90,11 +91,13 @@ func (CommandKind) EnumDescriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{0}
 }
 
-// Entry is the data of a normal Raft entry: a header and one or more commands.
+// Entry is the data of a normal Raft entry: a header, and either one or more
+// commands or a chunk.
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *EntryHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Commands      []*Command             `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"`
+	Chunk         *Chunk                 `protobuf:"bytes,3,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,10 +146,91 @@ func (x *Entry) GetCommands() []*Command {
 	return nil
 }
 
+func (x *Entry) GetChunk() *Chunk {
+	if x != nil {
+		return x.Chunk
+	}
+	return nil
+}
+
+// Chunk is a part of a command that is spread over several entries of one term. The
+// command takes effect with its last chunk. A chunk that has only an ID aborts its
+// command, and the first entry of a new term drops all unfinished commands.
+type Chunk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the command among the unfinished ones of its term.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Position of data in the encoded command, and the size of all of it, in bytes.
+	Offset uint64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Size   uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// A part of the command's encoding as an element of Entry.commands.
+	Data          []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Chunk) Reset() {
+	*x = Chunk{}
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Chunk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Chunk) ProtoMessage() {}
+
+func (x *Chunk) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
+func (*Chunk) Descriptor() ([]byte, []int) {
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Chunk) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Chunk) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Chunk) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Chunk) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 // EntryHeader precedes the commands of an entry.
 type EntryHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Format version; 3.
+	// Format version: 3 for commands, and 4 for a chunk.
 	Format uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
 	// Time since the leader proposed the previous entry, or since it was elected. The
 	// leader measures it with its monotonic clock and replicates it, so that sessions
@@ -158,7 +242,7 @@ type EntryHeader struct {
 
 func (x *EntryHeader) Reset() {
 	*x = EntryHeader{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[1]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +254,7 @@ func (x *EntryHeader) String() string {
 func (*EntryHeader) ProtoMessage() {}
 
 func (x *EntryHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[1]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +267,7 @@ func (x *EntryHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntryHeader.ProtoReflect.Descriptor instead.
 func (*EntryHeader) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{1}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *EntryHeader) GetFormat() uint32 {
@@ -224,7 +308,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[2]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -236,7 +320,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[2]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -249,7 +333,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{2}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Command) GetKind() CommandKind {
@@ -335,7 +419,7 @@ type MembershipChange struct {
 
 func (x *MembershipChange) Reset() {
 	*x = MembershipChange{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[3]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -347,7 +431,7 @@ func (x *MembershipChange) String() string {
 func (*MembershipChange) ProtoMessage() {}
 
 func (x *MembershipChange) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[3]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -360,7 +444,7 @@ func (x *MembershipChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipChange.ProtoReflect.Descriptor instead.
 func (*MembershipChange) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{3}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MembershipChange) GetClusterId() uint64 {
@@ -391,7 +475,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[4]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -403,7 +487,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[4]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -416,7 +500,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{4}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Member) GetId() uint64 {
@@ -466,7 +550,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[5]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -478,7 +562,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[5]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -491,7 +575,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{5}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Membership) GetClusterId() uint64 {
@@ -551,7 +635,8 @@ func (x *Membership) GetRemovedIds() []uint64 {
 }
 
 // SnapshotRecord is a length-delimited record of a snapshot. A snapshot consists of
-// a header, groups of keys in order, sessions ordered by ID and a trailer.
+// a header, groups of keys in order, sessions ordered by ID, the chunks of
+// unfinished commands ordered by ID and offset, and a trailer.
 type SnapshotRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Record:
@@ -560,6 +645,7 @@ type SnapshotRecord struct {
 	//	*SnapshotRecord_Items
 	//	*SnapshotRecord_Trailer
 	//	*SnapshotRecord_Session
+	//	*SnapshotRecord_Chunk
 	Record        isSnapshotRecord_Record `protobuf_oneof:"record"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -567,7 +653,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[6]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +665,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[6]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +678,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{6}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SnapshotRecord) GetRecord() isSnapshotRecord_Record {
@@ -638,6 +724,15 @@ func (x *SnapshotRecord) GetSession() *Session {
 	return nil
 }
 
+func (x *SnapshotRecord) GetChunk() *Chunk {
+	if x != nil {
+		if x, ok := x.Record.(*SnapshotRecord_Chunk); ok {
+			return x.Chunk
+		}
+	}
+	return nil
+}
+
 type isSnapshotRecord_Record interface {
 	isSnapshotRecord_Record()
 }
@@ -658,6 +753,10 @@ type SnapshotRecord_Session struct {
 	Session *Session `protobuf:"bytes,4,opt,name=session,proto3,oneof"`
 }
 
+type SnapshotRecord_Chunk struct {
+	Chunk *Chunk `protobuf:"bytes,5,opt,name=chunk,proto3,oneof"`
+}
+
 func (*SnapshotRecord_Header) isSnapshotRecord_Record() {}
 
 func (*SnapshotRecord_Items) isSnapshotRecord_Record() {}
@@ -666,9 +765,11 @@ func (*SnapshotRecord_Trailer) isSnapshotRecord_Record() {}
 
 func (*SnapshotRecord_Session) isSnapshotRecord_Record() {}
 
+func (*SnapshotRecord_Chunk) isSnapshotRecord_Record() {}
+
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Format version; 1.
+	// Format version: 2 if there are unfinished commands, and otherwise 1.
 	Format uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
 	// Last applied entry.
 	Index      uint64      `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
@@ -686,7 +787,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[7]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -698,7 +799,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[7]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -711,7 +812,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{7}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnapshotHeader) GetFormat() uint32 {
@@ -779,7 +880,7 @@ type SnapshotItems struct {
 
 func (x *SnapshotItems) Reset() {
 	*x = SnapshotItems{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[8]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +892,7 @@ func (x *SnapshotItems) String() string {
 func (*SnapshotItems) ProtoMessage() {}
 
 func (x *SnapshotItems) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[8]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +905,7 @@ func (x *SnapshotItems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItems.ProtoReflect.Descriptor instead.
 func (*SnapshotItems) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{8}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SnapshotItems) GetItems() []*KeyValue {
@@ -831,7 +932,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[9]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +944,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[9]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +957,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{9}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Session) GetId() uint64 {
@@ -905,7 +1006,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[10]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +1018,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[10]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +1031,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{10}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SessionResponse) GetSequence() uint64 {
@@ -966,7 +1067,7 @@ type StoredResult struct {
 
 func (x *StoredResult) Reset() {
 	*x = StoredResult{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[11]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1079,7 @@ func (x *StoredResult) String() string {
 func (*StoredResult) ProtoMessage() {}
 
 func (x *StoredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[11]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1092,7 @@ func (x *StoredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredResult.ProtoReflect.Descriptor instead.
 func (*StoredResult) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{11}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StoredResult) GetRevision() uint64 {
@@ -1074,7 +1175,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[12]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1187,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_kv_v1_command_proto_msgTypes[12]
+	mi := &file_raftlab_kv_v1_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1200,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{12}
+	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SnapshotTrailer) GetCrc32C() uint32 {
@@ -1113,10 +1214,16 @@ var File_raftlab_kv_v1_command_proto protoreflect.FileDescriptor
 
 const file_raftlab_kv_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x1braftlab/kv/v1/command.proto\x12\rraftlab.kv.v1\x1a\x16raftlab/kv/v1/kv.proto\"o\n" +
+	"\x1braftlab/kv/v1/command.proto\x12\rraftlab.kv.v1\x1a\x16raftlab/kv/v1/kv.proto\"\x9b\x01\n" +
 	"\x05Entry\x122\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.raftlab.kv.v1.EntryHeaderR\x06header\x122\n" +
-	"\bcommands\x18\x02 \x03(\v2\x16.raftlab.kv.v1.CommandR\bcommands\"J\n" +
+	"\bcommands\x18\x02 \x03(\v2\x16.raftlab.kv.v1.CommandR\bcommands\x12*\n" +
+	"\x05chunk\x18\x03 \x01(\v2\x14.raftlab.kv.v1.ChunkR\x05chunk\"W\n" +
+	"\x05Chunk\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x12\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"J\n" +
 	"\vEntryHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12#\n" +
 	"\relapsed_nanos\x18\x02 \x01(\x06R\felapsedNanos\"\xf5\x02\n" +
@@ -1154,12 +1261,13 @@ const file_raftlab_kv_v1_command_proto_rawDesc = "" +
 	"auto_leave\x18\x06 \x01(\bR\tautoLeave\x12+\n" +
 	"\x05nodes\x18\a \x03(\v2\x15.raftlab.kv.v1.MemberR\x05nodes\x12\x1f\n" +
 	"\vremoved_ids\x18\b \x03(\x04R\n" +
-	"removedIds\"\xf9\x01\n" +
+	"removedIds\"\xa7\x02\n" +
 	"\x0eSnapshotRecord\x127\n" +
 	"\x06header\x18\x01 \x01(\v2\x1d.raftlab.kv.v1.SnapshotHeaderH\x00R\x06header\x124\n" +
 	"\x05items\x18\x02 \x01(\v2\x1c.raftlab.kv.v1.SnapshotItemsH\x00R\x05items\x12:\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1e.raftlab.kv.v1.SnapshotTrailerH\x00R\atrailer\x122\n" +
-	"\asession\x18\x04 \x01(\v2\x16.raftlab.kv.v1.SessionH\x00R\asessionB\b\n" +
+	"\asession\x18\x04 \x01(\v2\x16.raftlab.kv.v1.SessionH\x00R\asession\x12,\n" +
+	"\x05chunk\x18\x05 \x01(\v2\x14.raftlab.kv.v1.ChunkH\x00R\x05chunkB\b\n" +
 	"\x06record\"\x86\x02\n" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
@@ -1222,45 +1330,48 @@ func file_raftlab_kv_v1_command_proto_rawDescGZIP() []byte {
 }
 
 var file_raftlab_kv_v1_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_raftlab_kv_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_raftlab_kv_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_raftlab_kv_v1_command_proto_goTypes = []any{
 	(CommandKind)(0),         // 0: raftlab.kv.v1.CommandKind
 	(*Entry)(nil),            // 1: raftlab.kv.v1.Entry
-	(*EntryHeader)(nil),      // 2: raftlab.kv.v1.EntryHeader
-	(*Command)(nil),          // 3: raftlab.kv.v1.Command
-	(*MembershipChange)(nil), // 4: raftlab.kv.v1.MembershipChange
-	(*Member)(nil),           // 5: raftlab.kv.v1.Member
-	(*Membership)(nil),       // 6: raftlab.kv.v1.Membership
-	(*SnapshotRecord)(nil),   // 7: raftlab.kv.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),   // 8: raftlab.kv.v1.SnapshotHeader
-	(*SnapshotItems)(nil),    // 9: raftlab.kv.v1.SnapshotItems
-	(*Session)(nil),          // 10: raftlab.kv.v1.Session
-	(*SessionResponse)(nil),  // 11: raftlab.kv.v1.SessionResponse
-	(*StoredResult)(nil),     // 12: raftlab.kv.v1.StoredResult
-	(*SnapshotTrailer)(nil),  // 13: raftlab.kv.v1.SnapshotTrailer
-	(*KeyValue)(nil),         // 14: raftlab.kv.v1.KeyValue
+	(*Chunk)(nil),            // 2: raftlab.kv.v1.Chunk
+	(*EntryHeader)(nil),      // 3: raftlab.kv.v1.EntryHeader
+	(*Command)(nil),          // 4: raftlab.kv.v1.Command
+	(*MembershipChange)(nil), // 5: raftlab.kv.v1.MembershipChange
+	(*Member)(nil),           // 6: raftlab.kv.v1.Member
+	(*Membership)(nil),       // 7: raftlab.kv.v1.Membership
+	(*SnapshotRecord)(nil),   // 8: raftlab.kv.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),   // 9: raftlab.kv.v1.SnapshotHeader
+	(*SnapshotItems)(nil),    // 10: raftlab.kv.v1.SnapshotItems
+	(*Session)(nil),          // 11: raftlab.kv.v1.Session
+	(*SessionResponse)(nil),  // 12: raftlab.kv.v1.SessionResponse
+	(*StoredResult)(nil),     // 13: raftlab.kv.v1.StoredResult
+	(*SnapshotTrailer)(nil),  // 14: raftlab.kv.v1.SnapshotTrailer
+	(*KeyValue)(nil),         // 15: raftlab.kv.v1.KeyValue
 }
 var file_raftlab_kv_v1_command_proto_depIdxs = []int32{
-	2,  // 0: raftlab.kv.v1.Entry.header:type_name -> raftlab.kv.v1.EntryHeader
-	3,  // 1: raftlab.kv.v1.Entry.commands:type_name -> raftlab.kv.v1.Command
-	0,  // 2: raftlab.kv.v1.Command.kind:type_name -> raftlab.kv.v1.CommandKind
-	3,  // 3: raftlab.kv.v1.Command.steps:type_name -> raftlab.kv.v1.Command
-	5,  // 4: raftlab.kv.v1.MembershipChange.nodes:type_name -> raftlab.kv.v1.Member
-	5,  // 5: raftlab.kv.v1.Membership.nodes:type_name -> raftlab.kv.v1.Member
-	8,  // 6: raftlab.kv.v1.SnapshotRecord.header:type_name -> raftlab.kv.v1.SnapshotHeader
-	9,  // 7: raftlab.kv.v1.SnapshotRecord.items:type_name -> raftlab.kv.v1.SnapshotItems
-	13, // 8: raftlab.kv.v1.SnapshotRecord.trailer:type_name -> raftlab.kv.v1.SnapshotTrailer
-	10, // 9: raftlab.kv.v1.SnapshotRecord.session:type_name -> raftlab.kv.v1.Session
-	6,  // 10: raftlab.kv.v1.SnapshotHeader.membership:type_name -> raftlab.kv.v1.Membership
-	14, // 11: raftlab.kv.v1.SnapshotItems.items:type_name -> raftlab.kv.v1.KeyValue
-	11, // 12: raftlab.kv.v1.Session.responses:type_name -> raftlab.kv.v1.SessionResponse
-	12, // 13: raftlab.kv.v1.SessionResponse.result:type_name -> raftlab.kv.v1.StoredResult
-	12, // 14: raftlab.kv.v1.StoredResult.steps:type_name -> raftlab.kv.v1.StoredResult
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	3,  // 0: raftlab.kv.v1.Entry.header:type_name -> raftlab.kv.v1.EntryHeader
+	4,  // 1: raftlab.kv.v1.Entry.commands:type_name -> raftlab.kv.v1.Command
+	2,  // 2: raftlab.kv.v1.Entry.chunk:type_name -> raftlab.kv.v1.Chunk
+	0,  // 3: raftlab.kv.v1.Command.kind:type_name -> raftlab.kv.v1.CommandKind
+	4,  // 4: raftlab.kv.v1.Command.steps:type_name -> raftlab.kv.v1.Command
+	6,  // 5: raftlab.kv.v1.MembershipChange.nodes:type_name -> raftlab.kv.v1.Member
+	6,  // 6: raftlab.kv.v1.Membership.nodes:type_name -> raftlab.kv.v1.Member
+	9,  // 7: raftlab.kv.v1.SnapshotRecord.header:type_name -> raftlab.kv.v1.SnapshotHeader
+	10, // 8: raftlab.kv.v1.SnapshotRecord.items:type_name -> raftlab.kv.v1.SnapshotItems
+	14, // 9: raftlab.kv.v1.SnapshotRecord.trailer:type_name -> raftlab.kv.v1.SnapshotTrailer
+	11, // 10: raftlab.kv.v1.SnapshotRecord.session:type_name -> raftlab.kv.v1.Session
+	2,  // 11: raftlab.kv.v1.SnapshotRecord.chunk:type_name -> raftlab.kv.v1.Chunk
+	7,  // 12: raftlab.kv.v1.SnapshotHeader.membership:type_name -> raftlab.kv.v1.Membership
+	15, // 13: raftlab.kv.v1.SnapshotItems.items:type_name -> raftlab.kv.v1.KeyValue
+	12, // 14: raftlab.kv.v1.Session.responses:type_name -> raftlab.kv.v1.SessionResponse
+	13, // 15: raftlab.kv.v1.SessionResponse.result:type_name -> raftlab.kv.v1.StoredResult
+	13, // 16: raftlab.kv.v1.StoredResult.steps:type_name -> raftlab.kv.v1.StoredResult
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_raftlab_kv_v1_command_proto_init() }
@@ -1269,11 +1380,12 @@ func file_raftlab_kv_v1_command_proto_init() {
 		return
 	}
 	file_raftlab_kv_v1_kv_proto_init()
-	file_raftlab_kv_v1_command_proto_msgTypes[6].OneofWrappers = []any{
+	file_raftlab_kv_v1_command_proto_msgTypes[7].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Items)(nil),
 		(*SnapshotRecord_Trailer)(nil),
 		(*SnapshotRecord_Session)(nil),
+		(*SnapshotRecord_Chunk)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1281,7 +1393,7 @@ func file_raftlab_kv_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftlab_kv_v1_command_proto_rawDesc), len(file_raftlab_kv_v1_command_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
