@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"raftlab/kv"
@@ -67,6 +68,7 @@ func (j *job) dropValue() {
 // batch collects jobs that arrived together, so that the writes share one proposal and the reads
 // share one barrier per consistency level. Every client operation passes through a batch.
 type batch struct {
+	streamID          uint64 // see replica.Write.Stream
 	writes            []replica.Write
 	linearizableReads *job // linked through nextRead
 	leaseReads        *job // linked through nextRead
@@ -91,7 +93,7 @@ func (b *batch) add(j *job, command kv.Command, consistency kvv1.Consistency) {
 		if command.Kind == kv.KindCompareAndSwap {
 			j.swapKey = command.Key
 		}
-		b.writes = append(b.writes, replica.Write{Command: command, Waiter: j})
+		b.writes = append(b.writes, replica.Write{Command: command, Waiter: j, Stream: b.streamID})
 		return
 	}
 
@@ -157,9 +159,10 @@ func submitWrites(r Replica, writes []replica.Write) {
 type call struct {
 	job
 
-	arrived time.Time
-	result  kv.Result
-	err     error
+	arrived  time.Time
+	result   kv.Result
+	err      error
+	canceled atomic.Bool // see replica.Write.Canceled
 }
 
 // newCall returns a call that runs onDone after storing its result. onDone must not block.
@@ -226,6 +229,9 @@ func (s *Service) execute(ctx context.Context, command kv.Command, consistency k
 	c := newCall(func() { close(done) })
 	var b batch
 	b.add(&c.job, command, consistency)
+	if command.Kind != kv.KindGet {
+		b.writes[0].Canceled = &c.canceled
+	}
 	if command.Kind == kv.KindPut {
 		b.writes[0].Encoded = kvcodec.EncodeInPutBuffer(ctx, &command)
 	}
@@ -240,6 +246,7 @@ func (s *Service) execute(ctx context.Context, command kv.Command, consistency k
 		if command.Kind == kv.KindGet {
 			return kv.Result{}, ctx.Err()
 		}
+		c.canceled.Store(true)
 		return kv.Result{}, rpcerror.Interrupted(ctx.Err(), "the write was proposed and may still be applied")
 	}
 }

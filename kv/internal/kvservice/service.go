@@ -3,6 +3,7 @@ package kvservice
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -67,6 +68,7 @@ type Service struct {
 	maxResponseSize int
 	leaderWait      time.Duration
 	histograms      *Histograms
+	lastStreamID    atomic.Uint64
 
 	ctx    context.Context // canceled by Stop
 	cancel context.CancelFunc

@@ -116,6 +116,7 @@ func (s *Service) receiveLoop(
 ) error {
 	ctx := stream.Context()
 	flight := inflight.FromContext(ctx)
+	id := s.lastStreamID.Add(1)
 	for {
 		var req *kvv1.StreamRequest
 		room, err := inflight.Receive(ctx, func() (err error) {
@@ -140,6 +141,7 @@ func (s *Service) receiveLoop(
 		}
 		x := exchangePool.Get().(*exchange)
 		x.stream = stream
+		x.streamID = id
 		x.flight = flight
 		x.requestRoom = room
 		x.errors = s.errors

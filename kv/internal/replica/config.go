@@ -43,6 +43,9 @@ type Config struct {
 	// PackSize limits the size of an entry that holds several writes. If it is 0, every write gets
 	// its own entry.
 	PackSize int
+	// ChunkSize limits the part of an encoded command that one entry carries. The leader cuts a larger
+	// command into chunks, and paces them; see pacer. If it is 0, no command is cut.
+	ChunkSize int
 
 	// WAL makes the log durable. If it is nil, the log is only kept in memory.
 	WAL WAL

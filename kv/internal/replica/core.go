@@ -30,6 +30,7 @@ type core struct {
 	electionState
 	proposalState
 	membershipState
+	pacer         pacer
 	reads         readIndexQueue
 	lease         lease
 	failover      failover
@@ -107,6 +108,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 			lastSentIndex: make(map[uint64]uint64),
 			compactedPast: make(map[uint64]string),
 		},
+		pacer:      pacer{byStream: make(map[uint64]*pacedWrite)},
 		histograms: newHistograms(),
 	}
 	if err := cfg.validate(); err != nil {
@@ -316,10 +318,11 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	return !eff.isEmpty()
 }
 
-// WakeAt returns the time at which a lingering batch or a ReadIndex round is due and Advance must
-// be called again, or the zero time if there is none. It is valid after Advance has returned false.
+// WakeAt returns the time at which a lingering batch, a chunk or a ReadIndex round is due and Advance
+// must be called again, or the zero time if there is none. It is valid after Advance has returned
+// false.
 func (c *core) WakeAt() time.Time {
-	batch, round := c.batchDueAt, c.reads.wakeAt
+	batch, round := c.proposalDueAt, c.reads.wakeAt
 	if batch.IsZero() || (!round.IsZero() && round.Before(batch)) {
 		return round
 	}

@@ -30,6 +30,9 @@
 //	apply    Replica.applyEntries applies the entry to the store.
 //	respond  Replica.respondToWrites passes the result to each [Waiter].
 //
+// A write above Config.ChunkSize is proposed as several entries (paced.go), only as fast as they
+// commit (window.go), so that small writes can pass it.
+//
 // # Reads
 //
 // Linearizable reads are batched into ReadIndex rounds, which are pipelined (read.go). A leader

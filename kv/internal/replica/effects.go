@@ -54,6 +54,12 @@ type applyTask struct {
 	message     *raftpb.Message // the MsgStorageApply, whose responses core.Applied delivers
 }
 
+// fail adds a write that has not been proposed to the failed ones.
+func (e *effects) fail(w *Write, err error) {
+	refs := []waiterRef{{waiter: w.Waiter, tag: w.Tag}}
+	e.failedWrites = append(e.failedWrites, failedWrites{refs: refs, bytes: w.size, err: err})
+}
+
 // reset empties e, keeping the capacity of its slices.
 func (e *effects) reset() {
 	clear(e.applyTasks) // a task may refer to a whole snapshot

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"io"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -85,6 +86,12 @@ type Write struct {
 	Waiter Waiter
 	// Tag is passed to Waiter.Done, so that one Waiter can serve many writes.
 	Tag int
+	// Stream, if not 0, identifies a sequence of writes that are applied in the order of their
+	// submission. Other writes may overtake one that is larger than Config.ChunkSize.
+	Stream uint64
+	// Canceled is optional, and is set once nobody waits for the result. If the write still has chunks
+	// to propose, it then fails with context.Canceled and is never applied.
+	Canceled *atomic.Bool
 
 	size      int           // encoded size of Command in bytes; set by Submit
 	arrivedAt time.Duration // relative to core.startTime

@@ -22,7 +22,7 @@ import (
 type proposalState struct {
 	queue            []Write
 	queueBytes       int             // total size of the commands in queue
-	batchDueAt       time.Time       // when the lingering batch is due, or zero
+	proposalDueAt    time.Time       // when the lingering batch or the next chunk is due, or zero
 	pending          []*pendingEntry // oldest first
 	failPendingTick  uint64          // tick until which a former leader waits to hear from a successor
 	deposedTick      uint64          // tick at which this node last lost leadership
@@ -39,6 +39,7 @@ type pendingEntry struct {
 	arrivals   []arrival     // the arrival times of those writes, run-length encoded
 	bytes      int           // size of the commands, as counted by admission control
 	proposedAt time.Duration // relative to core.startTime
+	chunk      sentChunk     // zero unless the entry is a chunk; only a write's last chunk has its waiter
 }
 
 // arrival counts consecutive writes that arrived at the same time.
@@ -78,21 +79,20 @@ func (c *core) Enqueue(writes []Write, since time.Time) {
 	arrivedAt := since.Sub(c.startTime)
 	for i := range writes {
 		writes[i].arrivedAt = arrivedAt
-		c.queueBytes += writes[i].size
+		c.route(&writes[i])
 	}
-	c.queue = append(c.queue, writes...)
 	c.counters.Commands += uint64(len(writes))
 }
 
-// proposeQueued passes queued writes to Raft, in batches of the size that Batching chooses.
+// proposeQueued passes queued writes to Raft, the small ones first.
 //
 // Admission control bounds the writes from their arrival to their response, so Raft needs no limit
 // of its own on uncommitted bytes (pitfall 4). Its flow control limits the appends in flight to
 // each peer, and further entries wait in the log.
 func (c *core) proposeQueued(eff *effects) {
-	c.batchDueAt = time.Time{}
+	c.proposalDueAt = time.Time{}
 	switch {
-	case len(c.queue) == 0:
+	case len(c.queue) == 0 && len(c.pacer.writes) == 0:
 		return
 	case c.role != raft.StateLeader:
 		c.rejectQueued(ErrNotLeader, eff)
@@ -105,15 +105,18 @@ func (c *core) proposeQueued(eff *effects) {
 	case c.hasLostVote(), c.change != nil && c.change.losesVote:
 		return // once it is no longer a voter, this node might not learn the outcome
 	}
+	c.proposeBatches()
+	c.proposeChunks(eff)
+}
 
+// proposeBatches proposes the writes in the queue, in batches of the size that Batching chooses.
+func (c *core) proposeBatches() {
 	proposed := 0
 	for proposed < len(c.queue) {
 		rest := c.queue[proposed:]
 		age := c.now.Sub(c.startTime) - rest[0].arrivedAt
 		n, wait := c.cfg.Batching.next(rest, c.queueBytes, age)
-		if wait > 0 {
-			c.batchDueAt = c.now.Add(wait)
-		}
+		c.proposeAfter(wait)
 		if n == 0 || !c.propose(rest[:n]) {
 			break
 		}
@@ -124,10 +127,10 @@ func (c *core) proposeQueued(eff *effects) {
 
 // rejectQueued fails all writes that have not been proposed.
 func (c *core) rejectQueued(err error, eff *effects) {
-	for _, w := range c.queue {
-		refs := []waiterRef{{waiter: w.Waiter, tag: w.Tag}}
-		eff.failedWrites = append(eff.failedWrites, failedWrites{refs: refs, bytes: w.size, err: err})
+	for i := range c.queue {
+		eff.fail(&c.queue[i], err)
 	}
+	c.pacer.reject(err, eff)
 	clear(c.queue)
 	c.queue = c.queue[:0]
 	c.queueBytes = 0
@@ -146,17 +149,12 @@ func (c *core) propose(writes []Write) bool {
 		}
 	}
 	buf := slices.Grow(c.scratch[:0], size)
-	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID)}
 
-	// The first entry advances the clock by which sessions expire. It counts ticks and not wall
-	// time, because ticks stop while the process is suspended and clients cannot renew sessions.
-	elapsed := int64(c.ticks-c.lastProposalTick) * int64(c.cfg.Tick)
-	firstNew := len(c.pending)
+	var entries []*raftpb.Entry
+	elapsed := c.elapsed()
 	for rest := writes; len(rest) > 0; {
 		n := c.writesInNextEntry(rest)
-		p := pendingEntryPool.Get().(*pendingEntry)
-		p.term = c.term
-		p.proposedAt = c.now.Sub(c.startTime)
+		p := c.addPending()
 
 		var data []byte
 		data, buf = encodeEntry(buf, elapsed, rest[:n])
@@ -166,18 +164,45 @@ func (c *core) propose(writes []Write) bool {
 		}
 		rest = rest[n:]
 
-		m.Entries = append(m.Entries, &raftpb.Entry{Data: data})
-		c.pending = append(c.pending, p)
+		entries = append(entries, &raftpb.Entry{Data: data})
 	}
 	c.scratch = buf
 	if cap(buf) > maxScratchSize {
 		c.scratch = nil
 	}
 
-	proposed := c.pending[firstNew:]
-	err := c.rn.Step(m)
+	if !c.stepProposal(entries) {
+		return false
+	}
+	c.histograms.CommandsPerProposal.Record(int64(len(writes)))
+	for _, p := range c.pending[len(c.pending)-len(entries):] {
+		c.queueBytes -= p.bytes
+		c.recordProposed(p)
+	}
+	return true
+}
+
+// elapsed returns the nanoseconds by which the first entry of a proposal advances the clock by which
+// sessions expire. It counts ticks and not wall time, because ticks stop while the process is
+// suspended and clients cannot renew sessions.
+func (c *core) elapsed() int64 { return int64(c.ticks-c.lastProposalTick) * int64(c.cfg.Tick) }
+
+// addPending adds an entry that is about to be proposed to the pending ones.
+func (c *core) addPending() *pendingEntry {
+	p := pendingEntryPool.Get().(*pendingEntry)
+	p.term = c.term
+	p.proposedAt = c.now.Sub(c.startTime)
+	c.pending = append(c.pending, p)
+	return p
+}
+
+// stepProposal passes entries to Raft, for each of which addPending has been called. If Raft drops
+// them, it undoes those calls and returns false.
+func (c *core) stepProposal(entries []*raftpb.Entry) bool {
+	err := c.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: entries})
 	if errors.Is(err, raft.ErrProposalDropped) {
-		for _, p := range proposed {
+		firstNew := len(c.pending) - len(entries)
+		for _, p := range c.pending[firstNew:] {
 			p.free()
 		}
 		c.pending = slices.Delete(c.pending, firstNew, len(c.pending))
@@ -189,16 +214,16 @@ func (c *core) propose(writes []Write) bool {
 
 	c.lastProposalTick = c.ticks
 	c.counters.Proposals++
-	c.counters.Entries += uint64(len(proposed))
-	c.histograms.CommandsPerProposal.Record(int64(len(writes)))
-	for _, p := range proposed {
-		c.queueBytes -= p.bytes
-		c.histograms.CommandsPerEntry.Record(int64(len(p.refs)))
-		for _, a := range p.arrivals {
-			c.histograms.Queue.RecordN(int64(p.proposedAt-a.at), a.writes)
-		}
-	}
+	c.counters.Entries += uint64(len(entries))
 	return true
+}
+
+// recordProposed adds the writes of a proposed entry to the histograms.
+func (c *core) recordProposed(p *pendingEntry) {
+	c.histograms.CommandsPerEntry.Record(int64(len(p.refs)))
+	for _, a := range p.arrivals {
+		c.histograms.Queue.RecordN(int64(p.proposedAt-a.at), a.writes)
+	}
 }
 
 // encodeEntry returns the data of an entry that holds writes. It appends the data to buf and returns

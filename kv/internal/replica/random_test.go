@@ -1,13 +1,16 @@
 package replica
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
 	"time"
@@ -46,7 +49,7 @@ func randomSeeds() []uint64 {
 // step. Messages are reordered, duplicated and dropped, and ticks, appends and applies are delayed.
 // Meanwhile clients write and read, the membership changes, leadership moves, and nodes crash. At
 // the end the network is healed, and all nodes must converge on a state that contains every
-// acknowledged write.
+// acknowledged write. In half of the runs, the larger writes are cut into chunks.
 //
 // Each subtest is named after its seed.
 func TestRandomCluster(t *testing.T) {
@@ -56,6 +59,9 @@ func TestRandomCluster(t *testing.T) {
 			env := newTestCluster(t, 4, 5, seed)
 			for _, n := range env.nodes {
 				n.core.cfg.Batching = env.randomBatching()
+				if seed%4 < 2 {
+					n.core.cfg.ChunkSize = 20 + env.rng.IntN(60)
+				}
 			}
 			env.addsAndRemovesNodes = true
 			env.form()
@@ -88,6 +94,7 @@ type testCluster struct {
 	readsDone          int
 	snapshotsInstalled int
 	changesDone        int
+	writes             []*checkedWrite // in the order of their submission
 
 	acked           map[string]uint64            // index of each acknowledged write, by its unique key
 	rejected        map[string]bool              // keys of the writes that must have no effect
@@ -355,7 +362,7 @@ func (n *testNode) restart() {
 	store := kv.NewStore()
 	if n.savedSnapshot != nil {
 		meta = MetadataOf(n.savedSnapshot)
-		store.Restore(n.savedSnapshot)
+		store.Restore(roundTripSnapshot(n.env.t, n.savedSnapshot))
 	}
 	last, _ := n.log.LastIndex() // never fails
 	for _, lost := range n.appends {
@@ -652,8 +659,8 @@ func (n *testNode) checkInvariants() {
 				t.Fatalf("node %d leads term %d while node %d still holds a lease", n.id, n.term, other.id)
 			}
 		}
-	} else if len(n.core.queue) > 0 {
-		t.Fatalf("node %d is not the leader but has %d queued commands", n.id, len(n.core.queue))
+	} else if queued := len(n.core.queue) + n.core.pacer.queued(); queued > 0 {
+		t.Fatalf("node %d is not the leader but has %d queued commands", n.id, queued)
 	}
 }
 
@@ -674,9 +681,12 @@ func (env *testCluster) completeWaiter(waiter int) {
 
 // checkedWrite is a Waiter that records the outcome of a write for later verification.
 type checkedWrite struct {
-	env    *testCluster
-	waiter int
-	key    string
+	env      *testCluster
+	waiter   int
+	key      string
+	value    []byte
+	stream   uint64
+	canceled atomic.Bool
 }
 
 func (w *checkedWrite) Done(_ int, r kv.Result, err error) {
@@ -685,7 +695,7 @@ func (w *checkedWrite) Done(_ int, r kv.Result, err error) {
 	case err == nil:
 		w.env.acked[w.key] = r.Index
 		w.env.maxRevisionSeen = max(w.env.maxRevisionSeen, r.Revision)
-	case errors.Is(err, ErrNotLeader), errors.Is(err, ErrStopped):
+	case errors.Is(err, ErrNotLeader), errors.Is(err, ErrStopped), w.canceled.Load() && errors.Is(err, context.Canceled):
 		w.env.rejected[w.key] = true
 	case errors.Is(err, ErrUnknownOutcome):
 		w.env.unknown++
@@ -694,13 +704,26 @@ func (w *checkedWrite) Done(_ int, r kv.Result, err error) {
 	}
 }
 
-// propose queues count puts, each with a unique key.
+// propose queues count puts, each with a unique key. Some belong to a stream, and some cancel an
+// earlier write.
 func (n *testNode) propose(count int) {
 	var writes []Write
 	for range count {
 		n.env.submitted++
 		w := &checkedWrite{env: n.env, waiter: n.env.newWaiter(), key: fmt.Sprintf("k%d", n.env.submitted)}
-		writes = append(writes, newPut(w.key, make([]byte, n.env.rng.IntN(100)), w))
+		w.value = bytes.Repeat([]byte(w.key), 50)[:n.env.rng.IntN(100)]
+		if n.env.submitted%3 > 0 {
+			w.stream = n.id
+		}
+		if n.env.submitted%10 == 0 {
+			n.env.writes[max(0, len(n.env.writes)-5)].canceled.Store(true)
+		}
+		n.env.writes = append(n.env.writes, w)
+
+		write := newPut(w.key, w.value, w)
+		write.Stream = w.stream
+		write.Canceled = &w.canceled
+		writes = append(writes, write)
 	}
 	n.core.Enqueue(writes, n.time())
 }
@@ -799,6 +822,7 @@ func (env *testCluster) healAndVerify() {
 		env.settle()
 	}
 	leader := env.leader()
+	env.checkAppliedWrites(env.nodes[leader-1].store)
 	hash := env.nodes[leader-1].store.View().Hash()
 	for _, n := range env.members(leader) {
 		if n.store.View().Hash() != hash {
@@ -814,6 +838,25 @@ func (env *testCluster) healAndVerify() {
 				t.Fatalf("node %d has key %s although its write was rejected", n.id, key)
 			}
 		}
+	}
+}
+
+// checkAppliedWrites checks that each write took effect whole and once, or not at all, and that those
+// of a stream did so in order.
+func (env *testCluster) checkAppliedWrites(store *kv.Store) {
+	env.t.Helper()
+	lastRevision := map[uint64]uint64{}
+	for _, w := range env.writes {
+		item, _, found := store.Get([]byte(w.key))
+		switch {
+		case !found:
+			continue
+		case !bytes.Equal(item.Value, w.value) || item.Version != 1:
+			env.t.Fatalf("%s has the value %q in version %d, want %q", w.key, item.Value, item.Version, w.value)
+		case w.stream != 0 && item.ModRevision < lastRevision[w.stream]:
+			env.t.Fatalf("%s overtook an earlier write of its stream", w.key)
+		}
+		lastRevision[w.stream] = item.ModRevision
 	}
 }
 

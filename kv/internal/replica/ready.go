@@ -87,6 +87,7 @@ func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effect
 		c.counters.ElectionsWon++
 		c.problem = ""
 		c.lastProposalTick = c.ticks
+		c.pacer.window = newChunkWindow(c.cfg.ChunkSize)
 		clear(c.lastSentIndex)
 		clear(c.compactedPast)
 		c.voterBarrierIndex = c.committed + 1 // committed only with the first entry of this term
@@ -141,6 +142,13 @@ func (c *core) handleCommitted(m *raftpb.Message, eff *effects) {
 		p := c.popPending()
 		if p.term != e.GetTerm() { // the proposal was overwritten by an entry from an earlier term
 			eff.failedWrites = append(eff.failedWrites, failedWrites{refs: p.refs, bytes: p.bytes, err: ErrNotLeader})
+			continue
+		}
+		if p.chunk.size > 0 && p.term == c.term {
+			c.pacer.window.committed(p.chunk, p.proposedAt, task.committedAt)
+		}
+		if len(p.refs) == 0 {
+			p.free()
 			continue
 		}
 		if task.pending == nil {

@@ -117,9 +117,9 @@ func (r *Replica) SetMaxEntryBytes(n uint64) {
 	r.enqueueCall(func(c *core) { c.maxEntrySize = n })
 }
 
-// Submit submits writes to the leader's log, in order. If it returns nil, the Waiter of each write
-// is called exactly once. Otherwise none of the writes was accepted, and the error matches
-// ErrOverloaded, ErrFull, ErrNotLeader, ErrStopped or ErrTooLarge.
+// Submit submits writes to the leader's log; see Write.Stream for their order. If it returns nil, the
+// Waiter of each write is called exactly once. Otherwise none of the writes was accepted, and the
+// error matches ErrOverloaded, ErrFull, ErrNotLeader, ErrStopped or ErrTooLarge.
 //
 // The caller may reuse the slice once Submit returns, but must not modify the keys and values of a
 // command until its Waiter is called.
@@ -129,6 +129,9 @@ func (r *Replica) Submit(writes []Write) error {
 	}
 
 	limit := r.maxEntrySize.Load()
+	if r.cfg.ChunkSize > 0 {
+		limit = min(limit, kv.MaxChunkedSize)
+	}
 	var totalBytes int64
 	addsData := false
 	for i := range writes {

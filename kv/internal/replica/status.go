@@ -70,6 +70,7 @@ type Counters struct {
 	Commands           uint64 `counter:"commands_proposed" usage:"commands accepted for proposal"`
 	Proposals          uint64 `counter:"proposals" usage:"MsgProp messages passed to Raft"`
 	Entries            uint64 `counter:"entries_proposed" usage:"log entries proposed"`
+	ChunkEntries       uint64 `counter:"chunk_entries_proposed" usage:"log entries proposed that hold a chunk of a large command"`
 	Reads              uint64 `counter:"reads" usage:"linearizable reads accepted; all gets in one batch count as one read"`
 	ReadRounds         uint64 `counter:"read_rounds" usage:"ReadIndex rounds started, either for reads or to renew the lease"`
 	LeaseReads         uint64 `counter:"lease_reads" usage:"lease reads served without a ReadIndex round"`
@@ -126,7 +127,7 @@ func (c *core) Status() Status {
 		Counters:        c.counters,
 		Problem:         c.problem,
 		HoldsSnapshot:   c.snapshots.isSending(),
-		QueuedCommands:  uint64(len(c.queue)),
+		QueuedCommands:  uint64(len(c.queue) + c.pacer.queued()),
 		InFlightEntries: uint64(len(c.pending)),
 		AppendLatency:   uint64(c.appendMonitor.latency()),
 	}

@@ -1,0 +1,188 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/kv"
+)
+
+// pacer holds the writes above Config.ChunkSize while the leader proposes them chunk by chunk, as fast
+// as its window allows. Small writes are proposed in between.
+//
+// A write takes effect with its last chunk. Until that is proposed, the write counts as queued, so
+// it can be rejected with the guarantee that it will never be applied. From then on it is pending
+// like any other.
+type pacer struct {
+	window   chunkWindow
+	writes   []*pacedWrite          // oldest first
+	byStream map[uint64]*pacedWrite // those that belong to a stream; each has at most one
+	lastID   uint64
+	turn     uint64 // the number of chunks so far
+}
+
+// pacedWrite is a write whose last chunk has not been proposed.
+type pacedWrite struct {
+	Write
+	id     uint64
+	offset int     // the bytes of the encoded command that have been proposed
+	behind []Write // the later writes of its stream, which must not overtake it
+}
+
+func (w *pacedWrite) remaining() int { return w.size - w.offset }
+
+// queued returns the number of writes that the pacer holds.
+func (p *pacer) queued() int {
+	n := len(p.writes)
+	for _, w := range p.byStream {
+		n += len(w.behind)
+	}
+	return n
+}
+
+// route queues a write for the next batch, for pacing, or behind a paced write of its stream.
+func (c *core) route(w *Write) {
+	p := &c.pacer
+	switch ahead := p.byStream[w.Stream]; {
+	case ahead != nil:
+		ahead.behind = append(ahead.behind, *w)
+	case c.cfg.ChunkSize > 0 && w.size > c.cfg.ChunkSize:
+		p.lastID++
+		paced := &pacedWrite{Write: *w, id: p.lastID}
+		p.writes = append(p.writes, paced)
+		if w.Stream != 0 {
+			p.byStream[w.Stream] = paced
+		}
+	default:
+		c.queue = append(c.queue, *w)
+		c.queueBytes += w.size
+	}
+}
+
+// proposeChunks proposes as many chunks as the window admits.
+func (c *core) proposeChunks(eff *effects) {
+	for len(c.pacer.writes) > 0 {
+		ok, wait := c.pacer.window.admits(c.now.Sub(c.startTime))
+		if !ok {
+			c.proposeAfter(wait)
+			return
+		}
+		w := c.pacer.next()
+		switch {
+		case w.Canceled != nil && w.Canceled.Load():
+			ok = c.abort(w, eff)
+		case w.offset == 0 && c.hasQueued(w.Stream):
+			ok = false // an earlier write of its stream is lingering
+		default:
+			ok = c.proposeChunk(w)
+		}
+		if !ok {
+			return
+		}
+	}
+}
+
+// hasQueued reports whether a write of the given stream is waiting for the next batch.
+func (c *core) hasQueued(stream uint64) bool {
+	return stream != 0 && slices.ContainsFunc(c.queue, func(w Write) bool { return w.Stream == stream })
+}
+
+// maxSharingWrites is the number of writes that compete for a chunk, which bounds the work per chunk.
+const maxSharingWrites = 64
+
+// next returns the write that gets the next chunk. The oldest write, which must not starve, takes turns
+// with the one that is closest to its end, which should not wait for a much larger one. With equal
+// shares for all, writes of the same size would all finish as late as the last of them.
+func (p *pacer) next() *pacedWrite {
+	if p.turn%2 == 0 {
+		return p.writes[0]
+	}
+	sharing := p.writes[:min(len(p.writes), maxSharingWrites)]
+	return slices.MinFunc(sharing, func(a, b *pacedWrite) int { return a.remaining() - b.remaining() })
+}
+
+// proposeChunk proposes the next chunk of w. It returns false if Raft drops the proposal.
+func (c *core) proposeChunk(w *pacedWrite) bool {
+	if w.Encoded == nil {
+		w.Encoded = kv.AppendCommand(make([]byte, kv.HeaderSize, kv.HeaderSize+w.size), &w.Command)
+	}
+	// The chunks are of equal size, because a tiny last one would understate the base latency.
+	chunks := (w.remaining()-1)/c.cfg.ChunkSize + 1
+	size := w.remaining() / chunks
+	data := w.Encoded[kv.HeaderSize+w.offset:][:size]
+	p := c.proposeChunkEntry(kv.Chunk{ID: w.id, Offset: uint64(w.offset), Size: uint64(w.size), Data: data})
+	if p == nil {
+		return false
+	}
+	p.chunk = c.pacer.window.proposed(size, p.proposedAt)
+	c.pacer.turn++
+	c.counters.ChunkEntries++
+
+	if w.offset += size; w.remaining() == 0 {
+		p.add(&w.Write)
+		c.histograms.CommandsPerProposal.Record(1)
+		c.recordProposed(p)
+		c.removePaced(w)
+	}
+	return true
+}
+
+// abort gives up a write whose client no longer waits for it. It returns false if Raft drops the
+// entry that makes all nodes forget its chunks.
+func (c *core) abort(w *pacedWrite, eff *effects) bool {
+	if w.offset > 0 && c.proposeChunkEntry(kv.Chunk{ID: w.id}) == nil {
+		return false
+	}
+	eff.fail(&w.Write, context.Canceled)
+	c.removePaced(w)
+	return true
+}
+
+// proposeChunkEntry proposes an entry without waiters, and returns nil if Raft drops it.
+func (c *core) proposeChunkEntry(chunk kv.Chunk) *pendingEntry {
+	c.scratch = kv.AppendChunkEntry(c.scratch[:0], c.elapsed(), chunk)
+	p := c.addPending()
+	if !c.stepProposal([]*raftpb.Entry{{Data: c.scratch}}) {
+		return nil
+	}
+	return p
+}
+
+// removePaced removes w from the pacer, and lets the later writes of its stream proceed.
+func (c *core) removePaced(w *pacedWrite) {
+	p := &c.pacer
+	i := slices.Index(p.writes, w)
+	p.writes = slices.Delete(p.writes, i, i+1)
+	delete(p.byStream, w.Stream)
+	for i := range w.behind {
+		if next := p.byStream[w.Stream]; next != nil {
+			next.behind = w.behind[i:]
+			return
+		}
+		c.route(&w.behind[i])
+		w.behind[i] = Write{} // the rest of the array may live much longer than this value
+	}
+}
+
+// reject fails all writes. It is only called when this node's term as the leader is ending, so the
+// next term drops their chunks.
+func (p *pacer) reject(err error, eff *effects) {
+	for _, w := range p.writes {
+		eff.fail(&w.Write, err)
+		for i := range w.behind {
+			eff.fail(&w.behind[i], err)
+		}
+	}
+	p.writes = nil
+	clear(p.byStream)
+}
+
+// proposeAfter has Advance called again after wait, unless that is 0.
+func (c *core) proposeAfter(wait time.Duration) {
+	if at := c.now.Add(wait); wait > 0 && (c.proposalDueAt.IsZero() || at.Before(c.proposalDueAt)) {
+		c.proposalDueAt = at
+	}
+}

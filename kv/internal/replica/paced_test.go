@@ -1,0 +1,127 @@
+package replica
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/kv"
+)
+
+const testChunkSize = 100
+
+// pacedCluster is a cluster whose first node leads and paces its writes.
+type pacedCluster struct {
+	*testCluster
+	first   *testNode
+	keys    []string // by the tag of the write
+	applied []string // in the order of their results
+	errs    map[string]error
+}
+
+func newPacedCluster(t *testing.T) *pacedCluster {
+	env := newTestCluster(t, 3, 10, 1)
+	env.nodes[0].core.cfg.ChunkSize = testChunkSize
+	env.form()
+	env.settle()
+	return &pacedCluster{testCluster: env, first: env.nodes[0], errs: map[string]error{}}
+}
+
+func (c *pacedCluster) Done(tag int, _ kv.Result, err error) {
+	if c.errs[c.keys[tag]] = err; err == nil {
+		c.applied = append(c.applied, c.keys[tag])
+	}
+}
+
+// put submits a put of about the given number of chunks, and returns its flag for canceling it.
+func (c *pacedCluster) put(key string, chunks int, stream uint64) *atomic.Bool {
+	w := newPut(key, make([]byte, chunks*testChunkSize), c)
+	w.Tag = len(c.keys)
+	w.Stream = stream
+	w.Canceled = new(atomic.Bool)
+	c.keys = append(c.keys, key)
+	c.first.core.Enqueue([]Write{w}, c.first.time())
+	c.first.advance()
+	return w.Canceled
+}
+
+// finish runs the cluster until nothing is left of any write.
+func (c *pacedCluster) finish() {
+	for range 100 {
+		c.settle()
+	}
+	require.Len(c.t, c.errs, len(c.keys))
+	for _, n := range c.nodes {
+		assert.Zero(c.t, n.store.View().UnfinishedCommands())
+		assert.EqualValues(c.t, len(c.applied), n.store.State().Keys)
+	}
+}
+
+func TestSmallerWritesPassALargeOne(t *testing.T) {
+	c := newPacedCluster(t)
+	c.put("large", 50, 1)
+	c.put("medium", 5, 0)
+	c.put("small", 0, 2)
+	c.finish()
+	assert.Equal(t, []string{"small", "medium", "large"}, c.applied)
+}
+
+func TestWritesOfAStreamKeepTheirOrder(t *testing.T) {
+	c := newPacedCluster(t)
+	c.first.core.cfg.Batching.Strategy = BatchLinger
+	c.first.core.cfg.Batching.Linger = 50 * time.Millisecond
+	for i, chunks := range []int{0, 1, 20, 0, 3, 2, 0} {
+		c.put(string(rune('a'+i)), chunks, 1)
+	}
+	c.finish()
+	assert.Equal(t, c.keys, c.applied)
+}
+
+func TestSmallerWritesDoNotStarveALargeOne(t *testing.T) {
+	c := newPacedCluster(t)
+	c.put("large", 20, 0)
+	for range 20 {
+		for range 10 {
+			c.put("small", 0, 0)
+			c.put("medium", 2, 0)
+		}
+		c.settle()
+	}
+	assert.Contains(t, c.applied, "large")
+	assert.NotEmpty(t, c.first.core.pacer.writes, "the test must offer more than the cluster commits")
+}
+
+func TestCanceledWriteIsAborted(t *testing.T) {
+	c := newPacedCluster(t)
+	canceled := c.put("large", 500, 0)
+	c.settle()
+	require.Equal(t, 1, c.nodes[1].store.View().UnfinishedCommands())
+	canceled.Store(true)
+	c.finish()
+	assert.ErrorIs(t, c.errs["large"], context.Canceled)
+}
+
+func TestTransferBetweenChunks(t *testing.T) {
+	c := newPacedCluster(t)
+	c.put("large", 500, 1)
+	c.put("behind", 0, 1)
+	c.settle()
+	c.first.core.TransferLeadership(2, func(err error) { assert.NoError(t, err) })
+	c.finish()
+	assert.EqualValues(t, 2, c.leader())
+	assert.Equal(t, map[string]error{"large": ErrNotLeader, "behind": ErrNotLeader}, c.errs)
+}
+
+func TestOutcomeIsUnknownOnlyAfterTheLastChunk(t *testing.T) {
+	c := newPacedCluster(t)
+	c.put("proposed", 1, 0)
+	c.put("unfinished", 50, 0)
+	var eff effects
+	c.first.core.failAll(&eff)
+	c.first.notifyWaiters(&eff)
+	assert.Equal(t, map[string]error{"proposed": ErrUnknownOutcome, "unfinished": ErrStopped}, c.errs)
+}

@@ -1,0 +1,118 @@
+package replica
+
+import (
+	"cmp"
+	"time"
+)
+
+const (
+	// latencyTolerance and timerSlack say how far chunks may raise the commit latency: by this factor,
+	// plus the precision of timers. Some queue is needed to keep the link busy despite jitter. The
+	// factor is also the one by which the window grows in a round trip.
+	latencyTolerance = 1.25
+	timerSlack       = time.Millisecond
+
+	// roundsPerPeriod is the number of round trips after which the base latency is measured again. That
+	// costs a busy link up to one round trip.
+	roundsPerPeriod = 24
+)
+
+// chunkWindow limits the chunks that are proposed but not committed, so that they keep the links to
+// a quorum busy without forming a queue in front of small writes.
+//
+// It is a delay-based congestion window, after FAST TCP (Wei et al., 2006). By Little's law, n bytes
+// in flight that commit with the latency l have the throughput n/l. The window is what that
+// throughput needs at the target latency, plus one chunk, so it never closes. As in BBR (Cardwell et
+// al., 2016), chunks are spread over a round trip, and the queue is drained now and then. Otherwise
+// a link that has become slower would look like a queue forever.
+//
+// All times are relative to core.startTime, and all sizes are in bytes.
+type chunkWindow struct {
+	chunkSize int
+	size      int
+	inFlight  int
+	nextAt    time.Duration // when the next chunk is due, if chunks are spread evenly
+
+	// A round ends when a chunk that was proposed during it commits.
+	roundStart time.Duration
+	roundMin   time.Duration // lowest latency in this round, or 0
+	rounds     int           // completed in this period
+
+	// periodMin is the lowest latency in this period and in the previous one, or 0. Keeping two makes
+	// the base latency immune to one hiccup.
+	periodMin [2]time.Duration
+	// drained is true if a chunk has been proposed with no other in flight during this period.
+	drained bool
+}
+
+// sentChunk is what the window needs to know about a chunk when it commits.
+type sentChunk struct {
+	size     int
+	inFlight int // when it was proposed, including itself
+}
+
+func newChunkWindow(chunkSize int) chunkWindow {
+	return chunkWindow{chunkSize: chunkSize, size: 2 * chunkSize}
+}
+
+// baseLatency returns the commit latency of a chunk that waits for no other, or 0 if it is unknown.
+func (w *chunkWindow) baseLatency() time.Duration { return minKnown(w.periodMin[0], w.periodMin[1]) }
+
+// minKnown returns the lower of two latencies, of which 0 stands for an unknown one.
+func minKnown(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// admits reports whether a chunk may be proposed now. If not, it may be after wait or, if that is 0,
+// after a commit.
+func (w *chunkWindow) admits(now time.Duration) (ok bool, wait time.Duration) {
+	isDraining := w.rounds >= roundsPerPeriod && !w.drained
+	switch {
+	case w.inFlight == 0:
+		return true, 0
+	case w.inFlight >= w.size || isDraining:
+		return false, 0
+	}
+	wait = max(0, w.nextAt-timerSlack-now)
+	return wait == 0, wait
+}
+
+// proposed records that a chunk has been proposed.
+func (w *chunkWindow) proposed(size int, now time.Duration) sentChunk {
+	if w.inFlight == 0 {
+		w.drained = true
+		w.nextAt = now
+	}
+	w.inFlight += size
+	w.nextAt = max(w.nextAt, now) + time.Duration(float64(w.baseLatency())*float64(size)/float64(w.size))
+	return sentChunk{size: size, inFlight: w.inFlight}
+}
+
+// committed records that a chunk has been committed, and adjusts the window. One fast chunk proves
+// that there is room, whereas one slow chunk may be jitter. The window therefore grows at once, but
+// shrinks only if a whole round was slow.
+func (w *chunkWindow) committed(chunk sentChunk, proposedAt, now time.Duration) {
+	latency := max(now-proposedAt, 1)
+	w.inFlight -= chunk.size
+	w.roundMin = minKnown(w.roundMin, latency)
+	w.periodMin[0] = minKnown(w.periodMin[0], latency)
+	w.size = max(w.size, w.sizeFor(chunk.inFlight, latency))
+	if proposedAt < w.roundStart {
+		return
+	}
+
+	w.size = min(w.size, w.sizeFor(w.size, w.roundMin))
+	w.roundStart = now
+	w.roundMin = 0
+	w.rounds++
+	if w.rounds > roundsPerPeriod && w.drained {
+		w.periodMin = [2]time.Duration{0, w.periodMin[0]}
+		w.rounds = 0
+		w.drained = false
+	}
+}
+
+// sizeFor returns the right window if inFlight bytes commit with the given latency.
+func (w *chunkWindow) sizeFor(inFlight int, latency time.Duration) int {
+	const maxGrowth = 2 // timerSlack may be many times the latency of a fast link
+	target := latencyTolerance*float64(w.baseLatency()) + float64(timerSlack)
+	return int(float64(inFlight)*min(target/float64(latency), maxGrowth)) + w.chunkSize
+}
