@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -49,12 +50,14 @@ var (
 	largeValues = workload{valueSize: 4 << 20, clients: 2, warmupPuts: 64}
 )
 
-// variants pairs each setting with a workload on which it has an effect. The values of a setting are
-// in descending order of messages per put.
-var variants = []struct {
+type variant struct {
 	settings string // as in the name of the sub-benchmark
 	workload workload
-}{
+}
+
+// variants pairs each setting with a workload on which it has an effect. The values of a setting are
+// in descending order of messages per put.
+var variants = []variant{
 	{settings: "batching=none", workload: smallValues},
 	{settings: "batching=greedy", workload: smallValues},
 	{settings: "chunk-size=1KiB", workload: largeValues},
@@ -64,6 +67,23 @@ var variants = []struct {
 	// A limit below 1MiB lowers the default chunk size, and a unary RPC costs a round trip per chunk.
 	{settings: "max-message-size=16KiB/peer-transport=unary", workload: largeValues},
 	{settings: "max-message-size=4MiB/peer-transport=unary", workload: largeValues},
+}
+
+// allVariants adds every batching and chunking strategy to variants.
+func allVariants() []variant {
+	all := slices.Clone(variants)
+	choices := node.Config{}.Choices()
+	for _, strategy := range choices["batching"] {
+		if v := (variant{settings: "batching=" + strategy.Name, workload: smallValues}); !slices.Contains(all, v) {
+			all = append(all, v)
+		}
+	}
+	for _, strategy := range choices["chunking"] {
+		// The limit is high enough for the strategies that need a whole append to fit.
+		settings := "chunking=" + strategy.Name + "/max-message-size=32MiB"
+		all = append(all, variant{settings: settings, workload: largeValues})
+	}
+	return all
 }
 
 // BenchmarkCluster measures puts through the Go client on three nodes, which replicate over gRPC
@@ -86,7 +106,7 @@ func BenchmarkCluster(b *testing.B) {
 		exec.CommandContext(b.Context(), "go", "build", "-o", serverBin, "raftlab/cmd/raftkv").CombinedOutput)
 
 	for _, topology := range []string{cluster.InProcess, cluster.Processes} {
-		for _, v := range variants {
+		for _, v := range allVariants() {
 			// The testing package calls a sub-benchmark several times to find b.N, and again for each
 			// -count. All calls share one warm cluster, which isn't started unless -bench selects it.
 			var bed *testbed

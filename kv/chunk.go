@@ -2,21 +2,14 @@ package kv
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-const (
-	// MaxChunkOverhead is the most that [AppendChunkEntry] adds to the data of a chunk, in bytes: the
-	// header, and a tag and a varint for the chunk and for each of its fields.
-	MaxChunkOverhead = HeaderSize + 5*(1+binary.MaxVarintLen64)
-
-	// MaxChunkedSize is the size in bytes of the largest encoded command that may be cut into chunks.
-	MaxChunkedSize = 256 << 20
-)
+// MaxChunkedSize is the size in bytes of the largest encoded command that may be cut into chunks.
+const MaxChunkedSize = 256 << 20
 
 // Protobuf tags of the fields of Chunk.
 const (

@@ -128,7 +128,7 @@ func TestDecodeEntryRejectsMalformedInput(t *testing.T) {
 	header := AppendHeader(nil, 0)
 	put := Command{Kind: KindPut, Key: []byte("k")}
 	newer := bytes.Clone(header)
-	newer[3] = entryFormat + 1
+	newer[3] = chunkEntryFormat + 1
 	old := proto.Clone(&kvv1.Entry{Header: &kvv1.EntryHeader{ElapsedNanos: 1}})
 	noFormat, err := proto.Marshal(old)
 	require.NoError(t, err)

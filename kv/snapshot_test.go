@@ -257,9 +257,9 @@ func TestSnapshotDecoderRejectsInvalidInput(t *testing.T) {
 		},
 		{
 			name:       "newer format",
-			data:       forgeSnapshot(t, headerRecord(2, 0), trailerRecord(0)),
+			data:       forgeSnapshot(t, headerRecord(3, 0), trailerRecord(0)),
 			want:       "unknown format version",
-			wantDetail: "2; this build supports version 1",
+			wantDetail: "3; this build supports versions 1 and 2",
 		},
 		{
 			name: "no format",

@@ -16,8 +16,7 @@ type Config struct {
 	PeerTransport string
 	// Lanes is [LanesSplit] or [LanesShared].
 	Lanes string
-	// Chunking is the strategy for appends that do not fit into one frame, such as
-	// [ChunkingFragment].
+	// Chunking is the name of one of [ChunkingStrategies], such as [ChunkingFragment].
 	Chunking string
 	// Codec is [CodecZeroCopy] or [CodecProto].
 	Codec string
@@ -27,8 +26,8 @@ type Config struct {
 	// MaxMessageSize is the gRPC receive limit of this node's peer port, in bytes. It must be at
 	// least [MinReceiveLimit]. The handshake announces it to peers.
 	MaxMessageSize int
-	// ChunkSize is the maximum encoded size, in bytes, of a snapshot frame and, with
-	// ChunkingFragment, of every frame. A peer's receive limit takes precedence if it is lower.
+	// ChunkSize is the maximum encoded size, in bytes, of a snapshot frame and, if the strategy
+	// declares so, of every frame. A peer's receive limit takes precedence if it is lower.
 	ChunkSize int
 	// MaxQueueBytes bounds the total size of the messages queued in one lane. An empty queue
 	// accepts a message of any size.
@@ -82,21 +81,6 @@ const (
 	LanesShared = "shared"
 	// LanesSplit gives appends their own lane, so that they cannot delay control messages.
 	LanesSplit = "split"
-)
-
-// Values of [Config.Chunking].
-const (
-	// ChunkingNone never splits a message, and drops those that exceed the peer's receive limit.
-	ChunkingNone = "none"
-	// ChunkingRaft behaves like ChunkingNone within the transport. The caller keeps appends small
-	// by setting Raft's MaxSizePerMsg.
-	ChunkingRaft = "raft"
-	// ChunkingReactive ignores the limit that the peer announces. It learns the limit from the
-	// first rejection, and from then on splits appends between entries.
-	ChunkingReactive = "reactive"
-	// ChunkingFragment splits appends into frames of at most ChunkSize bytes, and splits larger
-	// entries into fragments.
-	ChunkingFragment = "fragment"
 )
 
 // Values of [Config.Codec]. Both codecs produce the same bytes, so the nodes of a cluster may use

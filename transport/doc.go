@@ -39,12 +39,13 @@
 //	raft       [e11 e12] [e13]       the same, but Raft is configured to build smaller appends
 //	reactive   [e11 e12 e13]         one frame, split between entries after a rejection
 //	fragment   [e11 e12] [e13 1/3] [e13 2/3] [e13 3/3]
+//	paced      the same frames, but the leader has proposed the parts of e13 as three entries
 //
 // A frame of whole entries is a valid MsgApp in its own right, so the receiver passes it to Raft
-// immediately. Only the fragments of a single large entry need reassembly. With the other
+// immediately. Only the fragments of a single large entry need reassembly. With the first three
 // strategies an entry must fit into one frame, so the transport reports the largest entry that
 // every peer accepts to [Handler.SetMaxEntrySize], and the node can reject larger proposals before
-// they reach the log.
+// they reach the log. Each strategy is a [ChunkingStrategy] in a file of its own.
 //
 // # Lanes
 //

@@ -11,10 +11,11 @@ import (
 
 // localNode is the state of this node that all parts of the transport share.
 type localNode struct {
-	selfID  uint64
-	cfg     Config
-	handler Handler
-	log     *slog.Logger
+	selfID   uint64
+	cfg      Config
+	chunking ChunkingStrategy
+	handler  Handler
+	log      *slog.Logger
 
 	// lastEpoch numbers this node's handshakes. Every frame carries the epoch of its connection,
 	// which lets the receiver tell a current connection from an earlier one.
@@ -32,6 +33,7 @@ func newLocalNode(cfg Config, h Handler) *localNode {
 	n := &localNode{
 		selfID:          h.Identity().NodeID,
 		cfg:             cfg,
+		chunking:        LookupChunking(cfg.Chunking),
 		handler:         h,
 		log:             cfg.Logger,
 		handshakes:      handshakeTable{byNode: make(map[uint64]handshake)},

@@ -7,11 +7,10 @@ import (
 )
 
 // MaxEntrySize returns the size of the largest encoded raftpb.Entry that the given
-// [Config.Chunking] can send in frames of at most maxFrameSize bytes; see [MaxFrameSize]. With
-// [ChunkingFragment] the result is always 256 MiB, the most that a receiver reassembles. With the
-// other strategies an entry must fit into one frame.
+// [Config.Chunking] can send in frames of at most maxFrameSize bytes; see [MaxFrameSize]. If the
+// strategy cuts entries, the result is always 256 MiB, the most that a receiver reassembles.
 func MaxEntrySize(chunking string, maxFrameSize int) uint64 {
-	if chunking == ChunkingFragment {
+	if LookupChunking(chunking).CutsEntries {
 		return maxReassembledSize
 	}
 	return uint64(max(0, maxFieldContent(maxFrameSize-appendOverhead)))
@@ -54,11 +53,20 @@ func split(chunking string, dst []frame, m *pb.Message, limit int) ([]frame, err
 		return append(dst, whole), nil
 	}
 	isSplittable := m.GetType() == pb.MsgApp && len(m.Entries) > 0
-	if !isSplittable || chunking == ChunkingNone || chunking == ChunkingRaft {
+	strategy := LookupChunking(chunking)
+	if !isSplittable || !strategy.SplitsAppends() {
 		return dst, errTooLarge(whole.encodedSize(), limit)
 	}
+	return strategy.splitAppend(dst, m, limit)
+}
 
-	// Pack entries greedily. The current frame holds m.Entries[start:i] and is at most size bytes.
+// entryCutter appends the frames for m.Entries[i], which does not fit into one frame, to dst.
+type entryCutter func(dst []frame, m *pb.Message, i, limit int) []frame
+
+// packEntries splits an append between its entries, and fills each frame greedily. If cut is nil, it
+// fails at the first entry that does not fit into a frame.
+func packEntries(dst []frame, m *pb.Message, limit int, cut entryCutter) ([]frame, error) {
+	// The current frame holds m.Entries[start:i] and is at most size bytes.
 	start := 0
 	size := appendOverhead
 	for i, e := range m.Entries {
@@ -79,10 +87,10 @@ func split(chunking string, dst []frame, m *pb.Message, limit int) ([]frame, err
 		}
 
 		// The entry does not even fit into a frame of its own.
-		if chunking != ChunkingFragment {
+		if cut == nil {
 			return dst, errTooLarge(size, limit)
 		}
-		dst = appendFragments(dst, m, i, limit)
+		dst = cut(dst, m, i, limit)
 		start = i + 1
 		size = appendOverhead
 	}

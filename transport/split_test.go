@@ -15,7 +15,12 @@ import (
 	"raftlab/internal/testutil"
 )
 
-var strategies = []string{ChunkingNone, ChunkingRaft, ChunkingReactive, ChunkingFragment}
+var strategies = func() (names []string) {
+	for _, s := range chunkingStrategies {
+		names = append(names, s.Name)
+	}
+	return names
+}()
 
 // fragmentCount returns the number of frames that carry an encoded entry of the given size.
 func fragmentCount(entryBytes, limit int) int {
@@ -86,7 +91,7 @@ func checkSplit(t testing.TB, name string, m *pb.Message, limit int) {
 	frames, err := split(name, nil, m, limit)
 	if err != nil {
 		require.ErrorContains(t, err, fmt.Sprintf("exceed the limit of %d;", limit))
-		require.NotEqual(t, ChunkingFragment, name)
+		require.False(t, LookupChunking(name).CutsEntries)
 		if len(frames) == 0 {
 			return
 		}

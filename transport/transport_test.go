@@ -102,8 +102,8 @@ func TestChunkingAgainstGRPCLimit(t *testing.T) {
 			}{
 				{entry: 200, passes: true},
 				{entry: largest, passes: true},
-				{entry: limit, passes: name == ChunkingFragment},
-				{entry: 64 << 10, passes: name == ChunkingFragment},
+				{entry: limit, passes: LookupChunking(name).CutsEntries},
+				{entry: 64 << 10, passes: LookupChunking(name).CutsEntries},
 			} {
 				t.Run(fmt.Sprintf("%s/%s/%d", peerTransport, name, test.entry), func(t *testing.T) {
 					a, b := startPair(t, Config{PeerTransport: peerTransport, Chunking: name, MaxMessageSize: limit, ChunkSize: limit})
@@ -130,7 +130,7 @@ func TestChunkingAgainstGRPCLimit(t *testing.T) {
 					}
 					a.waitFor(t, "drops", func() bool { return a.peerStats().DroppedTooLarge.Load() == 51 })
 					rejected := uint64(0)
-					if name == ChunkingReactive {
+					if LookupChunking(name).LearnsLimit {
 						rejected = 1
 					}
 					assert.Equal(t, traffic{

@@ -61,7 +61,7 @@ type Config struct {
 	Insecure bool `setting:"insecure" kind:"identity"`
 
 	// Chunking is the strategy for splitting large appends into messages.
-	Chunking string `setting:"chunking" default:"fragment" values:"none,raft,reactive,fragment"`
+	Chunking string `setting:"chunking" default:"fragment"`
 	// ChunkSize is the target size of a message between nodes. 0 selects a derived default.
 	ChunkSize setting.Size `setting:"chunk-size" min:"512" auto:"0"`
 	// AppendSize is the maximum total size of the entries in one append. 0 selects a derived default.
@@ -91,13 +91,13 @@ type Config struct {
 	SnapshotRate setting.Rate `setting:"snapshot-rate" min:"0|1KiB/s"`
 
 	// Batching is the strategy for batching queued commands into proposals.
-	Batching string `setting:"batching" default:"greedy" values:"none,greedy,linger"`
+	Batching string `setting:"batching" default:"greedy"`
 	// Linger is how long the first command of a batch waits for more commands.
-	Linger time.Duration `setting:"linger" needs:"batching=linger" default:"1ms"`
+	Linger time.Duration `setting:"linger" default:"1ms"`
 	// BatchCount is the maximum number of commands in one proposal.
-	BatchCount int `setting:"batch-count" needs:"batching=greedy,linger" default:"4096" min:"1"`
+	BatchCount int `setting:"batch-count" default:"4096" min:"1"`
 	// BatchSize is the maximum total size of the commands in one proposal.
-	BatchSize setting.Size `setting:"batch-size" needs:"batching=greedy,linger" default:"8MiB" min:"1"`
+	BatchSize setting.Size `setting:"batch-size" default:"8MiB" min:"1"`
 	// Packing determines whether the commands of a proposal share one Raft entry.
 	Packing string `setting:"packing" default:"packed" values:"entry,packed"`
 
@@ -182,6 +182,24 @@ var settingsHelp string
 // Help returns the help texts of all settings, in the format that package setting reads.
 func (Config) Help() string { return settingsHelp }
 
+// Choices returns the chunking and batching strategies, in the form that package setting reads.
+func (Config) Choices() map[string][]setting.Choice {
+	var chunking, batching []setting.Choice
+	for _, s := range transport.ChunkingStrategies() {
+		// Snapshots use chunk-size with every strategy.
+		chunking = append(chunking, setting.Choice{Name: s.Name, Help: s.Help})
+	}
+	for _, s := range replica.BatchStrategies {
+		batching = append(batching, setting.Choice{Name: s.Name, Help: s.Help, Uses: s.Uses})
+	}
+	return map[string][]setting.Choice{"chunking": chunking, "batching": batching}
+}
+
+// ChunkingStrategy returns the strategy that Chunking names, or the zero value if it is invalid.
+func (c Config) ChunkingStrategy() transport.ChunkingStrategy {
+	return transport.LookupChunking(c.Chunking)
+}
+
 var defaultConfig = sync.OnceValue(func() (c Config) {
 	setting.SetDefaults(&c)
 	return c
@@ -211,7 +229,7 @@ func (c Config) Effective() Config {
 	}
 	if c.AppendSize == 0 {
 		c.AppendSize = 16 << 20
-		if c.Chunking == transport.ChunkingRaft {
+		if c.ChunkingStrategy().ChunkSize == transport.LimitsAppends {
 			// Leave a margin, because Raft's size limit ignores framing overhead (pitfall 1).
 			c.AppendSize = c.ChunkSize - c.ChunkSize/8 - packOverhead
 		}
@@ -271,6 +289,7 @@ func (c Config) replicaConfig() replica.Config {
 		ElectionTicks:        c.ElectionTicks,
 		AppendSize:           uint64(c.AppendSize),
 		ProbeSize:            c.probeSize(),
+		ChunkSize:            c.commandChunkSize(),
 		InflightMsgs:         c.InflightMessages,
 		InflightReadRounds:   c.inflightReadRounds(),
 		SnapshotThreshold:    int64(c.SnapshotThresholdSize),
@@ -294,10 +313,19 @@ func (c Config) inflightReadRounds() int {
 // probeSize returns the value of replica.Config.ProbeSize. A small probe costs a lagging follower one
 // round trip, and pays only if the transport would split a large one.
 func (c Config) probeSize() uint64 {
-	if c.Chunking == transport.ChunkingFragment || c.Chunking == transport.ChunkingReactive {
+	if c.ChunkingStrategy().SplitsAppends() {
 		return 64 << 10
 	}
 	return 0
+}
+
+// commandChunkSize returns the value of replica.Config.ChunkSize, with which an entry that holds a
+// chunk fits into one message.
+func (c Config) commandChunkSize() int {
+	if c.ChunkingStrategy().ChunkSize != transport.LimitsCommands {
+		return 0
+	}
+	return int(c.ChunkSize) - packOverhead
 }
 
 func (c Config) electionTimeout() time.Duration { return c.Tick * time.Duration(c.ElectionTicks) }
@@ -322,7 +350,7 @@ const (
 // fit into one Raft append and, unless it can be fragmented, into one message.
 func packSize(cfg Config) int {
 	size := min(maxPackSize, cfg.AppendSize, cfg.BatchSize)
-	if cfg.Chunking != transport.ChunkingFragment {
+	if !cfg.ChunkingStrategy().CutsEntries {
 		size = min(size, cfg.MaxMessageSize-packOverhead)
 	}
 	return int(max(size, packOverhead))

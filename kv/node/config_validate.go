@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -107,11 +108,11 @@ func (c Config) validateTLS() error {
 
 // validateCombination rejects settings that are valid individually but conflict with each other.
 func (c Config) validateCombination() error {
-	splitsAtChunkSize := c.Chunking != transport.ChunkingNone && c.Chunking != transport.ChunkingReactive
+	lingers := slices.Contains(replica.LookupBatching(c.Batching).Uses, "linger")
 	switch {
-	case splitsAtChunkSize && c.ChunkSize > c.MaxMessageSize:
+	case c.ChunkingStrategy().UsesChunkSize() && c.ChunkSize > c.MaxMessageSize:
 		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size=%s", c.MaxMessageSize)
-	case c.Batching == replica.BatchLinger && c.Linger >= c.electionTimeout():
+	case lingers && c.Linger >= c.electionTimeout():
 		return setting.Errorf("linger", c.Linger,
 			"must be less than the election timeout (tick=%s times election-ticks=%d)", c.Tick, c.ElectionTicks)
 	case c.Storage == StorageWAL && c.DataDir == "":

@@ -102,7 +102,7 @@ func (n *Node) onMembershipChange(membership *kvv1.Membership) {
 
 // tooLargeAdvice names the settings that limit the size of an entry, and says how to proceed.
 func tooLargeAdvice(cfg Config, peers []transport.PeerStats) string {
-	if cfg.Chunking == transport.ChunkingFragment {
+	if cfg.ChunkingStrategy().CutsEntries {
 		return "No setting raises this limit. Send smaller writes"
 	}
 	limitingNode := cfg.ID

@@ -58,4 +58,10 @@
 //
 // Each entry starts with the name of a setting, continues on indented lines, and may end with the
 // source in brackets. The list must not contain empty lines.
+//
+// # Values from a table
+//
+// If the values of a setting are declared elsewhere, a struct may have a method
+// Choices() map[string][]Choice, with a value receiver, that returns them by the name of the setting.
+// Each [Choice] takes the place of a part of the values tag, of the help text and of needs tags.
 package setting

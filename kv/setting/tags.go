@@ -33,6 +33,11 @@ func unboundSettings(t reflect.Type) []Setting {
 		}
 		settings = append(settings, s)
 	}
+	if config, ok := reflect.TypeAssert[interface{ Choices() map[string][]Choice }](reflect.Zero(t)); ok {
+		for name, choices := range config.Choices() {
+			applyChoices(settings, name, choices)
+		}
+	}
 
 	settingsByType.Store(t, settings)
 	return settings

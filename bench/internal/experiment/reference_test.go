@@ -125,7 +125,7 @@ func formatReferenceRow(s setting.Setting, tag reflect.StructTag) string {
 
 	description := markUpValues(markUpCode(strings.ToUpper(usage[:1])+usage[1:]), s.Values)
 	sentences := []string{description}
-	if required := referenceRequirements(s.Name, tag); required != "" && !strings.Contains(description, required) {
+	if required := referenceRequirements(s.Name, s.Needs()); required != "" && !strings.Contains(description, required) {
 		sentences = append(sentences, "Requires "+required)
 	}
 	if s.Source != "" {
@@ -180,9 +180,9 @@ func referenceValues(s setting.Setting, tag reflect.StructTag) string {
 }
 
 // referenceRequirements says what a setting needs in order to have an effect.
-func referenceRequirements(name string, tag reflect.StructTag) string {
+func referenceRequirements(name, needs string) string {
 	var all []string
-	if needs := tag.Get("needs"); needs != "" {
+	if needs := needs; needs != "" {
 		prefix := ""
 		if other, values, hasValues := strings.Cut(needs, "="); hasValues {
 			prefix = other + "="

@@ -146,7 +146,9 @@ func isExpectedToBreak(s *experiment.Settings) bool {
 	// The writes of a closed loop are replicated in about two batches at a time.
 	typicalAppend := float64(s.Load.Clients) * float64(s.MeanValueSize()) / 2
 	isSaturated := s.Op == "put" && s.Load.Rate == 0
-	stalls := s.Node.Chunking == transport.ChunkingNone && isSaturated && typicalAppend > float64(s.Node.MaxMessageSize)
+	chunking := s.Node.ChunkingStrategy()
+	isUnbounded := !chunking.SplitsAppends() && !chunking.UsesChunkSize()
+	stalls := isUnbounded && isSaturated && typicalAppend > float64(s.Node.MaxMessageSize)
 	return stalls || s.HasOversizedValues()
 }
 

@@ -18,7 +18,6 @@ import (
 	"raftlab/internal/process"
 	"raftlab/internal/timer"
 	labv1 "raftlab/proto/raftlab/lab/v1"
-	"raftlab/transport"
 )
 
 const (
@@ -220,7 +219,8 @@ func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, 
 
 // mayExceedLimit reports whether the leader can build a message that a follower does not accept.
 func mayExceedLimit(s *experiment.Settings, bed *testbed.Testbed) bool {
-	return bed.HasStatus && s.Node.Chunking != transport.ChunkingFragment
+	chunking := s.Node.ChunkingStrategy()
+	return bed.HasStatus && (!chunking.CutsEntries || chunking.LearnsLimit)
 }
 
 // unlessServerExits calls fn with a context that is canceled when a server exits. If fn fails for

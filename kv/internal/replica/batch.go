@@ -7,17 +7,38 @@ import (
 	"raftlab/kv"
 )
 
-// Values of the batching setting and of Batching.Strategy.
-const (
-	// BatchNone proposes each write separately.
-	BatchNone = "none"
-	// BatchGreedy proposes all writes that arrived while the Raft goroutine was busy, without
-	// waiting for more.
-	BatchGreedy = "greedy"
-	// BatchLinger delays the oldest write by a fixed time so that others can join it. Proposals get
-	// fewer and larger, but a single client only sees higher latency.
-	BatchLinger = "linger"
-)
+// BatchStrategies is the table of all strategies, in the order in which help texts list them. The
+// batching setting, its validation, the conformance test and the benchmarks all derive from it. It
+// must not be modified at run time.
+var BatchStrategies = []BatchStrategy{
+	noBatching,
+	greedyBatching,
+	lingerBatching,
+}
+
+// BatchStrategy describes one way to form proposals from queued writes.
+type BatchStrategy struct {
+	// Name is the value of Batching.Strategy that selects the strategy.
+	Name string
+	// Help completes a sentence that begins with the name.
+	Help string
+	// Uses names those of the settings batch-count, batch-size and linger that the strategy honors. It
+	// is an error for a user to set one of the others.
+	Uses []string
+
+	// next implements Batching.next. The queue is never empty.
+	next func(b *Batching, queue []Write, bytes int, age time.Duration) (n int, wait time.Duration)
+}
+
+// LookupBatching returns the strategy with the given name, or the zero value if there is none.
+func LookupBatching(name string) BatchStrategy {
+	for _, s := range BatchStrategies {
+		if s.Name == name {
+			return s
+		}
+	}
+	return BatchStrategy{}
+}
 
 // Values of the packing setting.
 const (
@@ -37,9 +58,9 @@ const (
 
 // Batching decides how many queued writes form the next proposal.
 type Batching struct {
-	// Strategy is BatchNone, BatchGreedy or BatchLinger.
+	// Strategy is the name of one of BatchStrategies.
 	Strategy string
-	// MaxCount limits the number of writes in a proposal. BatchNone ignores it.
+	// MaxCount limits the number of writes in a proposal.
 	MaxCount int
 	// MaxBytes limits the size of a proposal that has more than one write.
 	MaxBytes int
@@ -50,16 +71,20 @@ type Batching struct {
 // next returns how many writes from the front of queue to propose now, given the queue's size in
 // bytes and the age of its oldest write. If n is 0, next should be called again after wait.
 func (b *Batching) next(queue []Write, bytes int, age time.Duration) (n int, wait time.Duration) {
-	hasRoom := len(queue) < b.MaxCount && bytes < b.MaxBytes
-	switch {
-	case b.Strategy == BatchNone:
-		return 1, 0
-	case b.Strategy == BatchLinger && hasRoom && age < b.Linger:
-		return 0, b.Linger - age
-	case hasRoom:
-		return len(queue), 0
+	return LookupBatching(b.Strategy).next(b, queue, bytes, age)
+}
+
+// hasRoom reports whether the whole queue is below the limits of a batch.
+func (b *Batching) hasRoom(queue []Write, bytes int) bool {
+	return len(queue) < b.MaxCount && bytes < b.MaxBytes
+}
+
+// largestBatch returns how many writes from the front of queue the limits allow.
+func (b *Batching) largestBatch(queue []Write, bytes int) int {
+	if b.hasRoom(queue, bytes) {
+		return len(queue)
 	}
-	return countFitting(queue[:min(len(queue), b.MaxCount)], 0, b.MaxBytes), 0
+	return countFitting(queue[:min(len(queue), b.MaxCount)], 0, b.MaxBytes)
 }
 
 // writesInNextEntry returns how many of the leading writes are packed into the next entry.

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -47,6 +49,46 @@ func TestBatching(t *testing.T) {
 		n, wait := b.next(queue, bytes, c.age)
 		assert.Equal(t, c.want, n, "%+v", c)
 		assert.Equal(t, c.wantWait, wait, "%+v", c)
+	}
+}
+
+// Every strategy in the table makes progress, keeps to its limits, and reacts to exactly the settings
+// that it declares.
+func TestBatchingConformance(t *testing.T) {
+	const writeSize = 10
+	for _, strategy := range BatchStrategies {
+		t.Run(strategy.Name, func(t *testing.T) {
+			decisions := func(b Batching) (all []string) {
+				for queued := 1; queued <= 30; queued++ {
+					queue := slices.Repeat([]Write{{size: writeSize}}, queued)
+					n, wait := b.next(queue, queued*writeSize, 0)
+					if n == 0 {
+						require.Positive(t, wait, "the queue would never be looked at again")
+						n, _ = b.next(queue, queued*writeSize, time.Hour)
+					}
+					require.Positive(t, n)
+					require.LessOrEqual(t, n, min(queued, b.MaxCount, b.MaxBytes/writeSize))
+					all = append(all, fmt.Sprint(n, wait))
+				}
+				return all
+			}
+
+			base := Batching{Strategy: strategy.Name, MaxCount: 20, MaxBytes: 20 * writeSize, Linger: time.Millisecond}
+			var effective []string
+			for name, change := range map[string]func(*Batching){
+				"batch-count": func(b *Batching) { b.MaxCount = 1 },
+				"batch-size":  func(b *Batching) { b.MaxBytes = writeSize },
+				"linger":      func(b *Batching) { b.Linger *= 2 },
+			} {
+				changed := base
+				change(&changed)
+				if !slices.Equal(decisions(base), decisions(changed)) {
+					effective = append(effective, name)
+				}
+			}
+			assert.ElementsMatch(t, strategy.Uses, effective, "list B has the settings with an effect")
+			assert.NotEmpty(t, strategy.Help)
+		})
 	}
 }
 

@@ -173,7 +173,7 @@ func (n *testNode) stepTimeoutNow(term uint64) {
 // randomBatching returns a random strategy with small random limits.
 func (env *testCluster) randomBatching() Batching {
 	return Batching{
-		Strategy: []string{BatchNone, BatchGreedy, BatchLinger}[env.rng.IntN(3)],
+		Strategy: BatchStrategies[env.rng.IntN(len(BatchStrategies))].Name,
 		MaxCount: 1 + env.rng.IntN(10),
 		MaxBytes: 1 + env.rng.IntN(500),
 		Linger:   time.Duration(env.rng.IntN(20)) * time.Millisecond,

@@ -10,6 +10,7 @@ package kvv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -65,7 +66,7 @@ type KVClient interface {
 	CompareAndSwap(ctx context.Context, in *CompareAndSwapRequest, opts ...grpc.CallOption) (*CompareAndSwapResponse, error)
 	// Scan reads one page of a consistent snapshot, in key order.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (*ScanResponse, error)
-	// Batch applies several operations atomically, as one command in one entry.
+	// Batch applies several operations atomically, as one command.
 	Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (*BatchResponse, error)
 	// Stream pipelines independent operations: the client sends them without waiting
 	// for responses. The writes of a stream are applied in order. Results may arrive in
@@ -227,7 +228,7 @@ type KVServer interface {
 	CompareAndSwap(context.Context, *CompareAndSwapRequest) (*CompareAndSwapResponse, error)
 	// Scan reads one page of a consistent snapshot, in key order.
 	Scan(context.Context, *ScanRequest) (*ScanResponse, error)
-	// Batch applies several operations atomically, as one command in one entry.
+	// Batch applies several operations atomically, as one command.
 	Batch(context.Context, *BatchRequest) (*BatchResponse, error)
 	// Stream pipelines independent operations: the client sends them without waiting
 	// for responses. The writes of a stream are applied in order. Results may arrive in
