@@ -15,6 +15,9 @@ import (
 // TCP's guarantee that the bytes of a connection arrive once and in order, so a partition delays
 // them but loses nothing. It is safe for concurrent use.
 type Network struct {
+	// Delay is added to the delay of every link. It must be set before the network is used.
+	Delay time.Duration
+
 	mu        sync.Mutex // guards the fields below
 	listeners map[string]*listener
 	links     map[Route]Link
@@ -80,7 +83,7 @@ func (n *Network) link(route Route) Link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	link := n.links[route]
-	link.Delay += baseDelay
+	link.Delay += baseDelay + n.Delay
 	link.Partitioned = link.Partitioned || n.hosts[route.From].poweredOff || n.hosts[route.To].poweredOff
 	return link
 }

@@ -111,7 +111,7 @@ func (u *user) runOperation(ctx context.Context, value string, mode client.ReadM
 	if o.expect == "" {
 		o.expect = absent
 	}
-	if u.rng.IntN(20) == 0 {
+	if u.rng.IntN(u.s.largeValueOdds) == 0 {
 		value += strings.Repeat("x", u.rng.IntN(u.s.maxValueSize))
 	}
 	var err error

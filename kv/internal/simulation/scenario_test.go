@@ -18,7 +18,7 @@ import (
 var settingChoices = map[string][]string{
 	"peer-transport":          {"unary"},
 	"lanes":                   {"shared"},
-	"chunking":                {"raft", "reactive"},
+	"chunking":                {"raft", "reactive", "paced"},
 	"codec":                   {"proto"},
 	"compression":             {"gzip"},
 	"batching":                {"none", "linger"},
@@ -66,6 +66,10 @@ func (s *simulation) chooseParameters() (nodes int) {
 	if s.rng.IntN(4) == 0 {
 		s.maxValueSize = 200 << 10
 	}
+	s.largeValueOdds = 20
+	if s.seed%3 == 2 {
+		s.chooseLargeWrites()
+	}
 	nodes = 2 + s.rng.IntN(4)
 	if s.rng.IntN(3) == 0 {
 		s.joinCount = nodes
@@ -73,6 +77,21 @@ func (s *simulation) chooseParameters() (nodes int) {
 	s.logf("nodes=%d join=%d keys=%d max-value-size=%d settings=%v",
 		nodes, s.joinCount, s.keys, s.maxValueSize, s.settings)
 	return nodes
+}
+
+// chooseLargeWrites makes most writes take several chunks, and snapshots so frequent that many of
+// them fall between two chunks.
+func (s *simulation) chooseLargeWrites() {
+	maps.Copy(s.settings, map[string]string{
+		"chunking":                "paced",
+		"chunk-size":              "1KiB",
+		"snapshot-threshold-size": "4KiB",
+		"log-retention":           "4KiB",
+	})
+	delete(s.settings, "snapshot-rate") // it may be lower than the rate of these writes
+	s.net.Delay = 10 * time.Millisecond
+	s.maxValueSize = 8 << 10
+	s.largeValueOdds = 1
 }
 
 // run runs the whole scenario.

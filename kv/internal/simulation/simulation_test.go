@@ -80,11 +80,12 @@ type simulation struct {
 	net       *testutil.Network
 	users     []*user
 
-	settings     map[string]string // shared by all nodes
-	joinCount    int               // number of nodes that bootstrap with --join; 0 if init is used instead
-	keys         int               // number of keys that the users share
-	maxValueSize int               // in bytes
-	maxThinkTime time.Duration     // maximum pause between two operations of a user
+	settings       map[string]string // shared by all nodes
+	joinCount      int               // number of nodes that bootstrap with --join; 0 if init is used instead
+	keys           int               // number of keys that the users share
+	maxValueSize   int               // in bytes
+	largeValueOdds int               // one in this many values has a random size up to maxValueSize
+	maxThinkTime   time.Duration     // maximum pause between two operations of a user
 
 	// rollingRestartSince is the value of now at which the rolling restart began, or 0 if none is
 	// in progress. During a rolling restart, no operation may fail.
