@@ -52,7 +52,8 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 	for _, group := range experimentGroups {
 		names = append(names, group.names...)
 	}
-	names = append(names, "load", "quick", "chunk-size-short", "settings-short") // they repeat the question of another
+	// These repeat the question of another.
+	names = append(names, "load", "quick", "chunk-size-short", "mixed-sizes-short", "settings-short")
 	assert.ElementsMatch(t, experiment.Names(), names, "list B is from experimentGroups")
 }
 

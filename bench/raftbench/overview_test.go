@@ -104,13 +104,15 @@ func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []results.O
 
 func TestOverviewSkipsPointlessParts(t *testing.T) {
 	for settings, want := range map[string]string{
-		"clients=8 storage=wal link-delay=5ms nodes=5 batching=none value-size=1MiB": "^$",
+		"storage=wal nodes=5 batching=none":        "^$",
+		"clients=8 link-delay=5ms value-size=1MiB": "^mixed-sizes: it has its own load and link; [^;]*;$",
 
-		"value-size=1KiB":        "^chunk-size: .* use at least value-size=1MiB;$",
+		"value-size=1KiB":        "^chunk-size: .* use at least value-size=1MiB;mixed-sizes: .* value-size",
 		"chunk-size=64KiB":       "^chunk-size: chunk-size=64KiB leaves no sizes to compare;$",
 		"max-message-size=64KiB": "^chunk-size: .*max-message-size",
 		"chunking=none":          "^chunk-size: .*chunk-size has no effect",
-		"op=get":                 "^chunk-size: op=get replicates no values;$",
+		"chunking=paced":         "^mixed-sizes: chunking=paced leaves no strategies to compare;$",
+		"op=get":                 "^chunk-size: op=get replicates no values;mixed-sizes: ",
 		"rate=100":               "^chunk-size: rate=100 fixes the throughput",
 		"nodes=1 batching=none":  "^chunk-size: nodes=1 .*;settings: every setting",
 	} {
@@ -129,7 +131,7 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 	assert.ErrorContains(t, err, "has no effect without batching=linger")
 }
 
-func TestOverviewIsPlannedForTwoMinutes(t *testing.T) {
+func TestPlannedDurationOfOverview(t *testing.T) {
 	parts, _, err := planOverviewWith(t, "")
 	require.NoError(t, err)
 	require.Len(t, parts, len(overview.Parts))
@@ -138,7 +140,7 @@ func TestOverviewIsPlannedForTwoMinutes(t *testing.T) {
 		total += p.duration
 	}
 	assert.LessOrEqual(t, parts[0].duration, 35*time.Second)
-	assert.LessOrEqual(t, total, 125*time.Second)
+	assert.LessOrEqual(t, total, 150*time.Second)
 }
 
 // The overview's page suggests this flag if a profile is too short for a flame graph.

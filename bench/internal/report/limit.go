@@ -44,11 +44,14 @@ func LimitCell(v *analysis.VariantSummary) Cell {
 }
 
 // chunkingColumns returns the keys of the metrics that explain the primary metric of a run that
-// compares chunking strategies or catch-up times. They follow it in the main table.
+// compares chunking strategies, catch-up times or the latency of small requests. They follow it in the
+// main table.
 func chunkingColumns(r *Report, primary string) []string {
 	switch {
 	case primary == results.MetricCatchUp:
 		return slices.Concat(joinMetrics, []string{results.MetricCatchUpMessages, results.MetricCatchUpResent})
+	case results.CostToLarge(primary) != "":
+		return []string{results.CostToLarge(primary)}
 	case slices.Contains(r.VaryingAxes(), "chunking") && !slices.Contains(r.ConditionAxes(), "chunking"):
 		return []string{results.MetricChunksPerAppend}
 	}

@@ -283,6 +283,15 @@ func (v *Variant) PerOperationMetrics(metric string) []string {
 	return keys
 }
 
+// CostToLarge returns the key of the metric that shows what large requests pay for a gain in a metric
+// of small ones, which is their median latency. It returns "" for any other metric.
+func CostToLarge(metric string) string {
+	if kind, ok := strings.CutPrefix(MetricByKey(metric).Operation(), "small"); ok {
+		return "large" + kind + "-" + MetricP50
+	}
+	return ""
+}
+
 // Counts returns the numbers of acknowledged and failed operations of one type, or of
 // AllOperations.
 func (t *Trial) Counts(op string) (acknowledged, failed uint64) {

@@ -136,6 +136,15 @@ func describeTransfer(r *report.Report, v *results.Variant) (name, conditions st
 	if v.Config["peer-transport"] == "unary" {
 		name = "one RPC per chunk"
 	}
+	link := describeLink(v)
+	if len(r.ValuesOf("value-size")) > 1 { // as in version 0.2.0
+		return name, formatValueSize(v) + ", " + link
+	}
+	return name, link
+}
+
+// describeLink names the link between the nodes of a variant, as in "4 ms RTT at 50MB/s".
+func describeLink(v *results.Variant) string {
 	link := "loopback"
 	if delay, err := time.ParseDuration(v.Config["link-delay"]); err == nil && delay > 0 {
 		link = humanize.Latency(2*delay) + " RTT"
@@ -143,8 +152,5 @@ func describeTransfer(r *report.Report, v *results.Variant) (name, conditions st
 	if bandwidth := v.Config["link-bandwidth"]; bandwidth != "0" {
 		link = phrase.Join(" at ", link, bandwidth)
 	}
-	if len(r.ValuesOf("value-size")) > 1 { // as in version 0.2.0
-		return name, formatValueSize(v) + ", " + link
-	}
-	return name, link
+	return link
 }

@@ -86,6 +86,31 @@ func simulateBuiltIn(
 	return b.Run
 }
 
+// simulateMixedSizes returns a run in which pacing cuts the p99 of small puts to a quarter.
+func simulateMixedSizes(t *testing.T) *results.Run {
+	t.Helper()
+	run := simulateBuiltIn(t, "mixed-sizes-short", nil, func(map[string]string) float64 { return 400 })
+	for i := range run.Trials {
+		trial := &run.Trials[i]
+		small, large := int64(48e6), int64(50e6)
+		if run.Variant(trial.Variant).Config["chunking"] == "paced" {
+			small, large = 12e6, 54e6
+		}
+		trial.Histograms = nil
+		trial.Response["small"] = results.Latency{Count: 392, P99Ns: small + 1e4*int64(trial.Repetition)}
+		trial.Response["large"] = results.Latency{Count: 8, P50Ns: large}
+	}
+	return run
+}
+
+// Both the overview and the run's own table have the gain and its cost in one row.
+func TestMixedSizesSideBySide(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), MixedSizesID)
+	assert.Regexp(t, `paced +64KiB +12 ms +-75% .* 54 ms`, o.Digest().Text())
+	ofRun := doc.Document{Sections: report.Sections(o.Runs[MixedSizesID])}
+	assert.Regexp(t, `chunking=paced +12 ms .* 54 ms`, ofRun.Text())
+}
+
 // logNormalHistogram returns 2,000 evenly spaced quantiles of a log-normal distribution.
 func logNormalHistogram(median time.Duration, sigma float64) *results.Histogram {
 	const samples = 2000
@@ -130,6 +155,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	runs := map[string]func() *results.Run{
 		ThroughputID: func() *results.Run { return simulateBuiltIn(t, "throughput", set, smallValues) },
 		ChunkSizeID:  func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", set, largeValues) },
+		MixedSizesID: func() *results.Run { return simulateMixedSizes(t) },
 		SettingsID:   func() *results.Run { return simulateBuiltIn(t, "settings-short", set, smallValues) },
 	}
 
@@ -148,7 +174,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	return o
 }
 
-var allParts = []string{ThroughputID, ChunkSizeID, SettingsID}
+var allParts = []string{ThroughputID, ChunkSizeID, MixedSizesID, SettingsID}
 
 func renderPage(t *testing.T, o *Overview) string {
 	t.Helper()
@@ -159,7 +185,7 @@ func renderPage(t *testing.T, o *Overview) string {
 
 func assertFitsOnScreen(t *testing.T, text string) {
 	t.Helper()
-	assert.LessOrEqual(t, strings.Count(text, "\n"), 55, text)
+	assert.LessOrEqual(t, strings.Count(text, "\n"), 60, text)
 	for line := range strings.SplitSeq(text, "\n") {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
 	}
@@ -298,7 +324,7 @@ func TestInterruptedOverview(t *testing.T) {
 	o.Runs[ThroughputID].Run.TrialsCompleted = 2
 	all.Analyze(o.Runs[ThroughputID])
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
-		assert.Contains(t, output, "INCOMPLETE: no results for chunk-size and settings")
+		assert.Contains(t, output, "INCOMPLETE: no results for chunk-size, mixed-sizes and settings")
 		assert.Contains(t, output, "The results cover 2 of")
 	}
 }
@@ -346,7 +372,7 @@ func TestTitlesFollowTheSettings(t *testing.T) {
 		"storage": "wal", "sync": "never", "nodes": "5", "value-size": "3MiB", "clients": "4", "link-delay": "10ms",
 		"grpc-server": "inline",
 	}
-	o := saveOverviewWith(t, t.TempDir(), set, allParts...)
+	o := saveOverviewWith(t, t.TempDir(), set, ThroughputID, ChunkSizeID, SettingsID)
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		for _, want := range []string{"5 nodes, multi-process, WAL without fsync", "link-delay=10ms", "3MiB values"} {
 			assert.Contains(t, output, want)

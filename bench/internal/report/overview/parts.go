@@ -10,6 +10,7 @@ import (
 const (
 	ThroughputID = "throughput"
 	ChunkSizeID  = "chunk-size"
+	MixedSizesID = "mixed-sizes"
 	SettingsID   = "settings"
 )
 
@@ -31,5 +32,6 @@ type Part struct {
 var Parts = []Part{
 	{ID: ThroughputID, Experiment: "throughput", sections: throughputSections},
 	{ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes, sections: chunkSizeSections},
+	{ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes, sections: mixedSizesSections},
 	{ID: SettingsID, Experiment: "settings-short", Pointless: pointlessSettings, sections: settingsSections},
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // leadingStats returns the large numbers of the page: a row about the featured load, and a row
-// about the chunk sizes and the settings.
+// about chunking and the other settings.
 func leadingStats(o *Overview) []doc.Block {
 	var load, advice doc.Stats
 	if r := o.Runs[ThroughputID]; r != nil {
@@ -19,10 +19,11 @@ func leadingStats(o *Overview) []doc.Block {
 	if r := o.Runs[ChunkSizeID]; r != nil {
 		advice = report.Vetted(r, chunkSizeStats(r))
 	}
-	if r := o.Runs[SettingsID]; r != nil && len(r.Summary.Results) > 0 {
-		const maxChanges = 2
-		changes := report.ChangeStats(r, &r.Summary.Results[0])
-		advice = append(advice, report.Vetted(r, changes[:min(len(changes), maxChanges)])...)
+	for _, id := range []string{MixedSizesID, SettingsID} {
+		if r := o.Runs[id]; r != nil && len(r.Summary.Results) > 0 {
+			changes := report.ChangeStats(r, &r.Summary.Results[0])
+			advice = append(advice, report.Vetted(r, changes[:min(len(changes), 1)])...)
+		}
 	}
 	return []doc.Block{load, advice}
 }

@@ -1,0 +1,13 @@
+# A part of `make bench`: the experiment mixed-sizes with puts only, and with smaller and more frequent
+# large values, so that a second holds enough of both sizes. A large put occupies the link for 42 ms.
+name: mixed-sizes-short
+question: Do small puts wait behind large values on a slow link?
+subject: [link-bandwidth, link-delay]
+fixed: {topology: processes, nodes: 3, op: put, value-size: 256, large-value-size: 2MiB, large-value-ratio: 0.02,
+        rate: 400, arrivals: even, clients: 128, conns: 128, keys: 200, log-retention: 8MiB, chunk-size: 64KiB,
+        link-delay: 2ms, link-bandwidth: 50MB/s, calls: unary, grpc-server: grpc-go, codec: proto}
+vary:
+  chunking: [fragment, paced]
+baseline: {chunking: fragment}
+metric: small-p99
+measure: {warmup: 200ms, duration: 1s, repetitions: 4, profile-duration: 0s}
