@@ -200,7 +200,8 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
 }
 
 // curveMetrics returns the primary metric, followed by throughput, p99 latency, the leader's CPU
-// time and peak memory.
+// time and peak memory. If the primary metric is about small requests, the cost to the large ones
+// replaces the p99 of all.
 func curveMetrics(primary string, variants []*Samples) []string {
 	throughput := results.MetricThroughput
 	cpu := results.MetricLeaderCPU
@@ -215,6 +216,9 @@ func curveMetrics(primary string, variants []*Samples) []string {
 		primary = throughput
 	}
 	others := []string{throughput, results.MetricP99, cpu, results.MetricPeakMemory}
+	if cost := results.CostToLarge(primary); cost != "" {
+		others = []string{cost, cpu, throughput, results.MetricPeakMemory}
+	}
 	return append([]string{primary}, slices.DeleteFunc(others, func(m string) bool { return m == primary })...)
 }
 

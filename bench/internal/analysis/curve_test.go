@@ -73,6 +73,23 @@ func TestEachCombinationOfOtherSettingsHasItsCurve(t *testing.T) {
 	assert.Equal(t, []string{"1ms", "2ms", "4ms"}, valuesOf(curves[1]))
 }
 
+func TestCurveOfSmallRequestsShowsTheCostToLargeOnes(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{
+		"chunk-size=16KiB": runtest.Quiet, "chunk-size=64KiB": runtest.Quiet, "chunk-size=1MiB": runtest.Quiet,
+	})
+	run.Experiment.Metric = "small-p99-latency-ns"
+	for i := range run.Variants {
+		run.Variants[i].Config = map[string]string{"op": "put", "large-value-size": "4MiB"}
+	}
+	for _, trial := range run.Trials {
+		trial.Response["small"] = results.Latency{Count: 1000, P99Ns: 1e6}
+		trial.Response["large"] = results.Latency{Count: 100, P50Ns: 1e8}
+	}
+	curves := analysis.Summarize(run).Curves
+	require.Len(t, curves, 1)
+	assert.InEpsilon(t, 1e8, curves[0].Points[0].Metrics[curves[0].Metrics[1]].Center, 0.01)
+}
+
 // The default value counts as a point of a ranking's curve, but not toward the three that it takes.
 func TestCurveOfRanking(t *testing.T) {
 	curvesOf := func(names ...string) []analysis.Curve {
