@@ -13,7 +13,8 @@ import (
 //
 // On the leader, the queue, commit, apply and respond stages record one sample per command and add
 // up to the total latency. The append stage is the part of commit spent on the leader's own log.
-// On a follower, the step and durable stages record one sample per entry.
+// On a follower, the step and durable stages record one sample per entry. For a paced write, the
+// commit stage begins with its first chunk.
 type Histograms struct {
 	CommandsPerEntry    metric.Histogram `histogram:"commands_per_entry" usage:"number of commands in a proposed entry"`
 	CommandsPerProposal metric.Histogram `histogram:"commands_per_proposal" usage:"number of commands in a MsgProp"`

@@ -27,9 +27,10 @@ type pacer struct {
 // pacedWrite is a write whose last chunk has not been proposed.
 type pacedWrite struct {
 	Write
-	id     uint64
-	offset int     // the bytes of the encoded command that have been proposed
-	behind []Write // the later writes of its stream, which must not overtake it
+	id        uint64
+	offset    int           // the bytes of the encoded command that have been proposed
+	startedAt time.Duration // when the first chunk was proposed, relative to core.startTime
+	behind    []Write       // the later writes of its stream, which must not overtake it
 }
 
 func (w *pacedWrite) remaining() int { return w.size - w.offset }
@@ -121,7 +122,11 @@ func (c *core) proposeChunk(w *pacedWrite) bool {
 	c.pacer.turn++
 	c.counters.ChunkEntries++
 
+	if w.offset == 0 {
+		w.startedAt = p.proposedAt
+	}
 	if w.offset += size; w.remaining() == 0 {
+		p.proposedAt = w.startedAt // the earlier chunks count as replication, not as time in the queue
 		p.add(&w.Write)
 		c.histograms.CommandsPerProposal.Record(1)
 		c.recordProposed(p)

@@ -116,6 +116,31 @@ func TestTransferBetweenChunks(t *testing.T) {
 	assert.Equal(t, map[string]error{"large": ErrNotLeader, "behind": ErrNotLeader}, c.errs)
 }
 
+// Raft drops proposals until it gives up a transfer, even if nobody waits for that transfer any more.
+func TestChunksResumeAfterFailedTransfer(t *testing.T) {
+	for _, cancelsTransfer := range []bool{false, true} {
+		c := newPacedCluster(t)
+		c.put("large", 500, 1)
+		c.put("behind", 0, 1)
+		abandoned := c.put("abandoned", 400, 0)
+		c.settle()
+
+		c.partitioned = 2
+		transfer := c.first.core.TransferLeadership(2, func(err error) { assert.Error(t, err) })
+		if cancelsTransfer {
+			c.first.core.CancelTransfer(transfer, context.Canceled)
+		}
+		abandoned.Store(true)
+		for range 3 {
+			c.settle()
+		}
+		c.partitioned = 0
+		c.finish()
+		assert.Equal(t, []string{"large", "behind"}, c.applied)
+		assert.Zero(t, c.first.core.pacer.window.inFlight)
+	}
+}
+
 func TestOutcomeIsUnknownOnlyAfterTheLastChunk(t *testing.T) {
 	c := newPacedCluster(t)
 	c.put("proposed", 1, 0)
@@ -124,4 +149,13 @@ func TestOutcomeIsUnknownOnlyAfterTheLastChunk(t *testing.T) {
 	c.first.core.failAll(&eff)
 	c.first.notifyWaiters(&eff)
 	assert.Equal(t, map[string]error{"proposed": ErrUnknownOutcome, "unfinished": ErrStopped}, c.errs)
+}
+
+func TestAllChunksCountAsReplication(t *testing.T) {
+	c := newPacedCluster(t)
+	c.put("large", 100, 0)
+	c.finish()
+	stages := c.first.core.histograms.Writes.Snapshot().PartMeans(0, 1)
+	assert.Zero(t, stages[0], "queue")
+	assert.Greater(t, stages[1], float64(50*time.Millisecond), "commit")
 }

@@ -654,6 +654,7 @@ func (n *testNode) checkInvariants() {
 			t.Fatalf("nodes %d and %d are both leaders of term %d", other, n.id, n.term)
 		}
 		n.env.leaders[n.term] = n.id
+		n.checkWindow()
 		for _, other := range n.env.nodes {
 			if other.core.term < n.term && other.core.leaseExpiry().After(other.time()) {
 				t.Fatalf("node %d leads term %d while node %d still holds a lease", n.id, n.term, other.id)
@@ -661,6 +662,19 @@ func (n *testNode) checkInvariants() {
 		}
 	} else if queued := len(n.core.queue) + n.core.pacer.queued(); queued > 0 {
 		t.Fatalf("node %d is not the leader but has %d queued commands", n.id, queued)
+	}
+}
+
+// checkWindow checks that a leader's window counts exactly the pending chunks of its term.
+func (n *testNode) checkWindow() {
+	pending := 0
+	for _, p := range n.core.pending {
+		if p.term == n.core.term {
+			pending += p.chunk.size
+		}
+	}
+	if counted := n.core.pacer.window.inFlight; counted != pending {
+		n.env.t.Fatalf("the window of node %d counts %d bytes, but %d are pending", n.id, counted, pending)
 	}
 }
 
@@ -807,7 +821,7 @@ func (env *testCluster) healAndVerify() {
 				return false
 			}
 		}
-		return len(env.pendingWaiters) == 0
+		return len(env.pendingWaiters) == 0 && env.nodes[leader-1].store.View().UnfinishedCommands() == 0
 	}
 	if env.addsAndRemovesNodes {
 		env.joinBehindSnapshot()
@@ -817,7 +831,8 @@ func (env *testCluster) healAndVerify() {
 			for _, n := range env.nodes {
 				t.Logf("node %d: %+v", n.id, n.core.Status())
 			}
-			t.Fatalf("the cluster did not converge: %d waiters were never called", len(env.pendingWaiters))
+			t.Fatalf("the cluster did not converge: %d waiters were never called, or a command stays unfinished",
+				len(env.pendingWaiters))
 		}
 		env.settle()
 	}

@@ -145,7 +145,7 @@ func (c *core) handleCommitted(m *raftpb.Message, eff *effects) {
 			continue
 		}
 		if p.chunk.size > 0 && p.term == c.term {
-			c.pacer.window.committed(p.chunk, p.proposedAt, task.committedAt)
+			c.pacer.window.committed(p.chunk, task.committedAt)
 		}
 		if len(p.refs) == 0 {
 			p.free()

@@ -47,8 +47,9 @@ type chunkWindow struct {
 
 // sentChunk is what the window needs to know about a chunk when it commits.
 type sentChunk struct {
-	size     int
-	inFlight int // when it was proposed, including itself
+	size       int
+	inFlight   int // when it was proposed, including itself
+	proposedAt time.Duration
 }
 
 func newChunkWindow(chunkSize int) chunkWindow {
@@ -83,19 +84,19 @@ func (w *chunkWindow) proposed(size int, now time.Duration) sentChunk {
 	}
 	w.inFlight += size
 	w.nextAt = max(w.nextAt, now) + time.Duration(float64(w.baseLatency())*float64(size)/float64(w.size))
-	return sentChunk{size: size, inFlight: w.inFlight}
+	return sentChunk{size: size, inFlight: w.inFlight, proposedAt: now}
 }
 
 // committed records that a chunk has been committed, and adjusts the window. One fast chunk proves
 // that there is room, whereas one slow chunk may be jitter. The window therefore grows at once, but
 // shrinks only if a whole round was slow.
-func (w *chunkWindow) committed(chunk sentChunk, proposedAt, now time.Duration) {
-	latency := max(now-proposedAt, 1)
+func (w *chunkWindow) committed(chunk sentChunk, now time.Duration) {
+	latency := max(now-chunk.proposedAt, 1)
 	w.inFlight -= chunk.size
 	w.roundMin = minKnown(w.roundMin, latency)
 	w.periodMin[0] = minKnown(w.periodMin[0], latency)
 	w.size = max(w.size, w.sizeFor(chunk.inFlight, latency))
-	if proposedAt < w.roundStart {
+	if chunk.proposedAt < w.roundStart {
 		return
 	}
 

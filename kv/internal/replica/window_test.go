@@ -28,7 +28,7 @@ type windowModel struct {
 
 type modelChunk struct {
 	sentChunk
-	proposedAt, commitAt time.Duration
+	commitAt time.Duration
 }
 
 // run returns the fraction of the link's bandwidth that was used, and the 99th percentile of the time
@@ -38,7 +38,7 @@ func (m *windowModel) run(link modelLink, duration time.Duration) (utilization f
 	var waits []time.Duration
 	for end := m.now + duration; m.now < end; m.now += 200 * time.Microsecond {
 		for ; len(m.inFlight) > 0 && m.inFlight[0].commitAt <= m.now; m.inFlight = m.inFlight[1:] {
-			m.window.committed(m.inFlight[0].sentChunk, m.inFlight[0].proposedAt, m.now)
+			m.window.committed(m.inFlight[0].sentChunk, m.now)
 			committed += m.window.chunkSize
 		}
 		for ok, _ := m.window.admits(m.now); ok; ok, _ = m.window.admits(m.now) {
@@ -58,9 +58,8 @@ func (m *windowModel) send(link modelLink) {
 		m.syncedAt = max(m.syncedAt, arrival) + link.fsync
 	}
 	m.inFlight = append(m.inFlight, modelChunk{
-		sentChunk:  m.window.proposed(size, m.now),
-		proposedAt: m.now,
-		commitAt:   m.syncedAt + link.rtt/2,
+		sentChunk: m.window.proposed(size, m.now),
+		commitAt:  m.syncedAt + link.rtt/2,
 	})
 }
 
