@@ -22,6 +22,17 @@ import (
 	"raftlab/transport"
 )
 
+// A copy of a strategy that keeps its name would never run, but would pass all tests.
+func TestStrategyNamesAreUnique(t *testing.T) {
+	for name, choices := range (Config{}).Choices() {
+		seen := map[string]bool{}
+		for _, choice := range choices {
+			assert.False(t, seen[choice.Name], "%s=%s is declared twice", name, choice.Name)
+			seen[choice.Name] = true
+		}
+	}
+}
+
 // TestChunkingConformance holds every strategy in the table to what it declares, on nodes that
 // replicate over gRPC.
 func TestChunkingConformance(t *testing.T) {
@@ -196,11 +207,18 @@ func checkBrokenConnections(t *testing.T, strategy transport.ChunkingStrategy) {
 	assert.EqualValues(t, 2, item.Version)
 }
 
-// checkChunkSize counts the frames and entries for ten times the chunk size. It takes the lowest of
-// several counts, because Raft may repeat an append while it is still probing a new follower.
+// checkChunkSize uses two sizes that are so far apart that no constant passes for both.
 func checkChunkSize(t *testing.T, strategy transport.ChunkingStrategy) {
+	for _, chunkSize := range []int{2 << 10, 6 << 10} {
+		checkChunkCount(t, strategy, chunkSize)
+	}
+}
+
+// checkChunkCount counts the frames and entries for ten times the chunk size. It takes the lowest of
+// several counts, because Raft may repeat an append while it is still probing a new follower.
+func checkChunkCount(t *testing.T, strategy transport.ChunkingStrategy, chunkSize int) {
 	const chunks = 10
-	p := startChunkingPair(t, strategy, conformanceChunkSize)
+	p := startChunkingPair(t, strategy, setting.Size(chunkSize))
 	count := func(sizes ...int) (frames, entries uint64) {
 		frames = math.MaxUint64
 		for range 3 {
@@ -213,11 +231,11 @@ func checkChunkSize(t *testing.T, strategy transport.ChunkingStrategy) {
 		return frames, entries
 	}
 
-	frames, _ := count(slices.Repeat([]int{conformanceChunkSize / 4}, 4*chunks)...)
+	frames, _ := count(slices.Repeat([]int{chunkSize / 4}, 4*chunks)...)
 	assert.Equal(t, strategy.UsesChunkSize(), frames >= chunks, "small values took %d frames", frames)
 	assert.LessOrEqual(t, frames, uint64(2*chunks), "the frames are much smaller than chunk-size")
 
-	frames, entries := count(chunks * conformanceChunkSize)
+	frames, entries := count(chunks * chunkSize)
 	assert.Equal(t, strategy.BoundsFrames(), frames >= chunks, "a large value took %d frames", frames)
 	assert.Less(t, frames, uint64(2*chunks), "the frames are much smaller than chunk-size")
 	assert.Equal(t, strategy.ChunkSize == transport.LimitsCommands, entries >= chunks, "it took %d entries", entries)

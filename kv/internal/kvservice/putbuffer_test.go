@@ -97,4 +97,5 @@ func TestPutBufferOutlivesCanceledCall(t *testing.T) {
 	}
 	require.Error(t, callPut(ctx, t, s, pool, req))
 	assert.Equal(t, 1, pool.inUse)
+	assert.True(t, f.held[0].Canceled.Load(), "the replica may abort the write")
 }

@@ -26,6 +26,25 @@ func openStream(t *testing.T, s *Service) kvv1.KV_StreamClient {
 	return stream
 }
 
+// The replica keeps the order of writes only within a stream, so that one does not hold up another.
+func TestWritesNameTheirStream(t *testing.T) {
+	s, f := newTestService(t)
+	ids := make(chan uint64, 1)
+	f.admit = func(writes []replica.Write) error {
+		ids <- writes[0].Stream
+		return nil
+	}
+	idOf := func(stream kvv1.KV_StreamClient) uint64 {
+		kvtest.Exchange(t, stream, op(1, opPut, "k", "v"))
+		return <-ids
+	}
+	stream := openStream(t, s)
+	id := idOf(stream)
+	assert.NotZero(t, id)
+	assert.NotEqual(t, id, idOf(openStream(t, s)))
+	assert.Equal(t, id, idOf(stream))
+}
+
 // The reads in a message share one barrier per consistency level, and the failure of one barrier
 // doesn't affect the others.
 func TestStreamConsistencies(t *testing.T) {
