@@ -39,7 +39,7 @@ settings:
     help: strategy for splitting large appends into messages
     default: fragment
     try: [none]
-    values: [none, raft, reactive, fragment]
+    values: [none, raft, reactive, fragment, paced]
   --chunk-size:
     help: target size of a message between nodes
     type: size

@@ -182,7 +182,7 @@ func referenceValues(s setting.Setting, tag reflect.StructTag) string {
 // referenceRequirements says what a setting needs in order to have an effect.
 func referenceRequirements(name, needs string) string {
 	var all []string
-	if needs := needs; needs != "" {
+	if needs != "" {
 		prefix := ""
 		if other, values, hasValues := strings.Cut(needs, "="); hasValues {
 			prefix = other + "="

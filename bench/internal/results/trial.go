@@ -196,7 +196,7 @@ type Trial struct {
 	Processes map[string]Process `json:"processes,omitempty"`
 	// Counters holds the increase of each counter, summed over all nodes.
 	Counters map[string]uint64 `json:"counters,omitempty"`
-	// Oversized is nil with chunking=fragment, which splits appends in advance, and for servers that
+	// Oversized is nil with a strategy that cuts entries in advance, and for servers that
 	// the run did not start.
 	Oversized *OversizedAppends `json:"oversized_appends,omitempty"`
 	// Stages holds the histograms of the nodes. It is nil if no node responded.
