@@ -83,7 +83,11 @@ func (w *chunkWindow) proposed(size int, now time.Duration) sentChunk {
 		w.nextAt = now
 	}
 	w.inFlight += size
-	w.nextAt = max(w.nextAt, now) + time.Duration(float64(w.baseLatency())*float64(size)/float64(w.size))
+	// A late timer is made up for, as far as the resulting queue is tolerable. Otherwise a busy leader
+	// would propose one chunk each time it wakes up, and the window would never grow.
+	base := float64(w.baseLatency())
+	maxLag := max(0, time.Duration((latencyTolerance-1)*base)-timerSlack)
+	w.nextAt = max(w.nextAt, now-maxLag) + time.Duration(base*float64(size)/float64(w.size))
 	return sentChunk{size: size, inFlight: w.inFlight, proposedAt: now}
 }
 
@@ -92,6 +96,9 @@ func (w *chunkWindow) proposed(size int, now time.Duration) sentChunk {
 // shrinks only if a whole round was slow.
 func (w *chunkWindow) committed(chunk sentChunk, now time.Duration) {
 	latency := max(now-chunk.proposedAt, 1)
+	if w.inFlight >= w.size {
+		w.nextAt = max(w.nextAt, now) // the next chunk waited for this one, and not for a timer
+	}
 	w.inFlight -= chunk.size
 	w.roundMin = minKnown(w.roundMin, latency)
 	w.periodMin[0] = minKnown(w.periodMin[0], latency)

@@ -21,6 +21,7 @@ type windowModel struct {
 	window     chunkWindow
 	rng        *rand.Rand
 	now        time.Duration
+	step       time.Duration // between two runs of the core
 	linkFreeAt time.Duration
 	syncedAt   time.Duration // when the latest fsync ends
 	inFlight   []modelChunk
@@ -36,7 +37,7 @@ type modelChunk struct {
 func (m *windowModel) run(link modelLink, duration time.Duration) (utilization float64, wait time.Duration) {
 	var committed int
 	var waits []time.Duration
-	for end := m.now + duration; m.now < end; m.now += 200 * time.Microsecond {
+	for end := m.now + duration; m.now < end; m.now += m.step {
 		for ; len(m.inFlight) > 0 && m.inFlight[0].commitAt <= m.now; m.inFlight = m.inFlight[1:] {
 			m.window.committed(m.inFlight[0].sentChunk, m.now)
 			committed += m.window.chunkSize
@@ -80,7 +81,7 @@ func TestWindowFollowsTheLink(t *testing.T) {
 	}
 	for _, before := range links {
 		for _, link := range links {
-			m := windowModel{window: newChunkWindow(64 << 10), rng: rand.New(rand.NewPCG(1, 1))}
+			m := windowModel{window: newChunkWindow(64 << 10), rng: rand.New(rand.NewPCG(1, 1)), step: ms / 5}
 			m.run(before.modelLink, time.Second)
 			if before != link {
 				m.run(link.modelLink, 6*time.Second)
@@ -89,5 +90,18 @@ func TestWindowFollowsTheLink(t *testing.T) {
 			assert.Greater(t, utilization, 0.85, "%v after %v", link, before)
 			assert.Less(t, wait, link.maxWait, "%v after %v", link, before)
 		}
+	}
+}
+
+// A busy leader gets to its timers late, and then has to propose several chunks at once.
+func TestWindowToleratesLateTimers(t *testing.T) {
+	const ms = time.Millisecond
+	link := modelLink{bytesPerSecond: 50e6, rtt: 50 * ms}
+	for _, step := range []time.Duration{2 * ms, 4 * ms, 10 * ms} {
+		m := windowModel{window: newChunkWindow(64 << 10), rng: rand.New(rand.NewPCG(1, 1)), step: step}
+		m.run(link, 2*time.Second)
+		utilization, wait := m.run(link, 3*time.Second)
+		assert.Greater(t, utilization, 0.85, "every %v", step)
+		assert.Less(t, wait, 20*ms+2*step, "every %v", step)
 	}
 }
