@@ -68,7 +68,7 @@ type Service struct {
 	maxResponseSize int
 	leaderWait      time.Duration
 	histograms      *Histograms
-	lastStreamID    atomic.Uint64
+	lastStreamID    *atomic.Uint64
 
 	ctx    context.Context // canceled by Stop
 	cancel context.CancelFunc
@@ -85,6 +85,7 @@ func New(cfg Config) *Service {
 		maxResponseSize: cfg.MaxResponseSize,
 		leaderWait:      cfg.LeaderWait,
 		histograms:      new(Histograms),
+		lastStreamID:    new(atomic.Uint64),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
