@@ -122,7 +122,7 @@ func TestBadSettings(t *testing.T) {
 		{"linger=-1ms", `linger=-1ms must not be negative`},
 		{"linger=soon", `linger="soon" is not a duration such as 5ms or 1s`},
 		{"snapshot-rate=1000", "snapshot-rate=1KB/s must be at least 1KiB/s"},
-		{"chunking=zip", `chunking="zip" is not one of none, raft, reactive, fragment`},
+		{"chunking=zip", `chunking="zip" is not one of none, raft, reactive, fragment, paced`},
 		{"codec=json", `codec="json" is not one of proto, zero-copy`},
 		{"compression=lzma", `compression="lzma" is not one of none, gzip, zstd`},
 		{"chunk-size=8MiB", "chunk-size=8MiB exceeds max-message-size=4MiB"},

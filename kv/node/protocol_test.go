@@ -24,7 +24,8 @@ import (
 
 // The messages that nodes exchange and the entries that they replicate must not change without a
 // new protocol version. Otherwise nodes of two builds could form a cluster, and an entry from one
-// would crash the other at every start.
+// would crash the other at every start. The exception is what only chunking=paced writes: it has
+// format versions of its own, and operators turn it on after they have upgraded all nodes.
 func TestProtocol(t *testing.T) {
 	const file = "testdata/protocol.txt"
 	var now strings.Builder
@@ -82,6 +83,13 @@ func TestProtocol(t *testing.T) {
 	var snapshot bytes.Buffer
 	require.NoError(t, kv.WriteSnapshot(&snapshot, store.View()))
 	fmt.Fprintf(&now, "snapshot %x\n", snapshot.Bytes())
+
+	chunk := kv.AppendChunkEntry(nil, 5, kv.Chunk{ID: 1, Size: 100, Data: value})
+	_, err = store.Apply(uint64(len(entries)+1), 1, chunk, nil)
+	require.NoError(t, err)
+	snapshot.Reset()
+	require.NoError(t, kv.WriteSnapshot(&snapshot, store.View()))
+	fmt.Fprintf(&now, "chunk %x\nsnapshot with a chunk %x\n", chunk, snapshot.Bytes())
 
 	require.EqualValues(t, transport.ProtocolVersion, storage.FormatVersion,
 		"data directories contain entries, so storage.Format must be transport.Protocol")
