@@ -94,10 +94,11 @@ linters:
             - "${base-path}/kv/internal/storage/*.go"
             - "!$test"
           deny:
-            - {pkg: raftlab/, desc: these packages depend only on protobuf types and metrics}
+            - {pkg: raftlab/, desc: these packages depend only on protobuf types and leaf packages}
           allow:
             - raftlab/proto
             - raftlab/internal/metric
+            - raftlab/internal/timer
         replica:
           list-mode: lax
           files:

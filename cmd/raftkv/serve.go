@@ -70,7 +70,9 @@ var serveFlagGroups = []cli.FlagGroup{
 	{Title: "gRPC server", Flags: []string{
 		"max-request-size", "admission-bytes", "grpc-server", "grpc-window", "grpc-write-buffer", "stream-workers",
 	}},
-	{Title: "Simulated links", Flags: []string{"link-delay", "link-jitter", "link-bandwidth", "link-drop", "link-seed"}},
+	{Title: "Simulated links and disks", Flags: []string{
+		"link-delay", "link-jitter", "link-bandwidth", "link-drop", "link-seed", "disk-delay",
+	}},
 	{Title: "Process", Flags: []string{"gomaxprocs", "exit-with-stdin", "profile", "profile-dir"}},
 }
 

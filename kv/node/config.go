@@ -117,6 +117,8 @@ type Config struct {
 	Storage string `setting:"storage" guarantee:"true" default:"memory" values:"memory,wal"`
 	// Sync determines when the WAL is synced to disk.
 	Sync string `setting:"sync" guarantee:"true" needs:"storage=wal" default:"batched" values:"batched,never"`
+	// DiskDelay is the simulated latency that is added to each fsync.
+	DiskDelay time.Duration `setting:"disk-delay" needs:"storage=wal" max:"200ms"`
 	// DataDir is the directory for the WAL and snapshots.
 	DataDir string `setting:"data-dir" kind:"identity"`
 	// SnapshotThresholdSize is the amount of WAL data that triggers a snapshot.

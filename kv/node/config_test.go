@@ -187,6 +187,7 @@ func TestValidateExplicit(t *testing.T) {
 			"insecure=true tls-cert=a tls-key=b tls-ca=c",
 			"insecure=true has no effect without a plaintext port, and tls-cert enables TLS on all ports",
 		},
+		{"disk-delay=1ms", "disk-delay=1ms has no effect without storage=wal"},
 		{"link-seed=7", "link-seed=7 has no effect without link-drop"},
 		{"link-seed=7 link-drop=0.1", ""},
 	} {

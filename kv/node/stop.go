@@ -85,7 +85,7 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 	n.log.Info("stopping")
 	n.health.Shutdown()
 	if n.disk != nil {
-		stop := context.AfterFunc(ctx, n.disk.StopWaitingForSpace)
+		stop := context.AfterFunc(ctx, n.disk.StopWaiting)
 		defer stop()
 	}
 	if wasStarted {

@@ -36,6 +36,7 @@ func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
 	n.disk, err = storage.Open(storage.Options{
 		Dir:    n.cfg.DataDir,
 		FS:     fs,
+		Faults: storage.Faults{Delay: n.cfg.DiskDelay},
 		Sync:   n.cfg.Sync,
 		Node:   n.cfg.ID,
 		Logger: n.log,

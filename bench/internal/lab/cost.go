@@ -244,5 +244,7 @@ func estimateLatency(s *experiment.Settings) time.Duration {
 		roundTrips = max(1, bytesInFlight/float64(s.Node.ChunkSize))
 	}
 	roundTrip := 2*s.Node.LinkDelay + typicalRoundTrip
+	fsyncs := min(clients, 2) // a put waits for the fsync in progress, and then for its own
+	seconds += fsyncs * s.Node.DiskDelay.Seconds()
 	return time.Duration(seconds*float64(time.Second) + roundTrips*float64(roundTrip))
 }

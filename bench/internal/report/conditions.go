@@ -182,7 +182,7 @@ func formatLength(seconds float64) string {
 var contextSettings = []string{
 	"target", "topology", "nodes", "workload", "op", "scan-ratio", "insert-ratio", "rmw-ratio",
 	"key-distribution", "key-size", "key-order", "value-size", "large-value-size", "large-value-ratio",
-	"clients", "rate", "storage", "sync", "link-delay", "link-bandwidth", "value-compressibility",
+	"clients", "rate", "storage", "sync", "disk-delay", "link-delay", "link-bandwidth", "value-compressibility",
 }
 
 // unremarkableSettings holds the values of contextSettings that go without saying.

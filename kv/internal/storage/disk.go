@@ -37,12 +37,13 @@ import (
 // nothing, because the kernel marks pages as clean even if it failed to write them.
 type Disk struct {
 	opts     Options
+	faultyFS *faultyFS // the same as opts.FS
 	dirLock  io.Closer
 	identity identity // mu guards its cluster ID and lease promise
 	log      *Memory
 
-	spaceWaitCtx    context.Context // canceled when calls must no longer wait for free space
-	cancelSpaceWait context.CancelFunc
+	waitCtx     context.Context // canceled when calls must no longer wait for free space or for faults
+	cancelWaits context.CancelFunc
 
 	free       atomic.Int64 // see Space
 	reserve    atomic.Int64 // see Space
@@ -77,9 +78,11 @@ func Open(opts Options) (*Disk, error) {
 	}
 
 	d := &Disk{opts: opts, dirLock: dirLock, writeMu: newChanMutex()}
-	d.spaceWaitCtx, d.cancelSpaceWait = context.WithCancel(context.Background())
+	d.waitCtx, d.cancelWaits = context.WithCancel(context.Background())
+	d.faultyFS = newFaultyFS(d.waitCtx, opts.FS, opts.Faults)
+	d.opts.FS = d.faultyFS
 	if err := d.recover(); err != nil {
-		d.cancelSpaceWait()
+		d.cancelWaits()
 		if d.wal != nil {
 			err = errors.Join(err, d.wal.close())
 		}
@@ -178,7 +181,7 @@ func (d *Disk) releaseLocked(index uint64) error {
 // directory. A Write that is waiting for space fails. Close returns the fatal error if there was
 // one. All later calls return [ErrClosed].
 func (d *Disk) Close() error {
-	d.cancelSpaceWait()
+	d.cancelWaits()
 	d.writeMu.Lock()
 	defer d.writeMu.Unlock()
 

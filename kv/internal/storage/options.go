@@ -27,6 +27,8 @@ type Options struct {
 	Dir string
 	// FS is the file system to use. The default is that of the operating system.
 	FS FS
+	// Faults slow FS down until [Disk.SetFaults] replaces them.
+	Faults Faults
 	// Sync is the fsync policy: SyncBatched, which is the default, or SyncNever.
 	Sync string
 	// SegmentSize is the size in bytes at which the WAL starts a new segment. The default is 64 MiB.

@@ -39,9 +39,10 @@ func (d *Disk) Space() (free, reserve int64) { return d.free.Load(), d.reserve.L
 // use.
 func (d *Disk) Stalled() bool { return d.stalled.Load() }
 
-// StopWaitingForSpace makes current and future writes fail with [ErrNoSpace] if the disk is full,
-// instead of waiting. It lets a node shut down while it is stalled. It is safe for concurrent use.
-func (d *Disk) StopWaitingForSpace() { d.cancelSpaceWait() }
+// StopWaiting makes current and future writes fail with [ErrNoSpace] if the disk is full, instead
+// of waiting, and ends all current and future [Faults]. It lets a node shut down while it is
+// stalled. It is safe for concurrent use.
+func (d *Disk) StopWaiting() { d.cancelWaits() }
 
 // CheckSpace measures the free space. If it is low, CheckSpace reclaims the spare segments and all
 // segments that the latest snapshot covers. It reports whether space is still low, in which case
@@ -136,7 +137,7 @@ func (d *Disk) removeBallast() {
 // cause. The caller must hold d.writeMu.
 func (d *Disk) waitForSpace(err error) (retry bool) {
 	isFull := errors.Is(wrapNoSpace(err), ErrNoSpace)
-	if !isFull || isSyncError(err) || d.spaceWaitCtx.Err() != nil {
+	if !isFull || isSyncError(err) || d.waitCtx.Err() != nil {
 		return false
 	}
 
@@ -148,7 +149,7 @@ func (d *Disk) waitForSpace(err error) (retry bool) {
 	}
 
 	select {
-	case <-d.spaceWaitCtx.Done():
+	case <-d.waitCtx.Done():
 		return false
 	case <-time.After(spacePollInterval):
 	}

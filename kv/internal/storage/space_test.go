@@ -44,7 +44,7 @@ func TestWALWaitsForSpace(t *testing.T) {
 				if freed {
 					f.fs.SetCapacity(0)
 				} else {
-					d.StopWaitingForSpace()
+					d.StopWaiting()
 				}
 				err := <-written
 				if freed {

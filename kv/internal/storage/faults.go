@@ -1,0 +1,104 @@
+package storage
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"raftlab/internal/timer"
+)
+
+// Faults describes a simulated slow disk. They affect every fsync of a file or a directory, but not
+// reads and writes, which the page cache serves. The zero value injects nothing.
+type Faults struct {
+	// Delay is added to each fsync. Concurrent fsyncs do not wait for each other.
+	Delay time.Duration
+	// Stall blocks each fsync until the faults are replaced.
+	Stall bool
+}
+
+// SetFaults replaces [Options.Faults], also for the fsyncs that are already waiting. It is safe for
+// concurrent use.
+func (d *Disk) SetFaults(faults Faults) { d.faultyFS.set(faults) }
+
+// faultyFS injects Faults into another FS.
+type faultyFS struct {
+	FS
+
+	ctx   context.Context // ends all faults for good when it is canceled
+	state atomic.Pointer[faultState]
+}
+
+// faultState is the period in which one set of faults applies.
+type faultState struct {
+	Faults
+
+	ctx context.Context // canceled at the end of the period
+	end context.CancelFunc
+}
+
+func newFaultyFS(ctx context.Context, fsys FS, faults Faults) *faultyFS {
+	f := &faultyFS{FS: fsys, ctx: ctx}
+	f.set(faults)
+	return f
+}
+
+func (f *faultyFS) set(faults Faults) {
+	state := &faultState{Faults: faults}
+	state.ctx, state.end = context.WithCancel(f.ctx)
+	if previous := f.state.Swap(state); previous != nil {
+		previous.end()
+	}
+}
+
+// wait holds up an fsync. It comes before the real one, so that a power failure in the meantime can
+// lose the data.
+func (f *faultyFS) wait() {
+	start := time.Now()
+	for f.ctx.Err() == nil {
+		state := f.state.Load()
+		if state.Stall {
+			<-state.ctx.Done()
+			continue
+		}
+		if state.Delay == 0 || f.sleep(state.ctx, state.Delay-time.Since(start)) == nil {
+			return
+		}
+	}
+}
+
+func (f *faultyFS) sleep(ctx context.Context, d time.Duration) error {
+	// Go's timers can double a delay of 1 ms. But a simulated file system may run in virtual time,
+	// which does not drive the precise timers of the kernel.
+	_, isReal := f.FS.(osFS)
+	t := timer.New(ctx, isReal)
+	defer t.Close()
+	return t.Wait(d)
+}
+
+func (f *faultyFS) Create(name string) (File, error) { return f.wrap(f.FS.Create(name)) }
+
+func (f *faultyFS) Open(name string) (File, error) { return f.wrap(f.FS.Open(name)) }
+
+func (f *faultyFS) wrap(file File, err error) (File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return faultyFile{File: file, fs: f}, nil
+}
+
+func (f *faultyFS) SyncDir(dir string) error {
+	f.wait()
+	return f.FS.SyncDir(dir)
+}
+
+type faultyFile struct {
+	File
+
+	fs *faultyFS
+}
+
+func (f faultyFile) Sync() error {
+	f.fs.wait()
+	return f.File.Sync()
+}

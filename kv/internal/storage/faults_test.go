@@ -1,0 +1,67 @@
+package storage_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/kv/internal/storage"
+	"raftlab/kv/internal/storage/storagetest"
+)
+
+func TestDelayAppliesToEachFsync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 10 * time.Millisecond
+		f := newTestDir(t)
+		f.opts.Faults.Delay = delay
+		var want time.Duration
+		f.fs.BeforeOp = func(op storagetest.Op) error {
+			if op.Kind == "sync" || op.Kind == "syncdir" {
+				want += delay
+			}
+			return nil
+		}
+		for index := uint64(1); index <= 2; index++ { // the second round opens existing files
+			d := open(t, f.opts)
+			want = 0
+			start := time.Now()
+			write(t, d, appendMessage(index, 1, 1, 1, 1, index))
+			assert.EqualValues(t, delay, d.Stats().RecentFsync, "the metrics include the delay")
+			saveSnapshot(t, d, index, 1, "state")
+			assert.Equal(t, want, time.Since(start))
+			require.NoError(t, d.Close())
+		}
+	})
+}
+
+func TestFaultsChangeDuringAnFsync(t *testing.T) {
+	stall := storage.Faults{Stall: true}
+	slow := storage.Faults{Delay: 3 * time.Second}
+	const changeAt, stopAt = time.Second, time.Minute
+	for name, test := range map[string]struct {
+		before, after storage.Faults
+		want          time.Duration
+	}{
+		"a stall ends":            {before: stall, want: changeAt},
+		"a delay ends":            {before: slow, want: changeAt},
+		"a stall becomes a delay": {before: stall, after: slow, want: slow.Delay},
+		"a delay becomes a stall": {before: slow, after: stall, want: stopAt},
+		"a stall is set again":    {before: stall, after: stall, want: stopAt},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := open(t, newTestDir(t).opts)
+				d.SetFaults(test.before)
+				time.AfterFunc(changeAt, func() { d.SetFaults(test.after) })
+				defer time.AfterFunc(stopAt, d.StopWaiting).Stop()
+				start := time.Now()
+				write(t, d, appendMessage(1, 1, 1, 1, 1, 0))
+				assert.Equal(t, test.want, time.Since(start))
+				require.NoError(t, d.Close())
+			})
+		})
+	}
+}
