@@ -15,7 +15,7 @@
 //
 // [Config.Topology] determines where the nodes run, and which faults can be injected:
 //
-//	topology     the nodes run                     kill, restart   pause   link faults
+//	topology     the nodes run                     kill, restart   pause   link and disk faults
 //	in-process   in this process, over loopback    yes             no      yes
 //	processes    as `raftkv serve` subprocesses    yes             yes     yes
 //	kubernetes   in pods on several hosts          no              no      yes

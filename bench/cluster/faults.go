@@ -83,6 +83,37 @@ func (c *Cluster) SetFaultsAround(ctx context.Context, n *Node, faults transport
 	return errors.Join(errs...)
 }
 
+// SetDiskFaults replaces the faults of n's disk, which stall it or make it slower than its disk-delay
+// setting does. The zero DiskFaults ends them, and so does a restart.
+//
+// SetDiskFaults fails if the faults are invalid or the node has no WAL. The error wraps
+// [ErrUnsupported] unless n is a raftkv node that runs in this process or has a debug port.
+func (c *Cluster) SetDiskFaults(ctx context.Context, n *Node, faults node.DiskFaults) error {
+	var err error
+	switch {
+	case n.local != nil:
+		err = n.local.SetDiskFaults(faults)
+	case n.DebugAddr != "" && c.store == nil:
+		err = c.setRemoteDiskFaults(ctx, n, faults)
+	default:
+		err = ErrUnsupported
+	}
+	if err != nil {
+		return fmt.Errorf("set disk faults on node %d: %w", n.ID, err)
+	}
+	return nil
+}
+
+func (c *Cluster) setRemoteDiskFaults(ctx context.Context, n *Node, faults node.DiskFaults) error {
+	conn, err := dial.To(n.DebugAddr, c.cfg.Certificate.DialOption(0))
+	if err != nil {
+		return err
+	}
+	req := &labv1.SetDiskFaultsRequest{DelayNanos: int64(faults.Delay), Stall: faults.Stall}
+	_, err = labv1.NewLabClient(conn).SetDiskFaults(ctx, req)
+	return errors.Join(err, conn.Close())
+}
+
 // Signal sends a signal to every running node that has its own process on this host, and to their
 // descendants. Use SIGSTOP and SIGCONT to suspend and resume the whole cluster; this does not affect
 // [Node.Paused]. It fails if the operating system rejects the signal.

@@ -41,6 +41,7 @@ const (
 	ActionPause              = "pause"               // suspend a process; its connections stay open
 	ActionPartition          = "partition"           // cut a node's links to its peers
 	ActionSlow               = "slow"                // add a delay to a node's links
+	ActionStallDisk          = "stall-disk"          // block a node's fsyncs
 	ActionTransferLeadership = "transfer-leadership" // make another node the leader
 	ActionJoin               = "join"                // add an empty node
 	ActionReconnect          = "reconnect"           // heal a follower that was partitioned before the keys were loaded
@@ -59,6 +60,7 @@ var stepSyntax = []string{
 	"pause NODE at TIME for TIME",
 	"partition NODE at TIME for TIME",
 	"slow NODE by TIME at TIME for TIME",
+	"stall-disk NODE at TIME for TIME",
 	"transfer-leadership at TIME",
 	"join at TIME",
 	"reconnect at TIME",
@@ -234,7 +236,7 @@ func (sc Script) HasBacklog() bool { return sc.HasAction(ActionJoin, ActionRecon
 
 // HasCatchUp reports whether any step ends with a node that has to catch up.
 func (sc Script) HasCatchUp() bool {
-	return sc.HasBacklog() || sc.HasAction(ActionRestart, ActionPause, ActionPartition)
+	return sc.HasBacklog() || sc.HasAction(ActionRestart, ActionPause, ActionPartition, ActionStallDisk)
 }
 
 // Transition is the start or the end of a step.

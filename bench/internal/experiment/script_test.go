@@ -104,7 +104,7 @@ func TestInfeasiblePlans(t *testing.T) {
 		{
 			source: "fixed: {topology: kubernetes, events: kill leader at 1s}",
 			want: noVariant + "topology=kubernetes supports only the events " +
-				"partition, slow, reconnect and transfer-leadership",
+				"partition, slow, stall-disk, reconnect and transfer-leadership",
 		},
 		{
 			source: "fixed: {nodes: 1, events: transfer-leadership at 1s}",

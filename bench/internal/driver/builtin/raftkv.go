@@ -29,6 +29,7 @@ func Raftkv() *driver.Driver {
 			SteadyOnStart:      true,
 			SuspendWhenIdle:    true,
 			SupportsLinks:      true,
+			SupportsDiskFaults: true,
 			SupportsJoins:      true,
 			SupportsTransfers:  true,
 			ReportsApplied:     true,

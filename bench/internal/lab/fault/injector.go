@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/timer"
+	"raftlab/kv/node"
 	"raftlab/transport"
 )
 
@@ -37,6 +38,7 @@ type Injector struct {
 
 	// Until done is closed, only the goroutine that executes the script may use these fields.
 	undo    map[int]func(ctx context.Context) error // by step index
+	stalls  map[*cluster.Node]int                   // the number of steps that are stalling each disk
 	killed  []uint64                                // IDs of the nodes that can be restarted
 	missed  []string                                // steps that were skipped because the window had ended
 	err     error                                   // once a step has failed, no further step starts
@@ -84,6 +86,7 @@ func Start(
 		windowStart: windowStart,
 		recovery:    recovery,
 		undo:        map[int]func(context.Context) error{},
+		stalls:      map[*cluster.Node]int{},
 		done:        make(chan struct{}),
 	}
 	go inj.run(window)
@@ -220,6 +223,9 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 			return err
 		}
 		return n.Pause()
+	case experiment.ActionStallDisk:
+		inj.logEvent(step.Action, n.ID, "%s had its disk stalled", subject)
+		return inj.stallDisk(ctx, index, n)
 	case experiment.ActionSlow:
 		inj.logEvent(step.Action, n.ID, "%s had its link delay increased by %v", subject, step.Delay)
 	default:
@@ -238,6 +244,23 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 		return err
 	}
 	return inj.bed.Nodes.SetFaultsAround(ctx, n, faults)
+}
+
+// stallDisk stalls a node's disk for the step with the given index. If several stalls of one disk
+// overlap, it resumes when the last of them ends.
+func (inj *Injector) stallDisk(ctx context.Context, index int, n *cluster.Node) error {
+	inj.stalls[n]++
+	inj.undo[index] = func(undoCtx context.Context) error {
+		inj.stalls[n]--
+		if inj.stalls[n] > 0 || n.Exited() {
+			return nil
+		}
+		inj.logEvent("", n.ID, "the disk of node %d resumed", n.ID)
+		err := inj.bed.Nodes.SetDiskFaults(undoCtx, n, node.DiskFaults{})
+		inj.timeReturn(ctx, n)
+		return err
+	}
+	return inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{Stall: true})
 }
 
 // undoStep undoes the step with the given index if it was started, even if ctx is already done.

@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 	"raftlab/kv/node"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
 )
 
@@ -83,6 +84,35 @@ func TestEvents(t *testing.T) {
 	}
 	_, err = c.Leader(ctx)
 	assert.NoError(t, err)
+}
+
+// A disk stays stalled until the last of several overlapping stalls has ended.
+func TestOverlappingDiskStalls(t *testing.T) {
+	cfg := node.DefaultConfig()
+	cfg.Storage = node.StorageWAL
+	c := clustertest.Start(t, cluster.Config{Nodes: 1, Node: cfg, DataRoot: t.TempDir()})
+	put := func(timeout time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		_, err := c.Node(1).Local().KV().Put(ctx, &kvv1.PutRequest{Key: []byte("key")})
+		return err
+	}
+	script, err := experiment.ParseScript("stall-disk 1 at 0s for 1h; stall-disk leader at 1ms for 1ms")
+	require.NoError(t, err)
+	window, end := context.WithCancel(t.Context())
+	defer end()
+	inj := Start(window, window, time.Now(), newTestbed(c), &experiment.Settings{Events: script, Node: cfg})
+	require.Eventually(t, func() bool {
+		inj.mu.Lock()
+		defer inj.mu.Unlock()
+		return len(inj.events) >= 2
+	}, time.Minute, time.Millisecond)
+	require.Error(t, put(100*time.Millisecond))
+
+	end()
+	inj.Wait()
+	require.NoError(t, inj.err)
+	assert.NoError(t, put(time.Minute))
 }
 
 // The trial records the time until another node became the leader.

@@ -59,17 +59,22 @@ func formatLeaderless(v *analysis.VariantSummary) string {
 func formatFirstEvent(events string) string {
 	event, _, _ := strings.Cut(events, " at ")
 	action, node, _ := strings.Cut(event, " ")
-	participle, ok := map[string]string{"kill": "killed", "pause": "paused", "partition": "partitioned"}[action]
+	predicate, ok := map[string]string{
+		"kill":       "was killed",
+		"pause":      "was paused",
+		"partition":  "was partitioned",
+		"stall-disk": "had its disk stalled",
+	}[action]
 	if !ok {
 		return fmt.Sprintf("the event %q", event)
 	}
 	switch node {
 	case "leader":
-		return "the leader was " + participle
+		return "the leader " + predicate
 	case "follower":
-		return "a follower was " + participle
+		return "a follower " + predicate
 	}
-	return "node " + node + " was " + participle
+	return "node " + node + " " + predicate
 }
 
 // lacksDowntimeByOperation reports whether a variant has a mixed load, but was recorded by a

@@ -9,11 +9,12 @@
 package labv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -334,6 +335,97 @@ func (*SetFaultsResponse) Descriptor() ([]byte, []int) {
 	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{4}
 }
 
+// An empty request turns the faults off, which leaves the node's disk-delay setting.
+type SetDiskFaultsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Added to each fsync, on top of disk-delay; at most one minute.
+	DelayNanos int64 `protobuf:"varint,1,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"`
+	// Each fsync blocks until the faults are replaced.
+	Stall         bool `protobuf:"varint,2,opt,name=stall,proto3" json:"stall,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetDiskFaultsRequest) Reset() {
+	*x = SetDiskFaultsRequest{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetDiskFaultsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetDiskFaultsRequest) ProtoMessage() {}
+
+func (x *SetDiskFaultsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetDiskFaultsRequest.ProtoReflect.Descriptor instead.
+func (*SetDiskFaultsRequest) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SetDiskFaultsRequest) GetDelayNanos() int64 {
+	if x != nil {
+		return x.DelayNanos
+	}
+	return 0
+}
+
+func (x *SetDiskFaultsRequest) GetStall() bool {
+	if x != nil {
+		return x.Stall
+	}
+	return false
+}
+
+type SetDiskFaultsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetDiskFaultsResponse) Reset() {
+	*x = SetDiskFaultsResponse{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetDiskFaultsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetDiskFaultsResponse) ProtoMessage() {}
+
+func (x *SetDiskFaultsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetDiskFaultsResponse.ProtoReflect.Descriptor instead.
+func (*SetDiskFaultsResponse) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{6}
+}
+
 type StagesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -342,7 +434,7 @@ type StagesRequest struct {
 
 func (x *StagesRequest) Reset() {
 	*x = StagesRequest{}
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[5]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -354,7 +446,7 @@ func (x *StagesRequest) String() string {
 func (*StagesRequest) ProtoMessage() {}
 
 func (x *StagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[5]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -367,7 +459,7 @@ func (x *StagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagesRequest.ProtoReflect.Descriptor instead.
 func (*StagesRequest) Descriptor() ([]byte, []int) {
-	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{5}
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{7}
 }
 
 type StagesResponse struct {
@@ -381,7 +473,7 @@ type StagesResponse struct {
 
 func (x *StagesResponse) Reset() {
 	*x = StagesResponse{}
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[6]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +485,7 @@ func (x *StagesResponse) String() string {
 func (*StagesResponse) ProtoMessage() {}
 
 func (x *StagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[6]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +498,7 @@ func (x *StagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagesResponse.ProtoReflect.Descriptor instead.
 func (*StagesResponse) Descriptor() ([]byte, []int) {
-	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{6}
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StagesResponse) GetHistograms() []*Histogram {
@@ -435,7 +527,7 @@ type Histogram struct {
 
 func (x *Histogram) Reset() {
 	*x = Histogram{}
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[7]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -447,7 +539,7 @@ func (x *Histogram) String() string {
 func (*Histogram) ProtoMessage() {}
 
 func (x *Histogram) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[7]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -460,7 +552,7 @@ func (x *Histogram) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Histogram.ProtoReflect.Descriptor instead.
 func (*Histogram) Descriptor() ([]byte, []int) {
-	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{7}
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Histogram) GetName() string {
@@ -506,7 +598,7 @@ type Bucket struct {
 
 func (x *Bucket) Reset() {
 	*x = Bucket{}
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[8]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +610,7 @@ func (x *Bucket) String() string {
 func (*Bucket) ProtoMessage() {}
 
 func (x *Bucket) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[8]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +623,7 @@ func (x *Bucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bucket.ProtoReflect.Descriptor instead.
 func (*Bucket) Descriptor() ([]byte, []int) {
-	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{8}
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Bucket) GetUpperBound() uint64 {
@@ -565,7 +657,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[9]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +669,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[9]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +682,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{9}
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UsageRequest) GetCollectGarbage() bool {
@@ -615,7 +707,7 @@ type UsageResponse struct {
 
 func (x *UsageResponse) Reset() {
 	*x = UsageResponse{}
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[10]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -627,7 +719,7 @@ func (x *UsageResponse) String() string {
 func (*UsageResponse) ProtoMessage() {}
 
 func (x *UsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[10]
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -640,7 +732,7 @@ func (x *UsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageResponse.ProtoReflect.Descriptor instead.
 func (*UsageResponse) Descriptor() ([]byte, []int) {
-	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{10}
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UsageResponse) GetCpuUserNanos() uint64 {
@@ -707,7 +799,12 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\x10SetFaultsRequest\x12\x19\n" +
 	"\bpeer_ids\x18\x01 \x03(\x04R\apeerIds\x12.\n" +
 	"\x06faults\x18\x02 \x01(\v2\x16.raftlab.lab.v1.FaultsR\x06faults\"\x13\n" +
-	"\x11SetFaultsResponse\"\x0f\n" +
+	"\x11SetFaultsResponse\"M\n" +
+	"\x14SetDiskFaultsRequest\x12\x1f\n" +
+	"\vdelay_nanos\x18\x01 \x01(\x03R\n" +
+	"delayNanos\x12\x14\n" +
+	"\x05stall\x18\x02 \x01(\bR\x05stall\"\x17\n" +
+	"\x15SetDiskFaultsResponse\"\x0f\n" +
 	"\rStagesRequest\"K\n" +
 	"\x0eStagesResponse\x129\n" +
 	"\n" +
@@ -731,10 +828,11 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\x0epeak_rss_bytes\x18\x03 \x01(\x04R\fpeakRssBytes\x12&\n" +
 	"\x0fheap_live_bytes\x18\x04 \x01(\x04R\rheapLiveBytes\x12'\n" +
 	"\x0fallocated_bytes\x18\x05 \x01(\x04R\x0eallocatedBytes\x12+\n" +
-	"\x11allocated_objects\x18\x06 \x01(\x04R\x10allocatedObjects2\xe6\x01\n" +
+	"\x11allocated_objects\x18\x06 \x01(\x04R\x10allocatedObjects2\xc4\x02\n" +
 	"\x03Lab\x12D\n" +
 	"\x05Usage\x12\x1c.raftlab.lab.v1.UsageRequest\x1a\x1d.raftlab.lab.v1.UsageResponse\x12P\n" +
-	"\tSetFaults\x12 .raftlab.lab.v1.SetFaultsRequest\x1a!.raftlab.lab.v1.SetFaultsResponse\x12G\n" +
+	"\tSetFaults\x12 .raftlab.lab.v1.SetFaultsRequest\x1a!.raftlab.lab.v1.SetFaultsResponse\x12\\\n" +
+	"\rSetDiskFaults\x12$.raftlab.lab.v1.SetDiskFaultsRequest\x1a%.raftlab.lab.v1.SetDiskFaultsResponse\x12G\n" +
 	"\x06Stages\x12\x1d.raftlab.lab.v1.StagesRequest\x1a\x1e.raftlab.lab.v1.StagesResponse2S\n" +
 	"\tGenerator\x12F\n" +
 	"\x05Drive\x12\x1c.raftlab.lab.v1.DriveRequest\x1a\x1d.raftlab.lab.v1.DriveResponse0\x01B$Z\"raftlab/proto/raftlab/lab/v1;labv1b\x06proto3"
@@ -751,34 +849,38 @@ func file_raftlab_lab_v1_lab_proto_rawDescGZIP() []byte {
 	return file_raftlab_lab_v1_lab_proto_rawDescData
 }
 
-var file_raftlab_lab_v1_lab_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_raftlab_lab_v1_lab_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_raftlab_lab_v1_lab_proto_goTypes = []any{
-	(*DriveRequest)(nil),      // 0: raftlab.lab.v1.DriveRequest
-	(*DriveResponse)(nil),     // 1: raftlab.lab.v1.DriveResponse
-	(*Faults)(nil),            // 2: raftlab.lab.v1.Faults
-	(*SetFaultsRequest)(nil),  // 3: raftlab.lab.v1.SetFaultsRequest
-	(*SetFaultsResponse)(nil), // 4: raftlab.lab.v1.SetFaultsResponse
-	(*StagesRequest)(nil),     // 5: raftlab.lab.v1.StagesRequest
-	(*StagesResponse)(nil),    // 6: raftlab.lab.v1.StagesResponse
-	(*Histogram)(nil),         // 7: raftlab.lab.v1.Histogram
-	(*Bucket)(nil),            // 8: raftlab.lab.v1.Bucket
-	(*UsageRequest)(nil),      // 9: raftlab.lab.v1.UsageRequest
-	(*UsageResponse)(nil),     // 10: raftlab.lab.v1.UsageResponse
+	(*DriveRequest)(nil),          // 0: raftlab.lab.v1.DriveRequest
+	(*DriveResponse)(nil),         // 1: raftlab.lab.v1.DriveResponse
+	(*Faults)(nil),                // 2: raftlab.lab.v1.Faults
+	(*SetFaultsRequest)(nil),      // 3: raftlab.lab.v1.SetFaultsRequest
+	(*SetFaultsResponse)(nil),     // 4: raftlab.lab.v1.SetFaultsResponse
+	(*SetDiskFaultsRequest)(nil),  // 5: raftlab.lab.v1.SetDiskFaultsRequest
+	(*SetDiskFaultsResponse)(nil), // 6: raftlab.lab.v1.SetDiskFaultsResponse
+	(*StagesRequest)(nil),         // 7: raftlab.lab.v1.StagesRequest
+	(*StagesResponse)(nil),        // 8: raftlab.lab.v1.StagesResponse
+	(*Histogram)(nil),             // 9: raftlab.lab.v1.Histogram
+	(*Bucket)(nil),                // 10: raftlab.lab.v1.Bucket
+	(*UsageRequest)(nil),          // 11: raftlab.lab.v1.UsageRequest
+	(*UsageResponse)(nil),         // 12: raftlab.lab.v1.UsageResponse
 }
 var file_raftlab_lab_v1_lab_proto_depIdxs = []int32{
 	2,  // 0: raftlab.lab.v1.SetFaultsRequest.faults:type_name -> raftlab.lab.v1.Faults
-	7,  // 1: raftlab.lab.v1.StagesResponse.histograms:type_name -> raftlab.lab.v1.Histogram
-	8,  // 2: raftlab.lab.v1.Histogram.buckets:type_name -> raftlab.lab.v1.Bucket
-	9,  // 3: raftlab.lab.v1.Lab.Usage:input_type -> raftlab.lab.v1.UsageRequest
+	9,  // 1: raftlab.lab.v1.StagesResponse.histograms:type_name -> raftlab.lab.v1.Histogram
+	10, // 2: raftlab.lab.v1.Histogram.buckets:type_name -> raftlab.lab.v1.Bucket
+	11, // 3: raftlab.lab.v1.Lab.Usage:input_type -> raftlab.lab.v1.UsageRequest
 	3,  // 4: raftlab.lab.v1.Lab.SetFaults:input_type -> raftlab.lab.v1.SetFaultsRequest
-	5,  // 5: raftlab.lab.v1.Lab.Stages:input_type -> raftlab.lab.v1.StagesRequest
-	0,  // 6: raftlab.lab.v1.Generator.Drive:input_type -> raftlab.lab.v1.DriveRequest
-	10, // 7: raftlab.lab.v1.Lab.Usage:output_type -> raftlab.lab.v1.UsageResponse
-	4,  // 8: raftlab.lab.v1.Lab.SetFaults:output_type -> raftlab.lab.v1.SetFaultsResponse
-	6,  // 9: raftlab.lab.v1.Lab.Stages:output_type -> raftlab.lab.v1.StagesResponse
-	1,  // 10: raftlab.lab.v1.Generator.Drive:output_type -> raftlab.lab.v1.DriveResponse
-	7,  // [7:11] is the sub-list for method output_type
-	3,  // [3:7] is the sub-list for method input_type
+	5,  // 5: raftlab.lab.v1.Lab.SetDiskFaults:input_type -> raftlab.lab.v1.SetDiskFaultsRequest
+	7,  // 6: raftlab.lab.v1.Lab.Stages:input_type -> raftlab.lab.v1.StagesRequest
+	0,  // 7: raftlab.lab.v1.Generator.Drive:input_type -> raftlab.lab.v1.DriveRequest
+	12, // 8: raftlab.lab.v1.Lab.Usage:output_type -> raftlab.lab.v1.UsageResponse
+	4,  // 9: raftlab.lab.v1.Lab.SetFaults:output_type -> raftlab.lab.v1.SetFaultsResponse
+	6,  // 10: raftlab.lab.v1.Lab.SetDiskFaults:output_type -> raftlab.lab.v1.SetDiskFaultsResponse
+	8,  // 11: raftlab.lab.v1.Lab.Stages:output_type -> raftlab.lab.v1.StagesResponse
+	1,  // 12: raftlab.lab.v1.Generator.Drive:output_type -> raftlab.lab.v1.DriveResponse
+	8,  // [8:13] is the sub-list for method output_type
+	3,  // [3:8] is the sub-list for method input_type
 	3,  // [3:3] is the sub-list for extension type_name
 	3,  // [3:3] is the sub-list for extension extendee
 	0,  // [0:3] is the sub-list for field type_name
@@ -799,7 +901,7 @@ func file_raftlab_lab_v1_lab_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftlab_lab_v1_lab_proto_rawDesc), len(file_raftlab_lab_v1_lab_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

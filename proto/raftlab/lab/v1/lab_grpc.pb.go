@@ -10,6 +10,7 @@ package labv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -21,9 +22,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Lab_Usage_FullMethodName     = "/raftlab.lab.v1.Lab/Usage"
-	Lab_SetFaults_FullMethodName = "/raftlab.lab.v1.Lab/SetFaults"
-	Lab_Stages_FullMethodName    = "/raftlab.lab.v1.Lab/Stages"
+	Lab_Usage_FullMethodName         = "/raftlab.lab.v1.Lab/Usage"
+	Lab_SetFaults_FullMethodName     = "/raftlab.lab.v1.Lab/SetFaults"
+	Lab_SetDiskFaults_FullMethodName = "/raftlab.lab.v1.Lab/SetDiskFaults"
+	Lab_Stages_FullMethodName        = "/raftlab.lab.v1.Lab/Stages"
 )
 
 // LabClient is the client API for Lab service.
@@ -38,6 +40,9 @@ type LabClient interface {
 	// It affects the messages sent afterward. It fails with INVALID_ARGUMENT, and changes
 	// nothing, if a value is out of range or a node is not a peer.
 	SetFaults(ctx context.Context, in *SetFaultsRequest, opts ...grpc.CallOption) (*SetFaultsResponse, error)
+	// SetDiskFaults replaces the faults injected into this node's disk. It fails with
+	// INVALID_ARGUMENT, and changes nothing, if a value is out of range or the node has no WAL.
+	SetDiskFaults(ctx context.Context, in *SetDiskFaultsRequest, opts ...grpc.CallOption) (*SetDiskFaultsResponse, error)
 	// Stages returns the node's histograms, including the latency of each stage of a write.
 	Stages(ctx context.Context, in *StagesRequest, opts ...grpc.CallOption) (*StagesResponse, error)
 }
@@ -70,6 +75,16 @@ func (c *labClient) SetFaults(ctx context.Context, in *SetFaultsRequest, opts ..
 	return out, nil
 }
 
+func (c *labClient) SetDiskFaults(ctx context.Context, in *SetDiskFaultsRequest, opts ...grpc.CallOption) (*SetDiskFaultsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetDiskFaultsResponse)
+	err := c.cc.Invoke(ctx, Lab_SetDiskFaults_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *labClient) Stages(ctx context.Context, in *StagesRequest, opts ...grpc.CallOption) (*StagesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(StagesResponse)
@@ -92,6 +107,9 @@ type LabServer interface {
 	// It affects the messages sent afterward. It fails with INVALID_ARGUMENT, and changes
 	// nothing, if a value is out of range or a node is not a peer.
 	SetFaults(context.Context, *SetFaultsRequest) (*SetFaultsResponse, error)
+	// SetDiskFaults replaces the faults injected into this node's disk. It fails with
+	// INVALID_ARGUMENT, and changes nothing, if a value is out of range or the node has no WAL.
+	SetDiskFaults(context.Context, *SetDiskFaultsRequest) (*SetDiskFaultsResponse, error)
 	// Stages returns the node's histograms, including the latency of each stage of a write.
 	Stages(context.Context, *StagesRequest) (*StagesResponse, error)
 	mustEmbedUnimplementedLabServer()
@@ -109,6 +127,9 @@ func (UnimplementedLabServer) Usage(context.Context, *UsageRequest) (*UsageRespo
 }
 func (UnimplementedLabServer) SetFaults(context.Context, *SetFaultsRequest) (*SetFaultsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetFaults not implemented")
+}
+func (UnimplementedLabServer) SetDiskFaults(context.Context, *SetDiskFaultsRequest) (*SetDiskFaultsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetDiskFaults not implemented")
 }
 func (UnimplementedLabServer) Stages(context.Context, *StagesRequest) (*StagesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Stages not implemented")
@@ -170,6 +191,24 @@ func _Lab_SetFaults_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Lab_SetDiskFaults_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetDiskFaultsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LabServer).SetDiskFaults(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Lab_SetDiskFaults_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LabServer).SetDiskFaults(ctx, req.(*SetDiskFaultsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Lab_Stages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(StagesRequest)
 	if err := dec(in); err != nil {
@@ -202,6 +241,10 @@ var Lab_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetFaults",
 			Handler:    _Lab_SetFaults_Handler,
+		},
+		{
+			MethodName: "SetDiskFaults",
+			Handler:    _Lab_SetDiskFaults_Handler,
 		},
 		{
 			MethodName: "Stages",

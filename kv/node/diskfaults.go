@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"raftlab/kv/internal/storage"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// DiskFaults describes the faults to inject into a node's disk. They affect all of its fsyncs, but
+// neither reads nor buffered writes. The zero value injects nothing.
+type DiskFaults struct {
+	// Delay is added to each fsync, on top of [Config.DiskDelay]. It must not exceed one minute.
+	Delay time.Duration
+	// Stall blocks each fsync until the faults are replaced, or the context of [Node.Stop] is done.
+	Stall bool
+}
+
+// maxDiskFaultDelay bounds DiskFaults.Delay. Anything longer amounts to a stall.
+const maxDiskFaultDelay = time.Minute
+
+// SetDiskFaults replaces the simulated faults of the node's disk, also for the fsyncs that are
+// already waiting. It fails if the faults are invalid or the node has no WAL.
+func (n *Node) SetDiskFaults(faults DiskFaults) error {
+	switch {
+	case n.disk == nil:
+		return fmt.Errorf("disk faults require storage=wal: storage=%s writes nothing to disk", n.cfg.Storage)
+	case faults.Delay < 0 || faults.Delay > maxDiskFaultDelay:
+		return fmt.Errorf("delay %v must be between 0s and %v", faults.Delay, maxDiskFaultDelay)
+	}
+	n.disk.SetFaults(storage.Faults{Delay: n.cfg.DiskDelay + faults.Delay, Stall: faults.Stall})
+	n.log.Info("set disk faults", "delay", faults.Delay, "stall", faults.Stall)
+	return nil
+}
+
+// SetDiskFaults implements labv1.LabServer.
+func (s labService) SetDiskFaults(
+	_ context.Context, req *labv1.SetDiskFaultsRequest,
+) (*labv1.SetDiskFaultsResponse, error) {
+	faults := DiskFaults{Delay: time.Duration(req.GetDelayNanos()), Stall: req.GetStall()}
+	if err := s.n.SetDiskFaults(faults); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	return &labv1.SetDiskFaultsResponse{}, nil
+}
