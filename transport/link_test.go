@@ -284,7 +284,6 @@ func TestPartition(t *testing.T) {
 			t.Errorf("%d messages and %d snapshots crossed the partition", b.steps, b.commits)
 		}
 	})
-	require.EqualError(t, a.transport.SetFaults([]uint64{2, 4}, Faults{}), "node 4 is not a peer; the peers are [2]")
 	require.NoError(t, a.transport.SetFaults([]uint64{2}, Faults{}))
 	a.waitFor(t, "snapshot", func() bool { return len(a.snapshotReports) == 1 && a.snapshotReports[0] && b.commits == 1 })
 	a.transport.Send([]*pb.Message{heartbeat(1, 2)})

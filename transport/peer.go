@@ -32,7 +32,7 @@ func (t *Transport) startPeer(info Peer, previous *peer) *peer {
 		localNode: t.localNode,
 		Peer:      info,
 		counters:  new(peerCounters),
-		link:      newLink(t.selfID, info.ID, t.faults),
+		link:      newLink(t.selfID, info.ID, t.faultsToLocked(info.ID)),
 		crashes:   newCrashDetector(),
 		liveness:  dial.Liveness{MinTimeout: t.cfg.DeadConnTimeout, Log: t.log.With("peer", info.ID)},
 	}

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -115,8 +114,10 @@ func (t *Transport) reconcilePeersLocked() {
 // SetFaults replaces the faults on the links to the given peers. If ids is empty, it applies to all
 // current and future peers. Bytes that the previous faults were delaying are delivered immediately.
 //
-// SetFaults returns a [*FaultsError] if f is invalid, and another error if an ID is not that of a
-// peer. In both cases it changes nothing.
+// The faults for a node that is not a peer take effect when it becomes one, so that a node that joins
+// or restarts can have them from its first message on.
+//
+// SetFaults returns a [*FaultsError] if f is invalid, and then changes nothing.
 func (t *Transport) SetFaults(ids []uint64, f Faults) error {
 	if err := f.Validate(); err != nil {
 		return err
@@ -125,19 +126,26 @@ func (t *Transport) SetFaults(ids []uint64, f Faults) error {
 	t.peersMu.Lock()
 	defer t.peersMu.Unlock()
 	peers := *t.peers.Load()
-	allIDs := slices.Sorted(maps.Keys(peers))
 	for _, id := range ids {
-		if peers[id] == nil {
-			return fmt.Errorf("node %d is not a peer; the peers are %d", id, allIDs)
-		}
+		t.peerFaults[id] = f
 	}
-
 	if len(ids) == 0 {
 		t.faults = f
-		ids = allIDs
+		clear(t.peerFaults)
+		ids = slices.Collect(maps.Keys(peers))
 	}
 	for _, id := range ids {
-		peers[id].link.setFaults(t.selfID, id, f)
+		if p := peers[id]; p != nil {
+			p.link.setFaults(t.selfID, id, f)
+		}
 	}
 	return nil
+}
+
+// faultsToLocked returns the faults of the link to a node. The caller must hold t.peersMu.
+func (t *Transport) faultsToLocked(id uint64) Faults {
+	if f, ok := t.peerFaults[id]; ok {
+		return f
+	}
+	return t.faults
 }

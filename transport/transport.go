@@ -24,14 +24,15 @@ type Transport struct {
 	inbound     inboundSnapshots
 	claim       clusterClaim
 
-	// peersMu guards the next three fields and serializes updates of peers.
+	// peersMu guards the next four fields and serializes updates of peers.
 	peersMu sync.Mutex
 	members []Peer // as passed to SetPeers
 	// discovered holds the nodes that have connected to this one but are not in members. A joining
 	// node knows its leader only from the handshake until it has replayed enough of the log, and it
 	// must be able to respond in the meantime.
 	discovered []Peer
-	faults     Faults // applied to peers that are added later
+	faults     Faults            // applied to peers that are added later
+	peerFaults map[uint64]Faults // replaces faults for some peers, by ID
 
 	// peers is copied on write, so that Send needs no lock.
 	peers atomic.Pointer[map[uint64]*peer]
@@ -54,7 +55,8 @@ func New(cfg Config, h Handler) *Transport {
 			resumeWindow: cfg.SnapshotResumeWindow,
 			active:       make(map[uint64]*activeStream),
 		},
-		faults: cfg.Faults,
+		faults:     cfg.Faults,
+		peerFaults: make(map[uint64]Faults),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.peers.Store(&map[uint64]*peer{})

@@ -73,7 +73,6 @@ func TestLabFaults(t *testing.T) {
 		{&labv1.SetFaultsRequest{Faults: &labv1.Faults{DelayNanos: 501e6}}, "delay 501ms exceeds the maximum 500ms"},
 		{&labv1.SetFaultsRequest{Faults: &labv1.Faults{JitterNanos: 5}}, "jitter 5ns exceeds the delay of 0s"},
 		{&labv1.SetFaultsRequest{Faults: &labv1.Faults{BandwidthBytesPerSecond: -1}}, "bandwidth -1 must not be negative"},
-		{&labv1.SetFaultsRequest{PeerIds: []uint64{2, 7}}, "node 7 is not a peer; the peers are [2 3]"},
 	} {
 		_, err := lab.SetFaults(ctx, test.req)
 		require.Equal(t, codes.InvalidArgument, status.Code(err), "%v: %v", test.req, err)

@@ -38,7 +38,7 @@ type LabClient interface {
 	Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error)
 	// SetFaults changes the faults injected into the links from this node to its peers.
 	// It affects the messages sent afterward. It fails with INVALID_ARGUMENT, and changes
-	// nothing, if a value is out of range or a node is not a peer.
+	// nothing, if a value is out of range. A node may be named before it becomes a peer.
 	SetFaults(ctx context.Context, in *SetFaultsRequest, opts ...grpc.CallOption) (*SetFaultsResponse, error)
 	// SetDiskFaults replaces the faults injected into this node's disk. It fails with
 	// INVALID_ARGUMENT, and changes nothing, if a value is out of range or the node has no WAL.
@@ -105,7 +105,7 @@ type LabServer interface {
 	Usage(context.Context, *UsageRequest) (*UsageResponse, error)
 	// SetFaults changes the faults injected into the links from this node to its peers.
 	// It affects the messages sent afterward. It fails with INVALID_ARGUMENT, and changes
-	// nothing, if a value is out of range or a node is not a peer.
+	// nothing, if a value is out of range. A node may be named before it becomes a peer.
 	SetFaults(context.Context, *SetFaultsRequest) (*SetFaultsResponse, error)
 	// SetDiskFaults replaces the faults injected into this node's disk. It fails with
 	// INVALID_ARGUMENT, and changes nothing, if a value is out of range or the node has no WAL.
