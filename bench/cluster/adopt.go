@@ -33,6 +33,8 @@ type NewNode struct {
 type Links interface {
 	// SetProcess says which process runs a node from now on.
 	SetProcess(node, pid int)
+	// BaseFaults returns the faults with which all links have started.
+	BaseFaults() transport.Faults
 	// SetFaultsAround replaces the faults on all links from and to a node.
 	SetFaultsAround(node int, faults transport.Faults)
 }

@@ -50,7 +50,15 @@ func (c *Cluster) bootstrap(ctx context.Context) (err error) {
 	if err := c.initMembership(ctx); err != nil {
 		return err
 	}
-	return c.waitReady(ctx)
+	if err := c.waitReady(ctx); err != nil {
+		return err
+	}
+	for _, n := range c.nodes {
+		if err := c.setUpLinks(ctx, &c.cfg, n); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // createCA creates the cluster's CA and the administrator's certificate.
@@ -81,7 +89,8 @@ func (c *Cluster) startNodes(ctx context.Context) ([]*Node, error) {
 	errs := make([]error, c.cfg.Nodes)
 	var wg sync.WaitGroup
 	for i := range nodes {
-		wg.Go(func() { nodes[i], errs[i] = c.startNode(ctx, uint64(i)+1, nil, c.cfg.Node) })
+		id := uint64(i) + 1
+		wg.Go(func() { nodes[i], errs[i] = c.startNode(ctx, id, nil, c.cfg.NodeConfig(id)) })
 	}
 	wg.Wait()
 	return slices.DeleteFunc(nodes, func(n *Node) bool { return n == nil }), errors.Join(errs...)
@@ -99,7 +108,7 @@ func (c *Cluster) launchRemoteNodes(ctx context.Context) ([]*Node, error) {
 			certs = append(certs, files)
 		}
 	}
-	remote, err := c.cfg.Launcher.Launch(ctx, c.cfg.Nodes, c.cfg.Node, certs)
+	remote, err := c.cfg.Launcher.Launch(ctx, c.cfg.Nodes, c.cfg.NodeConfig(FirstLeader), certs)
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -37,6 +39,14 @@ type Config struct {
 	// Node has the settings that all nodes share. Unset fields take the defaults of raftkv serve.
 	// [Start] assigns the IDs, addresses, data directories and certificates.
 	Node node.Config
+	// PerNode replaces settings of Node on some of the initial nodes. Each key is the name of a setting
+	// with their IDs, as in {"max-message-size@3": "64KiB", "link-delay@4+5": "40ms"}. Two keys of one
+	// setting must not name the same node. The caller must not modify the map after [Start].
+	//
+	// A link-* setting applies to the links between the named nodes and the rest, in both directions,
+	// once the cluster has formed. Between two such groups, the worse value applies. The [Kubernetes]
+	// topology supports only these settings, and the [External] topology none.
+	PerNode map[string]string
 	// ServerBin is the raftkv executable for the [Processes] topology. If it is empty, [FindServer]
 	// searches for one.
 	ServerBin string `setting:"server-bin" usage:"path to the raftkv executable for topology=processes (default: the raftkv next to raftbench, or else the one on PATH)"`
@@ -102,5 +112,12 @@ func (c *Config) validate() error {
 	case c.Topology != Processes && (c.LogDir != "" || len(c.ServerArgs) > 0):
 		return setting.Errorf("topology", c.Topology, "does not support Config.LogDir and Config.ServerArgs")
 	}
-	return setting.Validate(c)
+	if err := setting.Validate(c); err != nil || len(c.PerNode) == 0 {
+		return err
+	}
+	err := c.ValidatePerNode()
+	for _, key := range slices.Sorted(maps.Keys(c.PerNode)) {
+		err = cmp.Or(err, c.ValidateEffect(key))
+	}
+	return err
 }

@@ -9,7 +9,8 @@
 //	client, err := c.Client()
 //
 // [Start] takes the same steps as an operator: it initializes the first node, adds the others as
-// learners, and promotes them to voters.
+// learners, and promotes them to voters. Node 1 therefore leads at first. [Config.PerNode] gives some
+// nodes other settings, or puts them at a distance from the rest.
 //
 // # Topologies
 //

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"syscall"
 	"time"
 
@@ -22,6 +24,11 @@ import (
 // SetFaults fails if the faults are invalid or a peer is unknown. The error wraps [ErrUnsupported]
 // unless the node runs in this process or has a debug port.
 func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, faults transport.Faults) error {
+	for _, id := range peers {
+		if id == n.ID || c.Node(id) == nil {
+			return fmt.Errorf("set faults on node %d: node %d is not one of its peers", n.ID, id)
+		}
+	}
 	var err error
 	switch {
 	case n.local != nil:
@@ -52,35 +59,79 @@ func (c *Cluster) setRemoteFaults(ctx context.Context, n *Node, peers []uint64, 
 // seconds, and returns the errors of [Cluster.SetFaults] for those that still fail. For an adopted
 // cluster without [Store.Links], it returns [ErrUnsupported].
 func (c *Cluster) SetFaultsAround(ctx context.Context, n *Node, faults transport.Faults) error {
-	const (
-		maxRetries    = 500
-		retryInterval = 10 * time.Millisecond
-	)
+	return c.ChangeLinksAround(ctx, n, func(f *transport.Faults) { *f = faults })
+}
+
+// RestoreLinksAround is like [Cluster.SetFaultsAround], but gives each link the faults that the link-*
+// settings ask for.
+func (c *Cluster) RestoreLinksAround(ctx context.Context, n *Node) error {
+	return c.ChangeLinksAround(ctx, n, func(*transport.Faults) {})
+}
+
+// ChangeLinksAround is like [Cluster.RestoreLinksAround], but first lets change modify the faults of
+// each link, for example to add to its delay.
+func (c *Cluster) ChangeLinksAround(ctx context.Context, n *Node, change func(*transport.Faults)) error {
 	if c.store != nil {
 		if c.store.Links == nil {
 			return ErrUnsupported
 		}
+		faults := c.store.Links.BaseFaults()
+		change(&faults)
 		c.store.Links.SetFaultsAround(int(n.ID), faults)
 		return nil
 	}
 
+	faultsTo := func(peer uint64) transport.Faults {
+		faults := c.cfg.LinkConfig(n.ID, peer).Faults()
+		change(&faults)
+		return faults
+	}
 	var errs []error
 	for _, from := range c.Nodes() {
-		var peers []uint64
-		if from.ID != n.ID {
-			peers = []uint64{n.ID}
+		if from.ID == n.ID {
+			errs = append(errs, c.setLinksFrom(ctx, from, faultsTo))
+		} else {
+			errs = append(errs, c.retrySetFaults(ctx, from, []uint64{n.ID}, faultsTo(from.ID)))
 		}
-		err := c.SetFaults(ctx, from, peers, faults)
-		// A node that has just restarted does not know its peers until it has replayed its log.
-		for range maxRetries {
-			if err == nil || errors.Is(err, ErrUnsupported) || timer.Sleep(ctx, retryInterval) != nil {
-				break
-			}
-			err = c.SetFaults(ctx, from, peers, faults)
-		}
-		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// setUpLinks applies the link-* settings of cfg.PerNode to the links from a node that has just started.
+func (c *Cluster) setUpLinks(ctx context.Context, cfg *Config, n *Node) error {
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(cfg.PerNode)), isLinkSetting) {
+		return nil
+	}
+	return c.setLinksFrom(ctx, n, func(peer uint64) transport.Faults { return cfg.LinkConfig(n.ID, peer).Faults() })
+}
+
+// setLinksFrom replaces the faults on all links from n, including those to nodes that join later.
+func (c *Cluster) setLinksFrom(ctx context.Context, n *Node, faultsTo func(peer uint64) transport.Faults) error {
+	usual := faultsTo(laterNode)
+	err := c.retrySetFaults(ctx, n, nil, usual)
+	for _, peer := range c.cfg.ids() {
+		if faults := faultsTo(peer); err == nil && peer != n.ID && faults != usual {
+			err = c.retrySetFaults(ctx, n, []uint64{peer}, faults)
+		}
+	}
+	return err
+}
+
+// retrySetFaults retries SetFaults, because a node of release 0.2.0 that has just restarted rejects the
+// IDs of its peers until it has replayed its log.
+func (c *Cluster) retrySetFaults(ctx context.Context, n *Node, peers []uint64, faults transport.Faults) error {
+	const (
+		maxRetries    = 500
+		retryInterval = 10 * time.Millisecond
+	)
+	err := c.SetFaults(ctx, n, peers, faults)
+	for range maxRetries {
+		if err == nil || errors.Is(err, ErrUnsupported) || timer.Sleep(ctx, retryInterval) != nil {
+			break
+		}
+		err = c.SetFaults(ctx, n, peers, faults)
+	}
+	return err
 }
 
 // SetDiskFaults replaces the faults of n's disk, which stall it or make it slower than its disk-delay

@@ -139,7 +139,7 @@ func TestInvalidFaultsAreRejected(t *testing.T) {
 				want   string
 			}{
 				{faults: transport.Faults{Drop: 2}, want: "drop 2 is not a probability from 0 to 1"},
-				{peers: []uint64{9}, want: "node 9 is not a peer; the peers are [2 3]"},
+				{peers: []uint64{9}, want: "node 9 is not one of its peers"},
 			} {
 				err := c.SetFaults(t.Context(), n, test.peers, test.faults)
 				require.ErrorContains(t, err, test.want, "%+v", test.faults)

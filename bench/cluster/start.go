@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ func (c *Cluster) Restart(ctx context.Context, id uint64) (*Node, error) {
 }
 
 // RestartWith is like [Cluster.Restart], but uses cfg instead of [Config.Node] for this run of the
-// node.
+// node. [Config.PerNode] still applies.
 func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (*Node, error) {
 	previous := c.Node(id)
 	switch {
@@ -39,7 +40,7 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 	if previous.child != nil && previous.child.server != nil {
 		n, err = c.startAdopted(ctx, id, previous.Addr, previous.child.server)
 	} else {
-		n, err = c.startNode(ctx, id, previous, cfg.WithDefaults())
+		n, err = c.startLateNode(ctx, id, previous, cfg.WithDefaults())
 	}
 	if err != nil {
 		return nil, err
@@ -48,6 +49,21 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodes[c.indexLocked(id)] = n
+	return n, nil
+}
+
+// startLateNode is startNode for a cluster that has already formed. It applies Config.PerNode on top
+// of shared.
+func (c *Cluster) startLateNode(ctx context.Context, id uint64, previous *Node, shared node.Config) (*Node, error) {
+	cfg := c.cfg
+	cfg.Node = shared
+	n, err := c.startNode(ctx, id, previous, cfg.NodeConfig(id))
+	if err != nil {
+		return nil, err
+	}
+	if err := c.setUpLinks(ctx, &cfg, n); err != nil {
+		return nil, errors.Join(err, n.Kill())
+	}
 	return n, nil
 }
 

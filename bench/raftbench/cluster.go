@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"raftlab/bench/cluster"
 	"raftlab/internal/cli"
@@ -30,14 +31,35 @@ var (
 	logFlags = []string{"log-level", "log-format"}
 )
 
+// nodeFlag is the flag for one setting of all nodes or, if its name says so, of some.
+type nodeFlag struct {
+	setting.Setting
+
+	perNode map[string]string // see cluster.Config.PerNode
+}
+
+func (f nodeFlag) forNodes(key string) pflag.Value {
+	f.Name = key
+	return f
+}
+
+func (f nodeFlag) Set(value string) error {
+	if !setting.IsPerNode(f.Name) {
+		return f.Setting.Set(value)
+	}
+	f.perNode[f.Name] = value
+	return nil
+}
+
 func newClusterCommand() *cobra.Command {
-	cfg := cluster.Config{Topology: cluster.Processes, Node: node.DefaultConfig()}
+	cfg := cluster.Config{Topology: cluster.Processes, Nodes: 3, Node: node.DefaultConfig(), PerNode: map[string]string{}}
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Run a three-node cluster on this host until Ctrl-C",
 		Long: `Run a three-node cluster on this host until Ctrl-C. This is what "make cluster" runs. ` +
 			"The cluster is for tests: its data and logs are deleted when it stops.\n\n" +
-			"Each node is a process. If you kill one, the others keep running.",
+			"Each node is a process. If you kill one, the others keep running. " +
+			"A flag such as --link-delay@3 or --disk-delay@1+2 applies to only those nodes, and node 1 leads at first.",
 		Example: `  # Run a cluster with a WAL, and with a round trip of 10 ms between the nodes.
   raftbench cluster --storage wal --link-delay 5ms`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCluster(cmd, cfg) },
@@ -52,6 +74,7 @@ func newClusterCommand() *cobra.Command {
 			continue
 		}
 		cli.SettingFlag(flags, s)
+		flags.Lookup(s.Name).Value = nodeFlag{Setting: s, perNode: cfg.PerNode}
 		nodeFlags.Flags = append(nodeFlags.Flags, s.Name)
 	}
 	flags.Lookup("data-dir").Usage = "directory in which each node gets a temporary one, with storage=wal"
@@ -68,7 +91,7 @@ func newClusterCommand() *cobra.Command {
 
 func runCluster(cmd *cobra.Command, cfg cluster.Config) (err error) {
 	cli.IgnoreSIGPIPE()
-	if err := checkNodeSettings(cfg.Node, cmd.Flags().Changed); err != nil {
+	if err := checkNodeSettings(&cfg, cmd.Flags().Changed); err != nil {
 		return err
 	}
 	files := auth.Files{Cert: cfg.Node.TLSCert, Key: cfg.Node.TLSKey, CA: cfg.Node.TLSCA}
@@ -98,15 +121,17 @@ func runCluster(cmd *cobra.Command, cfg cluster.Config) (err error) {
 }
 
 // checkNodeSettings finds invalid settings once, before each of the nodes would.
-func checkNodeSettings(cfg node.Config, changed func(flag string) bool) error {
-	cfg.ID = 1
-	if cfg.Storage == node.StorageWAL {
-		cfg.DataDir = os.TempDir()
+func checkNodeSettings(cfg *cluster.Config, changed func(flag string) bool) error {
+	if addr := cfg.Node.HTTPAddr; addr != "" && !strings.HasSuffix(addr, ":0") {
+		return setting.Errorf("http-addr", addr, "must have port 0, so that each node gets a port of its own")
 	}
-	if cfg.HTTPAddr != "" && !strings.HasSuffix(cfg.HTTPAddr, ":0") {
-		return setting.Errorf("http-addr", cfg.HTTPAddr, "must have port 0, so that each node gets a port of its own")
+	err := cfg.ValidatePerNode()
+	for _, s := range setting.List(&cfg.Node) {
+		if changed(s.Name) {
+			err = cmp.Or(err, cfg.ValidateEffect(s.Name))
+		}
 	}
-	return cmp.Or(cfg.ValidateExplicit(changed), cfg.Effective().Validate())
+	return err
 }
 
 // printCluster lists the nodes, and the commands that use them. program is the path of raftbench.

@@ -3,8 +3,10 @@ package raftbench
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/internal/cli"
@@ -43,6 +45,36 @@ func (f settingFlag) Set(text string) error {
 			f.cmd.Name(), name, len(values), f.cmd.Root().Name(), cli.ShellQuote(text))
 	}
 	return flags.Set("vary", name+"="+text)
+}
+
+func (f settingFlag) forNodes(key string) pflag.Value {
+	f.setting.Name = key
+	return f
+}
+
+// perNodeValue is the value of a flag whose name may be followed by nodes, as in --link-delay@4+5.
+type perNodeValue interface {
+	// forNodes returns the value of the flag whose whole name is key.
+	forNodes(key string) pflag.Value
+}
+
+// addPerNodeFlags declares the flags such as --link-delay@4+5 that occur in args. There are too many
+// groups of nodes to declare them all.
+func addPerNodeFlags(root *cobra.Command, args []string) {
+	for _, arg := range args {
+		text, isFlag := strings.CutPrefix(arg, "--")
+		key, _, _ := strings.Cut(text, "=")
+		for _, cmd := range root.Commands() {
+			flags := cmd.Flags()
+			shared := flags.Lookup(setting.NameOf(key))
+			if !isFlag || shared == nil || flags.Lookup(key) != nil {
+				continue
+			}
+			if value, ok := shared.Value.(perNodeValue); ok {
+				flags.VarPF(value.forNodes(key), key, "", shared.Usage).Hidden = true
+			}
+		}
+	}
 }
 
 // addSettingFlags gives a command that has --set a flag for each setting of raftkv and of the load.

@@ -39,6 +39,11 @@ func (c Config) Validate() error {
 	if err := c.validateCombination(); err != nil {
 		return err
 	}
+	return c.ValidateLinks()
+}
+
+// ValidateLinks is the part of [Config.Validate] that checks the link-* settings.
+func (c Config) ValidateLinks() error {
 	if invalid, ok := errors.AsType[*transport.FaultsError](c.Faults().Validate()); ok {
 		return setting.Errorf("link-"+invalid.Field, invalid.Value, "%s", invalid.Problem)
 	}

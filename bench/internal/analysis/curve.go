@@ -113,7 +113,9 @@ func (a *Analyzer) findCurves() []Curve {
 }
 
 // settingOf returns a variant's value of an axis, even if the variant leaves it at its default.
-func settingOf(v *results.Variant, axis string) string { return cmp.Or(v.Params[axis], v.Config[axis]) }
+func settingOf(v *results.Variant, axis string) string {
+	return cmp.Or(v.Params[axis], v.Setting(axis))
+}
 
 // differOnlyIn reports whether two variants agree on all axes but one.
 func (a *Analyzer) differOnlyIn(axis string, v, w *results.Variant) bool {
@@ -132,7 +134,7 @@ func differIn(axis string, v, w *results.Variant) bool {
 // orderedPoints sorts variants by their value of an axis. It returns nil if the setting has no
 // order, or if the experiment gives it too few values.
 func orderedPoints(axis string, variants []*results.Variant) []CurvePoint {
-	if strings.HasSuffix(axis, "-seed") {
+	if strings.HasSuffix(setting.NameOf(axis), "-seed") {
 		return nil
 	}
 	var points []CurvePoint

@@ -153,23 +153,28 @@ func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
 		if !differIn(axis, v, baseline) {
 			continue
 		}
-		limitName := axis
-		if axis == "chunking" {
-			limitName = "chunk-size"
-		}
-		limits := []float64{LoadValue(v.Config[limitName]), LoadValue(baseline.Config[limitName])}
-		i := slices.IndexFunc(prerequisites[axis], func(activity Activity) bool {
+		name := setting.NameOf(axis)
+		limits := []float64{limitOf(v, axis), limitOf(baseline, axis)}
+		i := slices.IndexFunc(prerequisites[name], func(activity Activity) bool {
 			return !a.mayHave(v, activity, slices.Min(limits)) && !a.mayHave(baseline, activity, slices.Min(limits))
 		})
 		if i < 0 {
 			return nil
 		}
-		found = &Unexercised{Variants: []string{v.ID}, Setting: axis, Lacks: prerequisites[axis][i]}
+		found = &Unexercised{Variants: []string{v.ID}, Setting: axis, Lacks: prerequisites[name][i]}
 		if found.Lacks == LargeAppends || found.Lacks == LargeBatches {
 			found.ValueSize = int64(slices.Max(limits))
 		}
 	}
 	return found
+}
+
+// limitOf returns the size or count above which an axis matters to a variant, if it has one.
+func limitOf(v *results.Variant, axis string) float64 {
+	if setting.NameOf(axis) == "chunking" {
+		return LoadValue(v.LeaderSetting("chunk-size"))
+	}
+	return LoadValue(v.Setting(axis))
 }
 
 // IfExercised returns a judge for [Analyzer.Results] that gives no advice on settings that the load

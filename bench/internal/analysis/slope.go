@@ -112,13 +112,12 @@ func (a *Analyzer) explainSlope(loss Comparison) Slope {
 	worst := slower.writeProfile()
 	slope := Slope{Comparison: loss, Best: best, Worst: worst}
 
-	config := slower.Variant.Config
 	grows := func(from, to float64) bool { return from > 0 && to >= minCauseFactor*from }
 	moreMessages := grows(best.Messages, worst.Messages)
 	// If messages were sent less often than before, something else would be holding them back.
-	waitsForResponses := config["peer-transport"] == "unary" &&
+	waitsForResponses := slower.Variant.LeaderSetting("peer-transport") == "unary" &&
 		worst.MessageIntervalNs < minCauseFactor*best.MessageIntervalNs
-	lingersLonger := config["batching"] == "linger" &&
+	lingersLonger := slower.Variant.LeaderSetting("batching") == "linger" &&
 		slower.setting("linger") > faster.setting("linger") &&
 		worst.QueueNs-best.QueueNs > max(0, worst.latencyNs-best.latencyNs)/2
 	// A saturated link sets the pace whatever the CPU time is, and so does an open loop.
@@ -149,9 +148,9 @@ func (a *Analyzer) explainSlope(loss Comparison) Slope {
 	return slope
 }
 
-// setting returns the value of an ordered setting as a number, or 0 if the variant has none.
+// setting returns the leader's value of an ordered setting as a number, or 0 if the variant has none.
 func (s *Samples) setting(name string) float64 {
-	x, _ := parseOrdered(s.Variant.Config[name])
+	x, _ := parseOrdered(s.Variant.LeaderSetting(name))
 	return x
 }
 
@@ -173,10 +172,10 @@ func (s *Samples) writeProfile() WriteProfile {
 }
 
 // linkUtilization returns the fraction of link-bandwidth that the leader sends to each follower, or
-// 0 if the bandwidth is unlimited. What the followers send is negligible.
+// 0 if the bandwidth is unlimited or differs between links. What the followers send is negligible.
 func (s *Samples) linkUtilization() float64 {
 	capacity := s.setting("link-bandwidth") * (s.setting("nodes") - 1)
-	if capacity <= 0 {
+	if capacity <= 0 || len(s.Variant.PerNodeKeys("link-bandwidth")) > 0 {
 		return 0
 	}
 	return s.Estimate(results.MetricWireBytes).Center * s.Estimate(results.MetricThroughput).Center / capacity

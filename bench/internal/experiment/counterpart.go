@@ -32,7 +32,7 @@ func Counterpart(targets *driver.Registry, target, name string) string {
 			return field.Source
 		}
 	}
-	if technique := techniques[name]; technique != "" {
+	if technique := techniques[setting.NameOf(name)]; technique != "" {
 		return technique
 	}
 	s := DefaultSettings(targets)

@@ -91,7 +91,7 @@ func (factorial) redundantReason(_, _ *candidate) string { return "" }
 // infeasibleReason accepts values that are too large if the experiment compares settings that decide
 // whether they fit, because their rejection is then one of its results.
 func (factorial) infeasibleReason(c *candidate) string {
-	if c.fields.has("chunking") || c.fields.has("max-message-size") {
+	if c.fields.hasOnAnyNode("chunking") || c.fields.hasOnAnyNode("max-message-size") {
 		return c.settings.infeasibleReason()
 	}
 	return c.settings.Problem()

@@ -1,7 +1,6 @@
 package experiment
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
-	"raftlab/transport"
 )
 
 // This file decides how the stores other than raftkv get their links; see package relay.
@@ -31,10 +29,9 @@ func NeedsSenders(s *Settings) bool { return s.Node.LinkBandwidth > 0 || s.Event
 // infeasibleRelayReason says why a relay cannot provide the links that the settings ask for, or
 // returns "". identifiesSenders describes the platform.
 func infeasibleRelayReason(s *Settings, identifiesSenders bool) string {
-	invalid, isInvalid := errors.AsType[*transport.FaultsError](s.Node.Faults().Validate())
-	switch {
-	case isInvalid:
-		return fmt.Sprintf("link-%s=%s %s", invalid.Field, invalid.Value, invalid.Problem)
+	switch err := s.Node.ValidateLinks(); {
+	case err != nil:
+		return err.Error()
 	case s.Node.LinkDrop > 0:
 		return fmt.Sprintf("link-drop requires raftkv, because the relay of target=%s cannot tell where a message ends",
 			s.Target)
@@ -54,12 +51,13 @@ func (s *Settings) waitsForLinks() bool {
 // of gets begins with puts.
 func (s *Settings) shortTimeoutReason() string {
 	timeout, _ := time.ParseDuration(s.Get("attempt-timeout")) // 0 means no limit
-	roundTrip := 2 * (s.Node.LinkDelay - s.Node.LinkJitter)
+	path := s.WritePath()
+	roundTrip := 2 * (path.LinkDelay - path.LinkJitter)
 	if timeout == 0 || timeout > roundTrip || !s.Uses("attempt-timeout") || !s.waitsForLinks() {
 		return ""
 	}
 	return fmt.Sprintf("attempt-timeout=%v must exceed the round trip of %v that a put takes with link-delay=%v",
-		timeout, roundTrip, s.Node.LinkDelay)
+		timeout, roundTrip, path.LinkDelay)
 }
 
 // replaceJoins makes a built-in experiment use a follower that was cut off in place of a node that

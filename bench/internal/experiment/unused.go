@@ -94,13 +94,13 @@ func axisValues(candidates []candidate, key string) []string {
 // NoChunkingReason says why changes of the chunking settings have no effect, if the messages are too
 // small to be split both before and after the changes. Otherwise it returns "".
 func NoChunkingReason(changes Fields, before, after *Settings) string {
-	if !slices.ContainsFunc([]string{"chunking", "chunk-size", "max-message-size"}, changes.has) {
+	if !slices.ContainsFunc([]string{"chunking", "chunk-size", "max-message-size"}, changes.hasOnAnyNode) {
 		return ""
 	}
 
 	splitAbove := setting.Size(math.MaxInt64)
 	for _, s := range []*Settings{before, after} {
-		cfg := s.Node.Effective()
+		cfg := s.WritePath()
 		splitAbove = min(splitAbove, cfg.ChunkSize, cfg.MaxMessageSize)
 	}
 	clients := after.Load.Clients

@@ -146,9 +146,10 @@ func isExpectedToBreak(s *experiment.Settings) bool {
 	// The writes of a closed loop are replicated in about two batches at a time.
 	typicalAppend := float64(s.Load.Clients) * float64(s.MeanValueSize()) / 2
 	isSaturated := s.Op == "put" && s.Load.Rate == 0
-	chunking := s.Node.ChunkingStrategy()
+	path := s.WritePath()
+	chunking := path.ChunkingStrategy()
 	isUnbounded := !chunking.SplitsAppends() && !chunking.UsesChunkSize()
-	stalls := isUnbounded && isSaturated && typicalAppend > float64(s.Node.MaxMessageSize)
+	stalls := isUnbounded && isSaturated && typicalAppend > float64(path.MaxMessageSize)
 	return stalls || s.HasOversizedValues()
 }
 
@@ -216,7 +217,7 @@ func (p *Planner) heapWarmupCosts(jobs []Job) []time.Duration {
 	for i, j := range jobs {
 		s := &j.Variant.Settings
 		work := time.Duration(heapWarmupOperations(s)) * estimateLatency(s) / time.Duration(s.Load.Clients)
-		if s.Node.LinkBandwidth == 0 { // otherwise the nodes have time to spare for page faults
+		if s.WritePath().LinkBandwidth == 0 { // otherwise the nodes have time to spare for page faults
 			work = work * coldSlowdownPercent / 100
 		}
 		costs[i] = max(0, work-p.experiment.Measure.Warmup)
@@ -232,19 +233,20 @@ func (p *Planner) heapWarmupCosts(jobs []Job) []time.Duration {
 
 // estimateLatency returns a rough estimate of a variant's mean latency in a closed loop, on two cores.
 func estimateLatency(s *experiment.Settings) time.Duration {
+	path := s.WritePath()
 	clients := float64(s.Load.Clients)
 	bytesInFlight := clients * float64(s.MeanValueSize())
 	seconds := max(clients/typicalOpsPerSecond, bytesInFlight/typicalBytesPerSecond)
-	if bandwidth := float64(s.Node.LinkBandwidth); bandwidth > 0 {
+	if bandwidth := float64(path.LinkBandwidth); bandwidth > 0 {
 		seconds = max(seconds, bytesInFlight/bandwidth)
 	}
 
 	roundTrips := 1.0
-	if s.Node.PeerTransport == transport.PeerTransportUnary && s.Node.ChunkSize > 0 { // each chunk waits for its response
-		roundTrips = max(1, bytesInFlight/float64(s.Node.ChunkSize))
+	if path.PeerTransport == transport.PeerTransportUnary && path.ChunkSize > 0 { // each chunk waits for its response
+		roundTrips = max(1, bytesInFlight/float64(path.ChunkSize))
 	}
-	roundTrip := 2*s.Node.LinkDelay + typicalRoundTrip
+	roundTrip := 2*path.LinkDelay + typicalRoundTrip
 	fsyncs := min(clients, 2) // a put waits for the fsync in progress, and then for its own
-	seconds += fsyncs * s.Node.DiskDelay.Seconds()
+	seconds += fsyncs * path.DiskDelay.Seconds()
 	return time.Duration(seconds*float64(time.Second) + roundTrips*float64(roundTrip))
 }

@@ -63,7 +63,11 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 // snapshotTime returns how long a follower may take to receive all the data of a variant.
 func snapshotTime(s *experiment.Settings) time.Duration {
 	rate := slowSnapshotRate
-	for _, limit := range []float64{float64(s.Node.LinkBandwidth), float64(s.Node.SnapshotRate)} {
+	limits := []float64{float64(s.ClusterConfig().WorstLink().LinkBandwidth)}
+	for _, cfg := range s.NodeConfigs() {
+		limits = append(limits, float64(cfg.SnapshotRate))
+	}
+	for _, limit := range limits {
 		if limit > 0 {
 			rate = min(rate, limit)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/internal/process"
 	"raftlab/internal/timer"
+	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
@@ -219,8 +221,10 @@ func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, 
 
 // mayExceedLimit reports whether the leader can build a message that a follower does not accept.
 func mayExceedLimit(s *experiment.Settings, bed *testbed.Testbed) bool {
-	chunking := s.Node.ChunkingStrategy()
-	return bed.HasStatus && (!chunking.CutsEntries || chunking.LearnsLimit)
+	return bed.HasStatus && slices.ContainsFunc(s.NodeConfigs(), func(cfg node.Config) bool {
+		chunking := cfg.ChunkingStrategy()
+		return !chunking.CutsEntries || chunking.LearnsLimit
+	})
 }
 
 // unlessServerExits calls fn with a context that is canceled when a server exits. If fn fails for

@@ -207,6 +207,21 @@ func FixedSettings(r *Report) []doc.Property {
 		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", unremarkableSettings[name]}, values[0]) {
 			fixed = append(fixed, doc.Property{Name: name, Value: values[0]})
 		}
+		fixed = append(fixed, fixedPerNode(r, name)...)
+	}
+	return fixed
+}
+
+// fixedPerNode returns the values of the named setting that all variants give to the same nodes.
+func fixedPerNode(r *Report, name string) []doc.Property {
+	if len(r.Run.Variants) == 0 {
+		return nil
+	}
+	var fixed []doc.Property
+	for _, key := range r.Run.Variants[0].PerNodeKeys(name) {
+		if values := r.ValuesOf(key); len(values) == 1 {
+			fixed = append(fixed, doc.Property{Name: key, Value: values[0]})
+		}
 	}
 	return fixed
 }

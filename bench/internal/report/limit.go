@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // limitKey is the key of the column that says in words what happened at the message-size limit.
@@ -47,12 +48,13 @@ func LimitCell(v *analysis.VariantSummary) Cell {
 // compares chunking strategies, catch-up times or the latency of small requests. They follow it in the
 // main table.
 func chunkingColumns(r *Report, primary string) []string {
+	isChunking := func(axis string) bool { return setting.NameOf(axis) == "chunking" }
 	switch {
 	case primary == results.MetricCatchUp:
 		return slices.Concat(joinMetrics, []string{results.MetricCatchUpMessages, results.MetricCatchUpResent})
 	case results.CostToLarge(primary) != "":
 		return []string{results.CostToLarge(primary)}
-	case slices.Contains(r.VaryingAxes(), "chunking") && !slices.Contains(r.ConditionAxes(), "chunking"):
+	case slices.ContainsFunc(r.VaryingAxes(), isChunking) && !slices.ContainsFunc(r.ConditionAxes(), isChunking):
 		return []string{results.MetricChunksPerAppend}
 	}
 	return nil

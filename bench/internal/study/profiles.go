@@ -81,7 +81,8 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 	for _, v := range variants {
 		s := &v.Settings
 		cores := busyLeaderCores
-		if s.Node.LinkDelay > 0 || s.Node.LinkBandwidth > 0 || s.Node.DiskDelay > 0 || s.Load.Rate > 0 {
+		path := s.WritePath()
+		if path.LinkDelay > 0 || path.LinkBandwidth > 0 || path.DiskDelay > 0 || s.Load.Rate > 0 {
 			cores = waitingLeaderCores
 		}
 		total += r.profileCost(v, r.profileWindow(v, cores))

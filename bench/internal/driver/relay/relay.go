@@ -115,6 +115,9 @@ func (n *Network) SetProcess(node, pid int) { n.senders.setProcess(node, pid) }
 // A bandwidth limit or a partition would then affect the wrong links.
 func (n *Network) KnowsSenders() bool { return n.senders.knowsAny() }
 
+// BaseFaults returns the faults that were passed to [New].
+func (n *Network) BaseFaults() transport.Faults { return n.base }
+
 // SetFaultsAround gives the links from and to a node other faults, and restores all other links to
 // those of [New].
 func (n *Network) SetFaultsAround(node int, faults transport.Faults) {

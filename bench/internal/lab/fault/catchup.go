@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	"raftlab/transport"
 )
 
 // A node that is catching up is polled at intervals of a fraction of the time that it has taken so
@@ -64,9 +65,7 @@ func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) 
 	if bed.CutOff, err = selectNode(ctx, bed, experiment.NodeFollower); err != nil {
 		return fmt.Errorf("partition a follower for the event %s: %w", experiment.ActionReconnect, err)
 	}
-	faults := s.Node.Faults()
-	faults.Partition = true
-	return bed.Nodes.SetFaultsAround(ctx, bed.CutOff, faults)
+	return bed.Nodes.ChangeLinksAround(ctx, bed.CutOff, func(f *transport.Faults) { f.Partition = true })
 }
 
 // reconnect ends the partition that Prepare has begun.
@@ -76,7 +75,7 @@ func (inj *Injector) reconnect(ctx context.Context) error {
 	c := catchUp{node: n, traffic: inj.trafficTo(ctx, id), lacksAllKeys: true}
 	c.start = time.Now()
 	inj.logEvent(experiment.ActionReconnect, id, "node %d, a follower that had missed all writes, was reconnected", id)
-	if err := inj.bed.Nodes.SetFaultsAround(ctx, n, inj.baseFaults); err != nil {
+	if err := inj.bed.Nodes.RestoreLinksAround(ctx, n); err != nil {
 		return err
 	}
 	inj.timeCatchUp(ctx, c)

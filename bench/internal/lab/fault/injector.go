@@ -31,7 +31,6 @@ type Injector struct {
 	bed         *testbed.Testbed
 	valueSize   int // the mean, in bytes
 	script      experiment.Script
-	baseFaults  transport.Faults // the configuration of links without an injected fault
 	windowStart time.Time
 	// recovery limits the wait for an election or a catch-up. It outlasts the window.
 	recovery context.Context
@@ -82,7 +81,6 @@ func Start(
 		bed:         bed,
 		valueSize:   s.MeanValueSize(),
 		script:      s.Events,
-		baseFaults:  s.Node.Faults(),
 		windowStart: windowStart,
 		recovery:    recovery,
 		undo:        map[int]func(context.Context) error{},
@@ -232,18 +230,19 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 		inj.logEvent(step.Action, n.ID, "%s was partitioned from the others", subject)
 	}
 
-	faults := inj.baseFaults
-	faults.Delay += step.Delay
-	faults.Partition = step.Action == experiment.ActionPartition
+	isPartition := step.Action == experiment.ActionPartition
 	inj.undo[index] = func(undoCtx context.Context) error {
 		inj.logEvent("", n.ID, "the links of node %d were restored", n.ID)
-		err := inj.bed.Nodes.SetFaultsAround(undoCtx, n, inj.baseFaults)
-		if faults.Partition {
+		err := inj.bed.Nodes.RestoreLinksAround(undoCtx, n)
+		if isPartition {
 			inj.timeReturn(ctx, n)
 		}
 		return err
 	}
-	return inj.bed.Nodes.SetFaultsAround(ctx, n, faults)
+	return inj.bed.Nodes.ChangeLinksAround(ctx, n, func(f *transport.Faults) {
+		f.Delay += step.Delay
+		f.Partition = isPartition
+	})
 }
 
 // stallDisk stalls a node's disk for the step with the given index. If several stalls of one disk

@@ -293,7 +293,7 @@ func TestEventsMissed(t *testing.T) {
 // The delay of a slow node is added to the base delay of its links. A partition blocks both
 // directions. Undoing either step restores the base configuration.
 func TestFaultsOnTopOfTheLinks(t *testing.T) {
-	c := clustertest.Start(t, cluster.Config{})
+	c := clustertest.Start(t, cluster.Config{PerNode: map[string]string{"link-delay@3": "20ms"}})
 	baseFaults := transport.Faults{Delay: 20 * time.Millisecond}
 	for step, want := range map[string]transport.Faults{
 		"slow 3 by 5ms at 0s for 1h": {Delay: 25 * time.Millisecond},
@@ -304,7 +304,6 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 		inj := &Injector{
 			bed:         newTestbed(c),
 			script:      script,
-			baseFaults:  baseFaults,
 			windowStart: time.Now(),
 			recovery:    t.Context(),
 			undo:        map[int]func(context.Context) error{},

@@ -126,7 +126,7 @@ func exclusiveSettings(pairs []pair, index int) []string {
 	settings := map[string]bool{}
 	for _, p := range pairs {
 		for name, value := range p.variants[index].Variant.Config {
-			if _, recorded := p.variants[1-index].Variant.Config[name]; !recorded && value != "" {
+			if !p.variants[1-index].hasRecorded(name) && value != "" {
 				settings[phrase.Setting(name, value)] = true
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // variant is a variant together with its run.
@@ -22,7 +23,13 @@ type variant struct {
 
 // setting returns the effective value of a setting, or "" if the run has not recorded it.
 func (v variant) setting(name string) string {
-	return cmp.Or(v.Variant.Config[name], v.Variant.Params[name])
+	return cmp.Or(v.Variant.Setting(name), v.Variant.Params[name])
+}
+
+// hasRecorded reports whether the run knew a setting, for whichever nodes.
+func (v variant) hasRecorded(key string) bool {
+	_, recorded := v.Variant.Config[setting.NameOf(key)]
+	return recorded
 }
 
 // variants returns all variants but the A/A controls.
@@ -79,8 +86,10 @@ func newPair(a, b variant, sameExperiment bool) pair {
 	p := pair{variants: [2]variant{a, b}}
 	axes := p.axes()
 	sameName := sameExperiment && maps.Equal(a.Variant.Params, b.Variant.Params)
-	for _, name := range slices.Sorted(maps.Keys(a.Variant.Config)) {
-		if _, recorded := b.Variant.Config[name]; !recorded || a.setting(name) == b.setting(name) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(a.Variant.Config)), maps.Keys(b.Variant.Config))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if !a.hasRecorded(name) || !b.hasRecorded(name) || a.setting(name) == b.setting(name) {
 			continue
 		}
 		d := difference{

@@ -101,7 +101,7 @@ func curvesTable(r *report.Report) doc.Table {
 			switch {
 			case len(r.ValuesOf("peer-transport")) < len(curves): // the curves differ only in their links
 				name += ", " + conditions
-			case variant.Config["peer-transport"] != "unary":
+			case variant.LeaderSetting("peer-transport") != "unary":
 				name += " (the default)"
 			}
 			t.Notes = append(t.Notes, phrase.Capitalize(name)+": "+conclusion)
@@ -133,7 +133,7 @@ func curveCells(r *report.Report, c *analysis.Curve, value string) []string {
 // describeTransfer says how a variant sends its chunks, and under which conditions.
 func describeTransfer(r *report.Report, v *results.Variant) (name, conditions string) {
 	name = "streamed"
-	if v.Config["peer-transport"] == "unary" {
+	if v.LeaderSetting("peer-transport") == "unary" {
 		name = "one RPC per chunk"
 	}
 	link := describeLink(v)
@@ -151,6 +151,9 @@ func describeLink(v *results.Variant) string {
 	}
 	if bandwidth := v.Config["link-bandwidth"]; bandwidth != "0" {
 		link = phrase.Join(" at ", link, bandwidth)
+	}
+	for _, key := range slices.Concat(v.PerNodeKeys("link-delay"), v.PerNodeKeys("link-bandwidth")) {
+		link += ", " + phrase.Setting(key, v.Config[key])
 	}
 	return link
 }

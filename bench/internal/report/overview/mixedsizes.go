@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // pointlessMixedSizes implements [Part.Pointless].
@@ -25,7 +26,8 @@ func pointlessMixedSizes(m *experiment.Matrix) string {
 	}
 	// Under other conditions, the fixed rate may overload the cluster or never fill the link.
 	for _, field := range s.All() {
-		isCondition := results.IsWorkloadSetting(field.Name) && field.Name != "nodes" || field.Name == "peer-transport"
+		name := setting.NameOf(field.Name)
+		isCondition := results.IsWorkloadSetting(name) && name != "nodes" || name == "peer-transport"
 		if isCondition && m.IsExplicit(field.Name) {
 			return `it has its own load and link; to change ` + field.Name + `, use "raftbench run mixed-sizes"`
 		}

@@ -51,11 +51,11 @@ func Calls(value string) CallMode {
 // inline server". It omits either if it differs between them or is unknown.
 func Stack(variants ...*results.Variant) string {
 	shared := func(name string) string {
-		differs := func(v *results.Variant) bool { return v.Config[name] != variants[0].Config[name] }
+		differs := func(v *results.Variant) bool { return v.LeaderSetting(name) != variants[0].LeaderSetting(name) }
 		if len(variants) == 0 || slices.ContainsFunc(variants, differs) {
 			return ""
 		}
-		return variants[0].Config[name]
+		return variants[0].LeaderSetting(name)
 	}
 	// Up to version 0.2.0, Raft messages could bypass grpc-go.
 	bypassesGRPC := slices.ContainsFunc(variants, func(v *results.Variant) bool {

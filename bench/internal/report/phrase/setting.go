@@ -9,16 +9,18 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // isByteCount reports whether a setting is a size that is given without a unit.
 func isByteCount(name, value string) bool {
-	return strings.HasSuffix(name, "-size") && value != "" && strings.Trim(value, "0123456789") == ""
+	return strings.HasSuffix(setting.NameOf(name), "-size") && value != "" && strings.Trim(value, "0123456789") == ""
 }
 
 // SpecialMeaning explains a value that doesn't speak for itself, such as rate=0. It returns "" for
 // all other values.
 func SpecialMeaning(name, value string) string {
+	name = setting.NameOf(name)
 	switch {
 	case value != "0":
 	case name == "rate":
@@ -42,11 +44,11 @@ func Setting(name, value string) string {
 	if isByteCount(name, value) {
 		value += "B"
 	}
-	setting := analysis.FormatSetting(name, value)
+	text := analysis.FormatSetting(name, value)
 	if meaning := SpecialMeaning(name, value); meaning != "" {
-		setting += " (" + meaning + ")"
+		text += " (" + meaning + ")"
 	}
-	return setting
+	return text
 }
 
 // Settings lists the values that params has for the given axes.

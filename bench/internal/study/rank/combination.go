@@ -48,7 +48,7 @@ func improvingSettings(a *analysis.Analyzer, r *analysis.Result) map[string]stri
 			continue
 		}
 		changed := maps.Clone(a.Samples(c.Variant).Variant.Params)
-		maps.DeleteFunc(changed, func(name, value string) bool { return baseline.Config[name] == value })
+		maps.DeleteFunc(changed, func(name, value string) bool { return baseline.Setting(name) == value })
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(changed)), alreadySet) {
 			maps.Copy(merged, changed)
 		}

@@ -1,0 +1,252 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+)
+
+// This file interprets Config.PerNode.
+
+// FirstLeader is the ID of the node that leads when [Start] has started a cluster.
+const FirstLeader = 1
+
+// laterNode stands for the ID of any node that joins later. No key of Config.PerNode names it.
+const laterNode = 0
+
+const unevenTimeouts = "a node with a shorter election timeout can depose a healthy leader"
+
+// uniformSettings gives the reason for each setting that must be the same on all nodes.
+var uniformSettings = map[string]string{
+	"tick":           unevenTimeouts,
+	"election-ticks": unevenTimeouts,
+	"storage":        "it determines whether the cluster as a whole is durable",
+}
+
+// processSettings configure the Go runtime, which the nodes of one process share.
+var processSettings = []string{"memory-limit", "gomaxprocs"}
+
+func isLinkSetting(key string) bool { return strings.HasPrefix(key, "link-") }
+
+// PerNodeSetting returns the setting that a key of [Config.PerNode] refers to, bound to its field of
+// cfg and with the key as its name. It returns a *setting.Error if the key is malformed, or if the
+// setting cannot differ between nodes.
+func PerNodeSetting(cfg *node.Config, key string) (setting.Setting, error) {
+	name := setting.NameOf(key)
+	field, ok := setting.Lookup(cfg, name)
+	switch {
+	case !ok:
+		return field, setting.Errorf(key, "", "cannot name nodes, because %s is not a setting of a raftkv node", name)
+	case field.IsIdentity:
+		return field, setting.Errorf(key, "", "cannot name nodes, because %s is set up for the cluster as a whole", name)
+	case uniformSettings[name] != "":
+		return field, setting.Errorf(key, "", "cannot name nodes: %s must be the same on all of them, because %s",
+			name, uniformSettings[name])
+	}
+	field.Name = key
+	_, err := setting.ParseNodes(key)
+	return field, err
+}
+
+// NodeConfig returns the settings with which a node starts: [Config.Node], and the values of
+// [Config.PerNode] that name the node. Those of the links are left to [Config.LinkConfig].
+func (c *Config) NodeConfig(id uint64) node.Config {
+	cfg := c.Node
+	if len(c.PerNode) == 0 {
+		return cfg
+	}
+	for key, value := range c.PerNode {
+		if setting.NamesNode(key, id) && !isLinkSetting(key) {
+			_ = cfg.Set(setting.NameOf(key), value) // ValidatePerNode reports the error
+		}
+	}
+
+	// A setting such as linger may have an effect only on other nodes, and this one would reject it.
+	lookup := func(name string) (setting.Setting, bool) { return setting.Lookup(&cfg, name) }
+	for _, field := range setting.List(&cfg) {
+		if !field.IsIdentity && field.UnmetRequirement(lookup) != "" {
+			unset, _ := setting.Lookup(new(node.DefaultConfig()), field.Name)
+			_ = field.Set(unset.String()) // every setting can parse what it prints
+		}
+	}
+	return cfg
+}
+
+// LinkConfig returns [Config.Node] with the link-* settings that apply between two nodes, in either
+// direction.
+func (c *Config) LinkConfig(a, b uint64) node.Config {
+	// Each end has its own value if it has one, and otherwise that of the other end.
+	seenFrom := func(near, far uint64) node.Config {
+		cfg := c.Node
+		for _, id := range []uint64{far, near} {
+			for key, value := range c.PerNode {
+				if isLinkSetting(key) && setting.NamesNode(key, id) && separates(key, a, b) {
+					_ = cfg.Set(setting.NameOf(key), value) // ValidatePerNode reports the error
+				}
+			}
+		}
+		return cfg
+	}
+	return worseLink(seenFrom(a, b), seenFrom(b, a))
+}
+
+// separates reports whether a key names exactly one of two nodes.
+func separates(key string, a, b uint64) bool {
+	return setting.NamesNode(key, a) != setting.NamesNode(key, b)
+}
+
+// WorstLink returns [Config.Node] with the worst value that each link-* setting has anywhere.
+func (c *Config) WorstLink() node.Config {
+	worst := c.Node
+	for _, id := range c.ids() {
+		worst = worseLink(worst, c.LinkConfig(id, laterNode))
+	}
+	return worst
+}
+
+// worseLink returns a with the worse of both values of each link-* setting.
+func worseLink(a, b node.Config) node.Config {
+	a.LinkDelay = max(a.LinkDelay, b.LinkDelay)
+	a.LinkJitter = max(a.LinkJitter, b.LinkJitter)
+	a.LinkDrop = max(a.LinkDrop, b.LinkDrop)
+	a.LinkSeed = max(a.LinkSeed, b.LinkSeed)
+	if a.LinkBandwidth == 0 || b.LinkBandwidth > 0 && b.LinkBandwidth < a.LinkBandwidth {
+		a.LinkBandwidth = b.LinkBandwidth
+	}
+	return a
+}
+
+// ConfigsWith returns the settings of each node or link to which a key applies. The key may be the
+// name of a setting of [Config.Node], or have the form of those in [Config.PerNode]. If it applies
+// nowhere, the only element is Config.Node.
+func (c *Config) ConfigsWith(key string) []node.Config {
+	var configs []node.Config
+	ids := c.ids()
+	for i, id := range ids {
+		switch {
+		case isLinkSetting(key):
+			for _, peer := range ids[:i] {
+				if !setting.IsPerNode(key) || separates(key, id, peer) {
+					configs = append(configs, c.LinkConfig(id, peer))
+				}
+			}
+		case setting.NamesNode(key, id), setting.KeyFor(c.PerNode, setting.NameOf(key), id) == key:
+			configs = append(configs, c.NodeConfig(id))
+		}
+	}
+	if configs == nil {
+		return []node.Config{c.Node}
+	}
+	return configs
+}
+
+// ids returns the IDs of the initial nodes.
+func (c *Config) ids() []uint64 {
+	var ids []uint64
+	for i := range c.Nodes {
+		ids = append(ids, uint64(i)+1)
+	}
+	return ids
+}
+
+// ValidatePerNode checks the keys of [Config.PerNode], and the settings that result for each node and
+// each link. Nodes, Topology and Node must be set. The error is or wraps a *setting.Error.
+func (c *Config) ValidatePerNode() error {
+	keys := slices.Sorted(maps.Keys(c.PerNode))
+	for i, key := range keys {
+		if err := c.validateKey(key, keys[:i]); err != nil {
+			return err
+		}
+	}
+	if len(keys) == 0 {
+		return validateNode(c.Node)
+	}
+
+	ids := c.ids()
+	for i, id := range ids {
+		if err := validateNode(c.NodeConfig(id)); err != nil {
+			return fmt.Errorf("node %d: %w", id, err)
+		}
+		for _, peer := range ids[:i] {
+			if err := c.LinkConfig(peer, id).ValidateLinks(); err != nil {
+				return fmt.Errorf("between nodes %d and %d: %w", peer, id, err)
+			}
+		}
+	}
+	for _, id := range ids {
+		if err := c.LinkConfig(id, laterNode).ValidateLinks(); err != nil {
+			return fmt.Errorf("between node %d and any node that joins: %w", id, err)
+		}
+	}
+	return nil
+}
+
+// validateKey checks one key of PerNode, which must not overlap with any of the others.
+func (c *Config) validateKey(key string, others []string) error {
+	field, err := PerNodeSetting(new(node.Config), key)
+	if err != nil {
+		return err
+	}
+	value := c.PerNode[key]
+	if err := field.Set(value); err != nil {
+		return err
+	}
+
+	name := setting.NameOf(key)
+	ids, _ := setting.ParseNodes(key) // PerNodeSetting has checked them
+	switch last := slices.Max(ids); {
+	case c.Topology == External:
+		return setting.Errorf(key, value, "cannot be applied to a cluster that is already running (topology=external)")
+	case last > uint64(c.Nodes):
+		return setting.Errorf(key, value, "refers to node %d, but nodes=%d", last, c.Nodes)
+	case isLinkSetting(key) && len(ids) == c.Nodes:
+		return setting.Errorf(key, value, "applies to the links between these nodes and the rest, "+
+			"but nodes=%d leaves no others; for all links, use %s=%s", c.Nodes, name, value)
+	case c.Topology == Kubernetes && !isLinkSetting(key):
+		return setting.Errorf(key, value, "is not supported with topology=kubernetes, "+
+			"whose pods share one command line; only the link-* settings can differ there")
+	case c.Topology == InProcess && slices.Contains(processSettings, name):
+		return setting.Errorf(key, value, "requires topology=processes, because it applies to a whole process")
+	}
+	for _, other := range others {
+		for _, id := range ids {
+			if setting.NameOf(other) == name && setting.NamesNode(other, id) {
+				return setting.Errorf(key, value, "overlaps with %s=%s; name node %d only once", other, c.PerNode[other], id)
+			}
+		}
+	}
+	return nil
+}
+
+// validateNode checks that a node would accept its settings.
+func validateNode(cfg node.Config) error {
+	// The ID and the data directory are placeholders. Each node gets its own when it starts.
+	cfg.ID = 1
+	if cfg.Storage == node.StorageWAL {
+		cfg.DataDir = "placeholder"
+	}
+	return cfg.Effective().Validate()
+}
+
+// ValidateEffect returns a *setting.Error if the other settings leave a key without effect in all of
+// [Config.ConfigsWith].
+func (c *Config) ValidateEffect(key string) error {
+	var err error
+	for _, cfg := range c.ConfigsWith(key) {
+		if err = cfg.ValidateExplicit(func(name string) bool { return name == setting.NameOf(key) }); err == nil {
+			return nil
+		}
+	}
+	if invalid, ok := errors.AsType[*setting.Error](err); ok { // NodeConfig may have reset the value
+		values := c.Node.Values()
+		maps.Copy(values, c.PerNode)
+		invalid.Field = key
+		invalid.Value = values[key]
+	}
+	return err
+}

@@ -1,0 +1,157 @@
+package experiment
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"raftlab/bench/cluster"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+)
+
+// This file handles the settings that apply to only some nodes, such as link-delay@4+5. Their values
+// are in Settings.Cluster.PerNode, which copies of the settings share, so it is replaced to change it.
+
+// leaderSettings have an effect on a node only while it leads.
+var leaderSettings = []string{
+	"batching", "linger", "batch-count", "batch-size", "packing", "chunking", "chunk-size", "append-size",
+	"inflight-messages", "inflight-read-rounds", "snapshot-rate",
+}
+
+const needsLeadership = "an event that changes the leader, because only the leader uses it and node 1 leads at first"
+
+// ClusterConfig returns the configuration of the cluster, including the settings of its nodes.
+func (s *Settings) ClusterConfig() *cluster.Config {
+	cfg := s.Cluster
+	cfg.Node = s.Node
+	if s.underived != nil {
+		cfg.Node = *s.underived
+	}
+	return &cfg
+}
+
+// NodeConfigs returns the effective settings of each node, in the order of their IDs.
+func (s *Settings) NodeConfigs() []node.Config {
+	c := s.ClusterConfig()
+	var configs []node.Config
+	for i := range c.Nodes {
+		configs = append(configs, c.NodeConfig(uint64(i)+1).Effective())
+	}
+	return configs
+}
+
+// WritePath returns the effective settings that a write meets until the leader changes. They are those
+// of the leader, with the lowest max-message-size of any node and the link to the nearest quorum.
+func (s *Settings) WritePath() node.Config {
+	if len(s.Cluster.PerNode) == 0 {
+		return s.Node.Effective()
+	}
+	c := s.ClusterConfig()
+	path := c.NodeConfig(cluster.FirstLeader).Effective()
+	var links []node.Config
+	for id := uint64(cluster.FirstLeader + 1); id <= uint64(c.Nodes); id++ {
+		path.MaxMessageSize = min(path.MaxMessageSize, c.NodeConfig(id).MaxMessageSize)
+		links = append(links, c.LinkConfig(cluster.FirstLeader, id))
+	}
+	if len(links) == 0 {
+		return path
+	}
+
+	slices.SortFunc(links, func(a, b node.Config) int {
+		const unlimited = 1 << 62
+		return cmp.Or(cmp.Compare(a.LinkDelay, b.LinkDelay),
+			cmp.Compare(cmp.Or(b.LinkBandwidth, unlimited), cmp.Or(a.LinkBandwidth, unlimited)))
+	})
+	decisive := links[c.Nodes/2-1] // to the follower that completes the quorum
+	path.LinkDelay = decisive.LinkDelay
+	path.LinkJitter = decisive.LinkJitter
+	path.LinkBandwidth = decisive.LinkBandwidth
+	return path
+}
+
+func (s *Settings) perNodeKeys() []string { return slices.Sorted(maps.Keys(s.Cluster.PerNode)) }
+
+// lookupPerNode implements Lookup for a key that names nodes. The result is bound to a copy of its
+// value, which is that of all nodes if the key has not been set.
+func (s *Settings) lookupPerNode(key string) (setting.Setting, error) {
+	if _, err := s.Lookup(setting.NameOf(key)); err != nil {
+		return setting.Setting{}, err
+	}
+	cfg := s.Node
+	field, err := cluster.PerNodeSetting(&cfg, key)
+	if err != nil {
+		return field, err
+	}
+	if value, isSet := s.Cluster.PerNode[key]; isSet {
+		err = field.Set(value)
+	}
+	if field.AllowsAuto && field.String() == "0" && s.underived != nil {
+		cfg = s.ClusterConfig().ConfigsWith(key)[0].Effective()
+	}
+	return field, err
+}
+
+// setPerNode implements Set for a result of lookupPerNode.
+func (s *Settings) setPerNode(field setting.Setting, value string) error {
+	if err := setField(field, value, false); err != nil {
+		return err
+	}
+	values := map[string]string{}
+	maps.Copy(values, s.Cluster.PerNode)
+	values[field.Name] = field.String()
+	s.Cluster.PerNode = values
+	return nil
+}
+
+// unmetOnAllNodes implements UnmetRequirement for a node setting in a cluster whose nodes differ. The
+// setting has an effect if it has one on any node or link to which it applies.
+func (s *Settings) unmetOnAllNodes(key string) string {
+	name := setting.NameOf(key)
+	onlyFollowers := setting.IsPerNode(key) && !setting.NamesNode(key, cluster.FirstLeader) && len(s.Events) == 0
+	even := *s
+	even.Cluster.PerNode = nil
+	var unmet string
+	for _, cfg := range s.ClusterConfig().ConfigsWith(key) {
+		even.Node = cfg
+		unmet = even.UnmetRequirement(name)
+		// Even a follower does not start with a chunk-size above its max-message-size.
+		avoidsConflict := name == "chunk-size" && s.Node.ChunkSize > cfg.MaxMessageSize
+		if unmet == "" && onlyFollowers && slices.Contains(leaderSettings, name) && !avoidsConflict {
+			unmet = needsLeadership
+		}
+		if unmet == "" {
+			break
+		}
+	}
+	return unmet
+}
+
+// unsupportedPerNodeReason says why the servers cannot have settings that differ between them. It
+// returns "" if they can, or have none.
+func (s *Settings) unsupportedPerNodeReason() string {
+	if len(s.Cluster.PerNode) == 0 || s.startsNodes() {
+		return ""
+	}
+	key := s.perNodeKeys()[0]
+	if s.isExternal() {
+		return fmt.Sprintf("%s=%s requires %s; remove --endpoints", key, s.Get(key), needsManagedNodes)
+	}
+	reason := fmt.Sprintf("%s=%s requires %s, because raftbench cannot choose which node of target=%s leads",
+		key, s.Get(key), needsRaftkv, s.Target)
+	if setting.NameOf(key) == "link-delay" && s.Driver().SupportsLinks {
+		reason += `; use an event such as "slow follower by 40ms at 0s for 2s"`
+	}
+	return reason
+}
+
+// fingerprintOf returns a text that is equal for variants whose settings have the same values, even if
+// one of them repeats the value of all nodes for some nodes.
+func fingerprintOf(config map[string]string) string {
+	distinct := maps.Clone(config)
+	maps.DeleteFunc(distinct, func(key, value string) bool {
+		return setting.IsPerNode(key) && value == config[setting.NameOf(key)]
+	})
+	return fmt.Sprint(distinct)
+}
