@@ -48,6 +48,21 @@ func TestCrashDetector(t *testing.T) {
 	}
 }
 
+// The probe for a crash does not cross a simulated partition.
+func TestCrashBehindAPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, a := startWatchingPair(t)
+		require.NoError(t, a.transport.SetFaults(nil, Faults{Partition: true}))
+		network.Disconnect("b", false)
+		time.Sleep(time.Second)
+		a.withLock(func() { assert.Zero(t, a.suspicions) })
+
+		require.NoError(t, a.transport.SetFaults(nil, Faults{}))
+		time.Sleep(time.Second)
+		a.withLock(func() { assert.Equal(t, 1, a.suspicions) })
+	})
+}
+
 // A node that replays its log may remove a peer and add it again, while that peer's streams stay
 // open.
 func TestCrashOfAPeerThatWasAddedAgain(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 )
 
 // Faults describes the faults to inject into the link from a node to one peer. They do not affect
-// the connections that the peer opens in the opposite direction. The zero value injects none.
+// the messages that the peer sends in the opposite direction. The zero value injects none.
 //
-// Delay, Jitter and Bandwidth shape the bytes of all connections that the node opens to the peer,
-// as a real network does: flow-control windows fill up, responses are delayed too, and bytes stay
-// in order.
+// Delay, Jitter and Bandwidth shape the bytes that the node sends to the peer, including those
+// of [Transport.OverLink], as a real network does: flow-control windows fill up, and bytes stay in
+// order. The acknowledgments of Raft frames and snapshots are delayed too.
 //
 // Drop and Partition discard whole Raft messages before they are queued, without telling Raft. They
 // do not simulate packet loss, to which TCP would react by retransmitting and slowing down.
@@ -26,8 +26,8 @@ type Faults struct {
 	// Drop is the probability, from 0 to 1, that a message is lost or that a snapshot transfer fails
 	// before it starts.
 	Drop float64
-	// Partition drops all messages to the peer and stalls snapshot transfers. Messages from the peer
-	// still arrive.
+	// Partition drops all Raft messages to the peer. It stalls snapshot transfers, the probes for a
+	// crash and the writes of [Transport.OverLink] until it heals. Messages from the peer still arrive.
 	Partition bool
 	// Seed makes the losses of Drop reproducible. Each ordered pair of nodes has its own random
 	// sequence, which restarts whenever the faults of its link are set.

@@ -15,8 +15,8 @@ import (
 
 // link simulates the network to one peer; see package shaper. It sits below gRPC and TLS, so
 // flow-control windows fill up as they do on a real network. All connections to the peer share the
-// link. The peer's responses are delayed too, but they are small, so their bandwidth is not
-// limited.
+// link. The acknowledgments from its peer port are delayed too, but they are small, so their
+// bandwidth is not limited.
 type link struct{ state atomic.Pointer[linkState] }
 
 // linkState is the state of a link under one fixed set of faults. setFaults replaces it.

@@ -43,17 +43,27 @@ func (c linkCredentials) Clone() credentials.TransportCredentials {
 	return c
 }
 
-// linkConn is a connection over a simulated link. It supports one reader and one writer at a time.
-// Until the link shapes traffic, it passes all calls through and starts no goroutines.
-type linkConn struct {
+// linkWriter is a connection whose writes cross a simulated link. It supports one writer at a time.
+// Until the link has faults, it passes all calls through and starts no goroutines.
+type linkWriter struct {
 	net.Conn
 
-	link   *link
+	link func() *link
+	// stallsInPartition makes a partition hold back the bytes. The transport's own connections don't
+	// need that, because a partition stops their messages before they are encoded.
+	stallsInPartition bool
+
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 
 	outgoing chan packet  // nil until a write is delayed
 	inFlight atomic.Int64 // outgoing packets that have not been written to the socket
+}
+
+// linkConn is a connection to a peer port. That port writes its acknowledgments straight to the
+// socket, so linkConn delays its reads too. It supports one reader at a time.
+type linkConn struct {
+	*linkWriter
 
 	incoming chan packet // nil until a read is delayed
 	unread   packet      // the rest of the last incoming packet
@@ -67,26 +77,31 @@ type packet struct {
 	arrival time.Time
 }
 
-func newLinkConn(conn net.Conn, l *link) *linkConn {
+func newLinkWriter(conn net.Conn, currentLink func() *link) *linkWriter {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &linkConn{Conn: conn, link: l, ctx: ctx, cancel: cancel}
+	return &linkWriter{Conn: conn, link: currentLink, ctx: ctx, cancel: cancel}
+}
+
+func newLinkConn(conn net.Conn, l *link) *linkConn {
+	return &linkConn{linkWriter: newLinkWriter(conn, func() *link { return l })}
 }
 
 // Close closes the connection and discards the packets in flight.
-func (c *linkConn) Close() error {
+func (c *linkWriter) Close() error {
 	c.cancel()
 	return c.Conn.Close()
 }
 
 // canWriteThrough reports whether bytes can go straight to the socket without overtaking others.
-func (c *linkConn) canWriteThrough(state *linkState) bool {
-	return !state.isShaping() && c.inFlight.Load() == 0
+func (c *linkWriter) canWriteThrough(state *linkState) bool {
+	stalled := c.stallsInPartition && state.Partition
+	return !stalled && !state.isShaping() && c.inFlight.Load() == 0
 }
 
 // Write returns when the link has accepted all of b, which may be before b reaches the socket.
-func (c *linkConn) Write(b []byte) (int, error) {
+func (c *linkWriter) Write(b []byte) (int, error) {
 	for written := 0; written < len(b); {
-		state := c.link.state.Load()
+		state := c.link().state.Load()
 		if c.canWriteThrough(state) {
 			n, err := c.Conn.Write(b[written:])
 			return written + n, err
@@ -109,9 +124,14 @@ func (c *linkConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (c *linkConn) startDelayingWrites() {
+func (c *linkWriter) startDelayingWrites() {
 	c.outgoing = make(chan packet, maxPacketsInFlight)
 	go c.deliverOnArrival(c.outgoing, func(p packet) {
+		for c.stallsInPartition && c.link().faults().Partition {
+			if timer.Sleep(c.ctx, faultPollInterval) != nil {
+				return
+			}
+		}
 		_, _ = c.Conn.Write(p.data) // the reader detects a broken connection
 		c.inFlight.Add(-1)
 	})
@@ -120,7 +140,7 @@ func (c *linkConn) startDelayingWrites() {
 // Read returns the peer's bytes once they have been delayed by the link.
 func (c *linkConn) Read(b []byte) (int, error) {
 	if c.incoming == nil {
-		if !c.link.state.Load().isShaping() {
+		if !c.link().state.Load().isShaping() {
 			return c.Conn.Read(b)
 		}
 		c.startDelayingReads()
@@ -154,7 +174,7 @@ func (c *linkConn) readAhead(packets chan<- packet) {
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := c.Conn.Read(buf)
-		state := c.link.state.Load()
+		state := c.link().state.Load()
 		p := packet{data: bytes.Clone(buf[:n]), readErr: err, state: state, arrival: state.ArrivalTime(time.Now())}
 		if !c.enqueue(packets, p) || err != nil {
 			return
@@ -163,7 +183,7 @@ func (c *linkConn) readAhead(packets chan<- packet) {
 }
 
 // enqueue sends p on a channel. It returns false if the connection is closed first.
-func (c *linkConn) enqueue(packets chan<- packet, p packet) bool {
+func (c *linkWriter) enqueue(packets chan<- packet, p packet) bool {
 	select {
 	case packets <- p:
 		return true
@@ -174,7 +194,7 @@ func (c *linkConn) enqueue(packets chan<- packet, p packet) bool {
 
 // deliverOnArrival calls deliver for each packet at its arrival time, in order, until the
 // connection is closed.
-func (c *linkConn) deliverOnArrival(packets <-chan packet, deliver func(packet)) {
+func (c *linkWriter) deliverOnArrival(packets <-chan packet, deliver func(packet)) {
 	t := timer.New(c.ctx, !useRuntimeTimers.Load())
 	defer t.Close()
 	for {

@@ -32,13 +32,12 @@ func (t *Transport) startPeer(info Peer, previous *peer) *peer {
 		localNode: t.localNode,
 		Peer:      info,
 		counters:  new(peerCounters),
-		link:      newLink(t.selfID, info.ID, t.faultsToLocked(info.ID)),
+		link:      t.ownLinkLocked(info.ID),
 		crashes:   newCrashDetector(),
 		liveness:  dial.Liveness{MinTimeout: t.cfg.DeadConnTimeout, Log: t.log.With("peer", info.ID)},
 	}
 	if previous != nil {
 		r.counters = previous.counters
-		r.link = previous.link
 	}
 	r.onReceiveLimit = func(limit uint64) { t.setReceiveLimit(r.counters, limit) }
 

@@ -1,7 +1,7 @@
 package transport
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -114,8 +114,8 @@ func (t *Transport) reconcilePeersLocked() {
 // SetFaults replaces the faults on the links to the given peers. If ids is empty, it applies to all
 // current and future peers. Bytes that the previous faults were delaying are delivered immediately.
 //
-// The faults for a node that is not a peer take effect when it becomes one, so that a node that joins
-// or restarts can have them from its first message on.
+// An ID need not be that of a peer yet, so that a node that joins or restarts can have its faults from
+// the first message on.
 //
 // SetFaults returns a [*FaultsError] if f is invalid, and then changes nothing.
 func (t *Transport) SetFaults(ids []uint64, f Faults) error {
@@ -125,27 +125,31 @@ func (t *Transport) SetFaults(ids []uint64, f Faults) error {
 
 	t.peersMu.Lock()
 	defer t.peersMu.Unlock()
-	peers := *t.peers.Load()
 	for _, id := range ids {
-		t.peerFaults[id] = f
-	}
-	if len(ids) == 0 {
-		t.faults = f
-		clear(t.peerFaults)
-		ids = slices.Collect(maps.Keys(peers))
-	}
-	for _, id := range ids {
-		if p := peers[id]; p != nil {
-			p.link.setFaults(t.selfID, id, f)
+		if t.namedLinks[id] == nil {
+			t.namedLinks[id] = t.ownLinkLocked(id)
 		}
+		t.namedLinks[id].setFaults(t.selfID, id, f)
+	}
+	if len(ids) > 0 {
+		return nil
+	}
+
+	t.defaultLink.setFaults(t.selfID, 0, f)
+	for id, l := range t.namedLinks {
+		l.setFaults(t.selfID, id, f)
+	}
+	for id, p := range *t.peers.Load() {
+		p.link.setFaults(t.selfID, id, f)
 	}
 	return nil
 }
 
-// faultsToLocked returns the faults of the link to a node. The caller must hold t.peersMu.
-func (t *Transport) faultsToLocked(id uint64) Faults {
-	if f, ok := t.peerFaults[id]; ok {
-		return f
+// ownLinkLocked returns the link that leads only to the given node, or a new one with the default
+// faults. The caller must hold t.peersMu.
+func (t *Transport) ownLinkLocked(id uint64) *link {
+	if p := (*t.peers.Load())[id]; p != nil {
+		return p.link
 	}
-	return t.faults
+	return cmp.Or(t.namedLinks[id], newLink(t.selfID, id, t.defaultLink.faults()))
 }

@@ -24,18 +24,20 @@ type Transport struct {
 	inbound     inboundSnapshots
 	claim       clusterClaim
 
-	// peersMu guards the next four fields and serializes updates of peers.
+	// peersMu guards the next three fields and serializes updates of peers.
 	peersMu sync.Mutex
 	members []Peer // as passed to SetPeers
 	// discovered holds the nodes that have connected to this one but are not in members. A joining
 	// node knows its leader only from the handshake until it has replayed enough of the log, and it
 	// must be able to respond in the meantime.
 	discovered []Peer
-	faults     Faults            // applied to peers that are added later
-	peerFaults map[uint64]Faults // replaces faults for some peers, by ID
+	namedLinks map[uint64]*link // to the nodes that SetFaults has named, whether or not they are peers
 
 	// peers is copied on write, so that Send needs no lock.
 	peers atomic.Pointer[map[uint64]*peer]
+	// defaultLink leads to the nodes that have no link of their own, such as one that is about to join.
+	// New links start with its faults.
+	defaultLink *link
 
 	droppedUnknownPeer atomic.Uint64
 
@@ -55,10 +57,10 @@ func New(cfg Config, h Handler) *Transport {
 			resumeWindow: cfg.SnapshotResumeWindow,
 			active:       make(map[uint64]*activeStream),
 		},
-		faults:     cfg.Faults,
-		peerFaults: make(map[uint64]Faults),
+		namedLinks: make(map[uint64]*link),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.defaultLink = newLink(t.selfID, 0, cfg.Faults)
 	t.peers.Store(&map[uint64]*peer{})
 	t.updateMaxEntrySize()
 	return t

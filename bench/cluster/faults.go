@@ -19,7 +19,7 @@ import (
 
 // SetFaults replaces the faults on the links from n to the given peers. If peers is empty, the
 // faults apply to all links from n, including those to nodes that join later. The zero Faults heals
-// the links.
+// the links. Faults also affect the requests that n forwards, and its responses to forwarded requests.
 //
 // SetFaults fails if the faults are invalid or a peer is unknown. The error wraps [ErrUnsupported]
 // unless the node runs in this process or has a debug port.

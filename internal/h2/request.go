@@ -14,12 +14,13 @@ import (
 
 // requestHeader holds the parsed request headers of a call.
 type requestHeader struct {
-	fields   []hpack.HeaderField // all fields, in order
-	size     int                 // in bytes, as defined for SETTINGS_MAX_HEADER_LIST_SIZE
-	method   string              // empty if the call must be delegated to grpc-go
-	metadata []hpack.HeaderField
-	timeout  time.Duration // 0 if there is none
-	format   *contentFormat
+	fields    []hpack.HeaderField // all fields, in order
+	size      int                 // in bytes, as defined for SETTINGS_MAX_HEADER_LIST_SIZE
+	method    string              // empty if the call must be delegated to grpc-go
+	metadata  []hpack.HeaderField
+	timeout   time.Duration // 0 if there is none
+	format    *contentFormat
+	userAgent string
 }
 
 // contentFormat is a content type that the inline server serves, with the matching response
@@ -90,7 +91,10 @@ func (r *requestHeader) add(f hpack.HeaderField) bool {
 		return r.timeout > 0
 	case "connection", "host":
 		return false
-	case ":scheme", ":authority", "te", "user-agent", "grpc-accept-encoding":
+	case "user-agent":
+		r.userAgent = f.Value
+		return httpguts.ValidHeaderFieldValue(f.Value)
+	case ":scheme", ":authority", "te", "grpc-accept-encoding":
 		return httpguts.ValidHeaderFieldValue(f.Value)
 	}
 	r.metadata = append(r.metadata, f)

@@ -137,6 +137,9 @@ func (c *Call) Context() context.Context {
 // RemoteAddr returns the address of the client.
 func (c *Call) RemoteAddr() net.Addr { return c.conn.remoteAddr }
 
+// UserAgent returns the call's user-agent header, which is not part of its Metadata.
+func (c *Call) UserAgent() string { return c.header.userAgent }
+
 // cost estimates the memory in bytes that a call holds until it has a response.
 func (c *Call) cost() int { return 512 + c.header.size + len(c.Request) }
 

@@ -205,7 +205,8 @@ func (w *frameWriter) readNonblocking(socket syscall.RawConn, b []byte) int {
 	return max(0, raw.n)
 }
 
-// socket returns the raw socket, or nil if the connection is encrypted or still in its handshake.
+// socket returns the raw socket, or nil if the connection is encrypted, still in its handshake or
+// on a simulated link. The last can change at any time, so the result must not be kept.
 func (w *frameWriter) socket() syscall.RawConn {
 	if w.rawConn != nil {
 		if socket, err := w.rawConn.SyscallConn(); err == nil {

@@ -13,10 +13,12 @@ import (
 	"raftlab/transport/auth"
 )
 
-// nodeDialer connects to the client ports of nodes. It is safe for concurrent use.
+// nodeDialer connects to the client ports of nodes. Every such connection must use it, so that it
+// crosses the simulated link. It is safe for concurrent use.
 type nodeDialer struct {
 	certificate *auth.Certificate // nil without TLS
 	log         *slog.Logger
+	links       clientPortLinks
 	// advertised and bound are the addresses of this node's own client port.
 	advertised string
 	bound      net.Addr
@@ -47,7 +49,7 @@ func (d *nodeDialer) status(ctx context.Context, id uint64, address string) (*cl
 // node must present a certificate for id, or for any node if id is 0.
 func (d *nodeDialer) options(id uint64) []grpc.DialOption {
 	liveness := &dial.Liveness{MinTimeout: dial.DeadConnTimeout, Log: d.log.With("peer", id, "port", "client")}
-	return []grpc.DialOption{d.certificate.DialOption(id), grpc.WithContextDialer(liveness.Dialer(d.dialClientPort))}
+	return append(d.links.dialOptions(id, liveness.Dialer(d.dialClientPort)), d.certificate.DialOption(id))
 }
 
 // dialClientPort opens a connection to a node's client port. A node connects to itself at its

@@ -58,10 +58,11 @@ func (n *Node) setUp(opts Options) error {
 	if err := n.setUpReplica(raftLog, pager); err != nil {
 		return err
 	}
+	n.member = newLocalMember(n.self, n.replica, n.disk)
+	n.setUpTransport(opts)
 	n.setUpAdministration(opts, pager)
 	n.setUpForwarder()
 	n.setUpServices(pager)
-	n.setUpTransport(opts)
 
 	// The replica doesn't report a membership that was restored from a snapshot.
 	if membership := n.store.Membership(); membership.GetClusterId() != 0 {
@@ -104,10 +105,10 @@ func (n *Node) setUpReplica(raftLog *storage.Memory, pager *scan.Pager) error {
 }
 
 func (n *Node) setUpAdministration(opts Options, pager *scan.Pager) {
-	n.member = newLocalMember(n.self, n.replica, n.disk)
 	n.dialer = &nodeDialer{
 		certificate: n.certificate,
 		log:         n.log,
+		links:       clientPortLinks{member: n.member, transport: n.transport},
 		advertised:  n.Addr(),
 		bound:       n.listeners.client.Addr(),
 		customDial:  opts.ClientDial,
@@ -160,7 +161,8 @@ func (n *Node) setUpServices(pager *scan.Pager) {
 
 	kvDesc := kvcodec.WithPutBuffers(*metering.WithReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
 
-	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, kvservice.NewInlineServer(n.kv, mayCall))
+	inline := kvservice.NewInlineServer(n.kv, mayCall)
+	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, inline, n.dialer.links)
 	n.clientServer.RegisterService(kvDesc, n.kv)
 	n.clientServer.RegisterService(metering.WithReservations(clusterv1.Cluster_ServiceDesc, n.store), cluster)
 	n.clientServer.RegisterService(metering.WithReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)

@@ -88,6 +88,17 @@ type meteredAddr struct {
 // RemoteAddr implements net.Conn.
 func (m *meteredConn) RemoteAddr() net.Addr { return meteredAddr{Addr: m.Conn.RemoteAddr(), conn: m} }
 
+// RemoteAddr returns the remote address of the RPC that ctx belongs to, as its listener reported it.
+// It returns nil unless the server has [Credentials].
+func RemoteAddr(ctx context.Context) net.Addr {
+	client, ok := peer.FromContext(ctx)
+	if !ok {
+		return nil
+	}
+	addr, _ := client.Addr.(meteredAddr)
+	return addr.Addr
+}
+
 // Read implements net.Conn.
 func (m *meteredConn) Read(p []byte) (int, error) {
 	if m.rejected {

@@ -42,7 +42,21 @@ type handshakingConn struct {
 	holdsCPU        atomic.Bool
 
 	limitUnsentOnce sync.Once
+
+	wrapOnce sync.Once
+	wrapper  atomic.Pointer[net.Conn] // set by Addr.WrapWrites
 }
+
+// writer returns the connection that takes the writes.
+func (c *handshakingConn) writer() net.Conn {
+	if wrapper := c.wrapper.Load(); wrapper != nil {
+		return *wrapper
+	}
+	return c.Conn
+}
+
+// Write implements net.Conn.
+func (c *handshakingConn) Write(p []byte) (int, error) { return c.writer().Write(p) }
 
 // moveToLocked moves the connection to the back of a stage, or out of all stages if stage is nil.
 // The caller must hold listener.mu.
@@ -143,13 +157,14 @@ func (c *handshakingConn) Close() error {
 	if c.state != nil {
 		_ = c.state.Close() // the connection's own error matters more
 	}
-	return c.Conn.Close()
+	c.wrapOnce.Do(func() {}) // nothing would close a later wrapper
+	return c.writer().Close()
 }
 
 // SyscallConn implements syscall.Conn. It fails until the handshake is done and the server has read
 // the whole preface, because the raw connection bypasses Read.
 func (c *handshakingConn) SyscallConn() (syscall.RawConn, error) {
-	if conn, ok := c.Conn.(syscall.Conn); ok && c.handshakeDone.Load() && c.prefaceReplayed.Load() {
+	if conn, ok := c.writer().(syscall.Conn); ok && c.handshakeDone.Load() && c.prefaceReplayed.Load() {
 		return conn.SyscallConn()
 	}
 	return nil, errors.ErrUnsupported
@@ -172,6 +187,12 @@ func (a Addr) ConnState() io.Closer { return a.conn.state }
 
 // Disconnect closes the connection and logs the reason, subject to rate limiting.
 func (a Addr) Disconnect(reason string) { a.conn.listener.reject(a.conn, reason) }
+
+// WrapWrites passes the socket to wrap, whose result takes over the connection's Write, Close and
+// SyscallConn. Only the first call has an effect, and none after the connection has been closed.
+func (a Addr) WrapWrites(wrap func(net.Conn) net.Conn) {
+	a.conn.wrapOnce.Do(func() { a.conn.wrapper.Store(new(wrap(a.conn.Conn))) })
+}
 
 // LimitUnsentBytes limits the data that the kernel buffers for the connection but hasn't sent yet,
 // so that the progress of writes reflects the client's progress. With megabytes in the socket

@@ -1,0 +1,96 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/tap"
+
+	"raftlab/internal/dial"
+	"raftlab/internal/h2"
+	"raftlab/kv/internal/inflight"
+	"raftlab/kv/internal/listener"
+	"raftlab/transport"
+)
+
+// nodeUserAgent, followed by a node's ID, starts the user agent of the calls that this node makes to
+// the client ports of others. Unlike metadata, a user agent adds no work to each call.
+const nodeUserAgent = "raftkv-node/"
+
+// clientPortLinks puts the connections from one node to the client port of another on the simulated
+// links. Each end sends over its own link, so requests and responses meet the faults of their
+// direction. It is safe for concurrent use.
+type clientPortLinks struct {
+	member    *localMember
+	transport *transport.Transport
+}
+
+// dialOptions returns the options that send requests over the link to a node, and that name this
+// node to it. If id is 0, the node is looked up by its address.
+func (l clientPortLinks) dialOptions(id uint64, connect dial.Func) []grpc.DialOption {
+	return []grpc.DialOption{
+		grpc.WithUserAgent(nodeUserAgent + strconv.FormatUint(l.member.id(), 10)),
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := connect(ctx, address)
+			if err != nil {
+				return nil, err
+			}
+			return l.transport.OverLink(conn, cmp.Or(id, l.nodeAt(address))), nil
+		}),
+	}
+}
+
+// nodeAt returns the ID of the node with a client address, or 0 if it is unknown.
+func (l clientPortLinks) nodeAt(address string) uint64 {
+	if address == l.member.self.GetAddress() {
+		return l.member.id()
+	}
+	for _, member := range l.member.Membership().GetNodes() {
+		if member.GetAddress() == address {
+			return member.GetId()
+		}
+	}
+	return 0
+}
+
+// routeResponses makes a connection respond over the link to the node that userAgent names, if any.
+// The name is not verified: it grants no privileges, and a node forwards the requests of anonymous
+// clients without its certificate.
+func (l clientPortLinks) routeResponses(remote net.Addr, userAgent string) {
+	rest, isNode := strings.CutPrefix(userAgent, nodeUserAgent)
+	if !isNode {
+		return
+	}
+	digits, _, _ := strings.Cut(rest, " ") // gRPC appends its own name
+	id, err := strconv.ParseUint(digits, 10, 64)
+	if addr, ok := remote.(listener.Addr); ok && err == nil {
+		addr.WrapWrites(func(conn net.Conn) net.Conn { return l.transport.OverLink(conn, id) })
+	}
+}
+
+// tapHandle returns a tap handle that routes the responses of grpc-go, and then calls next.
+func (l clientPortLinks) tapHandle(next tap.ServerInHandle) tap.ServerInHandle {
+	return func(ctx context.Context, info *tap.Info) (context.Context, error) {
+		for _, userAgent := range info.Header["user-agent"] {
+			l.routeResponses(inflight.RemoteAddr(ctx), userAgent)
+		}
+		return next(ctx, info)
+	}
+}
+
+// linkedInlineServer routes the responses of the inline server, which bypasses the tap handle.
+type linkedInlineServer struct {
+	h2.Limited
+
+	links clientPortLinks
+}
+
+// Admit implements h2.Limited.
+func (s linkedInlineServer) Admit(call *h2.Call, headerSize int) bool {
+	s.links.routeResponses(call.RemoteAddr(), call.UserAgent())
+	return s.Limited.Admit(call, headerSize)
+}
