@@ -177,7 +177,7 @@ func unknownFlagError(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 			names = append(names, flag.Name)
 		}
 	})
-	if similar := Suggest(name, names); similar != "" {
+	if similar := Suggest(setting.NameOf(name), names); similar != "" {
 		return Usagef("unknown flag %s (did you mean --%s?)", typed, similar)
 	}
 	return Usagef("unknown flag %s; see %s --help", typed, cmd.CommandPath())

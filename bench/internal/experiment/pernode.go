@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"raftlab/bench/cluster"
 	"raftlab/kv/node"
@@ -20,7 +21,7 @@ var leaderSettings = []string{
 	"inflight-messages", "inflight-read-rounds", "snapshot-rate",
 }
 
-const needsLeadership = "an event that changes the leader, because only the leader uses it and node 1 leads at first"
+const needsLeadership = "an event that changes the leader, because it applies only to followers, which do not use it"
 
 // ClusterConfig returns the configuration of the cluster, including the settings of its nodes.
 func (s *Settings) ClusterConfig() *cluster.Config {
@@ -43,7 +44,8 @@ func (s *Settings) NodeConfigs() []node.Config {
 }
 
 // WritePath returns the effective settings that a write meets until the leader changes. They are those
-// of the leader, with the lowest max-message-size of any node and the link to the nearest quorum.
+// of the leader, with the lowest max-message-size of any node, and the link and the disk that the
+// fastest quorum waits for.
 func (s *Settings) WritePath() node.Config {
 	if len(s.Cluster.PerNode) == 0 {
 		return s.Node.Effective()
@@ -51,8 +53,10 @@ func (s *Settings) WritePath() node.Config {
 	c := s.ClusterConfig()
 	path := c.NodeConfig(cluster.FirstLeader).Effective()
 	var links []node.Config
+	var diskDelays []time.Duration
 	for id := uint64(cluster.FirstLeader + 1); id <= uint64(c.Nodes); id++ {
 		path.MaxMessageSize = min(path.MaxMessageSize, c.NodeConfig(id).MaxMessageSize)
+		diskDelays = append(diskDelays, c.NodeConfig(id).DiskDelay)
 		links = append(links, c.LinkConfig(cluster.FirstLeader, id))
 	}
 	if len(links) == 0 {
@@ -64,10 +68,12 @@ func (s *Settings) WritePath() node.Config {
 		return cmp.Or(cmp.Compare(a.LinkDelay, b.LinkDelay),
 			cmp.Compare(cmp.Or(b.LinkBandwidth, unlimited), cmp.Or(a.LinkBandwidth, unlimited)))
 	})
-	decisive := links[c.Nodes/2-1] // to the follower that completes the quorum
-	path.LinkDelay = decisive.LinkDelay
-	path.LinkJitter = decisive.LinkJitter
-	path.LinkBandwidth = decisive.LinkBandwidth
+	slices.Sort(diskDelays)
+	last := c.Nodes/2 - 1 // the follower that completes the quorum
+	path.DiskDelay = max(path.DiskDelay, diskDelays[last])
+	path.LinkDelay = links[last].LinkDelay
+	path.LinkJitter = links[last].LinkJitter
+	path.LinkBandwidth = links[last].LinkBandwidth
 	return path
 }
 
@@ -109,7 +115,11 @@ func (s *Settings) setPerNode(field setting.Setting, value string) error {
 // setting has an effect if it has one on any node or link to which it applies.
 func (s *Settings) unmetOnAllNodes(key string) string {
 	name := setting.NameOf(key)
-	onlyFollowers := setting.IsPerNode(key) && !setting.NamesNode(key, cluster.FirstLeader) && len(s.Events) == 0
+	appliesToLeader := setting.NamesNode(key, cluster.FirstLeader) ||
+		setting.KeyFor(s.Cluster.PerNode, name, cluster.FirstLeader) == key
+	mayChangeLeader := func(step Step) bool { return step.Action != ActionJoin && step.Action != ActionReconnect }
+	onlyFollowers := !appliesToLeader && !slices.ContainsFunc(s.Events, mayChangeLeader)
+
 	even := *s
 	even.Cluster.PerNode = nil
 	var unmet string

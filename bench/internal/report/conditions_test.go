@@ -34,6 +34,14 @@ func TestConditionsNameWhatTheUserSet(t *testing.T) {
 	assert.Contains(t, visibleText(renderHTML(t, r)), "chunk-size 4KiB")
 }
 
+func TestConditionsNameDistantNodes(t *testing.T) {
+	run := runAt(1000)
+	for _, v := range run.Variants {
+		v.Config["link-delay@2+3"] = "40ms"
+	}
+	assert.Contains(t, renderText(t, newReport(run)), " link-delay@2+3=40ms")
+}
+
 func TestConditionsNameTheStack(t *testing.T) {
 	run := runAt(1000)
 	for _, step := range []struct{ setting, first, second, want string }{

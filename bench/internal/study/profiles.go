@@ -129,7 +129,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 }
 
 // unsafeInPath matches what a shell or a file system might not accept in a name.
-var unsafeInPath = regexp.MustCompile(`[^\w=.-]+`)
+var unsafeInPath = regexp.MustCompile(`[^\w=@+.-]+`)
 
 // profileDir returns the directory for a variant's profiles, such as pprof/v02-batching=none.
 func profileDir(v *analysis.VariantSummary) string {

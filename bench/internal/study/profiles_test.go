@@ -71,3 +71,14 @@ func TestOverviewProfilesLongEnough(t *testing.T) {
 	l.Run(t, newRunner(t, "settings-short"))
 	assert.Greater(t, 73*window.Seconds(), float64(results.MinProfileSamples))
 }
+
+func TestProfileDirNamesTheNodes(t *testing.T) {
+	var dirs []string
+	l := labtest.Lab{Complete: func(j lab.Job, _ *results.Trial) {
+		if j.Profile != nil {
+			dirs = append(dirs, j.Profile.Dir)
+		}
+	}}
+	l.Run(t, newRunner(t, "vary: {codec@2+3: [proto, zero-copy]}\nbaseline: {codec@2+3: proto}\n"))
+	assert.Contains(t, dirs, "pprof/v01-codec@2+3=proto")
+}

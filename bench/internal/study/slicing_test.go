@@ -27,6 +27,7 @@ func TestWhichExperimentsUseShortSlices(t *testing.T) {
 		"a short duration": {rest: chunkSizes + "measure: {duration: 900ms}\n"},
 		"a WAL":            {fixed: ", storage: wal", rest: chunkSizes},
 		"a link delay":     {fixed: ", link-delay: 1ms", rest: chunkSizes},
+		"a distant node":   {fixed: ", link-delay@3: 1ms", rest: chunkSizes},
 		"a slow link":      {fixed: ", link-bandwidth: 10MB/s", rest: chunkSizes},
 		"an open loop":     {fixed: ", rate: 100", rest: chunkSizes},
 		"a mixed load":     {fixed: ", op: mixed", rest: chunkSizes},

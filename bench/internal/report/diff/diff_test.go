@@ -115,3 +115,13 @@ func TestUnusableValuesHaveNoChange(t *testing.T) {
 	_, err := Digest(a, side("b", run))
 	assert.EqualError(t, err, "no variant has a result in both runs: b has no valid trial")
 }
+
+func TestSettingOfSomeNodesIsADifference(t *testing.T) {
+	even := newRun("one", 1000, 16)
+	uneven := newRun("one", 1000, 16)
+	uneven.Variants[0].Config["max-message-size@3"] = "512"
+	assert.Regexp(t, `max-message-size@3 +4MiB +512 B`, text(t, side("a", even), side("b", uneven)))
+	reversed := text(t, side("a", uneven), side("b", even))
+	assert.Regexp(t, `max-message-size@3 +512 B +4MiB`, reversed)
+	assert.NotContains(t, reversed, "has recorded")
+}

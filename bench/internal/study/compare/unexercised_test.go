@@ -39,6 +39,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			name: "top of a curve", source: curve + "; fixed: {value-size: 250KiB}", slow: "chunk-size=64KiB",
 			counters: counters{results.CounterCommands: 100}, want: "^No advice on chunk-size=256KiB to 1MiB: ",
 		},
+		{name: "one node", source: "each: {batch-size@1: 1MiB}", want: "^No advice on batch-size@1: "},
 		{name: "strategies", source: "vary: {chunking: [fragment, raft]}", want: "^No advice on chunking: "},
 		{name: "short batches", source: counts, want: "^No advice on batch-count: .* Try more clients"},
 		{name: "long batches", source: counts, counters: counters{results.CounterCommands: 9000}, want: "^Keep"},

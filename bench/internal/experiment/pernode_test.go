@@ -1,0 +1,116 @@
+package experiment
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// expandLines expands an experiment whose lines are separated by semicolons.
+func expandLines(source string) (*Matrix, error) {
+	e, err := Parse([]byte("name: x\n"+strings.ReplaceAll(source, "; ", "\n")), "x.yaml", NewRegistry())
+	if err != nil {
+		return nil, err
+	}
+	return Expand(e)
+}
+
+func TestPerNodeErrors(t *testing.T) {
+	for fixed, want := range map[string]string{
+		"link-delay@4: 1ms":                          "link-delay@4=1ms refers to node 4, but nodes=3",
+		"link-delay@0: 1ms":                          "must name nodes by their IDs",
+		"link-delay@leader: 1ms":                     "must name nodes by their IDs",
+		"link-delay@3+2: 1ms":                        "in ascending order",
+		"link-delay@1+2: 1ms, link-delay@2: 2ms":     "link-delay@2=2ms overlaps with link-delay@1+2=1ms",
+		"link-delay@1+2+3: 1ms":                      "for all links, use link-delay=1ms",
+		"link-delay@2: far":                          `link-delay@2="far" is not a duration`,
+		"link-jitter@3: 1ms":                         "between nodes 1 and 3: link-jitter=1ms exceeds the delay",
+		"link-dely@2: 1ms":                           "did you mean link-delay?",
+		"tick@2: 1s":                                 "tick must be the same on all of them",
+		"storage@2: wal":                             "storage must be the same on all of them",
+		"clients@2: 4":                               "clients is not a setting of a raftkv node",
+		"gomaxprocs@2: 1":                            "requires topology=processes",
+		"disk-delay@1: 1ms":                          "disk-delay@1=1ms has no effect without storage=wal",
+		"batching@3: none":                           "batching@3=none has no effect without an event",
+		"batching: none, batching@1: linger":         "batching=none has no effect without an event",
+		"snapshot-rate@3: 1MB/s, events: join at 1s": "has no effect without an event that changes the leader",
+		"chunk-size: 1MiB, max-message-size@3: 1KiB": "node 3: chunk-size=1MiB exceeds max-message-size=1KiB",
+		"link-delay@3: 1ms, topology: external":      "remove --endpoints",
+		"link-delay@3: 1ms, target: etcd":            "requires target=raftkv",
+		"codec@3: proto, topology: kubernetes":       "only the link-* settings can differ there",
+
+		"chunking: none, value-size: 1MiB, max-message-size@3: 64KiB": "does not fit into max-message-size=64KiB",
+	} {
+		_, err := expandLines("fixed: {" + fixed + "}")
+		assert.ErrorContains(t, err, want, fixed)
+	}
+}
+
+func TestPerNodeSettingsAreRecorded(t *testing.T) {
+	for _, fixed := range []string{
+		"link-delay@2+3: 1ms, topology: kubernetes",
+		"linger: 5ms, batching@1: linger",
+		"link-seed: 7, link-drop@3: 0.1",
+		"batching@2: none, events: transfer-leadership at 1s",
+		"chunk-size: 1MiB, chunk-size@3: 1KiB, max-message-size@3: 1KiB",
+	} {
+		m, err := expandLines("fixed: {" + fixed + "}")
+		require.NoError(t, err, fixed)
+		for field := range strings.SplitSeq(fixed, ", ") {
+			key, value, _ := strings.Cut(field, ": ")
+			assert.Equal(t, value, m.Variants[0].Config[key], fixed)
+		}
+	}
+}
+
+func TestPerNodeVariants(t *testing.T) {
+	// Each name is followed by the ID of the variant's baseline.
+	for source, want := range map[string]string{
+		"each: {max-message-size@3: [4MiB, 1024]}":            "default, max-message-size@3=1KiB v01",
+		"each: {chunk-size@1: 1KiB}":                          "default, chunk-size@1=1KiB v01",
+		"vary: {nodes: [3, 5]}; fixed: {link-delay@4+5: 1ms}": "nodes=5",
+
+		"vary: {chunk-size@1: [1KiB, auto]}; baseline: {chunk-size@1: auto}": "chunk-size@1=1KiB v02, chunk-size@1=1MiB",
+
+		"vary: {storage: [memory, wal], sync@3: [batched, never]}": "storage=memory, storage=wal/sync@3=batched, " +
+			"storage=wal/sync@3=never",
+	} {
+		m, err := expandLines(source)
+		require.NoError(t, err, source)
+		var names []string
+		for _, v := range m.Measured() {
+			names = append(names, strings.TrimSpace(v.Name+" "+v.BaselineID))
+		}
+		assert.Equal(t, want, strings.Join(names, ", "), source)
+	}
+}
+
+func TestEachNodeDerivesItsOwnDefaults(t *testing.T) {
+	m, err := expandLines("fixed: {max-message-size@3: 64KiB}")
+	require.NoError(t, err)
+	configs := m.Variants[0].Settings.NodeConfigs()
+	assert.Equal(t, "1MiB", configs[0].ChunkSize.String())
+	assert.Equal(t, "64KiB", configs[2].ChunkSize.String())
+}
+
+func TestWritePathLeadsToTheNearestQuorum(t *testing.T) {
+	const delay = 40 * time.Millisecond
+	for nodes, want := range map[string]time.Duration{"4+5": 0, "1+2": delay, "3+4+5": delay} {
+		m, err := expandLines(strings.ReplaceAll(
+			"fixed: {nodes: 5, storage: wal, link-delay@N: 40ms, disk-delay@N: 40ms}", "N", nodes))
+		require.NoError(t, err)
+		path := m.Variants[0].Settings.WritePath()
+		assert.Equal(t, want, path.LinkDelay, nodes)
+		assert.Equal(t, want, path.DiskDelay, nodes)
+	}
+}
+
+func TestPerNodeLinksAndDisksAreConditions(t *testing.T) {
+	e, _, err := expandBuiltIn(t, "wan", "link-delay=0", "storage=wal", "link-delay@3=1ms,2ms", "disk-delay@3=0,1ms")
+	require.NoError(t, err)
+	assert.False(t, e.Baseline.has("link-delay@3"))
+	assert.False(t, e.Baseline.has("disk-delay@3"))
+}
