@@ -284,6 +284,11 @@ func TestDebugPortWithTLS(t *testing.T) {
 		_, err := labv1.NewLabClient(dialAs(t, dir, test.caller, addr)).Usage(ctx, &labv1.UsageRequest{})
 		assert.Equal(t, []any{test.metrics, test.pprof, test.lab}, []any{metrics, pprof, status.Code(err)},
 			"metrics, pprof and Lab for %s", test.caller)
+		if test.lab != codes.OK {
+			lab := labv1.NewLabClient(dialAs(t, dir, test.caller, addr))
+			_, err = lab.SetDiskFaults(ctx, &labv1.SetDiskFaultsRequest{Stall: true})
+			assert.Equal(t, test.lab, status.Code(err), "SetDiskFaults for %s", test.caller)
+		}
 	}
 }
 

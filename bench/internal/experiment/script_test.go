@@ -110,7 +110,12 @@ func TestInfeasiblePlans(t *testing.T) {
 			source: "fixed: {nodes: 1, events: transfer-leadership at 1s}",
 			want:   noVariant + `event "transfer-leadership at 1s" requires a follower, but nodes=1`,
 		},
+		{
+			source: "fixed: {events: stall-disk leader at 1s for 1s}",
+			want:   noVariant + "stalling a disk requires storage=wal; with storage=memory a node writes nothing to disk",
+		},
 		// These have at least one feasible variant.
+		{source: "fixed: {topology: kubernetes, storage: wal, events: stall-disk leader at 1s for 1s}"},
 		{source: "fixed: {topology: kubernetes, events: partition leader at 1s for 1s}"},
 		{source: "vary: {nodes: [1, 3], events: [kill 3 at 1s]}"},
 	} {

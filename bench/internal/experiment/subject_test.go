@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
 
@@ -119,4 +120,34 @@ func TestSettingOfOneTargetIsSkippedForTheOther(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, m.Skipped, 1)
 	assert.Equal(t, "sync=never: no effect on target=mystore", m.Skipped[0].String())
+}
+
+func TestDiskRequirements(t *testing.T) {
+	registerSystems(t)
+	const stall = "events=stall-disk 1 at 0s for 1ms"
+	for want, args := range map[string][]string{
+		"disk-delay=1ms has no effect without storage=wal": {"disk-delay=1ms"},
+		"has no effect without " + needsSimulatedDisk:      {"target=mystore", "storage=wal", "disk-delay=1ms"},
+		"stall-disk requires " + needsSimulatedDisk:        {"target=mystore", "storage=wal", stall},
+		"so the two cannot be compared":                    {"target=raftkv,mystore", "storage=wal", "disk-delay=1ms"},
+	} {
+		_, err := expandWith(t, "load", args...)
+		assert.ErrorContains(t, err, want)
+	}
+
+	e := mustLoad(t, "load")
+	e.Metric = results.MetricFsyncs
+	_, err := Expand(e)
+	require.ErrorContains(t, err, "metric fsyncs/op requires storage=wal")
+	require.NoError(t, set(e, "storage=wal"))
+	_, err = Expand(e)
+	assert.NoError(t, err)
+}
+
+// Nobody chooses a slow disk, so its values are not compared, and none of them is recommended.
+func TestDiskDelayIsACondition(t *testing.T) {
+	m, err := expandWith(t, "load", "storage=wal", "disk-delay=0s,10ms")
+	require.NoError(t, err)
+	require.Len(t, m.Variants, 2)
+	assert.Empty(t, m.Variants[1].BaselineID)
 }

@@ -15,7 +15,7 @@ import (
 // *results.UsageError if the user chose such a setting, and lists it as skipped otherwise.
 func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	// Infeasible candidates have already been skipped for a reason of their own.
-	isInfeasible := func(c candidate) bool { return m.design.infeasibleReason(&c) != "" }
+	isInfeasible := func(c candidate) bool { return m.infeasibleReason(&c) != "" }
 	candidates = slices.DeleteFunc(slices.Clone(candidates), isInfeasible)
 	if len(candidates) == 0 {
 		return nil

@@ -22,6 +22,10 @@ const (
 	podOverhead      = 4 * time.Second         // new pods on machines that have already pulled the image
 )
 
+// startupFsyncs is about how many fsyncs in a row it takes to start three raftkv nodes with a WAL and
+// to preload them.
+const startupFsyncs = 25
+
 // What is expected of another store, as long as the run has not observed it.
 const (
 	typicalStartTime = 1100 * time.Millisecond
@@ -74,6 +78,7 @@ func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration, policy 
 	case !v.Settings.Driver().IsRaftkv():
 		overhead = externalOverhead
 	}
+	overhead += startupFsyncs * v.Settings.Node.DiskDelay
 	return p.Warmup(v, policy) + window + overhead + p.preloadCost(&v.Settings)
 }
 

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // column shows one metric of each variant, both in the terminal and on the page.
@@ -76,7 +77,7 @@ func shownColumns(r *Report) []column {
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""
 
-	chunking := chunkingColumns(r, primary)
+	explanatory := explanatoryColumns(r, primary)
 	hasLimits := slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {
 		return LimitCell(&v).Text != ""
 	})
@@ -101,15 +102,38 @@ func shownColumns(r *Report) []column {
 		if hasLimits && (c.Key == results.MetricP50 || c.Key == results.MetricLeaderCPU) { // limitColumn needs the room
 			c.section = sectionMore
 		}
-		if slices.Contains(chunking, c.Key) {
+		if slices.Contains(explanatory, c.Key) {
 			c.section = ""
 		}
 		columns = append(columns, c)
 	}
 	// The terminal drops the columns on the right if it runs out of space.
-	isLeading := func(c column) bool { return c.Key == primary || c.Key == deltaKey || slices.Contains(chunking, c.Key) }
+	isLeading := func(c column) bool {
+		return c.Key == primary || c.Key == deltaKey || slices.Contains(explanatory, c.Key)
+	}
 	isTrailing := func(c column) bool { return !isLeading(c) }
 	return slices.Concat(slices.DeleteFunc(slices.Clone(columns), isTrailing), slices.DeleteFunc(columns, isLeading))
+}
+
+// explanatoryColumns returns the keys of the metrics that explain the primary metric of a run that
+// compares chunking or batching strategies, catch-up times or the latency of small requests. They
+// follow it in the main table.
+func explanatoryColumns(r *Report, primary string) []string {
+	isCompared := func(name string) bool {
+		isAxis := func(axis string) bool { return setting.NameOf(axis) == name }
+		return slices.ContainsFunc(r.VaryingAxes(), isAxis) && !slices.ContainsFunc(r.ConditionAxes(), isAxis)
+	}
+	switch {
+	case primary == results.MetricCatchUp:
+		return slices.Concat(joinMetrics, []string{results.MetricCatchUpMessages, results.MetricCatchUpResent})
+	case results.CostToLarge(primary) != "":
+		return []string{results.CostToLarge(primary)}
+	case isCompared("chunking"):
+		return []string{results.MetricChunksPerAppend}
+	case slices.ContainsFunc([]string{"batching", "linger", "batch-count", "batch-size"}, isCompared):
+		return []string{results.MetricFsyncs} // it has no value without a WAL
+	}
+	return nil
 }
 
 // numberColumns returns the columns of a table for the metrics with the given keys.

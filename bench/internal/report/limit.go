@@ -1,14 +1,11 @@
 package report
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/kv/setting"
 )
 
 // limitKey is the key of the column that says in words what happened at the message-size limit.
@@ -42,20 +39,4 @@ func LimitCell(v *analysis.VariantSummary) Cell {
 	retried := countAppends(results.MetricRetriedAppends, "rejected and retried in chunks")
 	dropped := countAppends(results.MetricDroppedAppends, "dropped as too large")
 	return Cell{Text: phrase.Join(", ", retried, dropped), Prose: true}
-}
-
-// chunkingColumns returns the keys of the metrics that explain the primary metric of a run that
-// compares chunking strategies, catch-up times or the latency of small requests. They follow it in the
-// main table.
-func chunkingColumns(r *Report, primary string) []string {
-	isChunking := func(axis string) bool { return setting.NameOf(axis) == "chunking" }
-	switch {
-	case primary == results.MetricCatchUp:
-		return slices.Concat(joinMetrics, []string{results.MetricCatchUpMessages, results.MetricCatchUpResent})
-	case results.CostToLarge(primary) != "":
-		return []string{results.CostToLarge(primary)}
-	case slices.ContainsFunc(r.VaryingAxes(), isChunking) && !slices.ContainsFunc(r.ConditionAxes(), isChunking):
-		return []string{results.MetricChunksPerAppend}
-	}
-	return nil
 }

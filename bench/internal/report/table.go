@@ -29,6 +29,10 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 	return []doc.Table{variantsTable(r, maxVariants)}
 }
 
+// maxConditionColumns is the number of conditions beyond which their columns would crowd out the
+// metrics, so that they become subheadings.
+const maxConditionColumns = 3
+
 // variantsTable returns the measured variants for the brief report, with as many columns as
 // fit. It omits those that curves show. If there are more than maxVariants others, it shows only
 // baselines and recommended variants.
@@ -37,7 +41,8 @@ func variantsTable(r *Report, maxVariants int) doc.Table {
 	// The number of keys merely follows from the value size.
 	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
 	hasLimits := list.Columns[len(list.Columns)-1].Key == limitKey
-	useSubheadings := hasLongValues(r.Summary.Results, axes) || hasLimits && len(axes) > 0
+	useSubheadings := len(axes) > maxConditionColumns || hasLongValues(r.Summary.Results, axes) ||
+		hasLimits && len(axes) > 0
 	if useSubheadings {
 		axes = nil
 	}

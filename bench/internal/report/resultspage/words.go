@@ -35,7 +35,7 @@ var conditionPhrases = map[string]string{
 
 // conditionOrder is the order of the phrases. Those of other settings follow alphabetically.
 var conditionOrder = []string{
-	"peer-transport", "max-message-size", "op", "value-size", "large-value-size", "clients", "rate",
+	"peer-transport", "max-message-size", "op", "value-size", "large-value-size", "clients", "rate", "storage",
 }
 
 // linkSettings are the settings that describeLink covers.
@@ -71,6 +71,8 @@ func describeCondition(name, value string) string {
 		return cmp.Or(phrase.Calls(value).Noun, phrase.Setting(name, value))
 	case "max-message-size":
 		return quantity + " limit"
+	case "disk-delay":
+		return quantity + " more per fsync"
 	case "value-size":
 		return quantity + " values"
 	case "large-value-size":

@@ -40,11 +40,11 @@ func TestRaftkvGuarantees(t *testing.T) {
 }
 
 func TestSpaceHasOnlyServerSettings(t *testing.T) {
-	s, err := newTestSpace(t, "link-delay=1ms conns=2 clients=8 batch-count=1")
+	s, err := newTestSpace(t, "storage=wal disk-delay=1ms link-delay=1ms conns=2 clients=8 batch-count=1")
 	require.NoError(t, err)
 	assert.Contains(t, s.Axes, experiment.Axis{Key: "batch-count", Values: []string{"1", "4096"}})
 	assert.Contains(t, s.Axes, experiment.Axis{Key: "grpc-server", Values: []string{"inline", "grpc-go"}})
-	for _, key := range []string{"link-delay", "conns", "clients", "tick", "chunk-size"} {
+	for _, key := range []string{"disk-delay", "link-delay", "conns", "clients", "tick", "chunk-size"} {
 		assert.False(t, slices.ContainsFunc(s.Axes, func(a experiment.Axis) bool { return a.Key == key }), key)
 	}
 }
