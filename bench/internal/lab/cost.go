@@ -22,8 +22,7 @@ const (
 	podOverhead      = 4 * time.Second         // new pods on machines that have already pulled the image
 )
 
-// startupFsyncs is about how many fsyncs in a row it takes to start three raftkv nodes with a WAL and
-// to preload them.
+// startupFsyncs is about how many fsyncs in a row it takes to start three raftkv nodes with a WAL.
 const startupFsyncs = 25
 
 // What is expected of another store, as long as the run has not observed it.
@@ -78,7 +77,7 @@ func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration, policy 
 	case !v.Settings.Driver().IsRaftkv():
 		overhead = externalOverhead
 	}
-	overhead += startupFsyncs * v.Settings.Node.DiskDelay
+	overhead += p.diskDelayCost(&v.Settings)
 	return p.Warmup(v, policy) + window + overhead + p.preloadCost(&v.Settings)
 }
 
@@ -168,6 +167,15 @@ func (p *Planner) preloadCost(s *experiment.Settings) time.Duration {
 	keys := float64(s.Load.Keys)
 	seconds := max(keys/typicalBatchedOpsPerSecond, keys*float64(s.MeanValueSize())/typicalBytesPerSecond)
 	return time.Duration(seconds * float64(time.Second))
+}
+
+// diskDelayCost returns the time that disk-delay adds to the start of a cluster and to its preload.
+func (p *Planner) diskDelayCost(s *experiment.Settings) time.Duration {
+	fsyncs := startupFsyncs
+	if p.needsPreload(s) { // a put waits for the fsync in progress, and then for its own
+		fsyncs += 2 * s.Load.Keys / max(preloadClients(s), bulkClients(s, s.Load.Keys, s.MeanValueSize()))
+	}
+	return time.Duration(fsyncs) * s.WritePath().DiskDelay
 }
 
 // pacingCost returns the time that a plan takes to preload and delete its keys, if a rate limits
