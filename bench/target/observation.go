@@ -15,7 +15,7 @@ type Observation struct {
 	// Term increases with each election. If several nodes claim leadership, the highest term wins.
 	Term uint64
 	// Applied is the node's position in the replicated log. raftbench compares it with the leader's
-	// to find out when a node has caught up, and whether a follower has stalled.
+	// during the load, to find out whether a follower has caught up, falls behind or has stalled.
 	Applied uint64
 	// Keys is the number of keys in the node's store, or 0 if that is unknown. raftbench divides the
 	// leader's by the time that a joining node takes to catch up.

@@ -61,6 +61,18 @@ func TestOneFailedTrial(t *testing.T) {
 	assert.Empty(t, run.InvalidTrials(), "the trials of a failed variant are not listed as invalid")
 }
 
+// There is no advice if a follower may not keep up, unless that was an exception.
+func TestFollowerInDoubt(t *testing.T) {
+	kinds := map[int]analysis.ResultKind{1: analysis.UseBest, len(runtest.Quiet): analysis.Inconclusive}
+	for affected, want := range kinds {
+		run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Scaled(2, runtest.Quiet)})
+		for _, trial := range runtest.TrialsOf(run, "v02")[:affected] {
+			trial.Warnings.Add(results.WarnFollowerBehind.New("node", 3, "lag", "500 ms"))
+		}
+		assert.Equal(t, want, analysis.Summarize(run).Results[0].Kind)
+	}
+}
+
 // Percentiles match those of a sorted list that has the failed operations at its end.
 func TestPercentilesIncludeFailedOperations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

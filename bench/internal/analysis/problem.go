@@ -36,7 +36,8 @@ type ProblemKind string
 const (
 	// ProblemFailed means that the variant cannot handle the load. Error says why.
 	ProblemFailed ProblemKind = "failed"
-	// ProblemLimit means that the variant stalls or rejects the values. Limit says which.
+	// ProblemLimit means that the variant stalls, leaves a follower behind or rejects the values. Limit
+	// says which.
 	ProblemLimit ProblemKind = "limit"
 	// ProblemUnmeasured means that the variant has no valid trial, because the run was interrupted
 	// or the load generator fell behind. Error may say why.
@@ -99,11 +100,11 @@ func (s *Samples) ErrorProblem(kind ProblemKind) *Problem {
 	return &Problem{Kind: kind, Error: firstLine}
 }
 
-// LimitProblem returns a problem that carries the variant's Limit. For a stalled follower, it also
+// LimitProblem returns a problem that carries the variant's Limit. For a lagging follower, it also
 // carries the error, which names the node and quotes the servers.
 func (s *Samples) LimitProblem() *Problem {
 	p := &Problem{Kind: ProblemLimit}
-	if s.Limit.Kind == results.LimitFollowerStalls {
+	if s.Limit.IsAboutFollower() {
 		p = s.ErrorProblem(ProblemLimit)
 	}
 	p.Limit = s.Limit

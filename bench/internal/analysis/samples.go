@@ -48,6 +48,7 @@ type Samples struct {
 	timeSeries       [][]results.Point               // of each valid trial
 	shortSliceTrials []*results.Trial                // the valid trials that were measured in short slices
 	censoredMetrics  []string                        // metrics for which some trial has only a bound
+	followerWarnings []results.Warning               // one of each valid trial that ended with a follower behind
 	isContradicted   bool                            // by the sustained check
 
 	slowestWriteNs   float64 // over the trials that recorded stages
@@ -114,6 +115,10 @@ func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*result
 	s.Samples += t.Operations
 	s.countOperations(t)
 	s.censoredMetrics = append(s.censoredMetrics, t.CensoredMetrics...)
+	isAboutFollower := func(w results.Warning) bool { return w.Kind == results.WarnFollowerBehind }
+	if i := slices.IndexFunc(t.Warnings, isAboutFollower); i >= 0 {
+		s.followerWarnings = append(s.followerWarnings, t.Warnings[i])
+	}
 	s.timeSeries = append(s.timeSeries, t.Series)
 	if t.ShortSlices != nil {
 		s.shortSliceTrials = append(s.shortSliceTrials, t)

@@ -339,7 +339,7 @@ func (a *Analyzer) brokeDown(id string) bool {
 		return false
 	}
 	errorRate := float64(t.Failed()) / float64(max(1, t.Failed()+t.Operations))
-	return t.Outcome == results.OutcomeFailed || len(t.Violations) > 0 ||
+	return t.Outcome == results.OutcomeFailed || len(t.Violations) > 0 || t.LeftFollowerBehind() ||
 		errorRate > a.samples[id].errorRate(results.AllOperations)+MaxExtraErrorRate
 }
 

@@ -113,8 +113,8 @@ type Policy struct {
 	// Limits, if not nil, makes each trial count the operations that exceed these latency limits.
 	Limits *results.SLO
 
-	// ToleratesStalls keeps measuring a variant whose replication stalls, because a lower load may
-	// work.
+	// ToleratesStalls keeps measuring a variant whose replication stalls or leaves a follower behind,
+	// because a lower load may work.
 	ToleratesStalls bool
 	// ToleratesFailedStarts keeps the run going however many clusters in a row fail to start.
 	ToleratesFailedStarts bool

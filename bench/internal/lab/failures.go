@@ -86,9 +86,6 @@ func limitOf(s *experiment.Settings, err error) *results.Limit {
 	if stall, ok := errors.AsType[*testbed.StallError](err); ok {
 		return &results.Limit{Kind: results.LimitStalls, Bytes: stall.Limit}
 	}
-	if errors.As(err, new(*testbed.LagError)) {
-		return &results.Limit{Kind: results.LimitFollowerStalls}
-	}
 	if s.HasOversizedValues() && status.Code(err) == codes.InvalidArgument {
 		return &results.Limit{Kind: results.LimitRejectsValues, Bytes: s.MaxValueSize()}
 	}

@@ -9,14 +9,15 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 )
 
-// This file looks at the nodes after a trial, for the failures that its clients cannot see or
-// explain.
+// This file watches the nodes for the failures that a trial's clients cannot see or explain.
 
 const (
 	// followerPatience is how long a follower that is behind may stand still, not counting the time to
@@ -27,9 +28,51 @@ const (
 	slowSnapshotRate = 20e6
 	// maxSnapshotTime is the longest that a trial waits for such a snapshot.
 	maxSnapshotTime = time.Minute
+
+	// The applied indexes of raftkv are sampled lagSamples times per window, but at most once per
+	// minLagInterval. The status of another store may be a whole page of metrics, which costs more.
+	lagSamples          = 20
+	minLagInterval      = 200 * time.Millisecond
+	otherLagSamples     = 8
+	minOtherLagInterval = time.Second
 )
 
-// checkNodes fails the trial if a node has crashed, or if a follower has stopped replicating.
+// monitorLag returns a monitor for a load that is about to start. It leaves an external store alone,
+// whose endpoints need not be single nodes, and whose lag may be due to other clients.
+func (t *trial) monitorLag(ctx context.Context) *lag.Monitor {
+	s := &t.variant.Settings
+	bed := t.launch.bed
+	interval := max(minOtherLagInterval, t.batch.Window/otherLagSamples)
+	if bed.HasStatus {
+		interval = max(minLagInterval, t.batch.Window/lagSamples)
+	}
+	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: simulatedLag(s)}
+	if bed.Observe != nil && s.Driver().ReportsApplied && s.Cluster.Topology != cluster.External {
+		cfg.Observe = bed.ObserveProgress
+	}
+	m := lag.New(cfg)
+	if bed.CutOff != nil {
+		m.Excuse(bed.CutOff)
+	}
+	m.BeginLoad(ctx)
+	return m
+}
+
+// simulatedLag returns the lag that a variant's delays can cause in a follower that keeps up. An entry
+// may have to wait for the previous one, so each delay counts twice.
+func simulatedLag(s *experiment.Settings) time.Duration {
+	var added, disk time.Duration
+	for _, step := range s.Events {
+		added = max(added, step.Delay)
+	}
+	for _, cfg := range s.NodeConfigs() {
+		disk = max(disk, cfg.DiskDelay)
+	}
+	link := s.ClusterConfig().WorstLink()
+	return 2 * (link.LinkDelay + link.LinkJitter + added + disk)
+}
+
+// checkNodes fails the trial if a node has crashed, or if a follower does not keep up.
 func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 	bed := t.launch.bed
 	if err := bed.CheckCrashes(); err != nil { // a trial with events does not watch for exits
@@ -43,19 +86,24 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 	if transfer <= maxSnapshotTime {
 		patience += transfer
 	}
-	switch err := bed.CheckFollowers(ctx, patience, m.before); {
-	case err == nil, ctx.Err() != nil:
+	errs, warnings := m.followers.Judge(ctx, patience, time.Duration(t.result.Service[results.AllOperations].P50Ns))
+	if ctx.Err() != nil {
 		return ctx.Err()
-	case errors.Is(err, testbed.ErrNoStatus):
-		t.result.Warnings.Add(results.WarnFollowerUnknown.New("error", err))
-	case transfer > maxSnapshotTime:
-		t.result.Warnings.Add(results.WarnFollowerStalled.New("error", err))
-	default:
-		if !t.batch.Policy.ToleratesStalls {
-			err = load.Permanent(err)
+	}
+	t.result.Warnings.Add(warnings...)
+	for _, err := range errs {
+		if err.Kind == results.LimitFollowerStalls && transfer > maxSnapshotTime {
+			t.result.Warnings.Add(results.WarnFollowerStalled.New("error", err))
+			continue
 		}
-		t.fail(err)
+		if t.batch.Policy.ToleratesStalls {
+			t.fail(err)
+		} else {
+			t.fail(load.Permanent(err))
+		}
+		t.result.Limit = &results.Limit{Kind: err.Kind}
 		t.result.Warnings = nil // they would ask for a longer window, which cannot help
+		break
 	}
 	return nil
 }
@@ -107,7 +155,7 @@ func (t *trial) keepOutput() {
 }
 
 // addQuote appends a quote to the trial's problem, and to that with which later trials will fail.
-// raftkv's own limits are explained without one.
+// Of the limits, only a stalled follower needs one to be explained.
 func (t *trial) addQuote(quote string) {
 	if limit := t.result.Limit; quote == "" || limit != nil && limit.Kind != results.LimitFollowerStalls {
 		return

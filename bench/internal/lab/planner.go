@@ -3,6 +3,7 @@ package lab
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -104,6 +105,12 @@ func (p *Planner) CanInterleave() bool {
 		return false
 	}
 	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {
+		// A simulated link keeps delivering between slices, which would hide the lag of a distant follower.
+		for key := range v.Settings.Cluster.PerNode {
+			if strings.HasPrefix(key, "link-") {
+				return true
+			}
+		}
 		// An open loop measures tail latency, which needs an uninterrupted window: queues take time
 		// to build up, and servers do periodic work.
 		return v.Settings.Cluster.Topology != cluster.Processes || v.Settings.Load.Rate > 0

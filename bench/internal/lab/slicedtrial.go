@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -21,8 +22,9 @@ type slicedTrial struct {
 	trial    *trial
 	suspends bool // the servers are suspended between the slices
 
-	pool   *load.Pool
-	before testbed.Sample // taken after the warm-up
+	pool      *load.Pool
+	followers *lag.Monitor
+	before    testbed.Sample // taken after the warm-up
 	// generatorUsage is the resource usage of this process during the trial's slices.
 	generatorUsage results.Process
 	// serverCPU holds the CPU seconds that each server used during the trial's slices, and
@@ -67,6 +69,7 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	if t.pool, err = t.trial.generator.newPool(ctx, cfg); err != nil {
 		return err
 	}
+	t.followers = t.trial.monitorLag(ctx)
 	return t.runWarmup(ctx, cfg.Warmup)
 }
 
@@ -74,6 +77,7 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) error {
 	alive, cancel := t.trial.watch(ctx, false)
 	defer cancel()
+	t.followers.Resume()
 	start := time.Now()
 	warmup, err := t.pool.RunSlice(alive, duration, 0)
 	if err != nil {
@@ -89,6 +93,8 @@ func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) err
 		clients := t.trial.variant.Settings.Load.Clients
 		t.meanLatency = time.Since(start) * time.Duration(clients) / time.Duration(warmup.Operations)
 	}
+	t.followers.Pause(ctx)
+	t.followers.BeginWindow()
 	t.before = t.trial.sample(ctx)
 	return t.signal(syscall.SIGSTOP)
 }
@@ -146,6 +152,7 @@ func (t *slicedTrial) runSlice(
 	t.accumulateServerCPU(-1)
 	before := process.Usage(nil)
 	var suspendErr error
+	t.followers.Resume()
 	start := time.Now()
 	t.pool.OnSliceEnd = func() {
 		t.trial.loadTime += time.Since(start)
@@ -155,6 +162,7 @@ func (t *slicedTrial) runSlice(
 		t.generatorUsage.AllocBytes += used.AllocBytes
 		t.generatorUsage.AllocCount += used.AllocCount
 		t.accumulateServerCPU(1)
+		t.followers.Pause(alive)
 		suspendErr = t.signal(syscall.SIGSTOP)
 	}
 	iv, err := run(alive, skip, length)
@@ -189,12 +197,13 @@ func (t *slicedTrial) evaluate(ctx context.Context) error {
 	if err := t.signal(syscall.SIGCONT); err != nil {
 		return err
 	}
-	m := &measurement{load: t.pool.Recording(), before: t.before, wasSuspended: t.suspends}
+	m := &measurement{load: t.pool.Recording(), before: t.before, followers: t.followers, wasSuspended: t.suspends}
 	m.after = t.trial.sample(ctx)
 	// gRPC may have closed a connection while the node was suspended, and needs a retry to reconnect.
 	for retries := 0; m.after.Nodes() < m.before.Nodes() && retries < 3; retries++ {
 		m.after = t.trial.sample(ctx)
 	}
+	t.followers.EndSlices()
 	t.trial.evaluate(m)
 	t.attributeUsage(&t.trial.result, m.load)
 	return t.trial.decideOutcome(ctx, m)

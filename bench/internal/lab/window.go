@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/lab/generator"
+	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -76,6 +77,13 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 		defer func() { err = errors.Join(err, profiler.Close()) }()
 	}
 
+	followers := t.monitorLag(ctx)
+	var sampler sync.WaitGroup
+	defer sampler.Wait()
+	samplerCtx, stopSampler := context.WithCancel(ctx)
+	defer stopSampler()
+	sampler.Go(func() { followers.Run(samplerCtx) })
+
 	monitorCtx, stopMonitor := context.WithCancel(ctx)
 	defer stopMonitor()
 	var monitor sync.WaitGroup
@@ -83,11 +91,12 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			windowStart := time.Now()
+			followers.BeginWindow()
 			t.hasWindow.Store(true)
 			if profiler != nil {
 				profiler.Start(monitorCtx, t.interrupt)
 			}
-			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &task.Load) })
+			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &task.Load, followers) })
 		}
 		if t.timeline != nil {
 			t.timeline.add(ctx, iv)
@@ -103,6 +112,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 		stopMonitor()
 	}
 	monitor.Wait()
+	stopSampler()
 	if ctx.Err() == nil && alive.Err() != nil { // a server has exited, or replication has stalled
 		t.fail(context.Cause(alive))
 		return nil
@@ -149,16 +159,18 @@ func (t *trial) profileContention(ctx context.Context, profiler *profile.Profile
 
 // monitorWindow samples all counters at both ends of the window and injects the planned events in
 // between. The events start after the first sample, which would otherwise block on a paused node.
-func (t *trial) monitorWindow(ctx context.Context, start time.Time, cfg *load.Config) measurement {
+func (t *trial) monitorWindow(
+	ctx context.Context, start time.Time, cfg *load.Config, followers *lag.Monitor,
+) measurement {
 	end := start.Add(cfg.Duration)
 	window, cancelWindow := context.WithDeadline(ctx, end)
 	defer cancelWindow()
 	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(cfg.RecoveryTimeout))
 	defer cancelRecovery()
-	m := measurement{before: t.sample(ctx)}
+	m := measurement{before: t.sample(ctx), followers: followers}
 
 	if s := &t.variant.Settings; len(s.Events) > 0 {
-		m.events = fault.Start(window, recovery, start, t.launch.bed, s)
+		m.events = fault.Start(window, recovery, start, t.launch.bed, followers, s)
 		defer m.events.Wait()
 	}
 
@@ -169,7 +181,10 @@ func (t *trial) monitorWindow(ctx context.Context, start time.Time, cfg *load.Co
 		cancelRecovery()
 	}
 	if ctx.Err() == nil {
+		var last sync.WaitGroup
+		last.Go(func() { followers.EndLoad(ctx) })
 		m.after = t.sample(ctx)
+		last.Wait()
 	}
 	return m
 }

@@ -22,7 +22,7 @@ func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []d
 		describeFailure(v),
 		doc.Paragraph{Text: origin, Tone: doc.Soft},
 		detailedMetrics(v, columns),
-		figures(timeSeriesCharts(r.Run, v.Variant.ID)),
+		detailCharts(r.Run, v.Variant.ID),
 		profile,
 	}
 }
@@ -33,7 +33,7 @@ func loadDetailsSection(r *Report, columns []column) doc.Section {
 	v := &r.Summary.Variants[0]
 	return doc.Section{ID: "details", Title: "Details", Detail: doc.Full, Blocks: []doc.Block{
 		describeFailure(v),
-		figures(timeSeriesCharts(r.Run, v.Variant.ID)),
+		detailCharts(r.Run, v.Variant.ID),
 		doc.Fold{Title: "All metrics", Blocks: []doc.Block{detailedMetrics(v, columns)}},
 	}}
 }

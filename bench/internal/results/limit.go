@@ -24,10 +24,21 @@ const (
 	// LimitFollowerStalls means that a follower was behind and not advancing when the trial ended, for
 	// a reason that only the servers know. Bytes is 0, and the trial's Problem has the details.
 	LimitFollowerStalls LimitKind = "follower-stalls"
+	// LimitFollowerFallsBehind is like LimitFollowerStalls for a follower that advances, but whose lag
+	// keeps growing, or that needs one snapshot after another.
+	LimitFollowerFallsBehind LimitKind = "follower-falls-behind"
+	// LimitNoCatchUp is LimitFollowerFallsBehind for a node that has joined or returned, and has not
+	// caught up since.
+	LimitNoCatchUp LimitKind = "no-catch-up"
 	// LimitRejectsValues means that the leader rejected the puts, because values of more than about
 	// Bytes do not fit into one message.
 	LimitRejectsValues LimitKind = "rejects-values"
 )
+
+// IsAboutFollower reports whether a follower did not keep up while the quorum carried on. l may be nil.
+func (l *Limit) IsAboutFollower() bool {
+	return l != nil && (l.Kind == LimitFollowerStalls || l.Kind == LimitFollowerFallsBehind || l.Kind == LimitNoCatchUp)
+}
 
 // LimitOf returns the Limit that a pilot or a measured trial of a variant ran into, or nil.
 func (r *Run) LimitOf(variantID string) *Limit {
@@ -70,6 +81,8 @@ const (
 	CounterSnapshotsTaken = "snapshots_taken" // for followers
 	CounterSnapshotsSaved = "snapshots_saved" // to disk
 	CounterElections      = "elections_won"
+
+	CounterSnapshotsInstalled = "snapshots_installed" // received from a leader
 )
 
 // The keys of the metrics that describe chunking.

@@ -115,7 +115,7 @@ func (s *SLO) Met(t *Trial) (bool, error) {
 		return false, nil
 	case t.Outcome == OutcomeInvalid:
 		return false, errors.New(t.Problem)
-	case t.Operations == 0:
+	case t.Operations == 0, t.LeftFollowerBehind():
 		return false, nil
 	}
 	return s.Latency(t.Response) < float64(s.LimitNs), nil
@@ -125,7 +125,7 @@ func (s *SLO) Met(t *Trial) (bool, error) {
 // service times alone would have met the SLO.
 func (s *SLO) MissedDueToLag(t *Trial) bool {
 	lagged := t.Outcome == OutcomeLate || t.Outcome == OutcomeOK && t.LagFraction > NotableLagFraction
-	return lagged && s.Latency(t.Service) < float64(s.LimitNs)
+	return lagged && !t.LeftFollowerBehind() && s.Latency(t.Service) < float64(s.LimitNs)
 }
 
 // Latency returns the percentile in nanoseconds that must stay below the limit, given

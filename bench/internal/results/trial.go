@@ -65,7 +65,7 @@ type Trial struct {
 	// Problem explains an outcome other than OutcomeOK.
 	Problem string `json:"problem,omitempty"`
 	// Limit is set if the trial failed because the load exceeded the message-size limit, or because a
-	// follower stalled.
+	// follower did not keep up.
 	Limit *Limit `json:"limit,omitempty"`
 	// Warnings describe anomalies that do not invalidate the trial.
 	Warnings Warnings `json:"warnings,omitempty"`
@@ -132,6 +132,9 @@ type Trial struct {
 
 	// Series is the time series of the window, with one point per interval.
 	Series []Point `json:"series,omitempty"`
+	// FollowerLags has a time series for each follower. It is nil at --endpoints, if the nodes report no
+	// applied index, and in runs of versions 0.1.0 and 0.2.0.
+	FollowerLags []FollowerLag `json:"follower_lags,omitempty"`
 	// Timeline replaces Series in a sustained trial. It covers the whole load, even if the trial was
 	// stopped early.
 	Timeline []TimelinePoint `json:"timeline,omitempty"`

@@ -36,6 +36,8 @@ const (
 	WarnInaccurateLatency  WarningKind = "inaccurate-latency"
 	WarnFollowerUnknown    WarningKind = "follower-unknown"
 	WarnFollowerStalled    WarningKind = "follower-stalled"
+	WarnFollowerBehind     WarningKind = "follower-behind"
+	WarnRepeatedSnapshots  WarningKind = "repeated-snapshots"
 	WarnUnknownSenders     WarningKind = "unknown-senders"
 	WarnFastPuts           WarningKind = "fast-puts"
 	WarnFastGets           WarningKind = "fast-gets"
@@ -205,6 +207,17 @@ var wordings = []wording{
 		kind:   WarnNotCaughtUp,
 		fact:   "a node did not catch up under load, so the catch-up time is a lower bound",
 		remedy: "use a longer --duration",
+	},
+	{
+		kind: WarnFollowerBehind,
+		fact: "node {{.node}} ended more than {{.lag}} behind the leader{{with .variant}} with {{.}}{{end}}, " +
+			"and may not keep up",
+		remedy: "use a longer --duration",
+	},
+	{
+		kind:   WarnRepeatedSnapshots,
+		fact:   "node {{.node}} needed repeated snapshots",
+		remedy: "let the leader retain more of its log (log-retention in raftkv)",
 	},
 	{
 		kind:   WarnDowntimeUnknown,

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,19 +9,11 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
-	"raftlab/internal/timer"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	"raftlab/transport"
-)
-
-// A node that is catching up is polled at intervals of a fraction of the time that it has taken so
-// far. That bounds the relative error, and keeps the polls from taking much of its CPU time.
-const (
-	catchUpResolution      = 0.02
-	minCatchUpPollInterval = 2 * time.Millisecond
 )
 
 // trafficTimeout limits the wait for the leader's counters.
@@ -33,6 +26,8 @@ type catchUp struct {
 	traffic *sentTraffic // what the node had been sent at the start, or nil if that is unknown
 	// lacksAllKeys is false for a node that already has an unknown part of the data.
 	lacksAllKeys bool
+
+	period *lag.Period // set by timeCatchUp
 }
 
 // join adds an empty node to the cluster as a learner. The time that its process takes to start is
@@ -40,7 +35,7 @@ type catchUp struct {
 //
 // Once it has begun, it may outlast the window: some stores respond only when the node has caught
 // up.
-func (inj *Injector) join(window context.Context) error {
+func (inj *Injector) join() error {
 	ctx := inj.recovery
 	inj.logEvent(experiment.ActionJoin, 0, "an empty node joined")
 	n, err := inj.bed.Nodes.StartEmptyNode(ctx)
@@ -52,7 +47,7 @@ func (inj *Injector) join(window context.Context) error {
 	if err != nil {
 		return err
 	}
-	inj.timeCatchUp(window, catchUp{node: n, start: start, traffic: before, lacksAllKeys: true})
+	inj.timeCatchUp(catchUp{node: n, start: start, traffic: before, lacksAllKeys: true})
 	return nil
 }
 
@@ -78,101 +73,82 @@ func (inj *Injector) reconnect(ctx context.Context) error {
 	if err := inj.bed.Nodes.RestoreLinksAround(ctx, n); err != nil {
 		return err
 	}
-	inj.timeCatchUp(ctx, c)
+	inj.timeCatchUp(c)
 	return nil
 }
 
 // timeReturn measures the catch-up of a node whose pause or partition has just ended. Some stores
 // have their outage only then, so a window that ends before the node has caught up is too short.
-func (inj *Injector) timeReturn(window context.Context, n *cluster.Node) {
-	if inj.bed.Observe != nil && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
-		inj.timeCatchUp(window, catchUp{node: n, start: time.Now()})
+func (inj *Injector) timeReturn(n *cluster.Node) {
+	if inj.followers.IsActive() && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
+		inj.timeCatchUp(catchUp{node: n, start: time.Now()})
 	}
 }
 
-// timeCatchUp measures, in the background, the time until a node has applied everything that the
-// leader has applied by now. The time is a lower bound if the node never catches up, or does so
-// only after the window, because catching up is easier without load.
-func (inj *Injector) timeCatchUp(window context.Context, c catchUp) {
-	n, start, before := c.node, c.start, c.traffic
-	if inj.bed.Observe == nil {
-		inj.logEvent("", n.ID, "it is unknown whether node %d caught up: the nodes report no status", n.ID)
+// timeCatchUp waits, in the background, until a node has caught up with the leader.
+func (inj *Injector) timeCatchUp(c catchUp) {
+	id := c.node.ID
+	if !inj.followers.IsActive() {
+		inj.logEvent("", id, "it is unknown whether node %d caught up: the nodes report no applied index", id)
 		return
 	}
+	c.period = inj.followers.Return(c.node, c.start)
+	inj.catchUps = append(inj.catchUps, c)
 	inj.pollers.Go(func() {
-		ctx := inj.recovery
-		var leader *cluster.Node
-		var goal target.Observation // the leader's state at the start
-		recordTime := func(censored bool) {
-			elapsed := inj.recordWait(&inj.catchUpTime, start, censored)
-			if c.lacksAllKeys {
-				inj.recordJoin(goal.Keys, elapsed, censored)
-			}
+		var after *sentTraffic
+		if inj.followers.Await(inj.recovery, c.period) {
+			after = inj.trafficTo(inj.recovery, id)
 		}
-		hasCaughtUp := func(status *target.Observation) bool {
-			// A deposed leader that has not stepped down has a log of its own, however long that is.
-			isRival := status.IsLeader && n != leader && status.Term <= goal.Term
-			return status.Applied >= goal.Applied && !isRival
-		}
-		unreported := false // the store does not report how much it has applied
-		for {
-			if goal.Applied == 0 {
-				if current, status, err := inj.observeLeader(ctx, n); err == nil {
-					leader = current
-					goal = *status
-					unreported = goal.Applied == 0
-				}
-			} else if status, err := inj.bed.Observe(ctx, n); err == nil && hasCaughtUp(status) {
-				inj.logEvent("", n.ID, "node %d caught up", n.ID)
-				recordTime(window.Err() != nil)
-				inj.recordTraffic(before, inj.trafficTo(ctx, n.ID))
-				return
-			}
-
-			if unreported && window.Err() != nil {
-				inj.logEvent("", n.ID, "it is unknown whether node %d caught up: the leader reports no applied writes", n.ID)
-				return
-			}
-			interval := max(minCatchUpPollInterval, time.Duration(catchUpResolution*float64(time.Since(start))))
-			if n.Exited() || timer.Sleep(ctx, interval) != nil {
-				inj.logEvent("", n.ID, "node %d still had not caught up", n.ID)
-				recordTime(true)
-				inj.recordTraffic(before, nil)
-				return
-			}
-		}
+		inj.recordTraffic(c.traffic, after)
 	})
 }
 
-// recordJoin records the rate at which an empty node caught up with a store of the given number of
-// keys, unless another node was slower. If elapsed is censored, the rate is an upper bound.
-func (inj *Injector) recordJoin(keys uint64, elapsed time.Duration, censored bool) {
-	if keys == 0 {
-		return
-	}
-	// The load has written all keys, and the size of a value depends only on its key.
-	valueBytes := keys * uint64(inj.valueSize)
-	join := &results.Join{Keys: keys, ValueBytes: valueBytes, Seconds: elapsed.Seconds()}
+// recordCatchUps adds the longest catch-up, the slowest join and an event for each catch-up to a trial.
+// The time is a lower bound if a node never caught up, or did so only after the window, because
+// catching up is easier without load.
+func (inj *Injector) recordCatchUps(t *results.Trial) {
+	var timeCensored, joinCensored bool
+	for _, c := range inj.catchUps {
+		result, isKnown := inj.followers.CatchUp(c.period)
+		format := "node %d caught up"
+		if !isKnown {
+			format = "it is unknown whether node %d caught up: the leader reports no applied writes"
+		} else if !result.Done {
+			format = "node %d still had not caught up"
+		}
+		t.Events = append(t.Events, results.Event{
+			OffsetS:     c.start.Add(result.Time).Sub(inj.windowStart).Seconds(),
+			Description: fmt.Sprintf(format, c.node.ID),
+			Node:        c.node.ID,
+		})
+		if !isKnown {
+			continue
+		}
 
-	inj.mu.Lock()
-	defer inj.mu.Unlock()
-	if inj.slowestJoin == nil || join.KeysPerS() < inj.slowestJoin.KeysPerS() {
-		inj.slowestJoin = join
+		seconds := result.Time.Seconds()
+		t.CatchUpS = max(t.CatchUpS, seconds)
+		timeCensored = timeCensored || !result.UnderLoad
+		if c.lacksAllKeys && result.Keys > 0 {
+			// The load has written all keys, and the size of a value depends only on its key.
+			join := &results.Join{Keys: result.Keys, ValueBytes: result.Keys * uint64(inj.valueSize), Seconds: seconds}
+			if t.Join == nil || join.KeysPerS() < t.Join.KeysPerS() {
+				t.Join = join
+			}
+			joinCensored = joinCensored || !result.UnderLoad
+		}
 	}
-	inj.joinCensored = inj.joinCensored || censored
-}
+	slices.SortStableFunc(t.Events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
 
-// observeLeader waits until the cluster has a leader, and returns it with its state. The lagging
-// node may wrongly claim to be that leader.
-func (inj *Injector) observeLeader(
-	ctx context.Context, lagging *cluster.Node,
-) (*cluster.Node, *target.Observation, error) {
-	leader, err := inj.bed.LeaderDespite(ctx, lagging.ID)
-	if err != nil {
-		return nil, nil, err
+	t.CatchUpTraffic = totalTraffic(inj.catchUpTraffic)
+	if timeCensored {
+		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
 	}
-	status, err := inj.bed.Observe(ctx, leader)
-	return leader, status, err
+	if timeCensored && !t.Stopped {
+		t.Warnings.Add(results.WarnNotCaughtUp.New())
+	}
+	if joinCensored {
+		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)
+	}
 }
 
 // sentTraffic is what one leader has sent to a node so far.

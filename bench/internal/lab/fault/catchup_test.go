@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -53,18 +54,60 @@ func TestCatchUpTraffic(t *testing.T) {
 	}
 }
 
-// A deposed leader has not caught up before it steps down, even if its own log is longer.
-func TestRivalLeaderHasNotCaughtUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		start := time.Now()
-		store := cluster.Store{FindLeader: func(context.Context) (int, error) { return 1, nil }}
-		bed := &testbed.Testbed{Nodes: cluster.Adopt([]string{"old", "new"}, nil, store)}
-		bed.Observe = func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
-			return &target.Observation{IsLeader: n.ID == 2 || time.Since(start) < 8*time.Second, Applied: 100 / n.ID}, nil
+// simulateCatchUps returns an injector that has timed one node for each of some catch-up times. Its load
+// lasts 10 s, and it waits for a minute.
+func simulateCatchUps(t *testing.T, leader target.Observation, areEmpty bool, times ...time.Duration) *Injector {
+	start := time.Now()
+	leader.IsLeader = true
+	nodes := cluster.Adopt(make([]string, 1+len(times)), nil, cluster.Store{})
+	observe := func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+		switch {
+		case n.ID == 1:
+			return &leader, nil
+		case time.Since(start) < times[n.ID-2]:
+			return &target.Observation{}, nil
 		}
-		inj := &Injector{bed: bed, recovery: t.Context()}
-		inj.timeReturn(t.Context(), bed.Nodes.Node(1))
-		inj.pollers.Wait()
-		assert.InDelta(t, 8, inj.catchUpTime.duration.Seconds(), 0.5)
+		return &target.Observation{Applied: leader.Applied}, nil
+	}
+	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	followers := lag.New(lag.Config{Nodes: nodes, Observe: observe})
+	for _, n := range nodes.Nodes()[1:] {
+		followers.Excuse(n)
+	}
+	inj := &Injector{bed: &testbed.Testbed{Nodes: nodes}, followers: followers, valueSize: 256, recovery: recovery}
+	for _, n := range nodes.Nodes()[1:] {
+		inj.timeCatchUp(catchUp{node: n, start: start, lacksAllKeys: areEmpty})
+	}
+	time.Sleep(10 * time.Second)
+	followers.EndLoad(recovery)
+	inj.pollers.Wait()
+	return inj
+}
+
+// A trial records its slowest catch-up. The rates of a join are the leader's data divided by that time,
+// and all are bounds unless the node caught up under load.
+func TestCatchUpIsRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		measure := func(leader target.Observation, areEmpty bool, times ...time.Duration) (trial results.Trial) {
+			simulateCatchUps(t, leader, areEmpty, times...).Record(&trial)
+			return trial
+		}
+		full := target.Observation{Applied: 10, Keys: 1000}
+		trial := measure(full, true, time.Second, 5*time.Second, time.Second)
+		assert.InEpsilon(t, 5, trial.CatchUpS, 0.02)
+		assert.Equal(t, &results.Join{Keys: 1000, ValueBytes: 256_000, Seconds: trial.CatchUpS}, trial.Join)
+		assert.Empty(t, trial.CensoredMetrics)
+
+		for _, late := range []time.Duration{20 * time.Second, time.Hour} {
+			trial = measure(full, true, late, time.Second)
+			assert.InEpsilon(t, min(late.Seconds(), 60), trial.CatchUpS, 0.02)
+			bounds := []string{results.MetricCatchUp, results.MetricJoinBytes, results.MetricJoinKeys}
+			assert.Equal(t, bounds, trial.CensoredMetrics)
+		}
+
+		assert.Nil(t, measure(full, false, time.Second).Join, "a restarted node")
+		assert.Nil(t, measure(target.Observation{Applied: 10}, true, time.Second).Join, "an empty store")
+		assert.Zero(t, measure(target.Observation{}, true, time.Second).CatchUpS, "no applied index")
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -11,6 +12,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
 )
 
 // openLoopCompletions returns the completions of an open loop against a server that responds
@@ -198,7 +200,11 @@ func TestInterruptIsNotBlamedOnTheCluster(t *testing.T) {
 	rec := newRecording(append(openLoopCompletions(time.Second), load.Completion{End: time.Second, Failed: true}))
 	rec.Interrupted = true
 	trial := &results.Trial{WindowS: 1, Stopped: true, Outcome: results.OutcomeOK}
-	injector := &Injector{missed: []string{"kill leader at 8s"}, catchUpTime: maxWait{duration: ms, censored: true}}
+	var injector *Injector
+	synctest.Test(t, func(t *testing.T) {
+		injector = simulateCatchUps(t, target.Observation{Applied: 10}, false, 20*time.Second)
+	})
+	injector.missed = []string{"kill leader at 8s"}
 	injector.Record(trial)
 	MeasureDowntime(trial, rec, nil)
 	assert.ElementsMatch(t, []string{results.MetricCatchUp, results.MetricDowntime}, trial.CensoredMetrics)

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
@@ -29,6 +31,7 @@ const (
 // the cluster's recovery from them.
 type Injector struct {
 	bed         *testbed.Testbed
+	followers   *lag.Monitor
 	valueSize   int // the mean, in bytes
 	script      experiment.Script
 	windowStart time.Time
@@ -43,14 +46,13 @@ type Injector struct {
 	err     error                                   // once a step has failed, no further step starts
 	pollers sync.WaitGroup                          // goroutines that wait for elections and catch-ups
 
+	catchUps []catchUp // likewise
+
 	mu           sync.Mutex // guards the following fields
 	events       []results.Event
-	catchUpTime  maxWait // until a new or returning node had caught up
 	electionTime maxWait // until another node became the leader
 	// catchUpTraffic has an element for each node that had to catch up. It is nil if it is unknown.
 	catchUpTraffic []*results.CatchUpTraffic
-	slowestJoin    *results.Join // nil if no node joined a store with data
-	joinCensored   bool          // the catch-up time of some joining node is a lower bound
 
 	done chan struct{} // closed when all steps have been executed and undone
 }
@@ -61,24 +63,24 @@ type maxWait struct {
 	censored bool // at least one wait was abandoned, so duration is a lower bound
 }
 
-// recordWait adds a wait that lasted from start until now to w, and returns its duration.
-func (inj *Injector) recordWait(w *maxWait, start time.Time, censored bool) time.Duration {
-	elapsed := time.Since(start)
+// recordElection records an election that lasted from start until now.
+func (inj *Injector) recordElection(start time.Time, censored bool) {
 	inj.mu.Lock()
 	defer inj.mu.Unlock()
-	w.duration = max(w.duration, elapsed)
-	w.censored = w.censored || censored
-	return elapsed
+	inj.electionTime.duration = max(inj.electionTime.duration, time.Since(start))
+	inj.electionTime.censored = inj.electionTime.censored || censored
 }
 
 // Start executes the events of a variant in the background, with times relative to windowStart. When
 // window is done, it skips the remaining steps and undoes the active faults. It keeps waiting for
 // elections and catch-ups until recovery is done.
 func Start(
-	window, recovery context.Context, windowStart time.Time, bed *testbed.Testbed, s *experiment.Settings,
+	window, recovery context.Context, windowStart time.Time,
+	bed *testbed.Testbed, followers *lag.Monitor, s *experiment.Settings,
 ) *Injector {
 	inj := &Injector{
 		bed:         bed,
+		followers:   followers,
 		valueSize:   s.MeanValueSize(),
 		script:      s.Events,
 		windowStart: windowStart,
@@ -147,20 +149,9 @@ func (inj *Injector) Failed() bool { return inj.err != nil || len(inj.missed) > 
 // It invalidates the trial if a step failed or was missed. A profiling or an interrupted trial may
 // miss steps, because its window can be shorter than the script.
 func (inj *Injector) Record(t *results.Trial) {
-	t.Events = inj.events
-	t.CatchUpS = inj.catchUpTime.duration.Seconds()
-	t.CatchUpTraffic = totalTraffic(inj.catchUpTraffic)
-	t.Join = inj.slowestJoin
+	t.Events = slices.Clone(inj.events)
+	inj.recordCatchUps(t)
 	t.LeaderlessNs = int64(inj.electionTime.duration)
-	if inj.catchUpTime.censored {
-		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
-	}
-	if inj.catchUpTime.censored && !t.Stopped {
-		t.Warnings.Add(results.WarnNotCaughtUp.New())
-	}
-	if inj.joinCensored {
-		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)
-	}
 	if inj.electionTime.censored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricLeaderless)
 	}
@@ -178,7 +169,7 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 	step := inj.script[index]
 	switch step.Action {
 	case experiment.ActionJoin:
-		return inj.join(ctx)
+		return inj.join()
 	case experiment.ActionReconnect:
 		return inj.reconnect(ctx)
 	case experiment.ActionRestart:
@@ -190,6 +181,9 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 	n, err := selectNode(ctx, inj.bed, step.Node)
 	if err != nil {
 		return err
+	}
+	if step.Action != experiment.ActionSlow { // a distant node still has to keep up
+		inj.followers.Excuse(n)
 	}
 	subject := fmt.Sprintf("node %d", n.ID)
 	if len(inj.bed.Nodes.Nodes()) > 1 {
@@ -217,7 +211,7 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 			}
 			inj.logEvent("", n.ID, "node %d resumed", n.ID)
 			err := n.Resume()
-			inj.timeReturn(ctx, n)
+			inj.timeReturn(n)
 			return err
 		}
 		return n.Pause()
@@ -235,7 +229,7 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 		inj.logEvent("", n.ID, "the links of node %d were restored", n.ID)
 		err := inj.bed.Nodes.RestoreLinksAround(undoCtx, n)
 		if isPartition {
-			inj.timeReturn(ctx, n)
+			inj.timeReturn(n)
 		}
 		return err
 	}
@@ -256,7 +250,7 @@ func (inj *Injector) stallDisk(ctx context.Context, index int, n *cluster.Node) 
 		}
 		inj.logEvent("", n.ID, "the disk of node %d resumed", n.ID)
 		err := inj.bed.Nodes.SetDiskFaults(undoCtx, n, node.DiskFaults{})
-		inj.timeReturn(ctx, n)
+		inj.timeReturn(n)
 		return err
 	}
 	return inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{Stall: true})
@@ -312,11 +306,11 @@ func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration)
 			// If a killed node is the leader, it has been restarted and has won a new election.
 			if err == nil && (leader.ID != oldLeader || faultDuration == 0) {
 				inj.logEvent("", leader.ID, "node %d became the leader", leader.ID)
-				inj.recordWait(&inj.electionTime, start, false)
+				inj.recordElection(start, false)
 				return
 			}
 			if timer.Sleep(ctx, pollInterval) != nil {
-				inj.recordWait(&inj.electionTime, start, true)
+				inj.recordElection(start, true)
 				return
 			}
 		}
@@ -357,8 +351,8 @@ func (inj *Injector) restart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if inj.bed.Observe != nil && len(inj.bed.Nodes.Nodes()) > 1 {
-		inj.timeCatchUp(ctx, catchUp{node: n, start: start, traffic: before})
+	if inj.followers.IsActive() && len(inj.bed.Nodes.Nodes()) > 1 {
+		inj.timeCatchUp(catchUp{node: n, start: start, traffic: before})
 	} else {
 		inj.logEvent("", id, "node %d accepted connections again", id)
 	}

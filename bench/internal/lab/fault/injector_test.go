@@ -12,10 +12,10 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/clustertest"
-	"raftlab/bench/target"
 	"raftlab/kv/node"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
@@ -23,6 +23,14 @@ import (
 
 func newTestbed(c *cluster.Cluster) *testbed.Testbed {
 	return &testbed.Testbed{Nodes: c, Observe: builtin.Monitor(c).Observe}
+}
+
+func newMonitor(c *cluster.Cluster) *lag.Monitor {
+	return lag.New(lag.Config{Nodes: c, Observe: builtin.Monitor(c).Observe})
+}
+
+func inject(window, recovery context.Context, start time.Time, c *cluster.Cluster, s *experiment.Settings) *Injector {
+	return Start(window, recovery, start, newTestbed(c), newMonitor(c), s)
 }
 
 // The steps of a script are executed in order. A fault that is active when the window ends is undone.
@@ -39,7 +47,7 @@ func TestEvents(t *testing.T) {
 		"slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
 	require.NoError(t, err)
 	window, end := context.WithCancel(ctx)
-	inj := Start(window, window, time.Now(), newTestbed(c), &experiment.Settings{Events: script, Node: cfg})
+	inj := inject(window, window, time.Now(), c, &experiment.Settings{Events: script, Node: cfg})
 	// Poll for the last step, so that a slow machine only delays the test.
 	partitioned := func() bool {
 		inj.mu.Lock()
@@ -101,7 +109,7 @@ func TestOverlappingDiskStalls(t *testing.T) {
 	require.NoError(t, err)
 	window, end := context.WithCancel(t.Context())
 	defer end()
-	inj := Start(window, window, time.Now(), newTestbed(c), &experiment.Settings{Events: script, Node: cfg})
+	inj := inject(window, window, time.Now(), c, &experiment.Settings{Events: script, Node: cfg})
 	require.Eventually(t, func() bool {
 		inj.mu.Lock()
 		defer inj.mu.Unlock()
@@ -120,7 +128,7 @@ func TestElectionIsTimed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	script, err := experiment.ParseScript("kill leader at 0s")
 	require.NoError(t, err)
-	inj := Start(t.Context(), t.Context(), time.Now(), newTestbed(c), &experiment.Settings{Events: script})
+	inj := inject(t.Context(), t.Context(), time.Now(), c, &experiment.Settings{Events: script})
 	<-inj.done
 	var trial results.Trial
 	inj.Record(&trial)
@@ -143,7 +151,7 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		require.NoError(t, err)
 		window, endWindow := context.WithCancel(t.Context())
 		recovery, endRecovery := context.WithCancel(t.Context())
-		inj := Start(window, recovery, time.Now(), newTestbed(c), &experiment.Settings{Events: script})
+		inj := inject(window, recovery, time.Now(), c, &experiment.Settings{Events: script})
 		require.Eventually(t, func() bool { return len(c.Nodes()) == 3-len(script) }, time.Minute, time.Millisecond)
 		endWindow()
 		if !awaited {
@@ -158,83 +166,6 @@ func TestElectionAfterTheWindow(t *testing.T) {
 	}
 }
 
-// If a node never catches up, the catch-up time is a lower bound, even if a later node catches up
-// quickly.
-func TestCatchUpIsCensored(t *testing.T) {
-	c := clustertest.Start(t, cluster.Config{})
-	leader, err := c.Leader(t.Context())
-	require.NoError(t, err)
-	behind := c.Node(leader.ID%3 + 1)
-	b := &testbed.Testbed{Nodes: c, Observe: func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
-		if n == behind {
-			return &target.Observation{}, nil
-		}
-		return &target.Observation{Applied: 10}, nil
-	}}
-	canceled, end := context.WithCancel(t.Context())
-	end()
-	inj := &Injector{bed: b, recovery: canceled}
-	inj.timeCatchUp(canceled, catchUp{node: behind, start: time.Now().Add(-time.Hour)})
-	inj.pollers.Wait()
-	inj.recovery = t.Context()
-	inj.timeCatchUp(t.Context(), catchUp{node: leader, start: time.Now()})
-	inj.pollers.Wait()
-	var trial results.Trial
-	inj.Record(&trial)
-	assert.GreaterOrEqual(t, trial.CatchUpS, 3600.0)
-	assert.True(t, trial.Censored(results.MetricCatchUp))
-}
-
-// The rates of a join are the leader's data divided by the catch-up time, and bounds if that is one.
-func TestJoinRates(t *testing.T) {
-	c := clustertest.Start(t, cluster.Config{})
-	leader, err := c.Leader(t.Context())
-	require.NoError(t, err)
-	ended, end := context.WithCancel(t.Context())
-	end()
-
-	measure := func(window context.Context, action string, keys uint64, times ...time.Duration) *results.Trial {
-		b := &testbed.Testbed{Nodes: c, Observe: func(context.Context, *cluster.Node) (*target.Observation, error) {
-			return &target.Observation{Applied: 10, Keys: keys}, nil
-		}}
-		inj := &Injector{bed: b, valueSize: 256, recovery: t.Context()}
-		for _, elapsed := range times {
-			isEmpty := action == experiment.ActionJoin
-			inj.timeCatchUp(window, catchUp{node: leader, start: time.Now().Add(-elapsed), lacksAllKeys: isEmpty})
-			inj.pollers.Wait()
-		}
-		trial := new(results.Trial)
-		inj.Record(trial)
-		return trial
-	}
-
-	trial := measure(t.Context(), experiment.ActionJoin, 1000, 0, 5*time.Second, 0)
-	assert.Equal(t, &results.Join{Keys: 1000, ValueBytes: 256_000, Seconds: trial.CatchUpS}, trial.Join)
-	assert.Empty(t, trial.CensoredMetrics)
-
-	trial = measure(ended, experiment.ActionJoin, 1000, 0)
-	assert.NotNil(t, trial.Join)
-	assert.True(t, trial.Censored(results.MetricJoinBytes))
-	assert.True(t, trial.Censored(results.MetricJoinKeys))
-
-	assert.Nil(t, measure(t.Context(), experiment.ActionRestart, 1000, 0).Join, "a restarted node")
-	assert.Nil(t, measure(t.Context(), experiment.ActionJoin, 0, 0).Join, "an empty store")
-}
-
-// A store that does not report its applied writes has no catch-up time, not even a lower bound.
-func TestCatchUpIsUnknown(t *testing.T) {
-	c := clustertest.Start(t, cluster.Config{})
-	observe := func(context.Context, *cluster.Node) (*target.Observation, error) { return &target.Observation{}, nil }
-	canceled, end := context.WithCancel(t.Context())
-	end()
-	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	inj := &Injector{bed: &testbed.Testbed{Nodes: c, Observe: observe}, recovery: recovery}
-	inj.timeCatchUp(canceled, catchUp{node: c.Node(1), start: time.Now()})
-	inj.pollers.Wait()
-	assert.Zero(t, inj.catchUpTime)
-}
-
 // The error of a failed step names the step.
 func TestEventsFail(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -242,7 +173,7 @@ func TestEventsFail(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	script, err := experiment.ParseScript("pause leader at 0s for 1ms")
 	require.NoError(t, err)
-	inj := Start(ctx, ctx, time.Now(), newTestbed(c), &experiment.Settings{Events: script})
+	inj := inject(ctx, ctx, time.Now(), c, &experiment.Settings{Events: script})
 	<-inj.done
 	assert.Regexp(t, `^event "pause leader at 0s for 1ms": not supported in this topology`, inj.err)
 }
@@ -253,11 +184,13 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 	script, err := experiment.ParseScript("partition leader at 0s for 100ms")
 	require.NoError(t, err)
 	start := time.Now().Add(-time.Second)
-	inj := Start(t.Context(), t.Context(), start, newTestbed(c), &experiment.Settings{Events: script})
+	inj := inject(t.Context(), t.Context(), start, c, &experiment.Settings{Events: script})
 	<-inj.done
 	require.NoError(t, inj.err)
-	require.Len(t, inj.events, 3)
-	assert.Regexp(t, "^node . caught up$", inj.events[2].Description, "a node that returns is timed")
+	var trial results.Trial
+	inj.Record(&trial)
+	require.Len(t, trial.Events, 3)
+	assert.Regexp(t, "^node . caught up$", trial.Events[2].Description, "a node that returns is timed")
 	assert.GreaterOrEqual(t, inj.events[1].OffsetS-inj.events[0].OffsetS, 0.1)
 }
 
@@ -269,7 +202,7 @@ func TestEventsMissed(t *testing.T) {
 	require.NoError(t, err)
 	canceled, end := context.WithCancel(t.Context())
 	end()
-	inj := Start(canceled, canceled, time.Now(), newTestbed(c), &experiment.Settings{Events: script})
+	inj := inject(canceled, canceled, time.Now(), c, &experiment.Settings{Events: script})
 	<-inj.done
 	assert.NoError(t, inj.err)
 	assert.Len(t, c.Nodes(), 3)
@@ -303,6 +236,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 		require.NoError(t, err)
 		inj := &Injector{
 			bed:         newTestbed(c),
+			followers:   newMonitor(c),
 			script:      script,
 			windowStart: time.Now(),
 			recovery:    t.Context(),

@@ -68,14 +68,20 @@ func TooFewRepetitions(n, needed int) string {
 // Limit returns the predicate of a sentence whose subject is the given number of variants.
 func Limit(limit *results.Limit, variants int) string {
 	ending := ""
+	have := "have"
 	if variants == 1 {
 		ending = "s"
+		have = "has"
 	}
 	switch limit.Kind {
 	case results.LimitStalls:
 		return fmt.Sprintf("stall%s on appends above %s", ending, setting.Size(limit.Bytes))
 	case results.LimitFollowerStalls:
 		return fmt.Sprintf("stall%s a follower", ending)
+	case results.LimitFollowerFallsBehind:
+		return have + " a follower that falls behind"
+	case results.LimitNoCatchUp:
+		return have + " a node that does not catch up"
 	default:
 		return fmt.Sprintf("reject%s values above %s", ending, MaxSize(limit.Bytes))
 	}

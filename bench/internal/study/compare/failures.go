@@ -36,7 +36,7 @@ func failures(r *report.Report) []string {
 			name := cmp.Or(phrase.Join(" ", conditions, v.Name), unnamed)
 			i := slices.IndexFunc(comparisons, func(c analysis.Comparison) bool { return c.Variant == id })
 			switch {
-			case v.Limit != nil && v.Limit.Kind == results.LimitFollowerStalls: // only the error has the evidence
+			case v.Limit.IsAboutFollower(): // only the error has the evidence
 				lines = append(lines, name+" "+phrase.Limit(v.Limit, 1)+": "+v.Error)
 			case v.Limit != nil: // a result, which the conclusion and the table state
 			case v.Failed:

@@ -38,7 +38,11 @@ func (Study) Findings(r *report.Report) report.Findings {
 		f.Sustained = append(f.Sustained, report.DescribeSustained(r, &r.Summary.Sustained[i]))
 	}
 	if len(f.Failures) > 0 { // the variant needs no name
-		f.Failures = []string{"The load failed: " + strings.TrimSuffix(m.Error, ".") + "."}
+		subject := "The load failed"
+		if limit := r.Summary.Variants[0].Limit; limit.IsAboutFollower() {
+			subject = "The cluster " + phrase.Limit(limit, 1)
+		}
+		f.Failures = []string{subject + ": " + strings.TrimSuffix(m.Error, ".") + "."}
 	}
 
 	histogram := report.HistogramTable(m.VariantSummary)

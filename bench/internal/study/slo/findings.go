@@ -2,6 +2,7 @@ package slo
 
 import (
 	"fmt"
+	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/stats"
@@ -83,12 +84,28 @@ func asksForLongerTrials(r *report.Report, result *analysis.Result) bool {
 	return isOpen && hasEnoughTrials && !result.Diagnosis.GeneratorLimited && !isWithdrawn
 }
 
+// formatLagging names the lowest rate of a search that left a follower behind, or returns "".
+func formatLagging(run *results.Run, search *results.SearchResult) string {
+	var rates []float64
+	for _, t := range run.TrialsOf(search.Variant, results.TrialSearch) {
+		if t.Rate > 0 && t.LeftFollowerBehind() {
+			rates = append(rates, t.Rate)
+		}
+	}
+	if len(rates) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("A follower falls behind at %s ops/s, so the search stayed below that.",
+		formatRate(slices.Min(rates)))
+}
+
 // concludeSearch states the outcome of the search for the highest rate that meets an SLO.
 func concludeSearch(r *report.Report, result *analysis.Result) string {
 	slo := r.Run.SLO
 	search := result.Search
 	diagnosis := result.Diagnosis
 	tail := formatTailStage(diagnosis.Tail)
+	lagging := formatLagging(r.Run, search)
 
 	if check := contradiction(r, result); check != nil {
 		return fmt.Sprintf("No rate was confirmed for the SLO %s, although short trials met it up to %s ops/s. %s",
@@ -99,14 +116,14 @@ func concludeSearch(r *report.Report, result *analysis.Result) string {
 	switch search.Outcome {
 	case results.SearchFound:
 		found := concludeRateFound(slo, search, &r.Variant(search.Variant).Variant)
-		text = phrase.Join(" ", found, formatClosedLoop(search))
+		text = phrase.Join(" ", found, lagging, formatClosedLoop(search))
 	case results.SearchMissed:
 		missed := fmt.Sprintf("The SLO %s is missed even at the lowest rate of the search: %s.",
 			slo, formatLowRates(search, diagnosis))
 		if diagnosis.MetTrials > 0 {
 			missed += " It was nevertheless " + formatMetTrials(search, diagnosis) + "."
 		}
-		text = phrase.Join(" ", missed, formatRelaxedSLO(slo, search), formatClosedLoop(search))
+		text = phrase.Join(" ", missed, lagging, formatRelaxedSLO(slo, search), formatClosedLoop(search))
 	case results.SearchFailed:
 		text = fmt.Sprintf("No rate could be tested against the SLO %s: %s.", slo, search.Problem)
 	case results.SearchInconclusive:
@@ -119,6 +136,7 @@ func concludeSearch(r *report.Report, result *analysis.Result) string {
 			return phrase.Join(" ", text, tail)
 		}
 		text = fmt.Sprintf("Inconclusive for the SLO %s: %s", slo, explainOpenSearch(r, search, diagnosis))
+		text = phrase.Join(" ", text, lagging)
 		if search.Clients > search.InitialClients {
 			text += " " + formatClosedLoop(search)
 		}
@@ -153,6 +171,8 @@ func concludeRateFound(slo *results.SLO, search *results.SearchResult, v *result
 // explainOpenSearch says why a search is inconclusive, and what to do about it.
 func explainOpenSearch(r *report.Report, search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
 	switch {
+	case search.Rate.N == 0 && formatLagging(r.Run, search) != "":
+		return "the followers kept up with none of the tested rates."
 	case search.Rate.N == 0:
 		return "no rate was tested."
 	case !r.Run.Complete:

@@ -50,6 +50,11 @@ type RateSearch struct {
 	// previousClients is the number of clients before the last increase, as long as that increase has
 	// not been measured in a closed loop. Otherwise it is 0.
 	previousClients int
+
+	// followerCapacity is the highest rate that all followers can apply, or 0 if none has fallen behind.
+	followerCapacity float64
+	// droppedTrials is the number of open-loop trials that exceeded it, and are not in openLoop.
+	droppedTrials int
 }
 
 // NewRateSearch starts a search for a variant.
@@ -78,7 +83,7 @@ func (s *RateSearch) Clients() int { return s.result.Clients }
 // that seems attainable.
 func (s *RateSearch) Next() (rate float64, ok bool) {
 	switch {
-	case s.unusableTrials >= maxUnusableTrials, len(s.openLoop) >= s.slo.MaxTrials:
+	case s.unusableTrials >= maxUnusableTrials, len(s.openLoop)+s.droppedTrials >= s.slo.MaxTrials:
 		return 0, false
 	case s.closedLoop == nil, s.previousClients > 0:
 		return 0, true
@@ -105,7 +110,8 @@ func (s *RateSearch) Next() (rate float64, ok bool) {
 // Observe records the result of a trial. The search retains t.
 func (s *RateSearch) Observe(t *results.Trial) {
 	_, err := s.slo.Met(t)
-	worked := t.Outcome != results.OutcomeFailed && t.Operations > 0
+	// A closed loop that leaves a follower behind still bounds the rate.
+	worked := (t.Outcome != results.OutcomeFailed || t.LeftFollowerBehind()) && t.Operations > 0
 	switch {
 	case s.previousClients > 0:
 		s.observeMoreClients(t, err == nil && worked)
@@ -115,9 +121,37 @@ func (s *RateSearch) Observe(t *results.Trial) {
 	case t.Rate == 0:
 		s.setClosedLoop(t)
 		s.maybeAddClients()
+	case s.closedLoop != nil && t.LeftFollowerBehind():
+		s.observeLagging(t)
 	case s.closedLoop != nil:
 		s.openLoop = append(s.openLoop, t)
 	}
+}
+
+// observeLagging lowers the capacity to what the slowest follower applied in a trial that left it
+// behind. The estimators know only queues and stalls, and could not find such a limit by themselves.
+func (s *RateSearch) observeLagging(t *results.Trial) {
+	// The lag of a follower that receives snapshots says little about its pace, so each step is bounded.
+	const minPace, maxPace = 0.5, 0.9
+	pace := maxPace
+	for _, f := range t.FollowerLags {
+		if last := len(f.LagsS) - 1; last > 0 && f.OffsetsS[last] > f.OffsetsS[0] {
+			pace = min(pace, 1-(f.LagsS[last]-f.LagsS[0])/(f.OffsetsS[last]-f.OffsetsS[0]))
+		}
+	}
+	s.followerCapacity = t.Rate * max(pace, minPace)
+
+	before := len(s.openLoop)
+	s.openLoop = slices.DeleteFunc(s.openLoop, func(t *results.Trial) bool { return t.Rate > s.followerCapacity })
+	s.droppedTrials += 1 + before - len(s.openLoop)
+	for limit := range s.estimators {
+		s.estimators[limit] = nil
+	}
+}
+
+// capacity returns the throughput that the search stays below.
+func (s *RateSearch) capacity() float64 {
+	return cmp.Or(s.followerCapacity, s.result.ClosedLoopOpsPerS)
 }
 
 // Result returns the result of the search so far.
@@ -207,7 +241,7 @@ func (s *RateSearch) observeMoreClients(t *results.Trial, usable bool) {
 func (s *RateSearch) estimatorsFor(limit int) []*stats.RateEstimator {
 	for i, op := range s.operations {
 		if len(s.estimators[limit]) == i {
-			estimator := stats.NewRateEstimator(s.slo.ErrorBudget(), s.closedLoop.OpsPerS, s.closedLoop.Operations)
+			estimator := stats.NewRateEstimator(s.slo.ErrorBudget(), s.capacity(), s.closedLoop.Operations)
 			acknowledged, _ := s.closedLoop.Counts(op)
 			estimator.LoadFraction = float64(acknowledged) / float64(s.closedLoop.Operations)
 			s.estimators[limit] = append(s.estimators[limit], estimator)
@@ -245,7 +279,7 @@ func (s *RateSearch) estimate(limit int, level float64) stats.Estimate {
 }
 
 // minRate returns the lowest rate that the search tries.
-func (s *RateSearch) minRate() float64 { return stats.MinRateFraction * s.result.ClosedLoopOpsPerS }
+func (s *RateSearch) minRate() float64 { return stats.MinRateFraction * s.capacity() }
 
 // outcome reports whether any rate that the search can try meets a limit.
 //

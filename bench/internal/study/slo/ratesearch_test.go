@@ -233,6 +233,21 @@ func TestRateSearchWithDisturbedMachine(t *testing.T) {
 	assert.Greater(t, diagnosis.LowRates.OverLimit, run.SLO.ErrorBudget())
 }
 
+// A search stays below the rate at which a follower falls behind, however low the latency is.
+func TestRateSearchRespectsFollowers(t *testing.T) {
+	run, _ := searchCurve(t, func(float64, time.Duration) float64 { return 0 }, func(t *results.Trial) {
+		if t.OpsPerS > curveRate {
+			t.Downgrade(results.OutcomeFailed, "node 3 was behind")
+			t.Limit = &results.Limit{Kind: results.LimitFollowerFallsBehind}
+			t.FollowerLags = []results.FollowerLag{{OffsetsS: []float64{0, 1}, LagsS: []float64{0, 1 - curveRate/t.OpsPerS}}}
+		}
+	})
+	search := run.SLO.Rates[0]
+	assert.Equal(t, results.SearchFound, search.Outcome)
+	assert.InEpsilon(t, curveRate, search.Rate.Center, 0.2)
+	assert.LessOrEqual(t, search.Rate.Center, float64(curveRate))
+}
+
 // Whatever the estimate is, a search reports no rate unless a trial has met the SLO.
 func TestRateSearchConfirmsRate(t *testing.T) {
 	run, _ := searchCurve(t, gradualCurve, func(t *results.Trial) {

@@ -88,6 +88,9 @@ func checkSustained(run *results.Run, search *results.SearchResult) *analysis.Su
 	case t.Outcome == results.OutcomeFailed && len(t.Timeline) > 0, len(t.Violations) > 0:
 		check.Outcome = analysis.Contradicted
 		check.Problem = t.Problem
+	case t.LeftFollowerBehind():
+		check.Outcome = analysis.Contradicted
+		check.Problem = t.Warnings.String()
 	case err != nil:
 		check.Problem = err.Error()
 	case met:

@@ -118,6 +118,8 @@ func (s *schedule) score(trial *results.Trial) search.Measurement {
 		problem = "consistency violation: " + trial.Violations[0]
 	case trial.Outcome == results.OutcomeFailed, trial.Outcome == results.OutcomeInvalid:
 		problem = trial.Problem
+	case trial.LeftFollowerBehind():
+		problem = trial.Warnings.String()
 	case failed > 0:
 		problem = fmt.Sprintf("%s failed (%s)", humanize.Plural(int(failed), "operation"), trial.Warnings)
 	case !known || value <= 0:

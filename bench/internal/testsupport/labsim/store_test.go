@@ -64,6 +64,10 @@ type groundTruth struct {
 	// ColdSlowdown returns the factor on the service time of such a store at a given uptime.
 	ColdSlowdown func(age time.Duration) float64
 
+	// SlowFollower is the condition under which the follower of target=replicated applies only half
+	// of the operations in time.
+	SlowFollower string
+
 	Defers string // condition under which the store defers work, in the ways of the following fields
 	// Backlog is the number of operations that the store acknowledges in a quarter of the time, before they
 	// wait for a background worker. That worker never rests, and has 80% of the store's throughput.
@@ -118,6 +122,32 @@ var systems []target.System // the simulated targets
 func init() {
 	register("sim", &storeSettings{"old", "off", 1})
 	register("ranked", &rankedSettings{"old", "off", 1})
+	register("replicated", &storeSettings{"old", "off", 1})
+	addFollower(&systems[len(systems)-1])
+}
+
+// addFollower gives a simulated target a second node, and makes both report their applied index.
+func addFollower(system *target.System) {
+	const suffix = "-follower"
+	start := system.Start
+	system.Start = func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
+		servers, err := start(ctx, c)
+		if err == nil {
+			servers.Endpoints = append(servers.Endpoints, servers.Endpoints[0]+suffix)
+		}
+		return servers, err
+	}
+	system.Observe = func(_ context.Context, c target.Connection) (*target.Observation, error) {
+		current.mu.Lock()
+		defer current.mu.Unlock()
+		name, isFollower := strings.CutSuffix(c.Endpoints[0], suffix)
+		s := current.stores[slices.IndexFunc(current.stores, func(s *store) bool { return s.name == name })]
+		applied := s.operations
+		if isFollower && s.slowFollower {
+			applied = min(applied, applied/2+int(time.Since(s.started).Seconds()))
+		}
+		return &target.Observation{IsLeader: !isFollower, Applied: uint64(applied), Counters: map[string]uint64{}}, nil
+	}
 }
 
 func register(name string, defaults any) {
@@ -177,6 +207,7 @@ func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 		throughput:  sim.throughputOf(settings) * math.Exp(sim.Spread*sim.random.NormFloat64()),
 	}
 	s.cold = settings.matches(sim.Cold)
+	s.slowFollower = settings.matches(sim.SlowFollower)
 	s.defers = settings.matches(sim.Defers)
 	if sim.random.Float64() < sim.SlowStartFraction {
 		s.throughput /= 2
@@ -224,6 +255,7 @@ type store struct {
 
 	putDelay, getDelay time.Duration
 	putsFail           bool
+	slowFollower       bool
 	gets               int
 }
 

@@ -48,6 +48,7 @@ status: # etcd serves its metrics without a password
   counters:
     wire_bytes_sent: etcd_network_peer_sent_bytes_total
     wal_fsyncs: etcd_disk_wal_fsync_duration_seconds_count
+    snapshots_installed: etcd_network_snapshot_receive_success
     elections_won: etcd_server_leader_changes_seen_total
   stages:
     - {name: WAL fsync, histogram: etcd_disk_wal_fsync_duration_seconds}

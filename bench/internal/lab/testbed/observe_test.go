@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -27,61 +25,6 @@ func scriptedTestbed(observe func(id uint64) *target.Observation) *Testbed {
 			}
 			return nil, errors.New("no response")
 		},
-	}
-}
-
-func TestCheckFollowers(t *testing.T) {
-	const patience = 10 * time.Second
-	for name, tt := range map[string]struct {
-		leader  uint64
-		node2   func(elapsed time.Duration) *target.Observation
-		wantErr string
-	}{
-		"current": {leader: 5000, node2: func(time.Duration) *target.Observation {
-			return &target.Observation{Applied: 5000}
-		}},
-		"advancing late": {leader: 5000, node2: func(elapsed time.Duration) *target.Observation {
-			return &target.Observation{Applied: uint64(elapsed / (9 * time.Second))}
-		}},
-		"no applied index": {node2: func(time.Duration) *target.Observation { return &target.Observation{} }},
-		"stalled": {
-			leader:  5000,
-			node2:   func(time.Duration) *target.Observation { return &target.Observation{Applied: 1000} },
-			wantErr: "node 2 is 4,000 entries behind and not advancing",
-		},
-		"falls silent": {
-			leader: 5000,
-			node2: func(elapsed time.Duration) *target.Observation {
-				if elapsed > 0 {
-					return nil
-				}
-				return &target.Observation{}
-			},
-			wantErr: "node 2 is running, but has stopped reporting its status",
-		},
-		"silent": {
-			leader:  5000,
-			node2:   func(time.Duration) *target.Observation { return nil },
-			wantErr: "node 2 does not report its status",
-		},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			start := time.Now()
-			b := scriptedTestbed(func(id uint64) *target.Observation {
-				if id == 2 {
-					return tt.node2(time.Since(start))
-				}
-				return &target.Observation{IsLeader: id == 1, Applied: tt.leader}
-			})
-			earlier := b.Sample(t.Context())
-			time.Sleep(time.Millisecond)
-			err := b.CheckFollowers(t.Context(), patience, earlier)
-			if tt.wantErr == "" {
-				assert.NoError(t, err, name)
-			} else {
-				assert.EqualError(t, err, tt.wantErr, name)
-			}
-		})
 	}
 }
 

@@ -1,0 +1,139 @@
+package lag
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/internal/timer"
+)
+
+const (
+	// closeLag is the lag up to which a follower is always close to the leader. It leaves room for a
+	// heartbeat interval and for the pauses of a busy machine.
+	closeLag = 500 * time.Millisecond
+	// stayTime is how long a node must stay close, without another snapshot, to have caught up.
+	stayTime = time.Second
+	// lagJitter is a difference between two lags that means nothing.
+	lagJitter = 50 * time.Millisecond
+	// catchUpResolution is the time between two samples of a node that is catching up, as a fraction of
+	// the time so far. That bounds the relative error, and takes little of the node's CPU time.
+	catchUpResolution = 0.02
+)
+
+// CatchUp says how a node caught up.
+type CatchUp struct {
+	// Time is how long it took or, if the node never caught up, how long it has been observed.
+	Time time.Duration
+	// Done reports whether the node caught up, and UnderLoad whether it did before the load ended.
+	Done, UnderLoad bool
+	// Keys is the number of keys that the leader had at the start, or 0 if that is unknown.
+	Keys uint64
+}
+
+// tolerance returns the highest lag of a follower that is close to the leader.
+func (m *Monitor) tolerance() time.Duration { return max(closeLag, m.cfg.Delay+2*lagJitter) }
+
+// Return tells the monitor that a node has joined or returned, and has been catching up since start.
+func (m *Monitor) Return(n *cluster.Node, start time.Time) *Period {
+	m.Excuse(n) // ends its previous period
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.trackOf(n)
+	t.isFaulted = false
+	t.latest = nil
+	t.period = &Period{
+		track:    t,
+		isReturn: true,
+		start:    start.Sub(m.origin),
+		from:     len(t.readings),
+		to:       math.MaxInt,
+		goal:     len(m.log),
+	}
+	return t.period
+}
+
+// Await samples a returning node often enough to time its catch-up, and reports whether it has come
+// close to the leader. It gives up when ctx is done or the node has another fault. Whether the node
+// stays close is known only later; see [Monitor.CatchUp].
+func (m *Monitor) Await(ctx context.Context, p *Period) bool {
+	// The node may claim to lead, which only the current state of the others can refute.
+	m.sample(ctx, func(t *track) bool { return t != p.track && isUnfaulted(t) })
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	lastFar := m.now()
+	for !p.hasEnded() && !p.track.node.Exited() && (!m.isUnreported() || m.now() < m.loadEnd) {
+		// The other nodes are left alone for as long as the node works off its initial backlog.
+		asksAll := p.goal >= len(m.log) || m.isUnreported() || len(m.sinceGoal(p)) > 0
+		m.sampleAt(ctx, m.now(), func(t *track) bool { return t == p.track || asksAll && isUnfaulted(t) })
+
+		readings := m.sinceGoal(p)
+		if last := len(readings) - 1; last < 0 || !asksAll || m.isFar(readings[last]) {
+			lastFar = m.now()
+		} else if m.log.lag(readings[last]) <= lagJitter || m.now()-lastFar >= stayTime {
+			return true
+		}
+
+		interval := max(minPollInterval, time.Duration(catchUpResolution*float64(m.now()-p.start)))
+		m.mu.Unlock()
+		err := timer.Sleep(ctx, interval)
+		m.mu.Lock()
+		if err != nil {
+			break
+		}
+	}
+	return false
+}
+
+// isUnreported reports whether the leader responds, but without an applied index.
+func (m *Monitor) isUnreported() bool { return len(m.log) > 0 && m.log.applied() == 0 }
+
+func (m *Monitor) isFar(r reading) bool { return r.isRival || m.log.lag(r) > m.tolerance() }
+
+// sinceGoal returns the readings of a period from the first in which the node had applied everything
+// that the leader had at the period's start.
+func (m *Monitor) sinceGoal(p *Period) []reading {
+	if p.goal >= len(m.log) || m.isUnreported() {
+		return nil
+	}
+	readings := p.readings()
+	if i := slices.IndexFunc(readings, func(r reading) bool { return r.applied >= m.log[p.goal].applied }); i >= 0 {
+		return readings[i:]
+	}
+	return nil
+}
+
+// CatchUp evaluates the series of a returning node. The result is unknown if the leader reports no
+// applied index.
+func (m *Monitor) CatchUp(p *Period) (c CatchUp, isKnown bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.catchUp(p), !m.isUnreported()
+}
+
+func (m *Monitor) catchUp(p *Period) CatchUp {
+	c := CatchUp{Time: m.now() - p.start}
+	if readings := p.readings(); p.hasEnded() && len(readings) > 0 {
+		c.Time = readings[len(readings)-1].answered - p.start
+	}
+	if p.goal < len(m.log) {
+		c.Keys = m.log[p.goal].keys
+	}
+
+	readings := m.sinceGoal(p)
+	for i, r := range readings {
+		stay := until(readings[i:], r.asked+stayTime)
+		stays := !slices.ContainsFunc(stay, m.isFar) && countSnapshots(stay[1:]) == 0
+		// Being close is too coarse for a short catch-up, so the lag must also have stopped shrinking.
+		if stays && m.log.lag(r) <= m.log.medianLag(stay)+lagJitter {
+			c.Time = r.answered - p.start
+			c.Done = true
+			c.UnderLoad = r.asked <= m.loadEnd
+			break
+		}
+	}
+	return c
+}

@@ -1,0 +1,270 @@
+package lag_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/lab/lag"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+)
+
+const (
+	loadS    = 8 // the length of a simulated load in seconds
+	patience = 10 * time.Second
+)
+
+// follower returns the state of a node s seconds after the load began, or nil if it does not respond.
+type follower func(s float64) *target.Observation
+
+// asOf returns the state of a node that has what the leader had s seconds after the load began.
+func asOf(s float64) *target.Observation {
+	return &target.Observation{Applied: uint64(1000 + 1000*min(max(s, 0), loadS))}
+}
+
+// frozen returns a follower that keeps up, except between two times.
+func frozen(from, to float64) follower {
+	return func(s float64) *target.Observation {
+		if from < s && s < to {
+			return asOf(from)
+		}
+		return asOf(s)
+	}
+}
+
+// restoring returns a follower that installs a number of snapshots, and then keeps up.
+func restoring(snapshots, secondsEach float64) follower {
+	return func(s float64) *target.Observation {
+		installed := min(math.Floor(s/secondsEach), snapshots)
+		o := asOf((installed - 1) * secondsEach)
+		if installed == snapshots {
+			o = asOf(s)
+		}
+		o.Counters = map[string]uint64{results.CounterSnapshotsInstalled: uint64(installed)}
+		return o
+	}
+}
+
+// emptyUntil returns a follower that has nothing until a time.
+func emptyUntil(end float64, then follower) follower {
+	return func(s float64) *target.Observation {
+		if s < end {
+			return &target.Observation{}
+		}
+		return then(s)
+	}
+}
+
+// newMonitor watches a leader, a follower that keeps up, and a third node.
+func newMonitor(third follower, clock func() float64) (*lag.Monitor, *cluster.Node) {
+	nodes := cluster.Adopt([]string{"a", "b", "c"}, nil, cluster.Store{})
+	observe := func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+		o := asOf(clock())
+		o.IsLeader = n.ID == 1
+		if n.ID == 3 {
+			o = third(clock())
+		}
+		if o == nil {
+			return nil, errors.New("no response")
+		}
+		return o, nil
+	}
+	return lag.New(lag.Config{Nodes: nodes, Observe: observe, Interval: 200 * time.Millisecond}), nodes.Node(3)
+}
+
+func stopwatch() func() float64 {
+	start := time.Now()
+	return func() float64 { return time.Since(start).Seconds() }
+}
+
+// runLoad samples an uninterrupted load, during which it calls events.
+func runLoad(t *testing.T, m *lag.Monitor, events func(context.Context)) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	m.BeginLoad(ctx)
+	m.BeginWindow()
+	go m.Run(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { events(ctx) })
+	time.Sleep(loadS * time.Second)
+	m.EndLoad(ctx)
+	wg.Wait()
+}
+
+func verdict(t *testing.T, m *lag.Monitor) string {
+	errs, warnings := m.Judge(t.Context(), patience, 0)
+	var lines []string
+	for _, err := range errs {
+		lines = append(lines, fmt.Sprint(err.Kind, ": ", err))
+	}
+	for _, w := range warnings {
+		lines = append(lines, "warning: "+w.Fact())
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestJudge(t *testing.T) {
+	for name, tt := range map[string]struct {
+		node follower
+		want string // a regular expression
+	}{
+		"current":          {node: asOf},
+		"distant":          {node: func(s float64) *target.Observation { return asOf(s - 0.4) }},
+		"pause":            {node: frozen(2, 6)},
+		"pause at the end": {node: frozen(7, 17)},
+		"slow to respond": {node: func(s float64) *target.Observation {
+			time.Sleep(time.Duration(s / 5 * float64(time.Second)))
+			return asOf(s)
+		}},
+		"long pause at the end": {node: frozen(1, 9), want: "warning: node 3 ended more than 500 ms behind .*"},
+		"constant lag": {
+			node: func(s float64) *target.Observation { return asOf(s - 1) },
+			want: "warning: node 3 ended more than 500 ms behind the leader, and may not keep up",
+		},
+		"too slow": {
+			node: func(s float64) *target.Observation { return asOf(0.75 * s) },
+			want: "follower-falls-behind: node 3 was 2 s behind the leader .* still growing",
+		},
+		"too slow later": {
+			node: func(s float64) *target.Observation { return asOf(min(s, 2+s/2)) },
+			want: "follower-falls-behind: .*",
+		},
+		"snapshot loop": {node: restoring(100, 3), want: "follower-falls-behind: node 3 needed 3 snapshots .*"},
+		"two snapshots": {node: restoring(2, 1), want: "warning: node 3 needed repeated snapshots"},
+		"stalled":       {node: frozen(4, 100), want: "follower-stalls: node 3 is 4,000 entries behind and not advancing"},
+		"falls silent": {
+			node: func(s float64) *target.Observation {
+				if s > 1 {
+					return nil
+				}
+				return asOf(s)
+			},
+			want: "follower-stalls: node 3 is running, but has stopped reporting its status",
+		},
+		"silent": {
+			node: func(float64) *target.Observation { return nil },
+			want: "warning: node 3 does not report its status.*",
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, _ := newMonitor(tt.node, stopwatch())
+			runLoad(t, m, func(context.Context) {})
+			assert.Regexp(t, "^"+tt.want+"$", verdict(t, m), name)
+			time.Sleep(time.Minute) // for the slow responses
+		})
+	}
+}
+
+func TestCatchUp(t *testing.T) {
+	const returnS = 0.001
+	for name, tt := range map[string]struct {
+		node    follower
+		seconds float64 // 0 if it does not catch up under load
+		want    string
+	}{
+		"short":    {node: emptyUntil(0.08, asOf), seconds: 0.08},
+		"snapshot": {node: emptyUntil(3, restoring(1, 3)), seconds: 3},
+		"distant":  {node: emptyUntil(1, func(s float64) *target.Observation { return asOf(s - 0.3) }), seconds: 1},
+		"with the leader's current index": {
+			node:    emptyUntil(2, func(s float64) *target.Observation { return asOf(min(s, 2*(s-2))) }),
+			seconds: 4,
+		},
+		"a later pause": {node: emptyUntil(1, frozen(4, 5)), seconds: 1},
+		"a deposed leader": {seconds: 5, node: func(s float64) *target.Observation {
+			if s < 5 {
+				return &target.Observation{IsLeader: true, Applied: 1e6}
+			}
+			return asOf(s)
+		}},
+		"a short window":      {node: emptyUntil(9, restoring(1, 9))},
+		"snapshot loop":       {node: emptyUntil(3, restoring(100, 3)), want: "no-catch-up: node 3 needed . snapshots .*"},
+		"quick snapshot loop": {node: emptyUntil(0.15, restoring(56, 0.15)), want: "no-catch-up: .*"},
+		"too slow": {
+			node: emptyUntil(1, func(s float64) *target.Observation { return asOf((s - 1) / 2) }),
+			want: "no-catch-up: .* still growing",
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, n := newMonitor(tt.node, stopwatch())
+			m.Excuse(n)
+			var p *lag.Period
+			runLoad(t, m, func(ctx context.Context) {
+				time.Sleep(time.Millisecond)
+				p = m.Return(n, time.Now())
+				m.Await(ctx, p)
+			})
+			assert.Regexp(t, "^"+tt.want+"$", verdict(t, m), name)
+			c, _ := m.CatchUp(p)
+			if assert.Equal(t, tt.seconds > 0, c.UnderLoad, name) && c.UnderLoad {
+				assert.InEpsilon(t, tt.seconds-returnS, c.Time.Seconds(), 0.03, name)
+			}
+		})
+	}
+}
+
+// The lag of a node with a planned fault is recorded, but raises no alarm.
+func TestFaultIsExcused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, n := newMonitor(frozen(0, 9), stopwatch())
+		runLoad(t, m, func(context.Context) { m.Excuse(n) })
+		assert.Empty(t, verdict(t, m))
+		series := m.Series()
+		require.Len(t, series, 2, "the leader has no series")
+		assert.InDeltaSlice(t, series[1].OffsetsS, series[1].LagsS, 0.002)
+	})
+}
+
+// A lag is harmless if the quorum is about as slow.
+func TestSlowOperations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := newMonitor(func(s float64) *target.Observation { return asOf(s - 1) }, stopwatch())
+		runLoad(t, m, func(context.Context) {})
+		_, warnings := m.Judge(t.Context(), patience, time.Second)
+		assert.Empty(t, warnings)
+	})
+}
+
+// The time between slices is not part of a lag.
+func TestSlices(t *testing.T) {
+	for want, node := range map[string]follower{
+		"^$": func(s float64) *target.Observation { return asOf(s - 0.3) },
+		"^follower-falls-behind: node 3 was 999 ms": func(s float64) *target.Observation { return asOf(s / 2) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			elapsed := stopwatch()
+			suspended := 0.0
+			m, _ := newMonitor(node, func() float64 { return elapsed() - suspended })
+			m.BeginLoad(t.Context())
+			for range 4 {
+				m.Resume()
+				time.Sleep(500 * time.Millisecond)
+				m.Pause(t.Context())
+				time.Sleep(time.Minute)
+				suspended += 60
+			}
+			m.EndSlices()
+			assert.Regexp(t, want, verdict(t, m))
+		})
+	}
+}
+
+// A load begins only when the followers have applied the preloaded keys.
+func TestPreloadIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		elapsed := stopwatch()
+		m, _ := newMonitor(emptyUntil(2, asOf), elapsed)
+		m.BeginLoad(t.Context())
+		assert.InDelta(t, 2.1, elapsed(), 0.1)
+	})
+}

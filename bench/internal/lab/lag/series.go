@@ -1,0 +1,89 @@
+package lag
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/analysis/stats"
+)
+
+// reading is one response of a node. Its times are on the clock of the Monitor.
+type reading struct {
+	asked, answered time.Duration
+
+	applied   uint64
+	keys      uint64
+	snapshots uint64 // installed since the previous reading
+	leads     bool
+	// isRival is true for a deposed leader that has not stepped down. It has a log of its own, however
+	// long that is.
+	isRival bool
+}
+
+// leaderLog holds the readings of whichever node was the leader. Their indexes never decrease.
+type leaderLog []reading
+
+// add appends a reading. A new leader may be behind the previous one, whose last entries then no
+// longer count.
+func (log *leaderLog) add(r reading) {
+	for i := len(*log) - 1; i >= 0 && (*log)[i].applied > r.applied; i-- {
+		(*log)[i].applied = r.applied
+	}
+	*log = append(*log, r)
+}
+
+// applied returns the latest index, or 0 if there is none.
+func (log leaderLog) applied() uint64 {
+	if len(log) == 0 {
+		return 0
+	}
+	return log[len(log)-1].applied
+}
+
+// lag returns how long before a follower's reading the leader had applied the next entry, by linear
+// interpolation. It is a lower bound if that was before the leader's first reading.
+//
+// It dates the follower's index by the request and the leader's by the response, so that the slow
+// responses of a busy machine do not appear as lag.
+func (log leaderLog) lag(r reading) time.Duration {
+	next := r.applied + 1
+	i, _ := slices.BinarySearchFunc(log, next, func(r reading, index uint64) int { return cmp.Compare(r.applied, index) })
+	if i == len(log) {
+		return 0
+	}
+	appliedAt := log[i].answered
+	if i > 0 {
+		fraction := float64(log[i].applied-next) / float64(log[i].applied-log[i-1].applied)
+		appliedAt -= time.Duration(fraction * float64(log[i].answered-log[i-1].answered))
+	}
+	return max(0, r.asked-appliedAt)
+}
+
+func (log leaderLog) lags(readings []reading) []time.Duration {
+	lags := make([]time.Duration, len(readings))
+	for i, r := range readings {
+		lags[i] = log.lag(r)
+	}
+	return lags
+}
+
+// medianLag requires at least one reading.
+func (log leaderLog) medianLag(readings []reading) time.Duration {
+	return stats.UpperMedian(log.lags(readings))
+}
+
+// until returns the readings that were requested at or before a time.
+func until(readings []reading, end time.Duration) []reading {
+	if i := slices.IndexFunc(readings, func(r reading) bool { return r.asked > end }); i >= 0 {
+		return readings[:i]
+	}
+	return readings
+}
+
+func countSnapshots(readings []reading) (n uint64) {
+	for _, r := range readings {
+		n += r.snapshots
+	}
+	return n
+}

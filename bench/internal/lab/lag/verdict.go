@@ -1,0 +1,156 @@
+package lag
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/results"
+)
+
+const (
+	// trendParts is the number of parts of a series, from each to the next of which a lag must grow.
+	trendParts = 4
+	// minGrowthRate is the growth of a lag, as a fraction of the elapsed time, that counts as such.
+	minGrowthRate = 0.02
+	// minGrowth is how much the lag must grow in total.
+	minGrowth = 500 * time.Millisecond
+)
+
+// Error says that a follower does not keep up with the leader.
+type Error struct {
+	// Kind says in which way.
+	Kind results.LimitKind
+	// Node is the ID of the follower.
+	Node uint64
+
+	evidence string
+}
+
+// Error implements error.
+func (e *Error) Error() string { return fmt.Sprintf("node %d %s", e.Node, e.evidence) }
+
+// Judge returns an error for each follower that has stalled, falls behind or does not catch up, and
+// warnings about the others. Call it after the load and after all faults have been undone.
+//
+// It first extends the series until every running node has reached the leader's index or has
+// advanced. A node that does neither within patience has stalled. The results are meaningless if ctx
+// is done.
+//
+// latency is the median service time of the load. A follower that is only an operation or two behind
+// keeps up, however slow these are.
+func (m *Monitor) Judge(
+	ctx context.Context, patience, latency time.Duration,
+) (errs []*Error, warnings results.Warnings) {
+	m.mu.Lock()
+	marks := map[*track]int{} // the number of readings so far of each running node
+	for _, n := range m.cfg.Nodes.Nodes() {
+		t := m.trackOf(n)
+		t.isFaulted = false // it may have been restarted to restore the quorum
+		marks[t] = len(t.readings)
+	}
+	m.mu.Unlock()
+
+	standsStill := func(t *track) bool {
+		if len(marks) < 2 || t.node.Exited() || m.log.applied() == 0 || m.leader() == nil {
+			return false
+		}
+		since := t.readings[marks[t]:]
+		return len(since) == 0 || t.latest.Applied < m.log.applied() && t.latest.Applied <= since[0].applied
+	}
+	m.pollUntil(ctx, patience, func() bool { return !slices.ContainsFunc(m.tracks, standsStill) })
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, t := range m.tracks {
+		stall := &Error{Kind: results.LimitFollowerStalls, Node: t.node.ID}
+		switch {
+		case !standsStill(t):
+			if err := m.judgePeriod(t.period, latency, &warnings); err != nil {
+				errs = append(errs, err)
+			}
+			continue
+		case len(t.readings) == 0: // a store may serve its status only at the leader
+			problem := fmt.Sprintf("node %d does not report its status", t.node.ID)
+			warnings.Add(results.WarnFollowerUnknown.New("error", problem))
+			continue
+		case len(t.readings) == marks[t]:
+			stall.evidence = "is running, but has stopped reporting its status"
+		case m.log.applied()-t.latest.Applied == 1:
+			stall.evidence = "is 1 entry behind and not advancing"
+		default:
+			stall.evidence = "is " + humanize.Integer(m.log.applied()-t.latest.Applied) + " entries behind and not advancing"
+		}
+		errs = append(errs, stall)
+	}
+	return errs, warnings
+}
+
+// judgePeriod returns an error if a node's last period shows that it cannot keep up with the load. If
+// the period only raises a doubt, it adds a warning.
+func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *results.Warnings) *Error {
+	loaded := until(p.readings(), m.loadEnd)
+	if p.hasEnded() || len(loaded) == 0 {
+		return nil
+	}
+	id := p.track.node.ID
+	finalLag := m.log.lag(loaded[len(loaded)-1])
+	lastPart := loaded[len(until(loaded, m.loadEnd-(m.loadEnd-loaded[0].asked)/trendParts)):]
+	maxLag := m.tolerance() + 2*latency
+	isBehind := len(lastPart) > 0 && m.log.medianLag(lastPart) > maxLag
+	isCatchingUp := p.isReturn && !m.catchUp(p).UnderLoad
+	// A snapshot that arrives after the load counts too, because the load has made it necessary.
+	snapshots := countSnapshots(p.readings())
+
+	err := &Error{Kind: results.LimitFollowerFallsBehind, Node: id}
+	if isCatchingUp {
+		err.Kind = results.LimitNoCatchUp
+	}
+	switch {
+	case snapshots > 1 && (isBehind || isCatchingUp):
+		err.evidence = fmt.Sprintf("needed %d snapshots in a row, and was %s behind the leader when the load ended",
+			snapshots, humanize.Latency(finalLag))
+		return err
+	case isBehind && m.losesGround(m.sinceGoal(p)):
+		err.evidence = fmt.Sprintf("was %s behind the leader when the load ended, and its lag was still growing",
+			humanize.Latency(finalLag))
+		return err
+	case snapshots > 1:
+		warnings.Add(results.WarnRepeatedSnapshots.New("node", id))
+	case isBehind && finalLag > maxLag && !isCatchingUp: // a catch-up has a warning of its own
+		warnings.Add(results.WarnFollowerBehind.New("node", id, "lag", humanize.Latency(m.tolerance())))
+	}
+	return nil
+}
+
+// losesGround reports whether a node's lag grew steadily under the load, or in its second half. A
+// node that merely stood still may have been held up by the machine, unless it then needed a snapshot.
+func (m *Monitor) losesGround(readings []reading) bool {
+	loaded := until(readings, m.loadEnd)
+	for _, span := range [][]reading{loaded, loaded[len(loaded)/2:]} {
+		if len(span) < trendParts {
+			break
+		}
+		advances := span[len(span)-1].applied > span[len(span)/2].applied
+		if (advances || countSnapshots(readings[1:]) > 0) && m.log.lagGrows(span) {
+			return true
+		}
+	}
+	return false
+}
+
+// lagGrows reports whether the lowest lag in each part of a series exceeds that in the previous part.
+// Neither a constant lag nor a pause from which the node recovers has that effect.
+func (log leaderLog) lagGrows(readings []reading) bool {
+	start := func(part int) int { return part * len(readings) / trendParts }
+	lowest := func(part int) time.Duration { return slices.Min(log.lags(readings[start(part):start(part+1)])) }
+	for part := 1; part < trendParts; part++ {
+		elapsed := readings[start(part)].asked - readings[start(part-1)].asked
+		if float64(lowest(part)-lowest(part-1)) < minGrowthRate*float64(elapsed) {
+			return false
+		}
+	}
+	return lowest(trendParts-1)-lowest(0) >= minGrowth
+}

@@ -1,0 +1,29 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// The page charts the lag once, in a section of its own only if it matters.
+func TestLagIsCharted(t *testing.T) {
+	for _, fallsBehind := range []bool{false, true} {
+		r := &Report{Run: runtest.TwoLoads(runtest.Quiet, runtest.Quiet)}
+		trial := &r.Run.Trials[0]
+		trial.FollowerLags = []results.FollowerLag{{Node: 3, OffsetsS: []float64{0, 1, 2, 3}, LagsS: []float64{0, 1, 2, 1}}}
+		if fallsBehind {
+			trial.Downgrade(results.OutcomeFailed, "node 3 was behind")
+			trial.Limit = &results.Limit{Kind: results.LimitFollowerFallsBehind}
+		}
+		Analyze(r)
+		page := renderHTML(t, r)
+		assert.Contains(t, page, "Node 3 was up to 2 s behind the leader.")
+		assert.Equal(t, fallsBehind, strings.Contains(page, `id="lag"`))
+		assert.Equal(t, fallsBehind, strings.Contains(renderText(t, r), "behind"))
+	}
+}

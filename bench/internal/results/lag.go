@@ -1,0 +1,17 @@
+package results
+
+// FollowerLag is the time series of how far one node was behind the leader.
+type FollowerLag struct {
+	// Node is the ID of the node.
+	Node uint64 `json:"node"`
+	// OffsetsS holds the time of each sample, in seconds under load since the start of the window.
+	OffsetsS []float64 `json:"offsets_s"`
+	// LagsS holds, for each sample, the seconds since the leader had applied the first entry that the
+	// node had not.
+	LagsS []float64 `json:"lags_s"`
+}
+
+// LeftFollowerBehind reports whether a follower did not keep up with the trial's load, or may not have.
+func (t *Trial) LeftFollowerBehind() bool {
+	return t.Limit.IsAboutFollower() || t.Warnings.Has(WarnFollowerBehind)
+}
