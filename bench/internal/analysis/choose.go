@@ -45,6 +45,9 @@ func (a *Analyzer) ChooseAmongValid(r *Result) {
 	if (r.Kind == LoadSweep || r.Kind == KeepBaseline) && r.MayHideGain() {
 		r.Kind = Inconclusive
 	}
+	if r.baselineDoubt != nil {
+		r.Kind = Inconclusive
+	}
 }
 
 // classify returns the kind of a result whose variants have been compared with working[0].

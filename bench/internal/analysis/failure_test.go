@@ -73,6 +73,42 @@ func TestFollowerInDoubt(t *testing.T) {
 	}
 }
 
+// A window can end before a follower has received its snapshot, or has returned from a fault.
+func TestUnfinishedCatchUp(t *testing.T) {
+	for _, tt := range []struct {
+		warning  results.WarningKind
+		censored []string
+		want     analysis.ResultKind
+	}{
+		{warning: results.WarnFollowerStalled, want: analysis.Inconclusive},
+		{warning: results.WarnNotCaughtUp, censored: []string{results.MetricJoinKeys}, want: analysis.Inconclusive},
+		{warning: results.WarnNotCaughtUp, censored: []string{results.MetricCatchUp}, want: analysis.UseBest},
+	} {
+		run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Scaled(2, runtest.Quiet)})
+		for _, trial := range runtest.TrialsOf(run, "v02") {
+			trial.Warnings.Add(tt.warning.New())
+			trial.CensoredMetrics = tt.censored
+		}
+		assert.Equal(t, tt.want, analysis.Summarize(run).Results[0].Kind, "%+v", tt)
+	}
+}
+
+// A variant whose follower may not keep up does not win because all others have failed.
+func TestOnlyWorkingVariantIsInDoubt(t *testing.T) {
+	for _, survivor := range []string{"v01", "v02"} {
+		run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Quiet, "a=3": runtest.Quiet})
+		for i := range run.Trials {
+			if trial := &run.Trials[i]; trial.Variant == survivor {
+				trial.Warnings.Add(results.WarnFollowerBehind.New())
+			} else {
+				trial.Downgrade(results.OutcomeFailed, "node 3 was behind")
+			}
+		}
+		assert.Equal(t, analysis.Inconclusive, analysis.Summarize(run).Results[0].Kind, survivor)
+		assert.Empty(t, onlyCurve(t, run).Best, survivor)
+	}
+}
+
 // Percentiles match those of a sorted list that has the failed operations at its end.
 func TestPercentilesIncludeFailedOperations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -52,6 +52,10 @@ type Result struct {
 	LimitNs int64 `json:"limit_ns,omitempty"`
 	// Diagnosis helps to explain the outcome of the search.
 	Diagnosis *SearchDiagnosis `json:"diagnosis,omitempty"`
+
+	// baselineDoubt says that a follower of Baseline may not keep up. No comparison says so if all other
+	// variants have failed.
+	baselineDoubt *results.Warning
 }
 
 // ResultKind is the type of conclusion that a [Result] draws.
@@ -125,14 +129,14 @@ func (r *Result) WithoutFailures() []Comparison {
 	return slices.DeleteFunc(slices.Clone(r.Comparisons), func(c Comparison) bool { return c.Fails() })
 }
 
-// Warning returns the first warning that invalidates one of the comparisons, or nil.
+// Warning returns the first warning that invalidates one of the comparisons or their baseline, or nil.
 func (r *Result) Warning() *results.Warning {
 	for _, c := range r.Comparisons {
 		if c.Warning != nil {
 			return c.Warning
 		}
 	}
-	return nil
+	return r.baselineDoubt
 }
 
 // SortComparisons puts problems first, then significant differences from large to small, then the
@@ -209,6 +213,9 @@ func (a *Analyzer) setBaseline(r *Result, baseline *Samples) {
 	r.Baseline = baseline.Variant.ID
 	r.Best = baseline.Variant.ID
 	r.Comparisons = a.Compare(r.Metric, baseline, r.Variants...)
+	if len(r.Comparisons) > 0 {
+		r.baselineDoubt = checkFollowers(baseline)
+	}
 
 	r.Repetitions = len(baseline.values[r.Metric])
 	for _, c := range r.Comparisons {

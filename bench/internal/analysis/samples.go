@@ -115,9 +115,8 @@ func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*result
 	s.Samples += t.Operations
 	s.countOperations(t)
 	s.censoredMetrics = append(s.censoredMetrics, t.CensoredMetrics...)
-	isAboutFollower := func(w results.Warning) bool { return w.Kind == results.WarnFollowerBehind }
-	if i := slices.IndexFunc(t.Warnings, isAboutFollower); i >= 0 {
-		s.followerWarnings = append(s.followerWarnings, t.Warnings[i])
+	if doubt := t.FollowerDoubt(); doubt != nil {
+		s.followerWarnings = append(s.followerWarnings, *doubt)
 	}
 	s.timeSeries = append(s.timeSeries, t.Series)
 	if t.ShortSlices != nil {

@@ -13,5 +13,19 @@ type FollowerLag struct {
 
 // LeftFollowerBehind reports whether a follower did not keep up with the trial's load, or may not have.
 func (t *Trial) LeftFollowerBehind() bool {
-	return t.Limit.IsAboutFollower() || t.Warnings.Has(WarnFollowerBehind)
+	return t.Limit.IsAboutFollower() || t.FollowerDoubt() != nil
+}
+
+// FollowerDoubt returns the warning that leaves it open whether all followers can keep up with the
+// trial's load, or nil.
+func (t *Trial) FollowerDoubt() *Warning {
+	for i, w := range t.Warnings {
+		// A node that is still receiving its first snapshot may never catch up. One that returns from a
+		// fault had kept up before, and may have had no time under load since.
+		isStillJoining := w.Kind == WarnNotCaughtUp && t.Censored(MetricJoinKeys)
+		if w.Kind == WarnFollowerBehind || w.Kind == WarnFollowerStalled || isStillJoining {
+			return &t.Warnings[i]
+		}
+	}
+	return nil
 }

@@ -209,9 +209,8 @@ var wordings = []wording{
 		remedy: "use a longer --duration",
 	},
 	{
-		kind: WarnFollowerBehind,
-		fact: "node {{.node}} ended more than {{.lag}} behind the leader{{with .variant}} with {{.}}{{end}}, " +
-			"and may not keep up",
+		kind:   WarnFollowerBehind,
+		fact:   "node {{.node}} ended more than {{.lag}} behind the leader, and may not keep up",
 		remedy: "use a longer --duration",
 	},
 	{

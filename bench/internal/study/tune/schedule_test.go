@@ -30,6 +30,8 @@ func TestScoreExcludesAnyError(t *testing.T) {
 		{Outcome: results.OutcomeOK, OpsPerS: 100, ShortSliceErrors: 1},
 		{Outcome: results.OutcomeOK, OpsPerS: 100, Unfinished: 1},
 		{Outcome: results.OutcomeOK, OpsPerS: 100, Violations: []string{"a write was lost"}},
+		{Outcome: results.OutcomeOK, OpsPerS: 100, Warnings: results.Warnings{results.WarnFollowerBehind.New()}},
+		{Outcome: results.OutcomeFailed, OpsPerS: 100, Limit: &results.Limit{Kind: results.LimitFollowerFallsBehind}},
 		{Outcome: results.OutcomeInvalid, OpsPerS: 100},
 		{Outcome: results.OutcomeOK},
 	} {

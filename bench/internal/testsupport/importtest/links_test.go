@@ -43,6 +43,7 @@ func TestHistogramsOfTheAnalysisExist(t *testing.T) {
 	for _, name := range []string{
 		results.CounterCommands, results.CounterProposals, results.CounterReads, results.CounterLeaseReads,
 		results.CounterSnapshotsTaken, results.CounterSnapshotsSaved, results.CounterElections,
+		results.CounterSnapshotsInstalled,
 	} {
 		assert.Contains(t, node.MetricNames(), name)
 	}
