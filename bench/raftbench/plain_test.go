@@ -29,6 +29,9 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 		{args: "--vary grpc-server=inline,grpc-go", server: "inline", duration: 2 * time.Second},
 		{args: "--vary clients=1,2 --endpoints localhost:1", duration: 2 * time.Second},
 		{args: "--vary batching=greedy,none --max-regression 5%", server: "inline", duration: time.Second},
+		{args: "--vary lanes=split,shared --set link-delay@3=1ms", server: "grpc-go", duration: 10 * time.Second},
+		{args: "--vary lanes=split,shared --set link-delay@3=1ms -d 3s", server: "grpc-go", duration: 3 * time.Second},
+		{args: "--vary link-delay@3=0,1ms", server: "grpc-go", duration: 2 * time.Second},
 		{args: "--server-bin old,new", server: "inline", duration: 2 * time.Second},
 		{args: "--slo p99<10ms --duration 3s", server: "inline", duration: 3 * time.Second},
 	} {

@@ -39,7 +39,8 @@ type Measure struct {
 	Duration time.Duration `setting:"duration" min:"50ms" max:"1h" usage:"length of the measurement window of each trial"`
 	// Repetitions is the number of times that each variant is measured.
 	Repetitions int `setting:"repetitions" min:"1" max:"1000" usage:"number of times to measure each variant; most comparisons need at least 4 for a confidence interval"`
-	// FixedDuration and FixedRepetitions report that the user chose Duration and Repetitions.
+	// FixedDuration and FixedRepetitions report that a study must not change Duration and Repetitions,
+	// usually because the user chose them.
 	FixedDuration, FixedRepetitions bool
 	// Slices is LongSlices to interleave all variants in long time slices, or NoSlices to measure them
 	// one at a time. Otherwise a study uses short slices wherever they are known to give the same ratios.
