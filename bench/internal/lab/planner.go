@@ -3,7 +3,6 @@ package lab
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -105,16 +104,16 @@ func (p *Planner) CanInterleave() bool {
 		return false
 	}
 	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {
-		// A simulated link keeps delivering between slices, which would hide the lag of a distant follower.
-		for key := range v.Settings.Cluster.PerNode {
-			if strings.HasPrefix(key, "link-") {
-				return true
-			}
-		}
 		// An open loop measures tail latency, which needs an uninterrupted window: queues take time
 		// to build up, and servers do periodic work.
-		return v.Settings.Cluster.Topology != cluster.Processes || v.Settings.Load.Rate > 0
+		return v.Settings.Cluster.Topology != cluster.Processes || v.Settings.Load.Rate > 0 || slicesHideLag(&v.Settings)
 	})
+}
+
+// slicesHideLag reports whether a follower that is slower than the quorum could recover between time
+// slices. Simulated links and disks keep working while their cluster is suspended.
+func slicesHideLag(s *experiment.Settings) bool {
+	return len(s.Cluster.PerNode) > 0 && (simulatedLag(s) > 0 || s.ClusterConfig().WorstLink().LinkBandwidth > 0)
 }
 
 // RunsAlone reports whether calibration has shown that time slices may misrepresent a variant.

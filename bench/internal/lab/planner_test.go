@@ -41,6 +41,13 @@ func TestCanInterleave(t *testing.T) {
 		"fixed: {topology: processes, rate: 100}":                            false,
 		"fixed: {topology: processes, events: kill leader at 1s}":            false,
 		"fixed: {topology: processes}\nmetric: " + results.MetricMemoryRatio: false,
+
+		"fixed: {topology: processes, link-delay: 1ms}":                       true,
+		"fixed: {topology: processes, grpc-window@3: 64KiB}":                  true,
+		"fixed: {topology: processes, link-delay: 1ms, grpc-window@3: 64KiB}": false,
+		"fixed: {topology: processes, link-delay@3: 1ms}":                     false,
+		"fixed: {topology: processes, link-bandwidth@3: 1MB/s}":               false,
+		"fixed: {topology: processes, storage: wal, disk-delay@3: 1ms}":       false,
 	} {
 		assert.Equal(t, want, newTestPlanner(t, source).CanInterleave(), source)
 	}
