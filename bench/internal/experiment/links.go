@@ -60,6 +60,20 @@ func (s *Settings) shortTimeoutReason() string {
 		timeout, roundTrip, path.LinkDelay)
 }
 
+// excessiveDelayReason names an event that would make a link of raftkv slower than it can be, or
+// returns "".
+func (s *Settings) excessiveDelayReason() string {
+	for _, step := range s.Events {
+		faults := s.ClusterConfig().WorstLink().Faults()
+		base := faults.Delay
+		faults.Delay += step.Delay
+		if err := faults.Validate(); err != nil {
+			return fmt.Sprintf("event %q adds to a link-delay of %v: %v", step, base, err)
+		}
+	}
+	return ""
+}
+
 // replaceJoins makes a built-in experiment use a follower that was cut off in place of a node that
 // joins, if a target cannot add one. That applies to all candidates, so that they stay comparable.
 func (m *Matrix) replaceJoins(candidates []candidate) {

@@ -43,6 +43,7 @@ func TestPerNodeErrors(t *testing.T) {
 		"codec@3: proto, topology: kubernetes":       "only the link-* settings can differ there",
 
 		"chunking: none, value-size: 1MiB, max-message-size@3: 64KiB": "does not fit into max-message-size=64KiB",
+		"link-delay@3: 200ms, events: slow 2 by 400ms at 0s for 1s":   "delay 600ms exceeds the maximum 500ms",
 	} {
 		_, err := expandLines("fixed: {" + fixed + "}")
 		assert.ErrorContains(t, err, want, fixed)

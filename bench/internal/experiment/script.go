@@ -178,9 +178,19 @@ func (sc Script) validateOrder() error {
 					"faults of the links must not overlap", linkFault, step)
 			}
 			linkFault = step
+		case ActionStallDisk:
+			if i := slices.IndexFunc(sc, step.overlapsPause); i >= 0 {
+				return fmt.Errorf("has %q during %q; %s and %s events must not overlap, "+
+					"because a paused node cannot change its disk", step, sc[i], ActionStallDisk, ActionPause)
+			}
 		}
 	}
 	return nil
+}
+
+// overlapsPause reports whether another step pauses a node at some time during s.
+func (s Step) overlapsPause(other Step) bool {
+	return other.Action == ActionPause && other.At < s.At+s.Duration && s.At < other.At+other.Duration
 }
 
 // validateWindow checks that every step starts and ends within the measurement window.

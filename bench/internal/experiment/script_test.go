@@ -210,3 +210,15 @@ func TestPlanProperties(t *testing.T) {
 		}
 	})
 }
+
+func TestDiskStallMustNotOverlapAPause(t *testing.T) {
+	for script, overlaps := range map[string]bool{
+		"stall-disk 3 at 0s for 2s; pause 3 at 1s for 2s": true,
+		"pause 3 at 0s for 2s; stall-disk 3 at 1s for 2s": true,
+		"stall-disk 3 at 0s for 1s; pause 3 at 1s for 2s": false,
+		"pause 3 at 0s for 1s; stall-disk 3 at 1s for 2s": false,
+	} {
+		_, err := ParseScript(script)
+		assert.Equal(t, overlaps, err != nil, "%s: %v", script, err)
+	}
+}

@@ -77,10 +77,11 @@ func (inj *Injector) reconnect(ctx context.Context) error {
 	return nil
 }
 
-// timeReturn measures the catch-up of a node whose pause or partition has just ended. Some stores
+// timeReturn notes the end of a node's fault, and measures its catch-up if it has no other. Some stores
 // have their outage only then, so a window that ends before the node has caught up is too short.
 func (inj *Injector) timeReturn(n *cluster.Node) {
-	if inj.followers.IsActive() && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
+	inj.faults[n]--
+	if inj.faults[n] == 0 && inj.followers.IsActive() && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
 		inj.timeCatchUp(catchUp{node: n, start: time.Now()})
 	}
 }

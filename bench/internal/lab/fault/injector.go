@@ -41,6 +41,7 @@ type Injector struct {
 	// Until done is closed, only the goroutine that executes the script may use these fields.
 	undo    map[int]func(ctx context.Context) error // by step index
 	stalls  map[*cluster.Node]int                   // the number of steps that are stalling each disk
+	faults  map[*cluster.Node]int                   // the number of steps that keep each node from following
 	killed  []uint64                                // IDs of the nodes that can be restarted
 	missed  []string                                // steps that were skipped because the window had ended
 	err     error                                   // once a step has failed, no further step starts
@@ -87,6 +88,7 @@ func Start(
 		recovery:    recovery,
 		undo:        map[int]func(context.Context) error{},
 		stalls:      map[*cluster.Node]int{},
+		faults:      map[*cluster.Node]int{},
 		done:        make(chan struct{}),
 	}
 	go inj.run(window)
@@ -184,6 +186,7 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 	}
 	if step.Action != experiment.ActionSlow { // a distant node still has to keep up
 		inj.followers.Excuse(n)
+		inj.faults[n]++
 	}
 	subject := fmt.Sprintf("node %d", n.ID)
 	if len(inj.bed.Nodes.Nodes()) > 1 {
@@ -244,14 +247,13 @@ func (inj *Injector) startStep(ctx context.Context, index int) error {
 func (inj *Injector) stallDisk(ctx context.Context, index int, n *cluster.Node) error {
 	inj.stalls[n]++
 	inj.undo[index] = func(undoCtx context.Context) error {
+		defer inj.timeReturn(n)
 		inj.stalls[n]--
 		if inj.stalls[n] > 0 || n.Exited() {
 			return nil
 		}
 		inj.logEvent("", n.ID, "the disk of node %d resumed", n.ID)
-		err := inj.bed.Nodes.SetDiskFaults(undoCtx, n, node.DiskFaults{})
-		inj.timeReturn(n)
-		return err
+		return inj.bed.Nodes.SetDiskFaults(undoCtx, n, node.DiskFaults{})
 	}
 	return inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{Stall: true})
 }

@@ -123,6 +123,18 @@ func TestOverlappingDiskStalls(t *testing.T) {
 	assert.NoError(t, put(time.Minute))
 }
 
+// A node with overlapping faults has to catch up only when the last of them has ended.
+func TestOverlappingFaultsHaveOneCatchUp(t *testing.T) {
+	cfg := node.Config{Storage: node.StorageWAL, Sync: "never"}
+	c := clustertest.Start(t, cluster.Config{Node: cfg, DataRoot: t.TempDir()})
+	script, err := experiment.ParseScript("stall-disk 3 at 0s for 9ms; partition 3 at 1ms for 1ms")
+	require.NoError(t, err)
+	inj := inject(t.Context(), t.Context(), time.Now(), c, &experiment.Settings{Events: script})
+	inj.Wait()
+	require.NoError(t, inj.err)
+	assert.Len(t, inj.catchUps, 1)
+}
+
 // The trial records the time until another node became the leader.
 func TestElectionIsTimed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
@@ -238,6 +250,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 			bed:         newTestbed(c),
 			followers:   newMonitor(c),
 			script:      script,
+			faults:      map[*cluster.Node]int{},
 			windowStart: time.Now(),
 			recovery:    t.Context(),
 			undo:        map[int]func(context.Context) error{},
