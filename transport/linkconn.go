@@ -52,12 +52,15 @@ type linkWriter struct {
 	// stallsInPartition makes a partition hold back the bytes. The transport's own connections don't
 	// need that, because a partition stops their messages before they are encoded.
 	stallsInPartition bool
+	// maxInFlight is the value of inFlight at which a write waits, or 0 if flow control bounds it.
+	maxInFlight int64
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 
-	outgoing chan packet  // nil until a write is delayed
-	inFlight atomic.Int64 // outgoing packets that have not been written to the socket
+	outgoing  chan packet   // nil until a write is delayed
+	delivered chan struct{} // signals that inFlight has decreased
+	inFlight  atomic.Int64  // outgoing bytes that have not been written to the socket
 }
 
 // linkConn is a connection to a peer port. That port writes its acknowledgments straight to the
@@ -110,11 +113,24 @@ func (c *linkWriter) Write(b []byte) (int, error) {
 			c.startDelayingWrites()
 		}
 
-		n, arrival, err := state.Transmit(c.ctx, len(b)-written)
+		size := len(b) - written
+		if c.maxInFlight > 0 {
+			size = min(size, int(c.maxInFlight-c.inFlight.Load()))
+		}
+		if size == 0 {
+			select {
+			case <-c.delivered:
+				continue
+			case <-c.ctx.Done():
+				return written, net.ErrClosed
+			}
+		}
+
+		n, arrival, err := state.Transmit(c.ctx, size)
 		if err != nil {
 			return written, net.ErrClosed
 		}
-		c.inFlight.Add(1)
+		c.inFlight.Add(int64(n))
 		p := packet{data: bytes.Clone(b[written : written+n]), state: state, arrival: arrival}
 		if !c.enqueue(c.outgoing, p) {
 			return written, net.ErrClosed
@@ -126,6 +142,7 @@ func (c *linkWriter) Write(b []byte) (int, error) {
 
 func (c *linkWriter) startDelayingWrites() {
 	c.outgoing = make(chan packet, maxPacketsInFlight)
+	c.delivered = make(chan struct{}, 1)
 	go c.deliverOnArrival(c.outgoing, func(p packet) {
 		for c.stallsInPartition && c.link().faults().Partition {
 			if timer.Sleep(c.ctx, faultPollInterval) != nil {
@@ -133,7 +150,11 @@ func (c *linkWriter) startDelayingWrites() {
 			}
 		}
 		_, _ = c.Conn.Write(p.data) // the reader detects a broken connection
-		c.inFlight.Add(-1)
+		c.inFlight.Add(-int64(len(p.data)))
+		select {
+		case c.delivered <- struct{}{}:
+		default:
+		}
 	})
 }
 

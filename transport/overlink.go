@@ -7,6 +7,10 @@ import (
 	"syscall"
 )
 
+// maxOverLinkBytes bounds the bytes in flight on a connection of OverLink, as a socket's send buffer
+// does. Flow control cannot, because the other end chooses the window and need not be a member.
+const maxOverLinkBytes = 8 << 20
+
 // OverLink returns a connection whose writes to conn cross the simulated link to the node with the
 // given ID, or 0 if the ID is unknown. It is for traffic between nodes that does not go through the
 // transport, such as forwarded requests. Reads are not affected, so both nodes should wrap their end.
@@ -21,6 +25,7 @@ func (t *Transport) OverLink(conn net.Conn, id uint64) net.Conn {
 	// The node may become a peer, or cease to be one, while the connection is open.
 	w := newLinkWriter(conn, func() *link { return t.linkTo(id) })
 	w.stallsInPartition = true
+	w.maxInFlight = maxOverLinkBytes
 	return overLinkConn{w}
 }
 

@@ -1,9 +1,11 @@
 package transport
 
 import (
+	"io"
 	"net"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -44,4 +46,43 @@ func TestOverLinkFollowsTheFaultsOfItsNode(t *testing.T) {
 	require.NoError(t, a.transport.SetFaults([]uint64{nonPeer}, Faults{Partition: true}))
 	require.NoError(t, a.transport.SetFaults(nil, Faults{}))
 	assert.ElementsMatch(t, []int{self, peer, nonPeer}, unaffected())
+}
+
+// A client that claims to be a node, and does not read, cannot make the link buffer all its responses.
+func TestOverLinkBoundsTheBytesInFlight(t *testing.T) {
+	useRuntimeTimers.Store(true) // synctest does not control kernel timers
+	defer useRuntimeTimers.Store(false)
+	synctest.Test(t, func(t *testing.T) {
+		_, a := startWatchingPair(t)
+		require.NoError(t, a.transport.SetFaults(nil, Faults{Partition: true}))
+		near, far := net.Pipe()
+		conn := a.transport.OverLink(near, 7)
+		defer func() { _ = conn.Close() }()
+		written := make(chan error, 1)
+		go func() {
+			_, err := conn.Write(make([]byte, maxOverLinkBytes+1))
+			written <- err
+		}()
+		synctest.Wait()
+		require.Empty(t, written)
+
+		require.NoError(t, a.transport.SetFaults(nil, Faults{}))
+		_, err := io.CopyN(io.Discard, far, maxOverLinkBytes+1)
+		require.NoError(t, err)
+		assert.NoError(t, <-written)
+	})
+}
+
+func TestSetFaultsChecksTheIDs(t *testing.T) {
+	a, _ := startPair(t, Config{})
+	set := func(ids ...uint64) error { return a.transport.SetFaults(ids, Faults{}) }
+	assert.EqualError(t, set(2, 1), "node 1 cannot be a peer of node 1")
+	assert.Error(t, set(0))
+	for i := range uint64(maxNamedLinks) {
+		require.NoError(t, set(10+i))
+	}
+	assert.ErrorContains(t, set(3), "the maximum is 1024")
+	assert.NoError(t, set(10))
+	require.NoError(t, set())
+	assert.NoError(t, set(3))
 }

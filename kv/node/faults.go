@@ -24,7 +24,7 @@ func (c Config) Faults() transport.Faults {
 
 // SetFaults replaces the simulated faults on the links from this node to the given peers. If peers
 // is empty, it applies to all current and future peers. An ID may be that of a future peer. SetFaults
-// fails if the faults are invalid.
+// fails if the faults or the IDs are invalid.
 func (n *Node) SetFaults(peers []uint64, faults transport.Faults) error {
 	if err := n.transport.SetFaults(peers, faults); err != nil {
 		return err
