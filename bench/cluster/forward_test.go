@@ -17,7 +17,7 @@ import (
 )
 
 // A put through a follower takes one round trip to the leader and one to a quorum, and does not
-// succeed while the follower is partitioned.
+// succeed while the follower is partitioned. The documentation uses this test as a demonstration.
 func TestPutThroughFollowerCrossesTheLink(t *testing.T) {
 	const roundTrip = 50 * time.Millisecond
 	for name, cfg := range topologies() {
@@ -40,10 +40,14 @@ func TestPutThroughFollowerCrossesTheLink(t *testing.T) {
 			require.NoError(t, c.SetFaultsAround(ctx, c.Node(1), transport.Faults{Delay: roundTrip / 2}))
 			start := time.Now()
 			require.NoError(t, putThrough(2, time.Minute))
-			assert.GreaterOrEqual(t, time.Since(start), 2*roundTrip)
+			elapsed := time.Since(start)
+			t.Logf("with a round trip of %v, a put through a follower took %v", roundTrip, elapsed.Round(time.Millisecond))
+			assert.GreaterOrEqual(t, elapsed, 2*roundTrip)
 
 			require.NoError(t, c.SetFaultsAround(ctx, c.Node(2), transport.Faults{Partition: true}))
-			assert.Error(t, putThrough(2, 6*roundTrip), "through the partitioned follower")
+			err := putThrough(2, 6*roundTrip)
+			t.Logf("while the follower was partitioned, the result was: %v", err)
+			assert.Error(t, err, "through the partitioned follower")
 			assert.NoError(t, putThrough(3, time.Minute), "through the other follower")
 
 			require.NoError(t, c.SetFaultsAround(ctx, c.Node(2), transport.Faults{}))
