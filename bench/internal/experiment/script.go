@@ -178,19 +178,30 @@ func (sc Script) validateOrder() error {
 					"faults of the links must not overlap", linkFault, step)
 			}
 			linkFault = step
-		case ActionStallDisk:
-			if i := slices.IndexFunc(sc, step.overlapsPause); i >= 0 {
-				return fmt.Errorf("has %q during %q; %s and %s events must not overlap, "+
-					"because a paused node cannot change its disk", step, sc[i], ActionStallDisk, ActionPause)
-			}
 		}
 	}
 	return nil
 }
 
-// overlapsPause reports whether another step pauses a node at some time during s.
-func (s Step) overlapsPause(other Step) bool {
-	return other.Action == ActionPause && other.At < s.At+s.Duration && s.At < other.At+other.Duration
+// blockedByPauseReason names a step that changes a link or a disk of raftkv during a pause, or
+// returns "". The nodes simulate both themselves, so they have to be running.
+func (sc Script) blockedByPauseReason() string {
+	for i, step := range sc {
+		changesLinks := step.Action == ActionSlow || step.Action == ActionPartition || step.Action == ActionReconnect
+		if !changesLinks && step.Action != ActionStallDisk {
+			continue
+		}
+		for j, pause := range sc {
+			end, resumesAt := step.At+step.Duration, pause.At+pause.Duration
+			startsDuring := j < i && step.At < resumesAt
+			endsDuring := step.Duration > 0 && pause.At < end && end <= resumesAt
+			if pause.Action == ActionPause && (startsDuring || endsDuring) {
+				return fmt.Sprintf("event %q must not start or end during %q, "+
+					"because a paused node cannot change its links or its disk", step, pause)
+			}
+		}
+	}
+	return ""
 }
 
 // validateWindow checks that every step starts and ends within the measurement window.

@@ -211,14 +211,22 @@ func TestPlanProperties(t *testing.T) {
 	})
 }
 
-func TestDiskStallMustNotOverlapAPause(t *testing.T) {
-	for script, overlaps := range map[string]bool{
-		"stall-disk 3 at 0s for 2s; pause 3 at 1s for 2s": true,
-		"pause 3 at 0s for 2s; stall-disk 3 at 1s for 2s": true,
-		"stall-disk 3 at 0s for 1s; pause 3 at 1s for 2s": false,
-		"pause 3 at 0s for 1s; stall-disk 3 at 1s for 2s": false,
+func TestLinksAndDisksCannotChangeDuringAPause(t *testing.T) {
+	for script, isBlocked := range map[string]bool{
+		"stall-disk 3 at 0s for 2s; pause 3 at 1s for 2s":  true,
+		"pause 3 at 0s for 2s; partition 2 at 1s for 2s":   true,
+		"pause 3 at 0s for 2s; slow 2 by 1ms at 1s for 2s": true,
+		"pause 3 at 0s for 2s; kill 2 at 1s":               false,
+		"partition 2 at 0s for 3s; pause 3 at 1s for 1s":   false,
+		"stall-disk 3 at 0s for 1s; pause 3 at 1s for 2s":  false,
+		"pause 3 at 0s for 1s; stall-disk 3 at 1s for 2s":  false,
 	} {
-		_, err := ParseScript(script)
-		assert.Equal(t, overlaps, err != nil, "%s: %v", script, err)
+		events := strings.ReplaceAll(script, "; ", ";") // expandLines would begin a new line
+		_, err := expandLines("fixed: {topology: processes, storage: wal, events: " + events + "}; measure: {duration: 5s}")
+		if isBlocked {
+			assert.ErrorContains(t, err, "a paused node cannot change", script)
+		} else {
+			assert.NoError(t, err, script)
+		}
 	}
 }
