@@ -22,6 +22,11 @@ type Handler interface {
 	// connection breaks or a queue overflows, and for every message to an unknown peer.
 	ReportUnreachable(id uint64)
 
+	// ReportAppendsLost reports that the connection that carries appends to a peer has failed or could
+	// not be opened. Unlike ReportUnreachable, it is called for each such failure, and never for a
+	// connection that is only slow.
+	ReportAppendsLost(id uint64)
+
 	// SuspectCrash reports that all streams from a peer have ended and that the peer refuses a new
 	// connection, as happens when its process exits. That is no proof, because a proxy or a firewall
 	// can do the same. A later message from the peer supersedes the report.

@@ -21,7 +21,7 @@ const (
 	causeInFlightLimit     cause = "too much memory in flight"
 	causeAdmissionLimit    cause = "too many operations in flight"
 	causeDiskSlow          cause = "disk is slow"
-	causeRejectsLeader     cause = "rejects the leader"
+	causeRole              cause = "cannot follow or lead"
 	causeCertificateExpiry cause = "certificate is expiring"
 	causeCAExpiry          cause = "CA is expiring"
 	causeOtherCluster      cause = "belongs to another cluster"
@@ -71,7 +71,7 @@ func nodeProblems(st *clusterv1.StatusResponse) []problem {
 				"Another node will be the leader as long as a quorum is faster", latency.Round(time.Millisecond)))
 	}
 	if st.GetProblem() != "" {
-		problems = append(problems, problemf(id, causeRejectsLeader, "%s", st.GetProblem()))
+		problems = append(problems, problemf(id, causeRole, "%s", st.GetProblem()))
 	}
 	if expiresIn, usesTLS := counters["certificate_expires_in_nanos"]; usesTLS {
 		// The certificate and the CA are separate problems, because they are renewed separately.

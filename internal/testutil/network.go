@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"raftlab/internal/dial"
 )
 
 // Network connects hosts in memory, and works in the virtual time of testing/synctest. It keeps
@@ -36,6 +38,9 @@ type Link struct {
 	// Refusing makes dials along the route fail as if nothing were listening. It does not affect
 	// established connections; see [Network.Reset].
 	Refusing bool
+	// MTU, if not 0, is the size of the largest write that arrives. A larger one holds up its
+	// connection, which is closed after [dial.DeadConnTimeout], as [dial.Liveness] closes a real one.
+	MTU int
 }
 
 type host struct {
@@ -248,6 +253,12 @@ func (n *Network) relay(c *connection, from, to net.Conn, route Route) {
 	}()
 	for p := range inFlight {
 		time.Sleep(time.Until(p.arrives))
+		if mtu := n.link(route).MTU; mtu > 0 && len(p.data) > mtu && n.waitForLink(c, route) {
+			time.Sleep(dial.DeadConnTimeout)
+			n.mu.Lock()
+			c.close()
+			n.mu.Unlock()
+		}
 		if n.waitForLink(c, route) {
 			_, _ = to.Write(p.data) // the relay of the other direction reports a closed reader
 		}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"strings"
+	"time"
 
 	"raftlab/internal/metric"
 	"raftlab/kv/internal/forward"
@@ -18,7 +19,7 @@ import (
 
 // SlowAppend is the value of the append_nanos metric at or above which a node's disk counts as
 // slow.
-const SlowAppend = replica.SlowAppendThreshold
+const SlowAppend = 100 * time.Millisecond
 
 // forEachMetric calls visit for each of the node's metrics, given the replica's status. peer is 0
 // for metrics that aren't about a particular peer.

@@ -37,6 +37,7 @@ type core struct {
 	leaseReads    []ReadWaiter // queued for serveLeaseReads
 	sent          sentWatermark
 	appendMonitor appendMonitor
+	handover      handover
 
 	receivedSnapshots []*kv.View // passed to Raft since the last Ready
 	onDrained         func()     // set by Drain; called once nothing is in flight
@@ -163,7 +164,7 @@ func (c *core) Step(m *raftpb.Message) {
 	}
 	c.lease.recordPromise(m)
 	if m.GetType() == raftpb.MsgTimeoutNow {
-		c.appendMonitor.cooldownUntil = c.now.Add(transferCooldown)
+		c.handover.recordTimeoutNow(m)
 	}
 	if isVoteResponse(m) && m.GetCommit() > c.committed {
 		c.commitHint = m
@@ -202,7 +203,7 @@ func (c *core) Tick() {
 
 	c.maybeFinishTransfer()
 	c.transferIfRemoved()
-	c.transferIfSlow()
+	c.checkProgress()
 
 	c.snapshots.tick()
 	c.forgetCaughtUp()
@@ -241,8 +242,8 @@ func (c *core) Read(w ReadWaiter) {
 // Appended reports that a MsgStorageAppend is durable. It returns the messages that were waiting
 // for it and can now be sent to peers.
 func (c *core) Appended(m *raftpb.Message) (messages []*raftpb.Message) {
-	if c.appendMonitor.inFlight == m {
-		c.appendMonitor.durable = true
+	if len(m.GetEntries()) > 0 {
+		c.appendMonitor.finish()
 	}
 	if !raft.IsEmptySnap(m.GetSnapshot()) {
 		c.pendingRestores--
@@ -292,9 +293,11 @@ func (c *core) Applied(task *applyTask) {
 // Advance proposes queued writes and overwrites eff with the next effects to execute. It reports
 // whether there are any, and must be called repeatedly until it returns false.
 func (c *core) Advance(now time.Time, eff *effects) bool {
+	elapsed := now.Sub(c.now)
 	c.now = now
 	eff.reset()
 
+	c.accountForWAL(elapsed)
 	c.advanceFailover()
 	c.proposeQueued(eff)
 	c.serveLeaseReads(eff)
@@ -306,7 +309,7 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	}
 	c.receivedSnapshots = nil
 
-	c.appendMonitor.observe(c.now, c.committed)
+	c.appendMonitor.commit(c.committed, c.now)
 	c.maybeFailPending(eff)
 	c.reads.completeApplied(c, eff)
 	if c.snapshots.maybeScheduleView() {

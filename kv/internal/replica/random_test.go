@@ -322,6 +322,8 @@ func (env *testCluster) step() {
 		n.restart()
 	case p < 996:
 		n.suspectCrash(n.core.leader)
+	case p < 997 && n.core.role == raft.StateLeader:
+		n.core.stepDown()
 	default:
 		n.core.ReportUnreachable(env.randomNode().id)
 	}

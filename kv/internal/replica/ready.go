@@ -57,7 +57,13 @@ func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 		c.lease.transferTerm = c.term
 		// This message may overtake the append that commits the last configuration change.
 		m.Commit = new(c.confIndex)
+		if c.isHandingOver() {
+			m.RejectHint = new(uint64(isHandover))
+		}
 	case raftpb.MsgPreVote:
+		if c.ticks < c.handover.noCampaignBefore {
+			return
+		}
 		c.failover.consider(m)
 	case raftpb.MsgHeartbeat:
 		c.attachWaiver(m)
@@ -88,6 +94,7 @@ func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effect
 		c.problem = ""
 		c.lastProposalTick = c.ticks
 		c.pacer.window = newChunkWindow(c.cfg.ChunkSize)
+		c.handover.startTerm(c.now)
 		clear(c.lastSentIndex)
 		clear(c.compactedPast)
 		c.voterBarrierIndex = c.committed + 1 // committed only with the first entry of this term
@@ -115,7 +122,9 @@ func (c *core) handleAppend(m *raftpb.Message, eff *effects) {
 		c.handleSnapshot(snap.GetMetadata(), eff)
 	}
 	c.assignIndexes(m.GetEntries())
-	c.appendMonitor.start(m, c.now)
+	if entries := m.GetEntries(); len(entries) > 0 {
+		c.appendMonitor.start(entries[len(entries)-1].GetIndex(), c.now)
+	}
 	eff.storageAppend = m
 }
 

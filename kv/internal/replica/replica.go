@@ -275,6 +275,12 @@ func (r *Replica) ReportUnreachable(id uint64) {
 	r.enqueueCall(func(c *core) { c.ReportUnreachable(id) })
 }
 
+// ReportAppendsLost reports that the connection that carries appends to a peer has failed. A leader
+// steps down if its writes have waited long for such connections.
+func (r *Replica) ReportAppendsLost(id uint64) {
+	r.enqueueCall(func(c *core) { c.ReportAppendsLost(id) })
+}
+
 // SuspectCrash reports that a peer appears to have crashed. If it is the leader, this node starts
 // an election as soon as no lease depends on it. A false report is safe.
 func (r *Replica) SuspectCrash(id uint64) {

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
@@ -27,7 +29,8 @@ type Status struct {
 	Progress []Progress
 	// Counters counts events since the replica started.
 	Counters Counters
-	// Problem explains why this node is rejecting its leader. It is normally empty.
+	// Problem explains why this node is rejecting its leader, or why it is unfit to lead. It is
+	// normally empty.
 	Problem string
 	// HoldsSnapshot reports whether a snapshot is being sent or saved, which keeps overwritten values
 	// in memory.
@@ -98,11 +101,10 @@ func (c *core) visitProgress(f func(Progress)) {
 			RecentActive: id == c.cfg.ID,
 		}
 		if id != c.cfg.ID {
-			lastContact, contacted := c.lastContact[id]
-			p.SilentTicks = c.ticks - lastContact
+			p.SilentTicks = c.ticks - c.lastContact[id]
 			// Raft's own RecentActive flag is unsuitable: it is cleared once per election timeout,
 			// and stays so until the node's next response.
-			p.RecentActive = contacted && p.SilentTicks <= uint64(c.cfg.ElectionTicks)
+			p.RecentActive = c.isResponsivePeer(id)
 		}
 		if tracked.State == tracker.StateSnapshot {
 			p.PendingSnapshot = tracked.PendingSnapshot
@@ -125,11 +127,11 @@ func (c *core) Status() Status {
 		Role:            basic.RaftState,
 		Membership:      c.membership,
 		Counters:        c.counters,
-		Problem:         c.problem,
+		Problem:         cmp.Or(c.problem, c.handoverProblem()),
 		HoldsSnapshot:   c.snapshots.isSending(),
 		QueuedCommands:  uint64(len(c.queue) + c.pacer.queued()),
 		InFlightEntries: uint64(len(c.pending)),
-		AppendLatency:   uint64(c.appendMonitor.latency()),
+		AppendLatency:   uint64(c.appendMonitor.latency(c.now)),
 	}
 	s.FirstIndex, _ = c.log.FirstIndex()
 	s.LastIndex, _ = c.log.LastIndex()

@@ -328,7 +328,7 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 		}
 	}
 	oneInbound := in[s.rng.IntN(len(in))]
-	switch s.rng.IntN(12) {
+	switch s.rng.IntN(13) {
 	case 0:
 		fault = "is partitioned"
 		s.net.SetLinks(testutil.Link{Partitioned: true}, append(in, out...)...)
@@ -364,6 +364,9 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 	case 9:
 		fault = "fails every fsync"
 		m.failSync.Store(true)
+	case 10:
+		fault = "loses its large packets"
+		s.net.SetLinks(testutil.Link{MTU: 200 + s.rng.IntN(1200)}, out...)
 	default:
 		fault = []string{stopped, killed, powerOff}[s.rng.IntN(3)]
 		m.stop(fault)

@@ -792,7 +792,7 @@ type StatusResponse struct {
 	// Why this node can't yet bootstrap a cluster with the other nodes in its join
 	// setting. For example, one of them does not respond and may already be in a cluster.
 	JoinWaitReason string `protobuf:"bytes,24,opt,name=join_wait_reason,json=joinWaitReason,proto3" json:"join_wait_reason,omitempty"`
-	// Why this node rejects its leader, and what to do about it; empty if it doesn't.
+	// Why this node rejects its leader or is unfit to lead, and what to do about it; normally empty.
 	Problem string `protobuf:"bytes,25,opt,name=problem,proto3" json:"problem,omitempty"`
 	// Why this node rejects writes that add data, or would if it were the leader, and what
 	// to do about it; empty if it has room for them.

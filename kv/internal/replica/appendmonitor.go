@@ -1,0 +1,99 @@
+package replica
+
+import (
+	"slices"
+	"time"
+)
+
+// appendMonitor times the appends to this node's WAL, and compares them with the followers' appends
+// of the same entries. An entry that is committed before it is durable on the leader has been
+// written by a quorum of followers.
+//
+// The comparison favors this node. The followers' time includes the network and the wait for their
+// previous fsync, and this node's time includes neither. Otherwise one of several equal disks would
+// look twice as slow whenever its appends just miss an fsync.
+type appendMonitor struct {
+	appends   []timedAppend // issued and not yet observed to be durable, oldest first
+	committed int           // the number of leading appends that are committed
+	durable   int           // the number of leading appends that are durable
+	startedAt time.Time     // when the WAL started its current write
+
+	latencies     [2]time.Duration // of the last two writes
+	quorumLatency time.Duration    // moving average of timedAppend.quorumLatency
+}
+
+// timedAppend is a MsgStorageAppend with entries.
+type timedAppend struct {
+	lastIndex     uint64
+	issuedAt      time.Time
+	quorumLatency time.Duration // the time until it was committed, once it is
+}
+
+// quorumLatencyWeight is the reciprocal of a new sample's weight in the moving average.
+const quorumLatencyWeight = 8
+
+// start records that an append has been passed to the WAL.
+func (a *appendMonitor) start(lastIndex uint64, now time.Time) {
+	if len(a.appends) == 0 {
+		a.startedAt = now
+	}
+	a.appends = append(a.appends, timedAppend{lastIndex: lastIndex, issuedAt: now})
+}
+
+// finish records that the oldest unfinished append is durable. Appends that finish between two calls
+// of completeWrite count as one write.
+func (a *appendMonitor) finish() { a.durable++ }
+
+// commit records the commit index.
+func (a *appendMonitor) commit(index uint64, now time.Time) {
+	for ; a.committed < len(a.appends) && a.appends[a.committed].lastIndex <= index; a.committed++ {
+		timed := &a.appends[a.committed]
+		timed.quorumLatency = now.Sub(timed.issuedAt)
+		a.quorumLatency += (timed.quorumLatency - a.quorumLatency) / quorumLatencyWeight
+	}
+}
+
+// completeWrite removes the finished appends, and returns the excess of their write. It must be
+// called before commit, because their durability may be what has committed them.
+func (a *appendMonitor) completeWrite(now time.Time) time.Duration {
+	if a.durable == 0 {
+		return 0
+	}
+	excess := a.excess(now)
+	a.latencies = [2]time.Duration{a.age(now), a.latencies[0]}
+	a.appends = slices.Delete(a.appends, 0, a.durable)
+	a.committed = max(0, a.committed-a.durable)
+	a.durable = 0
+	a.startedAt = now
+	return excess
+}
+
+// age returns how long the current write has taken so far, or 0 if the WAL is idle.
+func (a *appendMonitor) age(now time.Time) time.Duration {
+	if len(a.appends) == 0 {
+		return 0
+	}
+	return now.Sub(a.startedAt)
+}
+
+// excess returns how much longer the current write has taken than the followers took for any of the
+// appends that wait for it.
+func (a *appendMonitor) excess(now time.Time) time.Duration {
+	var slowest time.Duration
+	if !a.isAllCommitted() {
+		slowest = now.Sub(a.appends[a.committed].issuedAt)
+	}
+	for _, timed := range a.appends[:a.committed] {
+		slowest = max(slowest, timed.quorumLatency)
+	}
+	return max(0, a.age(now)-slowest)
+}
+
+// isAllCommitted reports whether the followers have nothing left to write.
+func (a *appendMonitor) isAllCommitted() bool { return a.committed == len(a.appends) }
+
+// latency returns the lower latency of the last two writes, which filters out a single outlier, or
+// the age of the current write if that is higher.
+func (a *appendMonitor) latency(now time.Time) time.Duration {
+	return max(min(a.latencies[0], a.latencies[1]), a.age(now))
+}

@@ -1,0 +1,229 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// handover makes a leader give up leadership if it holds up writes that the other nodes could get
+// done. Raft does not notice such a leader, because its heartbeats still arrive (pitfall 29).
+//
+// # Lost time
+//
+// The leader measures the time that its writes lose for a reason that is its own:
+//
+//   - They wait for its WAL for longer than a quorum of followers needed; see appendMonitor.
+//   - They wait for connections that then fail, although the followers respond to heartbeats.
+//
+// Time on a working link or on a follower's disk is not lost, however long it is. Distance, a large
+// value and equally slow disks therefore move nothing.
+//
+// # Handing over
+//
+// Once the lost time exceeds a limit, the leader transfers leadership. If that fails, it steps down,
+// which ends its lease, and lets the others hold an ordinary election. They still wait for their
+// election timeouts, so no promise is broken.
+//
+// A node that gets leadership back in another handover has learned that the others are no better.
+// It keeps leadership for the rest of handoverMemory, unless writes stop altogether.
+type handover struct {
+	// The fields of this group are reset whenever the node becomes leader.
+	lostToWAL     time.Duration        // by completed writes, less what toleratedLossDivisor forgives
+	lastCommitted uint64               // the commit index as of the last tick
+	lastProgress  time.Time            // the last tick with a new commit index, or with nothing to commit
+	appendsLostAt map[uint64]time.Time // when each peer's connection for appends last failed
+
+	term             uint64    // the term of this node's last handover
+	startedAt        time.Time // when that handover started
+	cause            string    // why
+	keepUntil        time.Time // until when the node keeps leadership that has come back
+	noCampaignBefore uint64    // the tick before which the node requests no pre-votes
+}
+
+const (
+	// toleratedLossDivisor says that a leader may lose a quarter of the time during which it has
+	// writes in flight. Among equal but noisy disks, it is the slowest now and then.
+	toleratedLossDivisor = 4
+	// schedulingSlack is the part of each write's excess that does not count. A leader is busier than
+	// its followers, so it is later to notice that an fsync has ended.
+	schedulingSlack = time.Millisecond
+	// minStallLimit and maxStallLimit bound Config.stallLimit.
+	minStallLimit = time.Second
+	maxStallLimit = 5 * time.Second
+	// handoverCost is the number of the followers' writes that a handover has to be worth. It raises
+	// the limit where all disks are slow, and a few unlucky writes would exceed it.
+	handoverCost = 10
+	// abstainTimeouts is the number of election timeouts for which a node that has stepped down does
+	// not campaign. That is enough for two elections. After it, a poor leader is better than none.
+	abstainTimeouts = 5
+	// handoverMemory is how long a node remembers and reports its last handover.
+	handoverMemory = 5 * time.Minute
+	// isHandover in the RejectHint of a MsgTimeoutNow, which Raft does not use, distinguishes a handover
+	// from a transfer that an operator or a shutdown has requested.
+	isHandover = 1
+)
+
+// The causes of a handover, each with its remedy.
+const (
+	causeSlowWAL = "its disk is much slower than those of the other nodes. " +
+		"Reduce the load on the disk, or replace the node"
+	causeAppendsLost = "its heartbeats reach the other nodes, but its log entries don't. " +
+		"Check the MTU and the firewalls between the nodes"
+)
+
+// stallLimit returns the lost time at which a leader hands over: the average time for which
+// followers wait for a silent leader, within bounds.
+func (c *Config) stallLimit() time.Duration {
+	return min(max(c.electionTimeout()*3/2, minStallLimit), maxStallLimit)
+}
+
+// isWALStalled reports whether the WAL's current write has taken so long that the disk may be frozen.
+func (c *core) isWALStalled() bool { return c.appendMonitor.age(c.now) >= c.cfg.stallLimit() }
+
+// startTerm gives a new leader a clean record.
+func (h *handover) startTerm(now time.Time) {
+	h.lostToWAL = 0
+	h.lastProgress = now
+	h.appendsLostAt = make(map[uint64]time.Time)
+}
+
+// ReportAppendsLost reports that the connection that carries appends to a peer has failed.
+func (c *core) ReportAppendsLost(id uint64) {
+	if c.role == raft.StateLeader {
+		c.handover.appendsLostAt[id] = c.now
+	}
+}
+
+// accountForWAL updates the time lost to the WAL. elapsed is the time since the last call.
+func (c *core) accountForWAL(elapsed time.Duration) {
+	h := &c.handover
+	if len(c.appendMonitor.appends) == 0 && len(c.pending) == 0 {
+		return
+	}
+	if elapsed > 2*c.cfg.Tick { // ticks were missed, so it was the process that stood still
+		c.appendMonitor.startedAt = c.appendMonitor.startedAt.Add(elapsed)
+	}
+	h.lostToWAL += max(0, c.appendMonitor.completeWrite(c.now)-schedulingSlack) - elapsed/toleratedLossDivisor
+	// Good times earn no credit, except for the current write, whose excess is yet to be added. Nor do
+	// bad times count for long after they have ended.
+	h.lostToWAL = min(max(h.lostToWAL, -c.appendMonitor.age(c.now)/toleratedLossDivisor), 2*c.walLossLimit())
+}
+
+func (c *core) walLossLimit() time.Duration {
+	return c.cfg.stallLimit() + handoverCost*c.appendMonitor.quorumLatency
+}
+
+// checkProgress starts or continues a handover if this node is a leader that holds up writes. It is
+// called once per tick.
+func (c *core) checkProgress() {
+	h := &c.handover
+	if c.role != raft.StateLeader {
+		return
+	}
+	if c.committed != h.lastCommitted || c.committed >= c.sent.inTerm(c.term).index {
+		h.lastCommitted = c.committed
+		h.lastProgress = c.now
+	}
+	if c.transfer != nil || c.rn.BasicStatus().RaftState != raft.StateLeader {
+		return
+	}
+	c.keepFollowersWriting()
+
+	cause := c.holdupCause()
+	if cause == "" || !c.hasQuorumOf(c.isResponsivePeer) {
+		return
+	}
+	// A transfer needs a follower that has the whole log, so it cannot finish if appends are lost.
+	if c.isHandingOver() || cause == causeAppendsLost {
+		c.cfg.Logger.Warn("stepping down, because this node holds up writes", "cause", cause)
+		c.stepDown()
+	} else if candidates := transferCandidates(c.Status()); len(candidates) > 0 {
+		c.cfg.Logger.Warn("transferring leadership, because this node holds up writes", "to", candidates[0], "cause", cause)
+		c.TransferLeadership(candidates[0], func(error) {})
+	}
+	h.term, h.startedAt, h.cause = c.term, c.now, cause
+}
+
+// isHandingOver reports whether the transfer of a handover is in progress or has just failed.
+func (c *core) isHandingOver() bool {
+	return c.handover.term == c.term && c.now.Sub(c.handover.startedAt) < abstainTimeouts*c.cfg.electionTimeout()
+}
+
+// keepFollowersWriting proposes an empty entry if only this node is still writing. If a disk that all
+// nodes share has frozen just after the followers' fsyncs, that entry shows it.
+func (c *core) keepFollowersWriting() {
+	a := &c.appendMonitor
+	if a.isAllCommitted() && a.excess(c.now) > c.cfg.Tick+a.quorumLatency {
+		_ = c.rn.Step(c.newProposal(&raftpb.Entry{})) // the next tick retries
+	}
+}
+
+// holdupCause returns why this leader's writes have lost too much time, or "" if they haven't.
+func (c *core) holdupCause() string {
+	h := &c.handover
+	mayReceive := func(id uint64) bool { return h.appendsLostAt[id].Sub(h.lastProgress) < c.cfg.stallLimit() }
+	if !c.hasQuorumOf(mayReceive) {
+		return causeAppendsLost
+	}
+	excess := c.appendMonitor.excess(c.now)
+	if h.lostToWAL+excess >= c.walLossLimit() && (excess >= maxStallLimit || !c.now.Before(h.keepUntil)) {
+		return causeSlowWAL
+	}
+	return ""
+}
+
+// isResponsivePeer reports whether this node has heard from another within an election timeout.
+func (c *core) isResponsivePeer(id uint64) bool {
+	lastContact, contacted := c.lastContact[id]
+	return contacted && c.ticks-lastContact <= uint64(c.cfg.ElectionTicks)
+}
+
+// hasQuorumOf reports whether the voters for which is returns true form a quorum.
+func (c *core) hasQuorumOf(is func(id uint64) bool) bool {
+	for _, voters := range [][]uint64{c.membership.GetVoters(), c.membership.GetVotersOutgoing()} {
+		count := 0
+		for _, id := range voters {
+			if is(id) {
+				count++
+			}
+		}
+		if len(voters) > 0 && count <= len(voters)/2 {
+			return false
+		}
+	}
+	return true
+}
+
+// stepDown makes this leader a follower in the same term, which votes but does not campaign for a
+// while. Its log is the longest, so it would otherwise be likely to win again.
+//
+// Raft has no call for this. A quorum check marks all peers as inactive, so a second one fails.
+func (c *core) stepDown() {
+	for range 2 {
+		_ = c.rn.Step(&raftpb.Message{Type: raftpb.MsgCheckQuorum.Enum(), From: new(raft.LocalAppendThread)})
+	}
+	c.handover.noCampaignBefore = c.ticks + abstainTimeouts*uint64(c.cfg.ElectionTicks)
+}
+
+// recordTimeoutNow notes whether a MsgTimeoutNow hands back leadership that this node has given up.
+func (h *handover) recordTimeoutNow(m *raftpb.Message) {
+	if m.GetRejectHint() == isHandover {
+		h.keepUntil = h.startedAt.Add(handoverMemory)
+	}
+}
+
+// handoverProblem returns the value of Status.Problem for a node that holds up writes or recently
+// did. A follower cannot tell whether it would still be a poor leader.
+func (c *core) handoverProblem() string {
+	if c.role != raft.StateLeader {
+		if age := c.now.Sub(c.handover.startedAt); age < handoverMemory {
+			return fmt.Sprintf("gave up leadership %v ago, because %s", age.Round(time.Second), c.handover.cause)
+		}
+	} else if cause := c.holdupCause(); cause != "" {
+		return "holds up writes, because " + cause
+	}
+	return ""
+}

@@ -1,0 +1,278 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// diskLoad runs a closed loop of writes on a cluster with the default timeouts, whose disks and
+// links take time. Node 1 leads at first.
+type diskLoad struct {
+	// fsync returns the latency of an fsync that a node starts at a time since the start of the load.
+	fsync    func(n *testNode, at time.Duration) time.Duration
+	delay    time.Duration // of each message
+	clients  int           // 1 if zero
+	step     time.Duration // the resolution of time; 20 ms if zero
+	duration time.Duration
+	dropped  raftpb.MessageType
+}
+
+// run returns the times at which the leader changed.
+func (l diskLoad) run(t *testing.T) (changes []time.Duration) {
+	t.Helper()
+	const tick = 100 * time.Millisecond
+	env := formedCluster(t, 3)
+	for _, n := range env.nodes {
+		n.core.cfg.Tick = tick
+		n.core.cfg.LogEntries, n.core.cfg.LogSize = 1<<20, 1<<30
+	}
+	var (
+		step     = cmp.Or(l.step, 20*time.Millisecond)
+		terms    = len(env.leaders)
+		due      [3]time.Duration
+		batch    [3]int // number of appends that each node's current fsync covers
+		arrivals []time.Duration
+	)
+	for at := time.Duration(0); at < l.duration; at += step {
+		env.now = env.now.Add(step)
+		if leader := env.leader(); leader > 0 && len(env.pendingWaiters) < max(1, l.clients) {
+			env.nodes[leader-1].propose(1)
+		}
+		for i, n := range env.nodes {
+			if at%tick == 0 {
+				n.core.Tick()
+			}
+			n.advance()
+			if batch[i] == 0 && len(n.appends) > 0 {
+				batch[i], due[i] = len(n.appends), at
+				if slices.ContainsFunc(n.appends, func(w walWork) bool { return len(w.appends[0].GetResponses()) > 0 }) {
+					due[i] += l.fsync(n, at)
+				}
+			}
+			for ; batch[i] > 0 && at >= due[i]; batch[i]-- {
+				n.manualReplica.append()
+			}
+			for n.advance(); len(n.applies) > 0; {
+				n.apply()
+			}
+			for len(env.inFlight) > 0 {
+				for len(arrivals) < len(env.inFlight) {
+					arrivals = append(arrivals, at+l.delay)
+				}
+				if arrivals[0] > at {
+					break
+				}
+				arrivals = arrivals[1:]
+				if env.inFlight[0].GetType() == l.dropped {
+					env.inFlight = env.inFlight[1:]
+				} else {
+					env.deliver(0)
+				}
+			}
+		}
+		if len(env.leaders) > terms+len(changes) {
+			changes = append(changes, at)
+		}
+	}
+	require.NotEmpty(t, env.acked)
+	return changes
+}
+
+type fsyncFunc = func(n *testNode, at time.Duration) time.Duration
+
+func steadyDisks(latencies ...time.Duration) fsyncFunc {
+	return func(n *testNode, _ time.Duration) time.Duration { return latencies[n.id-1] }
+}
+
+func noisyDisks(mean time.Duration) fsyncFunc {
+	return func(n *testNode, _ time.Duration) time.Duration {
+		return time.Duration(n.env.rng.ExpFloat64() * float64(mean))
+	}
+}
+
+// firstDiskStalls makes the disk of node 1 hang at the start of each period.
+func firstDiskStalls(stall, period time.Duration) fsyncFunc {
+	return func(n *testNode, at time.Duration) time.Duration {
+		if n.id != 1 {
+			return 0
+		}
+		return max(0, stall-at%period)
+	}
+}
+
+// In each case, the duration of the load is the time within which the leader must hand over.
+func TestLeaderWithSlowerDiskHandsOver(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	for name, load := range map[string]diskLoad{
+		"frozen":            {fsync: steadyDisks(time.Hour, 0, 0), duration: 3 * s},
+		"long stalls":       {fsync: firstDiskStalls(2500*ms, 4*s), duration: 3 * s},
+		"short stalls":      {fsync: firstDiskStalls(500*ms, s), duration: 10 * s},
+		"10 ms slower":      {fsync: steadyDisks(11*ms, ms, ms), clients: 4, step: ms, duration: 5 * s},
+		"distant followers": {fsync: firstDiskStalls(2500*ms, 4*s), delay: 40 * ms, duration: 8 * s},
+		"transfer fails":    {fsync: steadyDisks(s, 0, 0), dropped: raftpb.MsgTimeoutNow, duration: 8 * s},
+	} {
+		t.Run(name, func(t *testing.T) { assert.Len(t, load.run(t), 1, "leader changes") })
+	}
+}
+
+func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	// The followers get one more fsync done than the leader before the disk freezes.
+	sharedFreeze := func(n *testNode, at time.Duration) time.Duration {
+		if n.id != 1 && at == 0 {
+			return 0
+		}
+		return max(0, 10*s-at)
+	}
+	for name, load := range map[string]diskLoad{
+		"two slow nodes":      {fsync: steadyDisks(2*s, 2*s, 0)},
+		"slow followers":      {fsync: steadyDisks(0, 8*s, 8*s)},
+		"all slow":            {fsync: steadyDisks(2*s, 2*s, 2*s)},
+		"all slow and busy":   {fsync: steadyDisks(300*ms, 300*ms, 300*ms), clients: 8},
+		"slightly slower":     {fsync: steadyDisks(240*ms, 200*ms, 200*ms)},
+		"all noisy":           {fsync: noisyDisks(50 * ms)},
+		"all very noisy":      {fsync: noisyDisks(500 * ms)},
+		"rare stalls":         {fsync: firstDiskStalls(s, 10*s), delay: 20 * ms},
+		"distant followers":   {fsync: steadyDisks(0, 0, 0), delay: 300 * ms},
+		"shared disk freezes": {fsync: sharedFreeze, duration: 12 * s},
+	} {
+		load.duration = cmp.Or(load.duration, time.Minute)
+		t.Run(name, func(t *testing.T) { assert.Empty(t, load.run(t), "leader changes") })
+	}
+}
+
+// If leading is what makes a disk slow, leadership stops moving as soon as it has come back.
+func TestLeadershipDoesNotCircle(t *testing.T) {
+	slowWhileLeading := func(n *testNode, _ time.Duration) time.Duration {
+		if n.core.role == raft.StateLeader {
+			return time.Second
+		}
+		return 0
+	}
+	assert.Len(t, diskLoad{fsync: slowWhileLeading, duration: time.Minute}.run(t), 2, "leader changes")
+}
+
+func TestSuspendedLeaderDoesNotBlameItsDisk(t *testing.T) {
+	env := formedCluster(t, 3)
+	leader := env.nodes[0]
+	leader.propose(1)
+	for leader.advance(); len(env.inFlight) > 0; {
+		env.deliver(0)
+		env.nodes[1].runUntilIdle()
+		env.nodes[2].runUntilIdle()
+	}
+	env.now = env.now.Add(time.Minute)
+	leader.advance()
+	env.settle()
+	assert.EqualValues(t, 1, env.leader())
+}
+
+// A leader that steps down loses its lease at once and still votes. It campaigns only once the others
+// have had their chance.
+func TestStepDown(t *testing.T) {
+	start := func(t *testing.T) (*testCluster, *core) {
+		t.Helper()
+		env := formedCluster(t, 3)
+		former := env.nodes[0]
+		former.core.ReadUnderLease(former.newRead(0))
+		env.settle()
+		require.True(t, former.core.leaseExpiry().After(former.time()))
+		env.partitioned = 3
+		return env, former.core
+	}
+	untilLeader := func(env *testCluster) (ticks int) {
+		for env.nodes[0].advance(); env.leader() == 0 && ticks < 1000; ticks += 5 {
+			env.settle()
+		}
+		return ticks
+	}
+
+	t.Run("its vote is needed", func(t *testing.T) {
+		env, former := start(t)
+		former.stepDown()
+		env.nodes[0].advance()
+		assert.Zero(t, former.leaseExpiry())
+		assert.LessOrEqual(t, untilLeader(env), 3*former.cfg.ElectionTicks)
+		assert.EqualValues(t, 2, env.leader())
+	})
+	t.Run("no other node can win", func(t *testing.T) {
+		env, former := start(t)
+		env.nodes[0].propose(1)
+		env.tickDropping(raftpb.MsgApp)
+		former.stepDown()
+		assert.GreaterOrEqual(t, untilLeader(env), abstainTimeouts*former.cfg.ElectionTicks)
+		assert.EqualValues(t, 1, env.leader())
+	})
+}
+
+// A leader whose disk freezes steps down within a few election timeouts, even if it has only just
+// received leadership. Its writes in flight complete at that point, and the other nodes accept new
+// writes.
+func TestFrozenLeaderStepsDown(t *testing.T) {
+	const electionTimeout = time.Second
+	for name, leader := range map[string]uint64{"after an election": 1, "after a transfer": 2} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var disks []*testWAL
+				_, all := startReplicas(t, 3, func(c *Config) {
+					disks = append(disks, newTestWAL(t))
+					c.WAL = disks[len(disks)-1]
+					c.SnapshotThreshold = 1 << 30
+					c.Tick = electionTimeout / time.Duration(c.ElectionTicks)
+				})
+				formCluster(t, all)
+				_, err := all[0].TransferLeadership(t.Context(), leader)
+				require.NoError(t, err)
+				frozen := all[leader-1]
+				_, err = put(frozen, "key", "before")
+				require.NoError(t, err)
+
+				disks[leader-1].stalled.Store(true)
+				t.Cleanup(func() { close(disks[leader-1].resume) })
+				inFlight := make(chanWaiter, 1)
+				require.NoError(t, frozen.Submit([]Write{newPut("key", []byte("in flight"), inFlight)}))
+				time.Sleep(5 * electionTimeout / 2)
+
+				next := frozen.Leader()
+				require.NotContains(t, []uint64{0, leader}, next, "another node must have become leader")
+				require.Len(t, inFlight, 1, "results of the write in flight")
+				assert.ErrorIs(t, (<-inFlight).err, ErrUnknownOutcome)
+				value, err := read(all[next-1], "key")
+				require.NoError(t, err)
+				assert.Equal(t, "in flight", value, "the followers had committed the write")
+				_, err = put(all[next-1], "key", "after")
+				assert.NoError(t, err)
+			})
+		})
+	}
+}
+
+// A former leader that receives its successor's heartbeats but none of its entries must not keep
+// its clients waiting forever.
+func TestFormerLeaderBoundsItsWaitForOutcomes(t *testing.T) {
+	env := formedCluster(t, 3)
+	former := env.nodes[0]
+	former.propose(1)
+	env.tickDropping(raftpb.MsgApp)
+	env.nodes[1].stepTimeoutNow(former.core.term)
+	timeout := former.core.cfg.ElectionTicks
+	for range 2 * timeout {
+		env.tickDropping(raftpb.MsgApp)
+	}
+	require.EqualValues(t, 2, former.core.leader)
+	require.Len(t, env.pendingWaiters, 1, "writes that are still waiting for a definite outcome")
+
+	for range (maxOutcomeTimeouts - 1) * timeout {
+		env.tickDropping(raftpb.MsgApp)
+	}
+	assert.Empty(t, env.pendingWaiters)
+	assert.Equal(t, 1, env.unknown)
+}

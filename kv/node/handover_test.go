@@ -1,0 +1,85 @@
+package node
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
+)
+
+// setLeaderLinks replaces the links from node 1 to the given nodes.
+func (c *virtualCluster) setLeaderLinks(link testutil.Link, to ...uint64) {
+	for _, id := range to {
+		c.SetLinks(link, testutil.Route{From: hostOf(1), To: hostOf(id)})
+	}
+}
+
+func TestLeaderLosesLargePackets(t *testing.T) {
+	for name, tt := range map[string]struct {
+		settings     []string
+		lostTo       []uint64
+		thirdIsDown  bool
+		wantWrite    bool
+		wantHandover bool
+		wantProblem  string
+	}{
+		"to both followers": {lostTo: []uint64{2, 3}, wantWrite: true, wantHandover: true, wantProblem: "^gave up .* MTU"},
+		"in unary RPCs": {
+			settings: []string{"peer-transport", "unary"},
+			lostTo:   []uint64{2, 3}, wantWrite: true, wantHandover: true, wantProblem: "^gave up .* MTU",
+		},
+		"to one follower":     {lostTo: []uint64{3}, wantWrite: true, wantProblem: "^$"},
+		"without a successor": {lostTo: []uint64{2}, thirdIsDown: true, wantProblem: "^holds up writes.* MTU"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startVirtualCluster(t, 3, tt.settings...)
+				if tt.thirdIsDown {
+					c.Disconnect(hostOf(3), false)
+				}
+				c.setLeaderLinks(testutil.Link{MTU: 1400}, tt.lostTo...)
+
+				cl := c.newClient(t, 2, true)
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				defer cancel()
+				written := false
+				for !written && testutil.Sleep(ctx, 100*time.Millisecond) == nil {
+					written = errorOf(cl.Put(ctx, []byte("key"), make([]byte, 2000))) == nil
+				}
+				<-ctx.Done()
+
+				assert.Equal(t, tt.wantWrite, written, "whether a write succeeded")
+				assert.Equal(t, tt.wantHandover, c.members[1].Leader() != 1, "whether the leader changed")
+				status, err := c.members[0].status(t.Context())
+				require.NoError(t, err)
+				assert.Regexp(t, tt.wantProblem, status.GetProblem())
+			})
+		})
+	}
+}
+
+// Nothing is committed for a long time, and the connections have failed once, but the value moves.
+func TestLeaderStaysWhileLargeValueIsMoving(t *testing.T) {
+	for _, chunking := range []string{"none", "fragment", "paced"} {
+		t.Run(chunking, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startVirtualCluster(t, 3, "chunking", chunking)
+				c.setLeaderLinks(testutil.Link{Bandwidth: 100_000}, 2, 3)
+				for _, id := range []uint64{2, 3} {
+					c.Reset(testutil.Route{From: hostOf(1), To: hostOf(id)})
+				}
+				time.Sleep(time.Second)
+
+				start := time.Now()
+				require.NoError(t, errorOf(c.newClient(t, 1, true).Put(t.Context(), []byte("key"), make([]byte, 1<<20))))
+				assert.Greater(t, time.Since(start), 10*time.Second)
+				assert.EqualValues(t, 1, c.members[1].Leader())
+			})
+		})
+	}
+}
