@@ -21,7 +21,6 @@ func startPairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *
 	a = startServer(t, 1, cfg)
 	b = startServerOn(t, newFakeNode(2), cfg, wall)
 	connect(t, a, b)
-	time.Sleep(300 * time.Millisecond) // let delayed ACKs arrive: the filter does not block b's retransmissions
 	return a, b, wall
 }
 

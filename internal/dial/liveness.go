@@ -31,6 +31,31 @@ type tcpState struct {
 	silence time.Duration
 	// rto is the retransmission timeout without backoff, or 0 if the connection has been idle.
 	rto time.Duration
+	// retransmitting is true if data is unacknowledged although its RTO has expired.
+	retransmitting bool
+	// progress changes whenever new data gets through, in either direction and in any order.
+	progress uint64
+}
+
+// A watchedSocket is a connection together with the result of its last check.
+type watchedSocket struct {
+	*net.TCPConn
+
+	state     tcpState
+	checkedAt time.Time
+}
+
+// update records the result of a check.
+//
+// If packets are lost only on their way to the peer, the peer keeps retransmitting. The kernel takes
+// each duplicate for an acknowledgment, although it acknowledges nothing new, so only progress ends
+// the silence of a connection that is retransmitting.
+func (s *watchedSocket) update(state tcpState, now time.Time) {
+	if s.state.retransmitting && state.retransmitting && state.progress == s.state.progress {
+		state.silence = s.state.silence + now.Sub(s.checkedAt)
+	}
+	s.state = state
+	s.checkedAt = now
 }
 
 // Liveness closes those connections to a peer on which the peer's kernel has stopped acknowledging
@@ -54,7 +79,7 @@ type Liveness struct {
 	Log *slog.Logger
 
 	mu      sync.Mutex
-	sockets []*net.TCPConn // while there are any, a timer is set to call check
+	sockets []*watchedSocket // while there are any, a timer is set to call check
 }
 
 // Dialer returns a dialer for grpc.WithContextDialer that watches the connections of dial. If dial
@@ -95,7 +120,7 @@ func (l *Liveness) Watch(conn net.Conn) {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sockets = append(l.sockets, socket)
+	l.sockets = append(l.sockets, &watchedSocket{TCPConn: socket})
 	if len(l.sockets) == 1 {
 		time.AfterFunc(probeInterval, l.check)
 	}
@@ -107,21 +132,23 @@ func (l *Liveness) check() {
 	defer l.mu.Unlock()
 
 	timeout := l.MinTimeout
-	silences := make(map[*net.TCPConn]time.Duration)
-	for _, socket := range l.sockets {
-		if state, err := readTCPState(socket); err == nil {
-			_ = clearUserTimeout(socket) // grpc-go sets it after its dialer has returned
-			silences[socket] = state.silence
-			timeout = max(timeout, retransmissionBudget*state.rto)
+	l.sockets = slices.DeleteFunc(l.sockets, func(socket *watchedSocket) bool {
+		state, err := readTCPState(socket.TCPConn)
+		if err != nil {
+			return true
 		}
-	}
+		_ = clearUserTimeout(socket.TCPConn) // grpc-go sets it after its dialer has returned
+		socket.update(state, time.Now())
+		timeout = max(timeout, retransmissionBudget*state.rto)
+		return false
+	})
 
 	nextCheck := probeInterval
-	l.sockets = slices.DeleteFunc(l.sockets, func(socket *net.TCPConn) bool {
-		silence, isOpen := silences[socket]
+	l.sockets = slices.DeleteFunc(l.sockets, func(socket *watchedSocket) bool {
+		silence := socket.state.silence
 		if silence < timeout {
 			nextCheck = min(nextCheck, timeout-silence)
-			return !isOpen
+			return false
 		}
 		if l.Log != nil {
 			l.Log.Warn("closing a dead connection: the peer has stopped acknowledging packets", "silence", silence)

@@ -33,11 +33,16 @@ func tcpStateFromInfo(info *unix.TCPInfo) tcpState {
 		// After a longer idle period, the measured round-trip time says nothing about the link.
 		maxIdle = 10 * time.Second
 	)
-	var state tcpState
+	state := tcpState{
+		retransmitting: info.Retransmits > 0,
+		// Delivered includes selectively acknowledged packets, and Rcv_ooopack counts those that arrived
+		// out of order.
+		progress: info.Bytes_acked + uint64(info.Delivered) + info.Bytes_received + uint64(info.Rcv_ooopack),
+	}
 
 	// One outstanding probe proves nothing. Zero-window probes are up to minutes apart, so it may
 	// have just been sent after a long, legitimate silence.
-	if info.Retransmits > 0 || info.Probes > 1 {
+	if state.retransmitting || info.Probes > 1 {
 		state.silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
 	}
 

@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -23,7 +22,6 @@ func TestDeadConnectionIsReplaced(t *testing.T) {
 		return err
 	}
 	require.NoError(t, put())
-	time.Sleep(300 * time.Millisecond) // let delayed ACKs arrive: the filter doesn't block retransmissions
 
 	wall.DropState(t)
 	if err := put(); err != nil { // on a slow machine, the connection may already have been replaced
