@@ -229,19 +229,28 @@ func (q *readIndexQueue) completeApplied(c *core, eff *effects) {
 // expire fails the reads that have timed out, whether they are waiting for a leader or for their
 // index.
 func (q *readIndexQueue) expire(c *core, eff *effects) {
-	expired := 0
-	for expired < len(q.waiting) && q.ticks-q.waiting[expired].since >= q.timeoutTicks {
-		expired++
+	for i := range q.rounds {
+		q.rounds[i].reads = q.expireUnconfirmed(q.rounds[i].reads, eff)
 	}
-	if expired > 0 {
-		eff.completeReads(q.waiting[:expired], ErrNoLeader)
-		q.waiting = q.waiting[expired:]
-	}
+	q.waiting = q.expireUnconfirmed(q.waiting, eff)
 
 	if q.lastExpiryTick != q.ticks && len(q.confirmedBatches) > 0 {
 		q.lastExpiryTick = q.ticks
 		q.expireConfirmed(c, eff)
 	}
+}
+
+// expireUnconfirmed fails those of reads that have waited too long for a leader, and returns the
+// others. reads must be sorted oldest first.
+func (q *readIndexQueue) expireUnconfirmed(reads []pendingRead, eff *effects) []pendingRead {
+	expired := 0
+	for expired < len(reads) && q.ticks-reads[expired].since >= q.timeoutTicks {
+		expired++
+	}
+	if expired > 0 {
+		eff.completeReads(reads[:expired], ErrNoLeader)
+	}
+	return reads[expired:]
 }
 
 // expireConfirmed fails the confirmed reads that have waited too long for their index. A node that
