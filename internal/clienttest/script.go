@@ -74,6 +74,10 @@ func (n *Node) nextStep(method string) Step {
 func (n *Node) intercept(
 	ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
 ) (any, error) {
+	// The client's health probes arrive at unpredictable times, so they are not scripted or counted.
+	if get, ok := req.(*kvv1.GetRequest); ok && string(get.GetKey()) == "\x00probe" {
+		return handler(ctx, req)
+	}
 	return n.serve(ctx, path.Base(info.FullMethod), req, handler)
 }
 

@@ -17,9 +17,19 @@ import (
 
 // A destination selects the node for a call. The zero value selects the presumed leader.
 type destination struct {
-	pinned       *node // if not nil, every attempt goes to this node
-	loadBalanced bool  // attempts go to all nodes round-robin
-	err          error // the address to pin the call to cannot be dialed
+	pinned       *node  // if not nil, every attempt goes to this node
+	loadBalanced bool   // attempts go to all nodes round-robin
+	minHealth    health // of the nodes that load-balanced attempts go to
+	err          error  // the address to pin the call to cannot be dialed
+}
+
+// destinationFor returns the destination for a read in the given mode.
+func destinationFor(mode ReadMode) destination {
+	dest := destination{loadBalanced: mode.IsLoadBalanced()}
+	if mode == ReadStale {
+		dest.minHealth = staleOnly
+	}
+	return dest
 }
 
 // pinnedTo returns the destination for the node at address, or for the first endpoint if address is
@@ -35,7 +45,7 @@ func (c *Client) pick(dest destination) *node {
 	case dest.pinned != nil:
 		return dest.pinned
 	case dest.loadBalanced:
-		return c.router.roundRobin()
+		return c.router.roundRobin(dest.minHealth)
 	}
 	return c.router.target.Load()
 }
@@ -104,7 +114,7 @@ func (c *Client) invokeWithRetries(
 		}
 
 		canRetry := e.isRetryable(m.kind, maybeApplied)
-		redirected := canRetry && c.reroute(n, dest, e)
+		redirected := c.reroute(m, n, dest, e)
 		override = nil
 		if m.isAdmin && canRetry && !redirected && !c.cfg.EndpointsOnly {
 			// A follower may be unable to forward this call, so try the leader even behind a proxy.
@@ -135,11 +145,13 @@ func (c *Client) invokeWithRetries(
 	}
 }
 
-// reroute steers later attempts away from n, where an attempt failed with e. It reports whether it
-// followed a leader hint.
-func (c *Client) reroute(n *node, dest destination, e *Error) (redirected bool) {
-	if e.isUnavailable() {
-		n.lastFailure.Store(new(time.Now()))
+// reroute steers later attempts, also those of other calls, away from n, where an attempt failed
+// with e. It reports whether it followed a leader hint.
+func (c *Client) reroute(m method, n *node, dest destination, e *Error) (redirected bool) {
+	// The caller's deadline may just have been too short, so in that case only a failed probe moves
+	// the target.
+	if !m.anyCluster && (e.isUnavailable() || e.Code == codes.DeadlineExceeded) {
+		c.suspect(n)
 	}
 	switch {
 	case dest.pinned != nil, dest.loadBalanced:

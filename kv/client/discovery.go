@@ -169,6 +169,7 @@ func (c *Client) Refresh(ctx context.Context) error {
 	if err != nil {
 		e := newError(methodStatus, err, false)
 		if e.isUnavailable() { // but do not abandon a leader that is merely busy and slow
+			c.suspect(n)
 			c.router.failOver(n)
 		}
 		return e
@@ -178,7 +179,7 @@ func (c *Client) Refresh(ctx context.Context) error {
 	if st.GetNodeId() == st.GetLeaderId() || st.GetLeaderId() == 0 {
 		return nil
 	}
-	if leader := c.locateLeader(ctx, st); leader != nil {
+	if leader := c.locateLeader(ctx, st); leader != nil && leader.isAtLeast(healthy) {
 		c.router.target.CompareAndSwap(n, leader)
 	}
 	return nil

@@ -49,6 +49,17 @@
 // or a forwarded port and does not bypass it. Reads and writes then stay on the endpoints,
 // preferring the one that leads to the leader. [Config.EndpointsOnly] forces this behavior.
 //
+// # Avoiding failed nodes
+//
+// After a call finds a node unavailable or times out there, the client avoids that node and probes
+// it with reads in the background. The node gets stale reads again once it has served a stale read,
+// and all other calls once it has served a linearizable one. Until then, the client ignores leader
+// hints that name it, and lets a follower forward the writes. If all nodes have failed, calls try
+// them in turn.
+//
+// A slow node is not a failed one. Rejections because of overload do not count, a probe never
+// interrupts a call, and an expired context moves calls off the leader only if the probe fails too.
+//
 // # Client-side batching
 //
 // An RPC costs far more than the small operation that it carries. Concurrent calls to Put, Get,

@@ -93,7 +93,7 @@ func (w *writer) Batch(ctx context.Context, operations []*kvv1.Operation) (*kvv1
 // returns.
 func (c *Client) Get(ctx context.Context, key []byte, mode ReadMode) (*kvv1.GetResponse, error) {
 	req := &kvv1.GetRequest{Key: key, Consistency: mode.Consistency()}
-	return invoke[kvv1.GetResponse](ctx, c, methodGet, destination{loadBalanced: mode.IsLoadBalanced()}, req)
+	return invoke[kvv1.GetResponse](ctx, c, methodGet, destinationFor(mode), req)
 }
 
 // Scan returns an iterator over the items that req selects, in key order and from one consistent
@@ -111,7 +111,7 @@ func (c *Client) Scan(ctx context.Context, req *kvv1.ScanRequest, mode ReadMode)
 	return func(yield func(*kvv1.KeyValue, error) bool) {
 		pageReq := proto.CloneOf(req)
 		pageReq.Consistency = mode.Consistency()
-		dest := destination{loadBalanced: mode.IsLoadBalanced()}
+		dest := destinationFor(mode)
 		for {
 			resp := &kvv1.ScanResponse{}
 			servedBy, err := c.invokeWithRetries(ctx, methodScan, dest, pageReq, resp)

@@ -41,6 +41,9 @@ var (
 	methodScan           = method{path: kvv1.KV_Scan_FullMethodName, kind: kindRead}
 	methodBatch          = method{path: kvv1.KV_Batch_FullMethodName, kind: kindWrite}
 
+	// A probe must not queue behind the calls on a busy stream.
+	methodProbe = method{path: kvv1.KV_Get_FullMethodName, kind: kindRead, forceUnary: true}
+
 	// Opening a session counts as a read, because it writes no key and a surplus session just expires.
 	methodOpenSession  = method{path: kvv1.KV_OpenSession_FullMethodName, kind: kindRead}
 	methodRenewSession = method{path: kvv1.KV_RenewSession_FullMethodName, kind: kindSessionWrite}

@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -76,44 +75,6 @@ func TestRefreshFailsOverFromDeadNode(t *testing.T) {
 	second := c.Refresh(ctx)
 	require.Error(t, first, "refresh at the dead node")
 	require.NoError(t, second, "refresh at the next node")
-}
-
-// Load-balanced reads skip a node that is down and use it again when it is back.
-func TestLoadBalancedReadsSkipDownNode(t *testing.T) {
-	t.Parallel()
-	cluster := clienttest.Start(t, 3)
-	c := newClient(t, cluster)
-	ctx := testutil.Context(t)
-	read := func() {
-		t.Helper()
-		_, err := c.Get(ctx, []byte("k"), client.ReadFollower)
-		require.NoError(t, err)
-	}
-	cluster.Node(2).Stop()
-	for range 30 {
-		read()
-	}
-	a := cluster.Node(1).CallCount(clienttest.Get)
-	b := cluster.Node(3).CallCount(clienttest.Get)
-	require.Equal(t, 30, a+b, "reads at the other two nodes")
-	require.GreaterOrEqual(t, a, 10, "reads at the other two nodes")
-	require.GreaterOrEqual(t, b, 10, "reads at the other two nodes")
-	cluster.Node(2).Restart()
-	for cluster.Node(2).CallCount(clienttest.Get) == 0 {
-		read()
-		time.Sleep(time.Millisecond)
-	}
-	// They also skip a node that reports that it is unavailable.
-	before := cluster.Node(3).CallCount(clienttest.Get)
-	cluster.Node(3).Script(clienttest.Get, clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "no leader")})
-	start := time.Now()
-	for range 12 {
-		read()
-	}
-	// They skip it for a second.
-	if n := cluster.Node(3).CallCount(clienttest.Get) - before; n < 1 || n > 1+int(time.Since(start)/time.Second) {
-		t.Errorf("a node without a leader was asked %d times in %v", n, time.Since(start))
-	}
 }
 
 // When a load-balanced read fails at the leader, writes still go to the leader.

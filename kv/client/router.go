@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
@@ -14,17 +13,14 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// failureCooldown is the minimum time for which a node counts as down after a failure.
-const failureCooldown = time.Second
-
 // A node is a client address together with the connections to it.
 type node struct {
 	address     string
 	conns       []*grpc.ClientConn
 	streams     []atomic.Pointer[stream] // for batched calls; one per connection, opened on demand
 	connCounter atomic.Uint32            // for nextConnIndex
-	lastFailure atomic.Pointer[time.Time]
-	id          atomic.Uint64 // the member that last responded at this address, or 0 if unknown
+	health      atomic.Uint32            // a health; see Client.suspect
+	id          atomic.Uint64            // the member that last responded at this address, or 0 if unknown
 }
 
 // nextConnIndex selects a connection round-robin.
@@ -33,17 +29,6 @@ func (n *node) nextConnIndex() int {
 		return 0
 	}
 	return int(n.connCounter.Add(1) % uint32(len(n.conns)))
-}
-
-// isDown reports whether the node has failed recently or has not reconnected since it last failed.
-func (n *node) isDown() bool {
-	lastFailure := n.lastFailure.Load()
-	if lastFailure == nil {
-		return false
-	}
-	state := n.conns[0].GetState()
-	isDisconnected := state == connectivity.TransientFailure || state == connectivity.Connecting
-	return isDisconnected || time.Since(*lastFailure) < failureCooldown
 }
 
 // A router tracks the nodes of the cluster and decides where calls go. It is safe for concurrent
@@ -129,8 +114,8 @@ func (r *router) advertisedNode(hint *kvv1.NotLeader) *node {
 	return n
 }
 
-// resolveHint returns the node through which calls may reach the leader directly, or nil. The hint
-// came from the follower at from.
+// resolveHint returns the healthy node through which calls may reach the leader directly, or nil.
+// The hint came from the follower at from.
 func (r *router) resolveHint(from *node, hint *kvv1.NotLeader) *node {
 	leader := r.leaderEndpoint(hint)
 	if leader == nil && !r.endpointsOnly.Load() {
@@ -139,6 +124,9 @@ func (r *router) resolveHint(from *node, hint *kvv1.NotLeader) *node {
 	if leader == from {
 		// The address belongs to a load balancer, or it now leads to a different node.
 		from.id.Store(0)
+		return nil
+	}
+	if leader == nil || !leader.isAtLeast(healthy) {
 		return nil
 	}
 	return leader
@@ -161,7 +149,7 @@ func (r *router) followHint(from *node, hint *kvv1.NotLeader) bool {
 func (r *router) preferHint(from *node, hint *kvv1.NotLeader) {
 	leader := r.resolveHint(from, hint)
 	switch {
-	case leader == nil || leader.isDown():
+	case leader == nil:
 	case leader.conns[0].GetState() == connectivity.Ready:
 		r.target.CompareAndSwap(from, leader)
 	default:
@@ -169,11 +157,11 @@ func (r *router) preferHint(from *node, hint *kvv1.NotLeader) {
 	}
 }
 
-// failOver moves the target from the failed node to the next one in the ring, unless another call
-// has already done so.
+// failOver moves the target from the failed node to the next healthy one in the ring, unless another
+// call has already done so. If no other node is healthy, it takes the healthiest.
 //
 // It advances from its own cursor rather than from the failed node. Otherwise calls would bounce
-// between a dead leader and a follower that keeps naming it, and would never try the third node.
+// between a former leader and a follower that keeps naming it, and would never try the third node.
 func (r *router) failOver(failed *node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -181,11 +169,13 @@ func (r *router) failOver(failed *node) {
 		return
 	}
 	ring := *r.ring.Load()
-	for range ring {
-		r.failOverCursor = (r.failOverCursor + 1) % len(ring)
-		if next := ring[r.failOverCursor]; next != failed {
-			r.target.CompareAndSwap(failed, next)
-			return
+	for _, minHealth := range []health{healthy, staleOnly, suspected} {
+		for range ring {
+			r.failOverCursor = (r.failOverCursor + 1) % len(ring)
+			if next := ring[r.failOverCursor]; next != failed && next.isAtLeast(minHealth) {
+				r.target.CompareAndSwap(failed, next)
+				return
+			}
 		}
 	}
 }
@@ -212,17 +202,20 @@ func (r *router) updateMembers(membership *kvv1.Membership) {
 	r.ring.Store(&ring)
 }
 
-// roundRobin returns the next node for a load-balanced read. It skips nodes that are down, unless
-// all of them are.
-func (r *router) roundRobin() *node {
+// roundRobin returns the next node for a load-balanced read. It spreads reads evenly over the nodes
+// that have at least minHealth, or over all nodes if none has.
+func (r *router) roundRobin(minHealth health) *node {
 	ring := *r.ring.Load()
-	start := int(r.roundRobinCounter.Add(1))
-	for i := range ring {
-		if n := ring[(start+i)%len(ring)]; !n.isDown() {
-			return n
+	candidates := make([]*node, 0, 16) // stays on the stack
+	for _, n := range ring {
+		if n.isAtLeast(minHealth) {
+			candidates = append(candidates, n)
 		}
 	}
-	return ring[start%len(ring)]
+	if len(candidates) == 0 {
+		candidates = ring
+	}
+	return candidates[r.roundRobinCounter.Add(1)%uint32(len(candidates))]
 }
 
 func (r *router) close() {

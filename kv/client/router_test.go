@@ -1,17 +1,12 @@
 package client
 
 import (
-	"context"
-	"net"
+	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 
-	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -59,22 +54,39 @@ func TestLeaderIsFoundByIDBeforeAddress(t *testing.T) {
 	assert.Equal(t, "127.0.0.1:3", r.target.Load().address)
 }
 
-// A node whose machine has vanished stays down, although attempts to connect neither succeed nor
-// fail.
-func TestVanishedNodeIsDown(t *testing.T) {
-	hang := func(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }
-	c, err := New(Config{
-		Endpoints:       []string{"127.0.0.1:1"},
-		RefreshInterval: -1,
-		DialOptions:     []grpc.DialOption{grpc.WithContextDialer(hang)},
-	})
-	require.NoError(t, err)
-	defer c.Close() //nolint:errcheck // always nil
-	n := c.router.target.Load()
-	n.conns[0].Connect()
-	testutil.Eventually(t, "the client is connecting", func() bool {
-		return n.conns[0].GetState() == connectivity.Connecting
-	})
-	n.lastFailure.Store(new(time.Now().Add(-time.Minute)))
-	assert.True(t, n.isDown())
+// Calls go to nodes that are healthy enough for them, and to the others only as a last resort.
+func TestRouterAvoidsFailedNodes(t *testing.T) {
+	for name, tt := range map[string]struct {
+		health          [3]health
+		follower, stale [3]int // the distribution of six reads
+		next            int    // the index of the target after the first node has failed
+	}{
+		"one is down": {
+			health: [3]health{healthy, suspected, healthy}, follower: [3]int{3, 0, 3}, stale: [3]int{3, 0, 3}, next: 2,
+		},
+		"one is partitioned": {
+			health: [3]health{healthy, staleOnly, healthy}, follower: [3]int{3, 0, 3}, stale: [3]int{2, 2, 2}, next: 2,
+		},
+		"no quorum": {
+			health: [3]health{suspected, suspected, staleOnly}, follower: [3]int{2, 2, 2}, stale: [3]int{0, 0, 6}, next: 2,
+		},
+		"all are down": {
+			health: [3]health{suspected, suspected, suspected}, follower: [3]int{2, 2, 2}, stale: [3]int{2, 2, 2}, next: 1,
+		},
+	} {
+		r := newTestRouter(t)
+		for i, h := range tt.health {
+			r.endpoints[i].health.Store(uint32(h))
+		}
+		for mode, want := range map[ReadMode][3]int{ReadFollower: tt.follower, ReadStale: tt.stale} {
+			var got [3]int
+			for range 6 {
+				got[slices.Index(r.endpoints, r.roundRobin(destinationFor(mode).minHealth))]++
+			}
+			assert.Equal(t, want, got, "%s: read=%s", name, mode)
+		}
+		assert.False(t, r.followHint(r.endpoints[0], &kvv1.NotLeader{LeaderAddress: "127.0.0.1:2"}), name)
+		r.failOver(r.endpoints[0])
+		assert.Same(t, r.endpoints[tt.next], r.target.Load(), name)
+	}
 }

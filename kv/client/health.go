@@ -1,0 +1,82 @@
+package client
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+)
+
+const (
+	// probeInterval is the pause after a probe that failed.
+	probeInterval = 250 * time.Millisecond
+
+	// defaultProbeTimeout applies without Config.AttemptTimeout. It is longer than the three election
+	// timeouts after which a node rejects a read by default, so it expires only if the node is silent.
+	defaultProbeTimeout = 5 * time.Second
+
+	// maxNonMemberProbeTime ends the probes of a node that is neither an endpoint nor a known member.
+	// It may have been removed from the cluster.
+	maxNonMemberProbeTime = time.Minute
+
+	// probeKey is unlikely to exist, which keeps the response to a probe small.
+	probeKey = "\x00probe"
+)
+
+// A health tells which calls a node is trusted with. The values go from best to worst.
+type health uint32
+
+const (
+	healthy   health = iota // all calls
+	staleOnly               // stale reads, which need no contact with a quorum
+	suspected               // none
+)
+
+// isAtLeast reports whether the node's health is h or better.
+func (n *node) isAtLeast(h health) bool { return health(n.health.Load()) <= h }
+
+// suspect makes the router avoid n until it has passed a probe. It interrupts no call, and does not
+// move the target.
+func (c *Client) suspect(n *node) {
+	if ring := *c.router.ring.Load(); len(ring) == 1 && ring[0] == n {
+		return // calls have nowhere else to go
+	}
+	if health(n.health.Swap(uint32(suspected))) == healthy {
+		c.spawn(func() { c.probeUntilHealthy(n) })
+	}
+}
+
+// probeUntilHealthy runs for as long as n is not healthy, and only it makes n healthy again.
+func (c *Client) probeUntilHealthy(n *node) {
+	defer n.health.Store(uint32(healthy))
+	start := time.Now()
+	for time.Since(start) < maxNonMemberProbeTime || slices.Contains(*c.router.ring.Load(), n) {
+		if c.probe(n, ReadStale) {
+			n.health.Store(uint32(staleOnly))
+			if c.probe(n, ReadLinearizable) {
+				return
+			}
+		} else {
+			n.health.Store(uint32(suspected))
+		}
+
+		// Calls with short deadlines give up before they can find out that the target has failed.
+		c.router.failOver(n)
+		select {
+		case <-c.ctx.Done():
+			return
+		case <-time.After(probeInterval):
+		}
+	}
+}
+
+// probe reports whether n is available for reads in the given mode. A linearizable read also stands
+// in for a write, because both need a leader with a quorum. A node that rejects the read because it
+// is overloaded is available.
+func (c *Client) probe(n *node, mode ReadMode) bool {
+	req := &kvv1.GetRequest{Key: []byte(probeKey), Consistency: mode.Consistency()}
+	timeout := cmp.Or(c.cfg.AttemptTimeout, defaultProbeTimeout)
+	e := c.attempt(c.ctx, methodProbe, n, timeout, req, &kvv1.GetResponse{})
+	return e == nil || !e.isUnavailable()
+}
