@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
@@ -38,20 +37,18 @@ type batchedCall struct {
 	done      chan struct{} // has capacity 1; signaled by complete
 }
 
-var batchedCallPool = sync.Pool{New: func() any { return &batchedCall{done: make(chan struct{}, 1)} }}
-
 // newBatchedCall returns a batchedCall for req, or nil if req needs a unary RPC.
 func (c *Client) newBatchedCall(m method, req, resp proto.Message) *batchedCall {
 	if m.forceUnary || c.cfg.Unary {
 		return nil
 	}
-	call := batchedCallPool.Get().(*batchedCall)
+	call := c.callPool.Get().(*batchedCall)
 	op := &call.operation
 	op.Reset()
 	isOperation := op.FromRequest(req)
 	call.size = len(op.GetKey()) + len(op.GetValue()) + len(op.GetExpect()) + operationOverhead
 	if !isOperation || call.size > min(maxBatchedCallSize, c.cluster.Load().maxRequestSize/2) {
-		call.release()
+		c.release(call)
 		return nil
 	}
 
@@ -62,11 +59,11 @@ func (c *Client) newBatchedCall(m method, req, resp proto.Message) *batchedCall 
 }
 
 // release returns the call to the pool. Nothing else may still refer to it.
-func (call *batchedCall) release() {
+func (c *Client) release(call *batchedCall) {
 	call.operation.Reset()
 	call.resp = nil
 	call.err = nil
-	batchedCallPool.Put(call)
+	c.callPool.Put(call)
 }
 
 // classOf returns the class of an operation, which is 0 for a write and the consistency level for a
@@ -102,7 +99,7 @@ func (c *Client) sendBatched(ctx context.Context, n *node, call *batchedCall) (d
 		}
 		<-call.done
 	}
-	defer call.release()
+	defer c.release(call)
 	return call.delivered, call.err
 }
 

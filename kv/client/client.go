@@ -24,6 +24,10 @@ type Client struct {
 	router  *router
 	cluster atomic.Pointer[clusterInfo] // nil until discoverCluster succeeds
 
+	// callPool holds unused batchedCalls. Clients do not share it, because a call's channel cannot
+	// leave the testing/synctest bubble in which it was made.
+	callPool sync.Pool
+
 	// An unused stream is closed after one to two times streamIdleTimeout.
 	streamIdleTimeout time.Duration
 	// discoveryGrace is how long discoverCluster waits for the other endpoints once its node has
@@ -56,6 +60,7 @@ func New(cfg Config) (*Client, error) {
 		discoveryGrace:    defaultDiscoveryGrace,
 	}
 	c.writer = writer{client: c}
+	c.callPool.New = func() any { return &batchedCall{done: make(chan struct{}, 1)} }
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if cfg.RefreshInterval > 0 {
 		c.spawn(c.refreshLoop)
