@@ -36,10 +36,6 @@ type Handler interface {
 	// sends nothing else to the follower until it has this report (pitfall 16).
 	ReportSnapshot(id uint64, ok bool)
 
-	// ReportSnapshotBackoff reports that a transfer has failed, and that the transport is delaying its
-	// ReportSnapshot so that Raft does not retry at once. Nothing is being sent in the meantime.
-	ReportSnapshotBackoff(id uint64)
-
 	// OpenSnapshot returns the data of the snapshot that an outgoing MsgSnap describes. The
 	// transport calls WriteTo at most once, and WriteTo must return when a write fails. To make
 	// transfers resumable, all nodes must produce the same bytes for the same index and term.

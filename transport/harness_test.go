@@ -39,7 +39,6 @@ type fakeNode struct {
 	unreachable     map[uint64]int // calls of ReportUnreachable, by peer
 	suspicions      int            // calls of SuspectCrash
 	snapshotReports []bool
-	backoffs        []time.Time // of the calls of ReportSnapshotBackoff
 	maxEntrySizes   []uint64
 	rejections      []error
 
@@ -102,10 +101,6 @@ func (n *fakeNode) SuspectCrash(uint64) { n.withLock(func() { n.suspicions++ }) 
 
 func (n *fakeNode) ReportSnapshot(_ uint64, ok bool) {
 	n.withLock(func() { n.snapshotReports = append(n.snapshotReports, ok) })
-}
-
-func (n *fakeNode) ReportSnapshotBackoff(uint64) {
-	n.withLock(func() { n.backoffs = append(n.backoffs, time.Now()) })
 }
 
 func (n *fakeNode) SetMaxEntrySize(bytes uint64) {

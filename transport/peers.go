@@ -3,6 +3,7 @@ package transport
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -34,6 +35,38 @@ func (t *Transport) dropUnroutable(m *pb.Message) {
 		t.handler.ReportSnapshot(m.GetTo(), false)
 	}
 	t.handler.ReportUnreachable(m.GetTo())
+}
+
+// ResetPeer cancels the snapshot transfer to a peer, drops the messages that are queued for it,
+// reports both to the [Handler], and reconnects. When it returns, the transport no longer refers to
+// that data, however slow the peer is. It ignores an unknown peer. It is safe for concurrent use, but
+// must not be called from a method of the Handler.
+func (t *Transport) ResetPeer(id uint64) {
+	previous := t.restartPeer(id)
+	if previous == nil {
+		return
+	}
+	for _, l := range previous.lanes {
+		<-l.done
+	}
+	previous.snapshots.wait()
+	previous.counters.snapshotProblem.Store(nil) // it belongs to a transfer before the canceled one
+	t.handler.ReportUnreachable(id)
+}
+
+// restartPeer stops a peer and starts a new one in its place. It returns the stopped peer, or nil.
+func (t *Transport) restartPeer(id uint64) *peer {
+	t.peersMu.Lock()
+	defer t.peersMu.Unlock()
+	peers := maps.Clone(*t.peers.Load())
+	previous := peers[id]
+	if previous == nil || t.isClosed() {
+		return nil
+	}
+	previous.cancel()
+	peers[id] = t.startPeer(previous.Peer, previous)
+	t.peers.Store(&peers)
+	return previous
 }
 
 // SetPeers replaces the set of peers. It keeps the connections to unchanged peers, closes all other

@@ -67,6 +67,7 @@ type snapshotSender struct {
 	mu           sync.Mutex
 	activeTerm   uint64             // the term of the transfer in flight
 	cancelActive context.CancelFunc // cancels the transfer in flight; nil if there is none
+	activeDone   chan struct{}      // closed when the latest transfer has ended; nil before the first
 
 	backoff time.Duration // the previous delay; used only by the goroutine of the transfer in flight
 }
@@ -128,6 +129,7 @@ func (s *snapshotSender) tryAcquire(term uint64, cancel context.CancelFunc) bool
 	}
 	s.activeTerm = term
 	s.cancelActive = cancel
+	s.activeDone = make(chan struct{})
 	return true
 }
 
@@ -137,6 +139,17 @@ func (s *snapshotSender) release() {
 	defer s.mu.Unlock()
 	s.cancelActive()
 	s.cancelActive = nil
+	close(s.activeDone)
+}
+
+// wait returns when the transfer in flight, if any, has ended.
+func (s *snapshotSender) wait() {
+	s.mu.Lock()
+	done := s.activeDone
+	s.mu.Unlock()
+	if done != nil {
+		<-done
+	}
 }
 
 // backOff sleeps if a transfer failed with an error that is likely to recur. It does not sleep
@@ -150,7 +163,6 @@ func (s *snapshotSender) backOff(ctx context.Context, err error) {
 	default:
 		s.backoff = min(max(minSnapshotBackoff, 2*s.backoff), maxSnapshotBackoff)
 	}
-	s.handler.ReportSnapshotBackoff(s.ID)
 	if timer.Sleep(ctx, s.backoff) != nil {
 		s.backoff = 0
 	}

@@ -3,11 +3,13 @@ package transport
 import (
 	"bytes"
 	"errors"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -96,8 +98,6 @@ func TestRejectedSnapshotBacksOff(t *testing.T) {
 		}
 		n := len(a.snapshotReports)
 		require.True(t, n >= 10 && n <= 15, "offered %d times in a minute", n)
-		require.Len(t, a.backoffs, n)
-		require.GreaterOrEqual(t, time.Since(a.backoffs[n-1]), maxSnapshotBackoff, "a backoff is reported when it starts")
 		ok, took := attempt("good")
 		require.True(t, ok && took <= pollInterval, "valid snapshot: accepted %v, reported after %v", ok, took)
 		if ok, took := attempt("bad"); ok || took < minSnapshotBackoff || took > minSnapshotBackoff+pollInterval {
@@ -107,6 +107,45 @@ func TestRejectedSnapshotBacksOff(t *testing.T) {
 		if ok, took := attempt("good"); ok || took > pollInterval {
 			t.Errorf("a broken connection: accepted %v, reported after %v", ok, took)
 		}
+	})
+}
+
+func TestResetPeerReleasesWhatASlowPeerHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := startPairInMemory(t, Config{GRPCWindow: 64 << 10, SnapshotRate: 1 << 10})
+		b.stepDelay.Store(int64(time.Second))
+		a.snapshot = make([]byte, 1<<20)
+		a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+		var lastEntry weak.Pointer[pb.Entry]
+		for i := range uint64(20) {
+			m := heartbeat(1, 2)
+			m.Type = pb.MsgApp.Enum()
+			m.Index = new(i + 1)
+			m.LogTerm = m.Term
+			m.Entries = []*pb.Entry{{Term: m.Term, Index: new(i + 2), Data: make([]byte, 64<<10)}}
+			lastEntry = weak.Make(m.Entries[0])
+			a.transport.Send([]*pb.Message{m})
+		}
+		synctest.Wait()
+		runtime.GC()
+		require.NotNil(t, lastEntry.Value())
+		b.withLock(func() { require.Equal(t, 1, b.accepts) })
+		a.withLock(func() { clear(a.unreachable) })
+
+		start := time.Now()
+		a.transport.ResetPeer(2)
+		assert.Zero(t, time.Since(start))
+		synctest.Wait()
+		runtime.GC()
+		assert.True(t, lastEntry.Value() == nil, "a queued entry is still in memory")
+		a.withLock(func() {
+			assert.Equal(t, []bool{false}, a.snapshotReports)
+			assert.Positive(t, a.unreachable[2])
+		})
+
+		b.stepDelay.Store(0)
+		time.Sleep(time.Second)
+		assert.True(t, a.peerStats().Connected)
 	})
 }
 

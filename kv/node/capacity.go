@@ -44,7 +44,7 @@ type capacityMonitor struct {
 // of disk space or memory. inFlightBytes is the size of the writes in flight.
 func (c *capacityMonitor) check(inFlightBytes int64) error {
 	if c.disk == nil {
-		return c.memory.Check()
+		return c.checkMemory()
 	}
 	if free, reserve := c.disk.Space(); free-inFlightBytes < reserve || c.disk.Stalled() {
 		return diskFullError(c.dataDir, free, reserve+inFlightBytes)
@@ -52,7 +52,7 @@ func (c *capacityMonitor) check(inFlightBytes int64) error {
 	if err := c.quorumDiskErr.Load(); err != nil {
 		return *err
 	}
-	return c.memory.Check()
+	return c.checkMemory()
 }
 
 func diskFullError(location string, free, reserve int64) error {

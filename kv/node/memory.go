@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"raftlab/kv"
@@ -9,6 +10,7 @@ import (
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/scan"
+	"raftlab/transport"
 )
 
 // memoryCheckInterval is how often every node, leader or not, checks for memory pressure. It does not
@@ -16,17 +18,39 @@ import (
 const memoryCheckInterval = 100 * time.Millisecond
 
 // newMemoryGuard returns the node's policy for memory pressure. What costs least goes first: scans
-// that nobody seems to continue, the other scans, the log that no follower needs, and the log that
-// lagging followers need.
-func newMemoryGuard(ctx context.Context, store *kv.Store, pager *scan.Pager, r *replica.Replica) *memlimit.Guard {
+// that nobody seems to continue, the other scans, the log that no follower needs, and the snapshots
+// and entries that lagging followers need.
+func newMemoryGuard(
+	ctx context.Context, store *kv.Store, pager *scan.Pager, r *replica.Replica, peers *transport.Transport,
+) *memlimit.Guard {
 	// The view of a scan takes no memory of its own until the store changes. So a node that is full, and
 	// therefore no longer changes, can still be backed up.
 	return memlimit.NewGuard(
 		func(int64) bool { return pager.ReleaseIdle(store.State().Revision) },
 		func(int64) bool { return pager.ReleaseOutdated(store.State().Revision) },
 		func(int64) bool { return r.ReleaseUnneededLog(ctx) },
-		func(excess int64) bool { return r.ReleaseLog(ctx, excess) },
+		func(excess int64) bool {
+			abandoned := r.AbandonRecoveries(ctx, excess, store.State().Revision)
+			for _, id := range abandoned.Peers {
+				peers.ResetPeer(id)
+			}
+			return abandoned.Released
+		},
 	)
+}
+
+// checkMemory returns an error that wraps memlimit.ErrFull and names the remedy, if the node must
+// reject writes for lack of memory.
+func (c *capacityMonitor) checkMemory() error {
+	err := c.memory.Check()
+	switch {
+	case err == nil:
+		return nil
+	case c.replica.HoldsSnapshot(): // it would keep deleted values too
+		return fmt.Errorf("%w: a snapshot that is being saved or sent holds some of that memory, "+
+			"so retry when it is complete, or raise memory-limit", err)
+	}
+	return fmt.Errorf("%w: delete keys or raise memory-limit", err)
 }
 
 // replicaMemory implements replica.Memory.

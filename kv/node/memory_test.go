@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -68,7 +69,7 @@ func TestMemoryPressure(t *testing.T) {
 			return st.GetWriteRejection() != "" && st.GetLogFirstIndex() > st.GetLogLastIndex()
 		})
 	}
-	assert.Contains(t, leader.fetchStatus(ctx, t).GetWriteRejection(), "memory is full")
+	assert.Contains(t, leader.fetchStatus(ctx, t).GetWriteRejection(), "delete keys or raise memory-limit")
 	_, err = leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory is full")
 	_, err = scan(outdated)
@@ -81,6 +82,46 @@ func TestMemoryPressure(t *testing.T) {
 		return leader.fetchStatus(ctx, t).GetWriteRejection() == ""
 	})
 	putKeys(t, leader, 1)
+}
+
+// The values that a slow snapshot transfer keeps in memory never cause a write to be rejected.
+func TestWritesComeBeforeASlowRecovery(t *testing.T) {
+	leader := startStableCluster(t, 1, func(o *Options) {
+		o.Config.LogRetention = 256 << 10
+		o.Config.SnapshotRate = 1 << 10
+	})[0]
+	ctx := testutil.Context(t)
+	write24MiB := func() {
+		value := make([]byte, 512<<10)
+		for i := range byte(48) {
+			_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte{i}, Value: value})
+			require.NoError(t, err)
+		}
+	}
+	write24MiB()
+	_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: startNode(t, 2, nil).Addr()})
+	require.NoError(t, err)
+	testutil.Eventually(t, "the transfer to start", func() bool {
+		return leader.transport.PeerStats()[0].SnapshotBytesSent.Load() > 0
+	})
+
+	cfg := DefaultConfig()
+	cfg.MemoryLimit = 400 << 20
+	runtime.GC()
+	runtime.GC() // empties the buffer pools
+	t.Cleanup(cfg.ConfigureRuntime())
+	stats := memlimit.ReadStats()
+	ballast := make([]byte, stats.MaxLive-stats.Live-12<<20)
+	defer runtime.KeepAlive(ballast)
+
+	write24MiB()
+	testutil.Eventually(t, "the leader to cancel the transfer and to say so", func() bool {
+		runtime.GC()
+		st := leader.fetchStatus(ctx, t)
+		require.Empty(t, st.GetWriteRejection())
+		return !memlimit.UnderPressure() && strings.Contains(st.GetTransport()[0].GetProblem(), "ran short of memory")
+	})
+	write24MiB()
 }
 
 // A node without room for two stores catches up by way of its disk.

@@ -51,9 +51,6 @@ func (h peerHandler) SuspectCrash(id uint64) { h.replica.SuspectCrash(id) }
 // ReportSnapshot implements transport.Handler.
 func (h peerHandler) ReportSnapshot(id uint64, ok bool) { h.replica.ReportSnapshot(id, ok) }
 
-// ReportSnapshotBackoff implements transport.Handler.
-func (h peerHandler) ReportSnapshotBackoff(id uint64) { h.replica.ReportSnapshotBackoff(id) }
-
 // OpenSnapshot implements transport.Handler.
 func (h peerHandler) OpenSnapshot(m *raftpb.Message) (io.WriterTo, error) {
 	return h.replica.OpenSnapshot(m)

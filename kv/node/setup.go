@@ -123,7 +123,7 @@ func (n *Node) setUpAdministration(opts Options, pager *scan.Pager) {
 	}
 	n.capacity = &capacityMonitor{
 		log:     n.log,
-		memory:  newMemoryGuard(n.ctx, n.store, pager, n.replica),
+		memory:  newMemoryGuard(n.ctx, n.store, pager, n.replica, n.transport),
 		disk:    n.disk,
 		dataDir: n.cfg.DataDir,
 		member:  n.member,

@@ -3,14 +3,12 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	"go.etcd.io/raft/v3"
 
 	"raftlab/internal/metric"
 	"raftlab/internal/process"
-	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -74,21 +72,12 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 	if resp.GetClusterId() == 0 {
 		resp.JoinWaitReason = n.keeper.joinWaitReason()
 	}
-	resp.WriteRejection = describeRejection(n.capacity.check(0), status)
+	if err := n.capacity.check(0); err != nil {
+		resp.WriteRejection = err.Error()
+	}
 	addPeersToStatus(resp, status, n.transport.PeerStats())
 	n.addMetricsToStatus(resp, status)
 	return resp, nil
-}
-
-// describeRejection explains an error from capacityMonitor.check, and returns "" if there is none.
-func describeRejection(err error, status replica.Status) string {
-	switch {
-	case err == nil:
-		return ""
-	case errors.Is(err, memlimit.ErrFull) && status.HoldsSnapshot:
-		return err.Error() + ". A snapshot that is being sent or saved holds some of that memory until it is complete"
-	}
-	return err.Error()
 }
 
 // addPeersToStatus adds each peer's replication progress and the state of its connections to resp.

@@ -78,7 +78,13 @@ func (g *Guard) Tick() {
 		collect()
 	}
 	for _, release := range g.releases {
-		if excess := lastUsage.Load().excess(); excess > 0 && release(excess) {
+		excess := lastUsage.Load().excess()
+		if excess == 0 {
+			// Pressure that begins right now has not outlasted the releases, and is left to the next tick.
+			g.exhausted.Store(false)
+			return
+		}
+		if release(excess) {
 			collect()
 		}
 	}
@@ -96,6 +102,6 @@ func (g *Guard) Check() error {
 	if isCritical := float64(u.live) > criticalLiveFraction*float64(u.limit); !isCritical && !g.exhausted.Load() {
 		return nil
 	}
-	return fmt.Errorf("%w: %d MiB are in use, and writes are rejected above %d MiB (%.0f%% of memory-limit): "+
-		"delete keys or raise memory-limit", ErrFull, u.live>>20, maxLiveBytes(u.limit)>>20, 100*maxLiveFraction)
+	return fmt.Errorf("%w: %d MiB are in use, and writes are rejected above %d MiB (%.0f%% of memory-limit)",
+		ErrFull, u.live>>20, maxLiveBytes(u.limit)>>20, 100*maxLiveFraction)
 }

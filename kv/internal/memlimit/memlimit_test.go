@@ -34,8 +34,9 @@ func TestGCPercentFollowsLiveHeap(t *testing.T) {
 		{live: 1 << 30, scanned: 256 << 20, want: 50},
 		{live: 64 << 30, scanned: 16 << 30, want: 25},
 	} {
-		assert.Equal(t, c.want, gcPercent(c.live, c.scanned), c.live>>20)
+		assert.Equal(t, c.want, gcPercent(c.live, c.scanned, math.MaxInt64), c.live>>20)
 	}
+	assert.Equal(t, 20, gcPercent(750<<20, 0, 1000<<20), "the heap must be measured before it is critical")
 	t.Setenv("GOGC", "")
 	defer Apply(0)()
 	data := make([]byte, 128<<20) // never written, so it takes no memory

@@ -41,7 +41,7 @@ func (t *tuner) tune() {
 
 	live := liveHeapBytes()
 	if !t.fixedGOGC {
-		debug.SetGCPercent(gcPercent(live, readRuntimeMetric("/gc/scan/total:bytes")))
+		debug.SetGCPercent(gcPercent(live, readRuntimeMetric("/gc/scan/total:bytes"), t.limit))
 	}
 	lastUsage.Store(&usage{live: live, limit: t.limit})
 
@@ -63,9 +63,15 @@ const (
 // that may hold pointers, which is what a collection takes time for. Large values hold none, so a
 // heap that consists of them is cheap to collect often, and gets little headroom. A small heap never
 // gets more garbage than four times its size.
-func gcPercent(live, scanned int64) int {
+//
+// Only a collection reveals memory pressure. The next one is therefore due before the heap can grow
+// from no pressure to the critical size, at which writes are rejected before anything is released.
+func gcPercent(live, scanned, limit int64) int {
 	live = max(live, 1<<20)
 	headroom := min(minHeadroom+headroomPerScannedByte*scanned, maxHeadroom)
 	garbage := min(4*live, headroom+live/4)
+	if live <= maxLiveBytes(limit) {
+		garbage = min(garbage, int64(criticalLiveFraction*float64(limit))-live)
+	}
 	return int(100 * garbage / live)
 }

@@ -10,9 +10,12 @@ const entryMemoryOverhead = 128
 // Values of Progress.Problem for a follower that still needed entries when they were discarded.
 const (
 	problemLogCompacted = "the log outgrew log-retention before the node caught up, so it needs another " +
-		"snapshot: if it never catches up, raise log-retention or snapshot-rate"
-	problemLogReleased = "the leader ran short of memory before the node caught up, so it needs a snapshot: " +
-		"if this happens often, raise memory-limit"
+		"snapshot. " + catchUpRemedy + "log-retention"
+	problemLogReleased = "the leader ran short of memory before the node caught up, and will retry with a new " +
+		"snapshot. " + catchUpRemedy + "memory-limit"
+
+	catchUpRemedy = "Reduce the write rate, or speed up the node's link, disk or snapshot-rate. " +
+		"If those already exceed the write rate, raise "
 )
 
 // logBytes estimates the memory that the log uses.
@@ -67,11 +70,11 @@ func (c *core) maxCompactIndex() uint64 {
 
 // maxCompactIndexFor returns the last index that a follower no longer needs: the index of a
 // snapshot that it is receiving or may resume, or else its match index. It returns noLimit for the
-// leader itself and for an inactive follower.
+// leader itself, for an inactive follower, and for one whose next snapshot has been postponed.
 func (c *core) maxCompactIndexFor(p Progress) uint64 {
 	transferIndex := c.snapshots.transfers[p.ID].index
 	switch {
-	case p.ID == c.cfg.ID:
+	case p.ID == c.cfg.ID, c.recoveries.isBackingOff(p.ID):
 		return noLimit
 	case transferIndex > p.Match: // otherwise the transfer is over, even if it was never reported
 		return transferIndex
@@ -95,16 +98,16 @@ func (c *core) markCompactedPast(first, compactIndex uint64, problem string) {
 	})
 }
 
-// forgetCaughtUp forgets the problems and the snapshots of followers that have caught up since.
+// forgetCaughtUp forgets the problems and the backoffs of followers that have caught up since.
 func (c *core) forgetCaughtUp() {
-	if len(c.compactedPast) == 0 && len(c.snapshots.catchUps) == 0 {
+	if len(c.compactedPast) == 0 {
 		return
 	}
 	last, _ := c.log.LastIndex()
 	c.visitProgress(func(p Progress) {
 		if isCaughtUp(p, last) {
 			delete(c.compactedPast, p.ID)
-			delete(c.snapshots.catchUps, p.ID)
+			delete(c.recoveries.backoffs, p.ID)
 		}
 	})
 }

@@ -34,6 +34,7 @@ type core struct {
 	reads         readIndexQueue
 	lease         lease
 	failover      failover
+	recoveries    recoveries
 	leaseReads    []ReadWaiter // queued for serveLeaseReads
 	sent          sentWatermark
 	appendMonitor appendMonitor
@@ -110,6 +111,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 			compactedPast: make(map[uint64]string),
 		},
 		pacer:      pacer{byStream: make(map[uint64]*pacedWrite)},
+		recoveries: recoveries{backoffs: make(map[uint64]recoveryBackoff)},
 		histograms: newHistograms(),
 	}
 	if err := cfg.validate(); err != nil {
@@ -119,7 +121,6 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 		Log:       log,
 		core:      c,
 		transfers: make(map[uint64]snapshotTransfer),
-		catchUps:  make(map[uint64]snapshotCatchUp),
 	}
 
 	raftConfig := cfg.Raft()
@@ -206,6 +207,7 @@ func (c *core) Tick() {
 	c.checkProgress()
 
 	c.snapshots.tick()
+	c.tickRecoveries()
 	c.forgetCaughtUp()
 	c.maybeCompact() // a follower that catches up frees entries even if nothing is applied
 }
@@ -230,7 +232,9 @@ func (c *core) ReportSnapshot(id uint64, ok bool) {
 		status = raft.SnapshotFailure
 	}
 	c.snapshots.finishTransfer(id, ok)
-	c.rn.ReportSnapshot(id, status)
+	if !c.recoveries.isBackingOff(id) { // otherwise tickRecoveries reports a failure later
+		c.rn.ReportSnapshot(id, status)
+	}
 }
 
 // Read queues a linearizable read.

@@ -286,6 +286,7 @@ func (r *Replica) publish() {
 	r.committed.Store(r.core.committed)
 	r.leaseExpiry.Store(int64(r.core.leaseExpiry().Sub(r.core.startTime))) // negative without a lease
 	r.snapshotView.Store(r.core.snapshots.view)
+	r.sendsOldView.Store(r.core.snapshots.isSendingOutdated())
 }
 
 // notifyWaiters completes reads and failed writes. Successful writes are completed when they are

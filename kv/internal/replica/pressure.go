@@ -16,40 +16,22 @@ func (unlimitedMemory) ReleaseViews()       {}
 // that no live follower needs, and a snapshot that none is waiting for. It reports whether it
 // released anything, which it does not if ctx is done or the replica has stopped.
 func (r *Replica) ReleaseUnneededLog(ctx context.Context) bool {
-	released, _ := callCore(ctx, r, func(c *core, reply func(bool, error)) { reply(c.ReleaseUnneededLog(), nil) }, nil)
+	released, _ := callCore(ctx, r, func(c *core, reply func(bool, error)) {
+		released := c.ReleaseUnneededLog()
+		r.snapshotView.Store(c.snapshots.view) // before the caller collects garbage
+		reply(released, nil)
+	}, nil)
 	return released
 }
 
-// ReleaseLog is like ReleaseUnneededLog, but also makes lagging followers fall back on a snapshot, if
-// the log is large enough for that to free the given number of bytes. It spares a snapshot that is
-// being sent, and the entries that its recipient needs next.
-func (r *Replica) ReleaseLog(ctx context.Context, bytes int64) bool {
-	released, _ := callCore(ctx, r, func(c *core, reply func(bool, error)) { reply(c.ReleaseLog(bytes), nil) }, nil)
-	return released
-}
+// HoldsSnapshot reports whether a snapshot that is being sent or saved may be keeping overwritten
+// and deleted values in memory. It is safe for concurrent use.
+func (r *Replica) HoldsSnapshot() bool { return r.sendsOldView.Load() || len(r.saved.lock) > 0 }
 
 // ReleaseUnneededLog implements Replica.ReleaseUnneededLog.
 func (c *core) ReleaseUnneededLog() bool {
 	releasedView := !c.snapshots.isViewInUse() && c.releaseView()
 	return c.releaseEntries(c.maxCompactIndex()) || releasedView
-}
-
-// ReleaseLog implements Replica.ReleaseLog.
-func (c *core) ReleaseLog(bytes int64) bool {
-	releasedView := !c.snapshots.isSending() && c.releaseView()
-	if int64(c.logBytes()) < bytes {
-		return releasedView
-	}
-
-	first, _ := c.log.FirstIndex()
-	index := uint64(noLimit)
-	c.visitProgress(func(p Progress) {
-		catchUp, isCatchingUp := c.snapshots.catchUps[p.ID]
-		if has := max(catchUp.index, p.Match); isCatchingUp && has+1 >= first {
-			index = min(index, has)
-		}
-	})
-	return c.releaseEntries(index) || releasedView
 }
 
 // releaseView drops the snapshot for followers, unless it is the same as the store and so costs

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"io"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -36,21 +34,6 @@ func (env *testCluster) runWithoutTicks(stopAt func(*raftpb.Message) bool) bool 
 		}
 		env.deliver(0)
 	}
-}
-
-// offerSnapshot ticks the first node until it sends a MsgSnap, which is not delivered.
-func (env *testCluster) offerSnapshot() *raftpb.Message {
-	env.t.Helper()
-	for range 10 {
-		env.nodes[0].core.Tick()
-		if env.runWithoutTicks(func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgSnap }) {
-			m := env.inFlight[0]
-			env.inFlight = slices.Delete(env.inFlight, 0, 1)
-			return m
-		}
-	}
-	env.t.Fatal("no snapshot was sent")
-	return nil
 }
 
 // compactedIndex returns the index of the last entry that the node has discarded.
@@ -87,9 +70,9 @@ func TestPressureReleasesTheLogOfSlowFollowersLast(t *testing.T) {
 	require.True(t, leader.core.ReleaseUnneededLog())
 	assert.Equal(t, slow.core.applied, leader.compactedIndex())
 	size := int64(leader.core.logBytes())
-	assert.False(t, leader.core.ReleaseLog(size+1), "the follower needs a snapshot although that cannot help")
+	assert.False(t, leader.abandon(size+1).Released, "the follower needs a snapshot although that cannot help")
 
-	require.True(t, leader.core.ReleaseLog(size))
+	require.Equal(t, Abandoned{Released: true}, leader.abandon(size), "appends that were just sent are spared")
 	assert.Equal(t, leader.core.applied, leader.compactedIndex())
 	assert.Equal(t, map[uint64]string{slow.id: problemLogReleased}, leader.core.compactedPast)
 
@@ -97,68 +80,4 @@ func TestPressureReleasesTheLogOfSlowFollowersLast(t *testing.T) {
 	env.settle()
 	assert.Equal(t, leader.store.View().Hash(), slow.store.View().Hash())
 	assert.Empty(t, leader.core.compactedPast)
-}
-
-func TestPressureSparesASnapshotThatIsBeingSent(t *testing.T) {
-	for _, test := range []struct {
-		name        string
-		progress    func(leader *core, to, index uint64)
-		wantView    bool
-		wantEntries bool
-	}{
-		{name: "not accepted", progress: func(*core, uint64, uint64) {}},
-		{name: "being sent", progress: (*core).SnapshotAccepted, wantView: true, wantEntries: true},
-		{name: "interrupted", progress: func(leader *core, to, index uint64) {
-			leader.SnapshotAccepted(to, index)
-			leader.ReportSnapshot(to, false)
-		}},
-		{name: "waiting for a retry", progress: func(leader *core, to, index uint64) {
-			leader.SnapshotAccepted(to, index)
-			leader.ReportSnapshotBackoff(to)
-		}},
-		{name: "sent", wantEntries: true, progress: func(leader *core, to, index uint64) {
-			leader.SnapshotAccepted(to, index)
-			leader.ReportSnapshot(to, true)
-		}},
-		{name: "sent long ago", progress: func(leader *core, to, index uint64) {
-			leader.SnapshotAccepted(to, index)
-			leader.ReportSnapshot(to, true)
-			leader.ticks += leader.snapshots.resumeWindowTicks() + 1
-			leader.snapshots.expireTransfers()
-		}},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			env := formedCluster(t, 3)
-			leader := env.nodes[0]
-			slow := env.nodes[2]
-			env.commitWithout(slow, 5)
-			require.True(t, leader.core.ReleaseLog(0))
-			index := env.offerSnapshot().GetSnapshot().GetMetadata().GetIndex()
-			env.commitWithout(slow, 5)
-
-			test.progress(leader.core, slow.id, index)
-			leader.core.ReleaseUnneededLog()
-			leader.core.ReleaseLog(0)
-			assert.Equal(t, test.wantView, leader.core.snapshots.view != nil, "whether the view is kept")
-			assert.Equal(t, test.wantView, leader.core.Status().HoldsSnapshot)
-			assert.Equal(t, test.wantEntries, leader.compactedIndex() <= index, "whether the entries after it are kept")
-		})
-	}
-}
-
-// The transport asks for the contents only after the recipient has accepted the snapshot.
-func TestWritingASnapshotMarksItAsBeingSent(t *testing.T) {
-	env := formedCluster(t, 3)
-	leader := env.nodes[0]
-	env.commitWithout(env.nodes[2], 5)
-	leader.core.ReleaseLog(0)
-	source, err := leader.OpenSnapshot(env.offerSnapshot())
-	require.NoError(t, err)
-	leader.advance()
-	require.False(t, leader.core.snapshots.isSending())
-
-	_, err = source.WriteTo(io.Discard)
-	require.NoError(t, err)
-	leader.advance()
-	assert.True(t, leader.core.snapshots.isSending())
 }

@@ -97,6 +97,7 @@ func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effect
 		c.handover.startTerm(c.now)
 		clear(c.lastSentIndex)
 		clear(c.compactedPast)
+		clear(c.recoveries.backoffs)
 		c.voterBarrierIndex = c.committed + 1 // committed only with the first entry of this term
 		c.cfg.Logger.Info("became leader", "term", c.term)
 	}

@@ -48,6 +48,7 @@ type Replica struct {
 	leaseExpiry  atomic.Int64  // in nanoseconds since core.startTime
 	membership   atomic.Pointer[kvv1.Membership]
 	snapshotView atomic.Pointer[kv.View] // the view that an outgoing MsgSnap may refer to
+	sendsOldView atomic.Bool             // see snapshotStorage.isSendingOutdated
 
 	applied           atomic.Uint64 // last index that the store has applied
 	leaseRequested    atomic.Bool   // whether a read has used the lease since the last tick
@@ -292,12 +293,6 @@ func (r *Replica) ReportSnapshot(id uint64, ok bool) {
 	r.enqueueCall(func(c *core) { c.ReportSnapshot(id, ok) })
 }
 
-// ReportSnapshotBackoff reports that a snapshot transfer to a peer has failed, ahead of the
-// ReportSnapshot that lets Raft retry it.
-func (r *Replica) ReportSnapshotBackoff(id uint64) {
-	r.enqueueCall(func(c *core) { c.ReportSnapshotBackoff(id) })
-}
-
 // enqueueCall schedules f to be run by the next goroutine that runs the core.
 func (r *Replica) enqueueCall(f func(*core)) {
 	r.inbox.enqueue(func(work *coreWork) { work.calls = append(work.calls, f) })
@@ -403,6 +398,5 @@ func (r *Replica) Status(ctx context.Context) (Status, error) {
 	s.Overloaded = r.overloaded.Occurred()
 	s.Counters.LeaseReads += r.leaseReads.Load()
 	s.Counters.SnapshotsSaved = r.saved.count.Load()
-	s.HoldsSnapshot = s.HoldsSnapshot || len(r.saved.lock) > 0
 	return s, err
 }

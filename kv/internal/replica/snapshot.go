@@ -29,20 +29,13 @@ type snapshotStorage struct {
 	viewScheduled bool             // whether a task to take that view is in the apply queue
 
 	transfers map[uint64]snapshotTransfer // by peer ID
-	catchUps  map[uint64]snapshotCatchUp  // by peer ID
-}
-
-// snapshotCatchUp is a follower that is receiving a snapshot, or is catching up with the entries
-// after one. Memory pressure does not take those entries away, or the transfer would be in vain.
-type snapshotCatchUp struct {
-	index    uint64
-	lastTick uint64 // bounds the wait for a follower that has stalled; noLimit during the transfer
 }
 
 // snapshotTransfer is an outgoing snapshot transfer that is in progress, or that has failed and may
 // still be resumed.
 type snapshotTransfer struct {
 	index    uint64
+	revision uint64 // of the store at index
 	failedAt uint64 // one more than the tick of the failure, or 0 while the transfer is in progress
 }
 
@@ -81,28 +74,15 @@ func (s *snapshotStorage) isViewInUse() bool {
 
 // startTransfer records that a MsgSnap is being sent.
 func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
-	s.transfers[m.GetTo()] = snapshotTransfer{index: m.GetSnapshot().GetMetadata().GetIndex()}
+	t := snapshotTransfer{index: m.GetSnapshot().GetMetadata().GetIndex()}
+	if s.view != nil {
+		t.revision = s.view.State().Revision
+	}
+	s.transfers[m.GetTo()] = t
 }
-
-// SnapshotAccepted reports that a peer has started to receive the snapshot at index.
-func (c *core) SnapshotAccepted(id, index uint64) {
-	c.snapshots.catchUps[id] = snapshotCatchUp{index: index, lastTick: noLimit}
-}
-
-// ReportSnapshotBackoff lets memory pressure take the snapshot and the log of a peer while the
-// transport waits to retry. A peer with a full disk accepts every attempt and then fails it, so it
-// would otherwise hold that memory, and block all writes, until its disk has room.
-func (c *core) ReportSnapshotBackoff(id uint64) { delete(c.snapshots.catchUps, id) }
 
 // finishTransfer records the result of the transfer to a peer.
 func (s *snapshotStorage) finishTransfer(id uint64, ok bool) {
-	if catchUp, accepted := s.catchUps[id]; accepted && ok {
-		catchUp.lastTick = s.core.ticks + s.resumeWindowTicks()
-		s.catchUps[id] = catchUp
-	} else {
-		delete(s.catchUps, id)
-	}
-
 	t, known := s.transfers[id]
 	if ok || !known {
 		delete(s.transfers, id)
@@ -116,19 +96,17 @@ func (s *snapshotStorage) resumeWindowTicks() uint64 {
 	return uint64(s.core.cfg.SnapshotResumeWindow / max(1, s.core.cfg.Tick))
 }
 
-// expireTransfers forgets failed transfers that were not resumed in time, and followers that have had
-// their time to catch up after a successful one.
+// expireTransfers forgets failed transfers that were not resumed in time.
 func (s *snapshotStorage) expireTransfers() {
 	maps.DeleteFunc(s.transfers, func(_ uint64, t snapshotTransfer) bool {
 		return t.failedAt > 0 && s.core.ticks-(t.failedAt-1) > s.resumeWindowTicks()
 	})
-	maps.DeleteFunc(s.catchUps, func(_ uint64, c snapshotCatchUp) bool { return s.core.ticks > c.lastTick })
 }
 
-// isSending reports whether a peer is receiving a snapshot right now.
-func (s *snapshotStorage) isSending() bool {
-	for _, catchUp := range s.catchUps {
-		if catchUp.lastTick == noLimit {
+// isSendingOutdated reports whether a snapshot is being sent that is older than the store.
+func (s *snapshotStorage) isSendingOutdated() bool {
+	for _, t := range s.transfers {
+		if t.failedAt == 0 && t.index < s.core.applied {
 			return true
 		}
 	}
@@ -250,19 +228,14 @@ func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.WriterTo, error) {
 	if view == nil || view.State().Index != index {
 		return nil, fmt.Errorf("the snapshot at index %d no longer exists", index)
 	}
-	onStart := func() { r.enqueueCall(func(c *core) { c.SnapshotAccepted(m.GetTo(), index) }) }
-	return snapshotSource{view: view, onStart: onStart}, nil
+	return snapshotSource{view: view}, nil
 }
 
 // snapshotSource encodes a view on demand.
-type snapshotSource struct {
-	view    *kv.View
-	onStart func() // the transport asks for the contents once the recipient has accepted the snapshot
-}
+type snapshotSource struct{ view *kv.View }
 
 // WriteTo implements io.WriterTo.
 func (s snapshotSource) WriteTo(w io.Writer) (int64, error) {
-	s.onStart()
 	counter := &countingWriter{w: w}
 	err := kv.WriteSnapshot(counter, s.view)
 	return counter.n, err

@@ -32,9 +32,6 @@ type Status struct {
 	// Problem explains why this node is rejecting its leader, or why it is unfit to lead. It is
 	// normally empty.
 	Problem string
-	// HoldsSnapshot reports whether a snapshot is being sent or saved, which keeps overwritten values
-	// in memory.
-	HoldsSnapshot bool
 
 	QueuedCommands  uint64 `gauge:"commands_queued" usage:"commands waiting to be proposed"`
 	InFlightEntries uint64 `gauge:"entries_in_flight" usage:"entries with commands that are proposed but not yet committed"`
@@ -128,7 +125,6 @@ func (c *core) Status() Status {
 		Membership:      c.membership,
 		Counters:        c.counters,
 		Problem:         cmp.Or(c.problem, c.handoverProblem()),
-		HoldsSnapshot:   c.snapshots.isSending(),
 		QueuedCommands:  uint64(len(c.queue) + c.pacer.queued()),
 		InFlightEntries: uint64(len(c.pending)),
 		AppendLatency:   uint64(c.appendMonitor.latency(c.now)),
