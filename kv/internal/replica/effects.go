@@ -62,6 +62,7 @@ func (e *effects) fail(w *Write, err error) {
 
 // reset empties e, keeping the capacity of its slices.
 func (e *effects) reset() {
+	clear(e.messages)   // an append refers to the array of the whole log, even after a compaction
 	clear(e.applyTasks) // a task may refer to a whole snapshot
 	*e = effects{
 		messages:       e.messages[:0],

@@ -81,3 +81,11 @@ func TestPressureReleasesTheLogOfSlowFollowersLast(t *testing.T) {
 	assert.Equal(t, leader.store.View().Hash(), slow.store.View().Hash())
 	assert.Empty(t, leader.core.compactedPast)
 }
+
+// A leader that rejects writes sends no further appends, which would replace the old ones.
+func TestEffectsDoNotKeepSentMessages(t *testing.T) {
+	messages := []*raftpb.Message{{}}
+	eff := effects{messages: messages}
+	eff.reset()
+	assert.Nil(t, messages[0])
+}

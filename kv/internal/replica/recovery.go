@@ -64,12 +64,21 @@ func (c *core) AbandonRecoveries(bytes int64, revision uint64) Abandoned {
 		return Abandoned{}
 	}
 
+	// The appends that are queued for a slow follower keep more in memory than the log's size shows,
+	// including entries that the log has discarded. A follower that is less than an election timeout
+	// behind is about to receive its appends, which saves it a snapshot.
 	var peers []uint64
-	logSuffices := int64(c.logBytes()) >= bytes
+	c.visitProgress(func(p Progress) {
+		if p.ID != c.cfg.ID && p.Replicating && p.Match < c.recoveries.earlierApplied {
+			peers = append(peers, p.ID)
+		}
+	})
+
+	discardLog := len(peers) > 0 || int64(c.logBytes()) >= bytes
 	for id, t := range c.snapshots.transfers {
 		// The snapshot of a store that has not changed takes no memory of its own, so a follower can
 		// still recover from a leader that is full.
-		if t.index < c.applied && (t.revision < revision || logSuffices) {
+		if t.index < c.applied && (t.revision < revision || discardLog) {
 			delete(c.snapshots.transfers, id)
 			peers = append(peers, id)
 		}
@@ -81,18 +90,9 @@ func (c *core) AbandonRecoveries(bytes int64, revision uint64) Abandoned {
 	})
 
 	released := c.ReleaseUnneededLog()
-	if logSuffices {
+	if discardLog {
 		released = c.releaseEntries(noLimit) || released
 	}
-
-	// Discarded entries stay in memory while they are queued for a slow follower. A follower that is
-	// less than an election timeout behind is about to receive them, which saves it a snapshot.
-	first, _ := c.log.FirstIndex()
-	c.visitProgress(func(p Progress) {
-		if p.ID != c.cfg.ID && p.Replicating && p.Match < min(first-1, c.recoveries.earlierApplied) {
-			peers = append(peers, p.ID)
-		}
-	})
 	return Abandoned{Released: released || len(peers) > 0, Peers: peers}
 }
 

@@ -133,7 +133,10 @@ func TestPressureCancelsTheAppendsOfASlowFollower(t *testing.T) {
 	c := newSlowCluster(t, 3)
 	c.partitioned = 3
 	c.run(3*c.electionTicks, 1)
-	assert.Equal(t, []uint64{3}, c.lead.abandon(0).Peers)
+	c.lead.core.lastContact[3] = c.lead.core.ticks // its heartbeats have their own lane
+	c.run(1, 1)
+	assert.Equal(t, []uint64{3}, c.lead.abandon(math.MaxInt64).Peers)
+	assert.Equal(t, c.lead.core.applied, c.lead.compactedIndex())
 
 	c.lead.core.ReportUnreachable(3) // as the transport does
 	assert.Zero(t, c.lead.abandon(0))
