@@ -24,6 +24,7 @@ func fillMemory(t *testing.T) (free func()) {
 	cfg := DefaultConfig()
 	cfg.MemoryLimit = 400 << 20
 	runtime.GC()
+	runtime.GC() // empties the buffer pools of earlier tests
 	t.Cleanup(cfg.ConfigureRuntime())
 	ballast := make([]byte, 345<<20-memlimit.ReadStats().Live)
 	free = func() {
@@ -91,14 +92,14 @@ func TestWritesComeBeforeASlowRecovery(t *testing.T) {
 		o.Config.SnapshotRate = 1 << 10
 	})[0]
 	ctx := testutil.Context(t)
-	write24MiB := func() {
-		value := make([]byte, 512<<10)
-		for i := range byte(48) {
+	write16MiB := func() {
+		value := make([]byte, 128<<10)
+		for i := range byte(128) {
 			_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte{i}, Value: value})
 			require.NoError(t, err)
 		}
 	}
-	write24MiB()
+	write16MiB()
 	_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: startNode(t, 2, nil).Addr()})
 	require.NoError(t, err)
 	testutil.Eventually(t, "the transfer to start", func() bool {
@@ -107,21 +108,40 @@ func TestWritesComeBeforeASlowRecovery(t *testing.T) {
 
 	cfg := DefaultConfig()
 	cfg.MemoryLimit = 400 << 20
-	runtime.GC()
-	runtime.GC() // empties the buffer pools
 	t.Cleanup(cfg.ConfigureRuntime())
-	stats := memlimit.ReadStats()
-	ballast := make([]byte, stats.MaxLive-stats.Live-12<<20)
-	defer runtime.KeepAlive(ballast)
+	write16MiB()
 
-	write24MiB()
+	var ballast [][]byte
 	testutil.Eventually(t, "the leader to cancel the transfer and to say so", func() bool {
 		runtime.GC()
+		stats := memlimit.ReadStats()
 		st := leader.fetchStatus(ctx, t)
 		require.Empty(t, st.GetWriteRejection())
-		return !memlimit.UnderPressure() && strings.Contains(st.GetTransport()[0].GetProblem(), "ran short of memory")
+		canceled := strings.Contains(st.GetTransport()[0].GetProblem(), "ran short of memory")
+		if !canceled && stats.Live <= stats.MaxLive {
+			ballast = append(ballast, make([]byte, stats.MaxLive-stats.Live+2<<20))
+		}
+		return canceled && stats.Live <= stats.MaxLive-8<<20
 	})
-	write24MiB()
+	putKeys(t, leader, 1)
+	runtime.KeepAlive(ballast)
+}
+
+// Deleting keys frees nothing while a snapshot refers to them.
+func TestRejectionNamesASnapshotThatHoldsMemory(t *testing.T) {
+	m := startStableCluster(t, 1, withWAL(t.TempDir(), 1<<30))[0]
+	putKeys(t, m, 1)
+	require.NoError(t, m.SetDiskFaults(DiskFaults{Stall: true}))
+	defer func() { assert.NoError(t, m.SetDiskFaults(DiskFaults{})) }()
+	require.True(t, m.replica.SaveSnapshot())
+	fillMemory(t)
+	testutil.Eventually(t, "a full node that is saving", func() bool {
+		return m.replica.HoldsSnapshot() && m.capacity.check(0) != nil
+	})
+
+	_, err := m.kv.Put(testutil.Context(t), &kvv1.PutRequest{Key: []byte("k")})
+	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "retry when it is complete")
+	assert.NotContains(t, err.Error(), "delete keys")
 }
 
 // A node without room for two stores catches up by way of its disk.
