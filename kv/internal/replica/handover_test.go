@@ -139,7 +139,7 @@ func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
 		"all slow and busy":   {fsync: steadyDisks(300*ms, 300*ms, 300*ms), clients: 8},
 		"slightly slower":     {fsync: steadyDisks(240*ms, 200*ms, 200*ms)},
 		"all noisy":           {fsync: noisyDisks(50 * ms)},
-		"all very noisy":      {fsync: noisyDisks(500 * ms)},
+		"all very noisy":      {fsync: noisyDisks(s), step: 100 * ms, duration: 5 * time.Minute},
 		"rare stalls":         {fsync: firstDiskStalls(s, 10*s), delay: 20 * ms},
 		"distant followers":   {fsync: steadyDisks(0, 0, 0), delay: 300 * ms},
 		"shared disk freezes": {fsync: sharedFreeze, duration: 12 * s},
