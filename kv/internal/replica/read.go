@@ -17,6 +17,9 @@ const readContextSize = 16
 // starting it early.
 const minRoundInterval = time.Millisecond
 
+// walStallMemory is how long after a stall of its WAL a follower expects another.
+const walStallMemory = time.Minute
+
 // readIndexQueue batches linearizable reads into ReadIndex rounds (Ongaro's Raft thesis, section
 // 6.4). A read can only be confirmed by a round that started after it arrived, so it waits for the
 // next one, which it shares with the other reads that arrive in the meantime.
@@ -42,7 +45,8 @@ type readIndexQueue struct {
 
 	confirmedBatches []confirmedBatch // sorted by index
 	ticks            int
-	lastExpiryTick   int // tick at which confirmedBatches was last checked for timeouts
+	lastExpiryTick   int       // tick at which confirmedBatches was last checked for timeouts
+	lastWALStall     time.Time // the last tick at which the WAL was stalled
 }
 
 // readRound is a ReadIndex round in flight.
@@ -234,7 +238,7 @@ func (q *readIndexQueue) expire(c *core, eff *effects) {
 	}
 	q.waiting = q.expireUnconfirmed(q.waiting, eff)
 
-	if q.lastExpiryTick != q.ticks && len(q.confirmedBatches) > 0 {
+	if q.lastExpiryTick != q.ticks {
 		q.lastExpiryTick = q.ticks
 		q.expireConfirmed(c, eff)
 	}
@@ -255,9 +259,18 @@ func (q *readIndexQueue) expireUnconfirmed(reads []pendingRead, eff *effects) []
 
 // expireConfirmed fails the confirmed reads that have waited too long for their index. A node that
 // was removed from the cluster would never apply it.
+//
+// A follower with a stalled WAL fails them early, because other nodes can serve them. Clients return
+// as soon as a stall is over, so after the first one it takes only a tick to assume another.
 func (q *readIndexQueue) expireConfirmed(c *core, eff *effects) {
+	if c.isWALStalled() {
+		q.lastWALStall = c.now
+	}
+	stalls := c.now.Sub(q.lastWALStall) < walStallMemory && c.appendMonitor.age(c.now) >= c.cfg.Tick
+	failsEarly := stalls && c.role != raft.StateLeader
+
 	q.confirmedBatches = slices.DeleteFunc(q.confirmedBatches, func(batch confirmedBatch) bool {
-		expired := batch.index > c.applied && q.ticks-batch.since >= q.timeoutTicks
+		expired := batch.index > c.applied && (failsEarly || q.ticks-batch.since >= q.timeoutTicks)
 		if expired {
 			eff.completeReads(batch.reads, ErrBehind)
 		}

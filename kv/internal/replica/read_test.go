@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -238,4 +239,38 @@ func TestRoundsArePaced(t *testing.T) {
 		assert.Len(t, n.core.reads.rounds, 2)
 		assert.Zero(t, n.core.WakeAt())
 	}
+}
+
+// A follower holds reads through a hiccup of its disk, but not through one stall after another.
+func TestFollowerWithStalledWALFailsReadsEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var disk *testWAL
+		_, all := startReplicas(t, 3, func(c *Config) {
+			disk = newTestWAL(t)
+			c.WAL, c.SnapshotThreshold, c.Tick = disk, 1<<30, 100*time.Millisecond
+		})
+		formCluster(t, all)
+		readDuring := func(stall time.Duration) (time.Duration, error) {
+			defer time.Sleep(2 * stall)
+			disk.stalled.Store(true)
+			time.AfterFunc(stall, func() {
+				disk.stalled.Store(false)
+				disk.resume <- struct{}{}
+			})
+			_, err := put(all[0], "key", "value")
+			require.NoError(t, err)
+			start := time.Now()
+			_, err = read(all[2], "key")
+			return time.Since(start), err
+		}
+
+		for _, limit := range []time.Duration{1600 * time.Millisecond, 200 * time.Millisecond} {
+			held, err := readDuring(2500 * time.Millisecond)
+			require.ErrorIs(t, err, ErrBehind)
+			assert.LessOrEqual(t, held, limit)
+		}
+		time.Sleep(walStallMemory)
+		_, err := readDuring(time.Second)
+		assert.NoError(t, err)
+	})
 }
