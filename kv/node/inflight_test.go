@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/testutil"
@@ -114,6 +116,52 @@ func TestStalledUpload(t *testing.T) {
 			requireNothingHeld(t, m)
 		})
 	}
+}
+
+// An upload on a busy connection keeps its room while it advances, and loses it when it stops.
+func TestStalledUploadOnABusyConnection(t *testing.T) {
+	forBothServers(t, func(t *testing.T, server string) {
+		for _, method := range []string{kvv1.KV_Put_FullMethodName, kvv1.KV_Stream_FullMethodName} {
+			synctest.Test(t, func(t *testing.T) {
+				c := startVirtualCluster(t, 1, "grpc-server", server, "memory-limit", "32MiB")
+				conn, err := c.Dialer("127.0.2.2")(t.Context(), c.members[0].Addr())
+				require.NoError(t, err)
+				defer conn.Close()           //nolint:errcheck // the test is over
+				go io.Copy(io.Discard, conn) //nolint:errcheck // ends with the connection
+				_, err = io.WriteString(conn, http2.ClientPreface)
+				require.NoError(t, err)
+				proxy := &rawClient{Framer: http2.NewFramer(conn, nil), t: t, id: 1}
+				require.NoError(t, proxy.WriteSettings())
+				proxy.beginUpload(method, oversized)
+				upload := proxy.id
+				time.Sleep(time.Second)
+
+				other, err := grpc.NewClient("passthrough:///"+c.members[0].Addr(),
+					grpc.WithContextDialer(c.Dialer("127.0.2.1")), grpc.WithTransportCredentials(insecure.NewCredentials()))
+				require.NoError(t, err)
+				defer other.Close() //nolint:errcheck // the test is over
+				done := make(chan error, 1)
+				go func() { done <- putValue(t.Context(), kvv1.NewKVClient(other), make([]byte, oversized)) }()
+
+				get, err := proto.Marshal(&kvv1.GetRequest{Key: []byte("small")})
+				require.NoError(t, err)
+				stayBusy := func() {
+					proxy.open(callHeaders(kvv1.KV_Get_FullMethodName))
+					proxy.send(get, true)
+					time.Sleep(900 * time.Millisecond)
+				}
+				for range 10 {
+					require.NoError(t, proxy.WriteData(upload, false, []byte{0}))
+					stayBusy()
+				}
+				require.Empty(t, done, method)
+				stayBusy()
+				stayBusy()
+				require.Len(t, done, 1, method)
+				assert.NoError(t, <-done)
+			})
+		}
+	})
 }
 
 // HTTP bodies of unknown length don't wait for each other unless they are large.

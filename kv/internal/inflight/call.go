@@ -19,6 +19,7 @@ type Call struct {
 	held      int64            // bytes taken from conn
 	overdrawn [directions]bool // the overdrafts that it holds
 	sending   []Reservation    // responses that the client has yet to read, oldest first
+	transfers [directions]transfer
 }
 
 type callKey struct{}
@@ -48,6 +49,7 @@ func (c *Call) Begin(conn *Conn, size int64) error {
 	}
 	c.active = true
 	c.held = size
+	c.beginTransfer(requests)
 	return nil
 }
 
@@ -65,7 +67,7 @@ func (c *Call) End() {
 	c.active = false
 	c.RequestArrived()
 	if len(c.sending) > 0 {
-		c.conn.flows[responses].complete(len(c.sending))
+		c.completeTransfers(responses, len(c.sending))
 		c.sending = c.sending[:0]
 	}
 	c.conn.add(-c.held)
@@ -90,7 +92,7 @@ func (c *Call) AwaitRequest() {
 func (c *Call) RequestArrived() {
 	if c.awaiting {
 		c.awaiting = false
-		c.conn.flows[requests].complete(1)
+		c.completeTransfers(requests, 1)
 	}
 }
 
@@ -156,11 +158,18 @@ func (c *Call) ReceiveRequest(ctx context.Context, size int64, receive func() er
 
 // awaitClient calls receive, during which the client counts as stalled if it sends nothing.
 func (c *Call) awaitClient(receive func() error) error {
-	if !c.isExempt() {
-		f := &c.conn.flows[requests]
-		f.pending.Add(1)
-		defer f.complete(1)
+	if c.isExempt() {
+		return receive()
 	}
+	c.mu.Lock()
+	c.beginTransfer(requests) // the client is not to blame for the time that it has waited for room
+	c.AwaitRequest()
+	c.mu.Unlock()
+	defer func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.RequestArrived()
+	}()
 	return receive()
 }
 
@@ -208,7 +217,7 @@ func (c *Call) adopt(r Reservation) (Reservation, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.overdraft {
-		c.overdrawn[r.direction] = true
+		c.holdOverdraftLocked(r.direction)
 	} else {
 		c.held += r.size
 	}
@@ -217,6 +226,11 @@ func (c *Call) adopt(r Reservation) (Reservation, error) {
 		return Reservation{}, context.Canceled
 	}
 	return r, nil
+}
+
+func (c *Call) holdOverdraftLocked(d direction) {
+	c.overdrawn[d] = true
+	c.conn.limiter.overdrafts[d].holder.Store(c)
 }
 
 // Send records that a response is ready, so that it is now up to the client to read it. The call
@@ -229,6 +243,9 @@ func (c *Call) Send(r Reservation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.active {
+		if len(c.sending) == 0 {
+			c.beginTransfer(responses)
+		}
 		c.sending = append(c.sending, r)
 		c.conn.flows[responses].pending.Add(1)
 	}
@@ -255,7 +272,7 @@ func (c *Call) releaseSent() {
 	if len(c.sending) > 0 {
 		c.sending[0].returnLocked()
 		c.sending = append(c.sending[:0], c.sending[1:]...)
-		c.conn.flows[responses].complete(1)
+		c.completeTransfers(responses, 1)
 	}
 }
 
@@ -267,7 +284,9 @@ func (c *Call) Sent() { c.recordProgress(responses) }
 
 func (c *Call) recordProgress(d direction) {
 	if !c.isExempt() {
-		c.conn.flows[d].progress.Add(1)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.advanceTransfer(d)
 	}
 }
 
@@ -330,7 +349,7 @@ func (r *Reservation) Resize(size int64) {
 	case growth > 0 && size > SmallSize && c.conn.limiter.tryOverdraft(r.direction):
 		r.returnLocked()
 		r.overdraft = true
-		c.overdrawn[r.direction] = true
+		c.holdOverdraftLocked(r.direction)
 	default:
 		c.held += growth
 		c.conn.add(growth)

@@ -31,7 +31,9 @@
 // reservation before it has sent that response.
 //
 // While a connection has to wait or is rejected, the limiter closes other connections whose clients
-// have stopped sending a request or reading a response.
+// have stopped sending a request or reading a response. Every waiting message may depend on the
+// call that holds an overdraft, so that call must also make progress by itself, however busy its
+// connection is. It is excused only while messages advance that can be queued ahead of it.
 //
 // # gRPC
 //

@@ -137,7 +137,7 @@ func (m *meteredConn) onOutgoing(part framePart) {
 	case part.kind == http2.FrameRSTStream || part.endsStream:
 		m.end(part.streamID)
 	case len(part.data) > 0:
-		if r := m.lookup(part.streamID); r != nil {
+		if r := m.lookup(part.streamID); r != nil && r.kind != Unmetered {
 			r.Sent()
 			r.outgoing.scan(part.data, func(messagePrefix) {}, r.releaseSent)
 		}
@@ -237,12 +237,12 @@ func BeginRPC(ctx context.Context, kind RPCKind) (context.Context, error) {
 }
 
 func (r *rpc) onRequestData(part framePart) {
-	r.Received()
 	if r.kind == Unmetered {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.advanceTransfer(requests)
 	r.incoming.scan(part.data, func(prefix messagePrefix) { r.announced = append(r.announced, prefix) }, func() {})
 	r.halfClosed = r.halfClosed || part.endsStream
 	if r.changed != nil {

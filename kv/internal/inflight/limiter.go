@@ -61,6 +61,7 @@ type Limiter struct {
 	rejections atomic.Uint64
 	rejecting  metric.Recent
 	watching   atomic.Bool // a timer is set to call closeStalled
+	overdrafts [directions]overdraftWatch
 
 	mu           sync.Mutex
 	conns        map[*Conn]struct{}
@@ -214,6 +215,7 @@ func (l *Limiter) returnOverdraft(d direction) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queues[d].overdrawn = false
+	l.overdrafts[d].holder.Store(nil)
 	l.grantLocked()
 }
 
