@@ -1,9 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,12 +16,13 @@ import (
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
 const (
-	// voterDiskPollInterval is how often the leader asks the voters for their free disk space, as long
-	// as it is accepting writes. Otherwise it asks every second.
-	voterDiskPollInterval = 2 * time.Second
+	// voterPollInterval is how often the leader asks the voters whether they have room, and how long it
+	// waits for their responses. While it rejects writes, it asks twice as often.
+	voterPollInterval = 2 * time.Second
 	// lowSpaceSnapshotInterval is how often a node that is low on disk space saves a snapshot, so that
 	// deletes free space promptly.
 	lowSpaceSnapshotInterval = 5 * time.Second
@@ -36,44 +42,33 @@ type capacityMonitor struct {
 	replica *replica.Replica
 	dialer  *nodeDialer
 
-	// quorumDiskErr is set on the leader while too few voters have disk space to form a quorum.
-	quorumDiskErr atomic.Pointer[error]
+	leaderChanged chan struct{} // capacity 1; wakes watchVoters
+	// quorumErr is set on the leader while a voter is full and no quorum is known to have room.
+	quorumErr atomic.Pointer[error]
 }
 
 // check returns an error that wraps replica.ErrFull if the node must reject writes for lack
 // of disk space or memory. inFlightBytes is the size of the writes in flight.
 func (c *capacityMonitor) check(inFlightBytes int64) error {
-	if c.disk == nil {
-		return c.checkMemory()
+	if c.disk != nil {
+		if free, reserve := c.disk.Space(); free-inFlightBytes < reserve || c.disk.Stalled() {
+			return diskFullError(c.dataDir, free, reserve+inFlightBytes)
+		}
 	}
-	if free, reserve := c.disk.Space(); free-inFlightBytes < reserve || c.disk.Stalled() {
-		return diskFullError(c.dataDir, free, reserve+inFlightBytes)
+	if err := c.checkMemory(); err != nil {
+		return err
 	}
-	if err := c.quorumDiskErr.Load(); err != nil {
+	// A former leader must not report the other voters' lack of room to its successor as its own.
+	if err := c.quorumErr.Load(); err != nil && c.member.IsLeader() {
 		return *err
 	}
-	return c.checkMemory()
+	return nil
 }
 
-func diskFullError(location string, free, reserve int64) error {
+func diskFullError(dir string, free, reserve int64) error {
 	return fmt.Errorf("the disk is %w: %s has %d MiB free, and writes are rejected below %d MiB, "+
 		"which is reserved for deletes and a snapshot: delete keys or free up disk space",
-		replica.ErrFull, location, free>>20, reserve>>20)
-}
-
-// checkDiskSpace returns an error if a node's status shows that its disk is too full to accept
-// writes. It returns nil for a node with storage=memory.
-func checkDiskSpace(status *clusterv1.StatusResponse) error {
-	free := freeDiskBytes(status)
-	reserve := int64(status.GetCounters()["disk_reserve_bytes"])
-	if free >= reserve {
-		return nil
-	}
-	return diskFullError(fmt.Sprintf("node %d", status.GetNodeId()), free, reserve)
-}
-
-func freeDiskBytes(status *clusterv1.StatusResponse) int64 {
-	return int64(status.GetCounters()["disk_free_bytes"])
+		replica.ErrFull, dir, free>>20, reserve>>20)
 }
 
 // watchMemory responds to memory pressure until ctx is done.
@@ -81,66 +76,100 @@ func (c *capacityMonitor) watchMemory(ctx context.Context) {
 	runPeriodically(ctx, memoryCheckInterval, c.memory.Tick)
 }
 
-// watchDiskSpace monitors this node's free disk space and, on the leader, that of the other voters.
-// It runs until ctx is done.
+// watchDiskSpace monitors this node's free disk space until ctx is done.
 func (c *capacityMonitor) watchDiskSpace(ctx context.Context) {
-	var lastSnapshot, lastPoll time.Time
+	var lastSnapshot time.Time
 	runPeriodically(ctx, time.Second, func() {
 		lowOnSpace := c.disk.CheckSpace()
 		if lowOnSpace && time.Since(lastSnapshot) >= lowSpaceSnapshotInterval && c.replica.SaveSnapshot() {
 			lastSnapshot = time.Now()
 		}
-
-		if !c.member.IsLeader() {
-			c.quorumDiskErr.Store(nil)
-		} else if c.check(0) != nil || time.Since(lastPoll) >= voterDiskPollInterval {
-			c.pollVoterDisks(ctx)
-			lastPoll = time.Now()
-		}
 	})
 }
 
-// pollVoterDisks asks the voters for their free disk space. If those with enough space don't form a
-// quorum, the leader has to reject writes. Otherwise the WALs of the others would fill up, and then
-// not even deletes could commit. If the leader's own disk is full, it transfers leadership to a
-// voter that has at least twice as much free space.
-func (c *capacityMonitor) pollVoterDisks(ctx context.Context) {
-	free, reserve := c.disk.Space()
-	membership := c.replica.Membership()
-	var (
-		fullVoters    int
-		peerErr       error
-		successor     uint64
-		successorFree = 2*free + minSuccessorFreeBytes
-	)
-	for _, id := range membership.GetVoters() {
-		if id == c.member.id() {
-			if free < reserve {
-				fullVoters++
+// onLeaderChange makes a new leader ask the voters at once, because it knows nothing about them yet.
+func (c *capacityMonitor) onLeaderChange() {
+	select {
+	case c.leaderChanged <- struct{}{}:
+	default:
+	}
+}
+
+// watchVoters monitors the capacity of the other voters whenever this node leads, until ctx is done.
+func (c *capacityMonitor) watchVoters(ctx context.Context) {
+	voters := voterCapacities{}
+	for {
+		start := time.Now()
+		var nextPoll <-chan time.Time
+		if c.member.IsLeader() {
+			c.pollVoters(ctx, voters)
+			c.transferIfDiskIsFull(ctx, voters)
+			interval := voterPollInterval
+			if c.check(0) != nil {
+				interval /= 2
 			}
-			continue
+			nextPoll = time.After(interval - time.Since(start))
+		} else {
+			clear(voters)
+			c.quorumErr.Store(nil)
 		}
-		ctx, cancel := context.WithTimeout(ctx, membershipCheckInterval)
-		status, err := c.dialer.status(ctx, id, membership.Member(id).GetAddress())
-		cancel()
-		if err != nil {
-			continue
+
+		select {
+		case <-nextPoll:
+		case <-c.leaderChanged:
+		case <-ctx.Done():
+			return
 		}
-		if err := checkDiskSpace(status); err != nil {
-			fullVoters++
-			peerErr = err
+	}
+}
+
+// pollVoters asks the other voters for their capacity. It acts on each response as it arrives, so
+// that an unreachable voter delays nothing.
+func (c *capacityMonitor) pollVoters(ctx context.Context, voters voterCapacities) {
+	ctx, cancel := context.WithTimeout(ctx, voterPollInterval)
+	defer cancel()
+	membership := c.replica.Membership()
+	var mu sync.Mutex
+	record := func(id uint64, status *clusterv1.StatusResponse) {
+		mu.Lock()
+		defer mu.Unlock()
+		voters.record(id, status)
+		if err := voters.check(membership); err != nil {
+			c.quorumErr.Store(&err)
+		} else {
+			c.quorumErr.Store(nil)
 		}
-		if peerFree := freeDiskBytes(status); peerFree > successorFree {
+	}
+	record(c.member.id(), &clusterv1.StatusResponse{}) // check looks at the leader's own capacity first
+
+	ids := slices.Concat(membership.GetVoters(), membership.GetVotersOutgoing())
+	maps.DeleteFunc(voters, func(id uint64, _ voterCapacity) bool { return !slices.Contains(ids, id) })
+	var polls sync.WaitGroup
+	for _, member := range membership.GetNodes() {
+		if id := member.GetId(); id != c.member.id() && slices.Contains(ids, id) {
+			polls.Go(func() {
+				status, _ := c.dialer.status(ctx, id, member.GetAddress()) // nil after any error
+				record(id, status)
+			})
+		}
+	}
+	polls.Wait()
+}
+
+// transferIfDiskIsFull transfers leadership from a node whose disk is full to a voter that has at
+// least twice as much free space.
+func (c *capacityMonitor) transferIfDiskIsFull(ctx context.Context, voters voterCapacities) {
+	if c.disk == nil {
+		return
+	}
+	free, reserve := c.disk.Space()
+	var successor uint64
+	successorFree := 2*free + minSuccessorFreeBytes
+	for _, id := range c.replica.Membership().GetVoters() {
+		if peerFree := voters[id].freeDiskBytes; peerFree > successorFree {
 			successor = id
 			successorFree = peerFree
 		}
-	}
-
-	quorumHasSpace := 2*fullVoters < len(membership.GetVoters())
-	if peerErr == nil || quorumHasSpace {
-		c.quorumDiskErr.Store(nil)
-	} else {
-		c.quorumDiskErr.Store(&peerErr)
 	}
 
 	ownDiskFull := free < reserve || c.disk.Stalled()
@@ -152,4 +181,56 @@ func (c *capacityMonitor) pollVoterDisks(ctx context.Context) {
 	if _, err := c.replica.TransferLeadership(ctx, successor); err == nil {
 		c.log.Warn("transferred leadership because the disk is full", "to", successor, "free_bytes", free)
 	}
+}
+
+// voterCapacity is what the leader knows about a voter. The zero value means that it knows nothing.
+type voterCapacity struct {
+	responds      bool
+	rejection     string // why it was full when it last responded, or ""
+	freeDiskBytes int64  // 0 unless it responds
+}
+
+// voterCapacities holds the capacity of each voter by its ID.
+type voterCapacities map[uint64]voterCapacity
+
+// record takes a voter's status, or nil if it has not responded. Such a voter no longer counts as
+// having room, but it still counts as full.
+func (v voterCapacities) record(id uint64, status *clusterv1.StatusResponse) {
+	if status == nil {
+		v[id] = voterCapacity{rejection: v[id].rejection}
+		return
+	}
+	v[id] = voterCapacity{
+		responds:      true,
+		rejection:     status.GetWriteRejection(),
+		freeDiskBytes: int64(status.GetCounters()["disk_free_bytes"]),
+	}
+}
+
+// check returns an error if a voter is known to be full and no quorum is known to have room. Further
+// puts could then exhaust a voter that every commit needs, after which not even deletes would commit.
+// A joint configuration needs a quorum in both of its halves.
+func (v voterCapacities) check(membership *kvv1.Membership) error {
+	return cmp.Or(v.checkQuorum(membership.GetVoters()), v.checkQuorum(membership.GetVotersOutgoing()))
+}
+
+func (v voterCapacities) checkQuorum(ids []uint64) error {
+	var lacking []string
+	var reason string
+	for _, id := range ids {
+		voter := v[id]
+		if voter.rejection != "" && (reason == "" || voter.responds) {
+			reason = fmt.Sprintf("on node %d, %s", id, voter.rejection)
+		}
+		if !voter.responds {
+			lacking = append(lacking, fmt.Sprintf("node %d has not responded", id))
+		} else if voter.rejection != "" {
+			lacking = append(lacking, fmt.Sprintf("node %d is full", id))
+		}
+	}
+	if reason == "" || 2*len(lacking) < len(ids) {
+		return nil
+	}
+	return fmt.Errorf("the cluster is %w: no quorum is known to have room (%s); %s",
+		replica.ErrFull, strings.Join(lacking, ", "), reason)
 }

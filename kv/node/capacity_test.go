@@ -3,6 +3,8 @@ package node
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -11,6 +13,7 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/storage/storagetest"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -79,11 +82,69 @@ func TestQuorumOutOfDiskSpace(t *testing.T) {
 			}
 			var err error
 			testutil.Eventually(t, "the leader rejects writes", func() bool { err = put(); return err != nil })
-			kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: node ")
+			kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "no quorum is known to have room")
 			_, err = leader.kv.Delete(testutil.Context(t), &kvv1.DeleteRequest{Key: []byte("k")})
 			assert.NoError(t, err, "a delete while full")
 			disks[others[0].ID()].SetCapacity(0)
 			testutil.Eventually(t, "enough nodes have space", func() bool { return put() == nil })
 		})
 	}
+}
+
+// A voter that does not respond does not count as having room, and a new leader finds that out at once.
+func TestUnresponsiveVoterHasNoRoom(t *testing.T) {
+	for name, tt := range map[string]struct {
+		poweredOff bool
+		leader     uint64
+	}{
+		"crash":         {leader: 1},
+		"power failure": {leader: 1, poweredOff: true},
+		"new leader":    {leader: 4, poweredOff: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startVirtualCluster(t, 4, "storage", StorageWAL)
+				cl := c.newClient(t, tt.leader, true)
+				putAfter := func(wait time.Duration) error {
+					time.Sleep(wait)
+					_, err := cl.Put(t.Context(), []byte("k"), []byte("v"))
+					return err
+				}
+				c.disks[3].SetCapacity(12 << 20)
+				require.NoError(t, putAfter(2*voterPollInterval), "a quorum has room")
+
+				c.Disconnect(hostOf(2), tt.poweredOff)
+				defer c.Disconnect(hostOf(2), false) // lets the network drop what it holds
+				time.Sleep(2 * voterPollInterval)
+				if tt.leader != 1 {
+					_, err := c.members[0].replica.TransferLeadership(t.Context(), tt.leader)
+					require.NoError(t, err)
+				}
+				require.ErrorContains(t, putAfter(10*time.Millisecond),
+					"(node 2 has not responded, node 3 is full); on node 3, the disk is full")
+				_, err := cl.Delete(t.Context(), []byte("k"))
+				require.NoError(t, err)
+
+				c.disks[3].SetCapacity(0)
+				assert.NoError(t, putAfter(2*voterPollInterval), "no voter is full")
+			})
+		})
+	}
+}
+
+func TestVoterCapacities(t *testing.T) {
+	hasRoom := &clusterv1.StatusResponse{}
+	three := &kvv1.Membership{Voters: []uint64{1, 2, 3}}
+	v := voterCapacities{}
+	v.record(1, hasRoom)
+	assert.NoError(t, v.check(three), "no voter is known to be full")
+
+	v.record(2, &clusterv1.StatusResponse{WriteRejection: "memory is full"})
+	assert.ErrorContains(t, v.check(three), "on node 2, memory is full")
+	v.record(2, nil)
+	assert.Error(t, v.check(three), "silence does not show that node 2 has room again")
+
+	v.record(3, hasRoom)
+	assert.NoError(t, v.check(three))
+	assert.Error(t, v.check(&kvv1.Membership{Voters: three.GetVoters(), VotersOutgoing: []uint64{1, 2}}))
 }

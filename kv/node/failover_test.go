@@ -14,6 +14,7 @@ import (
 
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
+	"raftlab/kv/internal/storage/storagetest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -23,6 +24,7 @@ type virtualCluster struct {
 	*testutil.Network
 
 	members []*testNode
+	disks   map[uint64]*storagetest.FS // by node ID, with storage=wal
 }
 
 func hostOf(id uint64) string { return fmt.Sprintf("127.0.1.%d", id) }
@@ -30,7 +32,7 @@ func hostOf(id uint64) string { return fmt.Sprintf("127.0.1.%d", id) }
 // startVirtualCluster starts a cluster with settings of the form name, value, name, value.
 func startVirtualCluster(t *testing.T, nodes int, settings ...string) *virtualCluster {
 	t.Helper()
-	c := &virtualCluster{Network: testutil.NewNetwork()}
+	c := &virtualCluster{Network: testutil.NewNetwork(), disks: map[uint64]*storagetest.FS{}}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what the stopped nodes sent last
 	c.members = startCluster(t, nodes, func(o *Options) {
 		host := hostOf(o.Config.ID)
@@ -43,6 +45,11 @@ func startVirtualCluster(t *testing.T, nodes int, settings ...string) *virtualCl
 		o.PeerDial = c.Dialer(host)
 		for i := 0; i < len(settings); i += 2 {
 			require.NoError(t, o.Config.Set(settings[i], settings[i+1]))
+		}
+		if o.Config.Storage == StorageWAL {
+			c.disks[o.Config.ID] = storagetest.New()
+			o.Config.DataDir = nodeDir
+			o.fs = c.disks[o.Config.ID]
 		}
 	})
 	t.Cleanup(c.Heal)

@@ -129,6 +129,8 @@ func (n *Node) setUpAdministration(opts Options, pager *scan.Pager) {
 		member:  n.member,
 		replica: n.replica,
 		dialer:  n.dialer,
+
+		leaderChanged: make(chan struct{}, 1),
 	}
 }
 
