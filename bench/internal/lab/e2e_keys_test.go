@@ -95,7 +95,7 @@ func TestRateBoundsPreloadAndCleanup(t *testing.T) {
 
 	// A slow machine can only make these times longer.
 	const minTime = (keys - 1) * time.Second / rate
-	gets := store.arrivals["get"]
+	gets := slices.DeleteFunc(store.arrivals["get"], store.arrivals["delete"][0].Before) // not those of the cleanup
 	assert.GreaterOrEqual(t, store.arrivals["put"][keys-1].Sub(start), minTime)
 	assert.GreaterOrEqual(t, store.arrivals["delete"][keys-1].Sub(gets[len(gets)-1]), minTime)
 }
@@ -277,4 +277,21 @@ func TestKeysAreDeletedLater(t *testing.T) {
 			assert.True(t, key == "foreign" || strings.HasPrefix(key, command[1]), "%s: %s", key, warnings[0])
 		}
 	}
+}
+
+// hoardingStore acknowledges deletes, but keeps the keys.
+type hoardingStore struct{ *loggingStore }
+
+func (hoardingStore) Delete(context.Context, []byte) error { return nil }
+
+func TestDeletesThatRemoveNothing(t *testing.T) {
+	store := hoardingStore{addLoggingStore(t, nil)}
+	system := mystore
+	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return store, nil }
+	setSystem(t, system)
+	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: get, keys: 20}\n"+
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
+	require.NoError(t, err)
+	assert.True(t, run.Warnings.Has(results.WarnKeysLeft))
+	assert.Contains(t, run.Warnings.String(), "the deletes were acknowledged, but 5 of 5 sampled keys still exist")
 }
