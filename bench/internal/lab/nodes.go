@@ -51,6 +51,9 @@ func (t *trial) monitorLag(ctx context.Context) *lag.Monitor {
 		cfg.Observe = bed.ObserveProgress
 	}
 	m := lag.New(cfg)
+	if bed.HasStatus { // leadership may have moved during the preload
+		m.NoteLeader(cluster.FirstLeader)
+	}
 	if bed.CutOff != nil {
 		m.Excuse(bed.CutOff)
 	}

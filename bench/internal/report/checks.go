@@ -58,6 +58,7 @@ func briefChecks(reports []*Report) doc.Section {
 		blocks = append(blocks,
 			list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
 			list(doc.Warning, "", warningsBesides(r, briefVerdicts(r))),
+			list(doc.Info, "", analysis.LeaderChangesAfterEvents(r.Run)),
 			doc.Note{Severity: doc.Passed, Label: strings.TrimSpace(prefix), Text: strings.Join(passedChecks(r), " ")},
 		)
 	}
@@ -122,6 +123,7 @@ func fullChecks(r *Report) doc.Section {
 	}
 	return doc.InFull(
 		Warnings(warningsBesides(r, conclusionTexts(r))),
+		foldedList("Leader changes after events", analysis.LeaderChangesAfterEvents(r.Run)),
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
 		foldedList("Passed checks", passedChecks(r)),
@@ -208,7 +210,7 @@ func ReadBackCheck(trials []results.Trial) string {
 func linearizabilityCheck(run *results.Run) string {
 	var histories, operations, indeterminate, timedOut int
 	for _, t := range run.Trials {
-		if h := t.Histories; h != nil {
+		if h := t.Histories; h != nil && !h.IsMostlyIndeterminate() {
 			histories += h.Keys
 			operations += h.Operations
 			indeterminate += h.Indeterminate

@@ -123,3 +123,40 @@ func TestShareOfReadsThatFoundTheirKey(t *testing.T) {
 		}
 	}
 }
+
+// renderAll is like renderBoth, and adds Markdown.
+func renderAll(t *testing.T, r *Report) map[string]string {
+	t.Helper()
+	outputs := renderBoth(t, r)
+	outputs["Markdown"] = unwrap(render(t, Digest(r).WriteMarkdown))
+	return outputs
+}
+
+func TestIndeterminateHistoriesDoNotPass(t *testing.T) {
+	run := runAt(1000)
+	run.Trials[0].Histories = &results.HistoryCheck{Keys: 64, Operations: 2000, Indeterminate: 1900}
+	for format, output := range renderAll(t, newReport(run)) {
+		assert.Contains(t, output, "inconclusive, because 95% of its 2,000 operations are indeterminate", format)
+		assert.NotContains(t, output, "histories are linearizable", format)
+	}
+}
+
+// Every format names a leader change. It is a warning unless an event has preceded it.
+func TestLeaderChanges(t *testing.T) {
+	for eventS, isWarning := range map[float64]bool{0.2: false, 0.8: true} {
+		r := leaderKillReport()
+		for _, trial := range r.Run.TrialsOf(r.Run.Variants[1].ID, results.TrialMeasured) {
+			trial.Events = []results.Event{{OffsetS: eventS, Action: "stall-disk", Node: 1}}
+			trial.LeaderChanges = []results.LeaderChange{{From: 1, To: 3, Phase: results.PhaseWindow, OffsetS: 0.5}}
+		}
+		Analyze(r)
+		assert.Equal(t, isWarning, r.Summary.Warnings.Has(results.WarnLeaderChanged))
+		outputs := renderAll(t, r)
+		for format, output := range outputs {
+			assert.Equal(t, 1, strings.Count(output,
+				"repetition 1: the leader changed from node 1 to node 3 about 0.5 s into the measurement"), format)
+			assert.Contains(t, output, "it also changed in 3 other trials", format)
+		}
+		assert.Contains(t, outputs["HTML"], "0.50 s: node 3 had replaced node 1 as the leader")
+	}
+}

@@ -105,7 +105,7 @@ func lagChart(t *results.Trial) *chart.Chart {
 	}
 	const overrun = 1.01 // the last sample is a little late, which is not worth another tick
 	c.X = chart.Linear(end/overrun).Labeled("time under load since the measurement began", humanize.Seconds)
-	for _, e := range t.Events {
+	for _, e := range chartEvents(t) {
 		if e.OffsetS <= end {
 			c.Rules = append(c.Rules, chart.Rule{X: e.OffsetS, Tooltip: fmt.Sprintf("%.2f s: %s", e.OffsetS, e.Description)})
 		}

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -88,6 +89,24 @@ func typicalTrial(run *results.Run, v *analysis.VariantSummary) *results.Trial {
 
 func isPlanned(e results.Event) bool { return e.Action != "" }
 
+// chartEvents returns a trial's events in order, together with the leader changes in its window that
+// are not among them.
+func chartEvents(t *results.Trial) []results.Event {
+	const toleranceS = 0.1 // the injector polls for a new leader independently of the regular samples
+	events := slices.Clone(t.Events)
+	for _, c := range t.LeaderChanges {
+		isSame := func(e results.Event) bool {
+			return !isPlanned(e) && e.Node == c.To && math.Abs(e.OffsetS-c.OffsetS) < toleranceS
+		}
+		if c.Phase == results.PhaseWindow && !slices.ContainsFunc(t.Events, isSame) {
+			description := fmt.Sprintf("node %d had replaced node %d as the leader", c.To, c.From)
+			events = append(events, results.Event{OffsetS: c.OffsetS, Description: description})
+		}
+	}
+	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
+	return events
+}
+
 // timelineChart plots the throughput of a variant's typical trial, with its events and its downtime.
 func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 	t := typicalTrial(r.Run, v)
@@ -105,8 +124,6 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 		top = min(peak, maxBurst*rates[len(rates)/2])
 	}
 
-	events := slices.Clone(t.Events)
-	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
 	downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate {
 		return trialEstimate(t, results.MetricByKey(metric))
 	})
@@ -122,7 +139,7 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 		c.Outages = []chart.Span{{From: t.DowntimeStartS, To: t.DowntimeStartS + float64(t.DowntimeNs)/1e9, Tooltip: text}}
 		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Band, Style: chart.Outage})
 	}
-	for i, e := range events {
+	for i, e := range chartEvents(t) {
 		number := strconv.Itoa(i + 1)
 		text := fmt.Sprintf("%.2f s: %s", e.OffsetS, e.Description)
 		c.Legend = append(c.Legend, chart.Key{Symbol: number, Text: text})
@@ -184,7 +201,7 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 		throughputs = append(throughputs, throughput)
 		latencies = append(latencies, p50, p99)
 		tails = append(tails, p99)
-		for _, e := range t.Events {
+		for _, e := range chartEvents(t) {
 			tooltip := fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS)
 			events = append(events, chart.Rule{X: e.OffsetS, Tooltip: tooltip})
 		}

@@ -135,6 +135,8 @@ type Trial struct {
 	// FollowerLags has a time series for each follower. It is nil at --endpoints, if the nodes report no
 	// applied index, and in runs of versions 0.1.0 and 0.2.0.
 	FollowerLags []FollowerLag `json:"follower_lags,omitempty"`
+	// LeaderChanges lists the changes up to the end of the window. They are unknown in the same cases.
+	LeaderChanges []LeaderChange `json:"leader_changes,omitempty"`
 	// Timeline replaces Series in a sustained trial. It covers the whole load, even if the trial was
 	// stopped early.
 	Timeline []TimelinePoint `json:"timeline,omitempty"`
@@ -352,4 +354,10 @@ type HistoryCheck struct {
 	// Files lists the files in the run directory that hold the non-linearizable histories and their
 	// visualizations.
 	Files []string `json:"files,omitempty"`
+}
+
+// IsMostlyIndeterminate reports whether most operations have an unknown outcome. Such an operation
+// fits into any order, so that passing the check means little. h may be nil.
+func (h *HistoryCheck) IsMostlyIndeterminate() bool {
+	return h != nil && 2*h.Indeterminate > h.Operations
 }

@@ -20,6 +20,8 @@ const (
 	WarnRelayThroughput     WarningKind = "relay-throughput"
 	WarnRelayLatency        WarningKind = "relay-latency"
 	WarnReadBackFailed      WarningKind = "read-back-failed"
+	WarnIndeterminate       WarningKind = "indeterminate"
+	WarnLeaderChanged       WarningKind = "leader-changed"
 
 	WarnMaybeStaleReads    WarningKind = "maybe-stale-reads"
 	WarnNotRecovered       WarningKind = "not-recovered"
@@ -191,6 +193,16 @@ var wordings = []wording{
 		kind: WarnReadBackFailed,
 		fact: "acknowledged keys could not be read back{{with .error}}: {{.}}" +
 			"{{else}}, so any losses are not counted{{end}}",
+	},
+	{
+		kind: WarnIndeterminate,
+		fact: "the linearizability check is inconclusive, because {{.share}} of its {{.operations}} operations " +
+			"are indeterminate (they failed or got no response)",
+		remedy: "use a lighter load or shorter faults",
+	},
+	{
+		kind: WarnLeaderChanged,
+		fact: "the leader changed {{.changes}}{{with .others}} (it also changed in {{.}} of this variant){{end}}",
 	},
 
 	// The lab records these with a trial.

@@ -141,6 +141,11 @@ func (inj *Injector) logEvent(action string, node uint64, format string, args ..
 	})
 }
 
+func (inj *Injector) logNewLeader(id uint64) {
+	inj.logEvent("", id, "node %d became the leader", id)
+	inj.followers.NoteLeader(id)
+}
+
 // Failed reports whether a step has failed or was missed, so that the cluster may be in any state.
 // It must not be called before Wait has returned.
 func (inj *Injector) Failed() bool { return inj.err != nil || len(inj.missed) > 0 }
@@ -307,7 +312,7 @@ func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration)
 			leader, err := inj.bed.LeaderDespite(ctx, oldLeader)
 			// If a killed node is the leader, it has been restarted and has won a new election.
 			if err == nil && (leader.ID != oldLeader || faultDuration == 0) {
-				inj.logEvent("", leader.ID, "node %d became the leader", leader.ID)
+				inj.logNewLeader(leader.ID)
 				inj.recordElection(start, false)
 				return
 			}
@@ -334,7 +339,7 @@ func (inj *Injector) transferLeadership(ctx context.Context) error {
 	if err := inj.bed.Nodes.TransferLeadership(ctx, transferee.ID); err != nil {
 		return err
 	}
-	inj.logEvent("", transferee.ID, "node %d became the leader", transferee.ID)
+	inj.logNewLeader(transferee.ID)
 	return nil
 }
 

@@ -39,13 +39,15 @@ type Config struct {
 type Monitor struct {
 	cfg Config
 
-	mu     sync.Mutex // guards the following fields, and everything that they point to
-	tracks []*track
-	log    leaderLog
+	mu      sync.Mutex // guards the following fields, and everything that they point to
+	tracks  []*track
+	log     leaderLog
+	leaders []sighting
 
 	origin      time.Time // of the clock, which stands still between time slices
 	pausedAt    time.Time // zero while the clock runs
 	lastSample  time.Duration
+	loadStart   time.Duration
 	windowStart time.Duration
 	loadEnd     time.Duration
 }
@@ -122,6 +124,7 @@ func (m *Monitor) BeginLoad(ctx context.Context) {
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.loadStart = m.now()
 	m.log = m.log[max(0, len(m.log)-1):]
 	for _, t := range m.tracks {
 		if n := len(t.readings); n > 0 {
@@ -264,6 +267,9 @@ func (m *Monitor) record(t *track, asked time.Duration, o *target.Observation) {
 	t.readings = append(t.readings, r)
 	if leads {
 		m.log.add(r)
+	}
+	if r.leads {
+		m.noteLeader(t.node.ID, asked)
 	}
 }
 

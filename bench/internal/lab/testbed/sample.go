@@ -95,6 +95,21 @@ func (b *Testbed) CPUTimes() map[string]time.Duration {
 // Nodes returns the number of nodes that responded.
 func (s Sample) Nodes() int { return len(s.counters) }
 
+// Leader returns the ID of the only node that claimed to lead, or 0 if none or several did.
+func (s Sample) Leader() uint64 {
+	var leader uint64
+	for id, node := range s.stages {
+		if !node.isLeader {
+			continue
+		}
+		if leader != 0 {
+			return 0
+		}
+		leader = id
+	}
+	return leader
+}
+
 // Total returns the sum of a counter over all nodes that responded.
 func (s Sample) Total(counter string) uint64 {
 	var total uint64

@@ -32,3 +32,18 @@ func TestFollowerFallsBehind(t *testing.T) {
 		})
 	}
 }
+
+// A report says when the leader changed, and the trial still counts.
+func TestLeaderChangeIsReported(t *testing.T) {
+	for _, args := range []string{"--set shards=1", "quick --vary shards=1,4 --repetitions 2"} {
+		reportOf := func(leadsFor int) string {
+			o := runCommand(t, groundTruth{Throughput: 100, Deterministic: true, LeadsFor: leadsFor}, 1,
+				args+" --set target=replicated --set op=put --set clients=4 --warmup 1s --duration 4s")
+			assert.Zero(t, o.code, o.stderr)
+			assert.NotContains(t, o.stdout, "invalid")
+			return strings.Join(strings.Fields(o.stdout), " ")
+		}
+		assert.Regexp(t, `leader changed from node 1 to node 2 about [1-3]\.\d s into the measurement`, reportOf(300))
+		assert.NotContains(t, reportOf(0), "leader changed")
+	}
+}

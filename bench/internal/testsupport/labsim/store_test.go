@@ -67,6 +67,8 @@ type groundTruth struct {
 	// SlowFollower is the condition under which the follower of target=replicated applies only half
 	// of the operations in time.
 	SlowFollower string
+	// LeadsFor, if not 0, is the number of operations after which that follower becomes the leader.
+	LeadsFor int
 
 	Defers string // condition under which the store defers work, in the ways of the following fields
 	// Backlog is the number of operations that the store acknowledges in a quarter of the time, before they
@@ -146,7 +148,9 @@ func addFollower(system *target.System) {
 		if isFollower && s.slowFollower {
 			applied = min(applied, applied/2+int(time.Since(s.started).Seconds()))
 		}
-		return &target.Observation{IsLeader: !isFollower, Applied: uint64(applied), Counters: map[string]uint64{}}, nil
+		hasChanged := current.LeadsFor > 0 && s.operations > current.LeadsFor
+		leads := isFollower == hasChanged
+		return &target.Observation{IsLeader: leads, Applied: uint64(applied), Counters: map[string]uint64{}}, nil
 	}
 }
 
