@@ -58,11 +58,23 @@ func briefChecks(reports []*Report) doc.Section {
 		blocks = append(blocks,
 			list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
 			list(doc.Warning, "", warningsBesides(r, briefVerdicts(r))),
-			list(doc.Info, "", analysis.LeaderChangesAfterEvents(r.Run)),
+			list(doc.Info, "", briefLeaderChanges(r, limit)),
 			doc.Note{Severity: doc.Passed, Label: strings.TrimSpace(prefix), Text: strings.Join(passedChecks(r), " ")},
 		)
 	}
 	return doc.InBrief(blocks...)
+}
+
+// briefLeaderChanges describes the leader changes that followed events, or only counts them if there
+// are more than limit.
+func briefLeaderChanges(r *Report, limit int) []string {
+	changes := analysis.LeaderChangesAfterEvents(r.Run)
+	if len(changes) <= limit {
+		return changes
+	}
+	return []string{
+		fmt.Sprintf("The leader changed after the events of %d variants; the HTML report says when.", len(changes)),
+	}
 }
 
 // warningsBesides returns the warnings of a run, except for those that the given sentences quote as the

@@ -158,5 +158,8 @@ func TestLeaderChanges(t *testing.T) {
 			assert.Contains(t, output, "it also changed in 3 other trials", format)
 		}
 		assert.Contains(t, outputs["HTML"], "0.50 s: node 3 had replaced node 1 as the leader")
+		if !isWarning {
+			assert.Contains(t, briefLeaderChanges(r, 0)[0], "the HTML report says when")
+		}
 	}
 }
