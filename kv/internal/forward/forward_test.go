@@ -166,6 +166,15 @@ func TestUpstreamErrorsWithUnknownOutcome(t *testing.T) {
 	}
 }
 
+// The client can retry a write that reached the leader only after it had begun to stop.
+func TestStoppingLeaderHasNotAppliedRelayedWrites(t *testing.T) {
+	leader, f := start(t)
+	result := streamPut(testutil.Context(t), f)
+	<-leader.received
+	leader.outcome <- rpcerror.Status(replica.ErrStopped)
+	kvtest.RequireStatus(t, rpcerror.Status(<-result), codes.Unavailable, kvv1.Applied_APPLIED_NO, "stopping")
+}
+
 func TestDedicatedConnIsClosed(t *testing.T) {
 	leader, f := start(t)
 	result := streamPut(testutil.Context(t), f)

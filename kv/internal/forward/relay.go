@@ -69,7 +69,7 @@ func (r *Relay) TryForward(ctx context.Context, req *kvv1.StreamRequest, request
 		r.awaitElection(ctx)
 	}
 	if r.forwarder == nil || (r.forwarder.OtherLeader() == nil && r.upstream == nil) {
-		r.mayHaveLocalWrites = true
+		r.mayHaveLocalWrites = r.mayHaveLocalWrites || slices.ContainsFunc(req.GetOperations(), isWrite)
 		return false
 	}
 	if !slices.ContainsFunc(req.GetOperations(), isWrite) {
@@ -168,8 +168,9 @@ func (r *Relay) openUpstream(ctx context.Context) *upstream {
 // translateUpstreamError converts the error that ended a stream to the leader into the error for all
 // writes of the client's stream that have no response.
 func translateUpstreamError(leaderID uint64, err error, mayHaveLocalWrites bool) error {
-	// An overloaded leader ends a stream after it has responded to every message that it accepted.
-	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && !mayHaveLocalWrites {
+	// A leader that is overloaded or stopping ends a stream after it has responded to every message
+	// that it accepted.
+	if st := status.Convert(err); !mayHaveLocalWrites {
 		for _, detail := range st.Details() {
 			if outcome, _ := detail.(*kvv1.Outcome); outcome.GetApplied() == kvv1.Applied_APPLIED_NO {
 				return &rpcerror.Error{Code: st.Code(), Applied: kvv1.Applied_APPLIED_NO, Message: st.Message()}
