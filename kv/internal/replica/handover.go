@@ -39,6 +39,7 @@ type handover struct {
 	term             uint64    // the term of this node's last handover
 	startedAt        time.Time // when that handover started
 	cause            string    // why
+	successor        uint64    // to which node it last tried to transfer leadership
 	keepUntil        time.Time // until when the node keeps leadership that has come back
 	noCampaignBefore uint64    // the tick before which the node requests no pre-votes
 }
@@ -140,11 +141,24 @@ func (c *core) checkProgress() {
 	if c.isHandingOver() || cause == causeAppendsLost {
 		c.cfg.Logger.Warn("stepping down, because this node holds up writes", "cause", cause)
 		c.stepDown()
-	} else if candidates := transferCandidates(c.Status()); len(candidates) > 0 {
-		c.cfg.Logger.Warn("transferring leadership, because this node holds up writes", "to", candidates[0], "cause", cause)
-		c.TransferLeadership(candidates[0], func(error) {})
+	} else {
+		h.successor = c.chooseSuccessor()
+		c.cfg.Logger.Warn("transferring leadership, because this node holds up writes", "to", h.successor, "cause", cause)
+		c.TransferLeadership(h.successor, func(error) {})
 	}
 	h.term, h.startedAt, h.cause = c.term, c.now, cause
+}
+
+// chooseSuccessor returns the best candidate for a transfer, or 0 if there is none. It passes over one
+// that has recently failed to keep leadership, as a node with a full disk does.
+func (c *core) chooseSuccessor() (id uint64) {
+	isRecent := c.now.Sub(c.handover.startedAt) < handoverMemory
+	for _, id = range transferCandidates(c.Status()) {
+		if id != c.handover.successor || !isRecent {
+			break
+		}
+	}
+	return id
 }
 
 // isHandingOver reports whether the transfer of a handover is in progress or has just failed.

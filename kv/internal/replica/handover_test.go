@@ -160,6 +160,17 @@ func TestLeadershipDoesNotCircle(t *testing.T) {
 	assert.Len(t, diskLoad{fsync: slowWhileLeading, duration: time.Minute}.run(t), 2, "leader changes")
 }
 
+// Node 2 returns leadership at once, as it would if its disk were full.
+func TestLeaderTriesAnotherSuccessor(t *testing.T) {
+	fsync := func(n *testNode, at time.Duration) time.Duration {
+		if n.id == 2 {
+			n.core.TransferLeadership(1, func(error) {})
+		}
+		return steadyDisks(100*time.Millisecond, 0, 0)(n, at)
+	}
+	assert.Len(t, diskLoad{fsync: fsync, duration: 20 * time.Second}.run(t), 3, "leader changes")
+}
+
 func TestSuspendedLeaderDoesNotBlameItsDisk(t *testing.T) {
 	env := formedCluster(t, 3)
 	leader := env.nodes[0]
