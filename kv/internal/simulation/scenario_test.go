@@ -88,7 +88,9 @@ func (s *simulation) chooseLargeWrites() {
 		"snapshot-threshold-size": "4KiB",
 		"log-retention":           "4KiB",
 	})
-	delete(s.settings, "snapshot-rate") // it may be lower than the rate of these writes
+	// Neither a limited snapshot rate nor one chunk per round trip can keep up with these writes.
+	delete(s.settings, "snapshot-rate")
+	delete(s.settings, "peer-transport")
 	s.net.Delay = 10 * time.Millisecond
 	s.maxValueSize = 8 << 10
 	s.largeValueOdds = 1
