@@ -26,13 +26,15 @@ func fillMemory(t *testing.T) (free func()) {
 	runtime.GC()
 	runtime.GC() // empties the buffer pools of earlier tests
 	t.Cleanup(cfg.ConfigureRuntime())
-	ballast := make([]byte, 345<<20-memlimit.ReadStats().Live)
+	var ballast [][]byte
 	free = func() {
 		runtime.KeepAlive(ballast)
 		ballast = nil
 	}
 	t.Cleanup(free)
 	testutil.Eventually(t, "memory pressure", func() bool {
+		// What earlier tests have left behind may be freed in the meantime.
+		ballast = append(ballast, make([]byte, max(0, 345<<20-int64(memlimit.ReadStats().Live))))
 		runtime.GC()
 		return memlimit.UnderPressure()
 	})
