@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -151,9 +153,16 @@ func (c *core) checkProgress() {
 
 // chooseSuccessor returns the best candidate for a transfer, or 0 if there is none. It passes over one
 // that has recently failed to keep leadership, as a node with a full disk does.
+//
+// Under a light load, a slow follower's log is as long as any other. Ties therefore go to the next ID
+// after this node's, so that the others have had their turn by the time that leadership comes back.
 func (c *core) chooseSuccessor() (id uint64) {
+	status := c.Status()
+	slices.SortFunc(status.Progress, func(a, b Progress) int {
+		return cmp.Compare(a.ID-c.cfg.ID, b.ID-c.cfg.ID) // lower IDs wrap around
+	})
 	isRecent := c.now.Sub(c.handover.startedAt) < handoverMemory
-	for _, id = range transferCandidates(c.Status()) {
+	for _, id = range transferCandidates(status) {
 		if id != c.handover.successor || !isRecent {
 			break
 		}

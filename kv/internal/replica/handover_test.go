@@ -19,7 +19,9 @@ type diskLoad struct {
 	// fsync returns the latency of an fsync that a node starts at a time since the start of the load.
 	fsync    func(n *testNode, at time.Duration) time.Duration
 	delay    time.Duration // of each message
+	nodes    int           // 3 if zero
 	clients  int           // 1 if zero
+	interval time.Duration // writes start only at its multiples; step if zero
 	step     time.Duration // the resolution of time; 20 ms if zero
 	duration time.Duration
 	dropped  raftpb.MessageType
@@ -29,7 +31,15 @@ type diskLoad struct {
 func (l diskLoad) run(t *testing.T) (changes []time.Duration) {
 	t.Helper()
 	const tick = 100 * time.Millisecond
-	env := formedCluster(t, 3)
+	env := formedCluster(t, cmp.Or(l.nodes, 3))
+	if l.nodes > 3 { // the others have joined as learners
+		var voters []uint64
+		for _, n := range env.nodes {
+			voters = append(voters, n.id)
+		}
+		env.nodes[0].core.ChangeMembership(SetVoters(voters, true), new(changeResult).done)
+		env.settle()
+	}
 	for _, n := range env.nodes {
 		n.core.cfg.Tick = tick
 		n.core.cfg.LogEntries, n.core.cfg.LogSize = 1<<20, 1<<30
@@ -37,13 +47,14 @@ func (l diskLoad) run(t *testing.T) (changes []time.Duration) {
 	var (
 		step     = cmp.Or(l.step, 20*time.Millisecond)
 		terms    = len(env.leaders)
-		due      [3]time.Duration
-		batch    [3]int // number of appends that each node's current fsync covers
+		due      = make([]time.Duration, len(env.nodes))
+		batch    = make([]int, len(env.nodes)) // number of appends that each node's current fsync covers
 		arrivals []time.Duration
 	)
 	for at := time.Duration(0); at < l.duration; at += step {
 		env.now = env.now.Add(step)
-		if leader := env.leader(); leader > 0 && len(env.pendingWaiters) < max(1, l.clients) {
+		isDue := at%cmp.Or(l.interval, step) == 0 && len(env.pendingWaiters) < max(1, l.clients)
+		if leader := env.leader(); leader > 0 && isDue {
 			env.nodes[leader-1].propose(1)
 		}
 		for i, n := range env.nodes {
@@ -157,7 +168,7 @@ func TestLeadershipDoesNotCircle(t *testing.T) {
 		}
 		return 0
 	}
-	assert.Len(t, diskLoad{fsync: slowWhileLeading, duration: time.Minute}.run(t), 2, "leader changes")
+	assert.Len(t, diskLoad{fsync: slowWhileLeading, duration: time.Minute}.run(t), 3, "leader changes")
 }
 
 // Node 2 returns leadership at once, as it would if its disk were full.
@@ -169,6 +180,25 @@ func TestLeaderTriesAnotherSuccessor(t *testing.T) {
 		return steadyDisks(100*time.Millisecond, 0, 0)(n, at)
 	}
 	assert.Len(t, diskLoad{fsync: fsync, duration: 20 * time.Second}.run(t), 3, "leader changes")
+}
+
+// Between two writes, a follower with a slow disk has as long a log as any other.
+func TestLeadershipLeavesSlowMinority(t *testing.T) {
+	const ms = time.Millisecond
+	for _, nodes := range []int{5, 7} {
+		var leader uint64
+		isSlow := func(id uint64) bool { return id <= uint64(nodes/2) }
+		fsync := func(n *testNode, _ time.Duration) time.Duration {
+			leader = n.env.leader()
+			if isSlow(n.id) {
+				return 80 * ms
+			}
+			return 0
+		}
+		load := diskLoad{nodes: nodes, fsync: fsync, interval: 100 * ms, step: 10 * ms, duration: 30 * time.Second}
+		changes := load.run(t)
+		assert.False(t, isSlow(leader), "node %d of %d leads after changes at %v", leader, nodes, changes)
+	}
 }
 
 func TestSuspendedLeaderDoesNotBlameItsDisk(t *testing.T) {
