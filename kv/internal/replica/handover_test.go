@@ -191,11 +191,11 @@ func TestLeadershipLeavesSlowMinority(t *testing.T) {
 		fsync := func(n *testNode, _ time.Duration) time.Duration {
 			leader = n.env.leader()
 			if isSlow(n.id) {
-				return 80 * ms
+				return 40 * ms
 			}
 			return 0
 		}
-		load := diskLoad{nodes: nodes, fsync: fsync, interval: 100 * ms, step: 10 * ms, duration: 30 * time.Second}
+		load := diskLoad{nodes: nodes, fsync: fsync, interval: 100 * ms, step: 5 * ms, duration: 40 * time.Second}
 		changes := load.run(t)
 		assert.False(t, isSlow(leader), "node %d of %d leads after changes at %v", leader, nodes, changes)
 	}
