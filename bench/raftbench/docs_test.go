@@ -242,10 +242,9 @@ func readDocument(t *testing.T, path string) string {
 // is documented.
 func TestDocumentedNamesExist(t *testing.T) {
 	var (
-		experimentPattern  = regexp.MustCompile("`raftbench run ([a-z-]+)[ `]")
-		settingListPattern = regexp.MustCompile(`(?s)\nSettings: (.*?)(?:\.|\n\n)`)
-		settingPattern     = regexp.MustCompile("`([a-z-]+)`")
-		metricPattern      = regexp.MustCompile("`([a-z]+(?:_[a-z]+)+)`")
+		experimentPattern = regexp.MustCompile("`raftbench run ([a-z-]+)[ `]")
+		settingPattern    = regexp.MustCompile("`([a-z]+(?:-[a-z]+)+)`")
+		metricPattern     = regexp.MustCompile("`([a-z]+(?:_[a-z]+)+)`")
 	)
 	var settings experiment.Settings
 	nodeSettings := setting.List(&settings.Node)
@@ -257,24 +256,23 @@ func TestDocumentedNamesExist(t *testing.T) {
 	for name := range node.MetricNames() {
 		isMetric[strings.Replace(name, "_nanos", "_seconds", 1)] = true
 	}
-	notMetrics := []string{"applied_index", "value_omitted", "stop_at_limit", "grpc_health_probe"}
+	notMetrics := []string{"stop_at_limit"}
 
 	var allText strings.Builder
 	for _, path := range []string{"README.md", "docs/operating.md", "docs/settings.md"} {
 		text := readDocument(t, path)
 		allText.WriteString(text)
 		assert.Subset(t, experiment.Names(), findAll(experimentPattern, text), "experiments in %s", path)
-		for _, list := range findAll(settingListPattern, text) {
-			for _, name := range findAll(settingPattern, list) {
-				assert.True(t, isSetting[name], "%s: there is no setting %s", path, name)
-			}
-		}
 		for _, name := range findAll(metricPattern, text) {
 			baseName := strings.TrimSuffix(strings.TrimPrefix(name, "raftlab_"), "_total")
 			assert.True(t, isMetric[baseName] || slices.Contains(notMetrics, name), "%s: there is no metric %s", path, name)
 		}
 	}
 
+	const eventName = "stall-disk"
+	for _, name := range findAll(settingPattern, readDocument(t, "docs/settings.md")) {
+		assert.True(t, isSetting[name] || name == eventName, "docs/settings.md: there is no setting %s", name)
+	}
 	for _, s := range nodeSettings {
 		isDocumented := regexp.MustCompile("(`|--)" + s.Name + "[`= ]").MatchString(allText.String())
 		assert.True(t, isDocumented || s.Name == "id", "no document explains the setting %s", s.Name)
@@ -320,6 +318,17 @@ func TestDocumentLinks(t *testing.T) {
 	for _, path := range documents(t) {
 		assert.True(t, isLinked[path], "no document links to %s", path)
 	}
+}
+
+// The index has exactly one entry for every document other than itself and the front page.
+func TestDocumentIndex(t *testing.T) {
+	const index = "docs/README.md"
+	entryPattern := regexp.MustCompile(`(?m)^- \[[^]]+` + linkPattern.String())
+	listed := []string{"README.md", index}
+	for _, link := range findAll(entryPattern, readDocument(t, index)) {
+		listed = append(listed, filepath.Join("docs", link))
+	}
+	assert.ElementsMatch(t, documents(t), listed, "list A has the documents, and list B the entries of %s", index)
 }
 
 // Git ignores the files that the documented commands create, so they do not make builds dirty.
