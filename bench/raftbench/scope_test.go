@@ -79,6 +79,13 @@ func TestRequiredDirectoriesExist(t *testing.T) {
 	}
 }
 
+// Batching, message-size limits, chunking and the topology are flags of a run.
+func TestRequiredSettingsAreConfigurable(t *testing.T) {
+	testutil.SkipIfShort(t)
+	newSandbox(t).checkFlags("bin/raftbench run --batching none --max-message-size 1MiB --chunking paced " +
+		"--chunk-size 64KiB --topology in-process")
+}
+
 // The README shows each use in a block that TestReadme runs.
 func TestReadmeShowsRequiredUses(t *testing.T) {
 	var executed []string
@@ -88,7 +95,8 @@ func TestReadmeShowsRequiredUses(t *testing.T) {
 		}
 	}
 	for use, patterns := range map[string][]string{
-		"compare chunk sizes": {`^bin/raftbench run .*--chunk-size \w+,\w+`},
+		"run a ten-second load": {`^bin/raftbench run .*-d 10s`},
+		"compare chunk sizes":   {`^bin/raftbench run .*--chunk-size \w+,\w+`},
 		"run a cluster for functional tests": {
 			`^bin/raftkv serve --id 3 `, `^bin/raftkv cluster init`, `^bin/raftkv put `, `^bin/raftkv get `,
 		},
