@@ -513,8 +513,8 @@ func TestPrintStatus(t *testing.T) {
 			"! node 1: rejects all writes except deletes, because memory is full\n" +
 			"! node 1: rejects some calls, because requests and responses in flight exceed their share of memory-limit: " +
 			"make fewer calls at a time, check that clients read their responses, or raise memory-limit\n" +
-			"! node 1: rejects some calls, because the operations in flight exceed admission-ops or admission-bytes: " +
-			"make fewer calls at a time, or raise those limits\n" +
+			"! node 1: rejects some calls, because the operations in flight are too many or exceed admission-bytes: " +
+			"make fewer calls at a time, or raise admission-bytes if they are large\n" +
 			"! node 1: the disk is slow: a WAL append takes 2s. Reduce the load on the disk, or replace the node. Another " +
 			"node will be the leader as long as a quorum is faster\n" +
 			"! node 2: of another build\n" +

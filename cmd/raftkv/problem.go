@@ -62,8 +62,8 @@ func nodeProblems(st *clusterv1.StatusResponse) []problem {
 	}
 	if counters["admission_rejecting"] != 0 {
 		problems = append(problems, problemf(id, causeAdmissionLimit,
-			"rejects some calls, because the operations in flight exceed admission-ops or admission-bytes: "+
-				"make fewer calls at a time, or raise those limits"))
+			"rejects some calls, because the operations in flight are too many or exceed admission-bytes: "+
+				"make fewer calls at a time, or raise admission-bytes if they are large"))
 	}
 	if latency := time.Duration(counters["append_nanos"]); latency >= node.SlowAppend {
 		problems = append(problems, problemf(id, causeDiskSlow,

@@ -239,7 +239,7 @@ func (r *Replica) admit(ops, bytes int64) error {
 	if tooManyOps || tooManyBytes {
 		r.release(ops, bytes)
 		r.overloaded.Record()
-		return fmt.Errorf("%w: %d operations (%d bytes) are in flight; the limits are admission-ops=%d, admission-bytes=%d",
+		return fmt.Errorf("%w: %d operations (%d bytes) are in flight; the limits are %d operations and admission-bytes=%d",
 			ErrOverloaded, totalOps-ops, totalBytes-bytes, r.cfg.AdmissionOps, r.cfg.AdmissionBytes)
 	}
 

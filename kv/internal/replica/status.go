@@ -37,7 +37,7 @@ type Status struct {
 	InFlightEntries uint64 `gauge:"entries_in_flight" usage:"entries with commands that are proposed but not yet committed"`
 	AdmittedOps     uint64 `gauge:"operations_admitted" usage:"commands and reads in flight"`
 	AdmittedBytes   uint64 `gauge:"admitted_bytes" usage:"total size of the commands in flight"`
-	Overloaded      bool   `gauge:"admission_rejecting" usage:"whether admission-ops or admission-bytes has caused a rejection in the last 3 seconds"`
+	Overloaded      bool   `gauge:"admission_rejecting" usage:"whether admission control has caused a rejection in the last 3 seconds"`
 	AppendLatency   uint64 `gauge:"append_nanos" usage:"latency of appending to the local log: the lower of the last two samples, or the age of the append in flight if that is higher"`
 }
 
