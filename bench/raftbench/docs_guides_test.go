@@ -28,3 +28,12 @@ func TestDocumentedValuesAreAccepted(t *testing.T) {
 		}
 	}
 }
+
+// HdrHistogram's log processor prints an empty distribution, and no error, unless its tag is in the log.
+func TestDocumentedHistogramTagExists(t *testing.T) {
+	commandPattern := regexp.MustCompile(`-i profiles/latest/(\S+) -tag (\S+)`)
+	match := commandPattern.FindStringSubmatch(readDocument(t, "docs/reports.md"))
+	if assert.NotNil(t, match, "the command for the log processor") {
+		assert.Contains(t, readDocument(t, "profiles/reference/"+match[1]), "\nTag="+match[2]+",")
+	}
+}

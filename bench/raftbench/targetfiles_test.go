@@ -48,6 +48,11 @@ func TestTargetFileSteps(t *testing.T) {
 	assert.Equal(t, "mystore.yaml", filepath.Base(files[0].Path))
 	assert.Len(t, files[0].SHA256, 64)
 
+	// The command runs in ${dir}, and finds the neighbors of its file through ${here}.
+	m.write("mystore.yaml", "put: PUT /${key}\nget: GET /${key}\nstart:\n"+
+		"  command: test . -ef ${dir}; ${here}/mystore -addr 127.0.0.1:${port}\n")
+	assert.Regexp(t, `✓ +Read-back: .* 0 lost`, run(blocks[0].commands))
+
 	// Nothing but a run executes a file's commands.
 	m.write("mystore.yaml", "put: PUT /${key}\nget: GET /${key}\nstart:\n"+
 		"  version: touch ${here}/executed\n  command: touch ${here}/executed ${port}\n")
