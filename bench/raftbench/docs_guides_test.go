@@ -29,7 +29,7 @@ func TestDocumentedValuesAreAccepted(t *testing.T) {
 	}
 }
 
-// HdrHistogram's log processor prints an empty distribution, and no error, unless its tag is in the log.
+// HdrHistogram's log processor needs a tag that is in the log.
 func TestDocumentedHistogramTagExists(t *testing.T) {
 	commandPattern := regexp.MustCompile(`-i profiles/latest/(\S+) -tag (\S+)`)
 	match := commandPattern.FindStringSubmatch(readDocument(t, "docs/reports.md"))
