@@ -143,7 +143,7 @@ func (g *grouping) nameOf(v *results.Variant) string {
 		hasOtherValue := func(other *results.Variant) bool { return other.Params[axis] != value }
 		switch {
 		case axis == "target" && g.comparesStores:
-			settings = append(settings, value) // a store goes by its name
+			settings = slices.Insert(settings, 0, value) // a store goes by its name
 		case !ok, g.isCondition(axis), sameAsBaseline:
 		case slices.ContainsFunc(group, hasOtherValue):
 			settings = append(settings, FormatSetting(axis, value))

@@ -24,6 +24,7 @@ func (m *Matrix) isBaseline(s Settings) bool {
 // linkBaselines sets the BaselineID of each variant. It returns a *results.UsageError if the
 // experiment names a baseline that no variant matches, unless an override is to blame.
 func (m *Matrix) linkBaselines() error {
+	m.keepOneBaselinePerLoad()
 	hasBaseline := false
 	for i := range m.Variants {
 		v := &m.Variants[i]
@@ -50,6 +51,35 @@ func (m *Matrix) linkBaselines() error {
 	}
 	m.skip(m.experiment.Baseline.Map(), "nothing is compared, because "+reason)
 	return nil
+}
+
+// keepOneBaselinePerLoad handles a baseline that matches several configurations of one store, which
+// differ only in settings that another store lacks. That store belongs to none of them in particular,
+// so the first configuration remains the baseline, and the others are compared with it too.
+func (m *Matrix) keepOneBaselinePerLoad() {
+	for _, other := range m.Variants {
+		if other.Baseline {
+			continue
+		}
+		var first *Variant
+		for i := range m.Variants {
+			switch v := &m.Variants[i]; {
+			case !v.Baseline, v.Settings.Target == other.Settings.Target, !m.isComparable(&other, v):
+			case first == nil:
+				first = v
+			case m.haveSameLoad(v, first):
+				v.Baseline = false
+				v.BaselineID = first.ID
+			}
+		}
+	}
+}
+
+// haveSameLoad reports whether two variants agree on the workload and on all group-by axes.
+func (m *Matrix) haveSameLoad(a, b *Variant) bool {
+	return m.groupOf(a) == m.groupOf(b) && !slices.ContainsFunc(m.Axes, func(key string) bool {
+		return results.IsWorkloadSetting(key) && a.Params[key] != b.Params[key]
+	})
 }
 
 // isComparable reports whether a variant and a baseline agree on every axis that affects both,

@@ -33,7 +33,7 @@ func twoTargetsReport(first, second string, repetitions int, ratios ...float64) 
 
 func TestStoresTableNamesItsLoads(t *testing.T) {
 	r := twoTargetsReport("raftkv", "etcd", 4, 0.5, 0.5)
-	assert.Regexp(t, `\n +clients=4\n +clients=64 +value-size=1000KiB\n +ops/s +value-size=256B +keys=16\n`,
+	assert.Regexp(t, `\n +clients=64 +clients=4\n +value-size=256B +value-size=1000KiB\n +ops/s +keys=16\n`,
 		renderText(t, r))
 	assert.Contains(t, renderHTML(t, r), ">clients=4 value-size=1000KiB keys=16</th>")
 	assert.Contains(t, r.Findings.Headline, "With 64 clients, value-size=256B and no client-side batching,")
@@ -48,6 +48,7 @@ func TestStoresHeadlineNamesServers(t *testing.T) {
 		}
 	}
 	Analyze(r)
-	assert.Regexp(t, `raftkv \(grpc-server=grpc-go\) reaches .*: raftkv \(grpc-server=inline\) 2\.\d\dx`,
+	assert.Regexp(t,
+		`raftkv \(calls=unary-raw grpc-server=grpc-go\) reaches .*: raftkv \(calls=batched grpc-server=inline\) 2\.\d\dx`,
 		r.Findings.Headline)
 }

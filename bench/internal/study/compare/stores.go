@@ -3,6 +3,7 @@ package compare
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -15,12 +16,11 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// storesTable has a row for each store and a column for each load. A cell holds the primary metric
-// and its ratio to the baseline.
+// storesTable has a row for each configuration of a store, starting with the baseline, and a column
+// for each load. A cell holds the primary metric and its ratio to the baseline.
 func storesTable(r *report.Report) doc.Table {
 	all := r.Summary.Results
 	metric := results.MetricByKey(all[0].Metric)
-	axes := r.ConditionAxes()
 	t := doc.Table{
 		Columns: doc.TextColumns(metric.Name),
 		Notes: []string{
@@ -28,27 +28,46 @@ func storesTable(r *report.Report) doc.Table {
 				", ? is inconclusive.",
 		},
 	}
-	rowOf := map[string]int{} // by variant name
+	rows := map[string][]string{} // by the compared settings
 	for i, result := range all {
-		var load []string
-		for _, axis := range axes {
-			if value := result.Conditions[axis]; value != "" {
-				load = append(load, phrase.Setting(axis, value))
-			}
+		t.Columns = append(t.Columns, loadColumn(r, &result))
+		compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return result.Conditions[axis] != "" })
+		ids := slices.Clone(result.Variants)
+		if j := slices.Index(ids, result.Baseline); j > 0 {
+			ids = slices.Insert(slices.Delete(ids, j, j+1), 0, result.Baseline)
 		}
-		t.Columns = append(t.Columns, doc.Column{Heading: strings.Join(load, " "), Numeric: true, Stacked: load})
-
-		for _, id := range result.Variants {
+		for _, id := range ids {
 			v := r.Variant(id)
-			if _, ok := rowOf[v.Name]; !ok {
-				rowOf[v.Name] = len(t.Rows)
-				t.AddRow(append([]string{v.Name}, slices.Repeat([]string{doc.Missing}, len(all))...)...)
+			key := v.Variant.Params["target"] + " " + phrase.Settings(v.Variant.Params, compared)
+			if rows[key] == nil {
+				rows[key] = append([]string{""}, slices.Repeat([]string{doc.Missing}, len(all))...)
+				t.Rows = append(t.Rows, rows[key])
 			}
-			value := report.MetricCell(v, metric.Key).Text
-			t.Rows[rowOf[v.Name]][1+i] = formatStoreCell(value, v, id == result.Baseline)
+			row := rows[key]
+			if len(v.Name) > len(row[0]) { // a name has only what sets a variant apart under its own load
+				row[0] = v.Name
+			}
+			row[1+i] = formatStoreCell(report.MetricCell(v, metric.Key).Text, v, id == result.Baseline)
 		}
 	}
+	if len(all) == 1 { // there is no load to name
+		t.Columns = append(doc.TextColumns("store"), doc.NumberColumns(metric.Name)...)
+	}
 	return t
+}
+
+// loadColumn returns the column of a result. Its heading also has the defaults of the settings that
+// only other loads set, so that each setting is on the same line of all headings.
+func loadColumn(r *report.Report, result *analysis.Result) doc.Column {
+	settings := map[string]string{}
+	maps.Copy(settings, r.Variant(cmp.Or(result.Baseline, result.Variants[0])).Variant.Config)
+	maps.Copy(settings, result.Conditions)
+	axes := r.ConditionAxes()
+	column := doc.Column{Heading: phrase.Settings(settings, axes), Numeric: true}
+	for _, axis := range axes {
+		column.Stacked = append(column.Stacked, phrase.Settings(settings, []string{axis}))
+	}
+	return column
 }
 
 func formatStoreCell(value string, v *analysis.VariantSummary, isBaseline bool) string {
@@ -66,12 +85,12 @@ func formatStoreCell(value string, v *analysis.VariantSummary, isBaseline bool) 
 }
 
 // storesHeadline compares the baseline's store with the fastest variant of each other store.
-// raftkv's gRPC servers differ more than most stores do, so each of them counts as a store.
+// raftkv's gRPC stacks differ more than most stores do, so each of them counts as a store.
 func storesHeadline(r *report.Report, result *analysis.Result) string {
 	storeOf := func(id string) string {
 		params := r.Variant(id).Variant.Params
-		if server := params["grpc-server"]; server != "" {
-			return params["target"] + " (" + phrase.Setting("grpc-server", server) + ")"
+		if params["grpc-server"] != "" {
+			return params["target"] + " (" + phrase.Settings(params, []string{"calls", "grpc-server"}) + ")"
 		}
 		return params["target"]
 	}

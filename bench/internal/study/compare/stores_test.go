@@ -1,0 +1,62 @@
+package compare_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/studytest"
+)
+
+// Each configuration of a store is a row, and only loads are columns.
+func TestStoresTable(t *testing.T) {
+	for _, tt := range []struct {
+		name, source   string
+		headings, rows []string
+	}{
+		{
+			name:     "two servers",
+			source:   "vary: {grpc-server: [grpc-go, inline], target: [raftkv, etcd], clients: [1, 64]}",
+			headings: []string{"ops/s", "clients=1", "clients=64"},
+			rows:     []string{"raftkv grpc-server=grpc-go", "etcd", "raftkv grpc-server=inline"},
+		},
+		{
+			name:     "the default and another configuration under one load",
+			source:   "include: [{target: etcd}, {target: raftkv}, {target: raftkv, calls: unary}]",
+			headings: []string{"store", "ops/s"},
+			rows:     []string{"raftkv", "etcd", "raftkv calls=unary"},
+		},
+		{
+			name:     "a setting that only one load has",
+			source:   "include: [{target: [raftkv, etcd]}, {target: [raftkv, etcd], storage: wal}]",
+			headings: []string{"ops/s", "storage=memory", "storage=wal"},
+			rows:     []string{"raftkv", "etcd"},
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "stores.yaml")
+			source := "name: stores\nfixed: {topology: processes, op: put}\nbaseline: {target: raftkv}\n" + tt.source
+			require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
+			r := &report.Report{Run: studytest.Simulate(t, studytest.LoadExperiment(t, file), 1)}
+			all.Analyze(r)
+
+			table := r.Findings.Tables[0]
+			assert.Equal(t, tt.headings, table.Headings())
+			var names []string
+			for i, row := range table.Rows {
+				names = append(names, row[0])
+				assert.NotContains(t, row, doc.Missing)
+				if i > 0 {
+					assert.Contains(t, row[1], "(", "it is compared with the first row")
+				}
+			}
+			assert.Equal(t, tt.rows, names)
+		})
+	}
+}
