@@ -11,8 +11,8 @@ fixed:
   read: stale
   direct-get: true
   consistency: serializable
-vary:
-  target: [raftkv, nats, etcd]
-  grpc-server: [grpc-go, inline]
-baseline: {target: raftkv, grpc-server: grpc-go}
+include:
+  - {target: raftkv, calls: unary, grpc-server: grpc-go}
+  - {target: [raftkv, nats, etcd], grpc-server: [grpc-go, inline]}
+baseline: {target: raftkv, calls: unary-raw, grpc-server: grpc-go}
 measure: {duration: 800ms, repetitions: 4, profile-duration: 0s}

@@ -1,6 +1,9 @@
 # A follower is partitioned while 64 MiB are written, and reconnected under a trickle of gets. NATS is
 # missing because its target reports no applied index. A warm-up would prolong the partition, and by a
 # different time for each store.
+#
+# raftkv's own partition drops messages, while the relay holds them. The target file puts raftkv behind
+# the relay too.
 name: catch-up
 question: How fast does a follower catch up after a partition?
 subject: events
@@ -18,7 +21,7 @@ fixed:
   rate: 20
   events: reconnect at 50ms
 vary:
-  target: [raftkv, etcd, consul, valkey]
+  target: [raftkv, ../../../docs/targets/raftkv-file.yaml, etcd, consul, valkey]
 baseline: {target: raftkv}
 metric: catch-up
-measure: {warmup: 0s, duration: 15s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 0s, duration: 10s, repetitions: 4, profile-duration: 0s}

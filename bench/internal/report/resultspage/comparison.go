@@ -19,6 +19,9 @@ import (
 // comparedStores are the targets of the store comparison, in the order of its rows.
 var comparedStores = []string{"raftkv", "etcd", "consul", "valkey", "nats"}
 
+// relayedRaftkv is the target of docs/targets/raftkv-file.yaml, whose nodes are linked by the relay.
+const relayedRaftkv = "raftkv-file"
+
 // comparison holds the runs that ask several stores the same question. No store may be in more than
 // one of them. Unless noted otherwise, methods return Markdown.
 type comparison struct {
@@ -74,6 +77,10 @@ type storeTable struct {
 	quantity
 	stores  []string
 	columns []storeColumn
+	// reference is the target of raftkv that the other stores have to beat.
+	reference string
+	// minFactor is the ratio of the medians that it takes to beat raftkv, or 0.
+	minFactor float64
 }
 
 // storeColumn holds the variants that match a selector, by their targets.
@@ -104,7 +111,7 @@ func (c comparison) By(name string, columns ...string) (*storeTable, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &storeTable{quantity: q, stores: c.stores}
+	t := &storeTable{quantity: q, stores: c.stores, reference: "raftkv"}
 	for _, column := range columns {
 		heading, selector, _ := strings.Cut(column, ": ")
 		variants := map[string]storeVariant{}
@@ -203,7 +210,7 @@ func (t *storeTable) markdown(cell func(c storeColumn, store string) string) str
 // an amount that the table shows. Unlike a paired comparison, that also holds across runs.
 func (t *storeTable) beatsRaftkv(c storeColumn, store string) bool {
 	other, hasOther := t.estimate(c, store)
-	own, hasOwn := t.estimate(c, "raftkv")
+	own, hasOwn := t.estimate(c, t.reference)
 	if !hasOther || !hasOwn || !other.HasInterval() || !own.HasInterval() {
 		return false
 	}
@@ -211,9 +218,36 @@ func (t *storeTable) beatsRaftkv(c storeColumn, store string) bool {
 		return false
 	}
 	if t.higherIsBetter {
-		return other.Lo > own.Hi
+		return other.Lo > own.Hi && other.Center >= t.minFactor*own.Center
 	}
-	return other.Hi < own.Lo
+	return other.Hi < own.Lo && own.Center >= t.minFactor*other.Center
+}
+
+// WithMinFactor returns a copy of the table in which a store beats raftkv only if its median is also
+// better by the given factor. That allows for a bias that all repetitions share.
+func (t *storeTable) WithMinFactor(factor float64) *storeTable {
+	strict := *t
+	strict.minFactor = factor
+	return &strict
+}
+
+// WithRelayedRaftkv returns a copy of the table that also has a row for raftkv behind the relay, and
+// compares the other stores with that row.
+func (t *storeTable) WithRelayedRaftkv() *storeTable {
+	relayed := *t
+	relayed.stores = slices.Insert(slices.Clone(t.stores), 1, relayedRaftkv)
+	relayed.reference = relayedRaftkv
+	return &relayed
+}
+
+// OnlyMeasured returns a copy of the table without the stores that its first column lacks.
+func (t *storeTable) OnlyMeasured() *storeTable {
+	short := *t
+	short.stores = slices.DeleteFunc(slices.Clone(t.stores), func(store string) bool {
+		_, wasMeasured := t.columns[0].variants[store]
+		return !wasMeasured
+	})
+	return &short
 }
 
 // Winners has a sentence for each store that beats raftkv. If the table has several columns, it
@@ -226,17 +260,18 @@ func (t *storeTable) Winners(preposition string) string {
 			if !t.beatsRaftkv(c, store) {
 				continue
 			}
-			win := fmt.Sprintf("(%s against %s%s)", t.text(c, store), t.text(c, "raftkv"), c.caveat(store))
+			win := fmt.Sprintf("(%s against %s%s)", t.text(c, store), t.text(c, t.reference), c.caveat(store))
 			if len(t.columns) > 1 {
 				win = preposition + " " + c.heading + " " + win
 			}
 			wins = append(wins, win)
 		}
 		if len(wins) > 0 {
-			sentences = append(sentences, fmt.Sprintf("**%s beats raftkv** %s.", storeName(store), humanize.List(wins)))
+			sentences = append(sentences,
+				fmt.Sprintf("**%s beats %s** %s.", storeName(store), storeName(t.reference), humanize.List(wins)))
 		}
 	}
-	return cmp.Or(strings.Join(sentences, "\n"), "No other store was better than raftkv in every repetition.")
+	return cmp.Or(strings.Join(sentences, "\n"), "No other store beats "+storeName(t.reference)+".")
 }
 
 // image has a panel for each column, with a bar for each store.
@@ -251,7 +286,7 @@ func (t *storeTable) image() *chart.Image {
 			bar := chart.Bar{
 				Labels:   []string{storeName(store)},
 				Text:     cmp.Or(t.text(c, store), "not measured") + c.caveat(store),
-				Baseline: store == "raftkv",
+				Baseline: store == "raftkv" || store == relayedRaftkv,
 			}
 			if e, ok := t.estimate(c, store); ok {
 				bar.Value = &e

@@ -31,6 +31,8 @@ var inventedStores = map[string]storeBehavior{
 	"consul": {roundTrips: 0.96, opsPerS: 100, recovery: 10 * time.Second},
 	"valkey": {roundTrips: 0.01, opsPerS: 2000, recovery: 100 * time.Millisecond, lostKeys: 300},
 	"nats":   {roundTrips: 1, opsPerS: 100, recovery: 5 * time.Second},
+
+	relayedRaftkv: {roundTrips: 1, opsPerS: 150, recovery: 800 * time.Millisecond},
 }
 
 // writeComparison records the runs of scripts/results for invented stores, except for the missing
@@ -48,8 +50,12 @@ func writeComparison(t *testing.T, missing ...string) string {
 			"op=put/clients=1", "op=put/clients=16", "op=get/clients=1", "op=get/clients=16",
 		}},
 		{"large-values", results.MetricThroughput, comparedStores, []string{"op=put/value-size=256KiB"}},
-		{"catch-up", results.MetricCatchUp, comparedStores[:4], []string{"op=get"}},
+		{"catch-up", results.MetricCatchUp, append([]string{relayedRaftkv}, comparedStores[:4]...), []string{"op=get"}},
 		{"failover-5s", results.MetricDowntime, []string{"raftkv", "etcd"}, faults},
+		{"partition-start", results.MetricDowntime, []string{"raftkv", "etcd"}, []string{
+			"events=partition leader at 250ms", "events=partition leader at 500ms",
+			"events=partition leader at 750ms", "events=partition leader at 1s",
+		}},
 		{"failover-20s", results.MetricDowntime, []string{"consul", "nats"}, faults},
 		{"failover-35s", results.MetricDowntime, []string{"valkey"}, faults},
 	} {
@@ -68,6 +74,9 @@ func writeComparison(t *testing.T, missing ...string) string {
 				for repetition := 1; repetition <= 4; repetition++ {
 					trial := b.NewTrial(*v, repetition)
 					recovery := behavior.recovery * time.Duration(3+repetition) / 4
+					if load == faults[2] && store == "etcd" { // always better, but by less than the phase can explain
+						recovery = 990 * time.Millisecond
+					}
 					trial.DowntimeNs, trial.LeaderlessNs = int64(recovery), int64(recovery/2)
 					trial.CatchUpS = recovery.Seconds()
 					trial.VerifiedKeys = 400
@@ -111,6 +120,7 @@ func TestComparison(t *testing.T) {
 	}
 	golden.Check(t, filepath.Join("testdata", "comparison.txt"), strings.Join(figures, ""))
 	assert.NotContains(t, page, "leaves out")
+	assert.NotContains(t, page, "etcd beats raftkv")
 
 	charts, err := filepath.Glob(filepath.Join(out, "images", "comparison-*.svg"))
 	require.NoError(t, err)
@@ -124,5 +134,5 @@ func TestComparisonLeavesOutMissingStores(t *testing.T) {
 	const note = "**This page leaves out Consul and Valkey**"
 	assert.Contains(t, page, note)
 	assert.NotRegexp(t, "Consul|Valkey", strings.Replace(page, note, "", 1))
-	assert.Contains(t, page, "No other store was better than raftkv in every repetition.")
+	assert.Contains(t, page, "No other store beats raftkv.")
 }

@@ -61,7 +61,7 @@ func TestWritePage(t *testing.T) {
 	require.NoError(t, err)
 	page := readFile(t, out, "results.md")
 	assert.True(t, strings.HasPrefix(page, run.Environment.Commit), page)
-	assert.Contains(t, page, "> This was measured with `bin/raftbench run storage ")
+	assert.Contains(t, page, "> `bin/raftbench run storage ")
 	assert.NotContains(t, page, "--out")
 	assert.Contains(t, page, "![A & B](images/results-first.svg)")
 	assert.Regexp(t, `\n\| memory \| [\d.]+k \| .* \| baseline \|`, page)

@@ -131,7 +131,13 @@ func resultTitle(r *report.Report, result *analysis.Result) string {
 
 // These maps name the values of the settings that variantLabels does not show literally.
 var (
-	storeNames = map[string]string{"consul": "Consul", "valkey": "Valkey", "nats": "NATS", "hashicorp": "hashicorp/raft"}
+	storeNames = map[string]string{
+		"consul":      "Consul",
+		"valkey":      "Valkey",
+		"nats":        "NATS",
+		"hashicorp":   "hashicorp/raft",
+		relayedRaftkv: "raftkv behind the relay",
+	}
 	eventNames = map[string]string{
 		"none":                "no event",
 		"kill leader":         "leader killed",
@@ -206,11 +212,13 @@ func storeName(target string) string { return cmp.Or(storeNames[target], target)
 // describeStore names a variant's store, together with its other compared settings.
 func describeStore(v *results.Variant, compared []string) string {
 	parts := []string{storeName(v.Params["target"])}
+	isStack := func(axis string) bool { return axis == "calls" || axis == "grpc-server" }
+	if v.Target().IsRaftkv() && slices.ContainsFunc(compared, isStack) {
+		parts = append(parts, phrase.Stack(v))
+	}
 	for _, axis := range compared {
 		switch value := v.Params[axis]; {
-		case axis == "target", value == "":
-		case axis == "grpc-server":
-			parts = append(parts, value+" server")
+		case axis == "target", value == "", isStack(axis):
 		default:
 			parts = append(parts, phrase.Setting(axis, value))
 		}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
+	"raftlab/bench/target"
+)
+
+// experimentOf returns the experiment of a run of scripts/results. The stores of the module
+// bench/stores are replaced with stubs.
+func experimentOf(t *testing.T, run string) *experiment.Experiment {
+	t.Helper()
+	switch run {
+	case "stores", "leader-reads", "stale-reads":
+		targets := experiment.NewRegistry()
+		for _, name := range []string{"nats", "hashicorp", "dragonboat"} {
+			require.NoError(t, targets.AddSystem(target.System{
+				Name: name,
+				Settings: &struct {
+					DirectGet bool `setting:"direct-get" usage:"any replica serves a get"`
+				}{},
+				Start:   func(context.Context, target.Cluster) (*target.Servers, error) { return nil, nil },
+				Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
+			}))
+		}
+		e, err := experiment.Load("../../../stores/"+run+".yaml", targets)
+		require.NoError(t, err)
+		return e
+	case "etcd-settings":
+		e := studytest.LoadExperiment(t, "settings")
+		require.NoError(t, e.Set("target", "etcd"))
+		return e
+	}
+	return studytest.LoadExperiment(t, run)
+}
+
+// A change to an experiment must not break the page, which would show only after all measurements.
+func TestResultsPageMatchesExperiments(t *testing.T) {
+	text := readFile(t, "results.md.tmpl")
+	script := readFile(t, "../../../../scripts/results")
+	runs, out := t.TempDir(), t.TempDir()
+	for _, match := range regexp.MustCompile(`\.Run "(.+?)"`).FindAllStringSubmatch(text, -1) {
+		name := match[1]
+		assert.Regexp(t, " "+name+"[ ;]", script)
+		simulated := studytest.Simulate(t, experimentOf(t, name), 1)
+		run := runtest.NewBuilder(1, simulated.Experiment).Run
+		run.Variants = simulated.Variants
+		run.Trials = simulated.Trials
+		for i := range run.Trials {
+			run.Trials[i].Processes = map[string]results.Process{"node1": {RSSBytes: 2 << 30, HeapBytes: 1 << 30}}
+		}
+		runtest.Save(t, filepath.Join(runs, name), run)
+	}
+	_, err := writePages(runs, out, templatesWith(t, text))
+	require.NoError(t, err)
+
+	page := readFile(t, out, "results.md")
+	assert.Contains(t, page, "| raftkv, grpc-go from end to end |")
+	assert.Regexp(t, `\| raftkv, raw HTTP/2 client, grpc-go server \|.*\| baseline \|`, page)
+	assert.Contains(t, page, "| raftkv, raw HTTP/2 client, inline server |")
+}

@@ -1,0 +1,27 @@
+# Every trial starts a new cluster, so a fault at a fixed time always meets the leader's timers in about
+# the same phase. This moves the partition of failover-5s.yaml through one election timeout.
+name: partition-start
+question: Does the downtime depend on when a partition begins?
+subject: events
+fixed:
+  topology: processes
+  nodes: 3
+  link-delay: 25ms
+  link-bandwidth: 50MB/s
+  op: put
+  value-size: 256B
+  keys: 2048
+  key-distribution: sequential
+  clients: 128
+  rate: 50
+  arrivals: even
+  attempt-timeout: 250ms
+vary:
+  target: [raftkv, etcd]
+  events:
+    - partition leader at 250ms for 4s
+    - partition leader at 500ms for 4s
+    - partition leader at 750ms for 4s
+    - partition leader at 1s for 4s
+metric: downtime-ns
+measure: {warmup: 1s, duration: 6s, repetitions: 4, interval: 100ms, profile-duration: 0s}
