@@ -6,11 +6,11 @@ name: stores
 question: How fast is raftlab compared with other replicated stores and Raft libraries?
 fixed: {topology: processes, nodes: 3, keys: 1000, value-size: 256B}
 include:
-  - {target: raftkv, calls: unary, grpc-server: grpc-go, op: put, clients: [1, 64, 256]}
+  - {target: raftkv, calls: unary, grpc-server: grpc-go, op: put, clients: [1, 64]}
   - target: [raftkv, nats, etcd, hashicorp, dragonboat]
     grpc-server: [grpc-go, inline]
     op: put
-    clients: [1, 64, 256]
+    clients: [1, 64]
   # These gets are linearizable, which NATS does not offer: see leader-reads.yaml and stale-reads.yaml.
   - {target: raftkv, calls: unary, grpc-server: grpc-go, op: get, clients: 256}
   - target: [raftkv, etcd, hashicorp, dragonboat]

@@ -24,4 +24,4 @@ vary:
   target: [raftkv, ../../../docs/targets/raftkv-file.yaml, etcd, consul, valkey]
 baseline: {target: raftkv}
 metric: catch-up
-measure: {warmup: 0s, duration: 10s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 0s, duration: 8s, repetitions: 4, profile-duration: 0s}

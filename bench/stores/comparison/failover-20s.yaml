@@ -9,7 +9,6 @@ fixed:
   link-bandwidth: 50MB/s
   op: put
   value-size: 256B
-  keys: 2048
   key-distribution: sequential
   clients: 128
   rate: 50

@@ -12,7 +12,6 @@ fixed:
   failover-timeout: 180000
   op: put
   value-size: 256B
-  keys: 4096
   key-distribution: sequential
   clients: 128
   rate: 50

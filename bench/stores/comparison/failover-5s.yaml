@@ -1,7 +1,8 @@
 # A fault must outlast the timeouts of the store, so there is a file for each length of the fault.
 #
 # No key is written twice during a trial, so each key that lacks its value is one lost write. There
-# are enough clients to read all of those keys back over the slow link.
+# are enough clients to read all of those keys back over the slow link. The number of keys is left at its
+# default, because setting it would preload them in every trial.
 name: failover-5s
 question: How much downtime does a leader failure cause, and are acknowledged writes lost?
 subject: events
@@ -12,7 +13,6 @@ fixed:
   link-bandwidth: 50MB/s
   op: put
   value-size: 256B
-  keys: 2048
   key-distribution: sequential
   clients: 128
   rate: 50

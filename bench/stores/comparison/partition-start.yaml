@@ -10,14 +10,13 @@ fixed:
   link-bandwidth: 50MB/s
   op: put
   value-size: 256B
-  keys: 2048
   key-distribution: sequential
   clients: 128
   rate: 50
   arrivals: even
   attempt-timeout: 250ms
 vary:
-  target: [raftkv, etcd]
+  target: [raftkv]
   events:
     - partition leader at 250ms for 4s
     - partition leader at 500ms for 4s

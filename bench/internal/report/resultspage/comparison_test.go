@@ -52,7 +52,7 @@ func writeComparison(t *testing.T, missing ...string) string {
 		{"large-values", results.MetricThroughput, comparedStores, []string{"op=put/value-size=256KiB"}},
 		{"catch-up", results.MetricCatchUp, append([]string{relayedRaftkv}, comparedStores[:4]...), []string{"op=get"}},
 		{"failover-5s", results.MetricDowntime, []string{"raftkv", "etcd"}, faults},
-		{"partition-start", results.MetricDowntime, []string{"raftkv", "etcd"}, []string{
+		{"partition-start", results.MetricDowntime, []string{"raftkv"}, []string{
 			"events=partition leader at 250ms", "events=partition leader at 500ms",
 			"events=partition leader at 750ms", "events=partition leader at 1s",
 		}},
