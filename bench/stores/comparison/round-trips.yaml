@@ -19,4 +19,5 @@ vary:
   clients: [1, 16]
 baseline: {target: raftkv}
 group-by: [op, clients]
-measure: {duration: 1s, repetitions: 4, profile-duration: 0s}
+# The link sets the latency, so waiting for each of the many variants to settle would gain little.
+measure: {warmup: 1s, duration: 1s, repetitions: 4, profile-duration: 0s}

@@ -58,6 +58,8 @@ func isOmitted(r *report.Report, kind results.WarningKind) bool {
 		// These say only what any fault does, or concern latencies.
 		metric := r.Run.Experiment.Metric
 		return metric == results.MetricDowntime || metric == results.MetricCatchUp
+	case results.WarnNotCaughtUp:
+		return r.Run.Experiment.Metric == results.MetricDowntime // those tables have no catch-up time
 	default:
 		return false
 	}

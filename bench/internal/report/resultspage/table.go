@@ -196,7 +196,9 @@ func columnsOf(r *report.Report, rows []variantRow, metrics []string) ([]column,
 				return cmp.Or(row.cell(c).Range, doc.Missing)
 			})
 		}
-		if slices.ContainsFunc(rows, func(row variantRow) bool { return row.comparisonBy(c.Key) != nil }) {
+		// A percentile with too few samples has no column, so its change would seem to be that of another.
+		hasChange := func(row variantRow) bool { return row.comparisonBy(c.Key) != nil && row.cell(c).Text != "" }
+		if slices.ContainsFunc(rows, hasChange) {
 			add("vs baseline", true, func(row *variantRow) string { return changeCell(r, row, c.Key) })
 		}
 	}
