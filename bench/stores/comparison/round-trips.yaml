@@ -19,5 +19,5 @@ vary:
   clients: [1, 16]
 baseline: {target: raftkv}
 group-by: [op, clients]
-# The link sets the latency, so waiting for each of the many variants to settle would gain little.
-measure: {warmup: 1s, duration: 1s, repetitions: 4, profile-duration: 0s}
+# The link sets the latency, so calibrating a warm-up and time slices for each variant would gain little.
+measure: {warmup: 1s, duration: 1s, repetitions: 4, slices: "off", profile-duration: 0s}
