@@ -23,7 +23,7 @@ import (
 const podExperiment = `name: pods
 fixed: {topology: kubernetes, op: put, clients: 8, keys: 100}
 vary: {storage: [memory, wal]}
-measure: {repetitions: 1, warmup: 100ms, duration: 500ms, profile-duration: 1s}
+measure: {repetitions: 1, warmup: 100ms, duration: 3s, profile-duration: 3s}
 `
 
 // TestKubernetes runs experiments in the cluster of the current kubeconfig context.

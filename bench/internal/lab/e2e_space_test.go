@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -429,10 +430,12 @@ func TestPermanentErrorEndsOnlyItsVariant(t *testing.T) {
 			return &slowStore{values: map[string][]byte{}}, nil
 		},
 	})
-	run, _, err := tryExecute(t, "fixed: {target: mystore, op: put, clients: 1}\nvary: {user: [1, 2, 3, 4, 5, 6]}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 3}", nil)
-	require.NoError(t, err)
-	assert.Len(t, run.FailedVariants(), 5)
+	synctest.Test(t, func(t *testing.T) {
+		run, _, err := tryExecute(t, "fixed: {target: mystore, op: put, clients: 1}\nvary: {user: [1, 2, 3, 4, 5, 6]}\n"+
+			"measure: {warmup: 0s, duration: 50ms, repetitions: 3}", nil)
+		require.NoError(t, err)
+		assert.Len(t, run.FailedVariants(), 5)
+	})
 	for user := 2; user <= 6; user++ {
 		assert.Equal(t, 1, connects[user])
 	}
