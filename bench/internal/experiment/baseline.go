@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -24,6 +25,7 @@ func (m *Matrix) isBaseline(s Settings) bool {
 // linkBaselines sets the BaselineID of each variant. It returns a *results.UsageError if the
 // experiment names a baseline that no variant matches, unless an override is to blame.
 func (m *Matrix) linkBaselines() error {
+	matched := slices.Clone(m.Variants) // includes the baselines that are about to be demoted
 	m.keepOneBaselinePerLoad()
 	hasBaseline := false
 	for i := range m.Variants {
@@ -32,9 +34,9 @@ func (m *Matrix) linkBaselines() error {
 			hasBaseline = true
 			continue
 		}
-		j := slices.IndexFunc(m.Variants, func(b Variant) bool { return b.Baseline && m.isComparable(v, &b) })
+		j := slices.IndexFunc(matched, func(b Variant) bool { return b.Baseline && m.isComparable(v, &b) })
 		if j >= 0 {
-			v.BaselineID = m.Variants[j].ID
+			v.BaselineID = cmp.Or(m.Variants[j].BaselineID, m.Variants[j].ID)
 		}
 	}
 	if hasBaseline || len(m.Variants) == 0 { // Expand reports an empty matrix

@@ -287,3 +287,15 @@ var targets = NewRegistry()
 
 // resetTargetsAfter removes the targets that a test has added when it ends.
 func resetTargetsAfter(t *testing.T) { t.Cleanup(func() { targets = NewRegistry() }) }
+
+// The baseline matches two configurations of raftkv, of which the first remains.
+func TestAllConfigurationsOfStoresShareOneBaseline(t *testing.T) {
+	m, err := expandLines(
+		"vary: {target: [raftkv, etcd], grpc-server: [grpc-go, inline], batching: [greedy, none]}\n" +
+			"baseline: {target: raftkv, batching: greedy}")
+	require.NoError(t, err)
+	require.Len(t, m.Measured(), 5)
+	for _, v := range m.Measured()[1:] {
+		assert.Equal(t, "v01", v.BaselineID, v.Name)
+	}
+}
