@@ -73,6 +73,9 @@ test race: export RAPID_SEED ?= 1
 # simulates long runs of the lab, whose own tests use the detector. The others start no goroutines.
 NO_RACE := $(addprefix raftlab/bench/internal/,testsupport/labsim analysis analysis/stats experiment) \
 	$(shell $(GO) list ./bench/internal/study/...)
+# These tests also run without it, which saves minutes. The first two have a single goroutine,
+# and seed 0 of the simulation keeps the detector.
+NO_RACE_TESTS := ^TestRandomCluster$$|^TestRandomLeases$$|^TestSimulation$$/[1-9]
 # In alphabetical order this slow package would start last, and leave the other cores idle.
 RACE_FIRST := raftlab/kv/node
 
@@ -85,8 +88,9 @@ test: build ## run the short tests (make check runs all of them)
 # other targets, so that they come from the build cache.
 race: build ## run all tests in random order, those of concurrent code with the race detector
 	$(GO) test -vet=off -shuffle=on $(NO_RACE)
+	$(GO) test -vet=off -shuffle=on -run '$(NO_RACE_TESTS)' ./kv/internal/replica ./kv/internal/simulation
 	CGO_ENABLED=1 $(GO) test -vet=off -race -shuffle=on -timeout 20m -exec 'env CGO_ENABLED=$(CGO_ENABLED)' \
-		$(RACE_FIRST) $(filter-out $(NO_RACE) $(RACE_FIRST),$(shell $(GO) list ./...))
+		-skip '$(NO_RACE_TESTS)' $(RACE_FIRST) $(filter-out $(NO_RACE) $(RACE_FIRST),$(shell $(GO) list ./...))
 
 lint: tools ## run the linters
 	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./...
