@@ -29,8 +29,7 @@ import (
 const defaultBudget = 3 * time.Minute
 
 const tuneDescription = "Search for the best configuration of a store, and confirm its gain on fresh clusters. " +
-	"With --set target=FILE.yaml, the run executes the shell commands in that file: " +
-	"trust it as you would a Makefile.\n\n" +
+	"--set target=FILE.yaml selects another store. " + targetFileWarning + "\n\n" +
 	"--set describes the workload and the configuration to start from. The result is the smallest set of changes " +
 	"that was found to achieve the gain. " +
 	"The changes are printed as server options, and the gain with a 95% confidence interval. " +
