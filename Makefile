@@ -15,6 +15,9 @@ BUF_VERSION        := v1.66.0
 GOLANGCI_VERSION   := v2.12.2
 ACTIONLINT_VERSION := v1.7.12
 LINTERS := buf-$(BUF_VERSION) golangci-lint-$(GOLANGCI_VERSION) actionlint-$(ACTIONLINT_VERSION)
+# By default all clones share golangci-lint's cache, whose entries name the files of the clone that
+# wrote them. If that clone is gone, its nolint comments can't be read, and correct code fails.
+export GOLANGCI_LINT_CACHE := $(CURDIR)/.tools/lint-cache
 
 COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 # Changes in docs/ do not count: they affect no program, and make results writes there.
