@@ -114,6 +114,16 @@ func TestNoteOnFailedReadBackIsProse(t *testing.T) {
 	assert.NotContains(t, notes, "127.0.0.1")
 }
 
+func TestFailedReadBacksShareANote(t *testing.T) {
+	run := runtest.Failover()
+	trials := run.TrialsOf(run.Trials[len(run.Trials)-1].Variant, results.TrialMeasured)
+	trials[0].Unverified = "dial tcp 127.0.0.1:1: connect: connection refused"
+	trials[1].Unverified = "dial tcp 127.0.0.1:2: connect: connection refused"
+	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
+	assert.Regexp(t, `In 2 trials of the variant “[^”]+”, acknowledged keys could not be read back, so any`, notes)
+	assert.Equal(t, 1, strings.Count(notes, "could not be read back"))
+}
+
 func TestNotesNameTheStore(t *testing.T) {
 	run := runtest.Stores()
 	var nats results.Variant

@@ -19,7 +19,7 @@ import (
 func (e excerpt) Notes() []string {
 	r := e.r
 	clauses := slices.Concat([]string{describeControl(r)}, r.Run.Violations(), r.Findings.Failures)
-	for _, w := range r.Summary.Warnings {
+	for _, w := range mergeFailedReadBacks(r.Summary.Warnings) {
 		clauses = append(clauses, describeWarning(r, w))
 	}
 	var sentences []string
@@ -34,6 +34,26 @@ func (e excerpt) Notes() []string {
 		sentences = append(sentences, doc.EscapeMarkdown(clause)+".")
 	}
 	return sentences
+}
+
+// mergeFailedReadBacks drops the errors of failed read-backs, which quote addresses that mean nothing
+// to the reader, and combines the warnings that then differ only in their trials.
+func mergeFailedReadBacks(warnings []results.Warning) []results.Warning {
+	var merged []results.Warning
+	for _, w := range warnings {
+		if w.Kind == results.WarnReadBackFailed {
+			w.Values = nil
+			i := slices.IndexFunc(merged, func(other results.Warning) bool {
+				return other.Kind == w.Kind && slices.Equal(other.Variants, w.Variants)
+			})
+			if i >= 0 {
+				merged[i].Trials = slices.Concat(merged[i].Trials, w.Trials)
+				continue
+			}
+		}
+		merged = append(merged, w)
+	}
+	return merged
 }
 
 func describeControl(r *report.Report) string {
@@ -77,8 +97,6 @@ func describeWarning(r *report.Report, w results.Warning) string {
 	switch {
 	case w.Kind == results.WarnInvalidTrials:
 		delete(w.Values, "trial") // the page does not list trials
-	case w.Kind == results.WarnReadBackFailed:
-		delete(w.Values, "error") // it quotes addresses that mean nothing to the reader
 	case variant != "" && w.Values["variant"] != "":
 		w.Values["variant"] = variant
 	}
