@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/internal/testutil"
 )
 
 func TestClusterCommand(t *testing.T) {
@@ -52,9 +53,10 @@ func TestClusterCommand(t *testing.T) {
 		assert.Equal(t, http.StatusOK, response.StatusCode)
 		require.NoError(t, response.Body.Close())
 
-		log, err := os.ReadFile(row[4])
-		require.NoError(t, err)
-		assert.Contains(t, string(log), `"level":"INFO"`)
+		testutil.Eventually(t, "a line of JSON in "+row[4], func() bool {
+			log, err := os.ReadFile(row[4])
+			return err == nil && strings.Contains(string(log), `"level":"INFO"`)
+		})
 	}
 	assert.Contains(t, output.String(), "raftbench run --endpoints "+strings.Join(endpoints, ","))
 	dirs, err := filepath.Glob(filepath.Join(data, "*", "node?"))

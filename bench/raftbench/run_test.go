@@ -216,8 +216,11 @@ measure: {warmup: 50ms, duration: 400ms, repetitions: 50}
 			}
 			assert.Error(t, cmd.Wait())
 			assert.Equal(t, wantCode, cmd.ProcessState.ExitCode(), stderr.String())
-			assert.Nil(t, results.ReadProgress(dir), "the run still appears to be in progress")
 			requireNoProcesses(t)
+			// A child shares the lock on the run directory between fork and exec.
+			testutil.Eventually(t, "the run to no longer appear to be in progress", func() bool {
+				return results.ReadProgress(dir) == nil
+			})
 
 			run := readRun(t, dir)
 			assert.False(t, run.Complete)
