@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"

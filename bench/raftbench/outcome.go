@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"

@@ -16,10 +16,10 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/humanize"
-	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/report/overview"
+	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/driver/secret"
 	"raftlab/bench/internal/driver/service"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/secret"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )

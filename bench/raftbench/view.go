@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/report/view"
+	"raftlab/bench/internal/view"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 	"raftlab/kv/setting"

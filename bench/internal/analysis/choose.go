@@ -3,7 +3,7 @@ package analysis
 import (
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/stats"
 )
 
 // guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users

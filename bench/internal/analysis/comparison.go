@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // Comparison relates a variant's metric to that of its baseline. Conclusions, regression gates,

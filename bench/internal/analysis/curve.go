@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
 )
 

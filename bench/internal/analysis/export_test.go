@@ -1,8 +1,8 @@
 package analysis
 
 import (
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // PooledP99OfTrials estimates the p99 over recorded trials.

@@ -3,8 +3,8 @@ package analysis
 import (
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // OperationCounts counts the operations of one type in the valid trials of a variant.

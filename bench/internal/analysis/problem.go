@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // Problem says what went wrong with one side of a [Comparison]. Kind determines which of the other

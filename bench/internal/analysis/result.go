@@ -3,8 +3,8 @@ package analysis
 import (
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // Result is the outcome of comparing the variants that ran under the same conditions.

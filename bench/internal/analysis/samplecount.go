@@ -4,9 +4,9 @@ import (
 	"math"
 	"strings"
 
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // MinSamples is the number of samples that a figure must rest on to be printed or drawn: the

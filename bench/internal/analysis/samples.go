@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // sampleTable holds one value per repetition for each key. A missing value is NaN, so that two

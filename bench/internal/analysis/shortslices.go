@@ -1,8 +1,8 @@
 package analysis
 
 import (
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // isPooled reports whether comparisons with a baseline use the pooled regression, which requires

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // A variant that has slowed down during calibration is warmed up for longer than that took. But the time

@@ -1,6 +1,6 @@
 package analysis
 
-import "raftlab/bench/internal/analysis/stats"
+import "raftlab/bench/internal/stats"
 
 // The types in this file are the parts of results.json that only one study fills in. They are plain
 // data, so that a [Summary] is the whole document; nothing in this package computes or reads them.

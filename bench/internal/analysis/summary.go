@@ -3,8 +3,8 @@ package analysis
 import (
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // confidence is the level of all intervals and verdicts; but see [Analyzer.Confidence].

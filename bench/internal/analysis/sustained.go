@@ -9,8 +9,8 @@ import (
 
 	"gonum.org/v1/gonum/stat"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // The sustained check has one long trial per variant, and these run one after another. It is much less

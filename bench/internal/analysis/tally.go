@@ -3,7 +3,7 @@ package analysis
 import (
 	"cmp"
 
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
 

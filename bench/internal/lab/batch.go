@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 )
 

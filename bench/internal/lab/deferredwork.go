@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/timer"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // The speed of a shared machine drifts between two consecutive trials by more than the effect of a

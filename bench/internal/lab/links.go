@@ -3,10 +3,10 @@ package lab
 import (
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/driver/relay"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // evaluateRelay records what the relay between the nodes has done, if there is one, and checks that

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
 

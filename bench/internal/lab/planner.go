@@ -7,7 +7,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )

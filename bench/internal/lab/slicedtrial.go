@@ -9,11 +9,11 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/process"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 )
 

@@ -6,10 +6,10 @@ import (
 	"math"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 const (

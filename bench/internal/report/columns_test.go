@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 func TestFsyncsExplainBatching(t *testing.T) {

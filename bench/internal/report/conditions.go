@@ -9,12 +9,12 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // Conditions says what the variants of a run have in common, and how they were measured. A field is

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // CurveOf returns the curve that compares exactly the variants of a result, or nil.

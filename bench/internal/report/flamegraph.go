@@ -16,9 +16,9 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/cpuprofile"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )

@@ -12,11 +12,11 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/stats"
 )
 
 // relayNote says which stores were relayed, and gives the measured round trip for each link delay.

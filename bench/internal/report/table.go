@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/stats"
 )
 
 // tablesSection has the main tables of the brief report, below the conditions.

@@ -8,12 +8,12 @@ import (
 	"strconv"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // timelinesSection shows how the throughput or the latency changed during typical trials.

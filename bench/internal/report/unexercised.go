@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/kv/setting"
 )

@@ -3,7 +3,7 @@ package results
 import (
 	"strconv"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/stats"
 )
 
 // SearchResult is the result of searching for the highest rate at which a variant meets the SLO.

@@ -1,6 +1,6 @@
 package results
 
-import "raftlab/bench/internal/analysis/stats"
+import "raftlab/bench/internal/stats"
 
 // TrialTuning is the kind of the trials with which the tune command searches. Only their results are
 // recorded, in [TuningStage].

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"text/template"
 
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/stats"
 )
 
 // Warning is a reason to doubt the metrics of a run, or something else that its reader must know.

@@ -8,8 +8,8 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 )
 

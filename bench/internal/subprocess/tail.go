@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"raftlab/bench/internal/driver/secret"
+	"raftlab/bench/internal/secret"
 )
 
 const maxTailSize = 16 << 10

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/driver/secret"
+	"raftlab/bench/internal/secret"
 )
 
 // Wherever the retained output begins, no part of a secret remains.

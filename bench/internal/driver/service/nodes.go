@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/bench/internal/driver/secret"
+	"raftlab/bench/internal/secret"
 	"raftlab/bench/target"
 )
 

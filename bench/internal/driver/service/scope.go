@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/driver/placeholder"
-	"raftlab/bench/internal/driver/secret"
+	"raftlab/bench/internal/secret"
 )
 
 // scope resolves the placeholders that are the same for all operations of a client.

@@ -15,10 +15,10 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/placeholder"
-	"raftlab/bench/internal/driver/secret"
 	"raftlab/bench/internal/driver/service"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/secret"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"math"
 
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/stats"
 )
 
 // reading is one response of a node. Its times are on the clock of the Monitor.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
 

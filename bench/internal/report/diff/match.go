@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"

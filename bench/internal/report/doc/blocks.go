@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 )
 
 // Block is a part of a section. The types of this package that implement it are used as values, not

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // MaxNamed is the number of variants that one sentence names. It only counts the others.

@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 func TestSingleRatioNamesItsMetric(t *testing.T) {

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // storesTable has a row for each configuration of a store, starting with the baseline, and a column

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/testsupport/runtest"

@@ -2,8 +2,8 @@ package gate
 
 import (
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // EvaluateThroughputs evaluates a gate with one load from its throughputs alone. That is much

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // toSustain returns the IDs of the baseline and the variant that a gate's sustained check runs: those of

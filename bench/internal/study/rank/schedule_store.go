@@ -3,8 +3,8 @@ package rank
 import (
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
 )
 

@@ -5,11 +5,11 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // rankingTable has a row for each setting with a significant effect. Its notes list the others.

@@ -9,9 +9,9 @@ import (
 	"gonum.org/v1/gonum/floats"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 const (

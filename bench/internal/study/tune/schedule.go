@@ -7,10 +7,10 @@ import (
 	"math"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/tune/search"
 	"raftlab/bench/internal/study/tune/space"

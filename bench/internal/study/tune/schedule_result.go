@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/tune/search"
 )
 

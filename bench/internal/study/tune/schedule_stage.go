@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/tune/search"
 )
 

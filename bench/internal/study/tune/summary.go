@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/analysis/stats"
-	"raftlab/bench/internal/report/humanize"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // Summarize implements [study.Study]. The ratio of the primary metric is the one that the

@@ -26,7 +26,7 @@ func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 		"raftlab/bench/internal/load",
 		"raftlab/bench/internal/report/phrase",
 		"raftlab/bench/internal/results",
-		"raftlab/bench/internal/analysis/stats",
+		"raftlab/bench/internal/stats",
 	).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	for line := range strings.Lines(string(out)) {

@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/stats"
 )
 
 // Chart is a plot with its wording. It has either Bars along its X axis, or any of the other marks

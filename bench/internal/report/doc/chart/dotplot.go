@@ -6,7 +6,7 @@ import (
 
 	"github.com/aclements/go-moremath/scale"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/stats"
 )
 
 // The size of a dot plot, in pixels. html.gohtml and the page's stylesheet use the same width.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/stats"
 )
 
 // confirm compares the best configuration with the starting point on fresh clusters, and reaches

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/stats"
 )
 
 // The time between the last screening and the confirmation is divided at these points.

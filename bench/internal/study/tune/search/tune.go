@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/bench/internal/analysis/stats"
+	"raftlab/bench/internal/stats"
 )
 
 // Setting is a setting that the search may change.

@@ -3,10 +3,10 @@ package main
 import (
 	"fmt"
 
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/humanize"
-	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )

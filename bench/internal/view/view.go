@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/overview"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 )

@@ -41,7 +41,7 @@ func readFile(t *testing.T, elements ...string) string {
 // writeRuns makes two copies of the reference run, and replaces a text in the second.
 func writeRuns(t *testing.T, from, to string) string {
 	t.Helper()
-	run := readFile(t, "../../../../profiles/reference/run.json")
+	run := readFile(t, "../../../profiles/reference/run.json")
 	changed := regexp.MustCompile(from).ReplaceAllString(run, to)
 	dir := t.TempDir()
 	for name, content := range map[string]string{"first": run, "second": changed} {

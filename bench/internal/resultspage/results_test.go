@@ -33,7 +33,7 @@ func experimentOf(t *testing.T, run string) *experiment.Experiment {
 				Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
 			}))
 		}
-		e, err := experiment.Load("../../../stores/"+run+".yaml", targets)
+		e, err := experiment.Load("../../stores/"+run+".yaml", targets)
 		require.NoError(t, err)
 		return e
 	case "etcd-settings":
@@ -47,7 +47,7 @@ func experimentOf(t *testing.T, run string) *experiment.Experiment {
 // A change to an experiment must not break the page, which would show only after all measurements.
 func TestResultsPageMatchesExperiments(t *testing.T) {
 	text := readFile(t, "results.md.tmpl")
-	script := readFile(t, "../../../../scripts/results")
+	script := readFile(t, "../../../scripts/results")
 	runs, out := t.TempDir(), t.TempDir()
 	for _, match := range regexp.MustCompile(`\.Run "(.+?)"`).FindAllStringSubmatch(text, -1) {
 		name := match[1]

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 )
