@@ -2,8 +2,11 @@
 // network.
 //
 // Unlike gRPC's pools, it doesn't zero a buffer before it is reused, which would cost as much as
-// another copy of each message. Its size classes are also finer: a message of just over 4 MiB takes
-// 5 MiB rather than 8 MiB.
+// another copy of each message. It also has four size classes for every power of two from 1 KiB to
+// 8 MiB. The default pool of grpc-go 1.86 has none between 32 KiB and 1 MiB, so there a message of
+// 40 KiB pays for zeroing 1 MiB.
+//
+// The pool never becomes gRPC's process-wide default, because codec=proto measures that default.
 package bufpool
 
 import (

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/bufpool"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -87,21 +87,14 @@ type batch struct {
 	pending int            // number of calls without a result
 }
 
-// encode assigns the operation IDs and marshals the request into a pooled buffer, which gRPC frees
+// encode assigns the operation IDs and marshals the request into a buffer that gRPC frees
 // after sending it. Afterward, the request no longer refers to the callers' buffers.
 func (b *batch) encode() (mem.BufferSlice, error) {
 	for position, op := range b.request.GetOperations() {
 		op.Id = b.number<<positionBits | uint64(position)
 	}
 
-	pool := mem.DefaultBufferPool()
-	buffer := pool.Get(proto.Size(&b.request))
-	data, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend((*buffer)[:0], &b.request)
+	data, err := bufpool.Codec{}.Marshal(&b.request)
 	b.request.Operations = nil
-	if err != nil {
-		pool.Put(buffer)
-		return nil, err
-	}
-	*buffer = data
-	return mem.BufferSlice{mem.NewBuffer(buffer, pool)}, nil
+	return data, err
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"fmt"
 
-	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/proto" // registers the codec that passthroughCodec embeds
 	"google.golang.org/grpc/mem"
 
 	"raftlab/internal/bufpool"
@@ -25,11 +23,7 @@ const (
 
 // passthroughCodec is a gRPC codec for messages that the stream encodes and decodes itself. It
 // embeds the protobuf codec to share its name, so the server sees an ordinary protobuf stream.
-type passthroughCodec struct{ encoding.CodecV2 }
-
-func newPassthroughCodec() passthroughCodec {
-	return passthroughCodec{CodecV2: encoding.GetCodecV2("proto")}
-}
+type passthroughCodec struct{ bufpool.Codec }
 
 // Marshal returns the already encoded message that v, a *mem.BufferSlice, points to.
 func (passthroughCodec) Marshal(v any) (mem.BufferSlice, error) {

@@ -49,7 +49,7 @@ func TestSharedResponseIsNotPooled(t *testing.T) {
 			data = append(data, mem.SliceBuffer(part))
 		}
 		var response mem.Buffer
-		require.NoError(t, newPassthroughCodec().Unmarshal(data, &response))
+		require.NoError(t, passthroughCodec{}.Unmarshal(data, &response))
 		clear(arrived)
 		assert.IsType(t, mem.SliceBuffer{}, response)
 		assert.True(t, bytes.Equal(want, response.ReadOnlyData()), "the response changed")

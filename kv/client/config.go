@@ -10,7 +10,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 
 	"raftlab/internal/bufpool"
@@ -118,7 +117,6 @@ func (c Config) dialOptions() []grpc.DialOption {
 		grpc.WithStaticConnWindowSize(windowSize),
 		grpc.WithReadBufferSize(ioBufferSize),
 		grpc.WithWriteBufferSize(ioBufferSize),
-		experimental.WithBufferPool(bufpool.Shared),
 		// Reconnect promptly when a node comes back. By default, grpc-go backs off for up to 120s.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{
@@ -132,5 +130,5 @@ func (c Config) dialOptions() []grpc.DialOption {
 		// 10s is the shortest keepalive time that grpc-go allows for a client.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 	}
-	return append(options, c.DialOptions...)
+	return slices.Concat(options, bufpool.DialOptions(), c.DialOptions)
 }

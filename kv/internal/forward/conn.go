@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
 
+	"raftlab/internal/bufpool"
 	"raftlab/internal/dial"
 	"raftlab/kv/client"
 	"raftlab/kv/internal/replica"
@@ -140,6 +141,7 @@ func (cfg Config) dial(key connKey) (*grpc.ClientConn, error) {
 		// Close an idle connection before the other node does, which could race with a new request.
 		grpc.WithIdleTimeout(cfg.IdleTimeout/2),
 	)
+	options = append(options, bufpool.DialOptions()...)
 	if key.anonymous {
 		options = append(options, cfg.AnonymousDialOption(key.nodeID))
 	}
