@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"math"
 	"slices"
@@ -34,8 +35,65 @@ func encodeWithAllCodecs(t testing.TB, f *frame) []byte {
 	return want
 }
 
-// No input makes the decoder panic, and the result does not depend on how the input is divided into
-// buffers.
+// forEachCodec runs a test with each value of Config.Codec.
+func forEachCodec(t *testing.T, test func(t *testing.T, codec string)) {
+	for _, codec := range codecNames {
+		t.Run(codec, func(t *testing.T) { test(t, codec) })
+	}
+}
+
+// forEachCodecPair runs a test with each combination of a sender's and a receiver's codec.
+func forEachCodecPair(t *testing.T, test func(t *testing.T, sender, receiver string)) {
+	forEachCodec(t, func(t *testing.T, sender string) {
+		forEachCodec(t, func(t *testing.T, receiver string) { test(t, sender, receiver) })
+	})
+}
+
+// A codec takes the buffers of the sender and of the receiver from its own pool. With raftlab's pool,
+// codec=proto would hide what grpc-go's pool costs.
+func TestEachCodecUsesItsOwnPool(t *testing.T) {
+	if flag.Lookup("test.bench").Value.String() != "" {
+		t.Skip("TestMain does not wrap the pools while benchmarks run")
+	}
+	const size = 1 << 20
+	taken := func(pool mem.BufferPool) int64 { return pool.(*poisoningPool).bytesTaken.Load() }
+	forEachLayout(t, func(t *testing.T, cfg Config) {
+		forEachCodec(t, func(t *testing.T, codec string) {
+			cfg.Codec = codec
+			cfg.ChunkSize = 64 << 10
+			a, b := startPair(t, cfg)
+			ours := taken(bufferPool)
+			stock := taken(mem.DefaultBufferPool())
+			m := appendMessage(5, size)
+			a.transport.Send([]*pb.Message{m})
+			b.waitForEntries(t, m)
+			ours = taken(bufferPool) - ours
+			stock = taken(mem.DefaultBufferPool()) - stock
+
+			if codec == CodecProto {
+				assert.Zero(t, ours)
+				assert.InEpsilon(t, 3*size, stock, 0.05, "to marshal, to receive and to unmarshal")
+			} else {
+				assert.InEpsilon(t, size, ours, 0.05, "to receive")
+				assert.Zero(t, stock)
+			}
+		})
+	})
+}
+
+// codec=proto copies no data that a program with only generated code would not copy.
+func TestProtoFrameSharesData(t *testing.T) {
+	m := appendMessage(5, 100, 5000)
+	frames, err := split(ChunkingFragment, nil, m, 1024)
+	require.NoError(t, err)
+	whole := fromProtoFrame(toProtoFrame(&frames[0]))
+	assert.Same(t, &m.Entries[0].Data[0], &whole.Entries[0].Data[0])
+	last := fromProtoFrame(toProtoFrame(&frames[len(frames)-1])).Fragment.Data[0]
+	assert.Same(t, &m.Entries[1].Data[5000-1], &last[len(last)-1])
+}
+
+// No input makes a decoder panic, the result does not depend on how the input is divided into buffers,
+// and codec=proto accepts no frame that breaks the rules of checkLayout.
 func FuzzDecode(f *testing.F) {
 	for _, m := range []*pb.Message{
 		appendMessage(5, 10, 0, 300),
@@ -51,10 +109,15 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Add([]byte{0x3a, 0x00}, uint(1))
 	f.Fuzz(func(t *testing.T, b []byte, step uint) {
+		if stock, _, err := decodeWith(codecs[CodecProto], b, len(b)+1); err == nil {
+			require.LessOrEqual(t, len(stock.Header), MinReceiveLimit)
+			require.False(t, len(stock.Entries) > 0 && stock.Fragment.Total > 0)
+		}
+
 		whole, _, err := decodeInPieces(b, len(b)+1)
 		cut, _, cutErr := decodeInPieces(b, int(step%64)+1)
 		if err != nil {
-			require.ErrorIs(t, err, errMalformed)
+			require.ErrorContains(t, err, errMalformed.Error())
 			require.Error(t, cutErr)
 			return
 		}
@@ -69,24 +132,34 @@ func TestDecodeRejectsMalformedFrames(t *testing.T) {
 		require.NoError(t, err)
 		return b
 	}
-	fragmented := encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9, Data: make([]byte, 700)}})
+	oneEntry := []*transportv1.Entry{{}}
 	for name, b := range map[string][]byte{
 		"truncated":             encode(&transportv1.Frame{Header: make([]byte, 9)})[:5],
-		"wrong wire type":       {0x08, 0x01},
 		"malformed header":      encode(&transportv1.Frame{Header: []byte{0xff, 0xff}}),
 		"entries in the header": encode(&transportv1.Frame{Header: encode(&pb.Message{Entries: []*pb.Entry{{}}})}),
 		"snapshot":              encode(&transportv1.Frame{Header: encode(&pb.Message{Snapshot: &pb.Snapshot{}})}),
 		"responses":             encode(&transportv1.Frame{Header: encode(&pb.Message{Responses: []*pb.Message{{}}})}),
-		"malformed entry":       encode(&transportv1.Frame{Entries: [][]byte{{0x1c}}}),
+		"malformed entry":       {0x32, 0x01, 0x1c},
 		"empty fragment":        encode(&transportv1.Frame{Fragment: &transportv1.Fragment{}}),
-		"fragment, then epoch":  append(fragmented, 0x11, 0, 0, 0, 0, 0, 0, 0, 1),
 		"long header": encode(&transportv1.Frame{
 			Header: encode(&pb.Message{Context: make([]byte, MinReceiveLimit)}),
 		}),
-		"fragment and entries": encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9}, Entries: [][]byte{{}}}),
+		"fragment and entries": encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9}, Entries: oneEntry}),
+	} {
+		for codecName, codec := range codecs {
+			_, _, err := decodeWith(codec, b, len(b))
+			assert.Error(t, err, "codec=%s: %s", codecName, name)
+		}
+	}
+
+	// These are valid protobuf, but no encoder writes them.
+	fragmented := encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9, Data: make([]byte, 700)}})
+	for name, b := range map[string][]byte{
+		"wrong wire type":      {0x08, 0x01},
+		"fragment, then epoch": append(fragmented, 0x11, 0, 0, 0, 0, 0, 0, 0, 1),
 	} {
 		_, _, err := decodeInPieces(b, len(b))
-		assert.ErrorIs(t, err, errMalformed, name)
+		assert.ErrorContains(t, err, errMalformed.Error(), name)
 	}
 }
 
@@ -96,9 +169,11 @@ func TestDecodeSmallestEntries(t *testing.T) {
 	for i := range uint64(100) {
 		f.Entries = append(f.Entries, &pb.Entry{Term: new(i + 1), Index: new(i + 1)})
 	}
-	back, _, err := decodeInPieces(encodeWithAllCodecs(t, &f), 100)
-	require.NoError(t, err)
-	require.True(t, proto.Equal(toProtoFrame(&f), toProtoFrame(&back)))
+	for name, codec := range codecs {
+		back, _, err := decodeWith(codec, encodeWithAllCodecs(t, &f), 100)
+		require.NoError(t, err, name)
+		require.True(t, proto.Equal(toProtoFrame(&f), toProtoFrame(&back)), name)
+	}
 }
 
 // The zero-copy codec passes the memory of large entries to gRPC, and allocates only a few times.
@@ -152,7 +227,7 @@ func TestDecodeAllocations(t *testing.T) {
 
 // mustDecode decodes a frame from gRPC's buffers, but not the frame's header.
 func mustDecode(t testing.TB, in *incomingFrame, arrived mem.BufferSlice, f *frame) {
-	err := frameCodec{}.Unmarshal(arrived, in)
+	err := zeroCopyCodec{}.Unmarshal(arrived, in)
 	if err == nil {
 		err = decodeFrame(in.head, in.tail, f)
 	}

@@ -126,7 +126,7 @@ func TestCompressionAgainstGRPCLimit(t *testing.T) {
 	}
 }
 
-// A process that has not called ConfigureGRPC decompresses through gRPC's deprecated API, which words
+// A process that has not called RegisterCompressors decompresses through gRPC's deprecated API, which words
 // its rejections differently. chunking=reactive must learn the limit from those too.
 func TestSizeRejectionByLegacyDecompressor(t *testing.T) {
 	const limit = 4096
@@ -150,8 +150,10 @@ func TestSizeRejectionByLegacyDecompressor(t *testing.T) {
 
 // A node rejects a message that decompresses to more than the limit, and keeps working. A large
 // window size in a zstd header cannot make the decoder allocate memory.
-func TestDecompressionBomb(t *testing.T) {
-	a, b := startPair(t, Config{MaxMessageSize: 64 << 10, ChunkSize: 64 << 10})
+func TestDecompressionBomb(t *testing.T) { forEachCodec(t, testDecompressionBomb) }
+
+func testDecompressionBomb(t *testing.T, codec string) {
+	a, b := startPair(t, Config{Codec: codec, MaxMessageSize: 64 << 10, ChunkSize: 64 << 10})
 	for _, name := range compressions[1:] {
 		bomb := &transportv1.Frame{Header: make([]byte, 16<<20)}
 		_, err := newRawClient(t, b).Send(t.Context(), bomb, grpc.UseCompressor(name))

@@ -86,9 +86,11 @@ const (
 // Values of [Config.Codec]. Both codecs produce the same bytes, so the nodes of a cluster may use
 // different ones.
 const (
-	// CodecProto uses the generated message type and the stock protobuf marshaler.
+	// CodecProto is what a user of grpc-go gets: the generated messages, the stock protobuf codec and
+	// grpc-go's default buffer pool.
 	CodecProto = "proto"
-	// CodecZeroCopy passes the data of large entries to gRPC without copying it.
+	// CodecZeroCopy passes the data of large entries to gRPC without copying it, and copies received
+	// data once. Its buffer pool has finer size classes than grpc-go's, and does not zero buffers.
 	CodecZeroCopy = "zero-copy"
 )
 

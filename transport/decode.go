@@ -54,14 +54,25 @@ func decodeFrame(head []byte, tail [][]byte, f *frame) error {
 		return r.err
 	case r.tailLen > 0:
 		return fmt.Errorf("%w: the fragment is not the last field", errMalformed)
-	case len(f.Header) > MinReceiveLimit:
-		return fmt.Errorf("%w: header of %d bytes exceeds the maximum of %d", errMalformed, len(f.Header), MinReceiveLimit)
-	case entryCount > 0 && hasFragment:
-		return fmt.Errorf("%w: it has both entries and a fragment", errMalformed)
-	case entryCount == 0:
-		return nil
+	}
+	if err := checkLayout(f, entryCount, hasFragment); err != nil || entryCount == 0 {
+		return err
 	}
 	return decodeEntries(head, entryCount, f)
+}
+
+// checkLayout checks what the schema of a frame cannot express. Both codecs call it, possibly before
+// they have decoded the entries.
+func checkLayout(f *frame, entryCount int, hasFragment bool) error {
+	switch {
+	case len(f.Header) > MinReceiveLimit:
+		return fmt.Errorf("%w: header of %d bytes exceeds the maximum of %d", errMalformed, len(f.Header), MinReceiveLimit)
+	case hasFragment && entryCount > 0:
+		return fmt.Errorf("%w: it has both entries and a fragment", errMalformed)
+	case hasFragment && f.Fragment.Total == 0:
+		return fmt.Errorf("%w: fragment has a total size of 0", errMalformed)
+	}
+	return nil
 }
 
 func decodeFragment(r fieldReader, tail [][]byte, f *fragment) error {
@@ -77,9 +88,6 @@ func decodeFragment(r fieldReader, tail [][]byte, f *fragment) error {
 				f.Data = append([][]byte{r.bytes}, tail...)
 			}
 		}
-	}
-	if r.err == nil && f.Total == 0 {
-		return fmt.Errorf("%w: fragment has a total size of 0", errMalformed)
 	}
 	return r.err
 }

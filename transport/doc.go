@@ -7,9 +7,7 @@
 //	t := transport.New(cfg, handler)
 //	defer t.Close()
 //
-//	options := append(t.ServerOptions(),
-//		grpc.MaxRecvMsgSize(cfg.MaxMessageSize),
-//		experimental.BufferPool(transport.BufferPool()))
+//	options := append(t.ServerOptions(), grpc.MaxRecvMsgSize(cfg.MaxMessageSize))
 //	server := grpc.NewServer(options...)
 //	t.Register(server)
 //	go server.Serve(listener)
@@ -93,8 +91,8 @@
 //
 // # Untrusted input
 //
-// The receiver checks the sender and every declared size before it allocates memory in proportion
-// to that size. Memory for fragments and snapshots is bounded per sender and in total. Messages
+// With either codec, the receiver checks the sender and every declared size before it allocates
+// memory in proportion to that size. Memory for fragments and snapshots is bounded per sender and in total. Messages
 // that would make Raft panic or corrupt its state never reach the handler.
 //
 // # Guide to the source
@@ -108,11 +106,11 @@
 //	lane            lane.go              drains the queue, and for each message:
 //	  split         split.go             splits it into frames that fit the peer's limit
 //	  frameSender   sender.go            sends them on the stream or in unary RPCs
-//	  encoder       encode.go, codec.go  encodes them without copying large entries
+//	  peerCodec     codec*.go, encode.go encodes them
 //	connection      connection.go        dials and performs the handshake
 //	  link          link.go              simulates latency and bandwidth, if configured
 //	------------------------------------ network ------------------------------------
-//	decodeFrame     decode.go            decodes the frame
+//	peerCodec       codec*.go, decode.go decodes the frame
 //	receiveStream   receive.go           checks the sender
 //	  reassembler   reassemble.go        joins the fragments of an entry
 //	  validation    validate.go          rejects messages that Raft cannot handle

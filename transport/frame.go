@@ -14,8 +14,8 @@ const MinReceiveLimit = 512
 // an append, or a fragment of one entry. split creates frames, a lane fills in their envelope, and
 // a codec encodes them.
 //
-// frame mirrors the generated transportv1.Frame, but refers to entries instead of holding encoded
-// copies of them.
+// frame mirrors the generated transportv1.Frame, but refers to Raft's entries, and its fragment need
+// not be contiguous in memory.
 type frame struct {
 	// The envelope.
 	Sequence uint64 // starts at 1 in each epoch

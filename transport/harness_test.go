@@ -17,13 +17,13 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/testutil"
+	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
 // fakeNode is a Handler that records what the transport reports to it.
@@ -212,7 +212,8 @@ func (w *wireStats) HandleRPC(_ context.Context, s stats.RPCStats) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.largest = max(w.largest, in.Length)
-		if _, isFrame := in.Payload.(*incomingFrame); isFrame {
+		switch in.Payload.(type) {
+		case *incomingFrame, *transportv1.Frame:
 			w.frames++
 		}
 	}
@@ -287,14 +288,13 @@ func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *te
 	cfg.Logger = slog.New(slog.NewTextHandler(s.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	window := int32(cmp.Or(cfg.GRPCWindow, 1<<20))
 	s.transport = New(cfg, node)
-	s.grpc = grpc.NewServer(
+	s.grpc = grpc.NewServer(append(s.transport.ServerOptions(),
 		grpc.MaxRecvMsgSize(cfg.MaxMessageSize),
 		grpc.StatsHandler(s.wire),
-		experimental.BufferPool(bufferPool),
-		grpc.ForceServerCodecV2(frameCodec{}),
 		grpc.StaticStreamWindowSize(window),
 		grpc.StaticConnWindowSize(window),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
+	)...)
 	s.transport.Register(s.grpc)
 	serving := make(chan struct{})
 	go func() {

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -18,20 +19,29 @@ import (
 // use after free makes tests fail. Benchmarks run without poisoning.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	ConfigureGRPC()
+	RegisterCompressors()
 	if flag.Lookup("test.bench").Value.String() == "" {
-		bufferPool = poisoningPool{bufferPool}
-		experimental.SetDefaultBufferPool(poisoningPool{mem.DefaultBufferPool()})
+		bufferPool = &poisoningPool{BufferPool: bufferPool}
+		experimental.SetDefaultBufferPool(&poisoningPool{BufferPool: mem.DefaultBufferPool()})
 	}
 	goleak.VerifyTestMain(m)
 }
 
-// poisoningPool overwrites the buffers that are returned to it.
-type poisoningPool struct{ mem.BufferPool }
+// poisoningPool overwrites the buffers that are returned to it, and counts the bytes that it hands out.
+type poisoningPool struct {
+	mem.BufferPool
 
-func (p poisoningPool) Put(b *[]byte) {
+	bytesTaken atomic.Int64
+}
+
+func (p *poisoningPool) Get(length int) *[]byte {
+	p.bytesTaken.Add(int64(length))
+	return p.BufferPool.Get(length)
+}
+
+func (p *poisoningPool) Put(b *[]byte) {
 	all := (*b)[:cap(*b)]
-	all[0] = 0xdb
+	copy(all, []byte{0xdb})
 	for n := 1; n < len(all); n *= 2 { // a loop over single bytes is slow under the race detector
 		copy(all[n:], all[:n])
 	}
@@ -79,20 +89,23 @@ func frameSize(m *pb.Message) int {
 	return f.encodedSize()
 }
 
-// decodeInPieces decodes a frame as if gRPC had received it in buffers of n bytes. It also returns
-// the frame's message, which has no entries if the frame carries a fragment.
-func decodeInPieces(b []byte, n int) (f frame, m *pb.Message, err error) {
+// decodeInPieces decodes a frame with codec=zero-copy; see decodeWith.
+func decodeInPieces(b []byte, n int) (frame, *pb.Message, error) {
+	return decodeWith(codecs[CodecZeroCopy], b, n)
+}
+
+// decodeWith decodes a frame as if gRPC had received it in buffers of n bytes. It also returns the
+// frame's message, which has no entries if the frame carries a fragment.
+func decodeWith(codec peerCodec, b []byte, n int) (f frame, m *pb.Message, err error) {
 	var arrived mem.BufferSlice
 	for part := range slices.Chunk(b, n) {
-		arrived = append(arrived, mem.Copy(part, bufferPool))
+		arrived = append(arrived, mem.Copy(part, codec.pool()))
 	}
 	in := new(incomingFrame)
 	defer in.release()
-	err = frameCodec{}.Unmarshal(arrived, in)
+	err = codec.receiveFrame(func(v any) error { return codec.Unmarshal(arrived, v) }, in)
 	arrived.Free() // as gRPC does
-	if err == nil {
-		err = decodeFrame(in.head, in.tail, &f)
-	}
+	f = in.frame
 	if err == nil {
 		m, err = decodeHeader(&f)
 	}

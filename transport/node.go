@@ -14,6 +14,7 @@ type localNode struct {
 	selfID   uint64
 	cfg      Config
 	chunking ChunkingStrategy
+	codec    peerCodec
 	handler  Handler
 	log      *slog.Logger
 
@@ -34,6 +35,7 @@ func newLocalNode(cfg Config, h Handler) *localNode {
 		selfID:          h.Identity().NodeID,
 		cfg:             cfg,
 		chunking:        LookupChunking(cfg.Chunking),
+		codec:           codecs[cfg.Codec],
 		handler:         h,
 		log:             cfg.Logger,
 		handshakes:      handshakeTable{byNode: make(map[uint64]handshake)},

@@ -15,21 +15,22 @@ import (
 	"raftlab/transport/auth"
 )
 
-// sendHandler serves the Send RPC. It replaces the generated handler, which would unmarshal the
-// request into the generated message type.
+// sendHandler serves the Send RPC. It replaces the generated handler, so that the node's codec
+// chooses the type of the request.
 //
 //nolint:revive // gRPC dictates the order of the parameters
 func sendHandler(
 	srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor,
 ) (any, error) {
+	s := srv.(service)
 	in := new(incomingFrame)
 	defer in.release()
 	disableResponseCompression(ctx)
-	if err := decode(in); err != nil {
+	if err := s.codec.receiveFrame(decode, in); err != nil {
 		return nil, err
 	}
 
-	handle := func(ctx context.Context, _ any) (any, error) { return srv.(service).receiveUnary(ctx, in) }
+	handle := func(ctx context.Context, _ any) (any, error) { return s.receiveUnary(ctx, &in.frame) }
 	if interceptor == nil {
 		return handle(ctx, in)
 	}
@@ -38,21 +39,17 @@ func sendHandler(
 }
 
 // receiveUnary processes the frame of one Send call.
-func (t *Transport) receiveUnary(ctx context.Context, in *incomingFrame) (*transportv1.FrameAck, error) {
+func (t *Transport) receiveUnary(ctx context.Context, f *frame) (*transportv1.FrameAck, error) {
 	if !t.tryAddGoroutine() {
 		return nil, errStopping
 	}
 	defer t.wg.Done()
 
-	var f frame
-	if err := decodeFrame(in.head, in.tail, &f); err != nil {
-		return nil, invalidArgument(err)
-	}
-	clusterID, err := t.checkEnvelope(ctx, &f)
+	clusterID, err := t.checkEnvelope(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.deliver(clusterID, &f, time.Now()); err != nil {
+	if err := t.deliver(clusterID, f, time.Now()); err != nil {
 		return nil, t.reject(f.From, err)
 	}
 	return new(transportv1.FrameAck), nil
@@ -89,7 +86,7 @@ type acker struct {
 func (a *acker) onDelivered(f *frame, receivedAt time.Time) error {
 	a.delivered = f.Sequence
 	a.frames++
-	a.bytes += f.size
+	a.bytes += f.encodedSize()
 	if a.frames < ackAfterFrames && a.bytes < ackAfterBytes && receivedAt.Sub(a.lastAck) < ackInterval {
 		return nil
 	}
@@ -116,19 +113,16 @@ func (t *Transport) receiveStream(stream grpc.ServerStream) error {
 		return err
 	}
 
-	var (
-		f frame
-		// The first frame binds the stream to one sender, epoch and cluster.
-		from, epoch, clusterID uint64
-	)
+	// The first frame binds the stream to one sender, epoch and cluster.
+	var from, epoch, clusterID uint64
 	acks := &acker{stream: stream}
+	recv := stream.RecvMsg
 	in := new(incomingFrame)
 	defer in.release()
 	defer func() { t.reassembler.endEpoch(from, epoch) }()
 
 	for {
-		in.release()
-		err := stream.RecvMsg(in)
+		err := t.codec.receiveFrame(recv, in)
 		if err != nil {
 			if acks.delivered != acks.acked {
 				// If the stream still works, this tells the sender which frame was rejected.
@@ -140,12 +134,10 @@ func (t *Transport) receiveStream(stream grpc.ServerStream) error {
 			return err
 		}
 		receivedAt := time.Now()
-		if err := decodeFrame(in.head, in.tail, &f); err != nil {
-			return invalidArgument(err)
-		}
+		f := &in.frame
 
 		if from == 0 {
-			if clusterID, err = t.checkEnvelope(stream.Context(), &f); err != nil {
+			if clusterID, err = t.checkEnvelope(stream.Context(), f); err != nil {
 				return err
 			}
 			from = f.From
@@ -156,10 +148,10 @@ func (t *Transport) receiveStream(stream grpc.ServerStream) error {
 				f.From, f.Epoch, from, epoch)
 		}
 
-		if err := t.deliver(clusterID, &f, receivedAt); err != nil {
+		if err := t.deliver(clusterID, f, receivedAt); err != nil {
 			return t.reject(f.From, err)
 		}
-		if err := acks.onDelivered(&f, receivedAt); err != nil {
+		if err := acks.onDelivered(f, receivedAt); err != nil {
 			return err
 		}
 	}

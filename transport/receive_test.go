@@ -72,9 +72,11 @@ func TestRejectionLogIsRateLimited(t *testing.T) {
 	assert.Equal(t, 1, n, "log lines")
 }
 
-func TestHostileFrames(t *testing.T) {
+func TestHostileFrames(t *testing.T) { forEachCodec(t, testHostileFrames) }
+
+func testHostileFrames(t *testing.T, codec string) {
 	testutil.SkipIfShort(t)
-	b := startServer(t, 2, Config{})
+	b := startServer(t, 2, Config{Codec: codec})
 	c := newRawClient(t, b)
 	vote := encodeHeader(&pb.Message{
 		Type: pb.MsgVote.Enum(),
@@ -114,6 +116,11 @@ func TestHostileFrames(t *testing.T) {
 		{
 			name:  "malformed header",
 			frame: &transportv1.Frame{From: 1, To: 2, Epoch: 5, Header: []byte{0xff}},
+			code:  codes.InvalidArgument,
+		},
+		{
+			name:  "empty fragment",
+			frame: &transportv1.Frame{From: 1, To: 2, Epoch: 5, Header: vote, Fragment: &transportv1.Fragment{}},
 			code:  codes.InvalidArgument,
 		},
 		{name: "MsgHup", frame: &transportv1.Frame{From: 1, To: 2, Epoch: 5, Header: hup}, code: codes.PermissionDenied},
@@ -185,7 +192,11 @@ func TestHostileFrames(t *testing.T) {
 
 // A stream that ends with an error releases its partial entry.
 func TestRejectedStreamFreesPartialEntry(t *testing.T) {
-	b := startServer(t, 2, Config{})
+	forEachCodec(t, testRejectedStreamFreesPartialEntry)
+}
+
+func testRejectedStreamFreesPartialEntry(t *testing.T, codec string) {
+	b := startServer(t, 2, Config{Codec: codec})
 	c := newRawClient(t, b)
 	mustHandshake(t, c, 100)
 	frames, err := split(ChunkingFragment, nil, appendMessage(5, 5000), 1024)
@@ -206,8 +217,10 @@ func TestRejectedStreamFreesPartialEntry(t *testing.T) {
 }
 
 // A lost fragment loses its message, which Raft retransmits, but leaks no memory.
-func TestLostFragment(t *testing.T) {
-	b := startServer(t, 2, Config{})
+func TestLostFragment(t *testing.T) { forEachCodec(t, testLostFragment) }
+
+func testLostFragment(t *testing.T, codec string) {
+	b := startServer(t, 2, Config{Codec: codec})
 	c := newRawClient(t, b)
 	m := appendMessage(5, 5000)
 	frames, err := split(ChunkingFragment, nil, m, 1024)

@@ -44,14 +44,6 @@ func newFrameSender(ctx context.Context, c *connection) (frameSender, error) {
 	return stream, nil
 }
 
-// grpcMessage returns the value that gRPC should marshal for f, which depends on Config.Codec.
-func (c *connection) grpcMessage(f *frame) any {
-	if c.cfg.Codec == CodecProto {
-		return toProtoFrame(f)
-	}
-	return f
-}
-
 // sendTimeSlots is the number of recent frames whose send time a streamSender remembers.
 const sendTimeSlots = 256
 
@@ -104,7 +96,7 @@ func (s *streamSender) send(f *frame) error {
 	s.sendTimes[f.Sequence%sendTimeSlots].Store(int64(time.Since(s.start)))
 	s.lastSent.Store(f.Sequence)
 
-	err := s.stream.SendMsg(s.conn.grpcMessage(f))
+	err := s.stream.SendMsg(s.conn.codec.frameMessage(f))
 	if errors.Is(err, io.EOF) {
 		// The stream has failed, and gRPC reports the cause only to the receiving side.
 		<-s.stopped
@@ -182,7 +174,7 @@ func (u unarySender) send(f *frame) error {
 
 	start := time.Now()
 	err = conn.Invoke(ctx, transportv1.RaftTransport_Send_FullMethodName,
-		u.conn.grpcMessage(f), new(transportv1.FrameAck), grpc.StaticMethod())
+		u.conn.codec.frameMessage(f), new(transportv1.FrameAck), grpc.StaticMethod())
 	if err != nil {
 		if status.Code(err) == codes.Unavailable {
 			u.conn.reset()

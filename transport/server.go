@@ -7,17 +7,19 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/status"
 
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-// ServerOptions returns the codec and decompression options that the peer port's server requires.
-// The caller must also set the server's receive limit to [Config.MaxMessageSize], and should give
-// it the [BufferPool].
+// ServerOptions returns the options that the peer port's server requires: its codec, its buffer pool
+// and its decompressor. The caller must also set the server's receive limit to [Config.MaxMessageSize].
 func (t *Transport) ServerOptions() []grpc.ServerOption {
-	// The service decodes frames itself, so it needs its own codec whichever one a client names.
-	options := []grpc.ServerOption{grpc.ForceServerCodecV2(frameCodec{})}
+	options := []grpc.ServerOption{
+		grpc.ForceServerCodecV2(t.codec), // whichever codec the peer names
+		experimental.BufferPool(t.codec.pool()),
+	}
 	if c := compressors[t.cfg.Compression]; c != nil && encoding.GetCompressor(c.name) == nil {
 		decompressor := legacyDecompressor{compressor: c, limit: int64(t.cfg.MaxMessageSize)}
 		options = append(options, grpc.RPCDecompressor(decompressor)) //nolint:staticcheck // see compressionOption

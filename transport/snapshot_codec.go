@@ -36,15 +36,15 @@ func checksum(parts ...[]byte) uint32 {
 	return crc
 }
 
-// outgoingChunk is a SnapshotFrame with data, which frameCodec encodes without copying the data.
+// outgoingChunk is a SnapshotFrame with data.
 type outgoingChunk struct {
 	offset uint64
 	data   *[]byte // from bufferPool
 	isLast bool
 }
 
-// encode may be called only once, because the result owns the data. gRPC returns it to the pool
-// when it has been sent.
+// encode does not copy the data. It may be called only once, because the result owns the data, which
+// gRPC returns to the pool when it has been sent.
 func (c *outgoingChunk) encode() mem.BufferSlice {
 	prefix := appendFixed64(make([]byte, 0, maxChunkPrefixSize), chunkFieldOffset, c.offset)
 	prefix = appendLength(prefix, chunkFieldData, len(*c.data))
@@ -57,8 +57,8 @@ func (c *outgoingChunk) encode() mem.BufferSlice {
 	return mem.BufferSlice{mem.SliceBuffer(prefix), mem.NewBuffer(c.data, bufferPool), mem.SliceBuffer(suffix)}
 }
 
-// incomingChunk is a SnapshotFrame whose data stays in gRPC's buffers. It is valid until the next
-// call of decode or release.
+// incomingChunk is a received SnapshotFrame. With codec=zero-copy, its data stays in gRPC's buffers. It
+// is valid until the next chunk is received into it, or until it is released.
 type incomingChunk struct {
 	fields transportv1.SnapshotFrame // without the data
 	data   [][]byte                  // consecutive slices
@@ -75,9 +75,14 @@ func (c *incomingChunk) decode(encoded mem.BufferSlice) error {
 	if err := stockCodec.Unmarshal(encoded, &c.fields); err != nil {
 		return err
 	}
+	c.takeDataFromFields()
+	return nil
+}
+
+// takeDataFromFields completes a chunk whose fields the generated code has decoded.
+func (c *incomingChunk) takeDataFromFields() {
 	c.data = append(c.data, c.fields.GetData())
 	c.fields.Data = nil
-	return nil
 }
 
 // decodeInPlace reports false unless the frame consists of an optional offset, the data, and a few

@@ -19,7 +19,7 @@ func TestChunkCodec(t *testing.T) {
 			data := bufferPool.Get(size)
 			copy(*data, randomBytes(size, 1))
 			want := &transportv1.SnapshotFrame{Offset: uint64(size), Data: *data, Crc32C: checksum(*data), Last: isLast}
-			encoded, err := frameCodec{}.Marshal(&outgoingChunk{offset: want.GetOffset(), data: data, isLast: isLast})
+			encoded, err := zeroCopyCodec{}.Marshal(&outgoingChunk{offset: want.GetOffset(), data: data, isLast: isLast})
 			require.NoError(t, err)
 
 			got := &transportv1.SnapshotFrame{}
@@ -28,7 +28,7 @@ func TestChunkCodec(t *testing.T) {
 			require.LessOrEqual(t, size, maxSnapshotChunk(encoded.Len()+2), "the overhead is underestimated")
 
 			var chunk incomingChunk
-			require.NoError(t, frameCodec{}.Unmarshal(encoded, &chunk))
+			require.NoError(t, zeroCopyCodec{}.Unmarshal(encoded, &chunk))
 			if size > 0 {
 				require.Same(t, &(*data)[0], &chunk.data[0][0], "%d bytes were copied", size)
 			}

@@ -32,6 +32,7 @@ var errSnapshotNotNeeded = errors.New("snapshot is not needed")
 type snapshotReceiver struct {
 	snapshotStream
 
+	codec    peerCodec
 	timeout  time.Duration
 	watchdog *time.Timer   // ends the RPC when it fires
 	chunk    incomingChunk // the latest frame
@@ -42,7 +43,7 @@ type snapshotReceiver struct {
 func (r *snapshotReceiver) next() (*incomingChunk, error) {
 	r.watchdog.Reset(r.timeout)
 	defer r.watchdog.Stop()
-	err := r.RecvMsg(&r.chunk)
+	err := r.codec.receiveChunk(r.RecvMsg, &r.chunk)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = streamError{err}
 	}
@@ -58,7 +59,7 @@ func (s service) Snapshot(stream snapshotStream) error {
 	watchdog := time.AfterFunc(timeout, func() {
 		cancel(status.Errorf(codes.DeadlineExceeded, "no snapshot chunk received for %v", timeout))
 	})
-	r := &snapshotReceiver{snapshotStream: stream, timeout: timeout, watchdog: watchdog}
+	r := &snapshotReceiver{snapshotStream: stream, codec: s.codec, timeout: timeout, watchdog: watchdog}
 
 	return s.serveStream(ctx, func() error {
 		defer r.chunk.release()

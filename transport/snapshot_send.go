@@ -317,7 +317,7 @@ func (t *snapshotTransfer) skip(p []byte) []byte {
 	return p[n:]
 }
 
-// sendChunk sends the current chunk, whose buffer then belongs to gRPC.
+// sendChunk sends the current chunk, whose buffer then belongs to the codec.
 func (t *snapshotTransfer) sendChunk(isLast bool) error {
 	chunk := &outgoingChunk{offset: t.offset, data: t.chunk, isLast: isLast}
 	size := len(*t.chunk)
@@ -327,7 +327,7 @@ func (t *snapshotTransfer) sendChunk(isLast bool) error {
 	}
 	t.onProgress()
 
-	if err := t.send(chunk); err != nil {
+	if err := t.codec.sendChunk(t.send, chunk); err != nil {
 		return err
 	}
 	t.counters.SnapshotBytesSent.Add(uint64(size))

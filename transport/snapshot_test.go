@@ -24,11 +24,12 @@ import (
 
 func defaultSnapshotMessage() *pb.Message { return snapshotMessage(func(*pb.SnapshotMetadata) {}) }
 
+// Snapshots of any size arrive intact, whichever codecs the sender and the receiver use.
 func TestSnapshot(t *testing.T) {
-	forEachLayout(t, func(t *testing.T, cfg Config) {
-		cfg.MaxMessageSize = 4096
-		cfg.ChunkSize = 4096
-		a, b := startPair(t, cfg)
+	forEachCodecPair(t, func(t *testing.T, sender, receiver string) {
+		a := startServer(t, 1, Config{Codec: sender, MaxMessageSize: 4096})
+		b := startServer(t, 2, Config{Codec: receiver, MaxMessageSize: 4096})
+		connect(t, a, b)
 		chunk := maxSnapshotChunk(4096)
 		for i, size := range []int{0, 1, chunk - 1, chunk, chunk + 1, 16 * 4096, 3 << 20} {
 			a.snapshot = randomBytes(size, uint64(i))
@@ -149,8 +150,10 @@ func TestResetPeerReleasesWhatASlowPeerHolds(t *testing.T) {
 	})
 }
 
-func TestHostileSnapshots(t *testing.T) {
-	b := startServer(t, 2, Config{})
+func TestHostileSnapshots(t *testing.T) { forEachCodec(t, testHostileSnapshots) }
+
+func testHostileSnapshots(t *testing.T, codec string) {
+	b := startServer(t, 2, Config{Codec: codec})
 	c := newRawClient(t, b)
 	mustHandshake(t, c, 5)
 	message, err := proto.Marshal(defaultSnapshotMessage())

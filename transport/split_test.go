@@ -44,6 +44,9 @@ func roundTrip(t testing.TB, frames []frame, limit int) []*pb.Message {
 		f, m, err := decodeInPieces(b, 1+i%700)
 		require.NoError(t, err)
 		require.True(t, proto.Equal(toProtoFrame(&f), toProtoFrame(&frames[i])), "frame %d arrived as %+v", i, f)
+		stock, _, err := decodeWith(codecs[CodecProto], b, len(b))
+		require.NoError(t, err)
+		require.True(t, proto.Equal(toProtoFrame(&stock), toProtoFrame(&f)), "codec=proto decodes frame %d differently", i)
 		if f.Fragment.Total > 0 {
 			m, err = r.addFragment(&f, m, time.Unix(0, 0))
 			require.NoError(t, err)

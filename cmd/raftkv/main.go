@@ -79,7 +79,7 @@ func (o *globalOptions) logger(w io.Writer) *slog.Logger {
 }
 
 func main() {
-	transport.ConfigureGRPC()
+	transport.RegisterCompressors()
 	stderr := newLogWriter(os.Stderr)
 	code := run(cli.SignalContext(), os.Args[1:], os.Stdin, os.Stdout, stderr)
 	stderr.close()

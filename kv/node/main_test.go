@@ -13,7 +13,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	transport.ConfigureGRPC() // as raftkv does
+	transport.RegisterCompressors() // as raftkv does
 	goleak.VerifyTestMain(m)
 }
 

@@ -137,7 +137,7 @@ func TestValuesDoNotCompress(t *testing.T) {
 
 // TestValueCompressibility compresses messages of many values as gRPC does between nodes.
 func TestValueCompressibility(t *testing.T) {
-	transport.ConfigureGRPC() // registers the compressors
+	transport.RegisterCompressors() // registers the compressors
 	for _, name := range []string{"gzip", "zstd"} {
 		for _, size := range []int{256, 1000, 4 << 10, 64 << 10, 1 << 20} {
 			for _, want := range []float64{0, 0.1, 0.3, 0.5, 0.9, 1} {

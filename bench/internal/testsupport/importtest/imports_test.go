@@ -23,6 +23,7 @@ import (
 	_ "raftlab/bench/internal/study/all"
 	_ "raftlab/bench/internal/testsupport/clustertest"
 	_ "raftlab/bench/target"
+	"raftlab/internal/bufpool"
 	_ "raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
@@ -45,7 +46,7 @@ func runtimeSettings() map[string]uint64 {
 // assertNothingRegistered checks the global registries of gRPC, net/http and Prometheus.
 func assertNothingRegistered(t *testing.T) {
 	t.Helper()
-	assert.NotSame(t, transport.BufferPool(), mem.DefaultBufferPool(), "gRPC's default buffer pool")
+	assert.NotSame(t, bufpool.Shared, mem.DefaultBufferPool(), "gRPC's default buffer pool")
 	assert.Nil(t, encoding.GetCodecV2("raftlab-frame"))
 	assert.Nil(t, encoding.GetCompressor(transport.CompressionGzip))
 	assert.Nil(t, encoding.GetCompressor(transport.CompressionZstd))

@@ -227,9 +227,8 @@ type Frame struct {
 	From uint64 `protobuf:"fixed64,3,opt,name=from,proto3" json:"from,omitempty"`
 	To   uint64 `protobuf:"fixed64,4,opt,name=to,proto3" json:"to,omitempty"`
 	// A raftpb.Message without its entries.
-	Header []byte `protobuf:"bytes,5,opt,name=header,proto3" json:"header,omitempty"`
-	// Encoded raftpb.Entry values.
-	Entries [][]byte `protobuf:"bytes,6,rep,name=entries,proto3" json:"entries,omitempty"`
+	Header  []byte   `protobuf:"bytes,5,opt,name=header,proto3" json:"header,omitempty"`
+	Entries []*Entry `protobuf:"bytes,6,rep,name=entries,proto3" json:"entries,omitempty"`
 	// Set if this frame carries a fragment of one entry. In this case entries
 	// is empty, and only the first fragment has a header. Fields are encoded in
 	// order, so that the fragment's data comes last.
@@ -303,7 +302,7 @@ func (x *Frame) GetHeader() []byte {
 	return nil
 }
 
-func (x *Frame) GetEntries() [][]byte {
+func (x *Frame) GetEntries() []*Entry {
 	if x != nil {
 		return x.Entries
 	}
@@ -313,6 +312,76 @@ func (x *Frame) GetEntries() [][]byte {
 func (x *Frame) GetFragment() *Fragment {
 	if x != nil {
 		return x.Fragment
+	}
+	return nil
+}
+
+// Entry has the same encoding as raftpb.Entry.
+type Entry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A raftpb.EntryType.
+	Type          *int32  `protobuf:"varint,1,opt,name=type,proto3,oneof" json:"type,omitempty"`
+	Term          *uint64 `protobuf:"varint,2,opt,name=term,proto3,oneof" json:"term,omitempty"`
+	Index         *uint64 `protobuf:"varint,3,opt,name=index,proto3,oneof" json:"index,omitempty"`
+	Data          []byte  `protobuf:"bytes,4,opt,name=data,proto3,oneof" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Entry) Reset() {
+	*x = Entry{}
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Entry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Entry) ProtoMessage() {}
+
+func (x *Entry) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Entry.ProtoReflect.Descriptor instead.
+func (*Entry) Descriptor() ([]byte, []int) {
+	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Entry) GetType() int32 {
+	if x != nil && x.Type != nil {
+		return *x.Type
+	}
+	return 0
+}
+
+func (x *Entry) GetTerm() uint64 {
+	if x != nil && x.Term != nil {
+		return *x.Term
+	}
+	return 0
+}
+
+func (x *Entry) GetIndex() uint64 {
+	if x != nil && x.Index != nil {
+		return *x.Index
+	}
+	return 0
+}
+
+func (x *Entry) GetData() []byte {
+	if x != nil {
+		return x.Data
 	}
 	return nil
 }
@@ -331,7 +400,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[3]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -343,7 +412,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[3]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -356,7 +425,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{3}
+	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Fragment) GetOffset() uint64 {
@@ -388,7 +457,7 @@ type FrameAck struct {
 
 func (x *FrameAck) Reset() {
 	*x = FrameAck{}
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[4]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +469,7 @@ func (x *FrameAck) String() string {
 func (*FrameAck) ProtoMessage() {}
 
 func (x *FrameAck) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[4]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +482,7 @@ func (x *FrameAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameAck.ProtoReflect.Descriptor instead.
 func (*FrameAck) Descriptor() ([]byte, []int) {
-	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{4}
+	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{5}
 }
 
 // Control acknowledges frames on a Channel. It returns the last received sequence,
@@ -429,7 +498,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[5]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +510,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[5]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +523,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{5}
+	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Control) GetEchoSequence() uint64 {
@@ -488,7 +557,7 @@ type SnapshotFrame struct {
 
 func (x *SnapshotFrame) Reset() {
 	*x = SnapshotFrame{}
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[6]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -500,7 +569,7 @@ func (x *SnapshotFrame) String() string {
 func (*SnapshotFrame) ProtoMessage() {}
 
 func (x *SnapshotFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[6]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -513,7 +582,7 @@ func (x *SnapshotFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFrame.ProtoReflect.Descriptor instead.
 func (*SnapshotFrame) Descriptor() ([]byte, []int) {
-	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{6}
+	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SnapshotFrame) GetOffer() *SnapshotOffer {
@@ -564,7 +633,7 @@ type SnapshotOffer struct {
 
 func (x *SnapshotOffer) Reset() {
 	*x = SnapshotOffer{}
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[7]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -576,7 +645,7 @@ func (x *SnapshotOffer) String() string {
 func (*SnapshotOffer) ProtoMessage() {}
 
 func (x *SnapshotOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[7]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -589,7 +658,7 @@ func (x *SnapshotOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotOffer.ProtoReflect.Descriptor instead.
 func (*SnapshotOffer) Descriptor() ([]byte, []int) {
-	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{7}
+	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnapshotOffer) GetFrom() uint64 {
@@ -635,7 +704,7 @@ type SnapshotAck struct {
 
 func (x *SnapshotAck) Reset() {
 	*x = SnapshotAck{}
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[8]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +716,7 @@ func (x *SnapshotAck) String() string {
 func (*SnapshotAck) ProtoMessage() {}
 
 func (x *SnapshotAck) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[8]
+	mi := &file_raftlab_transport_v1_transport_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +729,7 @@ func (x *SnapshotAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAck.ProtoReflect.Descriptor instead.
 func (*SnapshotAck) Descriptor() ([]byte, []int) {
-	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{8}
+	return file_raftlab_transport_v1_transport_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SnapshotAck) GetOffset() uint64 {
@@ -699,15 +768,24 @@ const file_raftlab_transport_v1_transport_proto_rawDesc = "" +
 	"cluster_id\x18\x02 \x01(\x06R\tclusterId\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\x04R\x04node\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x06R\vincarnation\x12.\n" +
-	"\x13receive_limit_bytes\x18\x05 \x01(\x04R\x11receiveLimitBytes\"\xcb\x01\n" +
+	"\x13receive_limit_bytes\x18\x05 \x01(\x04R\x11receiveLimitBytes\"\xe8\x01\n" +
 	"\x05Frame\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x06R\bsequence\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x06R\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\x06R\x02to\x12\x16\n" +
-	"\x06header\x18\x05 \x01(\fR\x06header\x12\x18\n" +
-	"\aentries\x18\x06 \x03(\fR\aentries\x12:\n" +
-	"\bfragment\x18\a \x01(\v2\x1e.raftlab.transport.v1.FragmentR\bfragment\"L\n" +
+	"\x06header\x18\x05 \x01(\fR\x06header\x125\n" +
+	"\aentries\x18\x06 \x03(\v2\x1b.raftlab.transport.v1.EntryR\aentries\x12:\n" +
+	"\bfragment\x18\a \x01(\v2\x1e.raftlab.transport.v1.FragmentR\bfragment\"\x92\x01\n" +
+	"\x05Entry\x12\x17\n" +
+	"\x04type\x18\x01 \x01(\x05H\x00R\x04type\x88\x01\x01\x12\x17\n" +
+	"\x04term\x18\x02 \x01(\x04H\x01R\x04term\x88\x01\x01\x12\x19\n" +
+	"\x05index\x18\x03 \x01(\x04H\x02R\x05index\x88\x01\x01\x12\x17\n" +
+	"\x04data\x18\x04 \x01(\fH\x03R\x04data\x88\x01\x01B\a\n" +
+	"\x05_typeB\a\n" +
+	"\x05_termB\b\n" +
+	"\x06_indexB\a\n" +
+	"\x05_data\"L\n" +
 	"\bFragment\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x06R\x06offset\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x06R\x05total\x12\x12\n" +
@@ -750,34 +828,36 @@ func file_raftlab_transport_v1_transport_proto_rawDescGZIP() []byte {
 	return file_raftlab_transport_v1_transport_proto_rawDescData
 }
 
-var file_raftlab_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_raftlab_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_raftlab_transport_v1_transport_proto_goTypes = []any{
 	(*HelloRequest)(nil),  // 0: raftlab.transport.v1.HelloRequest
 	(*HelloResponse)(nil), // 1: raftlab.transport.v1.HelloResponse
 	(*Frame)(nil),         // 2: raftlab.transport.v1.Frame
-	(*Fragment)(nil),      // 3: raftlab.transport.v1.Fragment
-	(*FrameAck)(nil),      // 4: raftlab.transport.v1.FrameAck
-	(*Control)(nil),       // 5: raftlab.transport.v1.Control
-	(*SnapshotFrame)(nil), // 6: raftlab.transport.v1.SnapshotFrame
-	(*SnapshotOffer)(nil), // 7: raftlab.transport.v1.SnapshotOffer
-	(*SnapshotAck)(nil),   // 8: raftlab.transport.v1.SnapshotAck
+	(*Entry)(nil),         // 3: raftlab.transport.v1.Entry
+	(*Fragment)(nil),      // 4: raftlab.transport.v1.Fragment
+	(*FrameAck)(nil),      // 5: raftlab.transport.v1.FrameAck
+	(*Control)(nil),       // 6: raftlab.transport.v1.Control
+	(*SnapshotFrame)(nil), // 7: raftlab.transport.v1.SnapshotFrame
+	(*SnapshotOffer)(nil), // 8: raftlab.transport.v1.SnapshotOffer
+	(*SnapshotAck)(nil),   // 9: raftlab.transport.v1.SnapshotAck
 }
 var file_raftlab_transport_v1_transport_proto_depIdxs = []int32{
-	3, // 0: raftlab.transport.v1.Frame.fragment:type_name -> raftlab.transport.v1.Fragment
-	7, // 1: raftlab.transport.v1.SnapshotFrame.offer:type_name -> raftlab.transport.v1.SnapshotOffer
-	0, // 2: raftlab.transport.v1.RaftTransport.Hello:input_type -> raftlab.transport.v1.HelloRequest
-	2, // 3: raftlab.transport.v1.RaftTransport.Send:input_type -> raftlab.transport.v1.Frame
-	2, // 4: raftlab.transport.v1.RaftTransport.Channel:input_type -> raftlab.transport.v1.Frame
-	6, // 5: raftlab.transport.v1.RaftTransport.Snapshot:input_type -> raftlab.transport.v1.SnapshotFrame
-	1, // 6: raftlab.transport.v1.RaftTransport.Hello:output_type -> raftlab.transport.v1.HelloResponse
-	4, // 7: raftlab.transport.v1.RaftTransport.Send:output_type -> raftlab.transport.v1.FrameAck
-	5, // 8: raftlab.transport.v1.RaftTransport.Channel:output_type -> raftlab.transport.v1.Control
-	8, // 9: raftlab.transport.v1.RaftTransport.Snapshot:output_type -> raftlab.transport.v1.SnapshotAck
-	6, // [6:10] is the sub-list for method output_type
-	2, // [2:6] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: raftlab.transport.v1.Frame.entries:type_name -> raftlab.transport.v1.Entry
+	4, // 1: raftlab.transport.v1.Frame.fragment:type_name -> raftlab.transport.v1.Fragment
+	8, // 2: raftlab.transport.v1.SnapshotFrame.offer:type_name -> raftlab.transport.v1.SnapshotOffer
+	0, // 3: raftlab.transport.v1.RaftTransport.Hello:input_type -> raftlab.transport.v1.HelloRequest
+	2, // 4: raftlab.transport.v1.RaftTransport.Send:input_type -> raftlab.transport.v1.Frame
+	2, // 5: raftlab.transport.v1.RaftTransport.Channel:input_type -> raftlab.transport.v1.Frame
+	7, // 6: raftlab.transport.v1.RaftTransport.Snapshot:input_type -> raftlab.transport.v1.SnapshotFrame
+	1, // 7: raftlab.transport.v1.RaftTransport.Hello:output_type -> raftlab.transport.v1.HelloResponse
+	5, // 8: raftlab.transport.v1.RaftTransport.Send:output_type -> raftlab.transport.v1.FrameAck
+	6, // 9: raftlab.transport.v1.RaftTransport.Channel:output_type -> raftlab.transport.v1.Control
+	9, // 10: raftlab.transport.v1.RaftTransport.Snapshot:output_type -> raftlab.transport.v1.SnapshotAck
+	7, // [7:11] is the sub-list for method output_type
+	3, // [3:7] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_raftlab_transport_v1_transport_proto_init() }
@@ -785,13 +865,14 @@ func file_raftlab_transport_v1_transport_proto_init() {
 	if File_raftlab_transport_v1_transport_proto != nil {
 		return
 	}
+	file_raftlab_transport_v1_transport_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftlab_transport_v1_transport_proto_rawDesc), len(file_raftlab_transport_v1_transport_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
