@@ -24,7 +24,7 @@ func systems() []target.System {
 	natsSystem.CredentialsHint = natsCredentialsHint
 	natsSystem.SupportsRelay = true
 
-	const libraryUsage = " behind a minimal gRPC server, called with the unary-raw client"
+	const libraryUsage = " behind a minimal gRPC server, called with grpc-go"
 	return []target.System{
 		natsSystem,
 		newSystem("hashicorp", "hashicorp/raft"+libraryUsage, library("hashicorp"), options.Default[options.Hashicorp]()),

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/target"
-	"raftlab/internal/h2"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -98,9 +97,10 @@ func TestConnPool(t *testing.T) {
 		endpoints = append(endpoints, l.Addr().String())
 		go func() { _ = server.Serve(counting) }() // until Stop
 	}
-	c := newConnPool(endpoints, 4)
+	c, err := newConnPool(endpoints, 4)
+	require.NoError(t, err)
 	defer func() { assert.NoError(t, c.Close()) }()
-	get := func(conn *h2.Client) error {
+	get := func(conn *grpc.ClientConn) error {
 		_, err := kvv1.NewKVClient(conn).Get(t.Context(), &kvv1.GetRequest{})
 		return err
 	}
