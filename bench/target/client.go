@@ -16,9 +16,6 @@ type Connection struct {
 	// Conns is the number of connections to spread the load over, if [System.SupportsConns] is set.
 	// Zero means one.
 	Conns int
-	// ConnsFixed is true if the user or the experiment has set Conns. Otherwise a [StreamLimiter]
-	// opens more connections if it needs them.
-	ConnsFixed bool
 	// External is true if the endpoints come from --endpoints. Credentials in the environment are
 	// meant for such a store only, not for servers that [System.Start] has launched.
 	External bool
@@ -77,14 +74,6 @@ type TextClient interface {
 	// NeedsText is called once after [System.Connect]. If it returns true, values have the same size
 	// as otherwise, but consist only of ASCII letters, digits, dashes and underscores.
 	NeedsText() bool
-}
-
-// StreamLimiter is an optional interface for a [Client] whose server may limit the calls in flight
-// per connection, as HTTP/2 does. Unless [Connection.ConnsFixed] is set, the client must open as
-// many connections as its calls need. The report has a note if the limit matters.
-type StreamLimiter interface {
-	// StreamLimit returns the limit, or 0 if it is unknown. It is called before Close.
-	StreamLimit() int
 }
 
 // NoteReporter is an optional interface for a [Client] that adds notes to the report.

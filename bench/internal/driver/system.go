@@ -109,11 +109,10 @@ func observedLeader(
 
 func (b systemBackend) NewClient(cfg ClientConfig) (Client, error) {
 	connection := target.Connection{
-		Endpoints:  cfg.Endpoints,
-		Settings:   cfg.SystemSettings,
-		Conns:      cfg.Conns,
-		ConnsFixed: cfg.ConnsFixed,
-		External:   cfg.External,
+		Endpoints: cfg.Endpoints,
+		Settings:  cfg.SystemSettings,
+		Conns:     cfg.Conns,
+		External:  cfg.External,
 	}
 	return newSystemClient(b.system, connection, cfg.ReadMode == client.ReadStale), nil
 }

@@ -449,7 +449,7 @@ func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 	c := clustertest.Start(t, cfg)
 	for _, remote := range []string{"", startGenerator(t, "127.0.0.1:0").Addr} {
 		run, _, err := tryExecute(t, "fixed: {topology: external, op: put, value-size: 2MiB, clients: 1}\n"+
-			"vary: {calls: [unary-raw, unary, batched]}\nmeasure: {warmup: 0s, duration: 1h}", func(o *options) {
+			"vary: {calls: [unary, batched]}\nmeasure: {warmup: 0s, duration: 1h}", func(o *options) {
 			o.Endpoints = c.Endpoints()
 			o.Generator = remote
 		})

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -265,15 +264,14 @@ func TestUnsupportedSettings(t *testing.T) {
 
 const briefMeasure = "measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n"
 
-// notedStore has a note about its connection, and allows two streams on it.
+// notedStore has a note about its connection.
 type notedStore struct {
 	*slowStore
 
 	puts *atomic.Int64
 }
 
-func (notedStore) Notes() []string  { return []string{"two leaders"} }
-func (notedStore) StreamLimit() int { return 2 }
+func (notedStore) Notes() []string { return []string{"two leaders"} }
 
 func (s notedStore) Put(ctx context.Context, key, value []byte) error {
 	s.puts.Add(1)
@@ -297,26 +295,6 @@ func TestConnectionNotesPrecedeTheLoad(t *testing.T) {
 	})
 	assert.Equal(t, []int64{0}, putsAtNote)
 	assert.Contains(t, run.Warnings.Strings(), "two leaders")
-}
-
-func TestStreamLimitIsNoted(t *testing.T) {
-	for settings, want := range map[string]string{
-		"clients: 5":           "opened more as needed, up to 3 for clients=5",
-		"clients: 5, conns: 2": "conns=2 limits clients=5 to 4 calls in flight",
-		"clients: 4, conns: 2": "",
-	} {
-		addSystem(t, target.System{
-			SupportsConns: true,
-			Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
-				assert.Equal(t, strings.Contains(settings, "conns"), c.ConnsFixed, settings)
-				return notedStore{slowStore: &slowStore{values: map[string][]byte{}}, puts: new(atomic.Int64)}, nil
-			},
-		})
-		run := execute(t, "name: x\nfixed: {target: mystore, op: put, "+settings+"}\n"+briefMeasure, nil)
-		warnings := run.Warnings.String()
-		assert.Contains(t, warnings, want)
-		assert.Equal(t, want != "", strings.Contains(warnings, "concurrent streams"), settings)
-	}
 }
 
 var errReset = errors.New("connection reset by peer")

@@ -61,7 +61,7 @@ func (g *loadSource) openTarget(options driver.Options) (tgt driver.Client, err 
 	asGenerator(context.Background(), func(context.Context) { tgt, err = g.driver.NewClient(options) })
 	if err == nil {
 		g.closers = append(g.closers, func() error {
-			g.notes.warn(driver.Warnings(tgt, options)...)
+			g.notes.warn(driver.Warnings(tgt)...)
 			return tgt.Close()
 		})
 	}

@@ -62,8 +62,6 @@ const (
 	WarnNotInterleaved     WarningKind = "not-interleaved"
 	WarnCatchesUp          WarningKind = "catches-up"
 	WarnTargetNote         WarningKind = "target-note"
-	WarnStreamLimit        WarningKind = "stream-limit"
-	WarnConnsAdded         WarningKind = "conns-added"
 
 	WarnWorkloadLength   WarningKind = "workload-length"
 	WarnWorkloadFields   WarningKind = "workload-fields"
@@ -352,18 +350,6 @@ var wordings = []wording{
 			"so it was measured without interleaving, as was anything compared with it",
 	},
 	{kind: WarnTargetNote, fact: "{{.note}}"},
-	{
-		kind: WarnStreamLimit,
-		fact: "conns={{.conns}} limits clients={{.clients}} to {{.calls}} calls in flight, because the server " +
-			"allows {{.limit}} concurrent streams per connection: the others wait in raftbench, which counts as " +
-			"latency",
-		remedy: "use --set conns={{.needed}}",
-	},
-	{
-		kind: WarnConnsAdded,
-		fact: "the server allows {{.limit}} concurrent streams per connection, so raftbench opened more as " +
-			"needed, up to {{.needed}} for clients={{.clients}}",
-	},
 
 	// These are recorded with a run, and describe its conditions.
 	{kind: WarnWorkloadLength, fact: "{{.property}} has no effect, because a trial lasts for --duration"},

@@ -103,10 +103,6 @@ func TestLoadOnACluster(t *testing.T) {
 	for _, tt := range []struct {
 		calls, read string
 	}{
-		{calls: results.CallsUnaryRaw},
-		{calls: results.CallsUnaryRaw, read: "lease"},
-		{calls: results.CallsUnaryRaw, read: "follower"},
-		{calls: results.CallsUnaryRaw, read: "stale"},
 		{calls: results.CallsUnary},
 		{calls: results.CallsUnary, read: "lease"},
 		{calls: results.CallsUnary, read: "follower"},
@@ -176,7 +172,7 @@ func TestReadRouting(t *testing.T) {
 		return counts
 	}
 	const gets = 30
-	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
+	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
 		for read, counters := range map[string][]string{
 			"linearizable": {"reads"}, "follower": {"reads"}, "lease": {"lease_reads", "lease_fallbacks"}, "stale": nil,
 		} {

@@ -56,7 +56,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 	for name, start := range map[string]func(testing.TB, ...string) *testutil.Proxy{
 		"gRPC": testutil.GRPCProxy, "TCP": testutil.TCPProxy,
 	} {
-		for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
+		for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
 			for _, read := range client.ReadModeNames() {
 				t.Run(fmt.Sprint(name, " ", calls, " ", read), func(t *testing.T) {
 					proxy := start(t, nodes...)
@@ -88,7 +88,7 @@ func TestLoadUsesLeaderOnlyIfItIsAnEndpoint(t *testing.T) {
 	t.Parallel()
 	c := startStableCluster(t)
 	ctx := testutil.Context(t)
-	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
+	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
 		open := func(endpoints ...string) (putIsForwarded func() bool) {
 			options := driver.Options{Endpoints: endpoints, External: true, Calls: calls}
 			targetClient, err := builtin.Raftkv().NewClient(options)

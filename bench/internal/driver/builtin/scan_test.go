@@ -26,7 +26,7 @@ func TestScan(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, writer.Close())
 
-	for _, options.Calls = range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
+	for _, options.Calls = range []string{results.CallsUnary, results.CallsBatched} {
 		send := openSender(t, options)
 		for _, tt := range []struct{ start, end, limit, want int }{
 			{start: 5, end: 2000, limit: 7, want: 7},

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 	"google.golang.org/grpc"
+	_ "google.golang.org/grpc/encoding/gzip" // raftbench has a registered compressor for gzip too
+	"google.golang.org/grpc/metadata"
 )
 
 func TestCompressedHTTPResponses(t *testing.T) {
@@ -39,8 +42,12 @@ type namedCompressor string
 
 func (c namedCompressor) Type() string { return string(c) }
 
-func (namedCompressor) Do(w io.Writer, p []byte) error {
-	_, err := w.Write(fasthttp.AppendGzipBytes(nil, p))
+func (c namedCompressor) Do(w io.Writer, p []byte) error {
+	compress := fasthttp.AppendGzipBytes
+	if c == "br" {
+		compress = fasthttp.AppendBrotliBytes
+	}
+	_, err := w.Write(compress(nil, p))
 	return err
 }
 
@@ -49,12 +56,30 @@ func TestCompressedGRPCResponses(t *testing.T) {
 		//nolint:staticcheck // its successor asks the client first
 		return serveGRPC(t, withReflection, grpc.RPCCompressor(namedCompressor(name)))
 	}
-	f := newFixture(t, grpcCalls, serve("gzip"))
-	require.NoError(t, f.runCheck())
-	assert.Equal(t, []string{"the service compresses responses with gzip, so latency includes decoding them"},
-		f.client().Notes())
+	for encoding, source := range map[string]string{
+		"gzip": grpcCalls,
+		"br":   grpcCalls + "headers: ['grpc-accept-encoding: identity, br']",
+	} {
+		f := newFixture(t, source, serve(encoding))
+		require.NoError(t, f.runCheck(), encoding)
+		want := "the service compresses responses with " + encoding + ", so latency includes decoding them"
+		assert.Equal(t, []string{want}, f.client().Notes())
 
-	err := newFixture(t, grpcCalls, serve("lz4")).runCheck()
-	assertPermanent(t, err, `the encoding "lz4"`)
-	assert.NotContains(t, err.Error(), "https")
+		err := newFixture(t, source, serve("lz4")).runCheck()
+		assertPermanent(t, err, "an encoding that was not accepted")
+		require.ErrorContains(t, err, `"lz4"`)
+		assert.NotContains(t, err.Error(), "https")
+	}
+}
+
+func TestAcceptedGRPCEncodings(t *testing.T) {
+	accepted := make(chan []string, 1)
+	address := serveGRPC(t, withoutReflection, onCall(func(ctx context.Context) error {
+		accepted <- metadata.ValueFromIncomingContext(ctx, acceptEncodingKey)
+		return nil
+	}))
+	for header, want := range map[string][]string{"": {"gzip"}, "gzip": {"gzip"}, "br": {"gzip", "br"}} {
+		require.NoError(t, tryPut(t, grpcCalls+kvProto+"headers: ['grpc-accept-encoding: "+header+"']", address))
+		assert.Equal(t, want, <-accepted, header)
+	}
 }

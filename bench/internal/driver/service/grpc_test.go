@@ -84,7 +84,7 @@ func TestGRPCCheck(t *testing.T) {
 	plain := serveGRPC(t, withoutReflection)
 	assertPermanent(t, newFixture(t, grpcCalls, plain).runCheck(), "does not offer reflection: set proto")
 	c := newFixture(t, grpcCalls+kvProto, plain).client()
-	for _, size := range []int{0, maxCopiedValue, maxCopiedValue + 1, 1 << 20} {
+	for _, size := range []int{0, 1, 2 << 10, 1 << 20} {
 		want := strings.Repeat("\xff", size)
 		require.NoError(t, c.Put(t.Context(), []byte("k"), []byte(want)))
 		value, found, err := c.Get(t.Context(), []byte("k"))

@@ -2,12 +2,13 @@ package service
 
 import (
 	"cmp"
+	"encoding/base64"
 	"errors"
 	"slices"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
-	"golang.org/x/net/http2/hpack"
+	"google.golang.org/grpc/metadata"
 )
 
 // header is a header of HTTP, or an entry of gRPC's metadata.
@@ -50,28 +51,45 @@ func (h header) isReserved(p protocol) bool { return slices.ContainsFunc(reserve
 type encodedHeaders struct {
 	http           string // complete lines
 	hasContentType bool
-	grpc           []hpack.HeaderField
+
+	// grpc-go takes these two as options of a connection, and ignores them in the metadata.
+	host      string
+	userAgent string
+	grpc      metadata.MD
 }
 
 // encodeHeaders encodes headers. The header Host, which is :authority in gRPC, defaults to
 // defaultHost.
 func encodeHeaders(headers []header, defaultHost string) encodedHeaders {
-	var e encodedHeaders
-	var host string
+	e := encodedHeaders{grpc: metadata.MD{}}
 	var lines strings.Builder
 	for _, h := range headers {
 		if h.is("Host") {
-			host = h.value
+			e.host = h.value
 			continue
 		}
 		lines.WriteString(h.name + ": " + h.value + "\r\n")
 		e.hasContentType = e.hasContentType || h.is("Content-Type")
-		if !h.isReserved(protocolGRPC) { // otherwise only queries such as status.call use gRPC
-			e.grpc = append(e.grpc, hpack.HeaderField{Name: strings.ToLower(h.name), Value: h.value})
+		if h.is("User-Agent") {
+			e.userAgent = h.value
+		} else if !h.isReserved(protocolGRPC) { // otherwise only queries such as status.call use gRPC
+			e.grpc.Append(h.name, h.metadataValue())
 		}
 	}
-	host = cmp.Or(host, defaultHost)
-	e.http = "Host: " + host + "\r\n" + lines.String()
-	e.grpc = append(e.grpc, hpack.HeaderField{Name: ":authority", Value: host})
+	e.host = cmp.Or(e.host, defaultHost)
+	e.http = "Host: " + e.host + "\r\n" + lines.String()
 	return e
+}
+
+// metadataValue returns the value to pass to grpc-go. The user writes a binary value in base64, and
+// grpc-go encodes it again. As in grpcurl, one that is not base64 stands for its own bytes.
+func (h header) metadataValue() string {
+	if !strings.HasSuffix(strings.ToLower(h.name), "-bin") {
+		return h.value
+	}
+	decoded, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(h.value, "="))
+	if err != nil {
+		return h.value
+	}
+	return string(decoded)
 }

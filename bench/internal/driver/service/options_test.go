@@ -49,6 +49,10 @@ func TestHostReachesTheServer(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 
+	wantUserAgents := map[string]string{
+		grpcAddress:                     "mine grpc-go/" + grpc.Version,
+		server.Listener.Addr().String(): "mine",
+	}
 	for calls, address := range map[string]string{
 		grpcCalls + kvProto:  grpcAddress,
 		"put: PUT /${key}\n": server.Listener.Addr().String(),
@@ -63,8 +67,12 @@ func TestHostReachesTheServer(t *testing.T) {
 			c := f.set(settings[1:]...).set("skip-verify=true", "server-name="+tt.serverName).client()
 			require.NoError(t, c.Put(t.Context(), []byte("k"), nil))
 			assert.Equal(t, tt.want, host.Load(), calls)
-			assert.Equal(t, "mine", userAgent.Load(), calls)
+			assert.Equal(t, wantUserAgents[address], userAgent.Load(), calls)
 		}
+
+		// The certificate is for the endpoint's address, and not for Host.
+		c := newFixture(t, calls+"headers: ['Host: canary.test']", address).set(settings...).client()
+		require.NoError(t, c.Put(t.Context(), []byte("k"), nil), calls)
 	}
 }
 
@@ -110,20 +118,13 @@ func TestOptionsWithoutEffectAreRejected(t *testing.T) {
 	}
 }
 
-func TestCallsGetTheConnectionsThatTheyNeed(t *testing.T) {
+// Calls beyond the server's limit of concurrent streams wait, unless conns is high enough.
+func TestCallsAreSpreadOverConns(t *testing.T) {
 	const (
 		clients = 7
 		limit   = 2
 	)
-	for _, tt := range []struct {
-		conns                   int
-		fixed                   bool
-		wantInFlight, wantConns int
-	}{
-		{conns: 1, wantInFlight: clients, wantConns: 4},
-		{conns: 2, fixed: true, wantInFlight: 4, wantConns: 2},
-		{conns: 4, fixed: true, wantInFlight: clients, wantConns: 4},
-	} {
+	for conns, wantInFlight := range map[int]int64{1: limit, 2: 2 * limit, 4: clients} {
 		var arrived atomic.Int64
 		var peers memory
 		release := make(chan struct{})
@@ -138,18 +139,16 @@ func TestCallsGetTheConnectionsThatTheyNeed(t *testing.T) {
 			return nil
 		}))
 		f := newFixture(t, grpcCalls+kvProto, address)
-		f.connection.Conns = tt.conns
-		f.connection.ConnsFixed = tt.fixed
+		f.connection.Conns = conns
 		c := f.client()
 		var wg sync.WaitGroup
 		for range clients {
 			wg.Go(func() { assert.NoError(t, c.Put(t.Context(), []byte("k"), nil)) })
 		}
-		testutil.Eventually(t, "the calls are in flight", func() bool { return arrived.Load() == int64(tt.wantInFlight) })
+		testutil.Eventually(t, "the calls are in flight", func() bool { return arrived.Load() == wantInFlight })
 		close(release)
 		wg.Wait()
-		assert.Len(t, peers.values, tt.wantConns, "%+v", tt)
-		assert.Equal(t, limit, c.StreamLimit())
+		assert.Len(t, peers.values, conns)
 	}
 }
 

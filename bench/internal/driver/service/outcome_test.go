@@ -2,8 +2,10 @@ package service
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -12,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
@@ -134,12 +138,51 @@ func TestHTTPStatusesThatMeanOverload(t *testing.T) {
 			if got != nil {
 				got.Err = nil
 			}
-			assert.Equal(t, tt.want, got, "%d for %s", tt.status, source)
+			want := tt.want
+			if want != nil && source != rawCalls { // grpc-go does not reveal Retry-After
+				want = &load.OverloadError{MayBeApplied: want.MayBeApplied}
+			}
+			assert.Equal(t, want, got, "%d for %s", tt.status, source)
 		}
 	}
 
 	date := time.Now().Add(48 * time.Hour).UTC().Format(http.TimeFormat)
 	assert.InDelta(t, 48, parseRetryAfter(date).Hours(), 1)
+}
+
+// A service that quotes the error of one of its own calls may have executed the request.
+func TestQuotedHTTPStatusIsNoRejection(t *testing.T) {
+	address := serveGRPC(t, withoutReflection, onCall(func(context.Context) error {
+		return status.Error(codes.Unavailable,
+			"audit log: unexpected HTTP status code received from server: 429 (Too Many Requests)")
+	}))
+	err := tryPut(t, grpcCalls+kvProto, address)
+	require.ErrorContains(t, err, "audit log")
+	assert.False(t, load.IsRejection(err))
+}
+
+// The put may have been applied, so it is neither sent again nor reported as rejected.
+func TestLostGRPCConnectionLeavesTheOutcomeUnknown(t *testing.T) {
+	var calls atomic.Int64
+	var conn atomic.Value
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		calls.Add(1)
+		assert.NoError(t, conn.Load().(net.Conn).Close())
+	}))
+	server.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		conn.Store(c)
+		return ctx
+	}
+	server.Config.Protocols = new(http.Protocols)
+	server.Config.Protocols.SetUnencryptedHTTP2(true)
+	server.Start()
+	t.Cleanup(server.Close)
+
+	err := tryPut(t, grpcCalls+kvProto, server.Listener.Addr().String())
+	require.Error(t, err)
+	assert.False(t, load.IsRejection(err), "%v", err)
+	assert.EqualValues(t, 1, calls.Load())
 }
 
 func TestRESPRepliesThatMeanOverload(t *testing.T) {

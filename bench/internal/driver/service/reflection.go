@@ -112,7 +112,7 @@ func askReflection(
 	response = new(reflectionv1.ServerReflectionResponse)
 	for _, version := range []string{"v1", "v1alpha"} {
 		method := "/grpc.reflection." + version + ".ServerReflection/ServerReflectionInfo"
-		if err = l.grpc.Invoke(ctx, method, request, response); status.Code(err) != codes.Unimplemented {
+		if err = l.grpc.invoke(ctx, method, request, response); status.Code(err) != codes.Unimplemented {
 			break
 		}
 	}

@@ -83,7 +83,7 @@ func TestRequestsMatchGRPCGo(t *testing.T) {
 	defer conn.Close() //nolint:errcheck // fails only if it is called twice
 
 	c := newFixture(t, grpcCalls+kvProto+"headers: ['X-A: 1', 'X-A: 2', 'x-b-bin: AP8=']", address).client()
-	for _, size := range []int{0, 1, maxCopiedValue + 1, 1 << 20} {
+	for _, size := range []int{0, 1, 2 << 10, 1 << 20} {
 		value := bytes.Repeat([]byte{0xff}, size)
 		require.NoError(t, c.Put(t.Context(), []byte("k"), value))
 		got := <-seen

@@ -192,7 +192,7 @@ settings:
     try: [array]
     values: [map, array]
   --max-concurrent-streams:
-    help: maximum number of RPCs in flight per connection
+    help: maximum number of RPCs in flight per connection; further calls wait in the client unless conns is raised
     default: 4294967295
     try: [16]
     min: 1
