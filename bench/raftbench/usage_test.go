@@ -20,7 +20,7 @@ func TestUsageErrors(t *testing.T) {
 	placeholders := map[string]string{
 		"FILE":     experimentFile(t, "name: x\nfixed: {topology: in-process}\n"),
 		"INVALID":  experimentFile(t, "name: x\nfixed:\n  clients: many\n"),
-		"DIRECT":   experimentFile(t, "name: x\nfixed: {target: direct}\n"),
+		"CEILING":  experimentFile(t, "name: x\nceiling: none\n"),
 		"NONEMPTY": nonEmptyDir,
 	}
 	t.Chdir(t.TempDir()) // a directory without runs
@@ -42,6 +42,8 @@ func TestUsageErrors(t *testing.T) {
 
 		// Experiments.
 		{args: "run quikc", want: `unknown experiment "quikc" (did you mean quick?)`},
+		{args: "run small-values", want: `unknown experiment "small-values"`},
+		{args: "run CEILING", want: `line 2: unknown key "ceiling"`},
 		{args: "run ./nothing.yaml", want: "no such file"},
 		{args: "run INVALID", want: `x.yaml: line 3: clients="many" is not an integer`},
 		{args: "run FILE clients=4", want: "clients=4"}, // reported before FILE is measured
@@ -53,9 +55,8 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run FILE --set rate=0", want: "rate=0 would send nothing"},
 		{args: "run FILE --set key-distribution=gauss", want: `key-distribution="gauss" is not one of uniform, sequential`},
 		{args: "run FILE --set target=etcd", want: "target=etcd requires topology=processes"},
-		{args: "run FILE --set target=echo", want: "valkey; it was removed after release 0.2.0"},
-		{args: "run FILE --vary target=raftkv,tcp", want: "valkey; it was removed after release 0.2.0"},
-		{args: "run DIRECT", want: "valkey; it was removed after release 0.2.0"},
+		{args: "run FILE --set target=echo", want: "valkey; it may also be the path of a target file"},
+		{args: "run FILE --set peer-fast-path=off", want: `unknown setting "peer-fast-path"`},
 		{args: "report latest --format go", want: `format "go" is not one of text, html, markdown, json`},
 		{args: "run FILE --vary clients=", want: `--vary "clients=" is not of the form SETTING=A,B`},
 		{args: "run FILE --vary clients=1,1", want: "clients=1 is listed twice"},

@@ -70,18 +70,6 @@ func (s *serving) wait(t *testing.T) int {
 	}
 }
 
-// A command line of release 0.2.0 still starts a node, unless it asks for what was removed.
-func TestRemovedFlag(t *testing.T) {
-	s := startServe(t, "--peer-fast-path", "off")
-	s.stop()
-	assert.Equal(t, exitOK, s.wait(t))
-
-	var stderr strings.Builder
-	code := run(testutil.Context(t), []string{"serve", "--id=1", "--peer-fast-path=on"}, os.Stdin, io.Discard, &stderr)
-	assert.Equal(t, exitUsage, code)
-	assert.Contains(t, stderr.String(), "peer-fast-path=on is no longer supported")
-}
-
 func TestReadyLine(t *testing.T) {
 	s := startServe(t, "--debug-addr", "127.0.0.1:0", "--log-format", "json")
 	assert.EqualValues(t, "ready", s.ready.Event)

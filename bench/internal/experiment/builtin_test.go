@@ -68,13 +68,3 @@ func TestBuiltInSweepsSplitTheirValues(t *testing.T) {
 		}
 	}
 }
-
-func TestRemovedExperimentsNameTheirSuccessor(t *testing.T) {
-	for name, successor := range successors {
-		_, err := Load(name, targets)
-		require.ErrorContains(t, err, `use "run `+successor)
-		args := strings.Fields(strings.ReplaceAll(successor, "--set", ""))
-		_, err = expandWith(t, args[0], args[1:]...)
-		assert.NoError(t, err, name)
-	}
-}

@@ -20,12 +20,6 @@ const PlainLoad = "load"
 //go:embed experiments/*.yaml
 var builtInFiles embed.FS
 
-// successors has the arguments of the run command that replace each experiment of an earlier release.
-var successors = map[string]string{
-	"small-values": "settings",
-	"large-values": "settings --set value-size=4MiB",
-}
-
 // Names returns the names of the built-in experiments in alphabetical order.
 func Names() []string {
 	files, err := fs.Glob(builtInFiles, "experiments/*.yaml")
@@ -54,9 +48,6 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 		}
 		e.Plain = name == PlainLoad
 		return e, nil
-	}
-	if successor, ok := successors[name]; ok {
-		return nil, results.Usagef(`experiment %s was removed after release 0.2.0; use "run %s"`, name, successor)
 	}
 	if slices.Contains(targetfile.Names(), name) || targetfile.IsTargetFile(name) {
 		return nil, results.Usagef("%s is a target, not an experiment; measure it with --set target=%[1]s", name)

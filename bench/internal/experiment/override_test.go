@@ -39,8 +39,6 @@ func TestOverrideErrors(t *testing.T) {
 		{set: "color=red", want: `unknown setting "color"; the settings are target, workload, op, value-size, `},
 		{set: "clints=3", want: `unknown setting "clints" (did you mean clients?)`},
 		{set: "transport=unary", want: `unknown setting "transport" (did you mean peer-transport?)`},
-		{set: "save-after=1MiB", want: `(did you mean snapshot-threshold-size?)`},
-		{set: "calls=gathered", want: `(did you mean batched?)`},
 		{set: "max-message=1MiB", want: `unknown setting "max-message" (did you mean max-message-size?)`},
 		{set: "link-rate=1MB/s", want: "link-bandwidth"},
 		{set: "log-size=1MiB", want: "log-retention"},

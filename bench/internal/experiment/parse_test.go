@@ -198,15 +198,3 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
-
-// Files for earlier releases still load, and their authors learn if a ceiling is missing.
-func TestCeilingHasNoEffect(t *testing.T) {
-	want := formatMatrix(mustExpand(t, parse(t, "name: x")))
-	assert.Empty(t, mustExpand(t, parse(t, "name: x\nceiling: none")).Warnings)
-	for _, line := range []string{"ceiling: auto", "ceiling: echo", "ceiling: tcp"} {
-		m := mustExpand(t, parse(t, "name: x\n"+line))
-		assert.Equal(t, want, formatMatrix(m))
-		require.Len(t, m.Warnings, 1, line)
-		assert.Equal(t, results.WarnCeilingIgnored, m.Warnings[0].Kind)
-	}
-}

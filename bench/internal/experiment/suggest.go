@@ -29,9 +29,6 @@ func ParseMetric(name string) (key string, err error) {
 // of which name looks like a typo, or else those that share a word with it, as log-retention does
 // with log-limit. As a last resort it lists all settings.
 func unknownSettingError(name string, all []setting.Setting) error {
-	if name == cli.PeerFastPath {
-		return fmt.Errorf("%s is no longer a setting, because all Raft messages go through grpc-go", name)
-	}
 	var known, related []string
 	words := strings.Split(name, "-")
 	isWordOfName := func(word string) bool { return slices.Contains(words, word) }
