@@ -35,7 +35,7 @@ type Chunk struct {
 }
 
 // AppendChunkEntry appends a whole entry that holds c to dst, and returns the extended buffer.
-// elapsed is as for [AppendHeader]. Releases up to 0.2.0 refuse to apply such an entry.
+// elapsed is as for [AppendHeader].
 func AppendChunkEntry(dst []byte, elapsed int64, c Chunk) []byte {
 	return appendChunk(appendHeader(dst, chunkEntryFormat, elapsed), tagEntryChunk, c)
 }

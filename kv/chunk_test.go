@@ -110,7 +110,6 @@ func TestStoresDoNotShareTheRestOfACommand(t *testing.T) {
 	assert.Equal(t, hash, view.Hash())
 }
 
-// Release 0.2.0 reads entries of version 3 and snapshots of version 1, and refuses all others.
 func TestOnlyChunksHaveNewFormatVersions(t *testing.T) {
 	chunks := cut(7, put("k", "a value"), 8)
 	var entry kvv1.Entry

@@ -7,7 +7,7 @@ import (
 )
 
 // Values of EntryHeader.format in proto/raftlab/kv/v1/command.proto. Only chunks have the newer
-// version, so that release 0.2.0 can read a log without them.
+// version. Data directories contain both, so both must stay readable.
 const (
 	entryFormat      = 3
 	chunkEntryFormat = 4

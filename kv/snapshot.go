@@ -20,7 +20,7 @@ const MaxItemSize = 64 << 20
 const (
 	// snapshotFormat is the value of SnapshotHeader.format in proto/raftlab/kv/v1/command.proto.
 	snapshotFormat = 1
-	// chunkSnapshotFormat replaces it if there are unfinished commands, which release 0.2.0 cannot read.
+	// chunkSnapshotFormat replaces it if there are unfinished commands.
 	chunkSnapshotFormat = 2
 
 	// snapshotBatchSize is the target size of a record that holds several items, in bytes. It is large

@@ -7,11 +7,9 @@ import (
 	"maps"
 	"slices"
 	"syscall"
-	"time"
 
 	"raftlab/bench/internal/subprocess"
 	"raftlab/internal/dial"
-	"raftlab/internal/timer"
 	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 	"raftlab/transport"
@@ -91,7 +89,7 @@ func (c *Cluster) ChangeLinksAround(ctx context.Context, n *Node, change func(*t
 		if from.ID == n.ID {
 			errs = append(errs, c.setLinksFrom(ctx, from, faultsTo))
 		} else {
-			errs = append(errs, c.retrySetFaults(ctx, from, []uint64{n.ID}, faultsTo(from.ID)))
+			errs = append(errs, c.SetFaults(ctx, from, []uint64{n.ID}, faultsTo(from.ID)))
 		}
 	}
 	return errors.Join(errs...)
@@ -108,28 +106,11 @@ func (c *Cluster) setUpLinks(ctx context.Context, cfg *Config, n *Node) error {
 // setLinksFrom replaces the faults on all links from n, including those to nodes that join later.
 func (c *Cluster) setLinksFrom(ctx context.Context, n *Node, faultsTo func(peer uint64) transport.Faults) error {
 	usual := faultsTo(laterNode)
-	err := c.retrySetFaults(ctx, n, nil, usual)
+	err := c.SetFaults(ctx, n, nil, usual)
 	for _, peer := range c.cfg.ids() {
 		if faults := faultsTo(peer); err == nil && peer != n.ID && faults != usual {
-			err = c.retrySetFaults(ctx, n, []uint64{peer}, faults)
+			err = c.SetFaults(ctx, n, []uint64{peer}, faults)
 		}
-	}
-	return err
-}
-
-// retrySetFaults retries SetFaults, because a node of release 0.2.0 that has just restarted rejects the
-// IDs of its peers until it has replayed its log.
-func (c *Cluster) retrySetFaults(ctx context.Context, n *Node, peers []uint64, faults transport.Faults) error {
-	const (
-		maxRetries    = 500
-		retryInterval = 10 * time.Millisecond
-	)
-	err := c.SetFaults(ctx, n, peers, faults)
-	for range maxRetries {
-		if err == nil || errors.Is(err, ErrUnsupported) || timer.Sleep(ctx, retryInterval) != nil {
-			break
-		}
-		err = c.SetFaults(ctx, n, peers, faults)
 	}
 	return err
 }

@@ -122,9 +122,6 @@ func (c *Client) Scan(ctx context.Context, req *kvv1.ScanRequest, mode ReadMode)
 			pageReq.PageToken = resp.GetNextPageToken()
 			if pageReq.GetStopAtLimit() {
 				pageReq.Limit -= min(pageReq.GetLimit(), uint32(len(resp.GetItems())))
-				if pageReq.GetLimit() == 0 {
-					pageReq.PageToken = nil // a node of version 0.1.0 offers another page
-				}
 			}
 			dest.pinned = servedBy // the page token refers to a snapshot on that node
 

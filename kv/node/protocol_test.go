@@ -24,8 +24,7 @@ import (
 
 // The messages that nodes exchange and the entries that they replicate must not change without a
 // new protocol version. Otherwise nodes of two builds could form a cluster, and an entry from one
-// would crash the other at every start. The exception is what only chunking=paced writes: it has
-// format versions of its own, and operators turn it on after they have upgraded all nodes.
+// would crash the other at every start.
 func TestProtocol(t *testing.T) {
 	const file = "testdata/protocol.txt"
 	var now strings.Builder

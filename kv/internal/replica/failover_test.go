@@ -235,10 +235,6 @@ func TestFailoverWaitsForLeases(t *testing.T) {
 			env.settle()
 			env.settle()
 		}},
-		{name: "leader runs 0.1.0", wantTicks: 10, before: func(env *testCluster) {
-			env.nodes[0].isLegacy = true
-			env.settle()
-		}},
 		{name: "follower has restarted", wantTicks: 5, before: func(env *testCluster) {
 			env.nodes[2].restart()
 			env.settle()

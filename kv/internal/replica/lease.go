@@ -41,7 +41,7 @@ import (
 // A promise delays the next election, so the leader waives it in every heartbeat unless a round
 // that renews the lease is in flight (pitfall 28). Three rules make that safe:
 //
-//   - A follower promises unless the heartbeat carries the waiver. Release 0.1.0 never sends one.
+//   - A follower promises unless the heartbeat carries the waiver.
 //   - A waiver does not end an earlier promise.
 //   - Each heartbeat response states how long its sender remains bound, and the lease rests only on
 //     what a quorum has stated in response to the round.

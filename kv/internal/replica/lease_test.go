@@ -288,9 +288,8 @@ func leaseRead(r *Replica, key string) (value string, fastPath bool, err error) 
 // TestRandomLeases searches for a lease that outlives its leadership. Three or five cores run with
 // broken links and lost heartbeats, and lease reads begin and end. The leader is frequently
 // partitioned or told to transfer leadership, or its connections are reset and refused while it
-// lives. With some seeds, one node behaves like release 0.1.0. Every node that believes it leads
-// serves reads, and each read must observe everything that was acknowledged or read before it
-// started. See TestRandomCluster for how to use the seed.
+// lives. Every node that believes it leads serves reads, and each read must observe everything that
+// was acknowledged or read before it started. See TestRandomCluster for how to use the seed.
 func TestRandomLeases(t *testing.T) {
 	testutil.SkipIfShort(t)
 	seeds := randomSeeds()
@@ -299,7 +298,6 @@ func TestRandomLeases(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			env := &leaseCluster{testCluster: votingCluster(t, 3+2*int(seed/2%2), 5, seed)}
 			env.brokenLinks = make(map[[2]uint64]bool)
-			env.nodes[0].isLegacy = seed%3 == 0
 			for range 20000 {
 				env.step()
 			}

@@ -121,10 +121,6 @@ type testNode struct {
 	lastTick      int64             // number of ticks that had fired when the node last handled one
 
 	voterChangeIndex uint64 // index of the last change of voters that the node applied
-
-	// isLegacy makes the node behave like release 0.1.0: it waives no promise, extends its lease with
-	// every round, and never suspects a crash.
-	isLegacy bool
 }
 
 func newTestCluster(t *testing.T, count, electionTicks int, seed uint64) *testCluster {
@@ -200,20 +196,13 @@ func (env *testCluster) addNode() *testNode {
 }
 
 func (n *testNode) send(messages []*raftpb.Message) {
-	for _, m := range messages {
-		if n.isLegacy && m.GetType() == raftpb.MsgHeartbeat {
-			m.RejectHint = nil
-		}
-	}
 	n.env.inFlight = append(n.env.inFlight, messages...)
 }
 
 // suspectCrash reports a crash, which is often a false alarm.
 func (n *testNode) suspectCrash(id uint64) {
-	if !n.isLegacy {
-		n.core.SuspectCrash(id)
-		n.advance()
-	}
+	n.core.SuspectCrash(id)
+	n.advance()
 }
 
 func (n *testNode) member() *kvv1.Member { return memberFor(n.core) }
@@ -569,9 +558,6 @@ func (env *testCluster) deliver(i int) {
 
 // advance runs the node's core and checks its invariants.
 func (n *testNode) advance() {
-	if n.isLegacy && len(n.core.reads.waiting) > 0 {
-		n.core.lease.requested = true
-	}
 	n.manualReplica.advance()
 	n.checkInvariants()
 }

@@ -178,17 +178,15 @@ func (inj *Injector) trafficTo(ctx context.Context, id uint64) *sentTraffic {
 	return nil
 }
 
-// trafficInStatus returns what a leader has sent to a node. It returns nil for an older build of
-// raftkv, which does not count that.
+// trafficInStatus returns what a leader has sent to a node.
 func trafficInStatus(st *clusterv1.StatusResponse, id uint64) *sentTraffic {
 	counters := testbed.PeerCounters(st, id) // nil for a node that is not a member yet
-	messages, isCounted := counters["append_chunks_sent"]
-	if counters != nil && !isCounted {
-		return nil
-	}
 	return &sentTraffic{
-		CatchUpTraffic: results.CatchUpTraffic{Messages: messages, ResentBytes: counters["entry_resent_bytes"]},
-		term:           st.GetTerm(),
+		CatchUpTraffic: results.CatchUpTraffic{
+			Messages:    counters["append_chunks_sent"],
+			ResentBytes: counters["entry_resent_bytes"],
+		},
+		term: st.GetTerm(),
 	}
 }
 

@@ -44,7 +44,6 @@ func TestCatchUpTraffic(t *testing.T) {
 			want:   &results.CatchUpTraffic{Messages: 5, ResentBytes: 40},
 		},
 		"another leader": {before: status(1, early), after: status(2, late)},
-		"older build":    {before: status(1, nil), after: status(1, map[string]uint64{"messages_sent": 8})},
 	} {
 		var inj Injector
 		inj.recordTraffic(trafficInStatus(tt.before, 4), trafficInStatus(tt.after, 4))
