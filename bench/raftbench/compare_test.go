@@ -1,38 +1,49 @@
 package raftbench
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
-func TestCompareOldRuns(t *testing.T) {
-	for release, wants := range map[string]map[string]string{
-		"0.1.0": {"etcd": "p99", "failover": "downtime", "gate": "batching=", "ranking": "allocs/op", "tune": "p99"},
-		"0.2.0": {"ceilings": "grpc-server=inline", "targets": "target=echo"},
+func TestCompareEqualRuns(t *testing.T) {
+	for want, run := range map[string]*results.Run{
+		"target=etcd": runtest.Stores(),
+		"downtime":    runtest.Failover(),
+		"chunk-size=": runtest.Chunking(),
+		"allocs/op":   runtest.Settings(),
 	} {
-		a := unpackOldRuns(t, release)
-		b := unpackOldRuns(t, release)
-		for name, want := range wants {
-			code, stdout, stderr := raftbench(t.Context(), "compare", filepath.Join(a, name), filepath.Join(b, name))
+		t.Run(run.Experiment.Name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			runtest.Save(t, "a", run)
+			runtest.Save(t, "b", run)
+			code, stdout, stderr := raftbench(t.Context(), "compare", "a", "b")
 			assert.Equal(t, exitDone, code, stderr)
-			assert.Contains(t, stdout, want, name)
-			assert.Contains(t, stdout, " 0%", name)
-			assert.NotRegexp(t, "no counterpart|→", stdout, name)
-		}
+			assert.Contains(t, stdout, want)
+			assert.Contains(t, stdout, " 0%")
+			assert.NotRegexp(t, "no counterpart|→", stdout)
+		})
 	}
 }
 
 func TestCompareRejects(t *testing.T) {
-	t.Chdir(unpackOldRuns(t, "0.1.0"))
+	t.Chdir(t.TempDir())
+	runtest.Save(t, "chunking", runtest.Chunking())
+	runtest.Save(t, "topologies", runtest.Topologies())
+	search := runtest.Quick()
+	search.SLO = &results.SLO{}
+	runtest.Save(t, "slo", search)
+
 	for other, want := range map[string]string{
-		"./ranking": "are the same run",
-		"failover":  "have no variant in common",
-		"slo":       "slo is an SLO search",
-		"missing":   `run "missing" not found`,
+		"./chunking": "are the same run",
+		"topologies": "have no variant in common",
+		"slo":        "slo is an SLO search",
+		"missing":    `run "missing" not found`,
 	} {
-		code, stdout, stderr := raftbench(t.Context(), "compare", "ranking", other)
+		code, stdout, stderr := raftbench(t.Context(), "compare", "chunking", other)
 		assert.Equal(t, exitUsage, code, other)
 		assert.Contains(t, unwrap(stderr), want)
 		assert.Empty(t, stdout)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // recordRun writes a run directory with one variant for each of the builds "old" and "new" that has
@@ -92,7 +93,7 @@ func TestReportOfInvalidRun(t *testing.T) {
 	}{
 		"missing":      {dir: "/nonexistent/run", code: exitUsage, want: `run "/nonexistent/run" not found`},
 		"empty":        {dir: t.TempDir(), code: exitUsage, want: "neither a run directory nor the name or ID of a run"},
-		"newer schema": {dir: newer, code: exitUsage, want: "schema 99; this build reads 4"},
+		"newer schema": {dir: newer, code: exitUsage, want: "has schema 99, but this build reads only"},
 		"unreadable":   {dir: unreadable, code: exitFailed, want: "is a directory"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -114,14 +115,43 @@ func TestReportOfEmptyRunFails(t *testing.T) {
 	for format := range reportWriters {
 		code, stdout, stderr := raftbench(t.Context(), "report", failed, "--format", format)
 		assert.Equal(t, exitFailed, code, format)
-		if format != "go" { // there are no settings to recommend
-			assert.NotEmpty(t, stdout, format)
-			assert.Contains(t, stderr, failed+": nothing was measured: all rejected", format)
-		}
+		assert.NotEmpty(t, stdout, format)
+		assert.Contains(t, stderr, failed+": nothing was measured: all rejected", format)
 	}
 
 	code, _, _ := raftbench(t.Context(), "report", failed, partlyFailed)
 	assert.Equal(t, exitFailed, code)
 	code, _, stderr := raftbench(t.Context(), "report", partlyFailed)
+	assert.Equal(t, exitDone, code, stderr)
+}
+
+// A run with an older schema gets the same one-line error however it is named, and does not hide the
+// runs that this build can read.
+func TestRunsOfOlderSchema(t *testing.T) {
+	current := recordRun(t, "aaaa", map[string][]float64{"old": {1000, 1001}})
+	t.Chdir(t.TempDir())
+	const oldRun = `{"schema": 4, "warnings": ["this used to be a string"]}`
+	for name, content := range map[string]string{
+		"quick-1f0c/run.json":          oldRun,
+		"overview/.overview":           "",
+		"overview/throughput/run.json": oldRun,
+		"overview/settings/run.json":   oldRun,
+	} {
+		path := filepath.Join(runsRoot, name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	}
+
+	for _, name := range []string{"profiles/quick-1f0c", "1f0c", "profiles/overview", "overview", "latest"} {
+		for _, args := range [][]string{{"report", name}, {"compare", current, name}} {
+			code, stdout, stderr := raftbench(t.Context(), args...)
+			assert.Equal(t, exitUsage, code, args)
+			assert.Empty(t, stdout, args)
+			assert.Regexp(t, `^[^\n]*profiles/\S+/run.json has schema 4, but [^\n]* or repeat the run\n$`, stderr, args)
+		}
+	}
+
+	runtest.Save(t, filepath.Join(runsRoot, "current"), runtest.Quick())
+	code, _, stderr := raftbench(t.Context(), "report", "latest")
 	assert.Equal(t, exitDone, code, stderr)
 }

@@ -10,6 +10,6 @@
 // an [Analyzer], and passes it a function that judges each result, or works with its [Samples]
 // directly.
 //
-// The only input is the content of run.json, so a newer build can analyze an older run again.
+// The only input is the content of run.json, so a recorded run can be analyzed again.
 // Nothing here does I/O. All results are typed values; the studies and package report word them.
 package analysis

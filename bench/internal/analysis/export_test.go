@@ -5,15 +5,6 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// PooledP99OfTrials estimates the p99 over recorded trials.
-func PooledP99OfTrials(trials []results.Trial) float64 {
-	var latencies []trialLatency
-	for i := range trials {
-		latencies = append(latencies, newTrialLatency(&trials[i], results.AllOperations))
-	}
-	return percentileOf(latencies, 0.99)
-}
-
 // PooledP99 estimates the p99 over some trials, and reports whether they were too short for it.
 func PooledP99(latencies []results.Latency, timeSeries [][]results.Point) (p99 stats.Estimate, tooShort bool) {
 	s := &Samples{

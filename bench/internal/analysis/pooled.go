@@ -23,25 +23,15 @@ const (
 type trialLatency struct {
 	results.Latency
 	failed uint64
-	// histogram is nil if the trial has none.
-	histogram *results.Histogram
 }
 
 // newTrialLatency returns the distribution for one operation type, or for results.AllOperations.
 func newTrialLatency(t *results.Trial, op string) trialLatency {
 	_, failed := t.Counts(op)
-	return trialLatency{Latency: t.Response[op], failed: failed, histogram: t.Histograms[op]}
+	return trialLatency{Latency: t.Response[op], failed: failed}
 }
 
 func (l *trialLatency) operations() float64 { return float64(l.Count + l.failed) }
-
-// slowestSuccessNs returns an upper bound on the latency of the acknowledged operations.
-func (l *trialLatency) slowestSuccessNs() float64 {
-	if l.failed > 0 && l.histogram != nil {
-		return float64(l.histogram.MaxNs)
-	}
-	return float64(l.MaxNs)
-}
 
 // countSlowerThan estimates how many operations took longer than ns. Between two recorded
 // percentiles it interpolates exponentially, which is how the tail of a queue decays.
@@ -90,10 +80,8 @@ func pooledPercentile(trials []trialLatency, quantile float64) stats.Estimate {
 // percentileOf finds a quantile of the trials' combined latencies by bisection on a log scale.
 func percentileOf(trials []trialLatency, quantile float64) float64 {
 	allowed := 0.0 // the number of operations that may be slower
-	slowestSuccess := 0.0
 	for _, l := range trials {
 		allowed += (1 - quantile) * l.operations()
-		slowestSuccess = max(slowestSuccess, l.slowestSuccessNs())
 	}
 	lo := 1.0
 	hi := float64(results.FailedLatencyNs)
@@ -108,10 +96,6 @@ func percentileOf(trials []trialLatency, quantile float64) float64 {
 		} else {
 			hi = middle
 		}
-	}
-	// Version 0.1.0 lacked MaxAckedNs, so its trials interpolate toward the latency of a failure.
-	if slowestSuccess > 0 && hi < float64(results.FailedLatencyNs) {
-		return min(hi, slowestSuccess)
 	}
 	return hi
 }

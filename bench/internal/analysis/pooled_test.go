@@ -79,22 +79,3 @@ func TestPooledPercentileWithFailures(t *testing.T) {
 	assert.InEpsilon(t, float64(20*time.Millisecond), pooledP99(8, 8, 0, 0), 0.05)
 	assert.EqualValues(t, results.FailedLatencyNs, pooledP99(12, 12, 0, 0))
 }
-
-// The same holds for the trials of version 0.1.0, which have the slowest success only in a histogram.
-func TestPooledPercentileWithoutMaxAcked(t *testing.T) {
-	var trials []results.Trial
-	for _, failed := range []uint64{8, 8, 0, 0} {
-		h := load.NewHistogram()
-		h.Record(time.Millisecond, 480)
-		h.Record(20*time.Millisecond, 20)
-		histogram := results.NewHistogram(h, failed)
-		latency := results.NewLatency(h, failed)
-		latency.MaxAckedNs = 0
-		trials = append(trials, results.Trial{
-			Errors:     failed,
-			Response:   map[string]results.Latency{results.AllOperations: latency},
-			Histograms: map[string]*results.Histogram{results.AllOperations: histogram},
-		})
-	}
-	assert.InEpsilon(t, float64(20*time.Millisecond), analysis.PooledP99OfTrials(trials), 0.05)
-}

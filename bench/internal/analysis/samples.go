@@ -147,7 +147,7 @@ func (s *Samples) addCPU(run *results.Run, t *results.Trial) {
 	for _, name := range slices.Sorted(maps.Keys(t.Processes)) {
 		cpu := t.Processes[name].CPUS
 		total += cpu
-		if results.IsGenerator(name) {
+		if name == results.ProcessGenerator {
 			generator += cpu
 		}
 	}

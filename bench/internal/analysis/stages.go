@@ -209,8 +209,7 @@ func (s *Samples) addStage(t *results.Trial, stage Stage, mean, p99 float64) {
 }
 
 // dropImpossibleStages removes each stage that took longer than the slowest write of some trial.
-// No write can have waited for such a stage. It is the work of a follower outside the quorum or,
-// in an older run, includes time in which the nodes were suspended.
+// No write can have waited for such a stage. It is the work of a follower outside the quorum.
 func (s *Samples) dropImpossibleStages() {
 	for _, stage := range s.impossibleStages {
 		delete(s.values, stage.MeanKey())

@@ -50,7 +50,7 @@ func chunkSizeSections(r *report.Report) []doc.Section {
 	}
 	ofRun := report.Sections(r)
 	for i, c := range r.Summary.Curves {
-		name, conditions := describeTransfer(r, &r.Variant(c.Points[0].Variant).Variant)
+		name, conditions := describeTransfer(&r.Variant(c.Points[0].Variant).Variant)
 		for _, s := range doc.Select(ofRun, report.CurveID(i)) {
 			s.Title = fmt.Sprintf("Chunk size, %s: %s", name, conditions)
 			list = append(list, s)
@@ -88,7 +88,7 @@ func curvesTable(r *report.Report) doc.Table {
 	for i := range curves {
 		c := &curves[i]
 		variant := &r.Variant(c.Points[0].Variant).Variant
-		name, conditions := describeTransfer(r, variant)
+		name, conditions := describeTransfer(variant)
 		primary := results.MetricByKey(c.Metrics[0])
 		t.Groups = append(t.Groups, doc.ColumnGroup{First: len(t.Columns), Heading: name + ", " + conditions})
 		t.Columns = slices.Concat(t.Columns,
@@ -130,17 +130,13 @@ func curveCells(r *report.Report, c *analysis.Curve, value string) []string {
 	}
 }
 
-// describeTransfer says how a variant sends its chunks, and under which conditions.
-func describeTransfer(r *report.Report, v *results.Variant) (name, conditions string) {
+// describeTransfer says how a variant sends its chunks, and over which link.
+func describeTransfer(v *results.Variant) (name, link string) {
 	name = "streamed"
 	if v.LeaderSetting("peer-transport") == "unary" {
 		name = "one RPC per chunk"
 	}
-	link := describeLink(v)
-	if len(r.ValuesOf("value-size")) > 1 { // as in version 0.2.0
-		return name, formatValueSize(v) + ", " + link
-	}
-	return name, link
+	return name, describeLink(v)
 }
 
 // describeLink names the link between the nodes of a variant, as in "4 ms RTT at 50MB/s".

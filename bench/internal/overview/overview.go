@@ -5,7 +5,6 @@
 package overview
 
 import (
-	"errors"
 	"path/filepath"
 
 	"raftlab/bench/internal/driver"
@@ -25,23 +24,29 @@ type Overview struct {
 }
 
 // Load reads and analyzes the runs of the overview in dir, which may be incomplete. It returns the
-// errors of [all.Load], to which it passes targets.
+// first error of [all.Load], to which it passes targets.
 func Load(dir string, targets *driver.Registry) (*Overview, error) {
-	plan, err := results.ReadOverviewParts(dir)
-	errs := []error{err}
-	o := &Overview{Dir: dir, Plan: plan, Runs: map[string]*report.Report{}}
+	runs := map[string]*report.Report{}
 	for _, part := range Parts {
 		path := filepath.Join(dir, part.ID)
 		if !results.IsRun(path) {
 			continue
 		}
 		r, err := all.Load(path, targets)
-		errs = append(errs, err)
-		if err == nil && r.Run.TrialsCompleted > 0 {
-			o.Runs[part.ID] = r
+		if err != nil {
+			return nil, err
+		}
+		if r.Run.TrialsCompleted > 0 {
+			runs[part.ID] = r
 		}
 	}
-	return o, errors.Join(errs...)
+
+	// The plan has no schema of its own, so it is read after that of the runs has been checked.
+	plan, err := results.ReadOverviewParts(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &Overview{Dir: dir, Plan: plan, Runs: runs}, nil
 }
 
 // Reports returns the runs in the order of their parts.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"html"
 	"math"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -379,14 +378,4 @@ func TestTitlesFollowTheSettings(t *testing.T) {
 		}
 		assert.Empty(t, regexp.MustCompile(`in-memory log|, loopback|256 B|end to end|(,| and) fsync`).FindString(output))
 	}
-}
-
-// Version 0.2.0 marked an overview with an empty file.
-func TestOverviewWithoutPlan(t *testing.T) {
-	dir := saveOverview(t, t.TempDir(), ThroughputID, SettingsID).Dir
-	require.NoError(t, os.Truncate(filepath.Join(dir, ".overview"), 0))
-	o, err := Load(dir, experiment.NewRegistry())
-	require.NoError(t, err)
-	assert.Len(t, o.Reports(), 2)
-	assert.Equal(t, []string{"INCOMPLETE: no results for chunk-size"}, missingParts(o))
 }

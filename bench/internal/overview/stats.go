@@ -65,7 +65,7 @@ func chunkSizeStats(r *report.Report) doc.Stats {
 	var list doc.Stats
 	for _, c := range r.Summary.Curves {
 		stat := report.PlateauStat(r, &c)
-		name, conditions := describeTransfer(r, &r.Variant(c.Points[0].Variant).Variant)
+		name, conditions := describeTransfer(&r.Variant(c.Points[0].Variant).Variant)
 		stat.Subject = phrase.Join(", ", name, conditions)
 		list = append(list, stat)
 	}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
@@ -79,7 +78,7 @@ func throughputTable(r *report.Report) doc.Table {
 		config := v.Variant.Config
 		row := []string{
 			v.Variant.LoadName(), cmp.Or(phrase.Calls(config["calls"]).Tag, doc.Missing),
-			cmp.Or(config["grpc-server"], doc.Missing), describeCluster(r, &v.Variant),
+			cmp.Or(config["grpc-server"], doc.Missing), describeCluster(&v.Variant),
 			config["clients"], formatRate(rates[i].Center),
 			cmp.Or(phrase.Range(rates[i], formatRate), doc.Missing),
 		}
@@ -91,11 +90,9 @@ func throughputTable(r *report.Report) doc.Table {
 	return t
 }
 
-// describeCluster names a variant's storage in a table cell. Version 0.2.0 also varied the topology.
-func describeCluster(r *report.Report, v *results.Variant) string {
+// describeCluster names a variant's storage in a table cell.
+func describeCluster(v *results.Variant) string {
 	switch {
-	case v.Config["topology"] == cluster.InProcess && len(r.ValuesOf("topology")) > 1:
-		return "in-process"
 	case v.Config["storage"] != "wal":
 		return "in memory"
 	case v.Config["sync"] == "never":

@@ -40,7 +40,7 @@ func (r *Report) Conditions() Conditions {
 	c := Conditions{Settings: FixedSettings(r), Stack: describeStack(r), Trials: describeTrials(r.Run, "")}
 	c.addChosenSettings(r)
 	var total string
-	if seconds := timeUnderLoad(r.Run); seconds > 0 && recordsTimeUnderLoad(r.Run) {
+	if seconds := timeUnderLoad(r.Run); seconds > 0 {
 		total = formatLength(seconds)
 		c.TimeUnderLoad = total + " under load"
 	}

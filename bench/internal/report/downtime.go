@@ -17,11 +17,9 @@ func (r *Report) FormatDowntime(v *results.Variant, estimate func(metric string)
 	overall := estimate(metric.Key)
 	var longest, shorter []string
 	for _, op := range v.OperationTypes() {
-		switch own := estimate(results.DowntimeMetric(op)); {
-		case own.Center == 0: // not recorded
-		case own.Center >= (1-r.Run.Experiment.Margin)*overall.Center:
+		if own := estimate(results.DowntimeMetric(op)); own.Center >= (1-r.Run.Experiment.Margin)*overall.Center {
 			longest = append(longest, results.PluralOperation(op))
-		default:
+		} else {
 			shorter = append(shorter, phrase.Estimate(metric, own)+" for "+results.PluralOperation(op))
 		}
 	}

@@ -18,9 +18,7 @@ func mixedOutageReport(putNs, getNs int64) *Report {
 	r.Run.Experiment.GroupBy = []string{"events"}
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.DowntimeNs = 2700e6
-		if putNs > 0 {
-			trial.DowntimeByOperation = map[string]int64{"put": putNs, "get": getNs}
-		}
+		trial.DowntimeByOperation = map[string]int64{"put": putNs, "get": getNs}
 	}
 	Analyze(r)
 	return r
@@ -35,7 +33,6 @@ func TestDowntimeByOperationType(t *testing.T) {
 	markdown := unwrap(render(t, Digest(r).WriteMarkdown))
 	for _, output := range []string{text, page, json, markdown} {
 		assert.Contains(t, output, "Downtime after the leader was killed: "+downtime+".")
-		assert.NotContains(t, output, "did not record")
 	}
 	assert.Regexp(t, `op downtime .* put 2.7 s .*get 229 ms `, text)
 	assert.Contains(t, page, "downtime: "+downtime, "the legend of the timeline")
@@ -44,9 +41,4 @@ func TestDowntimeByOperationType(t *testing.T) {
 
 func TestDowntimeNamesNoTypeIfAllWereDown(t *testing.T) {
 	assert.Contains(t, unwrap(renderText(t, mixedOutageReport(2700e6, 2690e6))), "was killed: 2.7 s. ")
-}
-
-func TestDowntimeOfAnOlderMixedRun(t *testing.T) {
-	assert.Contains(t, unwrap(renderText(t, mixedOutageReport(0, 0))),
-		"was killed: 2.7 s. This run did not record operation types separately")
 }

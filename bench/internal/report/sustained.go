@@ -33,24 +33,18 @@ func SustainedOutcome(r *Report) string {
 }
 
 // timeUnderLoad returns the seconds for which the typical cluster of a run was under load, or 0 if none
-// was. Version 0.1.0 recorded only the window, which is a lower bound.
+// was.
 func timeUnderLoad(run *results.Run) float64 {
 	var times []float64
 	for _, t := range slices.Concat(run.TrialsOf("", results.TrialMeasured), run.TrialsOf("", results.TrialSearch)) {
 		if t.Operations > 0 {
-			times = append(times, cmp.Or(t.LoadS, run.Experiment.DurationS))
+			times = append(times, t.LoadS)
 		}
 	}
 	if len(times) == 0 {
 		return 0
 	}
 	return stats.UpperMedian(times)
-}
-
-// recordsTimeUnderLoad reports whether the time under load of a run includes the warm-up. Version
-// 0.1.0 did not record its length, which for other stores can be many times that of the window.
-func recordsTimeUnderLoad(run *results.Run) bool {
-	return slices.ContainsFunc(run.Trials, func(t results.Trial) bool { return t.LoadS > 0 })
 }
 
 // SteadyStateFlags returns the flags that give every trial the warm-up and the window of a sustained one,

@@ -134,7 +134,7 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 		Y:        chart.Linear(max(1, top)).Labeled("throughput (ops/s)", humanize.Count),
 		Series:   []chart.Series{throughput},
 	}
-	if t.DowntimeStartS > 0 { // older runs do not record it
+	if t.DowntimeNs > 0 {
 		text := "downtime: " + downtime
 		c.Outages = []chart.Span{{From: t.DowntimeStartS, To: t.DowntimeStartS + float64(t.DowntimeNs)/1e9, Tooltip: text}}
 		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Band, Style: chart.Outage})

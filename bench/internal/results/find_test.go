@@ -56,6 +56,8 @@ func TestFindRun(t *testing.T) {
 		assert.Equal(t, want, got, name)
 	}
 
+	_, err = FindRun(root, "newer")
+	assert.ErrorContains(t, err, "has schema 99", "the run exists, but is unreadable")
 	_, err = FindRun(root, "cccc")
 	assert.ErrorAs(t, err, new(*UsageError), "unknown ID")
 	_, err = FindRun(t.TempDir(), "latest")

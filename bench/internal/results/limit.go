@@ -67,7 +67,7 @@ type CatchUpTraffic struct {
 	ResentBytes uint64 `json:"resent_bytes"`
 }
 
-// Keys in Trial.Counters. Older builds of raftkv lack some of them.
+// Keys in Trial.Counters.
 const (
 	CounterAppends          = "peer_appends"                     // Raft messages with log entries
 	CounterAppendChunks     = "peer_append_chunks"               // gRPC messages that carried them

@@ -50,9 +50,6 @@ func ReadOverviewParts(dir string) ([]OverviewPart, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(plan) == 0 { // up to version 0.2.0, the parts were always the same
-		return []OverviewPart{{Dir: "throughput"}, {Dir: "chunk-size"}, {Dir: "settings"}}, nil
-	}
 	var parts []OverviewPart
 	if err := json.Unmarshal(plan, &parts); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

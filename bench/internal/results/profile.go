@@ -100,7 +100,7 @@ func (t *Trial) LeaderCores() float64 {
 		if t.isLeader(name) {
 			return p.CPUS / t.WindowS
 		}
-		if !IsGenerator(name) {
+		if name != ProcessGenerator {
 			busiest = max(busiest, p.CPUS)
 		}
 	}

@@ -2,6 +2,7 @@ package results
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -25,18 +26,27 @@ func TestReadRunRejectsInvalidFiles(t *testing.T) {
 		"empty":     {json: "", want: "run.json is truncated or corrupt: unexpected end of JSON input at byte 0"},
 		"truncated": {json: valid[:len(valid)/2], want: "run.json is truncated or corrupt: unexpected end of JSON input"},
 		"not JSON":  {json: "hello", want: "run.json is truncated or corrupt: invalid character 'h'"},
-		"null":      {json: "null", want: "run.json has schema 0; this build reads 4 and 5"},
+		"null":      {json: "null", want: "run.json has schema 0, but"},
 		"array":     {json: "[]", want: "run.json: the top-level value has type array, not results.Run"},
 		"newer schema": {
-			json: encode(func(r *Run) { r.Schema = 6 }),
-			want: "run.json has schema 6; this build reads 4 and 5",
+			json: encode(func(r *Run) { r.Schema = 99 }),
+			want: "run.json has schema 99, but",
+		},
+		"older schema": {
+			json: encode(func(r *Run) { r.Schema = 5 }),
+			want: fmt.Sprintf("run.json has schema 5, but this build reads only schema %d; "+
+				"read it with the release that wrote it, or repeat the run", Schema),
+		},
+		"older schema with other field types": {
+			json: `{"started": "today", "warnings": ["busy"], "schema": 4}`,
+			want: "run.json has schema 4, but",
 		},
 		"unknown metric": {
 			json: encode(func(r *Run) { r.Experiment.Metric = "p99-latency-ms" }),
 			want: `metric "p99-latency-ms" is not one of auto, ops/s, MB/s, p50,`,
 		},
 		"wrong field type": {
-			json: `{"schema": 2, "trials": [{"ops_per_s": "5 k"}]}`,
+			json: fmt.Sprintf(`{"schema": %d, "trials": [{"ops_per_s": "5 k"}]}`, Schema),
 			want: "run.json: trials.ops_per_s has type string, not float64",
 		},
 		"duplicate ID": {

@@ -67,7 +67,7 @@ func usagePerOp(usage func(Process) uint64) func(*Trial) (float64, bool) {
 func peakRSS(t *Trial) (float64, bool) {
 	var peak uint64
 	for name, p := range t.Processes {
-		if !IsGenerator(name) {
+		if name != ProcessGenerator {
 			peak = max(peak, p.RSSBytes)
 		}
 	}
@@ -78,7 +78,7 @@ func peakRSS(t *Trial) (float64, bool) {
 func memoryRatio(t *Trial) (float64, bool) {
 	ratio := 0.0
 	for name, p := range t.Processes {
-		if !IsGenerator(name) && p.HeapBytes > 0 {
+		if name != ProcessGenerator && p.HeapBytes > 0 {
 			ratio = max(ratio, float64(p.RSSBytes)/float64(p.HeapBytes))
 		}
 	}
@@ -93,7 +93,7 @@ func (t *Trial) hasCompleteUsage() bool {
 		if p.Unavailable {
 			return false
 		}
-		hasServer = hasServer || !IsGenerator(name)
+		hasServer = hasServer || name != ProcessGenerator
 	}
 	return hasServer
 }

@@ -3,7 +3,6 @@ package results
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -82,7 +81,7 @@ type Trial struct {
 	OverLimitByOperation map[string][]uint64 `json:"over_limit_by_operation,omitempty"`
 
 	// LoadS is how long the servers had been under the trial's load at the end of the window, in
-	// seconds. It includes the warm-up, but not the time between slices. Version 0.1.0 did not record it.
+	// seconds. It includes the warm-up, but not the time between slices.
 	LoadS float64 `json:"load_s,omitempty"`
 
 	// WindowS is the length of the measurement window in seconds.
@@ -132,8 +131,8 @@ type Trial struct {
 
 	// Series is the time series of the window, with one point per interval.
 	Series []Point `json:"series,omitempty"`
-	// FollowerLags has a time series for each follower. It is nil at --endpoints, if the nodes report no
-	// applied index, and in runs of versions 0.1.0 and 0.2.0.
+	// FollowerLags has a time series for each follower. It is nil at --endpoints, and if the nodes
+	// report no applied index.
 	FollowerLags []FollowerLag `json:"follower_lags,omitempty"`
 	// LeaderChanges lists the changes up to the end of the window. They are unknown in the same cases.
 	LeaderChanges []LeaderChange `json:"leader_changes,omitempty"`
@@ -168,7 +167,7 @@ type Trial struct {
 	DowntimeStartS float64 `json:"downtime_start_s,omitempty"`
 	// DowntimeByOperation holds, for each operation type of a mixed load, the longest time from
 	// sending such an operation until any of them succeeded, in nanoseconds. It is at least the
-	// longest gap between any two responses. Version 0.1.0 did not record it.
+	// longest gap between any two responses.
 	DowntimeByOperation map[string]int64 `json:"downtime_by_operation_ns,omitempty"`
 	// LeaderlessNs is the longest time from the loss of a leader until another node became leader.
 	// It is 0 if no leader was lost.
@@ -324,10 +323,6 @@ const (
 	// ProcessShared is a process that runs both the load generator and the nodes.
 	ProcessShared = "process"
 )
-
-// IsGenerator reports whether a key of Trial.Processes names a load generator. A numbered key such as
-// generator2 also counts.
-func IsGenerator(process string) bool { return strings.HasPrefix(process, ProcessGenerator) }
 
 // Process is the resource usage of a process during the measurement window.
 type Process struct {

@@ -1,9 +1,7 @@
 package results
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -109,18 +107,6 @@ func (w Warning) expand(text string) string {
 		panic(err) // the templates are constants, and accept any values
 	}
 	return out.String()
-}
-
-// UnmarshalJSON also accepts a string, which is what versions 0.1.0 and 0.2.0 recorded for a run.
-func (w *Warning) UnmarshalJSON(data []byte) error {
-	if !bytes.HasPrefix(data, []byte(`"`)) {
-		type fields Warning // without this method
-		return json.Unmarshal(data, (*fields)(w))
-	}
-	var text string
-	err := json.Unmarshal(data, &text)
-	*w = WarnOldRun.New("text", text)
-	return err
 }
 
 // Warnings is a list of distinct warnings, the most serious first.

@@ -1,7 +1,6 @@
 package results
 
 import (
-	"encoding/json"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -106,26 +105,4 @@ func TestAddOrdersWarningsAndDropsDuplicates(t *testing.T) {
 	warnings.Add(WarnRaceBuild.New(), note("b"))
 	warnings.Add(note("a"), note("b"), WarnRaceBuild.New(), note("b").About("v01"))
 	assert.Equal(t, Warnings{note("b"), note("a"), note("b").About("v01"), WarnRaceBuild.New()}, warnings)
-}
-
-func TestReadRunKeepsWarningsOfEarlierVersions(t *testing.T) {
-	read := func(data []byte) *Run {
-		dir := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(dir, RunFile), data, 0o600))
-		run, err := ReadRun(dir)
-		require.NoError(t, err)
-		return run
-	}
-	run := read([]byte(`{"schema": 4, "warnings": ["keys are left", "busy"], "variants": [{"id": "v01"}], "trials": [
-		{"variant": "v01"},
-		{"variant": "v01", "warning": "an election; errors"},
-		{"variant": "v01", "warning": "use a longer --duration", "too_short": true}]}`))
-	assert.Equal(t, []string{"keys are left", "busy"}, run.Warnings.Strings())
-	assert.Empty(t, run.Trials[0].Warnings)
-	assert.Equal(t, "an election; errors", run.Trials[1].Warnings.String())
-	assert.Equal(t, Warnings{WarnOldShortTrial.New("text", "use a longer --duration")}, run.Trials[2].Warnings)
-
-	rewritten, err := json.Marshal(run)
-	require.NoError(t, err)
-	assert.Equal(t, run, read(rewritten))
 }

@@ -46,9 +46,6 @@ const (
 	WarnUncheckedHistories WarningKind = "unchecked-histories"
 	WarnProfileFailed      WarningKind = "profile-failed"
 
-	WarnOldTrial      WarningKind = "old-trial"
-	WarnOldShortTrial WarningKind = "old-short-trial"
-
 	WarnControlDiffers      WarningKind = "control-differs"
 	WarnControlInconclusive WarningKind = "control-inconclusive"
 	WarnDrift               WarningKind = "drift"
@@ -67,7 +64,6 @@ const (
 	WarnWorkloadFields   WarningKind = "workload-fields"
 	WarnWorkloadIgnored  WarningKind = "workload-ignored"
 	WarnWorkloadModified WarningKind = "workload-modified"
-	WarnCeilingIgnored   WarningKind = "ceiling-ignored"
 	WarnJoinReplaced     WarningKind = "join-replaced"
 	WarnKeysLowered      WarningKind = "keys-lowered"
 	WarnUncheckedWrites  WarningKind = "unchecked-writes"
@@ -90,8 +86,6 @@ const (
 	WarnSteal            WarningKind = "steal"
 	WarnBusyMachine      WarningKind = "busy-machine"
 	WarnBusyIdleServers  WarningKind = "busy-idle-servers"
-
-	WarnOldRun WarningKind = "old-run"
 )
 
 // wording holds the texts of one kind of warning, as templates over [Warning.Values]. The functions
@@ -286,10 +280,6 @@ var wordings = []wording{
 	},
 	{kind: WarnProfileFailed, fact: "{{.profile}} profile of {{.process}}: {{.error}}"},
 
-	// Versions 0.1.0 and 0.2.0 recorded only the text of a trial's warnings.
-	{kind: WarnOldTrial, fact: "{{.text}}"},
-	{kind: WarnOldShortTrial, fact: "{{.text}}"},
-
 	// The analysis finds these signs of noise.
 	{
 		kind: WarnControlDiffers,
@@ -356,11 +346,6 @@ var wordings = []wording{
 	{kind: WarnWorkloadFields, fact: "{{.property}} has no effect, because a put writes the whole record"},
 	{kind: WarnWorkloadIgnored, fact: "these properties are ignored: {{.properties}}"},
 	{kind: WarnWorkloadModified, fact: "workload={{.workload}} is modified: {{.changes}}"},
-	{
-		kind:   WarnCeilingIgnored,
-		fact:   `"ceiling: {{.ceiling}}" has no effect, because ceilings were removed after release 0.2.0`,
-		remedy: "delete it from the experiment file",
-	},
 	{
 		kind: WarnJoinReplaced,
 		fact: "target={{.target}} cannot add a node, so a follower is partitioned while the keys are loaded, and " +
@@ -443,7 +428,4 @@ var wordings = []wording{
 		fact:   "idle servers used {{.share}} of the CPU time while other variants were measured",
 		remedy: "compare fewer variants in one run",
 	},
-
-	// Versions 0.1.0 and 0.2.0 recorded only the text of a run's warnings.
-	{kind: WarnOldRun, fact: "{{.text}}"},
 }

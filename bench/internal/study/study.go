@@ -14,8 +14,8 @@ import (
 // Study is one kind of run, such as a ranking of settings or a regression gate. A new study embeds
 // compare.Study, and replaces the methods in which it differs.
 //
-// The methods that take a run depend only on what the run has recorded, so a newer build can
-// evaluate an older run again. They do not modify the run.
+// The methods that take a run depend only on what the run has recorded, so a recorded run can
+// be evaluated again. They do not modify the run.
 type Study interface {
 	// Schedule returns the schedule of a run, given what the runner's planner knows. It is called
 	// before calibration, to learn what to calibrate and to estimate the duration, and again afterwards.

@@ -42,8 +42,9 @@ func writeFile(t *testing.T, path, content string) {
 
 const secret = "not for the web"
 
-// startServer serves a directory with a good run, a killed run without a report, and a broken run.
-// A secret lies next to that directory. It returns a function that requests a path verbatim.
+// startServer serves a directory with a good run, a killed run without a report, a broken run and
+// one of an older schema. A secret lies next to that directory. It returns a function that requests
+// a path verbatim.
 func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.Response, string)) {
 	t.Helper()
 	parent := t.TempDir()
@@ -56,6 +57,7 @@ func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.R
 		"profiles/good/report.html":       "<p>stale page",
 		"profiles/killed #1?%41/run.json": string(encoded), // the name needs escaping in a URL
 		"profiles/broken/run.json":        `{"schema":`,
+		"profiles/old/run.json":           `{"schema": 5}`,
 		"profiles/notes/todo.txt":         "not a run",
 	} {
 		writeFile(t, filepath.Join(parent, filepath.FromSlash(name)), content)
@@ -92,6 +94,7 @@ func TestHandler(t *testing.T) {
 			want: []string{
 				r.Run.Experiment.Name, r.Run.Environment.Commit[:7], r.Conclusions()[0].Text,
 				"./runs/good/report.html", `".` + killed + `"`, "This run cannot be read.", "broken",
+				"run.json has schema 5, but",
 			},
 			unwanted: "notes",
 		},

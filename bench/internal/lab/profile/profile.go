@@ -329,7 +329,7 @@ func (p *Profiler) summarize(t *results.Trial, name, dir string) error {
 	return nil
 }
 
-func isServer(name string) bool { return !results.IsGenerator(name) }
+func isServer(name string) bool { return name != results.ProcessGenerator }
 
 // currentLeader returns the process name of the leader, or "" if it is unknown.
 func (p *Profiler) currentLeader(ctx context.Context) string {

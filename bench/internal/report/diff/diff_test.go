@@ -56,7 +56,7 @@ func TestTwoLoads(t *testing.T) {
 	t.Chdir(t.TempDir())
 	a := newRun("one", 1000, 16)
 	b := newRun("other", 400, 64)
-	a.Variants[0].Config["peer-fast-path"] = "on"
+	a.Variants[0].Config["snapshot-count"] = "1000"
 	a.Variants[0].Server = "2f6c1a9be0d1"
 	b.Variants[0].Server = "3c721a1821f3"
 	b.Environment.Cores = 8

@@ -32,11 +32,7 @@ func downtimeHeadline(r *report.Report, result *analysis.Result) string {
 			subject = "Downtime"
 		}
 	}
-	text := fmt.Sprintf("%s: %s.", subject, strings.Join(clauses, "; "))
-	if lacksDowntimeByOperation(baseline) {
-		text += " This run did not record operation types separately, so one of them may have been down for longer."
-	}
-	return text
+	return fmt.Sprintf("%s: %s.", subject, strings.Join(clauses, "; "))
 }
 
 // formatLeaderless returns a clause with the part of the downtime in which there was no leader. It
@@ -75,16 +71,4 @@ func formatFirstEvent(events string) string {
 		return "a follower " + predicate
 	}
 	return "node " + node + " " + predicate
-}
-
-// lacksDowntimeByOperation reports whether a variant has a mixed load, but was recorded by a
-// version for which a response to any operation ended the downtime.
-func lacksDowntimeByOperation(v *analysis.VariantSummary) bool {
-	types := v.Variant.OperationTypes()
-	for _, op := range types {
-		if v.Metrics[results.DowntimeMetric(op)].N > 0 {
-			return false
-		}
-	}
-	return len(types) > 1
 }
