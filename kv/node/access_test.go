@@ -356,10 +356,10 @@ func TestPlaintextOnTLSPort(t *testing.T) {
 	}
 }
 
-// With TLS, the inline server serves only authenticated clients, and checks the cluster ID.
-func TestInlineServerWithTLS(t *testing.T) {
+// With TLS, the KV service serves only authenticated clients, and checks the cluster ID.
+func TestKVServiceWithTLS(t *testing.T) {
 	dir := t.TempDir()
-	m := startCluster(t, 1, func(o *Options) { withTLS(t, dir)(o); o.Config.GRPCServer = grpcServerInline })[0]
+	m := startCluster(t, 1, withTLS(t, dir))[0]
 	client := kvv1.NewKVClient(dialAs(t, dir, auth.Identity{Name: "app"}, m.Addr()))
 	ctx := testutil.Context(t)
 	_, err := client.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})

@@ -167,7 +167,7 @@ func TestBrokenHTTP2IsLoggedOnce(t *testing.T) {
 	})
 	var clients []*http2.Framer
 	for range 3 {
-		framer := dialHTTP2(t, m.DebugAddr())
+		framer := dialRaw(t, m.DebugAddr()).Framer
 		clients = append(clients, framer)
 		if err := framer.WriteRawFrame(http2.FrameData, 0, 0, nil); err != nil { // DATA on stream 0 is a protocol error
 			t.Fatal(err)

@@ -28,13 +28,6 @@ import (
 	"raftlab/transport/auth"
 )
 
-// forBothServers runs a test with each value of grpc-server.
-func forBothServers(t *testing.T, test func(t *testing.T, server string)) {
-	for _, server := range []string{grpcServerInline, "grpc-go"} {
-		t.Run(server, func(t *testing.T) { test(t, server) })
-	}
-}
-
 // startWithLearner starts a single voter, which stays the leader even on a slow machine, and a
 // learner that knows it.
 func startWithLearner(t *testing.T, set func(*Options)) (leader, learner *testNode) {
@@ -71,68 +64,65 @@ func noForward(ctx context.Context) context.Context {
 
 // Every method that needs the leader works on another node, and the response names the leader.
 func TestEveryMethodIsForwarded(t *testing.T) {
-	forBothServers(t, func(t *testing.T, server string) {
-		leader, m := startWithLearner(t, func(o *Options) {
-			o.Config.GRPCServer = server
-			o.Config.ElectionTicks = 1200 // the transfer must not time out on a slow machine
-		})
-		defer crashAll(leader, m)
-		ctx := testutil.Context(t)
-		key := []byte("k")
-		want := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
-		namesLeader := func(resp interface{ GetLeader() *kvv1.NotLeader }, err error) {
-			t.Helper()
-			require.NoError(t, err)
-			testutil.Equal(t, want, resp.GetLeader())
-		}
-
-		namesLeader(m.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: []byte("1")}))
-		namesLeader(m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("large"), Value: make([]byte, 1<<20)}))
-		mismatch, err := m.kv.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: []byte("large"), Expect: key})
-		namesLeader(mismatch, err)
-		assert.Len(t, mismatch.GetValue(), 1<<20)
-		swap := &kvv1.CompareAndSwapRequest{Key: key, Expect: []byte("1"), Value: []byte("2")}
-		namesLeader(m.kv.CompareAndSwap(ctx, swap))
-		got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: key, Consistency: lease})
-		namesLeader(got, err)
-		assert.Equal(t, "2", string(got.GetValue()))
-		deleted, err := m.kv.Delete(ctx, &kvv1.DeleteRequest{Key: []byte("large")})
-		namesLeader(deleted, err)
-		assert.True(t, deleted.GetDeleted())
-		batch, err := m.kv.Batch(ctx, &kvv1.BatchRequest{
-			Operations: []*kvv1.Operation{op(1, opPut, "k", "3"), op(2, opGet, "k", "")},
-		})
-		namesLeader(batch, err)
-		assert.Equal(t, "3", string(batch.GetResults()[1].GetValue()))
-		page, err := m.kv.Scan(ctx, &kvv1.ScanRequest{Consistency: lease})
-		require.NoError(t, err)
-		assert.Len(t, page.GetItems(), 1)
-
-		session, err := m.kv.OpenSession(ctx, &kvv1.OpenSessionRequest{})
-		namesLeader(session, err)
-		id := session.GetSessionId()
-		once := &kvv1.PutRequest{Key: []byte("once"), Session: &kvv1.SessionCommand{SessionId: id, Sequence: 1}}
-		for range 2 {
-			written, err := m.kv.Put(ctx, once)
-			namesLeader(written, err)
-			assert.EqualValues(t, 1, written.GetVersion())
-		}
-		namesLeader(m.kv.RenewSession(ctx, &kvv1.RenewSessionRequest{SessionId: id}))
-		namesLeader(m.kv.CloseSession(ctx, &kvv1.CloseSessionRequest{SessionId: id}))
-		_, err = m.kv.Put(ctx, once)
-		_, direct := leader.kv.Put(ctx, once)
-		require.Error(t, direct)
-		testutil.Equal(t, status.Convert(direct).Proto(), status.Convert(err).Proto(), "the leader's error")
-
-		third := startNode(t, 3, nil)
-		namesLeader(m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: third.Addr()}))
-		namesLeader(m.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 3}))
-		written, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: key})
-		require.NoError(t, err)
-		assert.Nil(t, written.GetLeader(), "the leader's own response")
-		namesLeader(m.cluster.ChangeMembership(ctx, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}}))
-		namesLeader(m.cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2}))
+	leader, m := startWithLearner(t, func(o *Options) {
+		o.Config.ElectionTicks = 1200 // the transfer must not time out on a slow machine
 	})
+	defer crashAll(leader, m)
+	ctx := testutil.Context(t)
+	key := []byte("k")
+	want := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
+	namesLeader := func(resp interface{ GetLeader() *kvv1.NotLeader }, err error) {
+		t.Helper()
+		require.NoError(t, err)
+		testutil.Equal(t, want, resp.GetLeader())
+	}
+
+	namesLeader(m.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: []byte("1")}))
+	namesLeader(m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("large"), Value: make([]byte, 1<<20)}))
+	mismatch, err := m.kv.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: []byte("large"), Expect: key})
+	namesLeader(mismatch, err)
+	assert.Len(t, mismatch.GetValue(), 1<<20)
+	swap := &kvv1.CompareAndSwapRequest{Key: key, Expect: []byte("1"), Value: []byte("2")}
+	namesLeader(m.kv.CompareAndSwap(ctx, swap))
+	got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: key, Consistency: lease})
+	namesLeader(got, err)
+	assert.Equal(t, "2", string(got.GetValue()))
+	deleted, err := m.kv.Delete(ctx, &kvv1.DeleteRequest{Key: []byte("large")})
+	namesLeader(deleted, err)
+	assert.True(t, deleted.GetDeleted())
+	batch, err := m.kv.Batch(ctx, &kvv1.BatchRequest{
+		Operations: []*kvv1.Operation{op(1, opPut, "k", "3"), op(2, opGet, "k", "")},
+	})
+	namesLeader(batch, err)
+	assert.Equal(t, "3", string(batch.GetResults()[1].GetValue()))
+	page, err := m.kv.Scan(ctx, &kvv1.ScanRequest{Consistency: lease})
+	require.NoError(t, err)
+	assert.Len(t, page.GetItems(), 1)
+
+	session, err := m.kv.OpenSession(ctx, &kvv1.OpenSessionRequest{})
+	namesLeader(session, err)
+	id := session.GetSessionId()
+	once := &kvv1.PutRequest{Key: []byte("once"), Session: &kvv1.SessionCommand{SessionId: id, Sequence: 1}}
+	for range 2 {
+		written, err := m.kv.Put(ctx, once)
+		namesLeader(written, err)
+		assert.EqualValues(t, 1, written.GetVersion())
+	}
+	namesLeader(m.kv.RenewSession(ctx, &kvv1.RenewSessionRequest{SessionId: id}))
+	namesLeader(m.kv.CloseSession(ctx, &kvv1.CloseSessionRequest{SessionId: id}))
+	_, err = m.kv.Put(ctx, once)
+	_, direct := leader.kv.Put(ctx, once)
+	require.Error(t, direct)
+	testutil.Equal(t, status.Convert(direct).Proto(), status.Convert(err).Proto(), "the leader's error")
+
+	third := startNode(t, 3, nil)
+	namesLeader(m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: third.Addr()}))
+	namesLeader(m.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 3}))
+	written, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: key})
+	require.NoError(t, err)
+	assert.Nil(t, written.GetLeader(), "the leader's own response")
+	namesLeader(m.cluster.ChangeMembership(ctx, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}}))
+	namesLeader(m.cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2}))
 }
 
 // A stock gRPC client behind a round-robin load balancer can write, and can read all pages of a
@@ -272,107 +262,93 @@ func TestForwardedWriteToOverloadedLeader(t *testing.T) {
 // A forwarded write carries the client's deadline and cancellation, and can't be forwarded again.
 // If its outcome is unknown, the client is told so, and the write isn't retried.
 func TestForwardedWriteWithoutResponse(t *testing.T) {
-	forBothServers(t, func(t *testing.T, server string) {
-		fake, m := startWithFakeLeader(t, func(c *Config) { c.GRPCServer = server })
-		for _, onStream := range []bool{false, true} {
-			ctx := testutil.Context(t)
-			result := putAsync(ctx, m, onStream)
-			forwarded := <-fake.received
-			assert.NotEmpty(t, metadata.ValueFromIncomingContext(forwarded, dial.NoForwardHeader))
-			assert.Equal(t, []string{fmt.Sprintf("%016x", m.member.ClusterID())},
-				metadata.ValueFromIncomingContext(forwarded, dial.ClusterHeader))
-			want, _ := ctx.Deadline()
-			got, _ := forwarded.Deadline()
-			assert.WithinDuration(t, want, got, 10*time.Second, "the deadline")
-			fake.outcome <- status.Error(codes.Unavailable, "connection reset")
-			kvtest.RequireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
+	fake, m := startWithFakeLeader(t, func(*Config) {})
+	for _, onStream := range []bool{false, true} {
+		ctx := testutil.Context(t)
+		result := putAsync(ctx, m, onStream)
+		forwarded := <-fake.received
+		assert.NotEmpty(t, metadata.ValueFromIncomingContext(forwarded, dial.NoForwardHeader))
+		assert.Equal(t, []string{fmt.Sprintf("%016x", m.member.ClusterID())},
+			metadata.ValueFromIncomingContext(forwarded, dial.ClusterHeader))
+		want, _ := ctx.Deadline()
+		got, _ := forwarded.Deadline()
+		assert.WithinDuration(t, want, got, 10*time.Second, "the deadline")
+		fake.outcome <- status.Error(codes.Unavailable, "connection reset")
+		kvtest.RequireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 
-			abandoned, cancel := context.WithCancel(context.Background())
-			result = putAsync(abandoned, m, onStream)
-			forwarded = <-fake.received
-			cancel()
-			require.Error(t, <-result)
-			testutil.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
+		abandoned, cancel := context.WithCancel(context.Background())
+		result = putAsync(abandoned, m, onStream)
+		forwarded = <-fake.received
+		cancel()
+		require.Error(t, <-result)
+		testutil.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
 
-			requireNothingHeld(t, m)
-			assert.Empty(t, fake.received, "a write was sent twice")
-		}
-	})
+		requireNothingHeld(t, m)
+		assert.Empty(t, fake.received, "a write was sent twice")
+	}
 }
 
 // A forwarded write ends one election timeout after a leader change, even if the previous leader
 // never responds.
 func TestForwardedWriteEndsAfterLeaderChange(t *testing.T) {
 	t.Parallel()
-	forBothServers(t, func(t *testing.T, server string) {
-		_, m := startWithFakeLeader(t, func(c *Config) {
-			c.GRPCServer = server
-			c.ElectionTicks = 4
+	_, m := startWithFakeLeader(t, func(c *Config) { c.ElectionTicks = 4 })
+	ctx := testutil.Context(t)
+	for _, onStream := range []bool{false, true} {
+		attempt, cancel := context.WithCancel(ctx)
+		result := putAsync(attempt, m, onStream)
+		var err error
+		testutil.Eventually(t, "a forwarded write ends", func() bool {
+			m.onLeaderChange(0)
+			select {
+			case err = <-result:
+			default:
+				return false
+			}
+			if _, applied, _ := kvtest.ErrorDetails(err); applied == notApplied {
+				result = putAsync(attempt, m, onStream) // with so short a timeout, the learner may forget its leader
+				return false
+			}
+			return true
 		})
-		ctx := testutil.Context(t)
-		for _, onStream := range []bool{false, true} {
-			attempt, cancel := context.WithCancel(ctx)
-			result := putAsync(attempt, m, onStream)
-			var err error
-			testutil.Eventually(t, "a forwarded write ends", func() bool {
-				m.onLeaderChange(0)
-				select {
-				case err = <-result:
-				default:
-					return false
-				}
-				if _, applied, _ := kvtest.ErrorDetails(err); applied == notApplied {
-					result = putAsync(attempt, m, onStream) // with so short a timeout, the learner may forget its leader
-					return false
-				}
-				return true
-			})
-			cancel() // ends the streams of rejected attempts
-			kvtest.RequireStatus(t, err, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
-			requireNothingHeld(t, m)
-		}
-	})
+		cancel() // ends the streams of rejected attempts
+		kvtest.RequireStatus(t, err, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
+		requireNothingHeld(t, m)
+	}
 }
 
 // A write that hasn't left the node is rejected as not applied, and the error names the leader.
 func TestWritesThatAreNotForwarded(t *testing.T) {
-	forBothServers(t, func(t *testing.T, server string) {
-		fake, m := startWithFakeLeader(t, func(c *Config) { c.GRPCServer = server })
-		ctx := testutil.Context(t)
-		check := func(ctx context.Context) {
-			for _, onStream := range []bool{false, true} {
-				err := <-putAsync(ctx, m, onStream)
-				kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
-				_, _, leader := kvtest.ErrorDetails(err)
-				assert.EqualValues(t, 1, leader.GetLeaderId())
-			}
+	fake, m := startWithFakeLeader(t, func(*Config) {})
+	ctx := testutil.Context(t)
+	check := func(ctx context.Context) {
+		for _, onStream := range []bool{false, true} {
+			err := <-putAsync(ctx, m, onStream)
+			kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
+			_, _, leader := kvtest.ErrorDetails(err)
+			assert.EqualValues(t, 1, leader.GetLeaderId())
 		}
-		check(noForward(ctx))
-		fake.down.Store(true)
-		check(ctx)
-		assert.Empty(t, fake.received)
-	})
+	}
+	check(noForward(ctx))
+	fake.down.Store(true)
+	check(ctx)
+	assert.Empty(t, fake.received)
 }
 
 // Forwarded writes count against the limit on memory in flight.
 func TestForwardingIsBounded(t *testing.T) {
-	forBothServers(t, func(t *testing.T, server string) {
-		fake, m := startWithFakeLeader(t, func(c *Config) {
-			c.GRPCServer = server
-			c.MemoryLimit = 8 * smallLimit
-		})
-		ctx := testutil.Context(t)
-		const forwardedBytes = 32 << 10 // the least that a forwarded write counts with
-		for range smallLimit / forwardedBytes {
-			select {
-			case <-fake.received:
-			case err := <-putAsync(ctx, m, false):
-				kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
-				return
-			}
+	fake, m := startWithFakeLeader(t, func(c *Config) { c.MemoryLimit = 8 * smallLimit })
+	ctx := testutil.Context(t)
+	const forwardedBytes = 32 << 10 // the least that a forwarded write counts with
+	for range smallLimit / forwardedBytes {
+		select {
+		case <-fake.received:
+		case err := <-putAsync(ctx, m, false):
+			kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
+			return
 		}
-		assert.Fail(t, "no write was rejected")
-	})
+	}
+	assert.Fail(t, "no write was rejected")
 }
 
 // requestWithoutReading opens streams on one connection and sends compare-and-swaps on each that
@@ -461,29 +437,26 @@ func TestUnreadForwardedResponses(t *testing.T) {
 // Forwarding gives neither a client nor a node any privilege that the leader would deny it.
 func TestForwardingGrantsNoRights(t *testing.T) {
 	t.Parallel()
-	forBothServers(t, func(t *testing.T, server string) {
-		dir := t.TempDir()
-		_, m := startWithLearner(t, func(o *Options) {
-			withTLS(t, dir)(o)
-			o.Config.GRPCServer = server
-			if o.Config.ID == 2 {
-				o.Config.ClientAuth = clientAuthOff
-			}
-		})
-		ctx := testutil.Context(t)
-		as := func(identity auth.Identity) *testNode {
-			conn := dialAs(t, dir, identity, m.Addr())
-			return &testNode{kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
+	dir := t.TempDir()
+	_, m := startWithLearner(t, func(o *Options) {
+		withTLS(t, dir)(o)
+		if o.Config.ID == 2 {
+			o.Config.ClientAuth = clientAuthOff
 		}
-		for _, onStream := range []bool{false, true} {
-			require.NoError(t, <-putAsync(ctx, as(clientIdentity), onStream))
-			kvtest.RequireStatus(t, <-putAsync(ctx, as(anonymousIdentity), onStream), codes.FailedPrecondition, notApplied,
-				"not the leader")
-		}
-		remove := &clusterv1.RemoveNodeRequest{Id: 2}
-		_, err := as(clientIdentity).cluster.RemoveNode(ctx, remove)
-		kvtest.RequireStatus(t, err, codes.PermissionDenied, notApplied, "administrator")
-		_, err = as(adminIdentity).cluster.RemoveNode(ctx, remove)
-		kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
 	})
+	ctx := testutil.Context(t)
+	as := func(identity auth.Identity) *testNode {
+		conn := dialAs(t, dir, identity, m.Addr())
+		return &testNode{kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
+	}
+	for _, onStream := range []bool{false, true} {
+		require.NoError(t, <-putAsync(ctx, as(clientIdentity), onStream))
+		kvtest.RequireStatus(t, <-putAsync(ctx, as(anonymousIdentity), onStream), codes.FailedPrecondition, notApplied,
+			"not the leader")
+	}
+	remove := &clusterv1.RemoveNodeRequest{Id: 2}
+	_, err := as(clientIdentity).cluster.RemoveNode(ctx, remove)
+	kvtest.RequireStatus(t, err, codes.PermissionDenied, notApplied, "administrator")
+	_, err = as(adminIdentity).cluster.RemoveNode(ctx, remove)
+	kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
 }

@@ -29,22 +29,17 @@ func (l linkTest) setFaults(t *testing.T, faults transport.Faults) {
 }
 
 // forEachLink runs a test for the link that carries forwarded requests, and for the link that carries
-// their responses, with each way in which a server writes those.
+// their responses.
 func forEachLink(t *testing.T, test func(t *testing.T, l linkTest)) {
-	for name, tt := range map[string]struct {
-		server         string
-		responses, tls bool
-	}{
-		"requests":             {server: grpcServerInline},
-		"inline responses":     {server: grpcServerInline, responses: true},
-		"responses of grpc-go": {server: "grpc-go", responses: true},
-		"responses with TLS":   {server: grpcServerInline, responses: true, tls: true},
+	for name, tt := range map[string]struct{ responses, tls bool }{
+		"requests":           {},
+		"responses":          {responses: true},
+		"responses with TLS": {responses: true, tls: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			leader, learner := startWithLearner(t, func(o *Options) {
-				o.Config.GRPCServer = tt.server
 				if tt.tls {
 					withTLS(t, dir)(o)
 				} else {

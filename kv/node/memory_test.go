@@ -165,27 +165,23 @@ func TestCatchUpUnderMemoryPressure(t *testing.T) {
 
 // An unloaded store must never pass for an empty one.
 func TestReadsFailWhileTheStoreIsUnloaded(t *testing.T) {
-	for _, server := range []string{"inline", "grpc-go"} {
-		t.Run(server, func(t *testing.T) {
-			m := startStableCluster(t, 1, func(o *Options) { o.Config.GRPCServer = server })[0]
-			ctx := testutil.Context(t)
-			putKeys(t, m, 1)
-			m.store.Unload()
+	m := startStableCluster(t, 1, nil)[0]
+	ctx := testutil.Context(t)
+	putKeys(t, m, 1)
+	m.store.Unload()
 
-			const want = "is loading a snapshot"
-			const stale = kvv1.Consistency_CONSISTENCY_STALE
-			_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("000"), Consistency: stale})
-			kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
-			_, err = m.kv.Scan(ctx, &kvv1.ScanRequest{Consistency: stale})
-			kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
-			_, err = m.cluster.Status(ctx, &clusterv1.StatusRequest{WithStateHash: true})
-			kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
+	const want = "is loading a snapshot"
+	const stale = kvv1.Consistency_CONSISTENCY_STALE
+	_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("000"), Consistency: stale})
+	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
+	_, err = m.kv.Scan(ctx, &kvv1.ScanRequest{Consistency: stale})
+	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
+	_, err = m.cluster.Status(ctx, &clusterv1.StatusRequest{WithStateHash: true})
+	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)
 
-			stream, err := m.kv.Stream(ctx)
-			require.NoError(t, err)
-			result := kvtest.Exchange(t, stream, op(1, kvv1.OperationKind_OPERATION_KIND_GET, "000", ""))[0]
-			assert.False(t, result.GetSucceeded())
-			assert.Contains(t, result.GetError().GetMessage(), want)
-		})
-	}
+	stream, err := m.kv.Stream(ctx)
+	require.NoError(t, err)
+	result := kvtest.Exchange(t, stream, op(1, kvv1.OperationKind_OPERATION_KIND_GET, "000", ""))[0]
+	assert.False(t, result.GetSucceeded())
+	assert.Contains(t, result.GetError().GetMessage(), want)
 }

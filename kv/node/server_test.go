@@ -7,17 +7,23 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
+	"raftlab/kv/internal/kvtest"
+	"raftlab/kv/internal/rpcerror"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -66,13 +72,93 @@ func TestSilentConnection(t *testing.T) {
 	}
 }
 
-func dialHTTP2(t *testing.T, addr string) *http2.Framer {
-	t.Helper()
-	conn := testutil.Connect(t, addr)
-	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
-	_, err := io.WriteString(conn, http2.ClientPreface)
-	require.NoError(t, err)
-	framer := http2.NewFramer(conn, conn)
-	require.NoError(t, framer.WriteSettings())
-	return framer
+// The node enforces the deadline of a call even if the client doesn't cancel it. It may send a
+// status or reset the stream, because gRPC clients report either as DeadlineExceeded.
+func TestNodeEnforcesDeadlines(t *testing.T) {
+	_, m := startWithFakeLeader(t, func(*Config) {})
+	c := dialRaw(t, m.Addr())
+	headers := callHeaders(kvv1.KV_Put_FullMethodName, "grpc-timeout", "100m")
+	expired := []string{"DeadlineExceeded", "CANCEL"}
+
+	c.open(headers)
+	assert.Contains(t, expired, c.outcome(), "a request that never arrives")
+	requireNothingHeld(t, m)
+	assert.Contains(t, expired, c.call(headers, smallPut), "a write that the leader never responds to")
+	requireNothingHeld(t, m)
+}
+
+// A client may ping after each response, but not continuously.
+func TestKeepalivePolicy(t *testing.T) {
+	c := dialRaw(t, startCluster(t, 1, nil)[0].Addr())
+	for range 10 {
+		require.Equal(t, "OK", c.call(callHeaders(kvv1.KV_Put_FullMethodName), smallPut))
+		require.NoError(t, c.WritePing(false, [8]byte{}))
+	}
+	for range 10 {
+		_ = c.WritePing(false, [8]byte{}) // the connection may have ended
+	}
+	for {
+		f, err := c.ReadFrame()
+		require.NoError(t, err)
+		if goAway, ok := f.(*http2.GoAwayFrame); ok {
+			assert.Equal(t, http2.ErrCodeEnhanceYourCalm, goAway.ErrCode)
+			return
+		}
+	}
+}
+
+// A connection stays open for as long as it carries calls, and is closed once it is idle.
+func TestIdleConnectionIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVirtualCluster(t, 1)
+		conn, err := grpc.NewClient("passthrough:///"+c.members[0].Addr(),
+			grpc.WithContextDialer(c.Dialer("127.0.2.1")), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		require.NoError(t, err)
+		defer conn.Close() //nolint:errcheck // the test is over
+		for range 3 {
+			require.NoError(t, putValue(t.Context(), kvv1.NewKVClient(conn), nil))
+			time.Sleep(clientIdleTimeout - time.Second)
+			require.Equal(t, connectivity.Ready, conn.GetState())
+		}
+		time.Sleep(2 * time.Second)
+		assert.Equal(t, connectivity.Idle, conn.GetState())
+	})
+}
+
+// A client that doesn't respond to keepalive pings is disconnected, even with a call in flight.
+func TestUnresponsiveClientIsDisconnected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVirtualCluster(t, 1)
+		m := c.members[0]
+		conn, err := c.Dialer("127.0.2.1")(t.Context(), m.Addr())
+		require.NoError(t, err)
+		defer conn.Close() //nolint:errcheck // the test is over
+		newRawClient(t, conn).open(callHeaders(kvv1.KV_Put_FullMethodName))
+		time.Sleep(keepaliveTime)
+		require.NotZero(t, m.limiter.Stats().Bytes)
+		time.Sleep(time.Minute)
+		assert.Zero(t, m.limiter.Stats().Bytes)
+	})
+}
+
+// A graceful stop accepts no new connections, but a call in flight still gets its response.
+func TestStopWaitsForCallsInFlight(t *testing.T) {
+	fake, m := startWithFakeLeader(t, func(*Config) {})
+	ctx := testutil.Context(t)
+	result := putAsync(ctx, m, false)
+	<-fake.received
+	stopped := make(chan error, 1)
+	go func() { stopped <- m.Stop(ctx) }()
+	testutil.Eventually(t, "the client port is closed", func() bool {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", m.Addr())
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err != nil
+	})
+	require.Empty(t, stopped)
+
+	fake.outcome <- rpcerror.OverloadedStatus()
+	kvtest.RequireStatus(t, <-result, codes.ResourceExhausted, notApplied, "memory-limit")
+	assert.NoError(t, <-stopped)
 }

@@ -103,7 +103,6 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"grpc-write-buffer=7KiB", "transport", "GRPCWriteBuffer:7168"},
 		{"grpc-write-buffer=7KiB", "clients", "writeBufferSize:7168"},
 		{"grpc-write-buffer=7KiB", "peers", "writeBufferSize:7168"},
-		{"grpc-server=grpc-go", "clients", "creds:{TransportCredentials:{} readBufferSize:32768}"},
 		{"stream-workers=7", "clients", "numServerWorkers:7 "},
 	} {
 		name, _, _ := strings.Cut(test.set, "=")

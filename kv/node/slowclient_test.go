@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -13,7 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
-	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -189,43 +187,30 @@ func TestUnreadValues(t *testing.T) {
 	gets := []*kvv1.Operation{op(1, opGet, "k", "")}
 	swaps := []*kvv1.Operation{op(1, opSwap, "k", "")}
 	for name, test := range map[string]struct {
-		server  string
 		connect requester
 		slow    bool
 	}{
-		"get": {server: grpcServerInline, connect: overGRPC(kvv1.KV_Get_FullMethodName, get, closed)},
+		"get": {connect: overGRPC(kvv1.KV_Get_FullMethodName, get, closed)},
 		"get, open window": {
-			server:  grpcServerInline,
 			connect: overGRPC(kvv1.KV_Get_FullMethodName, get, open),
 			slow:    true,
 		},
 		"swap": {
-			server:  grpcServerInline,
 			connect: overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed),
 			slow:    true,
 		},
 		"swap, open window": {
-			server:  grpcServerInline,
 			connect: overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, open),
 			slow:    true,
 		},
-		"get through grpc-go": {server: "grpc-go", connect: overGRPC(kvv1.KV_Get_FullMethodName, get, closed)},
-		"swap through grpc-go": {
-			server:  "grpc-go",
-			connect: overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed),
-			slow:    true,
-		},
 		"batch": {
-			server:  "grpc-go",
 			connect: overGRPC(kvv1.KV_Batch_FullMethodName, &kvv1.BatchRequest{Operations: gets}, closed),
 			slow:    true,
 		},
 		"swaps on a stream": {
-			server:  "grpc-go",
 			connect: overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: swaps}, closed),
 		},
 		"gets on many streams": {
-			server: "grpc-go",
 			connect: func(t *testing.T, m *testNode) func() {
 				t.Helper()
 				connect := overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: gets}, closed)
@@ -234,11 +219,10 @@ func TestUnreadValues(t *testing.T) {
 			slow: true,
 		},
 		"HTTP value": {
-			server:  "grpc-go",
 			connect: overHTTP("GET /v1/keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n"),
 			slow:    true,
 		},
-		"JSON get": {server: "grpc-go", connect: overHTTP(post(kvv1.KV_Get_FullMethodName)), slow: true},
+		"JSON get": {connect: overHTTP(post(kvv1.KV_Get_FullMethodName)), slow: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.slow {
@@ -246,7 +230,6 @@ func TestUnreadValues(t *testing.T) {
 			}
 			const valueSize, versions = 3 << 20, 20
 			m := startCluster(t, 1, func(o *Options) {
-				o.Config.GRPCServer = test.server
 				o.Config.MemoryLimit = 64 << 20
 				o.Config.LogRetention = 1 << 20
 				o.Config.HTTPAddr = "127.0.0.1:0"
@@ -277,38 +260,62 @@ func TestUnreadValues(t *testing.T) {
 	}
 }
 
-// A client that opens its flow-control window and then reads nothing must not block the Raft
-// goroutine, which writes the responses to uncontended calls itself.
-func TestStalledClientDoesNotBlockRaft(t *testing.T) {
-	for _, server := range []string{"grpc-go", grpcServerInline} {
-		t.Run(server, func(t *testing.T) {
-			m := startCluster(t, 1, func(o *Options) { o.Config.GRPCServer = server })[0]
-			ctx := testutil.Context(t)
-			key := []byte("k")
-			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: make([]byte, 1<<20)})
-			require.NoError(t, err)
+// A client that opens its flow-control window and then reads nothing doesn't block the writes of
+// other clients.
+func TestStalledClientDoesNotBlockWrites(t *testing.T) {
+	m := startCluster(t, 1, nil)[0]
+	ctx := testutil.Context(t)
+	require.NoError(t, putValue(ctx, m.kv, make([]byte, 1<<20)))
 
-			stalled := dialHTTP2(t, m.Addr())
-			require.NoError(t, stalled.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
-			require.NoError(t, stalled.WriteWindowUpdate(0, 1<<30))
-			message, err := proto.Marshal(&kvv1.CompareAndSwapRequest{Key: key}) // fails, so the response includes the value
-			require.NoError(t, err)
-			for id := uint32(1); id < 64; id += 2 {
-				var block bytes.Buffer
-				fields := hpack.NewEncoder(&block)
-				for name, value := range map[string]string{
-					":method": "POST", ":scheme": "http", ":path": kvv1.KV_CompareAndSwap_FullMethodName, ":authority": "x",
-				} {
-					require.NoError(t, fields.WriteField(hpack.HeaderField{Name: name, Value: value}))
-				}
-				require.NoError(t, fields.WriteField(hpack.HeaderField{Name: "content-type", Value: "application/grpc"}))
-				require.NoError(t, stalled.WriteHeaders(http2.HeadersFrameParam{
-					StreamID: id, BlockFragment: block.Bytes(), EndHeaders: true,
-				}))
-				require.NoError(t, stalled.WriteData(id, true, append([]byte{0, 0, 0, 0, byte(len(message))}, message...)))
-				_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("other")})
-				require.NoError(t, err)
-			}
-		})
+	stalled := dialRaw(t, m.Addr())
+	stalled.openWindows()
+	swap, err := proto.Marshal(&kvv1.CompareAndSwapRequest{Key: []byte("k")}) // fails, so the response has the value
+	require.NoError(t, err)
+	for range 32 {
+		stalled.open(callHeaders(kvv1.KV_CompareAndSwap_FullMethodName))
+		stalled.send(swap, true)
+		_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("other")})
+		require.NoError(t, err)
 	}
+}
+
+// Large requests and responses that are stalled or waiting for room don't cause head-of-line
+// blocking for a small call on the same connection.
+func TestSmallCallPassesLargeOnes(t *testing.T) {
+	m := startWithSmallLimit(t)
+	require.NoError(t, putValue(testutil.Context(t), m.kv, make([]byte, oversized)))
+	requireNothingHeld(t, m)
+	get, err := proto.Marshal(&kvv1.GetRequest{Key: []byte("k")})
+	require.NoError(t, err)
+
+	c := dialRaw(t, m.Addr())
+	require.NoError(t, c.WriteWindowUpdate(0, 1<<30)) // the window of each stream stays small
+	for range 2 {
+		c.beginUpload(kvv1.KV_Put_FullMethodName, oversized)
+		c.open(callHeaders(kvv1.KV_Get_FullMethodName))
+		c.send(get, true)
+	}
+	testutil.Eventually(t, "a request and a response wait", func() bool { return m.limiter.Stats().Waiting == 2 })
+	assert.Equal(t, "OK", c.call(callHeaders(kvv1.KV_Put_FullMethodName), smallPut))
+}
+
+// A client that doesn't read its response delays a graceful stop only until the stop's context is
+// done.
+func TestStalledClientDoesNotBlockStop(t *testing.T) {
+	m := startCluster(t, 1, nil)[0]
+	const valueSize = 7 << 20 // more than the socket buffers hold
+	require.NoError(t, putValue(testutil.Context(t), m.kv, make([]byte, valueSize)))
+	requireNothingHeld(t, m)
+	get, err := proto.Marshal(&kvv1.GetRequest{Key: []byte("k")})
+	require.NoError(t, err)
+	stalled := dialRaw(t, m.Addr())
+	stalled.openWindows()
+	stalled.open(callHeaders(kvv1.KV_Get_FullMethodName))
+	stalled.send(get, true)
+	testutil.Eventually(t, "the response is in flight", func() bool { return m.limiter.Stats().Bytes >= valueSize })
+
+	stopped := make(chan error, 1)
+	go func() { stopped <- m.Stop(testutil.ContextWithTimeout(t, 100*time.Millisecond)) }()
+	testutil.Eventually(t, "the node stops", func() bool { return len(stopped) == 1 })
+	assert.NoError(t, <-stopped)
 }

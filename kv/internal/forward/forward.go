@@ -179,12 +179,12 @@ func (f *Forwarder) CanForward(ctx context.Context) bool {
 
 // ShouldForward reports whether a request that failed locally with err should go to the leader.
 func (f *Forwarder) ShouldForward(ctx context.Context, err error) bool {
-	return IsNotLeaderRejection(err) && f.CanForward(ctx)
+	return isNotLeaderRejection(err) && f.CanForward(ctx)
 }
 
-// IsNotLeaderRejection reports whether err means that a request certainly wasn't applied, and only
+// isNotLeaderRejection reports whether err means that a request certainly wasn't applied, and only
 // because the node isn't the leader.
-func IsNotLeaderRejection(err error) bool {
+func isNotLeaderRejection(err error) bool {
 	return errors.Is(err, replica.ErrNotLeader) && !errors.Is(err, replica.ErrUnknownOutcome)
 }
 

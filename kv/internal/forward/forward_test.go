@@ -151,7 +151,7 @@ func TestRetries(t *testing.T) {
 	<-leader.received
 	f.Stop()
 	leader.outcome <- rejection
-	assert.True(t, IsNotLeaderRejection(<-result))
+	assert.True(t, isNotLeaderRejection(<-result))
 	assert.EqualValues(t, 2, f.Counters().Forwarded)
 }
 

@@ -5,8 +5,7 @@ import (
 	"sync"
 )
 
-// Call is the account of one RPC or HTTP request. It is safe for concurrent use, and may be reused
-// after End once none of its reservations is in use.
+// Call is the account of one RPC or HTTP request. It is safe for concurrent use.
 //
 // A nil Call, and one that was begun without a connection, stands for a caller in the same process.
 // Its methods count nothing and never wait.
@@ -15,7 +14,7 @@ type Call struct {
 
 	mu        sync.Mutex
 	active    bool
-	awaiting  bool             // between AwaitRequest and RequestArrived
+	awaiting  bool             // it is up to the client to send a request; see awaitClient
 	held      int64            // bytes taken from conn
 	overdrawn [directions]bool // the overdrafts that it holds
 	sending   []Reservation    // responses that the client has yet to read, oldest first
@@ -38,7 +37,7 @@ func FromContext(ctx context.Context) *Call {
 func (c *Call) isExempt() bool { return c == nil || c.conn == nil }
 
 // Begin starts a call whose state takes size bytes on conn, which may be nil. It never waits, and
-// returns [ErrOverloaded] if there is no room. It must not run concurrently with other methods.
+// returns [ErrOverloaded] if there is no room. It must be called once, before any other method.
 func (c *Call) Begin(conn *Conn, size int64) error {
 	c.conn = conn
 	if conn == nil {
@@ -65,10 +64,10 @@ func (c *Call) End() {
 		return
 	}
 	c.active = false
-	c.RequestArrived()
+	c.stopAwaitingLocked()
 	if len(c.sending) > 0 {
 		c.completeTransfers(responses, len(c.sending))
-		c.sending = c.sending[:0]
+		c.sending = nil
 	}
 	c.conn.add(-c.held)
 	for d := range directions {
@@ -76,23 +75,6 @@ func (c *Call) End() {
 			c.overdrawn[d] = false
 			c.conn.limiter.returnOverdraft(d)
 		}
-	}
-}
-
-// AwaitRequest records that it is up to the client to send a small request, until RequestArrived is
-// called. Neither method may run concurrently with others.
-func (c *Call) AwaitRequest() {
-	if c.active {
-		c.awaiting = true
-		c.conn.flows[requests].pending.Add(1)
-	}
-}
-
-// RequestArrived undoes AwaitRequest.
-func (c *Call) RequestArrived() {
-	if c.awaiting {
-		c.awaiting = false
-		c.completeTransfers(requests, 1)
 	}
 }
 
@@ -163,14 +145,24 @@ func (c *Call) awaitClient(receive func() error) error {
 	}
 	c.mu.Lock()
 	c.beginTransfer(requests) // the client is not to blame for the time that it has waited for room
-	c.AwaitRequest()
+	if c.active {
+		c.awaiting = true
+		c.conn.flows[requests].pending.Add(1)
+	}
 	c.mu.Unlock()
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.RequestArrived()
+		c.stopAwaitingLocked()
 	}()
 	return receive()
+}
+
+func (c *Call) stopAwaitingLocked() {
+	if c.awaiting {
+		c.awaiting = false
+		c.completeTransfers(requests, 1)
+	}
 }
 
 // reserve reserves size bytes for a message. buffered is the number of bytes that the message takes
@@ -248,20 +240,6 @@ func (c *Call) Send(r Reservation) {
 		}
 		c.sending = append(c.sending, r)
 		c.conn.flows[responses].pending.Add(1)
-	}
-}
-
-// CancelSend undoes a call of Send with an empty reservation, for a response that turns out to have
-// to wait for room.
-func (c *Call) CancelSend() {
-	if c.isExempt() {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if n := len(c.sending); n > 0 {
-		c.sending = c.sending[:n-1]
-		c.conn.flows[responses].pending.Add(-1)
 	}
 }
 

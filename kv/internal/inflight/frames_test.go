@@ -26,19 +26,37 @@ func TestScanners(t *testing.T) {
 	want := []string{"{3 false}", "end", "{0 false}", "end", "{2 true}", "end", "stream 1 ends", "stream 3 ends"}
 
 	for size := 1; size <= wire.Len(); size++ {
-		var got []string
-		frames := frameScanner{skip: len(http2.ClientPreface)}
-		var messages messageScanner
-		for read := range slices.Chunk(wire.Bytes(), size) {
-			frames.scan(read, func(part framePart) {
-				messages.scan(part.data,
-					func(prefix messagePrefix) { got = append(got, fmt.Sprint(prefix)) },
-					func() { got = append(got, "end") })
-				if part.endsStream {
-					got = append(got, fmt.Sprintf("stream %d ends", part.streamID))
-				}
-			})
-		}
-		assert.Equal(t, want, got, "reads of %d bytes", size)
+		assert.Equal(t, want, scanEvents(wire.Bytes(), size), "reads of %d bytes", size)
 	}
+}
+
+// scanEvents returns what the scanners find in a client's bytes if each read has the given size.
+func scanEvents(wire []byte, readSize int) (events []string) {
+	frames := frameScanner{skip: len(http2.ClientPreface)}
+	var messages messageScanner
+	for read := range slices.Chunk(wire, readSize) {
+		frames.scan(read, func(part framePart) {
+			messages.scan(part.data,
+				func(prefix messagePrefix) { events = append(events, fmt.Sprint(prefix)) },
+				func() { events = append(events, "end") })
+			if part.endsStream {
+				events = append(events, fmt.Sprintf("stream %d ends", part.streamID))
+			}
+		})
+	}
+	return events
+}
+
+// The scanners see a client's bytes before grpc-go has validated them. Whatever those are, they
+// neither panic nor hang, and find the same events however the bytes are split into reads.
+func FuzzScanners(f *testing.F) {
+	var seed bytes.Buffer
+	framer := http2.NewFramer(&seed, nil)
+	require.NoError(f, framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: []byte("h")}))
+	require.NoError(f, framer.WriteDataPadded(1, true, []byte{0, 0, 0, 0, 1, 'a'}, make([]byte, 3)))
+	f.Add(seed.Bytes())
+	f.Fuzz(func(t *testing.T, frames []byte) {
+		wire := append([]byte(http2.ClientPreface), frames...)
+		assert.Equal(t, scanEvents(wire, len(wire)), scanEvents(wire, 1))
+	})
 }

@@ -13,6 +13,9 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
+// readBufferSize is the size in bytes of a connection's read buffer. It is grpc-go's default.
+const readBufferSize = 32 << 10
+
 // ConnOf returns the account of the connection with the given remote address, or nil if it has
 // none. The address must return it from a ConnState method, as those of package listener do.
 func ConnOf(addr net.Addr) *Conn {
@@ -26,15 +29,13 @@ func ConnOf(addr net.Addr) *Conn {
 // Credentials wraps inner so that the frames of a gRPC server's connections are observed, after
 // decryption. The server must call [BeginRPC] from its tap handle, and must have
 // grpc.ReadBufferSize(0), so that the last frame it has read is the one that it is handling. In
-// return, the connections have a read buffer of readBufferSize bytes, unless that is 0.
-func Credentials(inner credentials.TransportCredentials, readBufferSize int) credentials.TransportCredentials {
-	return meteredCredentials{TransportCredentials: inner, readBufferSize: readBufferSize}
+// return, the connections buffer what they read.
+func Credentials(inner credentials.TransportCredentials) credentials.TransportCredentials {
+	return meteredCredentials{TransportCredentials: inner}
 }
 
 type meteredCredentials struct {
 	credentials.TransportCredentials
-
-	readBufferSize int
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
@@ -46,12 +47,9 @@ func (c meteredCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials
 	m := &meteredConn{
 		Conn:     conn,
 		account:  ConnOf(raw.RemoteAddr()),
-		reader:   conn,
+		reader:   bufio.NewReaderSize(conn, readBufferSize),
 		incoming: frameScanner{skip: len(http2.ClientPreface)},
 		rpcs:     map[uint32]*rpc{},
-	}
-	if c.readBufferSize > 0 {
-		m.reader = bufio.NewReaderSize(conn, c.readBufferSize)
 	}
 	return m, client, nil
 }
@@ -65,7 +63,7 @@ type meteredConn struct {
 	net.Conn
 
 	account *Conn
-	reader  io.Reader
+	reader  *bufio.Reader
 
 	// These fields belong to the goroutine that calls Read.
 	incoming    frameScanner

@@ -268,17 +268,16 @@ func TestNothingLeaks(t *testing.T) {
 	})
 }
 
-// BenchmarkSmallCall measures what the limit adds to an inline call.
+// BenchmarkSmallCall measures what the limit adds to a call with a small request and response.
 func BenchmarkSmallCall(b *testing.B) {
 	conn := newTestLimiter().NewConn(nil)
-	var call Call
 	b.ReportAllocs()
 	for b.Loop() {
+		call := new(Call)
 		if err := call.Begin(conn, CallBytes); err != nil {
 			b.Fatal(err)
 		}
-		call.AwaitRequest()
-		call.RequestArrived()
+		_ = call.awaitClient(func() error { return nil })
 		call.Send(Reservation{})
 		call.End()
 	}

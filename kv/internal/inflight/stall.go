@@ -95,7 +95,7 @@ func (l *Limiter) pendingOfHolder(overdraft direction) (pending [directions]pend
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.overdrawn[overdraft] { // it may even have been reused
+	if !c.overdrawn[overdraft] { // it has returned the overdraft in the meantime
 		return pending
 	}
 	if c.awaiting {

@@ -93,6 +93,7 @@ func TestLargeValuesAreNotCopied(t *testing.T) {
 	}
 	for want, got := range map[proto.Message]proto.Message{
 		&kvv1.GetResponse{Revision: 1, ModRevision: 2, Found: true, Value: large}: &kvv1.GetResponse{},
+		&kvv1.CompareAndSwapResponse{Revision: 1, Value: large}:                   &kvv1.CompareAndSwapResponse{},
 		&kvv1.StreamResponse{Results: results}:                                    &kvv1.StreamResponse{},
 		&kvv1.BatchResponse{Revision: 1, Results: results}:                        &kvv1.BatchResponse{},
 		&kvv1.ScanResponse{Revision: 1, NextPageToken: []byte("t"), Items: []*kvv1.KeyValue{

@@ -28,10 +28,10 @@ const (
 	operationSessionField      protowire.Number = 8
 )
 
-// DecodeRequest decodes src into req, which may alias src afterward. The hand-written decoders
+// decodeRequest decodes src into req, which may alias src afterward. The hand-written decoders
 // handle only the common cases; anything else, including malformed input, falls back to the stock
 // decoder.
-func DecodeRequest(src []byte, req proto.Message) error {
+func decodeRequest(src []byte, req proto.Message) error {
 	if m, ok := req.(*kvv1.StreamRequest); ok && decodeStreamRequest(src, m) {
 		return nil
 	}

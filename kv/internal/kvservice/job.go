@@ -19,14 +19,14 @@ import (
 // or rejected. A read is done when it has passed its read barrier, which means that the store is
 // recent enough for the requested consistency; the caller then reads the key itself.
 type job struct {
-	done func(kv.Result, error) // called once, on any goroutine; must not block
+	done     func(kv.Result, error) // called once, on any goroutine; must not block
+	nextRead *job                   // the next read that waits for the same barrier
 
+	// The remaining fields are only for an operation on a stream, which has no goroutine of its own.
 	readKey     []byte // the key of a get, which is read once the job is done
 	isLeaseRead bool
-	nextRead    *job // the next read that waits for the same barrier
-
-	swapKey   []byte     // the key of a compare-and-swap, until holdValue is called
-	heldValue *swapValue // set by holdValue
+	swapKey     []byte     // the key of a compare-and-swap, until holdValue is called
+	heldValue   *swapValue // set by holdValue
 }
 
 // Done implements replica.Waiter.
@@ -74,31 +74,31 @@ type batch struct {
 	leaseReads        *job // linked through nextRead
 }
 
-// addOperation adds a job for op. If op is invalid, the job completes immediately with the error.
+// addOperation adds a job for an operation on a stream. If op is invalid, the job completes
+// immediately with the error.
 func (b *batch) addOperation(j *job, op *kvv1.Operation) {
 	command, err := toSessionCommand(op)
 	if err != nil {
 		j.done(kv.Result{}, err)
 		return
 	}
+	if command.Kind == kv.KindGet {
+		j.readKey = command.Key
+		j.isLeaseRead = op.GetConsistency() == kvv1.Consistency_CONSISTENCY_LEASE
+	}
+	if command.Kind == kv.KindCompareAndSwap {
+		j.swapKey = command.Key
+	}
 	b.add(j, command, op.GetConsistency())
 }
 
-// add adds a job for command. A get without a key only waits for the read barrier, which is how a
-// scan starts.
+// add adds a job for command. The job of a get only waits for the read barrier.
 func (b *batch) add(j *job, command kv.Command, consistency kvv1.Consistency) {
 	if command.Kind != kv.KindGet {
-		j.readKey = nil
-		j.isLeaseRead = false
-		if command.Kind == kv.KindCompareAndSwap {
-			j.swapKey = command.Key
-		}
 		b.writes = append(b.writes, replica.Write{Command: command, Waiter: j, Stream: b.streamID})
 		return
 	}
 
-	j.readKey = command.Key
-	j.isLeaseRead = consistency == kvv1.Consistency_CONSISTENCY_LEASE
 	switch consistency {
 	case kvv1.Consistency_CONSISTENCY_STALE:
 		j.done(kv.Result{}, nil)
@@ -155,49 +155,26 @@ func submitWrites(r Replica, writes []replica.Write) {
 	}
 }
 
-// call is a job that stores its result until the caller collects it.
+// call is the job of a unary RPC. It stores its result until the RPC's goroutine collects it.
+// It doesn't refer to the key of a get, because the replica keeps a canceled read until its barrier
+// passes, and no limit would count that key.
 type call struct {
 	job
 
-	arrived  time.Time
-	result   kv.Result
-	err      error
-	canceled atomic.Bool // see replica.Write.Canceled
+	completed chan struct{} // closed once result and err are set
+	result    kv.Result
+	err       error
+	canceled  atomic.Bool // see replica.Write.Canceled
 }
 
-// newCall returns a call that runs onDone after storing its result. onDone must not block.
-func newCall(onDone func()) *call {
-	c := &call{arrived: time.Now()}
+func newCall() *call {
+	c := &call{completed: make(chan struct{})}
 	c.done = func(result kv.Result, err error) {
 		c.result = result
 		c.err = err
-		onDone()
+		close(c.completed)
 	}
 	return c
-}
-
-// readResult returns the result of a completed call. For a get, it reads the key each time, and sets
-// c.err if that fails.
-func (c *call) readResult(s *Service) kv.Result {
-	if c.err == nil && c.readKey != nil {
-		var result kv.Result
-		result, c.err = s.get(c.readKey)
-		return result
-	}
-	result := c.result
-	if c.heldValue != nil {
-		result.Value, result.ValueOmitted = c.heldValue.read(s.store)
-	}
-	return result
-}
-
-// finish clears the result once it has been read for the last time.
-func (c *call) finish(s *Service) {
-	if c.err == nil && c.readKey != nil {
-		s.histograms.Gets.Record(int64(time.Since(c.arrived)))
-	}
-	c.result = kv.Result{}
-	c.dropValue()
 }
 
 // get reads a key from the store. It is called by the goroutine that sends the response rather than
@@ -220,13 +197,14 @@ func (s *Service) get(key []byte) (kv.Result, error) {
 }
 
 // execute runs one command and waits for its result, or until ctx is done. It rejects the command
-// if the metadata in ctx names another cluster.
+// if the metadata in ctx names another cluster. A get without a key only waits for the read
+// barrier, which is how a scan starts.
 func (s *Service) execute(ctx context.Context, command kv.Command, consistency kvv1.Consistency) (kv.Result, error) {
 	if err := cmp.Or(s.errors.CheckCluster(ctx), ctx.Err()); err != nil {
 		return kv.Result{}, err
 	}
-	done := make(chan struct{})
-	c := newCall(func() { close(done) })
+	arrived := time.Now()
+	c := newCall()
 	var b batch
 	b.add(&c.job, command, consistency)
 	if command.Kind != kv.KindGet {
@@ -238,10 +216,16 @@ func (s *Service) execute(ctx context.Context, command kv.Command, consistency k
 	b.submit(s.replica)
 
 	select {
-	case <-done:
-		defer c.finish(s)
-		result := c.readResult(s)
-		return result, c.err
+	case <-c.completed:
+		readsKey := command.Kind == kv.KindGet && command.Key != nil
+		if c.err != nil || !readsKey {
+			return c.result, c.err
+		}
+		result, err := s.get(command.Key)
+		if err == nil {
+			s.histograms.Gets.Record(int64(time.Since(arrived)))
+		}
+		return result, err
 	case <-ctx.Done():
 		if command.Kind == kv.KindGet {
 			return kv.Result{}, ctx.Err()

@@ -6,10 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"raftlab/internal/dial"
-	"raftlab/internal/h2"
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/metering"
@@ -38,16 +36,10 @@ func op(id uint64, kind kvv1.OperationKind, key, value string) *kvv1.Operation {
 	return &kvv1.Operation{Id: id, Kind: kind, Key: []byte(key), Value: []byte(value)}
 }
 
-// serve serves s on a loopback port as a node does, and returns the address. If inline is nil,
-// grpc-go serves all calls.
-func serve(t *testing.T, s *Service, inline h2.Service) (address string) {
+// serve serves s on a loopback port as a node does, and returns the address.
+func serve(t *testing.T, s *Service) (address string) {
 	t.Helper()
-	creds := insecure.NewCredentials()
-	if inline != nil {
-		limits := h2.Limits{MaxRecvMsgSize: 4 << 20, MaxHeaderListSize: 16 << 10, MaxConcurrentStreams: 1024}
-		creds = h2.Credentials(creds, inline, limits)
-	}
-	server := grpc.NewServer(grpc.Creds(creds), grpc.ForceServerCodecV2(kvcodec.New()), grpc.WaitForHandlers(true))
+	server := grpc.NewServer(grpc.ForceServerCodecV2(kvcodec.New()), grpc.WaitForHandlers(true))
 	server.RegisterService(metering.WithReservations(kvv1.KV_ServiceDesc, s.store), s)
 	l := testutil.Listen(t)
 	go server.Serve(l) //nolint:errcheck // ends with Stop

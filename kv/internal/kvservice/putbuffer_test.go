@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/internal/h2"
 	"raftlab/kv"
 	"raftlab/kv/internal/kvcodec"
 	"raftlab/kv/internal/replica"
@@ -84,7 +83,7 @@ func TestLargePutIsEncodedInPlace(t *testing.T) {
 func TestPutBufferOutlivesCanceledCall(t *testing.T) {
 	s, f := newTestService(t)
 	pool := new(countingPool)
-	req := &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, h2.MaxRequestSize)}
+	req := &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)}
 	require.NoError(t, callPut(t.Context(), t, s, pool, req))
 	assert.Zero(t, pool.inUse)
 

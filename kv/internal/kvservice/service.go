@@ -52,8 +52,7 @@ type Histograms struct {
 	Gets metric.Histogram `histogram:"get_nanos" usage:"latency of a get, from its arrival at this node until its response"`
 }
 
-// Service implements kvv1.KVServer. Its methods run on grpc-go's goroutines; [InlineServer] serves
-// some of the same RPCs without them. It is safe for concurrent use.
+// Service implements kvv1.KVServer. It is safe for concurrent use.
 //
 // Its errors are gRPC statuses. The values in its responses may be shared with the store, so a
 // caller must not modify them.
@@ -119,11 +118,6 @@ func (s *Service) serve(ctx context.Context, method string, req, resp proto.Mess
 	if err == nil || !s.forwarder.ShouldForward(ctx, err) {
 		return err
 	}
-	return s.forward(ctx, method, req, resp, handle)
-}
-
-// forward forwards a request that this node rejected because it isn't the leader.
-func (s *Service) forward(ctx context.Context, method string, req, resp proto.Message, handle localHandler) error {
 	if _, isRead := req.(*kvv1.GetRequest); isRead {
 		// This is a lease read that was waiting when the node lost its leadership. As a follower, the
 		// node can serve it as a linearizable read.
@@ -162,7 +156,9 @@ func (s *Service) handleOperation(ctx context.Context, req, resp proto.Message) 
 		return err
 	}
 	isLeaseRead := op.GetConsistency() == kvv1.Consistency_CONSISTENCY_LEASE
-	fillResponse(resp, &result, s.leaderHintFor(isLeaseRead))
+	response := kvv1.Result{Leader: s.leaderHintFor(isLeaseRead)}
+	fillResult(&response, &result)
+	response.CopyToResponse(resp)
 	return nil
 }
 
@@ -299,11 +295,4 @@ func fillResult(dst *kvv1.Result, src *kv.Result) {
 	dst.Succeeded = src.Succeeded
 	dst.Value = src.Value
 	dst.ValueOmitted = src.ValueOmitted
-}
-
-// fillResponse is like fillResult for the response to a single operation. leader may be nil.
-func fillResponse(resp proto.Message, src *kv.Result, leader *kvv1.NotLeader) {
-	result := kvv1.Result{Leader: leader}
-	fillResult(&result, src)
-	result.CopyToResponse(resp)
 }

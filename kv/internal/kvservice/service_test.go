@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -201,6 +204,31 @@ func TestBadRequests(t *testing.T) {
 	assert.Zero(t, f.calls, "proposals")
 }
 
+// A rejection by the replica reaches the client of a unary RPC with its code and its outcome.
+func TestUnaryRejections(t *testing.T) {
+	s, f := newTestService(t)
+	f.failCommand = func(*kv.Command) error { return replica.ErrNotLeader }
+	f.read = func(replica.ReadWaiter) error { return replica.ErrNoLeader }
+	f.admit = func(writes []replica.Write) error {
+		if writes[0].Command.Kind == kv.KindDelete {
+			return fmt.Errorf("%w: 100%%\nfull", replica.ErrOverloaded) // gRPC has to escape this message
+		}
+		return nil
+	}
+	client := kvv1.NewKVClient(dialPort(t, serve(t, s)))
+	ctx := testutil.Context(t)
+	key := []byte("k")
+
+	_, err := client.Put(ctx, &kvv1.PutRequest{Key: key})
+	kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
+	_, _, leader := kvtest.ErrorDetails(err)
+	assert.EqualValues(t, 2, leader.GetLeaderId())
+	_, err = client.Delete(ctx, &kvv1.DeleteRequest{Key: key})
+	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "100%\nfull")
+	_, err = client.Get(ctx, &kvv1.GetRequest{Key: key})
+	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, "leader")
+}
+
 // If a write's deadline has already passed on arrival, the write isn't proposed, and the error says
 // so. If the deadline passes later, the error says that the write may have been applied.
 func TestDeadlines(t *testing.T) {
@@ -229,6 +257,27 @@ func TestDeadlines(t *testing.T) {
 			kvtest.RequireStatus(t, err, codes.DeadlineExceeded, test.waited, "")
 		}
 	})
+}
+
+// The replica keeps a canceled get until its barrier passes. The key no longer counts against the
+// limit on memory in flight by then, so it must not stay in memory.
+func TestCanceledGetReleasesItsKey(t *testing.T) {
+	s, f := newTestService(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var waiter replica.ReadWaiter
+	f.read = func(w replica.ReadWaiter) error {
+		waiter = w
+		cancel()
+		return nil
+	}
+	req := &kvv1.GetRequest{Key: make([]byte, maxKeyBytes)}
+	key := weak.Make(&req.Key[0])
+	kvtest.RequireStatus(t, s.call(ctx, req), codes.Canceled, notApplied, "")
+
+	runtime.GC()
+	assert.Nil(t, key.Value())
+	waiter.Ready(nil)
 }
 
 // A read must access the store after its barrier, because the node may not have applied all

@@ -21,7 +21,7 @@ import (
 
 func openStream(t *testing.T, s *Service) kvv1.KV_StreamClient {
 	t.Helper()
-	stream, err := kvv1.NewKVClient(dialPort(t, serve(t, s, nil))).Stream(t.Context())
+	stream, err := kvv1.NewKVClient(dialPort(t, serve(t, s))).Stream(t.Context())
 	require.NoError(t, err)
 	return stream
 }
@@ -182,6 +182,9 @@ func TestStreamRejections(t *testing.T) {
 			if len(p.Command.Value) > 10 {
 				return replica.ErrTooLarge
 			}
+			if string(p.Command.Key) == "full" {
+				return replica.ErrFull
+			}
 		}
 		return nil
 	}
@@ -199,6 +202,8 @@ func TestStreamRejections(t *testing.T) {
 	get := op(3, opGet, "a", "")
 	assert.Equal(t, []codes.Code{codes.OK, codes.InvalidArgument, codes.OK, codes.Unavailable},
 		codesOf(put, large, put, get))
+	assert.Equal(t, []codes.Code{codes.ResourceExhausted, codes.OK},
+		codesOf(op(4, opPut, "full", ""), op(5, opDel, "a", "")), "a full node still accepts deletes")
 	f.mu.Lock()
 	f.admit = func([]replica.Write) error { return replica.ErrOverloaded }
 	f.mu.Unlock()

@@ -7,7 +7,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -36,10 +35,9 @@ type handshakingConn struct {
 	unreadPreface []byte // the part of the preface that the server hasn't read yet
 	bytesRead     int    // bytes that the handshake has read after the preface
 
-	prefaceReplayed atomic.Bool // the server has read the whole preface
-	handshakeDone   atomic.Bool // the handshake has succeeded or failed
-	waitingForCPU   atomic.Bool
-	holdsCPU        atomic.Bool
+	handshakeDone atomic.Bool // the handshake has succeeded or failed
+	waitingForCPU atomic.Bool
+	holdsCPU      atomic.Bool
 
 	limitUnsentOnce sync.Once
 
@@ -99,7 +97,6 @@ func (c *handshakingConn) Read(p []byte) (int, error) {
 		c.unreadPreface = c.unreadPreface[n:]
 		if len(c.unreadPreface) == 0 {
 			c.unreadPreface = nil
-			c.prefaceReplayed.Store(true)
 		}
 		return n, nil
 	}
@@ -161,15 +158,6 @@ func (c *handshakingConn) Close() error {
 	return c.writer().Close()
 }
 
-// SyscallConn implements syscall.Conn. It fails until the handshake is done and the server has read
-// the whole preface, because the raw connection bypasses Read.
-func (c *handshakingConn) SyscallConn() (syscall.RawConn, error) {
-	if conn, ok := c.writer().(syscall.Conn); ok && c.handshakeDone.Load() && c.prefaceReplayed.Load() {
-		return conn.SyscallConn()
-	}
-	return nil, errors.ErrUnsupported
-}
-
 // RemoteAddr implements net.Conn. The result is an Addr.
 func (c *handshakingConn) RemoteAddr() net.Addr { return Addr{Addr: c.Conn.RemoteAddr(), conn: c} }
 
@@ -188,8 +176,8 @@ func (a Addr) ConnState() io.Closer { return a.conn.state }
 // Disconnect closes the connection and logs the reason, subject to rate limiting.
 func (a Addr) Disconnect(reason string) { a.conn.listener.reject(a.conn, reason) }
 
-// WrapWrites passes the socket to wrap, whose result takes over the connection's Write, Close and
-// SyscallConn. Only the first call has an effect, and none after the connection has been closed.
+// WrapWrites passes the socket to wrap, whose result takes over the connection's Write and Close.
+// Only the first call has an effect, and none after the connection has been closed.
 func (a Addr) WrapWrites(wrap func(net.Conn) net.Conn) {
 	a.conn.wrapOnce.Do(func() { a.conn.wrapper.Store(new(wrap(a.conn.Conn))) })
 }

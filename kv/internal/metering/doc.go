@@ -4,6 +4,6 @@
 //
 // A call begins in [BeginRPC] or in the handler that [WithBufferedBody] returns, and its context
 // then carries an inflight.Call. [WithReservations] reserves the request and the response of each
-// unary method. Streams, the inline server and forwarding reserve their own messages, with the
-// sizes that [RequestSize] and [EstimateResponseSize] return.
+// unary method. Streams and forwarding reserve their own messages, with the sizes that
+// [RequestSize] and [EstimateResponseSize] return.
 package metering

@@ -128,17 +128,11 @@ type Translator struct {
 // CheckCluster rejects an RPC whose metadata names a cluster other than the node's. The code is
 // Unavailable, because another node may be able to serve it.
 func (t Translator) CheckCluster(ctx context.Context) error {
-	if values := metadata.ValueFromIncomingContext(ctx, dial.ClusterHeader); len(values) > 0 {
-		return t.CheckClusterHeader(values[0])
-	}
-	return nil
-}
-
-// CheckClusterHeader is like CheckCluster, given the value of dial.ClusterHeader.
-func (t Translator) CheckClusterHeader(requested string) error {
-	if t.ClusterID == nil {
+	values := metadata.ValueFromIncomingContext(ctx, dial.ClusterHeader)
+	if len(values) == 0 || t.ClusterID == nil {
 		return nil
 	}
+	requested := values[0]
 	ownID := t.ClusterID()
 	if id, err := strconv.ParseUint(requested, 16, 64); err == nil && id == ownID {
 		return nil

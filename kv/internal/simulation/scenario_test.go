@@ -23,7 +23,6 @@ var settingChoices = map[string][]string{
 	"compression":             {"gzip"},
 	"batching":                {"none", "linger"},
 	"packing":                 {"entry"},
-	"grpc-server":             {"inline"},
 	"max-message-size":        {"16KiB", "64KiB"},
 	"snapshot-rate":           {"20KiB/s", "1MiB/s"},
 	"snapshot-threshold-size": {"4KiB", "64KiB"},

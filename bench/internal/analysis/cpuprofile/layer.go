@@ -39,8 +39,7 @@ var innermostRules = []layerRule{
 	{layer: results.LayerTLS, prefixes: []string{"crypto/tls."}},
 	{layer: results.LayerCompression, prefixes: []string{"compress/", "github.com/klauspost/compress"}},
 	{layer: results.LayerGRPC, prefixes: []string{
-		"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/net/http2", "raftlab/internal/h2.",
-		"raftlab/proto/",
+		"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/net/http2", "raftlab/proto/",
 	}},
 	{layer: results.LayerTransport, prefixes: []string{"raftlab/transport"}},
 	{layer: results.LayerRaft, prefixes: []string{
