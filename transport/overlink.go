@@ -2,9 +2,7 @@ package transport
 
 import (
 	"cmp"
-	"errors"
 	"net"
-	"syscall"
 )
 
 // maxOverLinkBytes bounds the bytes in flight on a connection of OverLink, as a socket's send buffer
@@ -26,7 +24,7 @@ func (t *Transport) OverLink(conn net.Conn, id uint64) net.Conn {
 	w := newLinkWriter(conn, func() *link { return t.linkTo(id) })
 	w.stallsInPartition = true
 	w.maxInFlight = maxOverLinkBytes
-	return overLinkConn{w}
+	return w
 }
 
 // linkTo returns the current link to a node.
@@ -37,16 +35,4 @@ func (t *Transport) linkTo(id uint64) *link {
 	t.peersMu.Lock()
 	defer t.peersMu.Unlock()
 	return cmp.Or(t.namedLinks[id], t.defaultLink)
-}
-
-// overLinkConn is the connection that OverLink returns.
-type overLinkConn struct{ *linkWriter }
-
-// SyscallConn implements syscall.Conn. It fails while writes to the socket would bypass faults or
-// overtake other bytes, so a caller must ask again before each write.
-func (c overLinkConn) SyscallConn() (syscall.RawConn, error) {
-	if conn, ok := c.Conn.(syscall.Conn); ok && c.canWriteThrough(c.link().state.Load()) {
-		return conn.SyscallConn()
-	}
-	return nil, errors.ErrUnsupported
 }

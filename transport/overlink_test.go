@@ -3,7 +3,6 @@ package transport
 import (
 	"io"
 	"net"
-	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -13,7 +12,8 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// A connection exposes its socket, and so costs nothing, unless the link to its node has faults.
+// A connection writes straight to its socket, and so costs nothing, unless the link to its node
+// has faults.
 func TestOverLinkFollowsTheFaultsOfItsNode(t *testing.T) {
 	const self, peer, nonPeer = 1, 2, 7
 	a, _ := startPair(t, Config{})
@@ -26,7 +26,7 @@ func TestOverLinkFollowsTheFaultsOfItsNode(t *testing.T) {
 	}
 	unaffected := func() (ids []int) {
 		for id, conn := range conns {
-			if _, err := conn.(syscall.Conn).SyscallConn(); err == nil {
+			if w, ok := conn.(*linkWriter); !ok || w.canWriteThrough(w.link().state.Load()) {
 				ids = append(ids, id)
 			}
 		}

@@ -107,23 +107,18 @@ func parseIdentity(certificate *x509.Certificate) (Identity, error) {
 // IdentityFromContext returns the identity of the caller of an RPC, given the handler's context. It
 // returns the zero Identity if the caller presented no certificate.
 func IdentityFromContext(ctx context.Context) Identity {
-	if p, ok := peer.FromContext(ctx); ok {
-		return IdentityFromAuthInfo(p.AuthInfo)
+	p, ok := peer.FromContext(ctx)
+	if !ok {
+		return Identity{}
 	}
-	return Identity{}
-}
-
-// IdentityFromAuthInfo returns the identity of the other side of a gRPC connection. It returns the
-// zero Identity if that side presented no certificate.
-func IdentityFromAuthInfo(info credentials.AuthInfo) Identity {
-	tlsInfo, _ := info.(credentials.TLSInfo)
+	tlsInfo, _ := p.AuthInfo.(credentials.TLSInfo)
 	return IdentityFromTLS(&tlsInfo.State)
 }
 
 // IdentityFromTLS returns the identity of the other side of a TLS connection. It returns the zero
 // Identity if state is nil or that side presented no certificate.
 //
-// Like the other IdentityFrom functions, it does not verify the certificate. The connection must
+// Like [IdentityFromContext], it does not verify the certificate. The connection must
 // have been established with a configuration or with credentials from a [Certificate].
 func IdentityFromTLS(state *tls.ConnectionState) Identity {
 	if state == nil || len(state.PeerCertificates) == 0 {
