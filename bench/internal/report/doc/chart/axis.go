@@ -165,6 +165,20 @@ func (r ruler) ticks(minGap float64) []Tick {
 	return ticks
 }
 
+// horizontalTicks returns the ticks of an x axis whose labels have the given width. Of those that the
+// caller chose, it leaves out any whose label would overlap its predecessor.
+func (r ruler) horizontalTicks(width func(label string) float64) []Tick {
+	var ticks []Tick
+	free := 0.0
+	for _, t := range r.ticks(width(r.WidestLabel)) {
+		if halfWidth := width(t.Label) / 2; r.Ticks == nil || r.pixel(t.Value)-halfWidth >= free {
+			ticks = append(ticks, t)
+			free = r.pixel(t.Value) + halfWidth
+		}
+	}
+	return ticks
+}
+
 // formatPixel formats a coordinate with at most two decimals, to keep the page small.
 func formatPixel(pixel float64) string {
 	return strconv.FormatFloat(math.Round(100*pixel)/100, 'f', -1, 64)

@@ -158,3 +158,18 @@ func TestImage(t *testing.T) {
 		assert.Contains(t, svg, tt.want)
 	}
 }
+
+func TestImageKeepsLabelsApart(t *testing.T) {
+	panel := everyMark()
+	ticks := []Tick{{Value: 1, Label: "first"}, {Value: 2, Label: "next"}, {Value: 100, Label: "last"}}
+	panel.X = Exact(1, 100, false, ticks)
+	long := Key{Text: strings.Repeat("x", 40), Style: Color(0)}
+	img := Image{Title: "A title of an ordinary length", Panels: []*Chart{panel}, Legend: []Key{long, long}}
+
+	var b strings.Builder
+	require.NoError(t, img.WriteSVG(&b))
+	svg := wellFormed(t, b.String())
+	assert.Contains(t, svg, ">last<")
+	assert.NotContains(t, svg, ">next<")
+	assert.Contains(t, svg, `y="74">`+long.Text, "the legend is below the subtitle")
+}

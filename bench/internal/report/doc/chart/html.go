@@ -95,20 +95,6 @@ func (r ruler) placeTicks(ticks []Tick) []placedTick {
 	return placed
 }
 
-// horizontalTicks returns the ticks of an x axis. Of those that the caller chose, it leaves out any
-// whose label would overlap its predecessor.
-func (r ruler) horizontalTicks() []placedTick {
-	var ticks []Tick
-	free := 0.0
-	for _, t := range r.ticks(labelWidth(r.WidestLabel)) {
-		if halfWidth := labelWidth(t.Label) / 2; r.Ticks == nil || r.pixel(t.Value)-halfWidth >= free {
-			ticks = append(ticks, t)
-			free = r.pixel(t.Value) + halfWidth
-		}
-	}
-	return r.placeTicks(ticks)
-}
-
 // labelWidth estimates the width of a label in pixels, at the larger font size of a phone.
 func labelWidth(label string) float64 { return charWidth * float64(utf8.RuneCountInString(label)) }
 
@@ -133,7 +119,7 @@ func newPlot(c *Chart) *plot {
 	p := &plot{
 		XTitle: x.fullTitle(),
 		YTitle: y.fullTitle(),
-		XTicks: x.horizontalTicks(),
+		XTicks: x.placeTicks(x.horizontalTicks(labelWidth)),
 		YTicks: y.placeTicks(y.ticks(minYTickGap)),
 	}
 	for _, bin := range c.Bins {

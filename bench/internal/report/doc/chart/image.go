@@ -82,14 +82,25 @@ func imageTextWidth(label string) float64 {
 	return imageCharWidth * float64(utf8.RuneCountInString(label))
 }
 
-// addLegend explains the styles of the lines, to the right of the title.
+// addLegend explains the styles of the lines, to the right of the title or, if there is no room, in a
+// row below the subtitle.
 func (s *sheet) addLegend(keys []Key) {
 	const (
-		y      = 26.0
-		sample = 26.0 // length of the line
-		gap    = 7.0
+		sample     = 26.0 // length of the line
+		gap        = 7.0
+		rowHeight  = 24.0
+		titleScale = 1.5 // the width of the title's font, relative to that of labels
 	)
 	right := imageWidth - imageMargin
+	room := right - imageMargin - titleScale*imageTextWidth(s.Title)
+	for _, key := range keys {
+		room -= 4*gap + sample + imageTextWidth(key.Text)
+	}
+	y := 26.0
+	if room < 0 && len(keys) > 0 {
+		y = s.Height + rowHeight/2
+		s.Height += rowHeight
+	}
 	for _, key := range slices.Backward(keys) {
 		textLeft := right - imageTextWidth(key.Text)
 		left := textLeft - gap - sample
@@ -118,7 +129,7 @@ func (s *sheet) addLinePanel(c *Chart, left, top float64) float64 {
 		s.addHorizontal(class, left+lineLeft, right, y.pixel(t.Value))
 		s.addText("end", left+lineLeft-6, y.pixel(t.Value)+4, t.Label)
 	}
-	for _, t := range x.ticks(imageTextWidth(x.WidestLabel)) {
+	for _, t := range x.horizontalTicks(imageTextWidth) {
 		s.addText("middle", x.pixel(t.Value), bottom+19, t.Label)
 	}
 	s.addText("middle", (x.from+x.to)/2, bottom+37, x.Title)
