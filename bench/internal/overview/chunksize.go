@@ -73,7 +73,7 @@ func curvesTable(r *report.Report) doc.Table {
 	}
 	first := &curves[0]
 	t := doc.Table{
-		Title:   phrase.Join(", ", describeLoad(r), r.Conditions().Stack),
+		Title:   describeLoad(r),
 		Columns: doc.NumberColumns(first.Setting),
 	}
 	var points []analysis.CurvePoint

@@ -55,9 +55,8 @@ func mixedSizesTable(r *report.Report) doc.Table {
 	small := report.PrimaryMetric(r)
 	large := results.CostToLarge(small)
 	t := doc.Table{
-		Title: fmt.Sprintf("%s but %s with %s, %s, %s", formatValueSize(first),
-			humanize.Percent(ratio), first.Config["large-value-size"],
-			describeLink(first), r.Conditions().Stack),
+		Title: fmt.Sprintf("%s but %s with %s, %s", formatValueSize(first),
+			humanize.Percent(ratio), first.Config["large-value-size"], describeLink(first)),
 		Columns: slices.Concat(
 			doc.TextColumns("chunking"),
 			doc.NumberColumns("chunk-size", "p99 of small", "change", phrase.CILabel, "p50 of large"),

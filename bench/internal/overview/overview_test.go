@@ -131,8 +131,8 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ...string) *Overview {
 	t.Helper()
 	factors := map[string]float64{
-		"calls=unary-raw": 2.1, "op=get": 1.3, "storage=wal": 0.7,
-		"batching=none": 0.6, "compression=gzip": 0.55, "grpc-server=inline": 1.5, "peer-transport=unary": 0.2,
+		"calls=batched": 3.15, "op=get": 1.3, "storage=wal": 0.7,
+		"batching=none": 0.6, "compression=gzip": 0.55, "peer-transport=unary": 0.2,
 	}
 	smallValues := func(config map[string]string) float64 {
 		clients := analysis.LoadValue(config["clients"])
@@ -212,7 +212,7 @@ func TestPage(t *testing.T) {
 	rest := page
 	for _, want := range []string{
 		"k <small>ops/s</small></dd><dd>put, 256 clients",
-		"grpc-go from end to end, in-memory log",
+		">in-memory log (not durable)</dd>",
 		">4.08 ms</dd><dd>256 clients",
 		"p99 13.11 ms",
 		">256KiB to 1MiB</dd><dd>streamed",
@@ -369,13 +369,12 @@ func TestProgressOnlyGrows(t *testing.T) {
 func TestTitlesFollowTheSettings(t *testing.T) {
 	set := map[string]string{
 		"storage": "wal", "sync": "never", "nodes": "5", "value-size": "3MiB", "clients": "4", "link-delay": "10ms",
-		"grpc-server": "inline",
 	}
 	o := saveOverviewWith(t, t.TempDir(), set, ThroughputID, ChunkSizeID, SettingsID)
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		for _, want := range []string{"5 nodes, multi-process, WAL without fsync", "link-delay=10ms", "3MiB values"} {
 			assert.Contains(t, output, want)
 		}
-		assert.Empty(t, regexp.MustCompile(`in-memory log|, loopback|256 B|end to end|(,| and) fsync`).FindString(output))
+		assert.Empty(t, regexp.MustCompile(`in-memory log|, loopback|256 B|(,| and) fsync`).FindString(output))
 	}
 }

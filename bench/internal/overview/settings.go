@@ -67,8 +67,7 @@ func settingsTable(r *report.Report) doc.Table {
 	}
 	result := &r.Summary.Results[0]
 	t := doc.Table{
-		Title: phrase.Join(", ", describeLoad(r), r.Conditions().Stack) + "; baseline " +
-			r.PrimaryValue(result, result.Baseline),
+		Title: describeLoad(r) + "; baseline " + r.PrimaryValue(result, result.Baseline),
 		Columns: slices.Concat(
 			doc.TextColumns("setting", "default → tried"),
 			doc.NumberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),

@@ -37,7 +37,7 @@ func loadStats(r *report.Report) doc.Stats {
 	}
 	throughput := report.MetricStat(r, featured, results.MetricThroughput)
 	throughput.Subject = featured.Variant.LoadName() + ", " + humanize.Plural(clientsOf(featured), "client")
-	throughput.Detail = phrase.Join(", ", phrase.Stack(&featured.Variant), describeStorage(&featured.Variant))
+	throughput.Detail = describeStorage(&featured.Variant)
 	list := doc.Stats{throughput, latencyStat(featured)}
 	for _, v := range report.WorkingVariants(r) {
 		if v != featured && clientsOf(v) == 1 {

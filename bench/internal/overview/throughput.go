@@ -40,7 +40,7 @@ func histogramSection(r *report.Report) doc.Section {
 	if len(t.Rows) == 0 {
 		return doc.Section{}
 	}
-	load := phrase.Join(", ", v.Variant.LoadName(), humanize.Plural(clientsOf(v), "client"), phrase.Stack(&v.Variant))
+	load := phrase.Join(", ", v.Variant.LoadName(), humanize.Plural(clientsOf(v), "client"))
 	t.Title = load + ": " + t.Title
 	return doc.Section{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{t}}
 }
@@ -70,15 +70,14 @@ func throughputTable(r *report.Report) doc.Table {
 	t := doc.Table{
 		Title: phrase.Join(", ", formatValueSize(first), loop, r.Conditions().Trials),
 		Columns: slices.Concat(
-			doc.TextColumns("op", "client", "server", "cluster"),
+			doc.TextColumns("op", "calls", "cluster"),
 			doc.NumberColumns("clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
 		),
 	}
 	for i, v := range variants {
 		config := v.Variant.Config
 		row := []string{
-			v.Variant.LoadName(), cmp.Or(phrase.Calls(config["calls"]).Tag, doc.Missing),
-			cmp.Or(config["grpc-server"], doc.Missing), describeCluster(&v.Variant),
+			v.Variant.LoadName(), cmp.Or(config["calls"], doc.Missing), describeCluster(&v.Variant),
 			config["clients"], formatRate(rates[i].Center),
 			cmp.Or(phrase.Range(rates[i], formatRate), doc.Missing),
 		}

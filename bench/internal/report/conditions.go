@@ -24,8 +24,6 @@ type Conditions struct {
 	Settings []doc.Property
 	// Defaults holds what the user set for the variants that don't vary it.
 	Defaults []doc.Property
-	// Stack names raftkv's client and server, unless they vary: "grpc-go from end to end".
-	Stack string
 	// Trials counts the valid trials of a variant, and gives their window as it was measured:
 	// "4 repetitions × 0.2 s".
 	Trials string
@@ -37,7 +35,7 @@ type Conditions struct {
 
 // Conditions returns the conditions of the run.
 func (r *Report) Conditions() Conditions {
-	c := Conditions{Settings: FixedSettings(r), Stack: describeStack(r), Trials: describeTrials(r.Run, "")}
+	c := Conditions{Settings: FixedSettings(r), Trials: describeTrials(r.Run, "")}
 	c.addChosenSettings(r)
 	var total string
 	if seconds := timeUnderLoad(r.Run); seconds > 0 {
@@ -54,7 +52,7 @@ func (c Conditions) Lines() []string {
 	if len(c.Defaults) > 0 {
 		settings = phrase.Join(" · ", settings, formatProperties(c.Defaults)+" unless varied")
 	}
-	lines := []string{settings, phrase.Join(" · ", c.Stack, c.TrialsWithWarmup)}
+	lines := []string{settings, c.TrialsWithWarmup}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 
@@ -70,7 +68,6 @@ func (c Conditions) Properties() []doc.Property {
 		add(s.Name, phrase.SettingValue(s.Name, s.Value))
 	}
 	add("unless varied", formatProperties(c.Defaults))
-	add("stack", c.Stack)
 	add("measured", c.TrialsWithWarmup)
 	return list
 }
@@ -96,19 +93,6 @@ func (c *Conditions) addChosenSettings(r *Report) {
 			c.Settings = append(c.Settings, setting)
 		}
 	}
-}
-
-// describeStack names the stack of the variants of raftkv or, if each of them changes one setting,
-// of their baselines.
-func describeStack(r *Report) string {
-	variants := slices.DeleteFunc(r.Run.MeasuredVariants(), func(v *results.Variant) bool {
-		return !v.Target().IsRaftkv() || r.Run.Experiment.OneAtATime && !v.Baseline
-	})
-	stack := phrase.Stack(variants...)
-	if stack != "" && len(r.ValuesOf("target")) > 1 {
-		return "raftkv: " + stack
-	}
-	return stack
 }
 
 // describeTrials counts the valid trials of each variant, and gives their median window. Neither need
@@ -182,7 +166,8 @@ func formatLength(seconds float64) string {
 var contextSettings = []string{
 	"target", "topology", "nodes", "workload", "op", "scan-ratio", "insert-ratio", "rmw-ratio",
 	"key-distribution", "key-size", "key-order", "value-size", "large-value-size", "large-value-ratio",
-	"clients", "rate", "storage", "sync", "disk-delay", "link-delay", "link-bandwidth", "value-compressibility",
+	"clients", "calls", "rate", "storage", "sync", "disk-delay", "link-delay", "link-bandwidth",
+	"value-compressibility",
 }
 
 // unremarkableSettings holds the values of contextSettings that go without saying.
@@ -192,6 +177,7 @@ var unremarkableSettings = map[string]string{
 	"key-distribution": load.Uniform,
 	"key-size":         strconv.Itoa(load.DefaultKeySize),
 	"key-order":        load.Ordered,
+	"calls":            results.CallsUnary,
 	"sync":             "batched",
 }
 

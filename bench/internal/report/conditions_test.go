@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -42,21 +43,14 @@ func TestConditionsNameDistantNodes(t *testing.T) {
 	assert.Contains(t, renderText(t, newReport(run)), " link-delay@2+3=40ms")
 }
 
-func TestConditionsNameTheStack(t *testing.T) {
+func TestConditionsNameClientSideBatching(t *testing.T) {
 	run := runAt(1000)
-	for _, step := range []struct{ setting, first, second, want string }{
-		{setting: "calls", first: "unary-raw", second: "unary-raw", want: "raw HTTP/2 client"},
-		{setting: "grpc-server", first: "inline", second: "inline", want: "raw HTTP/2 client, inline server"},
-		{setting: "calls", first: "unary", second: "batched", want: "inline server"},
-		{setting: "calls", first: "unary", second: "unary", want: "grpc-go client, inline server"},
-		{setting: "grpc-server", first: "grpc-go", second: "grpc-go", want: "grpc-go from end to end"},
-		{setting: "peer-fast-path", first: "auto", second: "auto", want: "grpc-go client, grpc-go server"},
-		{setting: "target", first: "raftkv", second: "etcd", want: "raftkv: grpc-go client, grpc-go server"},
-		{setting: "target", first: "etcd", second: "etcd", want: ""},
-	} {
-		run.Variants[0].Config[step.setting] = step.first
-		run.Variants[1].Config[step.setting] = step.second
-		assert.Equal(t, step.want, (&Report{Run: run}).Conditions().Stack, step)
+	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
+		for _, v := range run.Variants {
+			v.Config["calls"] = calls
+		}
+		isNamed := strings.Contains(renderText(t, newReport(run)), "calls="+calls)
+		assert.Equal(t, calls == results.CallsBatched, isNamed, calls)
 	}
 }
 

@@ -39,7 +39,7 @@ func LoadConditions(r *Report) []doc.Block {
 	if r.Run.Variants[0].Rate() > 0 {
 		loop = "open loop"
 	}
-	setup := phrase.Join(" · ", loop, c.Stack, describeHardware(r.Run))
+	setup := phrase.Join(" · ", loop, describeHardware(r.Run))
 	items := []doc.Property{{Name: "Settings", Value: formatProperties(c.Settings)}, {Name: "Setup", Value: setup}}
 	if notes := serverNotes([]*Report{r}); len(notes) > 0 {
 		items = append(items, doc.Property{Name: "Servers", Value: strings.Join(notes, " ")})

@@ -146,10 +146,6 @@ func TestRanking(t *testing.T) {
 	counterpart := experiment.Counterpart(nil, "raftkv", "batching")
 	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+counterpart)
 	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
-
-	r.Run.Variants[0].Config["grpc-server"] = "grpc-go"
-	Analyze(r)
-	assert.Contains(t, renderText(t, r), "grpc-go server", "the stack of a ranking is its baseline's")
 }
 
 func TestRankingWithoutEffectsHasNoTable(t *testing.T) {

@@ -38,17 +38,3 @@ func TestStoresTableNamesItsLoads(t *testing.T) {
 	assert.Contains(t, renderHTML(t, r), ">clients=4 value-size=1000KiB keys=16</th>")
 	assert.Contains(t, r.Findings.Headline, "With 64 clients, value-size=256B and no client-side batching,")
 }
-
-func TestStoresHeadlineNamesServers(t *testing.T) {
-	r := storesReport()
-	servers := map[string]string{results.CallsUnaryRaw: "grpc-go", results.CallsBatched: "inline"}
-	for _, v := range r.Run.Variants {
-		if server := servers[v.Params["calls"]]; server != "" {
-			v.Params["grpc-server"] = server
-		}
-	}
-	Analyze(r)
-	assert.Regexp(t,
-		`raftkv \(calls=unary-raw grpc-server=grpc-go\) reaches .*: raftkv \(calls=batched grpc-server=inline\) 2\.\d\dx`,
-		r.Findings.Headline)
-}

@@ -41,9 +41,6 @@ func (e excerpt) Load() string {
 // Trials says how often and for how long each variant was measured.
 func (e excerpt) Trials() string { return e.r.Conditions().Trials }
 
-// Stack names raftkv's client and server, as far as all variants share them.
-func (e excerpt) Stack() string { return e.r.Conditions().Stack }
-
 // Value returns a metric of one variant with its unit, such as "12.3k ops/s".
 func (e excerpt) Value(metric, selector string) (string, error) {
 	c, row, err := e.find(metric, selector)

@@ -22,20 +22,6 @@ func analyze(run *results.Run) *report.Report {
 	return r
 }
 
-// stackRun replaces grpc-go in the client, in the server and between the nodes.
-func stackRun() *results.Run {
-	b := runtest.NewBuilder(1, results.ExperimentInfo{
-		Name:        "grpc-stack",
-		Axes:        []string{"calls", "grpc-server"},
-		Repetitions: 4,
-		DurationS:   1,
-	})
-	b.AddMeasured(1e4, 1e6, "calls=unary", "grpc-server=grpc-go").Baseline = true
-	b.AddMeasured(3e4, 1e6, "calls=unary-raw", "grpc-server=inline").BaselineID = "v01"
-	b.AddTrials()
-	return b.Run
-}
-
 // disturbedRun has an A/A control that differs from its baseline, and a variant that mostly fails.
 func disturbedRun() *results.Run {
 	run := runtest.Topologies()
@@ -58,7 +44,6 @@ func TestWording(t *testing.T) {
 		"failover":  {analyze(runtest.Failover())},
 		"quick":     {analyze(runtest.Quick())},
 		"settings":  {analyze(runtest.Settings())},
-		"stack":     {analyze(stackRun())},
 		"stores":    {analyze(runtest.Stores())},
 	}))
 	golden.Check(t, filepath.Join("testdata", "excerpts.md"), got.String())
@@ -87,7 +72,7 @@ func TestExcerptAgreesWithTerminal(t *testing.T) {
 
 func TestExcerptSelectsOneVariant(t *testing.T) {
 	e := excerpt{analyze(runtest.Stores())}
-	value, err := e.Value("ops/s", "calls=unary-raw, clients=64")
+	value, err := e.Value("ops/s", "calls=unary, clients=64")
 	require.NoError(t, err)
 	assert.Equal(t, "23.8k ops/s", value)
 	change, err := e.Change("ops/s", "target=nats, clients=64")
@@ -102,7 +87,7 @@ func TestExcerptSelectsOneVariant(t *testing.T) {
 	require.ErrorContains(t, err, `no metric "speed"`)
 	_, err = e.Value("downtime", "target=nats, clients=64")
 	require.ErrorContains(t, err, "has no value")
-	_, err = e.Change("ops/s", "calls=unary-raw, clients=64")
+	_, err = e.Change("ops/s", "calls=unary, clients=64")
 	require.ErrorContains(t, err, "not compared")
 }
 

@@ -69,22 +69,22 @@ func barPanel(group *variantGroup, metric *results.Metric) *chart.Chart {
 }
 
 // curvesImage draws the primary metric of the run's curves. Curves that differ only in their link
-// share a panel. It fails if the run has no curve.
+// or their codec share a panel. It fails if the run has no curve.
 func curvesImage(r *report.Report) (*chart.Image, error) {
 	var panels [][]analysis.Curve
-	var links []string // in the order of their styles
+	var names []string // of the lines, in the order of their styles
 	for _, c := range report.BriefCurves(r) {
 		sharesPanel := func(panel []analysis.Curve) bool {
 			return panel[0].Setting == c.Setting &&
-				maps.Equal(withoutLink(panel[0].Conditions), withoutLink(c.Conditions))
+				maps.Equal(panelConditions(panel[0].Conditions), panelConditions(c.Conditions))
 		}
 		if i := slices.IndexFunc(panels, sharesPanel); i >= 0 {
 			panels[i] = append(panels[i], c)
 		} else {
 			panels = append(panels, []analysis.Curve{c})
 		}
-		if link := describeLink(c.Conditions); !slices.Contains(links, link) {
-			links = append(links, link)
+		if name := lineName(&c); !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
 	if len(panels) == 0 {
@@ -93,10 +93,12 @@ func curvesImage(r *report.Report) (*chart.Image, error) {
 
 	img := &chart.Image{}
 	var notes []string
-	if len(links) > 1 {
-		for i, link := range links {
-			img.Legend = append(img.Legend, chart.Key{Text: phrase.Capitalize(link), Style: chart.Color(i)})
+	if len(names) > 1 {
+		for i, name := range names {
+			img.Legend = append(img.Legend, chart.Key{Text: phrase.Capitalize(name), Style: chart.Color(i)})
 		}
+	}
+	if len(r.ValuesOf("link-delay")) > 1 || len(r.ValuesOf("link-bandwidth")) > 1 {
 		notes = append(notes, "The link is simulated.")
 	}
 	if len(panels) > 1 {
@@ -104,7 +106,7 @@ func curvesImage(r *report.Report) (*chart.Image, error) {
 	}
 	var lines []chart.Series
 	for _, curves := range panels {
-		panel := curvePanel(curves, links)
+		panel := curvePanel(curves, names)
 		img.Panels = append(img.Panels, panel)
 		lines = append(lines, panel.Series...)
 	}
@@ -112,16 +114,22 @@ func curvesImage(r *report.Report) (*chart.Image, error) {
 	return img, nil
 }
 
-func withoutLink(conditions map[string]string) map[string]string {
+// panelConditions returns the conditions of a curve that [lineName] does not cover.
+func panelConditions(conditions map[string]string) map[string]string {
 	others := maps.Clone(conditions)
-	maps.DeleteFunc(others, func(name, _ string) bool { return slices.Contains(linkSettings, name) })
+	maps.DeleteFunc(others, func(name, _ string) bool { return name == "codec" || slices.Contains(linkSettings, name) })
 	return others
 }
 
-// curvePanel has a line for each curve, in the style of its link.
-func curvePanel(curves []analysis.Curve, links []string) *chart.Chart {
+// lineName distinguishes a curve from the others in its panel.
+func lineName(c *analysis.Curve) string {
+	return phrase.Join(", ", describeLink(c.Conditions), phrase.Settings(c.Conditions, []string{"codec"}))
+}
+
+// curvePanel has a line for each curve, in the style of its position among the names.
+func curvePanel(curves []analysis.Curve, names []string) *chart.Chart {
 	panel := &chart.Chart{}
-	if phrases := inWords(withoutLink(curves[0].Conditions)); len(phrases) > 0 {
+	if phrases := inWords(panelConditions(curves[0].Conditions)); len(phrases) > 0 {
 		panel.Title = phrase.Capitalize(phrases[0])
 		panel.Takeaway = strings.Join(phrases[1:], ", ")
 	}
@@ -131,12 +139,12 @@ func curvePanel(curves []analysis.Curve, links []string) *chart.Chart {
 			if report.PlottedValue(&p, metric.Key) > 0 {
 				e := p.Metrics[metric.Key]
 				plotted := chart.Point{X: p.X, Y: e, Tooltip: p.Value + ": " + phrase.WithUnit(metric, e)}
-				panel.Series = chart.AddPoint(panel.Series, describeLink(c.Conditions), plotted)
+				panel.Series = chart.AddPoint(panel.Series, lineName(&c), plotted)
 			}
 		}
 	}
 	for i, s := range panel.Series {
-		panel.Series[i].Style = chart.Color(slices.Index(links, s.Name))
+		panel.Series[i].Style = chart.Color(slices.Index(names, s.Name))
 	}
 
 	longest := slices.MaxFunc(curves, func(a, b analysis.Curve) int {

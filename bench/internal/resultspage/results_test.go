@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -65,7 +66,12 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 	require.NoError(t, err)
 
 	page := readFile(t, out, "results.md")
-	assert.Contains(t, page, "| raftkv, grpc-go from end to end |")
-	assert.Regexp(t, `\| raftkv, raw HTTP/2 client, grpc-go server \|.*\| baseline \|`, page)
-	assert.Contains(t, page, "| raftkv, raw HTTP/2 client, inline server |")
+	assert.Regexp(t, "\\| raftkv, `calls=unary` \\|.*\\| baseline \\|", page)
+	assert.Contains(t, page, "| raftkv, `calls=batched` |")
+
+	// The two codecs share a panel, so that the chart has one for each transport.
+	chart := readFile(t, out, "images", "results-chunk-size.svg")
+	assert.Contains(t, chart, "Loopback, codec=proto")
+	assert.Contains(t, chart, "Loopback, codec=zero-copy")
+	assert.Equal(t, 1, strings.Count(chart, ">Streamed chunks<"))
 }

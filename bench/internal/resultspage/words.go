@@ -165,11 +165,6 @@ func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 			{Name: "event", Value: describeEvent(v)},
 			{Name: "election timeout", Value: phrase.ElectionTimeout(v)},
 		}
-	case slices.Contains(compared, "calls") && slices.Contains(compared, "grpc-server"):
-		return []doc.Property{
-			{Name: "client", Value: phrase.Calls(v.Config["calls"]).Tag},
-			{Name: "server", Value: v.Config["grpc-server"]},
-		}
 	}
 
 	var labels []doc.Property
@@ -212,14 +207,8 @@ func storeName(target string) string { return cmp.Or(storeNames[target], target)
 // describeStore names a variant's store, together with its other compared settings.
 func describeStore(v *results.Variant, compared []string) string {
 	parts := []string{storeName(v.Params["target"])}
-	isStack := func(axis string) bool { return axis == "calls" || axis == "grpc-server" }
-	if v.Target().IsRaftkv() && slices.ContainsFunc(compared, isStack) {
-		parts = append(parts, phrase.Stack(v))
-	}
 	for _, axis := range compared {
-		switch value := v.Params[axis]; {
-		case axis == "target", value == "", isStack(axis):
-		default:
+		if value := v.Params[axis]; axis != "target" && value != "" {
 			parts = append(parts, phrase.Setting(axis, value))
 		}
 	}

@@ -60,7 +60,7 @@ func TestResultFitsTheExperiment(t *testing.T) {
 
 // If an experiment compares two builds, all results are about the builds, whatever else it varies.
 func TestBuildsAreComparedWithEachOther(t *testing.T) {
-	speedOfCalls := map[string]float64{"batched": 4, "unary-raw": 2, "unary": 1}
+	speedOfCalls := map[string]float64{"batched": 4, "unary": 1}
 	speedOfBuild := map[string]float64{"old": 1, "new": 0.8}
 	for _, name := range []string{"quick", "settings-short", "chunk-size", "concurrency"} {
 		e := studytest.LoadExperiment(t, name)

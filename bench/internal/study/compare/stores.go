@@ -85,15 +85,8 @@ func formatStoreCell(value string, v *analysis.VariantSummary, isBaseline bool) 
 }
 
 // storesHeadline compares the baseline's store with the fastest variant of each other store.
-// raftkv's gRPC stacks differ more than most stores do, so each of them counts as a store.
 func storesHeadline(r *report.Report, result *analysis.Result) string {
-	storeOf := func(id string) string {
-		params := r.Variant(id).Variant.Params
-		if params["grpc-server"] != "" {
-			return params["target"] + " (" + phrase.Settings(params, []string{"calls", "grpc-server"}) + ")"
-		}
-		return params["target"]
-	}
+	storeOf := func(id string) string { return r.Variant(id).Variant.Params["target"] }
 	baseline := r.Variant(result.Baseline)
 
 	load := "concurrent clients"

@@ -21,16 +21,16 @@ func TestStoresTable(t *testing.T) {
 		headings, rows []string
 	}{
 		{
-			name:     "two servers",
-			source:   "vary: {grpc-server: [grpc-go, inline], target: [raftkv, etcd], clients: [1, 64]}",
+			name:     "two codecs",
+			source:   "vary: {codec: [proto, zero-copy], target: [raftkv, etcd], clients: [1, 64]}",
 			headings: []string{"ops/s", "clients=1", "clients=64"},
-			rows:     []string{"raftkv grpc-server=grpc-go", "etcd", "raftkv grpc-server=inline"},
+			rows:     []string{"raftkv codec=proto", "etcd", "raftkv codec=zero-copy"},
 		},
 		{
 			name:     "the default and another configuration under one load",
-			source:   "include: [{target: etcd}, {target: raftkv}, {target: raftkv, calls: unary}]",
+			source:   "include: [{target: etcd}, {target: raftkv}, {target: raftkv, calls: batched}]",
 			headings: []string{"store", "ops/s"},
-			rows:     []string{"raftkv", "etcd", "raftkv calls=unary"},
+			rows:     []string{"raftkv", "etcd", "raftkv calls=batched"},
 		},
 		{
 			name:     "a setting that only one load has",
@@ -41,7 +41,7 @@ func TestStoresTable(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "stores.yaml")
-			source := "name: stores\nfixed: {topology: processes, op: put}\nbaseline: {target: raftkv}\n" + tt.source
+			source := "name: stores\nbaseline: {target: raftkv}\n" + tt.source
 			require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
 			r := &report.Report{Run: studytest.Simulate(t, studytest.LoadExperiment(t, file), 1)}
 			all.Analyze(r)

@@ -138,7 +138,7 @@ func Stores() *results.Run {
 		add := func(speed float64, store string) *results.Variant {
 			return b.AddMeasured(load.opsPerS*speed, 1e9/load.opsPerS, strings.Fields(store+" "+load.settings)...)
 		}
-		baseline := add(1, "target=raftkv calls=unary-raw")
+		baseline := add(1, "target=raftkv calls=unary")
 		baseline.Baseline = true
 		id := baseline.ID
 		add(2.3, "target=raftkv calls=batched").BaselineID = id
@@ -191,9 +191,9 @@ func Quick() *results.Run {
 		Repetitions: 4,
 		DurationS:   1,
 	})
-	b.AddMeasured(2300, 4e5, "op=put", "calls=unary-raw", "clients=1")
+	b.AddMeasured(2300, 4e5, "op=put", "calls=unary", "clients=1")
 	addLoad := func(op string, opsPerS float64) {
-		unary := b.AddMeasured(opsPerS, 256e9/opsPerS, "op="+op, "calls=unary-raw", "clients=256")
+		unary := b.AddMeasured(opsPerS, 256e9/opsPerS, "op="+op, "calls=unary", "clients=256")
 		unary.Baseline = true
 		id := unary.ID
 		b.AddMeasured(2.55*opsPerS, 1e11/opsPerS, "op="+op, "calls=batched", "clients=256").BaselineID = id
