@@ -52,7 +52,7 @@ func TestAARepeated(t *testing.T) {
 	runs := runsFromEnv(t, "RAFTLAB_AA")
 	file := experimentFile(t, `
 name: aa
-fixed: {topology: processes, keys: 1000}
+fixed: {keys: 1000}
 vary: {clients: [16]}
 baseline: {clients: 16}
 measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
@@ -109,7 +109,7 @@ func TestSlowdownIsFound(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for range runs {
 				stdout, code := runBinary(t, "run", "quick",
-					"--set", "op=put", "--set", "calls=unary", "--set", "clients=1", "--set", "grpc-server=grpc-go",
+					"--set", "op=put", "--set", "calls=unary", "--set", "clients=1", "--set", "codec=zero-copy",
 					"--vary", "server-bin="+baseline+","+tt.binary, "--max-regression", "1.5%", "--out", newRunPath(t))
 				assert.Equal(t, tt.want, code)
 				t.Log(stdout)

@@ -19,21 +19,18 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 	for _, c := range []struct {
 		args     string
 		isPlain  bool
-		server   string
 		duration time.Duration
 	}{
-		{args: "", isPlain: true, server: "inline", duration: 10 * time.Second},
-		{args: "--set rate=5000", isPlain: true, server: "inline", duration: 10 * time.Second},
-		{args: "--set value-size=4MiB --vary chunk-size=16KiB,1MiB", server: "grpc-go", duration: 2 * time.Second},
-		{args: "--vary clients=1,2 --set grpc-server=inline", server: "inline", duration: 2 * time.Second},
-		{args: "--vary grpc-server=inline,grpc-go", server: "inline", duration: 2 * time.Second},
+		{args: "", isPlain: true, duration: 10 * time.Second},
+		{args: "--set rate=5000", isPlain: true, duration: 10 * time.Second},
+		{args: "--set value-size=4MiB --vary chunk-size=16KiB,1MiB", duration: 2 * time.Second},
 		{args: "--vary clients=1,2 --endpoints localhost:1", duration: 2 * time.Second},
-		{args: "--vary batching=greedy,none --max-regression 5%", server: "inline", duration: time.Second},
-		{args: "--vary lanes=split,shared --set link-delay@3=1ms", server: "grpc-go", duration: 10 * time.Second},
-		{args: "--vary lanes=split,shared --set link-delay@3=1ms -d 3s", server: "grpc-go", duration: 3 * time.Second},
-		{args: "--vary link-delay@3=0,1ms", server: "grpc-go", duration: 2 * time.Second},
-		{args: "--server-bin old,new", server: "inline", duration: 2 * time.Second},
-		{args: "--slo p99<10ms --duration 3s", server: "inline", duration: 3 * time.Second},
+		{args: "--vary batching=greedy,none --max-regression 5%", duration: time.Second},
+		{args: "--vary lanes=split,shared --set link-delay@3=1ms", duration: 10 * time.Second},
+		{args: "--vary lanes=split,shared --set link-delay@3=1ms -d 3s", duration: 3 * time.Second},
+		{args: "--vary link-delay@3=0,1ms", duration: 2 * time.Second},
+		{args: "--server-bin old,new", duration: 2 * time.Second},
+		{args: "--slo p99<10ms --duration 3s", duration: 3 * time.Second},
 	} {
 		f := &runFlags{targets: experiment.NewRegistry()}
 		cmd := f.command()
@@ -42,8 +39,6 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 		require.NoError(t, err, c.args)
 		assert.Equal(t, c.isPlain, e.Plain, c.args)
 		assert.Equal(t, c.duration, e.Measure.Duration, c.args)
-		assert.Equal(t, c.server, m.Variants[0].Config["grpc-server"], c.args)
-		assert.Equal(t, results.CallsUnary, m.Variants[0].Config["calls"], c.args)
 		assert.Empty(t, m.Skipped, c.args)
 	}
 }

@@ -75,7 +75,7 @@ const (
 
 // MaxDetailedResults is the number of results that a report states one by one. If a run measures
 // one change under more loads than that, [Summary.Loads] summarizes them.
-const MaxDetailedResults = 4
+const MaxDetailedResults = 5
 
 // Conclusive reports whether the measurements were sufficient for a conclusion.
 func (r *Result) Conclusive() bool { return r.Kind != Inconclusive }

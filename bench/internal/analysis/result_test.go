@@ -52,7 +52,7 @@ func TestGeomeanOverLoads(t *testing.T) {
 // Without a baseline, the first variant under each load takes its place.
 func TestGeomeanWithoutBaseline(t *testing.T) {
 	byName := runtest.Throughputs{"clients=1": runtest.Quiet}
-	for _, clients := range []string{"2", "4", "8", "16", "32"} {
+	for _, clients := range []string{"2", "4", "8", "16", "32", "64"} {
 		byName["clients="+clients+"/codec=a"] = runtest.Quiet
 		byName["clients="+clients+"/codec=b"] = runtest.Scaled(0.5, runtest.Quiet)
 	}
@@ -60,9 +60,9 @@ func TestGeomeanWithoutBaseline(t *testing.T) {
 	run.Experiment.Axes = []string{"clients", "codec"}
 	run.Experiment.Repetitions = 6
 	loads := analysis.Summarize(run).Loads
-	require.Len(t, loads, 6)
-	assert.Equal(t, "codec=b", loads[5].Name)
-	assert.InDelta(t, 0.5, loads[5].Ratio.Center, 1e-9)
+	require.Len(t, loads, 7)
+	assert.Equal(t, "codec=b", loads[6].Name)
+	assert.InDelta(t, 0.5, loads[6].Ratio.Center, 1e-9)
 }
 
 // A variant is the best only if it beats the runner-up, however far it is ahead of the baseline.

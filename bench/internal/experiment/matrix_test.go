@@ -85,7 +85,7 @@ name: x
 fixed: {topology: processes, clients: 4}
 vary: {value-size: [256, 4MiB]}
 group-by: [value-size]
-each: {codec: proto, chunk-size: [16KiB, 4MiB], lanes: shared}`},
+each: {codec: zero-copy, chunk-size: [16KiB, 4MiB], lanes: shared}`},
 	}
 	for _, name := range Names() {
 		cases[name] = testCase{source: mustLoad(t, name).Source}

@@ -89,20 +89,20 @@ func TestVarySetsBaseline(t *testing.T) {
 		baselines, variants int
 		baseline            string
 	}{
-		{experiment: "quick", vary: "batching=greedy,none", baselines: 7, variants: 14, baseline: "[{batching greedy}]"},
+		{experiment: "quick", vary: "batching=greedy,none", baselines: 6, variants: 12, baseline: "[{batching greedy}]"},
 		{
 			experiment: "quick", vary: "batching=greedy,none calls=unary,batched",
 			baselines: 4, variants: 16, baseline: "[{batching greedy} {calls unary}]",
 		},
 		{
 			experiment: "quick", vary: "server-bin=a,b codec=zero-copy,proto",
-			baselines: 14, variants: 28, baseline: "[{server-bin a}]",
+			baselines: 12, variants: 24, baseline: "[{server-bin a}]",
 		},
-		{experiment: "quick", vary: "clients=2,4", baselines: 4, variants: 10, baseline: "[{calls unary-raw}]"},
-		{experiment: "quick", vary: "codec=proto", baselines: 4, variants: 7, baseline: "[{calls unary-raw}]"},
+		{experiment: "quick", vary: "clients=2,4", baselines: 4, variants: 8, baseline: "[{calls unary}]"},
+		{experiment: "quick", vary: "codec=proto", baselines: 4, variants: 6, baseline: "[{calls unary}]"},
 		{
 			experiment: "chunk-size", vary: "chunk-size=1KiB,2KiB",
-			baselines: 4, variants: 8, baseline: "[{chunk-size 1KiB}]",
+			baselines: 5, variants: 10, baseline: "[{chunk-size 1KiB}]",
 		},
 		{
 			experiment: "settings-short", vary: "grpc-window=8MiB,2MiB server-bin=old,new",

@@ -44,6 +44,7 @@ type referenceSection struct {
 func formatReference(t *testing.T) string {
 	t.Helper()
 	defaults := DefaultSettings(targets)
+	server := defaults.ServerDefaults()
 	empty, err := parseBuiltIn([]byte("name: empty"), "empty.yaml", targets)
 	require.NoError(t, err)
 	sections := []referenceSection{
@@ -65,14 +66,15 @@ func formatReference(t *testing.T) string {
 		{
 			title: "Nodes",
 			intro: "These settings configure each node. Every one of them is both a flag of `raftkv serve` and a\n" +
-				"setting of experiments.",
-			configs: []any{&defaults.Node},
+				"setting of experiments. The defaults are those of `raftkv serve`, from which\n" +
+				"[`raftbench` differs in `codec`](experiments.md#the-defaults).",
+			configs: []any{&server.Node},
 		},
 		{
 			title: "Node identity, addresses and TLS",
 			intro: "These are flags of `raftkv serve` only. In an experiment, `raftbench` chooses them for each node.\n" +
 				"For the flags that control logging, profiling and shutdown, see `raftkv help serve`.",
-			configs:    []any{&defaults.Node},
+			configs:    []any{&server.Node},
 			isIdentity: true,
 		},
 		{

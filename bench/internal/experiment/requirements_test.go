@@ -34,7 +34,7 @@ func TestUsesByTargetAndTopology(t *testing.T) {
 	const probes = "clients conns nodes events attempt-timeout calls server-bin memory-limit batching " +
 		"max-request-size grpc-window packing batch-count append-size link-delay codec chunking snapshot-rate " +
 		"snapshot-threshold-size scan-pin-time"
-	const singleNode = "clients conns nodes events attempt-timeout calls memory-limit batching " +
+	const singleNode = "clients conns nodes events attempt-timeout calls server-bin memory-limit batching " +
 		"max-request-size grpc-window packing batch-count"
 
 	for assignments, want := range map[string]string{
@@ -44,7 +44,7 @@ func TestUsesByTargetAndTopology(t *testing.T) {
 		"nodes=1,packing=entry,events=join at 1s": singleNode + " append-size link-delay codec chunking snapshot-rate",
 		// Events count as used here, so that they are rejected as infeasible and not ignored.
 		"topology=external": "clients conns events attempt-timeout calls",
-		"topology=processes,calls=batched,storage=wal": "clients conns nodes events attempt-timeout calls server-bin " +
+		"topology=in-process,calls=batched,storage=wal": "clients conns nodes events attempt-timeout calls " +
 			"memory-limit batching max-request-size grpc-window packing batch-count append-size link-delay codec " +
 			"chunking snapshot-threshold-size",
 	} {

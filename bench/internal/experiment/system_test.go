@@ -291,7 +291,7 @@ func resetTargetsAfter(t *testing.T) { t.Cleanup(func() { targets = NewRegistry(
 // The baseline matches two configurations of raftkv, of which the first remains.
 func TestAllConfigurationsOfStoresShareOneBaseline(t *testing.T) {
 	m, err := expandLines(
-		"vary: {target: [raftkv, etcd], grpc-server: [grpc-go, inline], batching: [greedy, none]}\n" +
+		"vary: {target: [raftkv, etcd], codec: [proto, zero-copy], batching: [greedy, none]}\n" +
 			"baseline: {target: raftkv, batching: greedy}")
 	require.NoError(t, err)
 	require.Len(t, m.Measured(), 5)

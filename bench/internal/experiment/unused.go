@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -22,7 +21,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	}
 
 	for _, f := range m.experiment.Fixed {
-		if f.isDefault(m.experiment.targets) || implies(candidates[0].settings.Driver(), f) {
+		if f.isDefault(m.experiment.targets) {
 			continue
 		}
 		if err := m.checkUsed(candidates, f.Key, f.Value); err != nil {
@@ -39,12 +38,6 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 		}
 	}
 	return nil
-}
-
-// implies reports whether the target behaves as a field asks, although it lacks the setting: the
-// clients of other systems make unary calls in any case.
-func implies(d *driver.Driver, f Field) bool {
-	return f.Key == "calls" && f.Value == results.CallsUnary && !d.IsRaftkv()
 }
 
 // checkUsed checks one setting for checkUnusedSettings.

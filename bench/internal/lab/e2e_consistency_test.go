@@ -141,7 +141,7 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			plan, err := experiment.ParseScript(c.events)
 			require.NoError(t, err)
-			source := "name: x\nfixed: {keys: 10, " + c.fields + "}\n" +
+			source := "name: x\nfixed: {topology: in-process, keys: 10, " + c.fields + "}\n" +
 				"measure: {warmup: " + c.warmup + ", duration: 1s, repetitions: 1, profile-duration: 0s}\n"
 			run := execute(t, source, func(o *options) {
 				o.Verify = true

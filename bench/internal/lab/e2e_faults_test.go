@@ -21,7 +21,7 @@ import (
 func TestDowntimeBeyondWindow(t *testing.T) {
 	testutil.SkipIfShort(t)
 	run := execute(t, "name: x\nmetric: downtime-ns\n"+
-		"fixed: {keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\n"+
+		"fixed: {topology: in-process, keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\n"+
 		"measure: {warmup: 0s, duration: 5s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	require.Equal(t, results.OutcomeOK, trial.Outcome)
@@ -49,8 +49,8 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 func TestDowntimeIsAwaited(t *testing.T) {
 	testutil.SkipIfShort(t)
 	run := execute(t, "name: x\nmetric: downtime-ns\n"+
-		"fixed: {keys: 10, clients: 8, rate: 200, tick: 100ms, election-ticks: 45, failure-detector: timeout,\n"+
-		"  events: kill leader at 1s}\n"+
+		"fixed: {topology: in-process, keys: 10, clients: 8, rate: 200, tick: 100ms, election-ticks: 45,\n"+
+		"  failure-detector: timeout, events: kill leader at 1s}\n"+
 		"measure: {warmup: 0s, duration: 2s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	assert.Empty(t, trial.CensoredMetrics, trial.Problem)
@@ -62,7 +62,7 @@ func TestDowntimeIsAwaited(t *testing.T) {
 func TestLimitsEndVariant(t *testing.T) {
 	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
-fixed: {op: put, clients: 64, max-message-size: 8KiB, batching: linger, linger: 50ms}
+fixed: {topology: in-process, op: put, clients: 64, max-message-size: 8KiB, batching: linger, linger: 50ms}
 vary: {chunking: [none], value-size: [4KiB, 16KiB]}
 measure: {warmup: 0s, duration: 1h, repetitions: 3, profile-duration: 0s}`, nil)
 
@@ -83,7 +83,7 @@ func TestCatchUpAboveLimit(t *testing.T) {
 	const source = `
 metric: catch-up
 fixed: {op: get, read: stale, rate: 200, clients: 4, keys: 64, value-size: 4KiB, max-message-size: 64KiB,
-  election-ticks: 100, events: join at 1ms}
+  topology: in-process, election-ticks: 100, events: join at 1ms}
 vary: {chunking: [%s]}
 measure: {warmup: 0s, duration: %v, repetitions: 1, profile-duration: 0s}`
 

@@ -62,8 +62,8 @@ func TestScheduleFitsMemory(t *testing.T) {
 		{experiment: "settings", size: "256", gib: 2, batches: 5},
 		{experiment: "settings", size: "256", gib: 1, batches: 9},
 		{experiment: "settings", size: "1MiB", gib: 16, batches: 1},
-		{experiment: "settings", size: "4MiB", gib: 1, batches: 21},
-		{experiment: "quick", size: "256", gib: 1, batches: 8},
+		{experiment: "settings", size: "4MiB", gib: 1, batches: 20},
+		{experiment: "quick", size: "256", gib: 1, batches: 7},
 		{experiment: "quick", size: "64MiB", gib: 1},
 	} {
 		e, m := expandWith(t, tt.experiment, "value-size="+tt.size)
@@ -213,7 +213,7 @@ func TestEstimateIncludesPreload(t *testing.T) {
 // enough repetitions as it is written.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	maxSeconds := map[string]float64{
-		"quick": 150, "chunk-size": 360, "chunk-size-short": 75, "reads": 150, "wan": 130, "failover": 360,
+		"quick": 150, "chunk-size": 400, "chunk-size-short": 75, "reads": 150, "wan": 130, "failover": 360,
 	}
 	for name, limit := range maxSeconds {
 		e, m := expandWith(t, name)

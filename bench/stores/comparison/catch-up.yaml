@@ -8,8 +8,6 @@ name: catch-up
 question: How fast does a follower catch up after a partition?
 subject: events
 fixed:
-  topology: processes
-  nodes: 3
   link-delay: 25ms
   link-bandwidth: 50MB/s
   down-after-milliseconds: 30000

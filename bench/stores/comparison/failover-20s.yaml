@@ -3,12 +3,8 @@ name: failover-20s
 question: How much downtime does a leader failure cause, and are acknowledged writes lost?
 subject: events
 fixed:
-  topology: processes
-  nodes: 3
   link-delay: 25ms
   link-bandwidth: 50MB/s
-  op: put
-  value-size: 256B
   key-distribution: sequential
   clients: 128
   rate: 50

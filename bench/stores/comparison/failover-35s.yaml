@@ -4,14 +4,10 @@ name: failover-35s
 question: How much downtime does a leader failure cause, and are acknowledged writes lost?
 subject: events
 fixed:
-  topology: processes
-  nodes: 3
   link-delay: 25ms
   link-bandwidth: 50MB/s
   down-after-milliseconds: 30000
   failover-timeout: 180000
-  op: put
-  value-size: 256B
   key-distribution: sequential
   clients: 128
   rate: 50

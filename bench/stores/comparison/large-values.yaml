@@ -3,13 +3,10 @@
 name: large-values
 question: How much of a slow link does each store use for large values?
 fixed:
-  topology: processes
-  nodes: 3
   link-delay: 25ms
   link-bandwidth: 50MB/s
   down-after-milliseconds: 30000
   failover-timeout: 180000
-  op: put
   value-size: 256KiB
   keys: 64
   clients: 32

@@ -4,12 +4,8 @@ name: partition-start
 question: Does the downtime depend on when a partition begins?
 subject: events
 fixed:
-  topology: processes
-  nodes: 3
   link-delay: 25ms
   link-bandwidth: 50MB/s
-  op: put
-  value-size: 256B
   key-distribution: sequential
   clients: 128
   rate: 50

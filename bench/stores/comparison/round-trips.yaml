@@ -5,13 +5,10 @@
 name: round-trips
 question: How many round trips between the nodes does a put or a get take?
 fixed:
-  topology: processes
-  nodes: 3
   link-delay: 25ms
   link-bandwidth: 50MB/s
   down-after-milliseconds: 30000
   failover-timeout: 180000
-  value-size: 256B
   keys: 16
 vary:
   target: [raftkv, etcd, consul, valkey, nats]

@@ -246,8 +246,8 @@ func simulateGate(seed uint64, speeds []float64, noise float64) (status analysis
 	return status, repetitions
 }
 
-// With the seven loads of the quick experiment, gains under six loads don't hide a loss under the
-// seventh, and identical builds don't fail. Set RAFTLAB_GATES=200 to log precise error rates.
+// Gains under six loads don't hide a loss under the seventh, and identical builds don't fail. Set
+// RAFTLAB_GATES=200 to log precise error rates.
 func TestGateWithSevenLoads(t *testing.T) {
 	runs := runtest.Simulations("RAFTLAB_GATES", 4)
 	for _, tt := range []struct {

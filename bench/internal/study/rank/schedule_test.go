@@ -26,17 +26,17 @@ import (
 // simulateRanking runs a ranking in which each trial takes a time longer than planned, and returns the
 // number of repetitions of each variant.
 func simulateRanking(t *testing.T, delay time.Duration) (*results.Run, map[string]int) {
-	s := labtest.NewRunner(t, rank.Study{}, "fixed: {topology: processes}\n"+
-		"each: {peer-transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, "+
-		"compression: gzip}\n"+
-		"measure: {repetitions: 8, slices: long, profile-duration: 0s}\n")
+	s := labtest.NewRunner(t, rank.Study{},
+		"each: {peer-transport: unary, codec: zero-copy, lanes: shared, gomaxprocs: 1, tick: 10ms, "+
+			"packing: entry, compression: gzip}\n"+
+			"measure: {repetitions: 8, slices: long, profile-duration: 0s}\n")
 	speed := map[string]float64{
-		"peer-transport=unary":     0.2,
-		"codec=proto":              1.25,
-		"lanes=shared":             1.25,
-		"lanes=shared/codec=proto": 0.7,
-		"codec=proto/lanes=shared": 0.7,
-		"packing=entry":            0.3,
+		"peer-transport=unary":         0.2,
+		"codec=zero-copy":              1.25,
+		"lanes=shared":                 1.25,
+		"lanes=shared/codec=zero-copy": 0.7,
+		"codec=zero-copy/lanes=shared": 0.7,
+		"packing=entry":                0.3,
 	}
 	random := rand.New(rand.NewPCG(1, 1))
 	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
@@ -69,14 +69,14 @@ func TestEliminateVariants(t *testing.T) {
 		"compression=gzip":     4,
 		"tick=10ms":            4,
 		"packing=entry":        8,
-		"codec=proto":          8,
+		"codec=zero-copy":      8,
 	} {
 		assert.GreaterOrEqual(t, repetitions[name], want, name)
 		assert.Less(t, repetitions[name], want+3, name)
 	}
 	last := run.Variants[len(run.Variants)-1]
 	require.Equal(t, results.RoleCombined, last.Role)
-	assert.Equal(t, "map[codec:proto lanes:shared]", fmt.Sprint(last.Params))
+	assert.Equal(t, "map[codec:zero-copy lanes:shared]", fmt.Sprint(last.Params))
 	measured := map[int]bool{}
 	for _, trial := range run.Trials {
 		measured[trial.Repetition] = measured[trial.Repetition] || trial.Variant == last.ID
@@ -108,7 +108,7 @@ func TestRankingOfAnotherStore(t *testing.T) {
 	s := study.NewRunner(rank.Study{}, study.NewRun(e, m), e, m)
 
 	_, duration := s.Estimate()
-	assert.InDelta(t, 220, duration.Seconds(), 5)
+	assert.InDelta(t, 225, duration.Seconds(), 5)
 	assert.Equal(t, stats.MinRepetitions, s.Plan().Options.Repetitions)
 	assert.Equal(t, lab.Medium, s.Plan().Batches[0].Slicing)
 }

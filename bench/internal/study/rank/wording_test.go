@@ -44,10 +44,10 @@ func TestWording(t *testing.T) {
 		"a gain on shared cores":     improving("gomaxprocs=1"),
 		"a guarantee":                guarantee,
 
-		// A baseline may turn a default off. Turning it on again is no advice.
-		"a default":            improving("grpc-server=inline"),
-		"a default and a gain": improving("grpc-server=inline", "stream-workers=3"),
-		"two defaults":         improving("grpc-server=inline", "codec=zero-copy"),
+		// A baseline may turn off a default of raftkv serve. Turning it on again is no advice.
+		"a default":            improving("codec=zero-copy"),
+		"a default and a gain": improving("codec=zero-copy", "stream-workers=3"),
+		"two defaults":         improving("batching=greedy", "codec=zero-copy"),
 
 		"combination: not measured": withCombination(0),
 		"combination: better":       withCombination(1.6),

@@ -43,7 +43,7 @@ func TestSpaceHasOnlyServerSettings(t *testing.T) {
 	s, err := newTestSpace(t, "storage=wal disk-delay=1ms link-delay=1ms conns=2 clients=8 batch-count=1")
 	require.NoError(t, err)
 	assert.Contains(t, s.Axes, experiment.Axis{Key: "batch-count", Values: []string{"1", "4096"}})
-	assert.Contains(t, s.Axes, experiment.Axis{Key: "grpc-server", Values: []string{"inline", "grpc-go"}})
+	assert.Contains(t, s.Axes, experiment.Axis{Key: "codec", Values: []string{"proto", "zero-copy"}})
 	for _, key := range []string{"disk-delay", "link-delay", "conns", "clients", "tick", "chunk-size"} {
 		assert.False(t, slices.ContainsFunc(s.Axes, func(a experiment.Axis) bool { return a.Key == key }), key)
 	}
@@ -59,8 +59,9 @@ func TestSpaceLeadsBackToDefaults(t *testing.T) {
 		assert.Equal(t, results.OptionFlag, change.OptionKind)
 		flags = append(flags, change.Option)
 	}
-	assert.Equal(t, []string{"--chunk-size=1MiB", "--peer-transport=stream", "--batching=greedy", "--grpc-window=8MiB"},
-		flags)
+	assert.ElementsMatch(t, []string{
+		"--chunk-size=1MiB", "--peer-transport=stream", "--codec=zero-copy", "--batching=greedy", "--grpc-window=8MiB",
+	}, flags)
 }
 
 // The experiment that checks a result measures exactly the two configurations of the confirmation.
