@@ -2,11 +2,9 @@ package experiment
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"raftlab/kv/node"
 	"raftlab/transport"
