@@ -35,7 +35,7 @@ func TestReadRunRejectsInvalidFiles(t *testing.T) {
 		"older schema": {
 			json: encode(func(r *Run) { r.Schema = 5 }),
 			want: fmt.Sprintf("run.json has schema 5, but this build reads only schema %d; "+
-				"read it with the release that wrote it, or repeat the run", Schema),
+				"open its report.html, use the build that wrote it, or repeat the run", Schema),
 		},
 		"older schema with other field types": {
 			json: `{"started": "today", "warnings": ["busy"], "schema": 4}`,
