@@ -45,8 +45,8 @@ const tuneDescription = "Search for the best configuration of a store, and confi
   4    the budget ran out before a result was confirmed
   130  interrupted; the report shows the best configuration so far, unconfirmed`
 
-const tuneExamples = `  # Find the settings of raftkv with the highest throughput for your workload.
-  raftbench tune --set value-size=64KiB --set clients=32
+const tuneExamples = `  # Find the settings with the highest throughput, starting from the codec of raftkv serve.
+  raftbench tune --set value-size=64KiB --set clients=32 --set codec=zero-copy
 
   # Minimize the p99 latency at a fixed rate, and leave one setting as it is.
   raftbench tune --metric p99 --set rate=5000 --keep gomaxprocs

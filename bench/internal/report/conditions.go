@@ -167,7 +167,7 @@ var contextSettings = []string{
 	"target", "topology", "nodes", "workload", "op", "scan-ratio", "insert-ratio", "rmw-ratio",
 	"key-distribution", "key-size", "key-order", "value-size", "large-value-size", "large-value-ratio",
 	"clients", "calls", "rate", "storage", "sync", "disk-delay", "link-delay", "link-bandwidth",
-	"value-compressibility",
+	"value-compressibility", "codec",
 }
 
 // unremarkableSettings holds the values of contextSettings that go without saying.
@@ -179,6 +179,7 @@ var unremarkableSettings = map[string]string{
 	"key-order":        load.Ordered,
 	"calls":            results.CallsUnary,
 	"sync":             "batched",
+	"codec":            "zero-copy", // as in raftkv serve, for which advice with another codec may not hold
 }
 
 // FixedSettings returns the contextSettings that all variants share, except for those that are off

@@ -1,11 +1,13 @@
 package report
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -51,6 +53,18 @@ func TestConditionsNameClientSideBatching(t *testing.T) {
 		}
 		isNamed := strings.Contains(renderText(t, newReport(run)), "calls="+calls)
 		assert.Equal(t, calls == results.CallsBatched, isNamed, calls)
+	}
+}
+
+// Advice on chunk sizes depends on the codec, and benchmarks do not start from that of raftkv serve.
+func TestConditionsNameTheCodecThatDoesNotShip(t *testing.T) {
+	for codec, want := range map[string]bool{"proto": true, "zero-copy": false} {
+		run := runAt(1000)
+		for _, v := range run.Variants {
+			v.Params["codec"] = codec
+		}
+		isNamed := slices.Contains(FixedSettings(newReport(run)), doc.Property{Name: "codec", Value: codec})
+		assert.Equal(t, want, isNamed, codec)
 	}
 }
 
