@@ -2,8 +2,8 @@
 // the benchmark.
 //
 // Use [To] instead of grpc.NewClient, and [DescribeError] to show a failed call to a user. The
-// package also detects dead connections ([Liveness]), and defines the metadata keys that both ends
-// of a connection share.
+// package also keeps gRPC from repeating writes ([AtMostOnce]), detects dead connections
+// ([Liveness]), and defines the metadata keys that both ends of a connection share.
 package dial
 
 import (
