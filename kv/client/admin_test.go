@@ -99,7 +99,7 @@ func TestErrorText(t *testing.T) {
 	inner := errors.Unwrap(err)
 	require.Equal(t, codes.FailedPrecondition, status.Code(inner), "unwraps to %v", inner)
 	require.Equal(t, 2, len(status.Convert(inner).Details()), "unwraps to %v", inner)
-	cluster.Node(2).Script(clienttest.Put, clienttest.Step{Err: status.Error(codes.Internal, "broken")})
+	cluster.Node(2).Script(clienttest.Put, clienttest.Step{Err: clienttest.UnknownOutcome(codes.Internal, "broken")})
 	_, err = c.Put(t.Context(), []byte("k"), nil)
 	require.EqualError(t, err, "Put: Internal: broken (outcome unknown: it may have been applied)")
 }

@@ -85,6 +85,7 @@ type batch struct {
 	request kvv1.StreamRequest
 	calls   []*batchedCall // by position; nil once the result has arrived
 	pending int            // number of calls without a result
+	unsent  bool           // gRPC did not accept the request, so none of it has left this process
 }
 
 // encode assigns the operation IDs and marshals the request into a buffer that gRPC frees

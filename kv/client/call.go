@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/dial"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -194,8 +195,13 @@ func (c *Client) attempt(
 		return nil
 	}
 
-	// A server that does not implement the method is not a node, and has not applied anything.
-	e := newError(m, err, delivered == maybeDelivered && status.Code(err) != codes.Unimplemented)
+	if c.ctx.Err() == nil { // Close cancels RPCs too
+		err = dial.NormalizeError(attemptCtx, err)
+	}
+	e := newError(m, err, delivered == maybeDelivered)
+	if e.Code == codes.Unimplemented && !e.hasOutcome {
+		e.Applied = appliedNo // a server that does not implement the method is not a node
+	}
 	e.Unreachable = (delivered == notConnected && e.Code == codes.Unavailable) || e.Code == codes.Unimplemented
 
 	// gRPC sends the deadline to the server, so either side may have noticed the timeout first.
@@ -215,12 +221,7 @@ func (c *Client) sendUnary(ctx context.Context, m method, n *node, req, resp pro
 	if server.Addr == nil {
 		return notConnected, err
 	}
-
-	// gRPC reports ResourceExhausted both for a request that is too large for the server and for a
-	// response that is too large for this client. Only in the first case was the request not
-	// processed. The server then sends a trailers-only response, whose trailers carry the content
-	// type.
-	if status.Code(err) == codes.ResourceExhausted && len(trailers.Get("content-type")) > 0 {
+	if dial.Unprocessed(err, trailers) {
 		return notDelivered, err
 	}
 	return maybeDelivered, err

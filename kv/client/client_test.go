@@ -160,8 +160,13 @@ func TestRetryRules(t *testing.T) {
 			want:  appliedNo,
 		},
 		{
-			name:  "read, internal",
+			name:  "read, internal error from a proxy",
 			step:  step(plain(codes.Internal, "broken")),
+			calls: 2,
+		},
+		{
+			name:  "read, internal error from the node",
+			step:  step(clienttest.UnknownOutcome(codes.Internal, "broken")),
 			calls: 1,
 			code:  codes.Internal,
 			want:  appliedNo,
@@ -444,7 +449,8 @@ func TestSizeLimits(t *testing.T) {
 			Unary: true, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(count)},
 		})
 		_, err := c.Put(testutil.Context(t), []byte("k"), make([]byte, 100<<10))
-		requireFailure(t, err, codes.ResourceExhausted, appliedNo)
+		// A proxy sends the same error for a response that exceeds its own limit.
+		requireFailure(t, err, codes.ResourceExhausted, appliedUnknown)
 		assert.Equal(t, 1, attempts)
 	})
 	t.Run("response too large", func(t *testing.T) {

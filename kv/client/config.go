@@ -64,7 +64,8 @@ type Config struct {
 
 	// DialOptions are applied after the client's own options and override them. Use them to set a
 	// custom dialer, or to enable TLS with credentials from [raftlab/transport/auth]. With a custom
-	// dialer, the client takes longer to notice that a firewall has dropped a connection.
+	// dialer, the client takes longer to notice that a firewall has dropped a connection. Don't set
+	// grpc.MaxRetryRPCBufferSize, with which a write can be applied twice behind a proxy.
 	DialOptions []grpc.DialOption
 }
 
@@ -108,9 +109,6 @@ func (c Config) dialOptions() []grpc.DialOption {
 	options := []grpc.DialOption{
 		grpc.WithContextDialer(liveness.Dialer(nil)),
 		grpc.WithDisableServiceConfig(),
-		// gRPC retries by status code, but only the outcome in an error's details shows whether a retry
-		// is safe.
-		grpc.WithDisableRetry(),
 		// The nodes already limit the size of their responses.
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithStaticStreamWindowSize(windowSize),
@@ -130,5 +128,5 @@ func (c Config) dialOptions() []grpc.DialOption {
 		// 10s is the shortest keepalive time that grpc-go allows for a client.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 	}
-	return slices.Concat(options, bufpool.DialOptions(), c.DialOptions)
+	return slices.Concat(options, dial.AtMostOnce(), bufpool.DialOptions(), c.DialOptions)
 }

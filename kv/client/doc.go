@@ -22,8 +22,9 @@
 //
 // A failed call returns an [*Error], whose Applied field gives the outcome of a write. It is
 // APPLIED_NO only if the write has not taken effect and never will: the node said so, no part of
-// the request left this process, or the server's gRPC library rejected the request. In every other
-// case, such as a timeout after the request was sent, it is APPLIED_UNKNOWN.
+// the request left this process, the server excluded the request when it closed the connection with
+// GOAWAY, or the server does not implement the method. In every other case, such as a timeout after
+// the request was sent or a proxy's REFUSED_STREAM, it is APPLIED_UNKNOWN.
 //
 // A missing key and a compare-and-swap mismatch are regular responses, not errors.
 //
@@ -35,7 +36,11 @@
 // last rejection, which is more informative than "deadline exceeded".
 //
 // A write with an unknown outcome is retried only in a [Session], where the cluster deduplicates
-// it.
+// it. Any other write takes effect at most once, unless a proxy is configured to repeat requests.
+//
+// A proxy may report a dead node as Internal, Canceled or Unknown. The client treats such an error
+// as Unavailable, unless it has details from a node or the call's context is done. It therefore
+// retries reads, writes in a session and membership changes, which are idempotent.
 //
 // # Finding the leader
 //

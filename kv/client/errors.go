@@ -139,7 +139,7 @@ func newError(m method, err error, maybeReceived bool) *Error {
 			e.NotLeader = detail
 		}
 	}
-	if m.kind == kindRead || (!maybeReceived && !e.hasOutcome) {
+	if m.kind == kindRead || !maybeReceived {
 		e.Applied = appliedNo
 	}
 	return e

@@ -22,7 +22,7 @@ const (
 
 // isRetryable reports whether another attempt is both safe and useful. It relies on the details of
 // the error, never on the status code alone. maybeApplied is true if an earlier attempt may have
-// been applied.
+// been applied. A proxy's report of a dead node counts as no response; see dial.NormalizeError.
 //
 //	failure                          applied      next attempt
 //	node is not the leader           no           at the leader

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"raftlab/internal/dial"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -47,8 +48,9 @@ type stream struct {
 	wake       chan struct{} // has capacity 1; tells sendLoop that a batch may be ready
 	delayTimer *time.Timer   // signals wake when calls have waited for maxBatchDelay
 
-	encodeMu sync.Mutex   // held while a batch is encoded, which reads the callers' buffers
-	result   *kvv1.Result // reused by receiveLoop
+	encodeMu sync.Mutex     // held while a batch is encoded, which reads the callers' buffers
+	sends    sync.WaitGroup // counts the calls of sendLocked that are in progress
+	result   *kvv1.Result   // reused by receiveLoop
 
 	mu              sync.Mutex
 	rpc             grpc.ClientStream // nil until the RPC has been opened
@@ -229,6 +231,8 @@ func (s *stream) nextBatchLocked() *batch {
 // temporarily.
 func (s *stream) sendLocked(b *batch) {
 	s.sending = true
+	s.sends.Add(1)
+	defer s.sends.Done()
 	s.encodeMu.Lock() // before releasing s.mu, so that abandon cannot miss the encoding
 	s.mu.Unlock()
 
@@ -242,6 +246,7 @@ func (s *stream) sendLocked(b *batch) {
 	}
 
 	s.mu.Lock()
+	b.unsent = err != nil // gRPC accepts either the whole message or none of it
 	s.sending = false
 	s.scheduleSendLocked()
 }
@@ -323,14 +328,19 @@ func (s *stream) close(cause error) {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	s.waitForEncoding()
+	s.sends.Wait()
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	unprocessed := s.rpc != nil && dial.Unprocessed(cause, s.rpc.Trailer())
 	for _, b := range s.inFlight {
+		delivered := maybeDelivered
+		if b.unsent || unprocessed {
+			delivered = notDelivered
+		}
 		for _, call := range b.calls {
 			if call != nil {
-				call.complete(maybeDelivered, nil, err)
+				call.complete(delivered, nil, err)
 			}
 		}
 	}
