@@ -129,7 +129,6 @@ func (p *connPool) close() {
 func (cfg Config) dial(key connKey) (*grpc.ClientConn, error) {
 	options := append(cfg.DialOptions(key.nodeID),
 		grpc.WithDisableServiceConfig(),
-		grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // the other node limits its responses
 		grpc.WithStaticStreamWindowSize(streamWindow),
 		grpc.WithStaticConnWindowSize(client.MaxCallsPerConn*streamWindow),
@@ -141,7 +140,7 @@ func (cfg Config) dial(key connKey) (*grpc.ClientConn, error) {
 		// Close an idle connection before the other node does, which could race with a new request.
 		grpc.WithIdleTimeout(cfg.IdleTimeout/2),
 	)
-	options = append(options, bufpool.DialOptions()...)
+	options = slices.Concat(options, dial.AtMostOnce(), bufpool.DialOptions())
 	if key.anonymous {
 		options = append(options, cfg.AnonymousDialOption(key.nodeID))
 	}

@@ -158,12 +158,22 @@ func (r *Relay) openUpstream(ctx context.Context) *upstream {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		u.closed = true
+		if dial.Unprocessed(err, rpc.Trailer()) {
+			err = errUnprocessed
+		}
 		if len(u.pending) > 0 {
 			r.failed <- translateUpstreamError(leader.GetLeaderId(), err, mayHaveLocalWrites)
 		}
 	}()
 	return u
 }
+
+// errUnprocessed stands in for the status of a stream that the leader has never seen.
+var errUnprocessed = (&kvv1.OperationError{
+	Code:    uint32(codes.Unavailable),
+	Applied: kvv1.Applied_APPLIED_NO,
+	Message: "the connection to the leader was closed before it accepted the forwarded writes",
+}).Err()
 
 // translateUpstreamError converts the error that ended a stream to the leader into the error for all
 // writes of the client's stream that have no response.

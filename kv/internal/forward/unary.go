@@ -117,7 +117,7 @@ func translateUnaryError(ctx context.Context, nodeID uint64, err error) error {
 	case ctx.Err() != nil:
 		explanation := fmt.Sprintf("the request was forwarded to node %d and may still be applied", nodeID)
 		return rpcerror.Interrupted(ctx.Err(), explanation)
-	case e.Code == codes.Canceled: // by withLeaderCancel or Close
+	case e.Code == codes.Canceled: // by withLeaderCancel
 		e.Code = codes.Unavailable
 		e.Message = "the leader changed, or this node stopped"
 	}
@@ -133,8 +133,8 @@ func (f *Forwarder) ToMember(ctx context.Context, member *kvv1.Member, call Call
 	return err
 }
 
-// invoke makes a unary RPC to another node. If sent is false, no part of the request has left this
-// node.
+// invoke makes a unary RPC to another node. If sent is false, that node has certainly not processed
+// the request.
 func (f *Forwarder) invoke(ctx context.Context, nodeID uint64, address string, call Call) (sent bool, err error) {
 	room, err := inflight.FromContext(ctx).Admit(rpcBytes)
 	if err != nil {
@@ -151,5 +151,8 @@ func (f *Forwarder) invoke(ctx context.Context, nodeID uint64, address string, c
 	if err := rpc.SendMsg(call.Request); err != nil {
 		return true, err
 	}
-	return true, rpc.RecvMsg(call.Response)
+	if err := rpc.RecvMsg(call.Response); err != nil {
+		return !dial.Unprocessed(err, rpc.Trailer()), dial.NormalizeError(ctx, err)
+	}
+	return true, nil
 }
