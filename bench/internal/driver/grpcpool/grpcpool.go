@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math"
 	"net/url"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -34,8 +35,8 @@ const (
 // Pool is a fixed number of connections to one server. Each is dialed by its first call, and
 // reconnects by itself. A Pool is safe for concurrent use.
 //
-// A call is sent a second time only if the server says that it has not processed the first, as when
-// it closes a connection gracefully. That is gRPC's transparent retry.
+// A call is sent a second time only if the server has excluded the first when it closed the
+// connection gracefully; see [dial.AtMostOnce].
 type Pool struct {
 	conns []*grpc.ClientConn
 	next  atomic.Uint64
@@ -44,7 +45,7 @@ type Pool struct {
 // New returns a pool of size connections, at least one, without doing any I/O. They are plaintext
 // unless options say otherwise. The caller must close the pool.
 func New(address string, size int, options ...grpc.DialOption) (*Pool, error) {
-	options = append(defaultOptions(), options...)
+	options = slices.Concat(defaultOptions(), dial.AtMostOnce(), options)
 	p := new(Pool)
 	for range max(size, 1) {
 		conn, err := dial.To(url.PathEscape(address), options...) // grpc-go parses it as part of a URL
@@ -59,13 +60,8 @@ func New(address string, size int, options ...grpc.DialOption) (*Pool, error) {
 func defaultOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithDisableServiceConfig(),
-		grpc.WithDisableRetry(),
 		grpc.WithIdleTimeout(0),
-		grpc.WithDefaultCallOptions(
-			grpc.MaxCallRecvMsgSize(math.MaxInt32),
-			// By default, a request above 256 KiB fails when a proxy such as nginx recycles its connection.
-			grpc.MaxRetryRPCBufferSize(math.MaxInt32),
-		),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithStaticStreamWindowSize(windowSize),
 		grpc.WithStaticConnWindowSize(windowSize),
 		grpc.WithReadBufferSize(ioBufferSize),
