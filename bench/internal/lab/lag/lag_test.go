@@ -56,6 +56,19 @@ func restoring(snapshots, secondsEach float64) follower {
 	}
 }
 
+// skipping returns a follower that applies entries at a fraction of the leader's rate. At a time, a
+// snapshot brings it level with the leader, and it continues at another fraction.
+func skipping(before, snapshotS, after float64) follower {
+	return func(s float64) *target.Observation {
+		if s < snapshotS {
+			return asOf(before * s)
+		}
+		o := asOf(snapshotS + after*(s-snapshotS))
+		o.Counters = map[string]uint64{results.CounterSnapshotsInstalled: 1}
+		return o
+	}
+}
+
 // emptyUntil returns a follower that has nothing until a time.
 func emptyUntil(end float64, then follower) follower {
 	return func(s float64) *target.Observation {
@@ -140,9 +153,26 @@ func TestJudge(t *testing.T) {
 			node: func(s float64) *target.Observation { return asOf(min(s, 2+s/2)) },
 			want: "follower-falls-behind: .*",
 		},
-		"snapshot loop": {node: restoring(100, 3), want: "follower-falls-behind: node 3 needed 3 snapshots .*"},
-		"two snapshots": {node: restoring(2, 1), want: "warning: node 3 needed repeated snapshots"},
-		"stalled":       {node: frozen(4, 100), want: "follower-stalls: node 3 is 4,000 entries behind and not advancing"},
+		"too slow, with an early snapshot": {
+			node: skipping(0.75, 2.5, 0.75),
+			want: "follower-falls-behind: .* still growing",
+		},
+		"too slow, with a snapshot": {
+			node: skipping(0.75, 5.5, 0.75),
+			want: "follower-falls-behind: .* still growing",
+		},
+		"too slow, with a late snapshot": {
+			node: skipping(0.75, 7.5, 0.75),
+			want: "follower-falls-behind: node 3 needed a snapshot, because its lag kept growing",
+		},
+		"slow only until a snapshot": {node: skipping(0.5, 3, 1)},
+		"pause until a snapshot":     {node: skipping(0, 7, 1)},
+		"snapshot loop":              {node: restoring(100, 3), want: "follower-falls-behind: node 3 needed 3 snapshots .*"},
+		"two snapshots":              {node: restoring(2, 1), want: "warning: node 3 needed repeated snapshots"},
+		"stalled": {
+			node: frozen(4, 100),
+			want: "follower-stalls: node 3 is 4,000 entries behind and not advancing",
+		},
 		"falls silent": {
 			node: func(s float64) *target.Observation {
 				if s > 1 {
@@ -210,6 +240,23 @@ func TestCatchUp(t *testing.T) {
 				assert.InEpsilon(t, tt.seconds-returnS, c.Time.Seconds(), 0.03, name)
 			}
 		})
+	}
+}
+
+// The verdict on a node that replays the log depends on its speed, and not on how long it was away.
+func TestOutageDoesNotChangeTheVerdict(t *testing.T) {
+	for speed, want := range map[float64]string{0.5: "^no-catch-up: .* still growing$", 1.1: "^$", 3: "^$"} {
+		for _, returnS := range []float64{1, 3, 5} {
+			synctest.Test(t, func(t *testing.T) {
+				m, n := newMonitor(func(s float64) *target.Observation { return asOf(min(s, speed*(s-returnS))) }, stopwatch())
+				m.Excuse(n)
+				runLoad(t, m, func(ctx context.Context) {
+					time.Sleep(time.Duration(returnS * float64(time.Second)))
+					m.Await(ctx, m.Return(n, time.Now()))
+				})
+				assert.Regexp(t, want, verdict(t, m), "speed %v, away for %v s", speed, returnS)
+			})
+		}
 	}
 }
 

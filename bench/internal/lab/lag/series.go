@@ -19,6 +19,8 @@ type reading struct {
 	// isRival is true for a deposed leader that has not stepped down. It has a log of its own, however
 	// long that is.
 	isRival bool
+	// skipped is added to the lag. It is 0 except in the result of [leaderLog.withoutSnapshots].
+	skipped time.Duration
 }
 
 // leaderLog holds the readings of whichever node was the leader. Their indexes never decrease.
@@ -50,14 +52,14 @@ func (log leaderLog) lag(r reading) time.Duration {
 	next := r.applied + 1
 	i, _ := slices.BinarySearchFunc(log, next, func(r reading, index uint64) int { return cmp.Compare(r.applied, index) })
 	if i == len(log) {
-		return 0
+		return r.skipped
 	}
 	appliedAt := log[i].answered
 	if i > 0 {
 		fraction := float64(log[i].applied-next) / float64(log[i].applied-log[i-1].applied)
 		appliedAt -= time.Duration(fraction * float64(log[i].answered-log[i-1].answered))
 	}
-	return max(0, r.asked-appliedAt)
+	return r.skipped + max(0, r.asked-appliedAt)
 }
 
 func (log leaderLog) lags(readings []reading) []time.Duration {
@@ -71,6 +73,41 @@ func (log leaderLog) lags(readings []reading) []time.Duration {
 // medianLag requires at least one reading.
 func (log leaderLog) medianLag(readings []reading) time.Duration {
 	return stats.UpperMedian(log.lags(readings))
+}
+
+// withoutSnapshots returns a series in which no snapshot relieves the node of the lag that it had
+// built up while it was applying entries. The lag from standing still before a snapshot is forgiven.
+func (log leaderLog) withoutSnapshots(readings []reading) []reading {
+	readings = slices.Clone(readings)
+	var builtUp time.Duration
+	for i := 1; i < len(readings); i++ {
+		r := &readings[i]
+		r.skipped = readings[i-1].skipped
+		switch {
+		case r.snapshots > 0:
+			r.skipped += max(0, builtUp-log.lag(*r))
+		case r.applied > readings[i-1].applied:
+			builtUp = log.lag(*r)
+		}
+	}
+	return readings
+}
+
+// withoutBacklog returns the series of a returning node from its first advance, as if the node had
+// been level with the leader then. Its lag grows only if it applies fewer entries than the leader does
+// in the same time, however long it was away.
+func (log leaderLog) withoutBacklog(readings []reading) []reading {
+	first := slices.IndexFunc(readings, func(r reading) bool { return r.applied > readings[0].applied })
+	if first < 0 {
+		return nil
+	}
+	readings = slices.Clone(readings[first:])
+	level := leaderLog(until(log, readings[0].asked)).applied()
+	backlog := level - min(level, readings[0].applied)
+	for i := range readings {
+		readings[i].applied += backlog
+	}
+	return readings
 }
 
 // until returns the readings that were requested at or before a time.

@@ -97,12 +97,27 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 	}
 	id := p.track.node.ID
 	finalLag := m.log.lag(loaded[len(loaded)-1])
-	lastPart := loaded[len(until(loaded, m.loadEnd-(m.loadEnd-loaded[0].asked)/trendParts)):]
+	lastPartStart := m.loadEnd - (m.loadEnd-loaded[0].asked)/trendParts
+	lastPart := func(series []reading) []reading { return until(series[len(until(series, lastPartStart)):], m.loadEnd) }
 	maxLag := m.tolerance() + 2*latency
-	isBehind := len(lastPart) > 0 && m.log.medianLag(lastPart) > maxLag
+	endsBehind := func(series []reading) bool {
+		part := lastPart(series)
+		return len(part) > 0 && m.log.medianLag(part) > maxLag
+	}
+	isBehind := endsBehind(loaded)
 	isCatchingUp := p.isReturn && !m.catchUp(p).UnderLoad
 	// A snapshot that arrives after the load counts too, because the load has made it necessary.
 	snapshots := countSnapshots(p.readings())
+
+	fallsBehind := func(series []reading) bool {
+		series = m.log.withoutSnapshots(series)
+		return endsBehind(series) && m.losesGround(series)
+	}
+	isTooSlow := fallsBehind(m.sinceGoal(p))
+	// A returning node that stands still may be receiving a snapshot, which says nothing about its speed.
+	if part := lastPart(loaded); p.isReturn && len(part) > 0 && part[len(part)-1].applied > part[0].applied {
+		isTooSlow = isTooSlow || fallsBehind(m.log.withoutBacklog(loaded))
+	}
 
 	err := &Error{Kind: results.LimitFollowerFallsBehind, Node: id}
 	if isCatchingUp {
@@ -113,7 +128,10 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 		err.evidence = fmt.Sprintf("needed %d snapshots in a row, and was %s behind the leader when the load ended",
 			snapshots, humanize.Latency(finalLag))
 		return err
-	case isBehind && m.losesGround(m.sinceGoal(p)):
+	case isTooSlow && finalLag <= maxLag && snapshots > 0:
+		err.evidence = "needed a snapshot, because its lag kept growing"
+		return err
+	case isTooSlow:
 		err.evidence = fmt.Sprintf("was %s behind the leader when the load ended, and its lag was still growing",
 			humanize.Latency(finalLag))
 		return err
