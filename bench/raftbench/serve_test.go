@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/lab/generator"
+	"raftlab/bench/internal/secret"
 	"raftlab/internal/process"
 )
 
@@ -21,12 +22,15 @@ func TestGeneratorCommand(t *testing.T) {
 	stdout, stdoutWriter := io.Pipe()
 	code := make(chan int)
 	go func() {
-		code <- Run(ctx, []string{"raftbench", "generator", "--addr", "127.0.0.1:0"}, stdoutWriter, io.Discard)
+		args := []string{"raftbench", "generator", "--addr", "127.0.0.1:0", "--token-sha256", secret.Digest("mine")}
+		code <- Run(ctx, args, stdoutWriter, io.Discard)
 	}()
 
 	var ready process.Ready
 	require.NoError(t, json.NewDecoder(stdout).Decode(&ready))
-	client, err := generator.Dial(ctx, ready.Addr)
+	_, err := generator.Dial(ctx, ready.Addr, "theirs")
+	require.ErrorContains(t, err, "only from the run that started it")
+	client, err := generator.Dial(ctx, ready.Addr, "mine")
 	require.NoError(t, err)
 
 	interrupt()

@@ -134,6 +134,7 @@ fixed: {topology: in-process, tls: on, op: mixed, clients: 5, keys: 200}
 measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
 `, func(o *options) {
 		o.Generator = addr
+		o.GeneratorToken = generatorToken
 		o.Verify = true
 	})
 	for i := range run.Trials {
@@ -163,6 +164,7 @@ fixed: {topology: in-process, clients: 4}
 measure: {warmup: 0s, duration: 1s, repetitions: 1}
 `, func(o *options) {
 		o.Generator = victim
+		o.GeneratorToken = generatorToken
 		o.experiment.Measure.ProfileDuration = 0
 		o.show = func(p *study.Progress) {
 			if !p.Interval.BeginsWindow() || killed {

@@ -259,6 +259,7 @@ func TestSpaceOfRaftkvWithARemoteGenerator(t *testing.T) {
 			o.Endpoints = c.Endpoints()
 			o.Space = budget
 			o.Generator = startGenerator(t, "127.0.0.1:0").Addr
+			o.GeneratorToken = generatorToken
 		})
 	require.ErrorIs(t, err, external.ErrSpaceLimit)
 	assert.Regexp(t, "the store uses [1-9].* of", notices)
@@ -452,6 +453,7 @@ func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 			"vary: {calls: [unary, batched]}\nmeasure: {warmup: 0s, duration: 1h}", func(o *options) {
 			o.Endpoints = c.Endpoints()
 			o.Generator = remote
+			o.GeneratorToken = generatorToken
 		})
 		require.ErrorContains(t, err, "every variant has failed")
 		for _, trial := range run.Trials {

@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/secret"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/target"
@@ -135,12 +136,15 @@ func setSystem(t *testing.T, s target.System) {
 // generatorEnv is the environment variable that makes this test binary act as a load generator.
 const generatorEnv = "RAFTLAB_TEST_GENERATOR"
 
+// generatorToken authorizes the tasks for such a load generator.
+const generatorToken = "token of the test"
+
 func TestMain(m *testing.M) {
 	if addr := os.Getenv(generatorEnv); addr != "" {
 		lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 		if err == nil {
 			fmt.Printf("{\"event\": \"ready\", \"addr\": %q}\n", lis.Addr())
-			err = generator.Serve(context.Background(), lis, experiment.NewRegistry())
+			err = generator.Serve(context.Background(), lis, experiment.NewRegistry(), secret.Digest(generatorToken))
 		}
 		panic(err)
 	}

@@ -26,6 +26,8 @@ type Config struct {
 	// Generator is the address of a `raftbench generator` process. If it is empty, the load comes
 	// from Pods, or else from this process. A remote load cannot be interleaved.
 	Generator string
+	// GeneratorToken authorizes the tasks for that process.
+	GeneratorToken string
 	// Verify records the histories of a sample of keys in each measured trial, and checks them for
 	// linearizability.
 	Verify bool

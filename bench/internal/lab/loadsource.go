@@ -25,6 +25,7 @@ type loadSource struct {
 	target driver.Client // the connections of the measured load; nil for a remote generator
 
 	addr   string // of a remote generator, or ""
+	token  string // authorizes its tasks
 	client *generator.Client
 	conn   *grpc.ClientConn // for its resource usage
 
@@ -38,13 +39,14 @@ func (g *loadSource) connect(ctx context.Context, pods *kube.Pods, options drive
 			return err
 		}
 		g.onClose(stop)
+		g.token = pods.GeneratorToken()
 	}
 	if g.addr == "" {
 		g.target, err = g.openTarget(options)
 		return err
 	}
 
-	if g.client, err = generator.Dial(ctx, g.addr); err != nil {
+	if g.client, err = generator.Dial(ctx, g.addr, g.token); err != nil {
 		return err
 	}
 	g.closers = append(g.closers, g.client.Close)
@@ -165,7 +167,7 @@ func PodEnvironment(ctx context.Context, pods *kube.Pods) (results.Environment, 
 		return results.Environment{}, err
 	}
 	defer stop()
-	client, err := generator.Dial(ctx, addr)
+	client, err := generator.Dial(ctx, addr, pods.GeneratorToken())
 	if err != nil {
 		return results.Environment{}, err
 	}

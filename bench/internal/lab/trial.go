@@ -162,7 +162,12 @@ func (t *trial) connect(ctx context.Context) error {
 // openGenerator connects a new load generator to the trial's servers. If it fails, nothing is left
 // open.
 func (t *trial) openGenerator(ctx context.Context) error {
-	g := &loadSource{driver: t.variant.Settings.Driver(), notes: t.notes, addr: t.config.Generator}
+	g := &loadSource{
+		driver: t.variant.Settings.Driver(),
+		notes:  t.notes,
+		addr:   t.config.Generator,
+		token:  t.config.GeneratorToken,
+	}
 	if err := g.connect(ctx, t.config.Pods, t.clientOptions()); err != nil {
 		return errors.Join(err, g.close())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"raftlab/bench/internal/secret"
 	"raftlab/kv/node"
 )
 
@@ -146,4 +147,27 @@ func TestPodsStart(t *testing.T) {
 	require.NoError(t, p.Close())
 	assert.Contains(t, deleted(), "delete statefulset raftbench-1a-2")
 	assert.Contains(t, deleted(), "delete job raftbench-1a")
+}
+
+// Every pod that serves a load generator, including the placeholders, requires the token of its run,
+// which Kubernetes never sees.
+func TestGeneratorsRequireTheTokenOfTheRun(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "manifests.yaml")
+	fakeKubectl(t, readyPodClause+"create*) (echo ---; cat) >> "+path+" ;;")
+	start := func() string {
+		p, err := Start(t.Context(), "1a", "registry.example/x:1", 1)
+		require.NoError(t, err)
+		require.NoError(t, p.Close())
+		return p.GeneratorToken()
+	}
+	token := start()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	assert.NotContains(t, string(text), token)
+	objects := parseObjects(t, string(text))
+	require.Len(t, objects, 2)
+	for _, o := range objects {
+		assert.Contains(t, o.Spec.Template.Spec.Containers[0].Command, "--token-sha256="+secret.Digest(token), o.Kind)
+	}
+	assert.NotEqual(t, token, start())
 }

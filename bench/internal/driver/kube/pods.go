@@ -8,6 +8,7 @@ package kube
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -15,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/bench/internal/secret"
 	"raftlab/internal/timer"
 )
 
@@ -40,6 +42,7 @@ const (
 // Pods manages the pods of one run. It is safe for concurrent use.
 type Pods struct {
 	generator   manifestValues
+	token       string   // see GeneratorToken
 	serverHosts []string // one for each server; may contain duplicates
 	numHosts    int      // distinct hosts of the servers and the load generator
 	createdAt   time.Time
@@ -63,13 +66,15 @@ func Start(ctx context.Context, runID, image string, servers int) (*Pods, error)
 		return nil, errors.New("topology=kubernetes requires kubectl on PATH: https://kubernetes.io/docs/tasks/tools")
 	}
 
+	token := rand.Text()
 	p := &Pods{
+		token:     token,
 		createdAt: time.Now(),
 		generator: manifestValues{
 			JobName:      "raftbench-" + runID,
 			Component:    "generator",
 			Image:        image,
-			Command:      generatorCommand(generatorPort),
+			Command:      generatorCommand(generatorPort, token),
 			Port:         generatorPort,
 			LeaseSeconds: int(Lease.Seconds()),
 		},
@@ -91,8 +96,11 @@ func Start(ctx context.Context, runID, image string, servers int) (*Pods, error)
 	return p, nil
 }
 
-func generatorCommand(port int) []string {
-	return []string{"/raftbench", "generator", fmt.Sprintf("--addr=0.0.0.0:%d", port)}
+// generatorCommand has only the digest of the token, because others can read the spec of a pod.
+func generatorCommand(port int, token string) []string {
+	return []string{
+		"/raftbench", "generator", fmt.Sprintf("--addr=0.0.0.0:%d", port), "--token-sha256=" + secret.Digest(token),
+	}
 }
 
 // pickHosts lets the scheduler place a set of placeholder servers, and records their hosts for the
@@ -102,7 +110,7 @@ func (p *Pods) pickHosts(ctx context.Context, servers int) error {
 	if err != nil {
 		return err
 	}
-	placeholders, err := p.startServers(ctx, serverSpec{Replicas: servers, Command: generatorCommand(clientPort)})
+	placeholders, err := p.startServers(ctx, serverSpec{Replicas: servers, Command: generatorCommand(clientPort, p.token)})
 	if err != nil {
 		return err
 	}
@@ -150,6 +158,10 @@ func (p *Pods) NumPods() int { return len(p.serverHosts) + 1 }
 
 // Colocated reports whether some of the pods share a host.
 func (p *Pods) Colocated() bool { return p.numHosts < p.NumPods() }
+
+// GeneratorToken returns the secret without which the load generator takes no task. It exists only in
+// the memory of this process, and must not be printed or recorded.
+func (p *Pods) GeneratorToken() string { return p.token }
 
 // ForwardGenerator forwards a local port to the load generator and returns its address. If the
 // load generator is restarting, it waits. The caller must call stop to end the forwarding.

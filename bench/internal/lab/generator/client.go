@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/internal/load"
@@ -25,14 +26,15 @@ type Client struct {
 	// Environment describes the machine and the build of the remote load generator.
 	Environment results.Environment
 
-	addr string
-	conn *grpc.ClientConn
+	addr  string
+	token string
+	conn  *grpc.ClientConn
 }
 
 // Dial connects to the load generator at addr and blocks until it responds or ctx is done. It
 // returns a *results.UsageError if the load generator was built from a different commit than this
-// program.
-func Dial(ctx context.Context, addr string) (*Client, error) {
+// program. The token authorizes the tasks; see [Serve]. It is sent in plaintext.
+func Dial(ctx context.Context, addr, token string) (*Client, error) {
 	conn, err := dial.To(addr,
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 2 * keepaliveTimeout, Timeout: keepaliveTimeout}),
@@ -40,7 +42,7 @@ func Dial(ctx context.Context, addr string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{addr: addr, conn: conn}
+	c := &Client{addr: addr, token: token, conn: conn}
 	result, err := c.Run(ctx, &Task{Kind: Describe})
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -88,7 +90,7 @@ func (c *Client) drive(ctx context.Context, task Task, result *wireResult) error
 		return err
 	}
 
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, tokenKey, c.token))
 	defer cancel()
 	waitForReady := grpc.WaitForReady(task.Kind == Describe)
 	stream, err := labv1.NewGeneratorClient(c.conn).Drive(ctx, &labv1.DriveRequest{Task: data}, waitForReady)

@@ -14,12 +14,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/secret"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
@@ -28,6 +30,8 @@ import (
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const testToken = "token of the run"
 
 // serve runs a server on a free port until the test ends.
 func serve(t *testing.T, server func(context.Context, net.Listener) error) (addr string) {
@@ -47,7 +51,7 @@ func serve(t *testing.T, server func(context.Context, net.Listener) error) (addr
 // connect returns a client for the load generator at addr.
 func connect(t *testing.T, addr string) *Client {
 	t.Helper()
-	r, err := Dial(t.Context(), addr)
+	r, err := Dial(t.Context(), addr, testToken)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		assert.NoError(t, r.Close())
@@ -117,6 +121,7 @@ func TestPrivateKeyRequiresLoopback(t *testing.T) {
 
 // A load generator rejects malformed tasks, unknown tasks, and tasks from a different build.
 func TestRejectedTasks(t *testing.T) {
+	ctx := metadata.AppendToOutgoingContext(t.Context(), tokenKey, testToken)
 	r := connect(t, serve(t, serveBuiltIn))
 	for task, want := range map[string]struct {
 		code    codes.Code
@@ -127,7 +132,7 @@ func TestRejectedTasks(t *testing.T) {
 		},
 		`{"Kind": 5}`: {codes.InvalidArgument, "cannot unmarshal number"},
 	} {
-		stream, err := labv1.NewGeneratorClient(r.conn).Drive(t.Context(), &labv1.DriveRequest{Task: []byte(task)})
+		stream, err := labv1.NewGeneratorClient(r.conn).Drive(ctx, &labv1.DriveRequest{Task: []byte(task)})
 		require.NoError(t, err)
 		_, err = stream.Recv()
 		assert.Equal(t, want.code, status.Code(err), task)
@@ -236,5 +241,23 @@ func TestRaiseGOMAXPROCSHonorsEnvironment(t *testing.T) {
 
 // serveBuiltIn runs a load generator for the built-in targets.
 func serveBuiltIn(ctx context.Context, lis net.Listener) error {
-	return Serve(ctx, lis, driver.NewRegistry(nil, builtin.Raftkv()))
+	return Serve(ctx, lis, driver.NewRegistry(nil, builtin.Raftkv()), secret.Digest(testToken))
+}
+
+func TestTasksRequireTheToken(t *testing.T) {
+	const rejection = "only from the run that started it"
+	addr := serve(t, serveBuiltIn)
+	for _, token := range []string{"", "token of another run", secret.Digest(testToken)} {
+		_, err := Dial(t.Context(), addr, token)
+		require.ErrorContains(t, err, rejection, token)
+	}
+
+	stream, err := labv1.NewGeneratorClient(connect(t, addr).conn).Drive(t.Context(), &labv1.DriveRequest{})
+	require.NoError(t, err)
+	_, err = stream.Recv()
+	require.ErrorContains(t, err, rejection, "without metadata")
+
+	addr = serve(t, func(ctx context.Context, lis net.Listener) error { return Serve(ctx, lis, nil, "") })
+	_, err = Dial(t.Context(), addr, "")
+	require.ErrorContains(t, err, rejection, "without a digest")
 }

@@ -14,10 +14,12 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/secret"
 	"raftlab/internal/process"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
@@ -30,8 +32,12 @@ const keepaliveTimeout = 5 * time.Second
 // Serve runs a load generator on lis until ctx is done. It serves tasks, resource usage and pprof
 // profiles. A task is canceled when its caller disconnects, and leaves nothing running. Tasks can
 // call the given targets.
-func Serve(ctx context.Context, lis net.Listener, targets *driver.Registry) error {
-	grpcServer := grpc.NewServer(grpc.MaxRecvMsgSize(math.MaxInt32), grpc.WaitForHandlers(true))
+//
+// It takes tasks only from a caller whose token has the given [secret.Digest], and from nobody if that
+// is empty.
+func Serve(ctx context.Context, lis net.Listener, targets *driver.Registry, tokenDigest string) error {
+	grpcServer := grpc.NewServer(
+		grpc.MaxRecvMsgSize(math.MaxInt32), grpc.WaitForHandlers(true), grpc.StreamInterceptor(requireToken(tokenDigest)))
 	defer grpcServer.Stop()
 	s := &server{targets: targets, taskLock: make(chan struct{}, 1)}
 	labv1.RegisterGeneratorServer(grpcServer, s)
@@ -44,6 +50,21 @@ func Serve(ctx context.Context, lis net.Listener, targets *driver.Registry) erro
 		return err
 	}
 	return nil
+}
+
+// tokenKey is the metadata key of the caller's token.
+const tokenKey = "raftlab-token"
+
+// requireToken guards Drive, which is the only streaming RPC, before its request is decoded.
+func requireToken(digest string) grpc.StreamServerInterceptor {
+	return func(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+		tokens := metadata.ValueFromIncomingContext(stream.Context(), tokenKey)
+		// The digest is public, so the time that the comparison takes reveals nothing.
+		if len(tokens) != 1 || secret.Digest(tokens[0]) != digest {
+			return status.Error(codes.Unauthenticated, "it takes tasks only from the run that started it")
+		}
+		return handler(srv, stream)
+	}
 }
 
 // server implements the Generator service and the Usage RPC of the Lab service.

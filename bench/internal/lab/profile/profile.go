@@ -133,7 +133,7 @@ func New(ctx context.Context, options *Options, processes Processes, dir *result
 	}
 	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	serveErr := make(chan error, 1)
-	go func() { serveErr <- generator.Serve(serveCtx, lis, nil) }()
+	go func() { serveErr <- generator.Serve(serveCtx, lis, nil, "") }()
 	p.stopServing = func() error {
 		stop()
 		return <-serveErr
