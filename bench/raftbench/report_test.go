@@ -155,3 +155,36 @@ func TestRunsOfOlderSchema(t *testing.T) {
 	code, _, stderr := raftbench(t.Context(), "report", "latest")
 	assert.Equal(t, exitDone, code, stderr)
 }
+
+// A run may come from someone else, so none of its strings may control the terminal.
+func TestControlCharactersOfARunAreNotPrinted(t *testing.T) {
+	const controls = "\x1b\a\u009b\u202e"
+	other := recordRun(t, "aaaa", map[string][]float64{"old": {1000, 1001}})
+	for name, edit := range map[string]func(*results.Run){
+		"question": func(r *results.Run) { r.Experiment.Question = controls },
+		"baseline": func(r *results.Run) { r.Variants[0].BaselineID = controls },
+		"problem": func(r *results.Run) {
+			for i := range r.Trials {
+				r.Trials[i].Downgrade(results.OutcomeFailed, controls)
+			}
+		},
+	} {
+		dir := recordRun(t, "bbbb", map[string][]float64{"old": {1000, 1001}})
+		run, err := results.ReadRun(dir)
+		require.NoError(t, err)
+		edit(run)
+		data, err := json.Marshal(run)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, results.RunFile), data, 0o600))
+
+		commands := [][]string{{"compare", other, dir}}
+		for format := range reportWriters {
+			commands = append(commands, []string{"report", dir, "--format", format})
+		}
+		for _, args := range commands {
+			_, stdout, stderr := raftbench(t.Context(), args...)
+			assert.NotEmpty(t, stdout+stderr)
+			assert.False(t, strings.ContainsAny(stdout+stderr, controls), "%s: %v", name, args)
+		}
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"raftlab/internal/printable"
 	"raftlab/internal/process"
 	"raftlab/kv/setting"
 )
@@ -42,8 +43,8 @@ func Usagef(format string, args ...any) error {
 }
 
 // Run executes a command line and returns the exit code. If the command fails, Run prints the error
-// to stderr on a single line. An [ExitError] carries its own code, a [setting.Error] is a usage
-// error, and exitCode chooses the code for all other errors.
+// to stderr on a single line, without control characters. An [ExitError] carries its own code, a
+// [setting.Error] is a usage error, and exitCode chooses the code for all other errors.
 func Run(
 	ctx context.Context, root *cobra.Command, args []string,
 	stdin io.Reader, stdout, stderr io.Writer, exitCode func(error) int,
@@ -76,7 +77,7 @@ func Run(
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		code = exit.Code
 	}
-	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	text := printable.Line(strings.ReplaceAll(err.Error(), "\n", "; "))
 	if code == ExitInterrupted {
 		text = "interrupted"
 	}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/printable"
 )
 
 // jsonFile is the name of the file in a run directory that holds the output of [WriteJSON].
@@ -57,7 +58,8 @@ type jsonWarning struct {
 // WriteJSON writes one JSON object per run, with its metrics, its typed results, and the same
 // conclusions as the other formats. It stops at the first error.
 func WriteJSON(w io.Writer, reports []*Report) error {
-	encoder := json.NewEncoder(w)
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
 	encoder.SetIndent("", " ")
 	encoder.SetEscapeHTML(false)
 	for _, r := range reports {
@@ -65,7 +67,8 @@ func WriteJSON(w io.Writer, reports []*Report) error {
 			return err
 		}
 	}
-	return nil
+	_, err := io.WriteString(w, printable.JSON(text.String()))
+	return err
 }
 
 func newJSONDocument(r *Report) jsonDocument {

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/printable"
 )
 
 // excerpt provides the parts of a run's report from which the template assembles the page. Its
@@ -24,7 +25,7 @@ type excerpt struct{ r *report.Report }
 
 // Command returns the shell command that repeats the run, as plain text.
 func (e excerpt) Command() string {
-	return doc.Sanitize(strings.Join(report.CommandWithout(e.r, "--out"), " "))
+	return printable.Line(strings.Join(report.CommandWithout(e.r, "--out"), " "))
 }
 
 // Load describes the load and the links that all variants share.

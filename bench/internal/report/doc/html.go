@@ -6,6 +6,8 @@ import (
 	"io"
 	"reflect"
 	"strings"
+
+	"raftlab/internal/printable"
 )
 
 // unavailable stands in for the empty value of a property.
@@ -37,7 +39,14 @@ func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to e
 
 // WriteHTML writes the full form of the document as one self-contained page without scripts. If it
 // fails, part of the page may have been written.
-func (d Document) WriteHTML(w io.Writer) error { return templates.Execute(w, d) }
+func (d Document) WriteHTML(w io.Writer) error {
+	var page strings.Builder
+	if err := templates.Execute(&page, d); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, printable.Text(page.String())) // the page may go to a terminal
+	return err
+}
 
 // blocksHTML renders the full form of some blocks, for use within a page.
 func blocksHTML(blocks ...Block) (template.HTML, error) {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"raftlab/internal/printable"
 )
 
 // markdownMarks precede the items of notes.
@@ -92,7 +94,7 @@ func (m *markdown) block(b Block, level int) {
 		m.heading(level, b.Title)
 		var items []string
 		for _, c := range b.Items {
-			items = append(items, "- "+escapeLine(c.Purpose+":")+" "+codeSpan(Sanitize(c.Line)))
+			items = append(items, "- "+escapeLine(c.Purpose+":")+" "+codeSpan(printable.Line(c.Line)))
 		}
 		m.list(items)
 	case Code:
@@ -136,7 +138,7 @@ func (m *markdown) code(text string) {
 	fence := backticksAround(text, 3)
 	lines := []string{fence}
 	for line := range strings.Lines(text) {
-		lines = append(lines, Sanitize(strings.TrimSuffix(line, "\n")))
+		lines = append(lines, printable.Line(strings.TrimSuffix(line, "\n")))
 	}
 	m.add(append(lines, fence)...)
 }
@@ -209,7 +211,7 @@ var wordPattern = regexp.MustCompile(`[^ |]+`)
 // of the form name=value are formatted as code. So are words that would have an effect otherwise,
 // such as URLs and @mentions.
 func EscapeMarkdown(text string) string {
-	escaped := wordPattern.ReplaceAllStringFunc(Sanitize(text), func(word string) string {
+	escaped := wordPattern.ReplaceAllStringFunc(printable.Line(text), func(word string) string {
 		if activeWord.MatchString(word) {
 			return codeSpan(word)
 		}

@@ -6,8 +6,9 @@ import (
 	"io"
 	"regexp"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"raftlab/internal/printable"
 )
 
 // TextWidth is the number of characters at which the terminal's text wraps.
@@ -44,13 +45,13 @@ func (d Document) Text() string {
 	}
 	for _, b := range shown(d.Preface, Brief) {
 		if p, ok := b.(Paragraph); ok {
-			t.line(Sanitize(p.Text))
+			t.line(printable.Line(p.Text))
 		} else {
 			t.block(b)
 		}
 	}
 	if d.Title != "" {
-		t.line(Sanitize(d.Title))
+		t.line(printable.Line(d.Title))
 	}
 	t.blocks(d.Intro)
 	for _, s := range d.Sections {
@@ -86,7 +87,7 @@ func (t *terminal) topSection(s Section) {
 		table.Title = ""
 		blocks[0] = table
 	}
-	switch title := Sanitize(s.visibleTitle()); {
+	switch title := printable.Line(s.visibleTitle()); {
 	case title != "" && s.Subtitle != "":
 		t.wrap(title+"   ", s.Subtitle)
 	case title != "":
@@ -123,7 +124,7 @@ func (t *terminal) block(b Block) {
 		for _, p := range b.Items {
 			value := join(" ", cmp.Or(p.Value, unavailable), p.Range)
 			if b.Layout == Aligned {
-				t.wrap(fmt.Sprintf("%s%-*s  ", t.margin, alignedNameWidth, Sanitize(p.Name)), value)
+				t.wrap(fmt.Sprintf("%s%-*s  ", t.margin, alignedNameWidth, printable.Line(p.Name)), value)
 			} else {
 				t.paragraph("", p.Name+": "+value)
 			}
@@ -132,7 +133,7 @@ func (t *terminal) block(b Block) {
 		t.commands(b)
 	case Code:
 		for line := range strings.Lines(string(b)) {
-			t.line(t.margin + indent + indent + Sanitize(strings.TrimSuffix(line, "\n")))
+			t.line(t.margin + indent + indent + printable.Line(strings.TrimSuffix(line, "\n")))
 		}
 	case Table:
 		t.table(b)
@@ -167,7 +168,7 @@ func (t *terminal) paragraph(mark, text string) {
 // width of the prefix.
 func (t *terminal) wrap(prefix, text string) {
 	line := prefix
-	for i, word := range unbreakable.FindAllString(Sanitize(text), -1) {
+	for i, word := range unbreakable.FindAllString(printable.Line(text), -1) {
 		switch {
 		case i == 0:
 			line += word
@@ -195,13 +196,13 @@ func (t *terminal) commands(list Commands) {
 		labelWidth = max(labelWidth, width(c.Purpose))
 	}
 	for _, c := range list.Items {
-		label := fmt.Sprintf("%s%-*s  ", t.margin, labelWidth, Sanitize(c.Purpose))
+		label := fmt.Sprintf("%s%-*s  ", t.margin, labelWidth, printable.Line(c.Purpose))
 		rest, canBreak := strings.CutPrefix(c.Line, c.BreakAfter+" ")
 		if c.BreakAfter != "" && canBreak && width(label+c.Line) > TextWidth {
-			t.line(label + Sanitize(c.BreakAfter) + ` \`)
-			t.line(t.margin + indent + Sanitize(rest))
+			t.line(label + printable.Line(c.BreakAfter) + ` \`)
+			t.line(t.margin + indent + printable.Line(rest))
 		} else {
-			t.line(label + Sanitize(c.Line))
+			t.line(label + printable.Line(c.Line))
 		}
 	}
 }
@@ -231,7 +232,7 @@ func (t *terminal) columnGroups(groups []ColumnGroup, widths []int) {
 		for _, w := range widths[:group.First] {
 			start += w + columnGap
 		}
-		line.WriteString(spaces(max(columnGap, start-width(line.String()))) + Sanitize(group.Heading))
+		line.WriteString(spaces(max(columnGap, start-width(line.String()))) + printable.Line(group.Heading))
 	}
 	t.line(line.String())
 }
@@ -240,7 +241,7 @@ func (t *terminal) columnGroups(groups []ColumnGroup, widths []int) {
 func (t *terminal) row(cells []string, columns []Column, widths []int) {
 	gap := spaces(columnGap)
 	if IsSubheading(cells) {
-		t.line(t.margin + gap + Sanitize(cells[0]))
+		t.line(t.margin + gap + printable.Line(cells[0]))
 		return
 	}
 	var line strings.Builder
@@ -249,9 +250,9 @@ func (t *terminal) row(cells []string, columns []Column, widths []int) {
 		padding := spaces(widths[i] - width(cell))
 		switch {
 		case columns[i].Numeric:
-			line.WriteString(gap + padding + Sanitize(cell))
+			line.WriteString(gap + padding + printable.Line(cell))
 		case i < len(cells)-1:
-			line.WriteString(gap + Sanitize(cell) + padding)
+			line.WriteString(gap + printable.Line(cell) + padding)
 		default:
 			t.wrap(line.String()+gap, cell)
 			return
@@ -293,21 +294,7 @@ func (t Table) widths() []int {
 	return widths
 }
 
-// width returns the number of characters of a text, which Sanitize does not change.
+// width returns the number of characters of a text, which printable.Line does not change.
 func width(text string) int { return utf8.RuneCountInString(text) }
 
 func spaces(n int) string { return strings.Repeat(" ", n) }
-
-// Sanitize makes a string safe to print as one line, by replacing all control characters. They
-// include those for bidirectional text, which could reorder the figures that follow the string.
-func Sanitize(s string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t' || r == '\r' || unicode.In(r, unicode.Zl, unicode.Zp):
-			return ' '
-		case unicode.In(r, unicode.Cc, unicode.Bidi_Control) || r == utf8.RuneError:
-			return '?'
-		}
-		return r
-	}, s)
-}
