@@ -11,8 +11,8 @@ func newCompareCommand(targets *driver.Registry) *cobra.Command {
 	return &cobra.Command{
 		Use:   "compare A B",
 		Short: "Show what changed between two recorded runs",
-		Long: "Show what changed between two recorded runs: their settings, build and machine, their throughput " +
-			"and latency, and their CPU time and allocations per operation.\n\n" +
+		Long: "Show what changed between two recorded runs: their settings, options, build and machine, " +
+			"and the metrics that their reports show.\n\n" +
 			"A and B are each the directory of a run or an overview, or its name or ID in ./" + runsRoot + ". " +
 			`"latest" is the most recent one there. Separate runs include the drift of the machine, so there is ` +
 			`no verdict. To get one, use "run --vary".`,

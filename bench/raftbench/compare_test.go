@@ -1,12 +1,15 @@
 package raftbench
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/target"
 )
 
 func TestCompareEqualRuns(t *testing.T) {
@@ -48,4 +51,20 @@ func TestCompareRejects(t *testing.T) {
 		assert.Contains(t, unwrap(stderr), want)
 		assert.Empty(t, stdout)
 	}
+}
+
+// The warm-up that an experiment file sets is in no command line.
+func TestCompareShowsOptionsOfTheExperiment(t *testing.T) {
+	registerNullStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
+		return &target.Servers{Endpoints: []string{"here"}}, nil
+	})
+	for _, warmup := range []string{"0s", "20ms"} {
+		file := experimentFile(t, "name: x\nfixed: {target: discard, op: put, clients: 1}\n"+
+			"measure: {warmup: "+warmup+", duration: 50ms, repetitions: 1, profile-duration: 0s}\n")
+		code, _, stderr := raftbench(t.Context(), "run", file, "--out", warmup)
+		require.Equal(t, exitDone, code, stderr)
+	}
+	code, stdout, stderr := raftbench(t.Context(), "compare", "./0s", "./20ms")
+	require.Equal(t, exitDone, code, stderr)
+	assert.Regexp(t, `warmup +0s +20ms`, stdout)
 }

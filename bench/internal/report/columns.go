@@ -115,6 +115,18 @@ func shownColumns(r *Report) []column {
 	return slices.Concat(slices.DeleteFunc(slices.Clone(columns), isTrailing), slices.DeleteFunc(columns, isLeading))
 }
 
+// ShownMetrics returns the keys of the metrics that a report has a value for, with the primary one
+// first. Without withDetails, it returns only those of the main table.
+func ShownMetrics(r *Report, withDetails bool) []string {
+	var keys []string
+	for _, c := range shownColumns(r) {
+		if results.MetricByKey(c.Key).Key == c.Key && (withDetails || c.section == "") {
+			keys = append(keys, c.Key)
+		}
+	}
+	return keys
+}
+
 // explanatoryColumns returns the keys of the metrics that explain the primary metric of a run that
 // compares chunking or batching strategies, catch-up times or the latency of small requests. They
 // follow it in the main table.

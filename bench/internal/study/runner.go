@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/verify"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // Runner carries out one run of a study. It connects the study's [Schedule] with a
@@ -135,6 +136,10 @@ func (r *Runner) adopt(plan Plan) {
 	info.Interleaved = plan.Interleaved
 	info.Repetitions = plan.Options.Repetitions
 	info.DurationS = plan.Options.Duration.Seconds()
+	info.Measure = map[string]string{}
+	for _, s := range setting.List(&plan.Options) {
+		info.Measure[s.Name] = s.String()
+	}
 	r.Expect(CountTrials(plan.Batches...))
 }
 

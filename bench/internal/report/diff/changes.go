@@ -13,13 +13,23 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// mainMetrics are shown for every pair. A pair that has a table to itself also gets the moreMetrics.
-var (
-	mainMetrics = []string{
-		results.MetricThroughput, results.MetricP50, results.MetricP99, results.MetricCPUPerOp, results.MetricAllocs,
+// costMetrics are compared even where the reports have them only among the details.
+var costMetrics = []string{results.MetricCPUPerOp, results.MetricAllocs}
+
+// metrics returns the keys of the metrics that the report of either variant shows.
+func (p pair) metrics(withDetails bool) []string {
+	var keys []string
+	for _, key := range slices.Concat(
+		report.ShownMetrics(p.variants[0].report, withDetails),
+		report.ShownMetrics(p.variants[1].report, withDetails),
+		costMetrics,
+	) {
+		if !slices.Contains(keys, key) {
+			keys = append(keys, key)
+		}
 	}
-	moreMetrics = []string{results.MetricAllocBytes, results.MetricLeaderCPU}
-)
+	return keys
+}
 
 // headings replace the names of the metrics that do not say that they are per operation.
 var headings = map[string]string{results.MetricCPUPerOp: "CPU/op", results.MetricLeaderCPU: "leader CPU/op"}
@@ -31,17 +41,11 @@ func heading(metric string) string { return cmp.Or(headings[metric], results.Met
 func changesSection(pairs []pair, shown []difference) doc.Section {
 	a := &pairs[0].variants[0].report.Run.Experiment
 	b := &pairs[0].variants[1].report.Run.Experiment
-	metrics := mainMetrics
-	// An experiment may be about something else, such as downtime.
-	if key := results.MetricByKey(a.Metric).Key; key != results.MetricBytesPerSecond && !slices.Contains(metrics, key) {
-		metrics = slices.Concat([]string{key}, metrics)
-	}
-
 	var table doc.Table
 	if len(pairs) == 1 {
-		table = pairTable(pairs[0], slices.Concat(metrics, moreMetrics))
+		table = pairTable(pairs[0], pairs[0].metrics(true))
 	} else {
-		table = pairsTable(pairs, metrics)
+		table = pairsTable(pairs, pairs[0].metrics(false))
 	}
 	if others := describeOthers(commonDifferences(pairs), shown); others != "" {
 		table.Notes = append(table.Notes, "These runs also differ in "+others+".")

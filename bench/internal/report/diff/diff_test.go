@@ -109,7 +109,7 @@ func TestUnusableValuesHaveNoChange(t *testing.T) {
 	trial.CensoredMetrics = []string{results.MetricP50}
 	trial.Processes = nil
 	got := strings.Join(strings.Fields(text(t, a, side("b", run))), " ")
-	assert.Regexp(t, `at least 1 ms – p99 \S+ ms failed – CPU/op \S+ ms – – allocs/op 240 – –`, got)
+	assert.Regexp(t, `at least 1 ms – .* p99 \S+ ms failed – .* CPU/op \S+ ms – – .* allocs/op 240 – –`, got)
 
 	trial.Superseded = true
 	_, err := Digest(a, side("b", run))
@@ -124,4 +124,34 @@ func TestSettingOfSomeNodesIsADifference(t *testing.T) {
 	reversed := text(t, side("a", uneven), side("b", even))
 	assert.Regexp(t, `max-message-size@3 +512 B +4MiB`, reversed)
 	assert.NotContains(t, reversed, "has recorded")
+}
+
+func TestOptionsAreDifferences(t *testing.T) {
+	a := newRun("mine", 1000, 1)
+	b := newRun("mine", 1000, 1)
+	a.Command = []string{"raftbench", "run", "mine.yaml", "--out", "a", "--verify=false", "--warmup", "30s"}
+	b.Command = []string{"raftbench", "run", "mine.yaml", "--format", "json", "--out", "b"}
+	a.Experiment.Measure = map[string]string{"warmup": "30s"}
+	b.Experiment.Measure = map[string]string{"warmup": "30s"}
+	assert.Contains(t, text(t, side("a", a), side("b", b)), "are the same")
+
+	b.Experiment.Measure["warmup"] = "0s"
+	b.Command = append(b.Command, "--verify", "--put", "kv.KV/Put")
+	got := text(t, side("a", a), side("b", b))
+	assert.Regexp(t, `put +– +kv.KV/Put\s+verify +– +true\s+warmup +30s +0s`, got)
+	assert.NotContains(t, got, "are the same")
+}
+
+func TestMetricsOfEitherReportAreCompared(t *testing.T) {
+	for _, clients := range [][]int{{1}, {1, 2}} {
+		a := newRun("load", 1000, clients...)
+		b := newRun("load", 1000, clients...)
+		a.Trials[0].DowntimeNs = 20e6
+		b.Trials[0].DowntimeNs = 2e9
+		b.Trials[0].CatchUpS = 3
+		got := text(t, side("a", a), side("b", b))
+		for _, want := range []string{"downtime", "100.0x", "catch-up"} {
+			assert.Contains(t, got, want)
+		}
+	}
 }

@@ -48,9 +48,7 @@ func (v variant) conditions() []doc.Property {
 		duration = trials[0].WindowS
 	}
 	return append([]doc.Property{
-		{Name: "endpoints", Value: flagValue(run.Command, "--endpoints")},
 		{Name: "target file", Value: targetFile},
-		{Name: "warmup", Value: flagValue(run.Command, "--warmup")},
 		{Name: "duration", Value: humanize.Seconds(duration)},
 		{Name: "valid trials", Value: strconv.Itoa(v.Trials)},
 		{Name: "interleaved", Value: strconv.FormatBool(run.Experiment.Interleaved)},
@@ -59,20 +57,48 @@ func (v variant) conditions() []doc.Property {
 	}, report.Machine(env)...)
 }
 
-// flagValue returns the values of a flag that a run records only in its command line.
-func flagValue(command []string, flag string) string {
-	var values []string
-	for i, arg := range command {
-		if value, ok := strings.CutPrefix(arg, flag+"="); ok || i > 0 && command[i-1] == flag {
-			values = append(values, value)
+// ignoredOptions either do not affect a measurement, or are compared by their effect.
+var ignoredOptions = []string{
+	"out", "format", "profile-dir", "seed", "set", "vary", "duration", "repetitions", "no-profiles",
+}
+
+// options returns the options that were in effect in the variant's run, by name. Those that an
+// experiment can set are in its record, and all others in its command line.
+func (v variant) options() map[string]string {
+	run := v.report.Run
+	options := map[string]string{}
+	for i, arg := range run.Command {
+		flag, isFlag := strings.CutPrefix(arg, "--")
+		if !isFlag {
+			continue
+		}
+		name, value, hasValue := strings.Cut(flag, "=")
+		if !hasValue {
+			value = "true"
+			if rest := run.Command[i+1:]; len(rest) > 0 && !strings.HasPrefix(rest[0], "--") {
+				value = rest[0]
+			}
+		}
+		if value != "false" {
+			options[name] = phrase.Join(",", options[name], value)
 		}
 	}
-	return strings.Join(values, ",")
+	maps.Copy(options, run.Experiment.Measure)
+	maps.DeleteFunc(options, func(name, _ string) bool { return slices.Contains(ignoredOptions, name) })
+	return options
 }
 
 // differences returns the settings and the other conditions in which the variants differ.
 func (p pair) differences() []difference {
 	all := slices.Clone(p.settings)
+	options := [2]map[string]string{p.variants[0].options(), p.variants[1].options()}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(options[0])), maps.Keys(options[1]))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if a, b := options[0][name], options[1][name]; a != b {
+			all = append(all, difference{name: name, a: cmp.Or(a, doc.Missing), b: cmp.Or(b, doc.Missing)})
+		}
+	}
 	b := p.variants[1].conditions()
 	for i, a := range p.variants[0].conditions() {
 		if a.Value != b[i].Value {
@@ -111,7 +137,7 @@ func differencesSection(pairs []pair) doc.Section {
 		}
 	}
 	if table.Notes == nil && !slices.ContainsFunc(pairs, func(p pair) bool { return len(p.differences()) > 0 }) {
-		table.Notes = []string{"The recorded settings, build and machine are the same."}
+		table.Notes = []string{"The recorded settings, options, build and machine are the same."}
 	}
 	isUnidentified := func(v variant) bool { return v.report.Run.Environment.Dirty != "false" }
 	if isUnidentified(pairs[0].variants[0]) && isUnidentified(pairs[0].variants[1]) {
