@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/target"
 )
 
@@ -48,6 +49,35 @@ func TestExitCodeOfTrials(t *testing.T) {
 			{ID: "v01", Role: results.RoleMeasured},
 		}}
 		assertExitCode(t, tt.want, checkOutcome(run, false), name)
+	}
+}
+
+// Operations that fail during a fault can leave the p99 latency without a value.
+func TestErrorsDuringAFaultAreNoFailure(t *testing.T) {
+	for events, want := range map[string]int{
+		"partition leader at 1s for 3s": exitDone,
+		"kill leader at 1s":             exitDone,
+		"none":                          exitInvalid,
+	} {
+		for _, load := range []struct{ rate, metric string }{
+			{rate: "100", metric: results.MetricAuto},
+			{rate: "0", metric: results.MetricP99},
+		} {
+			for _, isPlain := range []bool{true, false} {
+				trial := fakeTrial("v01", 1, 1000)
+				trial.Errors = 500
+				trial.Response[results.AllOperations] = results.Latency{Count: 1500, P99Ns: results.FailedLatencyNs}
+				config := map[string]string{"events": events, "rate": load.rate}
+				run := &results.Run{
+					Complete:   true,
+					Experiment: results.ExperimentInfo{Plain: isPlain, Metric: load.metric, Repetitions: 1},
+					Variants:   []results.Variant{{ID: "v01", Role: results.RoleMeasured, Config: config}},
+					Trials:     []results.Trial{trial},
+				}
+				assertExitCode(t, want, checkOutcome(run, false), config)
+				assertExitCode(t, want, all.For(run).CheckMeasured(run, new(all.Summarize(run))), config)
+			}
+		}
 	}
 }
 
