@@ -20,9 +20,8 @@ func finish(
 	var r *report.Report
 	var saveErr error
 	if run.TrialsCompleted > 0 {
-		if r, saveErr = all.Load(dir, targets); saveErr == nil {
-			saveErr = r.Save()
-		}
+		r = all.NewReport(dir, run, targets)
+		saveErr = r.Save()
 	}
 	err := errors.Join(runErr, saveErr)
 

@@ -3,12 +3,15 @@ package raftbench
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/target"
@@ -218,4 +221,49 @@ measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 	dirs, err := results.ListRuns(runsRoot)
 	assert.NoError(t, err)
 	assert.Len(t, dirs, 2)
+}
+
+// A result is printed even if its files cannot be written. A directory in the place of a file stands
+// for a disk that has filled up during the run.
+func TestResultSurvivesFailedWrites(t *testing.T) {
+	hlog := (&results.Trial{Variant: "v01", Repetition: 1, Kind: results.TrialMeasured}).FilePrefix() + ".hlog"
+	for _, file := range []string{results.RunFile, results.ResultsFile, report.HTMLFile, hlog} {
+		for _, repetitions := range []string{"1", "2"} {
+			t.Run(file+"/"+repetitions, func(t *testing.T) {
+				dir := newRunPath(t)
+				registerNullStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
+					path := filepath.Join(dir, file)
+					return &target.Servers{Endpoints: []string{"here"}}, errors.Join(os.RemoveAll(path), os.MkdirAll(path, 0o700))
+				})
+				code, stdout, stderr := raftbench(t.Context(), "run", "--target", "discard", "-c", "1", "-d", "50ms",
+					"--warmup", "0s", "--no-profiles", "--repetitions", repetitions, "--out", dir)
+				assert.Equal(t, exitFailed, code)
+				assert.Contains(t, stdout, "Throughput")
+				assert.NotContains(t, unwrap(stdout), "write "+dir, "the trial is valid")
+				isCutShort := repetitions == "2" && file != report.HTMLFile
+				assert.Equal(t, isCutShort, strings.Contains(unwrap(stdout), "of the planned"), stdout)
+				assert.Contains(t, stderr, "write "+filepath.Join(dir, file))
+			})
+		}
+	}
+}
+
+// Further experiments would blame their variants for a disk that is full.
+func TestFailedWriteStopsTheCommand(t *testing.T) {
+	registerNullStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
+		paths, err := filepath.Glob(filepath.Join(runsRoot, "*", results.ResultsFile))
+		for _, path := range paths {
+			err = errors.Join(err, os.RemoveAll(path), os.Mkdir(path, 0o700))
+		}
+		return &target.Servers{Endpoints: []string{"here"}}, err
+	})
+	file := experimentFile(t, `
+name: x
+fixed: {target: discard, op: put, clients: 1}
+measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
+`)
+	code, stdout, stderr := raftbench(t.Context(), "run", file, file)
+	assert.Equal(t, exitFailed, code)
+	assert.Contains(t, stdout, "ops/s")
+	assert.Equal(t, 1, strings.Count(stderr, results.ErrNotSaved.Error()), stderr)
 }

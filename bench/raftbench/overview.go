@@ -2,7 +2,6 @@ package raftbench
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -114,7 +113,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 			o.Runs[p.id] = r
 			errs = append(errs, stdout.print(o.Progress()))
 		}
-		if r == nil || errors.Is(err, context.Canceled) {
+		if r == nil || stopsCommand(err) {
 			break
 		}
 	}

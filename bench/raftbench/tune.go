@@ -144,10 +144,7 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 		}
 		return runErr
 	}
-	r, err := all.Load(dir, f.targets)
-	if err != nil {
-		return errors.Join(runErr, err)
-	}
+	r := all.NewReport(dir, run, f.targets)
 	saveErr := r.Save()
 	f.linkLatest(cmd.ErrOrStderr(), dir)
 	if err := errors.Join(runErr, saveErr, printDigest(cmd.OutOrStdout(), report.Digest(r))); err != nil {

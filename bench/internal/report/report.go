@@ -20,7 +20,7 @@
 package report
 
 import (
-	"errors"
+	"cmp"
 	"io"
 	"path/filepath"
 
@@ -52,13 +52,13 @@ type Report struct {
 }
 
 // Save writes report.html and results.json to the run directory, replacing each file atomically.
-// It attempts both files even if one fails.
+// It attempts both files even if one fails, and returns the first error.
 func (r *Report) Save() error { return Save(r.Dir, Page(r), []*Report{r}) }
 
 // Save is like [Report.Save] for a page about several runs.
 func Save(dir string, page doc.Document, reports []*Report) error {
 	writeJSON := func(w io.Writer) error { return WriteJSON(w, reports) }
-	return errors.Join(
+	return cmp.Or(
 		results.WriteFile(filepath.Join(dir, HTMLFile), page.WriteHTML),
 		results.WriteFile(filepath.Join(dir, jsonFile), writeJSON),
 	)

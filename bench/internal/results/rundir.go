@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 )
 
@@ -22,6 +23,9 @@ const (
 	progressFile = ".progress.json"
 )
 
+// ErrNotSaved means that a file of a run could not be written, for example because the disk is full.
+var ErrNotSaved = errors.New("the run was not saved in full")
+
 // RunDir is the directory of a run that is in progress. run.json is replaced atomically after every
 // batch of trials, so an interrupted run remains readable and is marked as incomplete.
 type RunDir struct {
@@ -31,6 +35,9 @@ type RunDir struct {
 	// lock is the directory itself, locked with flock until Close is called or the process exits.
 	// Other processes use the lock to tell whether the run is still in progress.
 	lock *os.File
+
+	mu  sync.Mutex
+	err error // see Err
 }
 
 // CreateRunDir creates and locks a run directory. If the directory exists, it must be empty. It
@@ -58,7 +65,8 @@ func tryLock(f *os.File, mode int) error {
 	return syscall.Flock(int(f.Fd()), mode|syscall.LOCK_NB)
 }
 
-// WriteRun replaces run.json and results.txt with the current state of the run.
+// WriteRun replaces run.json and results.txt with the current state of the run. It returns
+// [RunDir.Err].
 func (d *RunDir) WriteRun(run *Run) error {
 	runErr := WriteFile(filepath.Join(d.Path, RunFile), func(w io.Writer) error {
 		encoder := json.NewEncoder(w)
@@ -68,22 +76,42 @@ func (d *RunDir) WriteRun(run *Run) error {
 	resultsErr := WriteFile(filepath.Join(d.Path, ResultsFile), func(w io.Writer) error {
 		return writeBenchfmt(w, run)
 	})
-	return errors.Join(runErr, resultsErr)
+	d.noteError(cmp.Or(runErr, resultsErr))
+	return d.Err()
+}
+
+// Err returns the first error of WriteRun or CreateFile, wrapped in [ErrNotSaved], or nil. A caller
+// that has a result to deliver can thus ignore their errors, and leave them to the owner of the run.
+func (d *RunDir) Err() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.err
+}
+
+func (d *RunDir) noteError(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.err == nil && err != nil {
+		d.err = fmt.Errorf("%w: %w", ErrNotSaved, err)
+	}
 }
 
 // WriteProgress publishes the progress of the run, which other processes get from ReadProgress.
 func (d *RunDir) WriteProgress(progress [][2]string) error {
-	return d.CreateFile(progressFile, func(w io.Writer) error { return json.NewEncoder(w).Encode(progress) })
+	path := filepath.Join(d.Path, progressFile)
+	return WriteFile(path, func(w io.Writer) error { return json.NewEncoder(w).Encode(progress) })
 }
 
 // CreateFile atomically writes a file in the run directory, creating parent directories as needed.
 // name is a slash-separated relative path.
 func (d *RunDir) CreateFile(name string, write func(io.Writer) error) error {
 	path := filepath.Join(d.Path, filepath.FromSlash(name))
-	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
-		return err
+	err := os.MkdirAll(filepath.Dir(path), 0o750)
+	if err == nil {
+		err = WriteFile(path, write)
 	}
-	return WriteFile(path, write)
+	d.noteError(err)
+	return err
 }
 
 // Close removes the progress file and unlocks the directory.

@@ -3,6 +3,7 @@ package study
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -162,8 +163,11 @@ func (r *Runner) run(ctx context.Context) error {
 func (r *Runner) end(err error) error {
 	r.Run.Ended = time.Now()
 	r.Run.Complete = err == nil
-	// If the disk is full, the run has already failed with the same error.
-	return cmp.Or(err, r.Save())
+	saveErr := r.Save()
+	if errors.Is(err, context.Canceled) { // the user knows of the interrupt, but not that the record is lost
+		return cmp.Or(saveErr, err)
+	}
+	return cmp.Or(err, saveErr)
 }
 
 // DefaultPolicy returns the policy that suits the design of the experiment. Changing one setting at a
@@ -179,7 +183,8 @@ func (r *Runner) Calibrate(ctx context.Context, b lab.Batch) error {
 	b.Report = r.Reporter(1, r.status)
 	failed, err := r.Lab.Calibrate(ctx, b)
 	r.Run.TrialsPlanned += len(failed)
-	return cmp.Or(err, r.record(failed))
+	r.record(failed)
+	return err
 }
 
 // Review looks at the trials of a batch before they are recorded, and may annotate them. It returns the
@@ -187,7 +192,7 @@ func (r *Runner) Calibrate(ctx context.Context, b lab.Batch) error {
 type Review func(b lab.Batch, trials []results.Trial) *lab.Batch
 
 // Measure measures a batch with the run's seed, shows its progress and records its trials. The error is
-// that of [lab.Lab.Measure].
+// that of [lab.Lab.Measure], or that of the run directory if an earlier batch could not be saved.
 //
 // This is the only place where trials are repeated, which happens for as long as review, if it is not
 // nil, asks for it. The earlier trials stay in the record, marked as superseded. A consistency violation
@@ -195,6 +200,9 @@ type Review func(b lab.Batch, trials []results.Trial) *lab.Batch
 func (r *Runner) Measure(ctx context.Context, b lab.Batch, review Review) error {
 	hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
 	for attempt := 0; ; attempt++ {
+		if err := r.Dir.Err(); err != nil {
+			return err
+		}
 		b.Attempt = attempt
 		b.Seed = r.Run.Seed
 		b.Position = len(r.Run.Trials)
@@ -207,31 +215,31 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, review Review) error 
 			next = review(b, trials)
 		}
 		if err != nil || next == nil || slices.ContainsFunc(trials, hasViolations) {
-			return cmp.Or(err, r.record(trials))
+			r.record(trials)
+			return err
 		}
 
 		for i := range trials {
 			trials[i].Superseded = true
 		}
 		r.Run.TrialsPlanned += len(trials)
-		if err := r.record(trials); err != nil {
-			return err
-		}
+		r.record(trials)
 		b = *next
 	}
 }
 
-// record appends trials to the run and saves it.
-func (r *Runner) record(trials []results.Trial) error {
+// record appends trials to the run and saves it. If that fails, the run stops before its next batch, so
+// that it is still complete if this was the last one.
+func (r *Runner) record(trials []results.Trial) {
 	if len(trials) == 0 {
-		return nil
+		return
 	}
 	for i := range trials {
 		r.notifyOfProblem(&trials[i])
 		r.Run.Trials = append(r.Run.Trials, trials[i])
 	}
 	r.Run.TrialsCompleted = len(r.Run.Trials)
-	return r.Save()
+	_ = r.Save() // r.Dir keeps the error
 }
 
 // notifyOfProblem reports the first failed or invalid trial of each variant, so that a user whose

@@ -84,8 +84,9 @@ func historiesByKey(rec *load.Recording) map[int]*load.History {
 }
 
 // Histories records in the trial whether its histories are linearizable, and saves those that
-// are not in the run directory. These are violations, unless the trial has a LossExcuse.
-func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeout time.Duration) error {
+// are not in the run directory. These are violations, unless the trial has a LossExcuse. A file
+// that cannot be saved does not change the verdict; see [results.RunDir.Err].
+func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeout time.Duration) {
 	result := history.Check(rec.Histories, timeout)
 	check := &results.HistoryCheck{
 		Keys:            result.Keys,
@@ -103,14 +104,14 @@ func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeo
 	for i, index := range result.Violations {
 		h := rec.Histories[index]
 		name := fmt.Sprintf("histories/%s-key%d", t.FilePrefix(), h.Key)
-		err := dir.CreateFile(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
-		check.Files = append(check.Files, name+".json")
-		if err == nil && i < maxVisualizations {
-			err = dir.CreateFile(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
-			check.Files = append(check.Files, name+".html")
+		save := func(file string, write func(io.Writer) error) {
+			if dir.CreateFile(file, write) == nil {
+				check.Files = append(check.Files, file)
+			}
 		}
-		if err != nil {
-			return err
+		save(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
+		if i < maxVisualizations {
+			save(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
 		}
 		if t.LossExcuse != "" {
 			continue
@@ -120,5 +121,4 @@ func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeo
 		t.Violations = append(t.Violations, violation)
 		t.Downgrade(results.OutcomeInvalid, violation)
 	}
-	return nil
 }

@@ -142,7 +142,7 @@ func TestCheckHistories(t *testing.T) {
 	}}
 	rec := &load.Recording{Histories: []load.History{fine, lost}}
 	trial := results.Trial{Variant: "v03", Repetition: 2, Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
-	require.NoError(t, Histories(&trial, dir, rec, time.Minute))
+	Histories(&trial, dir, rec, time.Minute)
 	files := []string{"histories/v03-r2-key7.json", "histories/v03-r2-key7.html"}
 	assert.NotEqual(t, results.OutcomeOK, trial.Outcome)
 	assert.Len(t, trial.Violations, 1)
@@ -155,8 +155,17 @@ func TestCheckHistories(t *testing.T) {
 	}
 	// If the check times out, the trial gets a warning but no violation.
 	trial = results.Trial{Outcome: results.OutcomeOK}
-	require.NoError(t, Histories(&trial, dir, rec, 0))
+	Histories(&trial, dir, rec, 0)
 	assert.Equal(t, results.OutcomeOK, trial.Outcome)
 	assert.Equal(t, 2, trial.Histories.Inconclusive)
 	assert.Regexp(t, "^2 of 2 histories could not be checked", trial.Warnings.String())
+
+	// A violation is reported even if its history cannot be saved.
+	require.NoError(t, os.RemoveAll(dir.Path))
+	require.NoError(t, os.WriteFile(dir.Path, nil, 0o600))
+	trial = results.Trial{Outcome: results.OutcomeOK}
+	Histories(&trial, dir, rec, time.Minute)
+	assert.Len(t, trial.Violations, 1)
+	assert.Empty(t, trial.Histories.Files)
+	assert.Error(t, dir.Err())
 }
