@@ -163,21 +163,19 @@ func (c *capacityMonitor) transferIfDiskIsFull(ctx context.Context, voters voter
 		return
 	}
 	free, reserve := c.disk.Space()
-	var successor uint64
-	successorFree := 2*free + minSuccessorFreeBytes
-	for _, id := range c.replica.Membership().GetVoters() {
-		if peerFree := voters[id].freeDiskBytes; peerFree > successorFree {
-			successor = id
-			successorFree = peerFree
-		}
-	}
-
-	ownDiskFull := free < reserve || c.disk.Stalled()
-	if successor == 0 || !ownDiskFull {
+	if free >= reserve && !c.disk.Stalled() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, memberRPCTimeout)
 	defer cancel()
+	status, err := c.replica.Status(ctx)
+	if err != nil {
+		return
+	}
+	successor := voters.chooseSuccessor(status.Successors, 2*free+minSuccessorFreeBytes)
+	if successor == 0 {
+		return
+	}
 	if _, err := c.replica.TransferLeadership(ctx, successor); err == nil {
 		c.log.Warn("transferred leadership because the disk is full", "to", successor, "free_bytes", free)
 	}
@@ -205,6 +203,22 @@ func (v voterCapacities) record(id uint64, status *clusterv1.StatusResponse) {
 		rejection:     status.GetWriteRejection(),
 		freeDiskBytes: int64(status.GetCounters()["disk_free_bytes"]),
 	}
+}
+
+// chooseSuccessor returns the first of the candidates that accepts writes and has more than
+// minFreeBytes of disk space. If all that have this much are full, it returns the one with the most
+// space, and if there are none, 0.
+func (v voterCapacities) chooseSuccessor(candidates []uint64, minFreeBytes int64) (successor uint64) {
+	for _, id := range candidates {
+		switch voter := v[id]; {
+		case voter.freeDiskBytes <= minFreeBytes:
+		case voter.rejection == "":
+			return id
+		case voter.freeDiskBytes > v[successor].freeDiskBytes:
+			successor = id
+		}
+	}
+	return successor
 }
 
 // check returns an error if a voter is known to be full and no quorum is known to have room. Further

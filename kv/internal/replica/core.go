@@ -38,7 +38,9 @@ type core struct {
 	leaseReads    []ReadWaiter // queued for serveLeaseReads
 	sent          sentWatermark
 	appendMonitor appendMonitor
+	ackMonitor    ackMonitor
 	handover      handover
+	tickCommits   [2]uint64 // the commit index as of the last two ticks, newest first
 
 	receivedSnapshots []*kv.View // passed to Raft since the last Ready
 	onDrained         func()     // set by Drain; called once nothing is in flight
@@ -112,6 +114,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 		},
 		pacer:      pacer{byStream: make(map[uint64]*pacedWrite)},
 		recoveries: recoveries{backoffs: make(map[uint64]recoveryBackoff)},
+		handover:   handover{failedAt: make(map[uint64]time.Time)},
 		histograms: newHistograms(),
 	}
 	if err := cfg.validate(); err != nil {
@@ -164,8 +167,9 @@ func (c *core) Step(m *raftpb.Message) {
 		c.renewPromise(m)
 	}
 	c.lease.recordPromise(m)
-	if m.GetType() == raftpb.MsgTimeoutNow {
-		c.handover.recordTimeoutNow(m)
+	c.recordHandover(m)
+	if m.GetType() == raftpb.MsgAppResp && m.GetTerm() == c.term {
+		c.ackMonitor.recordResponse(m)
 	}
 	if isVoteResponse(m) && m.GetCommit() > c.committed {
 		c.commitHint = m
@@ -189,6 +193,7 @@ func (c *core) Step(m *raftpb.Message) {
 // Tick advances the logical clock by one tick.
 func (c *core) Tick() {
 	c.ticks++
+	c.tickCommits = [2]uint64{c.committed, c.tickCommits[0]}
 	c.applyCommitHint()
 	if !c.honorPreviousPromise() {
 		c.rn.Tick()
@@ -301,6 +306,7 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	c.now = now
 	eff.reset()
 
+	c.ackMonitor.takeSamples(now)
 	c.accountForWAL(elapsed)
 	c.advanceFailover()
 	c.proposeQueued(eff)

@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -29,12 +27,12 @@ import (
 // which ends its lease, and lets the others hold an ordinary election. They still wait for their
 // election timeouts, so no promise is broken.
 //
-// A node that gets leadership back in another handover has learned that the others are no better.
-// It keeps leadership for the rest of handoverMemory, unless writes stop altogether.
+// All voters learn of a handover, and pass over that node when they choose a successor. A node that
+// gets leadership back in another handover has therefore learned that the others are no better. It
+// keeps leadership for the rest of handoverMemory, unless writes stop altogether.
 type handover struct {
 	// The fields of this group are reset whenever the node becomes leader.
 	lostToWAL     time.Duration        // by completed writes, less what toleratedLossDivisor forgives
-	lastCommitted uint64               // the commit index as of the last tick
 	lastProgress  time.Time            // the last tick with a new commit index, or with nothing to commit
 	appendsLostAt map[uint64]time.Time // when each peer's connection for appends last failed
 
@@ -44,6 +42,9 @@ type handover struct {
 	successor        uint64    // to which node it last tried to transfer leadership
 	keepUntil        time.Time // until when the node keeps leadership that has come back
 	noCampaignBefore uint64    // the tick before which the node requests no pre-votes
+
+	receivedTerm uint64               // the term in which a leader last handed over to this node
+	failedAt     map[uint64]time.Time // when each peer last failed as leader
 }
 
 const (
@@ -64,8 +65,11 @@ const (
 	abstainTimeouts = 5
 	// handoverMemory is how long a node remembers and reports its last handover.
 	handoverMemory = 5 * time.Minute
-	// isHandover in the RejectHint of a MsgTimeoutNow, which Raft does not use, distinguishes a handover
-	// from a transfer that an operator or a shutdown has requested.
+	// minTenure is the time within which a successor that returns leadership counts as having failed,
+	// whatever its reason is. A node with a full disk does that.
+	minTenure = 5 * time.Second
+	// isHandover in the RejectHint of a MsgTimeoutNow and of the resulting MsgVote, which Raft does not
+	// use, distinguishes a handover from a transfer that an operator or a shutdown has requested.
 	isHandover = 1
 )
 
@@ -91,6 +95,9 @@ func (h *handover) startTerm(now time.Time) {
 	h.lostToWAL = 0
 	h.lastProgress = now
 	h.appendsLostAt = make(map[uint64]time.Time)
+	if now.Sub(h.startedAt) < minTenure {
+		h.failedAt[h.successor] = now
+	}
 }
 
 // ReportAppendsLost reports that the connection that carries appends to a peer has failed.
@@ -126,8 +133,7 @@ func (c *core) checkProgress() {
 	if c.role != raft.StateLeader {
 		return
 	}
-	if c.committed != h.lastCommitted || c.committed >= c.sent.inTerm(c.term).index {
-		h.lastCommitted = c.committed
+	if c.committed != c.tickCommits[1] || c.committed >= c.sent.inTerm(c.term).index {
 		h.lastProgress = c.now
 	}
 	if c.transfer != nil || c.rn.BasicStatus().RaftState != raft.StateLeader {
@@ -140,34 +146,20 @@ func (c *core) checkProgress() {
 		return
 	}
 	// A transfer needs a follower that has the whole log, so it cannot finish if appends are lost.
-	if c.isHandingOver() || cause == causeAppendsLost {
+	successors := c.successors()
+	if c.isHandingOver() || cause == causeAppendsLost || len(successors) == 0 {
 		c.cfg.Logger.Warn("stepping down, because this node holds up writes", "cause", cause)
 		c.stepDown()
 	} else {
-		h.successor = c.chooseSuccessor()
+		h.successor = successors[0]
 		c.cfg.Logger.Warn("transferring leadership, because this node holds up writes", "to", h.successor, "cause", cause)
-		c.TransferLeadership(h.successor, func(error) {})
+		c.TransferLeadership(h.successor, func(err error) {
+			if err != nil {
+				h.failedAt[successors[0]] = c.now
+			}
+		})
 	}
 	h.term, h.startedAt, h.cause = c.term, c.now, cause
-}
-
-// chooseSuccessor returns the best candidate for a transfer, or 0 if there is none. It passes over one
-// that has recently failed to keep leadership, as a node with a full disk does.
-//
-// Under a light load, a slow follower's log is as long as any other. Ties therefore go to the next ID
-// after this node's, so that the others have had their turn by the time that leadership comes back.
-func (c *core) chooseSuccessor() (id uint64) {
-	status := c.Status()
-	slices.SortFunc(status.Progress, func(a, b Progress) int {
-		return cmp.Compare(a.ID-c.cfg.ID, b.ID-c.cfg.ID) // lower IDs wrap around
-	})
-	isRecent := c.now.Sub(c.handover.startedAt) < handoverMemory
-	for _, id = range transferCandidates(status) {
-		if id != c.handover.successor || !isRecent {
-			break
-		}
-	}
-	return id
 }
 
 // isHandingOver reports whether the transfer of a handover is in progress or has just failed.
@@ -231,10 +223,25 @@ func (c *core) stepDown() {
 	c.handover.noCampaignBefore = c.ticks + abstainTimeouts*uint64(c.cfg.ElectionTicks)
 }
 
-// recordTimeoutNow notes whether a MsgTimeoutNow hands back leadership that this node has given up.
-func (h *handover) recordTimeoutNow(m *raftpb.Message) {
-	if m.GetRejectHint() == isHandover {
+// recordHandover notes that the leader has failed if a message is part of its handover, and whether
+// it hands back leadership that this node has given up.
+func (c *core) recordHandover(m *raftpb.Message) {
+	h := &c.handover
+	switch {
+	case m.GetRejectHint() != isHandover:
+	case m.GetType() == raftpb.MsgTimeoutNow:
+		h.failedAt[m.GetFrom()] = c.now
+		h.receivedTerm = m.GetTerm()
 		h.keepUntil = h.startedAt.Add(handoverMemory)
+	case m.GetType() == raftpb.MsgVote && m.GetTerm() == c.term+1:
+		h.failedAt[c.leader] = c.now
+	}
+}
+
+// markVoteRequest tells the recipient of a MsgVote whether the election is part of a handover.
+func (h *handover) markVoteRequest(m *raftpb.Message) {
+	if h.receivedTerm != 0 && m.GetTerm() == h.receivedTerm+1 {
+		m.RejectHint = new(uint64(isHandover))
 	}
 }
 

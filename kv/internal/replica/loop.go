@@ -42,7 +42,7 @@ func (r *Replica) Err() error {
 
 // Stop shuts the replica down gracefully and returns its fatal error, if any.
 //
-// A leader first transfers leadership to the most up-to-date voter. Stop then waits for the
+// A leader first transfers leadership to one of Status.Successors. Stop then waits for the
 // operations in flight, and fails those that remain when ctx is done. It aborts a local snapshot
 // that is being saved, but always waits for the current disk operation and for the installation of
 // a snapshot received from the leader.

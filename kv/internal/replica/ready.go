@@ -14,6 +14,9 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 		c.term = rd.GetTerm()
 		c.committed = rd.GetCommit()
 	}
+	if c.term != prevTerm {
+		c.ackMonitor = ackMonitor{}
+	}
 	for _, rs := range rd.ReadStates {
 		c.reads.handleReadState(c, rs)
 	}
@@ -26,6 +29,7 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 		case m.GetTo() == raft.LocalApplyThread:
 			c.handleCommitted(m, eff)
 		case m.GetType() == raftpb.MsgVote:
+			c.handover.markVoteRequest(m)
 			voteRequests = append(voteRequests, m)
 		default:
 			c.handleOutgoing(m, eff)
@@ -53,6 +57,7 @@ func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 			return
 		}
 		c.truncateProbe(m)
+		c.ackMonitor.recordSend(m, c.now)
 	case raftpb.MsgTimeoutNow:
 		c.lease.transferTerm = c.term
 		// This message may overtake the append that commits the last configuration change.

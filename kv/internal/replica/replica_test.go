@@ -406,18 +406,6 @@ func TestStopTransfersLeadership(t *testing.T) {
 	}
 }
 
-func TestTransferCandidates(t *testing.T) {
-	status := Status{ID: 1, Progress: []Progress{
-		{ID: 1, Match: 100, RecentActive: true},
-		{ID: 2, Match: 90, RecentActive: true, SilentTicks: 2},
-		{ID: 3, Match: 100, RecentActive: true, SilentTicks: 4},
-		{ID: 4, Match: 100, RecentActive: true, Learner: true},
-		{ID: 5, Match: 100, SilentTicks: 20},
-		{ID: 6, Match: 95, RecentActive: true, SilentTicks: 1},
-	}}
-	assert.Equal(t, []uint64{6, 2, 3}, transferCandidates(status))
-}
-
 // A call that the core started but did not reply to before the replica stopped has an unknown
 // outcome. A call that never reached the core has no effect.
 func TestCallInterruptedByStop(t *testing.T) {

@@ -27,6 +27,9 @@ type Status struct {
 	Membership *kvv1.Membership
 	// Progress describes every node, including this one. It is only set on the leader.
 	Progress []Progress
+	// Successors lists the live voters that could take over leadership, best first. It is only set on
+	// the leader.
+	Successors []uint64
 	// Counters counts events since the replica started.
 	Counters Counters
 	// Problem explains why this node is rejecting its leader, or why it is unfit to lead. It is
@@ -123,6 +126,7 @@ func (c *core) Status() Status {
 		LogBytes:        c.logBytes(),
 		Role:            basic.RaftState,
 		Membership:      c.membership,
+		Successors:      c.successors(),
 		Counters:        c.counters,
 		Problem:         cmp.Or(c.problem, c.handoverProblem()),
 		QueuedCommands:  uint64(len(c.queue) + c.pacer.queued()),

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -75,7 +74,7 @@ func (c *core) transferIfRemoved() {
 	if c.rn.BasicStatus().LeadTransferee != raft.None {
 		return // a transfer is already in progress
 	}
-	if candidates := transferCandidates(c.Status()); len(candidates) > 0 {
+	if candidates := c.successors(); len(candidates) > 0 {
 		c.rn.TransferLeader(candidates[0])
 	}
 }
@@ -91,7 +90,7 @@ func (r *Replica) transferBeforeStop(ctx context.Context) {
 	if err != nil || status.Role != raft.StateLeader {
 		return
 	}
-	candidates := transferCandidates(status)
+	candidates := status.Successors
 
 	// Raft accepts no proposals during a transfer, and aborts it after an election timeout. A live
 	// candidate takes over much faster than that, and a dead one must not use up the others' time.
@@ -112,25 +111,4 @@ func (r *Replica) transferBeforeStop(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// transferCandidates returns the live voters that could take over leadership, best first. It
-// prefers those that responded to the latest heartbeat, and among them those with the longest log.
-func transferCandidates(status Status) (ids []uint64) {
-	voters := slices.DeleteFunc(slices.Clone(status.Progress), func(p Progress) bool {
-		return p.ID == status.ID || p.Learner || !p.RecentActive
-	})
-	silence := func(p Progress) uint64 {
-		if p.SilentTicks <= 2 { // allow one tick for the heartbeat and one for its response
-			return 0
-		}
-		return p.SilentTicks
-	}
-	slices.SortStableFunc(voters, func(a, b Progress) int {
-		return cmp.Or(cmp.Compare(silence(a), silence(b)), cmp.Compare(b.Match, a.Match))
-	})
-	for _, p := range voters {
-		ids = append(ids, p.ID)
-	}
-	return ids
 }
