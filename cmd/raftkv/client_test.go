@@ -515,8 +515,7 @@ func TestPrintStatus(t *testing.T) {
 			"make fewer calls at a time, check that clients read their responses, or raise memory-limit\n" +
 			"! node 1: rejects some calls, because the operations in flight are too many or exceed admission-bytes: " +
 			"make fewer calls at a time, or raise admission-bytes if they are large\n" +
-			"! node 1: the disk is slow: a WAL append takes 2s. Reduce the load on the disk, or replace the node. Another " +
-			"node will be the leader as long as a quorum is faster\n" +
+			"! node 1: the disk is slow: a WAL append takes 2s. Reduce the load on the disk, or replace the node\n" +
 			"! node 2: of another build\n" +
 			"! node 3: message too large: 2048 bytes exceed the limit of 1024\n" +
 			"! node 4: connection refused. Restart it, or replace it if its data is lost\n" +

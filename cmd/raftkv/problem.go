@@ -67,8 +67,8 @@ func nodeProblems(st *clusterv1.StatusResponse) []problem {
 	}
 	if latency := time.Duration(counters["append_nanos"]); latency >= node.SlowAppend {
 		problems = append(problems, problemf(id, causeDiskSlow,
-			"the disk is slow: a WAL append takes %v. Reduce the load on the disk, or replace the node. "+
-				"Another node will be the leader as long as a quorum is faster", latency.Round(time.Millisecond)))
+			"the disk is slow: a WAL append takes %v. Reduce the load on the disk, or replace the node",
+			latency.Round(time.Millisecond)))
 	}
 	if st.GetProblem() != "" {
 		problems = append(problems, problemf(id, causeRole, "%s", st.GetProblem()))

@@ -19,7 +19,8 @@ import (
 //   - They wait for connections that then fail, although the followers respond to heartbeats.
 //
 // Time on a working link or on a follower's disk is not lost, however long it is. Distance, a large
-// value and equally slow disks therefore move nothing.
+// value and equally slow disks therefore move nothing. Neither is time lost while no quorum responds
+// to heartbeats, because no other leader would commit anything either.
 //
 // # Handing over
 //
@@ -33,7 +34,7 @@ import (
 type handover struct {
 	// The fields of this group are reset whenever the node becomes leader.
 	lostToWAL     time.Duration        // by completed writes, less what toleratedLossDivisor forgives
-	lastProgress  time.Time            // the last tick with a new commit index, or with nothing to commit
+	lastProgress  time.Time            // the last tick with a commit, nothing to commit, or no quorum
 	appendsLostAt map[uint64]time.Time // when each peer's connection for appends last failed
 
 	term             uint64    // the term of this node's last handover
@@ -63,7 +64,7 @@ const (
 	// abstainTimeouts is the number of election timeouts for which a node that has stepped down does
 	// not campaign. That is enough for two elections. After it, a poor leader is better than none.
 	abstainTimeouts = 5
-	// handoverMemory is how long a node remembers and reports its last handover.
+	// handoverMemory is how long a node remembers a handover.
 	handoverMemory = 5 * time.Minute
 	// minTenure is the time within which a successor that returns leadership counts as having failed,
 	// whatever its reason is. A node with a full disk does that.
@@ -111,6 +112,8 @@ func (c *core) ReportAppendsLost(id uint64) {
 func (c *core) accountForWAL(elapsed time.Duration) {
 	h := &c.handover
 	if len(c.appendMonitor.appends) == 0 && len(c.pending) == 0 {
+		h.lostToWAL = fade(h.lostToWAL, elapsed)
+		c.appendMonitor.idleTime += elapsed
 		return
 	}
 	if elapsed > 2*c.cfg.Tick { // ticks were missed, so it was the process that stood still
@@ -121,6 +124,9 @@ func (c *core) accountForWAL(elapsed time.Duration) {
 	// bad times count for long after they have ended.
 	h.lostToWAL = min(max(h.lostToWAL, -c.appendMonitor.age(c.now)/toleratedLossDivisor), 2*c.walLossLimit())
 }
+
+// walLoss returns the time lost to the WAL, including that of its current write.
+func (c *core) walLoss() time.Duration { return c.handover.lostToWAL + c.appendMonitor.excess(c.now) }
 
 func (c *core) walLossLimit() time.Duration {
 	return c.cfg.stallLimit() + handoverCost*c.appendMonitor.quorumLatency
@@ -133,7 +139,9 @@ func (c *core) checkProgress() {
 	if c.role != raft.StateLeader {
 		return
 	}
-	if c.committed != c.tickCommits[1] || c.committed >= c.sent.inTerm(c.term).index {
+	isWaiting := c.committed == c.tickCommits[1] && c.committed < c.sent.inTerm(c.term).index
+	hasQuorum := c.hasQuorumOf(func(id uint64) bool { return id == c.cfg.ID || c.respondsToHeartbeats(id) })
+	if !isWaiting || !hasQuorum {
 		h.lastProgress = c.now
 	}
 	if c.transfer != nil || c.rn.BasicStatus().RaftState != raft.StateLeader {
@@ -142,7 +150,8 @@ func (c *core) checkProgress() {
 	c.keepFollowersWriting()
 
 	cause := c.holdupCause()
-	if cause == "" || !c.hasQuorumOf(c.isResponsivePeer) {
+	isSuspended := cause == causeSlowWAL && c.now.Before(h.keepUntil) && c.appendMonitor.excess(c.now) < maxStallLimit
+	if cause == "" || isSuspended || !c.hasQuorumOf(c.respondsToHeartbeats) {
 		return
 	}
 	// A transfer needs a follower that has the whole log, so it cannot finish if appends are lost.
@@ -179,15 +188,22 @@ func (c *core) keepFollowersWriting() {
 // holdupCause returns why this leader's writes have lost too much time, or "" if they haven't.
 func (c *core) holdupCause() string {
 	h := &c.handover
-	mayReceive := func(id uint64) bool { return h.appendsLostAt[id].Sub(h.lastProgress) < c.cfg.stallLimit() }
-	if !c.hasQuorumOf(mayReceive) {
+	// The limit leaves time to notice that the followers are down, even if ticks are very long.
+	limit := max(c.cfg.stallLimit(), (maxSilentTicks+1)*c.cfg.Tick)
+	mayReceive := func(id uint64) bool { return h.appendsLostAt[id].Sub(h.lastProgress) < limit }
+	switch {
+	case !c.hasQuorumOf(mayReceive):
 		return causeAppendsLost
-	}
-	excess := c.appendMonitor.excess(c.now)
-	if h.lostToWAL+excess >= c.walLossLimit() && (excess >= maxStallLimit || !c.now.Before(h.keepUntil)) {
+	case c.walLoss() >= c.walLossLimit():
 		return causeSlowWAL
 	}
 	return ""
+}
+
+// respondsToHeartbeats reports whether this leader has heard from another node just now. An election
+// timeout can be longer than Config.stallLimit, so isResponsivePeer may notice a crash too late.
+func (c *core) respondsToHeartbeats(id uint64) bool {
+	return c.isResponsivePeer(id) && c.ticks-c.lastContact[id] <= maxSilentTicks
 }
 
 // isResponsivePeer reports whether this node has heard from another within an election timeout.
@@ -245,15 +261,22 @@ func (h *handover) markVoteRequest(m *raftpb.Message) {
 	}
 }
 
-// handoverProblem returns the value of Status.Problem for a node that holds up writes or recently
-// did. A follower cannot tell whether it would still be a poor leader.
+// handoverProblem returns the value of Status.Problem for a node that holds up writes, even if it
+// keeps leadership, or that recently did and may do so again.
+//
+// A follower cannot tell whether its appends would still be lost. But it goes on comparing its disk
+// with those of a quorum, and counts as recovered once the lost time is well below the limit.
 func (c *core) handoverProblem() string {
-	if c.role != raft.StateLeader {
-		if age := c.now.Sub(c.handover.startedAt); age < handoverMemory {
-			return fmt.Sprintf("gave up leadership %v ago, because %s", age.Round(time.Second), c.handover.cause)
+	h := &c.handover
+	if c.role == raft.StateLeader {
+		if cause := c.holdupCause(); cause != "" {
+			return "holds up writes, because " + cause
 		}
-	} else if cause := c.holdupCause(); cause != "" {
-		return "holds up writes, because " + cause
+		return ""
+	}
+	hasRecovered := h.cause == causeSlowWAL && c.walLoss() < c.walLossLimit()/2
+	if age := c.now.Sub(h.startedAt); age < handoverMemory && !hasRecovered {
+		return fmt.Sprintf("gave up leadership %v ago, because %s", age.Round(time.Second), h.cause)
 	}
 	return ""
 }

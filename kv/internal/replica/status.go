@@ -41,7 +41,7 @@ type Status struct {
 	AdmittedOps     uint64 `gauge:"operations_admitted" usage:"commands and reads in flight"`
 	AdmittedBytes   uint64 `gauge:"admitted_bytes" usage:"total size of the commands in flight"`
 	Overloaded      bool   `gauge:"admission_rejecting" usage:"whether admission control has caused a rejection in the last 3 seconds"`
-	AppendLatency   uint64 `gauge:"append_nanos" usage:"latency of appending to the local log: the lower of the last two samples, or the age of the append in flight if that is higher"`
+	AppendLatency   uint64 `gauge:"append_nanos" usage:"latency of appending to the local log: the lower of the last two samples, or the age of the append in flight if that is higher; 0 after 10 seconds without appends"`
 }
 
 // Progress is the leader's view of how far a node has replicated the log.
