@@ -132,6 +132,19 @@ func TestUnresponsiveVoterHasNoRoom(t *testing.T) {
 	}
 }
 
+func TestSuccessorOfFullLeaderHasRoom(t *testing.T) {
+	v := voterCapacities{
+		2: {freeDiskBytes: 10},
+		3: {freeDiskBytes: 20, rejection: "the disk is full"},
+		4: {freeDiskBytes: 30, rejection: "the disk is full"},
+		5: {freeDiskBytes: 40},
+		6: {freeDiskBytes: 50},
+	}
+	assert.EqualValues(t, 5, v.chooseSuccessor([]uint64{2, 3, 4, 5, 6}, 10))
+	assert.EqualValues(t, 4, v.chooseSuccessor([]uint64{2, 3, 4}, 10), "all that have more space are full")
+	assert.Zero(t, v.chooseSuccessor([]uint64{2, 7}, 10))
+}
+
 func TestVoterCapacities(t *testing.T) {
 	hasRoom := &clusterv1.StatusResponse{}
 	three := &kvv1.Membership{Voters: []uint64{1, 2, 3}}

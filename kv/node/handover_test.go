@@ -63,6 +63,32 @@ func TestLeaderLosesLargePackets(t *testing.T) {
 	}
 }
 
+// Node 2 is distant, and has the most disk space. All logs are equally long.
+func TestLeaderChoosesTheNearSuccessor(t *testing.T) {
+	for name, giveUp := range map[string]func(*testing.T, *virtualCluster){
+		"graceful stop": func(t *testing.T, c *virtualCluster) { require.NoError(t, c.members[0].Stop(t.Context())) },
+		"full disk":     func(_ *testing.T, c *virtualCluster) { c.disks[1].SetCapacity(12 << 20) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startVirtualCluster(t, 3, "storage", StorageWAL)
+				c.disks[2].SetCapacity(8 << 30)
+				c.disks[3].SetCapacity(4 << 30)
+				c.setLeaderLinks(testutil.Link{Delay: 30 * time.Millisecond}, 2)
+				cl := c.newClient(t, 1, true)
+				for range 2 {
+					require.NoError(t, clientPut(t.Context(), cl))
+					time.Sleep(voterPollInterval)
+				}
+
+				giveUp(t, c)
+				c.untilNewLeader(t)
+				assert.EqualValues(t, 3, c.members[2].Leader())
+			})
+		})
+	}
+}
+
 // Nothing is committed for a long time, and the connections have failed once, but the value moves.
 func TestLeaderStaysWhileLargeValueIsMoving(t *testing.T) {
 	for _, chunking := range []string{"none", "fragment", "paced"} {

@@ -25,6 +25,17 @@ type diskLoad struct {
 	step     time.Duration // the resolution of time; 20 ms if zero
 	duration time.Duration
 	dropped  raftpb.MessageType
+
+	distant uint64                                   // a node whose messages take 40 ms longer each way, or 0
+	isIdle  func(at time.Duration) bool              // whether the clients pause; never if nil
+	onStep  func(env *testCluster, at time.Duration) // called before each step, unless it is nil
+}
+
+func (l diskLoad) delayOf(m *raftpb.Message) time.Duration {
+	if m.GetFrom() == l.distant || m.GetTo() == l.distant {
+		return l.delay + 40*time.Millisecond
+	}
+	return l.delay
 }
 
 // run returns the times at which the leader changed.
@@ -53,8 +64,12 @@ func (l diskLoad) run(t *testing.T) (changes []time.Duration) {
 	)
 	for at := time.Duration(0); at < l.duration; at += step {
 		env.now = env.now.Add(step)
+		if l.onStep != nil {
+			l.onStep(env, at)
+		}
 		isDue := at%cmp.Or(l.interval, step) == 0 && len(env.pendingWaiters) < max(1, l.clients)
-		if leader := env.leader(); leader > 0 && isDue {
+		isIdle := l.isIdle != nil && l.isIdle(at)
+		if leader := env.leader(); leader > 0 && isDue && !isIdle {
 			env.nodes[leader-1].propose(1)
 		}
 		for i, n := range env.nodes {
@@ -74,18 +89,19 @@ func (l diskLoad) run(t *testing.T) (changes []time.Duration) {
 			for n.advance(); len(n.applies) > 0; {
 				n.apply()
 			}
-			for len(env.inFlight) > 0 {
+			for next := 0; next < len(env.inFlight); {
 				for len(arrivals) < len(env.inFlight) {
-					arrivals = append(arrivals, at+l.delay)
+					arrivals = append(arrivals, at+l.delayOf(env.inFlight[len(arrivals)]))
 				}
-				if arrivals[0] > at {
-					break
+				if arrivals[next] > at {
+					next++
+					continue
 				}
-				arrivals = arrivals[1:]
-				if env.inFlight[0].GetType() == l.dropped {
-					env.inFlight = env.inFlight[1:]
+				arrivals = slices.Delete(arrivals, next, next+1)
+				if env.inFlight[next].GetType() == l.dropped {
+					env.inFlight = slices.Delete(env.inFlight, next, next+1)
 				} else {
-					env.deliver(0)
+					env.deliver(next)
 				}
 			}
 		}
@@ -117,6 +133,31 @@ func firstDiskStalls(stall, period time.Duration) fsyncFunc {
 		}
 		return max(0, stall-at%period)
 	}
+}
+
+// stall is a period during which the disk of a node hangs.
+type stall struct {
+	node        uint64
+	from, until time.Duration
+}
+
+// stallingDisks returns disks that take no time, except during the stalls.
+func stallingDisks(stalls ...stall) fsyncFunc {
+	return func(n *testNode, at time.Duration) time.Duration {
+		for _, s := range stalls {
+			if s.node == n.id && s.from <= at && at < s.until {
+				return s.until - at
+			}
+		}
+		return 0
+	}
+}
+
+// stallsInTurn move leadership from node 1 to nodes 2 and 3, and back to node 1 within 15 seconds.
+var stallsInTurn = []stall{
+	{node: 1, from: 1 * time.Second, until: 4 * time.Second},
+	{node: 2, from: 6 * time.Second, until: 9 * time.Second},
+	{node: 3, from: 11 * time.Second, until: 14 * time.Second},
 }
 
 // In each case, the duration of the load is the time within which the leader must hand over.
@@ -169,6 +210,136 @@ func TestLeadershipDoesNotCircle(t *testing.T) {
 		return 0
 	}
 	assert.Len(t, diskLoad{fsync: slowWhileLeading, duration: time.Minute}.run(t), 3, "leader changes")
+}
+
+// A node keeps leadership that has come back, but not if its disk freezes.
+func TestFrozenDiskGivesUpLeadershipThatCameBack(t *testing.T) {
+	const frozenAt = 20 * time.Second
+	stalls := append(slices.Clone(stallsInTurn), stall{node: 1, from: frozenAt, until: time.Hour})
+	changes := diskLoad{fsync: stallingDisks(stalls...), duration: frozenAt + 10*time.Second}.run(t)
+	require.Len(t, changes, 4, "leader changes")
+	assert.InDelta(t, maxStallLimit.Seconds(), (changes[3] - frozenAt).Seconds(), 0.5, "seconds until the handover")
+}
+
+// Leadership comes back to node 1, whose disk then keeps stalling. The other disks have recovered.
+func TestStatusNamesTheDiskThatIsSlowNow(t *testing.T) {
+	const s = time.Second
+	stalls := slices.Clone(stallsInTurn)
+	for from := 20 * s; from < 60*s; from += 4 * s {
+		stalls = append(stalls, stall{node: 1, from: from, until: from + 5*s/2})
+	}
+	check := func(env *testCluster, at time.Duration) {
+		problem := func(id int) string { return env.nodes[id-1].core.Status().Problem }
+		switch {
+		case at == 4*s:
+			require.Regexp(env.t, "^gave up leadership .* its disk", problem(1))
+		case 30*s <= at && at < 60*s:
+			require.Regexp(env.t, "^holds up writes, because its disk", problem(1), "at %v", at)
+			require.Empty(env.t, problem(2)+problem(3), "at %v", at)
+		case at >= 75*s:
+			require.Empty(env.t, problem(1)+problem(2)+problem(3), "at %v", at)
+		}
+	}
+	for name, isIdle := range map[string]func(time.Duration) bool{
+		"the load goes on": nil,
+		"the load ends":    func(at time.Duration) bool { return at >= 58*s },
+	} {
+		t.Run(name, func(t *testing.T) {
+			load := diskLoad{fsync: stallingDisks(stalls...), isIdle: isIdle, onStep: check, duration: 80 * s}
+			assert.Len(t, load.run(t), 3, "leader changes")
+		})
+	}
+}
+
+func TestStatusNamesFormerLeaderWhileItsDiskIsSlow(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	check := func(env *testCluster, at time.Duration) {
+		if at >= 10*s {
+			require.Regexp(env.t, "^gave up leadership .* its disk", env.nodes[0].core.Status().Problem, "at %v", at)
+		}
+	}
+	for name, fsync := range map[string]fsyncFunc{
+		"frozen": steadyDisks(time.Hour, 0, 0),
+		"slow":   steadyDisks(100*ms, 0, 0),
+		"stalls": firstDiskStalls(2500*ms, 4*s),
+	} {
+		t.Run(name, func(t *testing.T) { diskLoad{fsync: fsync, onStep: check, duration: 30 * s}.run(t) })
+	}
+}
+
+func TestIdleNodeReportsNoOldAppendLatency(t *testing.T) {
+	const s = time.Second
+	latencies := map[time.Duration]uint64{}
+	diskLoad{
+		fsync:    steadyDisks(s, s, s),
+		isIdle:   func(at time.Duration) bool { return at >= 5*s },
+		onStep:   func(env *testCluster, at time.Duration) { latencies[at] = env.nodes[0].core.Status().AppendLatency },
+		duration: 21 * s,
+	}.run(t)
+	assert.GreaterOrEqual(t, time.Duration(latencies[10*s]), s/2)
+	assert.Zero(t, latencies[20*s])
+}
+
+// All disks freeze, and much later only the leader's does.
+func TestOldFreezeDoesNotDelayHandover(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	const frozenAt = 90 * s
+	fsync := stallingDisks(
+		stall{node: 1, until: 30*s + 200*ms}, stall{node: 2, until: 30 * s}, stall{node: 3, until: 30 * s},
+		stall{node: 1, from: frozenAt, until: time.Hour},
+	)
+	for name, isIdle := range map[string]func(time.Duration) bool{
+		"busy in between": nil,
+		"idle in between": func(at time.Duration) bool { return 30*s <= at && at < frozenAt },
+	} {
+		t.Run(name, func(t *testing.T) {
+			load := diskLoad{fsync: fsync, isIdle: isIdle, clients: 4, delay: 20 * ms, duration: frozenAt + 3*s}
+			changes := load.run(t)
+			require.Len(t, changes, 1, "leader changes")
+			assert.Greater(t, changes[0], frozenAt)
+		})
+	}
+}
+
+// Each of two stalls is too short for a handover, and there are no writes in between.
+func TestOldStallDoesNotHastenHandover(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	load := diskLoad{
+		fsync:    stallingDisks(stall{node: 1, until: 1400 * ms}, stall{node: 1, from: 60 * s, until: 61400 * ms}),
+		isIdle:   func(at time.Duration) bool { return s <= at && at < 60*s },
+		duration: 65 * s,
+	}
+	assert.Empty(t, load.run(t), "leader changes")
+}
+
+// Followers crash and come back within an election timeout, which is longer than the stall limit.
+// Their connections for appends are the last to recover.
+func TestLostQuorumIsNotBlamedOnTheLeader(t *testing.T) {
+	for _, tick := range []time.Duration{time.Second, 5 * time.Second} {
+		t.Run(tick.String(), func(t *testing.T) {
+			env := formedCluster(t, 3)
+			leader := env.nodes[0]
+			leader.core.cfg.Tick = tick
+			leader.propose(1)
+			for range 7 {
+				env.now = env.now.Add(tick)
+				leader.advance()
+				leader.core.ReportAppendsLost(2)
+				leader.core.ReportAppendsLost(3)
+				leader.core.Tick()
+				leader.runUntilIdle()
+				env.inFlight = nil
+				require.Empty(t, leader.core.Status().Problem)
+			}
+			for range 2 {
+				env.tickDropping(raftpb.MsgApp)
+				require.Empty(t, leader.core.Status().Problem)
+			}
+			env.settle()
+			assert.EqualValues(t, 1, env.leader())
+			assert.Len(t, env.acked, 1)
+		})
+	}
 }
 
 // Node 2 returns leadership at once, as it would if its disk were full.
