@@ -44,7 +44,8 @@ type Config struct {
 	// AttemptTimeout limits each attempt of a key-value operation, TransferLeadership or FirstStatus.
 	// When it expires, the client tries another node. The exception is a write outside of a [Session]
 	// that the unresponsive node may still apply, which fails with an unknown outcome. Later
-	// calls avoid the node until it responds to a probe within this time.
+	// calls avoid the node until it serves a stale read within this time, and a linearizable read
+	// within this time or 5s, whichever is longer.
 	//
 	// Set it well above the highest latency that you expect. By default there is no limit, but gRPC
 	// keepalive closes a connection that has been unresponsive for 15s.

@@ -12,9 +12,9 @@ const (
 	// probeInterval is the pause after a probe that failed.
 	probeInterval = 250 * time.Millisecond
 
-	// defaultProbeTimeout applies without Config.AttemptTimeout. It is longer than the three election
-	// timeouts after which a node rejects a read by default, so it expires only if the node is silent.
-	defaultProbeTimeout = 5 * time.Second
+	// probeTimeout is longer than the three election timeouts after which a node rejects a read by
+	// default, so it expires only if the node is silent.
+	probeTimeout = 5 * time.Second
 
 	// maxNonMemberProbeTime ends the probes of a node that is neither an endpoint nor a known member.
 	// It may have been removed from the cluster.
@@ -50,11 +50,17 @@ func (c *Client) suspect(n *node) {
 // probeUntilHealthy runs for as long as n is not healthy, and only it makes n healthy again.
 func (c *Client) probeUntilHealthy(n *node) {
 	defer n.health.Store(uint32(healthy))
+
+	// No call is faster than a stale read, so a node is of no use while that exceeds the attempt
+	// timeout. A linearizable read also waits for a quorum, which the client's calls may never need.
+	staleTimeout := cmp.Or(c.cfg.AttemptTimeout, probeTimeout)
+	linearizableTimeout := max(c.cfg.AttemptTimeout, probeTimeout)
+
 	start := time.Now()
 	for time.Since(start) < maxNonMemberProbeTime || slices.Contains(*c.router.ring.Load(), n) {
-		if c.probe(n, ReadStale) {
+		if c.probe(n, ReadStale, staleTimeout) {
 			n.health.Store(uint32(staleOnly))
-			if c.probe(n, ReadLinearizable) {
+			if c.probe(n, ReadLinearizable, linearizableTimeout) {
 				return
 			}
 		} else {
@@ -74,9 +80,8 @@ func (c *Client) probeUntilHealthy(n *node) {
 // probe reports whether n is available for reads in the given mode. A linearizable read also stands
 // in for a write, because both need a leader with a quorum. A node that rejects the read because it
 // is overloaded is available.
-func (c *Client) probe(n *node, mode ReadMode) bool {
+func (c *Client) probe(n *node, mode ReadMode, timeout time.Duration) bool {
 	req := &kvv1.GetRequest{Key: []byte(probeKey), Consistency: mode.Consistency()}
-	timeout := cmp.Or(c.cfg.AttemptTimeout, defaultProbeTimeout)
 	e := c.attempt(c.ctx, methodProbe, n, timeout, req, &kvv1.GetResponse{})
 	return e == nil || !e.isUnavailable()
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"raftlab/internal/testutil"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
 // newFailingClient returns a client whose RPCs all fail with code, and the number of those RPCs.
@@ -72,4 +76,51 @@ func TestProbesAreBounded(t *testing.T) {
 			assert.EqualValues(t, tt.probedFor/probeInterval, rpcs.Load(), name)
 		})
 	}
+}
+
+// A client next to the leader makes lease reads, with an attempt timeout that suits them. The
+// linearizable read of a probe takes longer than that, because the followers are far away.
+func TestProbeOutlastsAttemptTimeout(t *testing.T) {
+	const near, far = time.Millisecond, 80 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		serve := func(
+			ctx context.Context, _ string, req, _ any, cc *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption,
+		) error {
+			isLeader := strings.HasSuffix(cc.Target(), ":1")
+			needsQuorum := req.(*kvv1.GetRequest).GetConsistency() == kvv1.Consistency_CONSISTENCY_LINEARIZABLE
+			latency := near
+			if !isLeader || needsQuorum {
+				latency = far
+			}
+			return status.FromContextError(testutil.Sleep(ctx, latency)).Err()
+		}
+		c, err := New(Config{
+			Endpoints:       []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"},
+			Unary:           true,
+			AttemptTimeout:  far / 2,
+			RefreshInterval: -1,
+			DialOptions:     []grpc.DialOption{grpc.WithUnaryInterceptor(serve)},
+		})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = c.Close() })
+		c.cluster.Store(&clusterInfo{maxRequestSize: 1 << 20})
+
+		leader := c.router.target.Load()
+		c.suspect(leader)
+		c.router.failOver(leader)
+		follower := c.router.target.Load()
+		c.suspect(follower)
+		time.Sleep(time.Second)
+		assert.True(t, leader.isAtLeast(healthy))
+		assert.False(t, follower.isAtLeast(staleOnly), "every call to the follower would time out")
+
+		// The first read may have to find its way back to the leader.
+		var start time.Time
+		for range 2 {
+			start = time.Now()
+			_, err = c.Get(t.Context(), []byte("k"), ReadLease)
+			require.NoError(t, err)
+		}
+		assert.Equal(t, near, time.Since(start))
+	})
 }
