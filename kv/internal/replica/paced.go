@@ -22,6 +22,7 @@ type pacer struct {
 	byStream map[uint64]*pacedWrite // those that belong to a stream; each has at most one
 	lastID   uint64
 	turn     uint64 // the number of chunks so far
+	batched  uint64 // the number of writes so far that have left core.queue in a batch
 }
 
 // pacedWrite is a write whose last chunk has not been proposed.
@@ -30,6 +31,7 @@ type pacedWrite struct {
 	id        uint64
 	offset    int           // the bytes of the encoded command that have been proposed
 	startedAt time.Duration // when the first chunk was proposed, relative to core.startTime
+	after     uint64        // it may start once pacer.batched has reached this number
 	behind    []Write       // the later writes of its stream, which must not overtake it
 }
 
@@ -52,7 +54,7 @@ func (c *core) route(w *Write) {
 		ahead.behind = append(ahead.behind, *w)
 	case c.cfg.ChunkSize > 0 && w.size > c.cfg.ChunkSize:
 		p.lastID++
-		paced := &pacedWrite{Write: *w, id: p.lastID}
+		paced := &pacedWrite{Write: *w, id: p.lastID, after: p.batched + c.queuedAhead(w.Stream)}
 		p.writes = append(p.writes, paced)
 		if w.Stream != 0 {
 			p.byStream[w.Stream] = paced
@@ -71,12 +73,11 @@ func (c *core) proposeChunks(eff *effects) {
 			c.proposeAfter(wait)
 			return
 		}
-		w := c.pacer.next()
-		switch {
+		switch w := c.pacer.next(); {
+		case w == nil:
+			return
 		case w.Canceled != nil && w.Canceled.Load():
 			ok = c.abort(w, eff)
-		case w.offset == 0 && c.hasQueued(w.Stream):
-			ok = false // an earlier write of its stream is lingering
 		default:
 			ok = c.proposeChunk(w)
 		}
@@ -86,9 +87,17 @@ func (c *core) proposeChunks(eff *effects) {
 	}
 }
 
-// hasQueued reports whether a write of the given stream is waiting for the next batch.
-func (c *core) hasQueued(stream uint64) bool {
-	return stream != 0 && slices.ContainsFunc(c.queue, func(w Write) bool { return w.Stream == stream })
+// queuedAhead returns the number of writes that have to leave the queue before none of the given
+// stream is left in it.
+func (c *core) queuedAhead(stream uint64) uint64 {
+	if stream == 0 {
+		return 0
+	}
+	n := len(c.queue)
+	for n > 0 && c.queue[n-1].Stream != stream {
+		n--
+	}
+	return uint64(n)
 }
 
 // maxSharingWrites is the number of writes that compete for a chunk, which bounds the work per chunk.
@@ -97,12 +106,24 @@ const maxSharingWrites = 64
 // next returns the write that gets the next chunk. The oldest write, which must not starve, takes turns
 // with the one that is closest to its end, which should not wait for a much larger one. With equal
 // shares for all, writes of the same size would all finish as late as the last of them.
+//
+// It passes over writes that wait for an earlier write of their stream, which may be lingering, and
+// returns nil if all do.
 func (p *pacer) next() *pacedWrite {
-	if p.turn%2 == 0 {
-		return p.writes[0]
+	var best *pacedWrite
+	sharing := 0
+	for _, w := range p.writes {
+		if p.batched < w.after {
+			continue
+		}
+		if best == nil || w.remaining() < best.remaining() {
+			best = w
+		}
+		if sharing++; p.turn%2 == 0 || sharing == maxSharingWrites {
+			break
+		}
 	}
-	sharing := p.writes[:min(len(p.writes), maxSharingWrites)]
-	return slices.MinFunc(sharing, func(a, b *pacedWrite) int { return a.remaining() - b.remaining() })
+	return best
 }
 
 // proposeChunk proposes the next chunk of w. It returns false if Raft drops the proposal.

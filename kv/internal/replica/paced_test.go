@@ -2,12 +2,14 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/kv"
 )
@@ -158,4 +160,56 @@ func TestAllChunksCountAsReplication(t *testing.T) {
 	stages := c.first.core.histograms.Writes.Snapshot().PartMeans(0, 1)
 	assert.Zero(t, stages[0], "queue")
 	assert.Greater(t, stages[1], float64(50*time.Millisecond), "commit")
+}
+
+// A large write has to wait for a lingering write of its stream, but other large writes don't.
+func TestLingeringStreamDoesNotHoldUpOtherChunks(t *testing.T) {
+	for _, waitingStreams := range []uint64{1, maxSharingWrites + 1} {
+		c := newPacedCluster(t)
+		c.first.core.cfg.Batching.Strategy = BatchLinger
+		c.first.core.cfg.Batching.Linger = time.Second
+		for i := range waitingStreams {
+			c.put(fmt.Sprint("small", i), 0, i+1)
+			c.put(fmt.Sprint("large", i), 2, i+1)
+		}
+		c.put("other", 5, 0)
+		for range 10 {
+			c.settle()
+		}
+		assert.Equal(t, []string{"other"}, c.applied)
+		c.finish()
+		assert.Len(t, c.applied, len(c.keys))
+	}
+}
+
+// A leader that is elected again starts with an empty window. The chunks that it proposed in its
+// earlier term commit in the new one, and must not make room that they never took.
+func TestWindowIgnoresChunksOfAnEarlierTerm(t *testing.T) {
+	c := newPacedCluster(t)
+	leader := c.first.core
+	c.put("large", 50, 0)
+	c.first.runUntilIdle()
+	c.inFlight = nil
+	require.Positive(t, leader.pacer.window.inFlight)
+
+	// A node that is deposed by a higher term keeps its pending entries for an election timeout.
+	term := leader.term + 1
+	for _, kind := range []raftpb.MessageType{raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNow} {
+		leader.Step(&raftpb.Message{Type: kind.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: &term})
+		c.first.runUntilIdle()
+	}
+	deliverUntil := func(done func() bool) {
+		for !done() {
+			require.NotEmpty(t, c.inFlight)
+			c.deliver(0)
+			for _, n := range c.nodes {
+				n.runUntilIdle()
+			}
+		}
+	}
+	deliverUntil(func() bool { return c.leader() == 1 })
+	require.NotEmpty(t, leader.pending)
+	lastChunk := leader.pending[len(leader.pending)-1].index
+	deliverUntil(func() bool { return leader.applied > lastChunk })
+	assert.Equal(t, newChunkWindow(testChunkSize), leader.pacer.window)
 }

@@ -123,6 +123,7 @@ func (c *core) proposeBatches() {
 		proposed += n
 	}
 	c.queue = slices.Delete(c.queue, 0, proposed)
+	c.pacer.batched += uint64(proposed)
 }
 
 // rejectQueued fails all writes that have not been proposed.
