@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/dial"
 	"raftlab/internal/timer"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
@@ -96,7 +97,7 @@ func (s *snapshotSender) start(m *pb.Message, lost bool) {
 		case ctx.Err() != nil:
 			// The transfer was canceled because it is obsolete, which is not a problem.
 		case err != nil:
-			problem := "snapshot: " + status.Convert(err).Message()
+			problem := "snapshot: " + dial.DescribeError(err)
 			s.counters.snapshotProblem.Store(&problem)
 			s.log.Warn("failed to send snapshot", "peer", s.ID, "error", problem)
 		default:

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/dial"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -62,7 +62,7 @@ func (k *membershipKeeper) run(ctx context.Context) {
 	runPeriodically(ctx, membershipCheckInterval, func() {
 		var problem string
 		if err := cmp.Or(k.join(ctx), k.checkMembership(ctx)); err != nil {
-			problem = status.Convert(err).Message()
+			problem = dial.DescribeError(err)
 		}
 		if problem != "" && problem != lastProblem && ctx.Err() == nil {
 			k.log.Warn("the cluster is incomplete", "reason", problem)
@@ -95,7 +95,7 @@ func (k *membershipKeeper) checkMembership(ctx context.Context) error {
 	}
 	if err := k.updateAddresses(ctx, entry, membership.Member(leader)); err != nil {
 		return fmt.Errorf("the cluster still has this node's old addresses, %s and %s: %s",
-			entry.GetAddress(), entry.GetPeerAddress(), status.Convert(err).Message())
+			entry.GetAddress(), entry.GetPeerAddress(), dial.DescribeError(err))
 	}
 	k.log.Info("updated this node's addresses in the cluster",
 		"addr", self.GetAddress(), "peer_addr", self.GetPeerAddress())

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/dial"
 	"raftlab/internal/process"
 	"raftlab/internal/timer"
 	"raftlab/kv/node"
@@ -106,10 +107,11 @@ func (t *trial) close(ctx context.Context) error {
 
 // fail marks the trial as failed. If the error is permanent, the variant is not tried again.
 func (t *trial) fail(err error) {
-	t.result.Downgrade(results.OutcomeFailed, err.Error())
+	reason := dial.OmitErrorPages(err.Error())
+	t.result.Downgrade(results.OutcomeFailed, reason)
 	if load.IsPermanent(err) {
 		t.result.Limit = limitOf(&t.variant.Settings, err)
-		t.failures.permanent[t.variant.ID] = err.Error()
+		t.failures.permanent[t.variant.ID] = reason
 	}
 }
 

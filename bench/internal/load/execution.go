@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/internal/dial"
 	"raftlab/internal/timer"
 )
 
@@ -333,7 +334,7 @@ func (e *execution) handleError(ctx context.Context, class Class, due time.Durat
 		e.cancel(err)
 		return false
 	case e.recorder.firstError.Load() == nil:
-		message := err.Error()
+		message := dial.OmitErrorPages(err.Error())
 		e.recorder.firstError.CompareAndSwap(nil, &message)
 	}
 	return true

@@ -95,7 +95,7 @@ func (f *Forwarder) tryLeader(ctx context.Context, call Call) error {
 // The outcome is unknown unless that node itself reported one.
 func translateUnaryError(ctx context.Context, nodeID uint64, err error) error {
 	st := status.Convert(err)
-	e := &rpcerror.Error{Code: st.Code(), Message: st.Message()}
+	e := &rpcerror.Error{Code: st.Code(), Message: dial.DescribeError(err)}
 	notLeader := false
 	for _, detail := range st.Details() {
 		switch detail := detail.(type) {

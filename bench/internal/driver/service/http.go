@@ -205,12 +205,16 @@ type httpError struct {
 
 func (e *httpError) Error() string { return e.message }
 
+// isHTML reports whether body is a page, such as a proxy's, that adds nothing to the status. It goes by
+// the content, because some frameworks label any text as HTML.
+func isHTML(body []byte) bool { return strings.HasPrefix(http.DetectContentType(body), "text/html") }
+
 func newHTTPError(response *http.Response, body []byte) error {
 	err := &httpError{code: response.StatusCode, message: "HTTP " + response.Status}
 	err.retryAfter = response.Header.Get("Retry-After")
 	if location, _ := response.Location(); location != nil {
 		err.message += fmt.Sprintf(" to %s%s, and redirects are not followed", location.Host, location.Path)
-	} else if text := bytes.TrimSpace(body); len(text) > 0 {
+	} else if text := bytes.TrimSpace(body); len(text) > 0 && !isHTML(text) {
 		err.message += ": " + string(text)
 	}
 	switch err.code {

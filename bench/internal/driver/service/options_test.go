@@ -177,3 +177,12 @@ func TestMessageLimitIsExplained(t *testing.T) {
 		assertPermanent(t, err, "a value of 1KiB exceeds the server's limit")
 	}
 }
+
+func TestErrorPageIsOmitted(t *testing.T) {
+	proxy := testutil.ErrorPageProxy(t, http.StatusBadGateway)
+	for _, source := range []string{rawCalls, grpcCalls + kvProto} {
+		err := newFixture(t, source, proxy).client().Put(t.Context(), []byte("k"), nil)
+		require.ErrorContains(t, err, "Bad Gateway")
+		assert.NotContains(t, err.Error(), "html")
+	}
+}

@@ -66,7 +66,7 @@ func (c *Client) Run(ctx context.Context, task *Task) (*Result, error) {
 		return &wire.Result, nil
 	}
 
-	wrapped := fmt.Errorf("load generator at %s: %s", c.addr, status.Convert(err).Message())
+	wrapped := fmt.Errorf("load generator at %s: %s", c.addr, dial.DescribeError(err))
 	if status.Code(err) == codes.FailedPrecondition { // the builds differ
 		wrapped = &results.UsageError{Err: wrapped}
 	}
