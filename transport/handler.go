@@ -24,8 +24,8 @@ type Handler interface {
 
 	// ReportAppendsLost reports that the connection that carries appends to a peer has failed or could
 	// not be opened. Unlike ReportUnreachable, it is called for each such failure, and never for a
-	// connection that is only slow.
-	ReportAppendsLost(id uint64)
+	// connection that is only slow. reason describes the error in one line.
+	ReportAppendsLost(id uint64, reason string)
 
 	// SuspectCrash reports that all streams from a peer have ended and that the peer refuses a new
 	// connection, as happens when its process exits. That is no proof, because a proxy or a firewall

@@ -95,7 +95,7 @@ func (n *fakeNode) Step(cluster uint64, m *pb.Message) (err error) {
 
 func (n *fakeNode) ReportUnreachable(id uint64) { n.withLock(func() { n.unreachable[id]++ }) }
 
-func (n *fakeNode) ReportAppendsLost(uint64) {}
+func (n *fakeNode) ReportAppendsLost(uint64, string) {}
 
 func (n *fakeNode) SuspectCrash(uint64) { n.withLock(func() { n.suspicions++ }) }
 

@@ -20,6 +20,10 @@ func (c *virtualCluster) setLeaderLinks(link testutil.Link, to ...uint64) {
 }
 
 func TestLeaderLosesLargePackets(t *testing.T) {
+	const (
+		lastError = `its log entries don't.* Last error, for node [23]: \w`
+		gaveUp    = "^gave up .*" + lastError
+	)
 	for name, tt := range map[string]struct {
 		settings     []string
 		lostTo       []uint64
@@ -28,13 +32,13 @@ func TestLeaderLosesLargePackets(t *testing.T) {
 		wantHandover bool
 		wantProblem  string
 	}{
-		"to both followers": {lostTo: []uint64{2, 3}, wantWrite: true, wantHandover: true, wantProblem: "^gave up .* MTU"},
+		"to both followers": {lostTo: []uint64{2, 3}, wantWrite: true, wantHandover: true, wantProblem: gaveUp},
 		"in unary RPCs": {
 			settings: []string{"peer-transport", "unary"},
-			lostTo:   []uint64{2, 3}, wantWrite: true, wantHandover: true, wantProblem: "^gave up .* MTU",
+			lostTo:   []uint64{2, 3}, wantWrite: true, wantHandover: true, wantProblem: gaveUp,
 		},
 		"to one follower":     {lostTo: []uint64{3}, wantWrite: true, wantProblem: "^$"},
-		"without a successor": {lostTo: []uint64{2}, thirdIsDown: true, wantProblem: "^holds up writes.* MTU"},
+		"without a successor": {lostTo: []uint64{2}, thirdIsDown: true, wantProblem: "^holds up writes.*" + lastError},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -43,7 +43,9 @@ func (h peerHandler) Step(clusterID uint64, m *raftpb.Message) error {
 func (h peerHandler) ReportUnreachable(id uint64) { h.replica.ReportUnreachable(id) }
 
 // ReportAppendsLost implements transport.Handler.
-func (h peerHandler) ReportAppendsLost(id uint64) { h.replica.ReportAppendsLost(id) }
+func (h peerHandler) ReportAppendsLost(id uint64, reason string) {
+	h.replica.ReportAppendsLost(id, reason)
+}
 
 // SuspectCrash implements transport.Handler.
 func (h peerHandler) SuspectCrash(id uint64) { h.replica.SuspectCrash(id) }

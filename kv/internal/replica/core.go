@@ -30,6 +30,7 @@ type core struct {
 	electionState
 	proposalState
 	membershipState
+	appendFailure appendFailure
 	pacer         pacer
 	reads         readIndexQueue
 	lease         lease

@@ -79,7 +79,7 @@ const (
 	causeSlowWAL = "its disk is much slower than those of the other nodes. " +
 		"Reduce the load on the disk, or replace the node"
 	causeAppendsLost = "its heartbeats reach the other nodes, but its log entries don't. " +
-		"Check the MTU and the firewalls between the nodes"
+		"Check the network and any proxies between the nodes"
 )
 
 // stallLimit returns the lost time at which a leader hands over: the average time for which

@@ -277,9 +277,12 @@ func (r *Replica) ReportUnreachable(id uint64) {
 }
 
 // ReportAppendsLost reports that the connection that carries appends to a peer has failed. A leader
-// steps down if its writes have waited long for such connections.
-func (r *Replica) ReportAppendsLost(id uint64) {
-	r.enqueueCall(func(c *core) { c.ReportAppendsLost(id) })
+// steps down if its writes have waited long for such connections, and its status then quotes reason.
+func (r *Replica) ReportAppendsLost(id uint64, reason string) {
+	r.enqueueCall(func(c *core) {
+		c.ReportAppendsLost(id)
+		c.recordAppendFailure(id, reason)
+	})
 }
 
 // SuspectCrash reports that a peer appears to have crashed. If it is the leader, this node starts

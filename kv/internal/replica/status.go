@@ -128,7 +128,7 @@ func (c *core) Status() Status {
 		Membership:      c.membership,
 		Successors:      c.successors(),
 		Counters:        c.counters,
-		Problem:         cmp.Or(c.problem, c.handoverProblem()),
+		Problem:         cmp.Or(c.problem, c.withAppendFailure(c.handoverProblem())),
 		QueuedCommands:  uint64(len(c.queue) + c.pacer.queued()),
 		InFlightEntries: uint64(len(c.pending)),
 		AppendLatency:   uint64(c.appendMonitor.latency(c.now)),
