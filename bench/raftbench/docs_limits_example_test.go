@@ -10,7 +10,7 @@ import (
 // The rest of this file is the example in docs/chunking.md.
 
 const (
-	maxMessageSize = 4 << 20               // the lowest limit of any node or proxy
+	maxMessageSize = 4 << 20               // the lowest receive limit of any node
 	maxAppendSize  = maxMessageSize / 4    // Raft does not count the framing of entries
 	maxCommandSize = maxMessageSize - 1024 // leaves room for the headers of an append
 )
