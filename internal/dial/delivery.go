@@ -41,6 +41,12 @@ func Unprocessed(err error, trailers metadata.MD) bool {
 	return errors.Is(err, errDraining) && len(trailers) == 0
 }
 
+// StreamUnprocessed is like [Unprocessed] for a stream. err may also be the caller's own reason to stop
+// receiving. gRPC may then still be writing the trailers, so they are not read.
+func StreamUnprocessed(err error, stream grpc.ClientStream) bool {
+	return errors.Is(err, errDraining) && Unprocessed(err, stream.Trailer())
+}
+
 // repeatUnprocessed is the unary interceptor of AtMostOnce.
 func repeatUnprocessed(
 	ctx context.Context, method string, req, resp any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -88,4 +89,28 @@ func TestNormalizeError(t *testing.T) {
 	for _, err := range []error{nil, errors.New("not from gRPC"), status.Error(codes.PermissionDenied, "no")} {
 		assert.Equal(t, err, dial.NormalizeError(t.Context(), err))
 	}
+}
+
+// trailerStream counts how often its trailers are read.
+type trailerStream struct {
+	grpc.ClientStream
+
+	trailers metadata.MD
+	reads    int
+}
+
+func (s *trailerStream) Trailer() metadata.MD {
+	s.reads++
+	return s.trailers
+}
+
+func TestStreamUnprocessed(t *testing.T) {
+	stream := &trailerStream{}
+	assert.False(t, dial.StreamUnprocessed(context.Canceled, stream))
+	assert.Zero(t, stream.reads, "reading the trailers of a stream that has not ended is a data race")
+
+	draining := status.Error(codes.Unavailable, "the connection is draining")
+	assert.True(t, dial.StreamUnprocessed(draining, stream))
+	stream.trailers = metadata.Pairs("content-type", "application/grpc")
+	assert.False(t, dial.StreamUnprocessed(draining, stream))
 }

@@ -332,7 +332,7 @@ func (s *stream) close(cause error) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	unprocessed := s.rpc != nil && dial.Unprocessed(cause, s.rpc.Trailer())
+	unprocessed := s.rpc != nil && dial.StreamUnprocessed(cause, s.rpc)
 	for _, b := range s.inFlight {
 		delivered := maybeDelivered
 		if b.unsent || unprocessed {

@@ -158,7 +158,7 @@ func (r *Relay) openUpstream(ctx context.Context) *upstream {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		u.closed = true
-		if dial.Unprocessed(err, rpc.Trailer()) {
+		if dial.StreamUnprocessed(err, rpc) {
 			err = errUnprocessed
 		}
 		if len(u.pending) > 0 {

@@ -152,7 +152,7 @@ func (f *Forwarder) invoke(ctx context.Context, nodeID uint64, address string, c
 		return true, err
 	}
 	if err := rpc.RecvMsg(call.Response); err != nil {
-		return !dial.Unprocessed(err, rpc.Trailer()), dial.NormalizeError(ctx, err)
+		return !dial.StreamUnprocessed(err, rpc), dial.NormalizeError(ctx, err)
 	}
 	return true, nil
 }
