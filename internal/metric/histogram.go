@@ -41,8 +41,8 @@ func upperBound(index int) uint64 {
 }
 
 // Histogram records the distribution of non-negative values. The zero value is empty and ready to
-// use, and must not be copied. All methods are safe for concurrent use. Recording a value takes two
-// atomic additions, and neither blocks nor allocates.
+// use, and must not be copied. All methods are safe for concurrent use. Recording a value takes at
+// most two atomic additions, and neither blocks nor allocates.
 type Histogram struct {
 	// Parts names the components of each value; see [NewBreakdown]. It must not be modified.
 	Parts []string
@@ -66,7 +66,9 @@ func (h *Histogram) Record(value int64) { h.RecordN(value, 1) }
 // RecordN records a value n times. A negative value counts as 0.
 func (h *Histogram) RecordN(value int64, n uint64) {
 	v := uint64(max(0, value))
-	h.sum.Add(v * n)
+	if v > 0 {
+		h.sum.Add(v * n)
+	}
 	h.counts[bucketIndex(v)].Add(n)
 }
 
@@ -79,7 +81,9 @@ func (h *Histogram) RecordParts(n uint64, parts ...int64) {
 	}
 	offset := bucketIndex(uint64(total)) * len(h.Parts)
 	for i, part := range parts {
-		h.partSums[offset+i].Add(uint64(max(0, part)) * n)
+		if part > 0 {
+			h.partSums[offset+i].Add(uint64(part) * n)
+		}
 	}
 	h.RecordN(total, n)
 }

@@ -86,7 +86,7 @@ func TestStages(t *testing.T) {
 					added("stage_append_nanos") >= committed && after["entries_per_message"].GetSum() >= 2*committed &&
 					sampleCount(after["round_trip_nanos"]) > 0
 			})
-			for _, stage := range []string{"queue", "append", "commit", "apply", "respond"} {
+			for _, stage := range []string{"queue", "append", "commit", "disk", "network", "apply", "respond"} {
 				h := after["stage_"+stage+"_nanos"]
 				n := sampleCount(h) - sampleCount(before[h.GetName()])
 				sum := h.GetSum() - before[h.GetName()].GetSum()
@@ -105,7 +105,7 @@ func TestStages(t *testing.T) {
 			}
 			assert.Zero(t, sampleCount(after["stage_step_nanos"]), "entries that the leader received")
 			assert.Zero(t, sampleCount(after["stage_durable_nanos"]), "entries that the leader received")
-			checkBreakdown(ctx, t, members[0], "write_nanos", "queue", "commit", "apply", "respond")
+			checkBreakdown(ctx, t, members[0], "write_nanos", "queue", "disk", "network", "commit", "apply", "respond")
 			reported := map[string]uint64{}
 			for _, d := range members[0].fetchStatus(ctx, t).GetDistributions() {
 				reported[d.GetName()] = d.GetCount()

@@ -21,6 +21,7 @@ import (
 type job struct {
 	done     func(kv.Result, error) // called once, on any goroutine; must not block
 	nextRead *job                   // the next read that waits for the same barrier
+	gets     uint64                 // the number of gets among this read and those that follow it
 
 	// The remaining fields are only for an operation on a stream, which has no goroutine of its own.
 	readKey     []byte // the key of a get, which is read once the job is done
@@ -45,6 +46,23 @@ func (j *job) Ready(err error) {
 		j.done(kv.Result{}, err)
 		j = next
 	}
+}
+
+// Gets implements replica.ReadWaiter.
+func (j *job) Gets() uint64 { return j.gets }
+
+// shareBarrier puts j in front of the reads that start with next, which may be nil, and returns j.
+// A read without a key starts a scan, and does not count as a get.
+func (j *job) shareBarrier(next *job, key []byte) *job {
+	j.nextRead = next
+	j.gets = 0
+	if next != nil {
+		j.gets = next.gets
+	}
+	if key != nil {
+		j.gets++
+	}
+	return j
 }
 
 // holdValue moves a large value out of the result of a compare-and-swap, and counts it as a part of
@@ -103,11 +121,9 @@ func (b *batch) add(j *job, command kv.Command, consistency kvv1.Consistency) {
 	case kvv1.Consistency_CONSISTENCY_STALE:
 		j.done(kv.Result{}, nil)
 	case kvv1.Consistency_CONSISTENCY_LEASE:
-		j.nextRead = b.leaseReads
-		b.leaseReads = j
+		b.leaseReads = j.shareBarrier(b.leaseReads, command.Key)
 	case kvv1.Consistency_CONSISTENCY_UNSPECIFIED, kvv1.Consistency_CONSISTENCY_LINEARIZABLE:
-		j.nextRead = b.linearizableReads
-		b.linearizableReads = j
+		b.linearizableReads = j.shareBarrier(b.linearizableReads, command.Key)
 	}
 }
 

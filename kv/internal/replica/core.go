@@ -36,15 +36,17 @@ type core struct {
 	lease         lease
 	failover      failover
 	recoveries    recoveries
-	leaseReads    []ReadWaiter // queued for serveLeaseReads
+	leaseReads    []pendingRead // queued for serveLeaseReads
 	sent          sentWatermark
 	appendMonitor appendMonitor
 	ackMonitor    ackMonitor
+	acked         ackedIndexes
 	handover      handover
 	tickCommits   [2]uint64 // the commit index as of the last two ticks, newest first
 
 	receivedSnapshots []*kv.View // passed to Raft since the last Ready
 	onDrained         func()     // set by Drain; called once nothing is in flight
+	spareDiskWaits    []uint64   // see attachDiskWait
 	lastRejectionLog  time.Time
 	counters          Counters
 	histograms        *Histograms
@@ -171,6 +173,7 @@ func (c *core) Step(m *raftpb.Message) {
 	c.recordHandover(m)
 	if m.GetType() == raftpb.MsgAppResp && m.GetTerm() == c.term {
 		c.ackMonitor.recordResponse(m)
+		c.recordDiskWait(m)
 	}
 	if isVoteResponse(m) && m.GetCommit() > c.committed {
 		c.commitHint = m
@@ -243,15 +246,15 @@ func (c *core) ReportSnapshot(id uint64, ok bool) {
 	}
 }
 
-// Read queues a linearizable read.
-func (c *core) Read(w ReadWaiter) {
-	c.reads.add(w)
+// Read queues a linearizable read. arrivedAt is relative to startTime.
+func (c *core) Read(w ReadWaiter, arrivedAt time.Duration) {
+	c.reads.add(pendingRead{waiter: w, arrivedAt: arrivedAt})
 	c.counters.Reads++
 }
 
-// Appended reports that a MsgStorageAppend is durable. It returns the messages that were waiting
-// for it and can now be sent to peers.
-func (c *core) Appended(m *raftpb.Message) (messages []*raftpb.Message) {
+// Appended reports that a MsgStorageAppend is durable, after it has waited for the WAL for diskWait.
+// It returns the messages that were waiting for it and can now be sent to peers.
+func (c *core) Appended(m *raftpb.Message, diskWait time.Duration) (messages []*raftpb.Message) {
 	if len(m.GetEntries()) > 0 {
 		c.appendMonitor.finish()
 	}
@@ -259,6 +262,7 @@ func (c *core) Appended(m *raftpb.Message) (messages []*raftpb.Message) {
 		c.pendingRestores--
 	}
 	for _, response := range m.GetResponses() {
+		c.attachDiskWait(response, diskWait)
 		if response.GetTo() != c.cfg.ID {
 			if response.GetType() == raftpb.MsgVote {
 				c.postponeRetry()
@@ -267,6 +271,7 @@ func (c *core) Appended(m *raftpb.Message) (messages []*raftpb.Message) {
 			messages = append(messages, response)
 			continue
 		}
+		c.recordDiskWait(response)
 		if err := c.rn.Step(response); err != nil {
 			c.counters.MessagesRejected++
 		}
@@ -359,8 +364,8 @@ func (c *core) failAll(eff *effects) {
 	c.rejectQueued(ErrStopped, eff)
 	c.abandonChange(ErrStopped, errChangeUnknown)
 	c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)
-	for _, w := range c.leaseReads {
-		c.reads.add(w)
+	for _, read := range c.leaseReads {
+		c.reads.add(read)
 	}
 	c.leaseReads = nil
 	c.reads.failAll(ErrStopped, eff)

@@ -212,7 +212,7 @@ func TestMinorityCannotDeposeTheLeader(t *testing.T) {
 // if a lease can rest on them, and only then.
 func TestFailoverWaitsForLeases(t *testing.T) {
 	leaseRead := func(env *testCluster) {
-		env.nodes[0].core.ReadUnderLease(new(readResult))
+		env.nodes[0].core.ReadUnderLease(new(readResult), 0)
 		env.nodes[0].runUntilIdle()
 		env.deliverAll()
 	}
@@ -222,7 +222,7 @@ func TestFailoverWaitsForLeases(t *testing.T) {
 		wantTicks int // the minimum, unless it is 0
 	}{
 		{name: "linearizable reads", before: func(env *testCluster) {
-			env.nodes[0].core.Read(new(readResult))
+			env.nodes[0].core.Read(new(readResult), 0)
 			env.settle()
 		}},
 		{name: "lease read", before: leaseRead, wantTicks: 10},
@@ -268,13 +268,13 @@ func TestLeaseRestsOnStatedPromises(t *testing.T) {
 		t.Run(fmt.Sprint(stated), func(t *testing.T) {
 			env := votingCluster(t, 3, 10, 1)
 			leader := env.nodes[0]
-			leader.core.ReadUnderLease(new(readResult))
+			leader.core.ReadUnderLease(new(readResult), 0)
 			for range 4 { // until that lease and its promises have expired
 				env.settle()
 			}
 
 			read := new(readResult)
-			leader.core.ReadUnderLease(read)
+			leader.core.ReadUnderLease(read, 0)
 			leader.runUntilIdle()
 			if !stated {
 				for _, m := range env.inFlight {

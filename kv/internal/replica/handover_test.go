@@ -394,7 +394,7 @@ func TestStepDown(t *testing.T) {
 		t.Helper()
 		env := formedCluster(t, 3)
 		former := env.nodes[0]
-		former.core.ReadUnderLease(former.newRead(0))
+		former.core.ReadUnderLease(former.newRead(0), 0)
 		env.settle()
 		require.True(t, former.core.leaseExpiry().After(former.time()))
 		env.partitioned = 3

@@ -8,13 +8,16 @@ import (
 	"raftlab/internal/metric"
 )
 
-// Histograms holds a replica's batch sizes and the latency of each stage of a write. Each field is
-// exported as a metric and documented by its usage tag.
+// Histograms holds a replica's batch sizes and the latency of each stage of a write or a get. Each
+// field is exported as a metric and documented by its usage tag.
 //
 // On the leader, the queue, commit, apply and respond stages record one sample per command and add
 // up to the total latency. The append stage is the part of commit spent on the leader's own log.
-// On a follower, the step and durable stages record one sample per entry. For a paced write, the
-// commit stage begins with its first chunk.
+// The disk and network stages divide the commit stage, unless the deciding acknowledgment does not
+// say how; see splitCommit. On a follower, the step and durable stages record one sample per entry.
+// For a paced write, the commit stage begins with its first chunk.
+//
+// In Writes, the part named commit is only the time that could not be divided.
 type Histograms struct {
 	CommandsPerEntry    metric.Histogram `histogram:"commands_per_entry" usage:"number of commands in a proposed entry"`
 	CommandsPerProposal metric.Histogram `histogram:"commands_per_proposal" usage:"number of commands in a MsgProp"`
@@ -24,16 +27,24 @@ type Histograms struct {
 	Queue   metric.Histogram `histogram:"stage_queue_nanos" usage:"leader: time from the arrival of a command until its entry is proposed"`
 	Append  metric.Histogram `histogram:"stage_append_nanos" usage:"leader: time from proposing an entry until it is in the local log (durably, with storage=wal)"`
 	Commit  metric.Histogram `histogram:"stage_commit_nanos" usage:"leader: time from proposing a command's entry until it is committed"`
+	Disk    metric.Histogram `histogram:"stage_disk_nanos" usage:"leader: the part of the commit stage in which the node that was needed last waited for its WAL"`
+	Network metric.Histogram `histogram:"stage_network_nanos" usage:"leader: the rest of the commit stage, which includes flow control, queues and the follower's CPU"`
 	Apply   metric.Histogram `histogram:"stage_apply_nanos" usage:"leader: time from committing a command's entry until the store has applied it"`
 	Respond metric.Histogram `histogram:"stage_respond_nanos" usage:"leader: time from applying a command until its response"`
 	Step    metric.Histogram `histogram:"stage_step_nanos" usage:"follower: time from the arrival of an entry until Raft has processed it"`
 	Durable metric.Histogram `histogram:"stage_durable_nanos" usage:"follower: time from Raft processing an entry until it is in the local log (durably, with storage=wal) and acknowledged"`
+	Confirm metric.Histogram `histogram:"stage_confirm_nanos" usage:"time from the arrival of a linearizable or lease get until leadership is confirmed"`
+	Catchup metric.Histogram `histogram:"stage_catchup_nanos" usage:"time from confirming leadership for a get until the store has applied its read index"`
 
 	Writes *metric.Histogram `histogram:"write_nanos" usage:"leader: write latency from the arrival of a command until its response; the sum of its stages"`
+	Reads  *metric.Histogram `histogram:"read_nanos" usage:"time from the arrival of a linearizable or lease get until the store may be read; the sum of its stages"`
 }
 
 func newHistograms() *Histograms {
-	return &Histograms{Writes: metric.NewBreakdown("queue", "commit", "apply", "respond")}
+	return &Histograms{
+		Writes: metric.NewBreakdown("queue", "disk", "network", "commit", "apply", "respond"),
+		Reads:  metric.NewBreakdown("confirm", "catchup"),
+	}
 }
 
 // Histograms returns the replica's histograms, which it keeps updating.
@@ -71,13 +82,27 @@ func (h *Histograms) recordAppend(timing appendTiming, finishedAt time.Duration,
 // recordWrites records the latency of an entry's writes after their waiters have been called. The
 // timestamps are relative to core.startTime.
 func (h *Histograms) recordWrites(p *pendingEntry, committedAt, appliedAt, respondedAt time.Duration) {
-	commit := int64(committedAt - p.proposedAt)
+	disk, network, unsplit := p.splitCommit(committedAt)
 	apply := int64(appliedAt - committedAt)
 	respond := int64(respondedAt - appliedAt)
 
+	if p.diskWait != unknownDiskWait {
+		h.Disk.RecordN(int64(disk), uint64(len(p.refs)))
+		h.Network.RecordN(int64(network), uint64(len(p.refs)))
+	}
 	h.Apply.RecordN(apply, uint64(len(p.refs)))
 	h.Respond.RecordN(respond, uint64(len(p.refs)))
 	for _, a := range p.arrivals {
-		h.Writes.RecordParts(a.writes, int64(p.proposedAt-a.at), commit, apply, respond)
+		h.Writes.RecordParts(a.writes, int64(p.proposedAt-a.at), int64(disk), int64(network), int64(unsplit), apply, respond)
 	}
+}
+
+// recordGets records the stages of gets that have passed their barrier together.
+func (h *Histograms) recordGets(gets uint64, confirm, catchup time.Duration) {
+	if gets == 0 {
+		return
+	}
+	h.Confirm.RecordN(int64(confirm), gets)
+	h.Catchup.RecordN(int64(catchup), gets)
+	h.Reads.RecordParts(gets, int64(confirm), int64(catchup))
 }

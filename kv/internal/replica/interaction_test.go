@@ -138,9 +138,9 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 		}
 		env.now = env.now.Add(passed)
 	case "read":
-		n.core.Read(printReadWaiter{node: n, label: "read"})
+		n.core.Read(printReadWaiter{node: n, label: "read"}, 0)
 	case "lease-read":
-		n.core.ReadUnderLease(printReadWaiter{node: n, label: "lease read"})
+		n.core.ReadUnderLease(printReadWaiter{node: n, label: "lease read"}, 0)
 	case "tick":
 		count = 1
 		d.MaybeScanArgs(env.t, "count", &count)
@@ -333,6 +333,8 @@ type printReadWaiter struct {
 func (w printReadWaiter) Ready(err error) {
 	w.node.env.printf("%d: %s: keys=%d err=%v\n", w.node.id, w.label, w.node.store.State().Keys, err)
 }
+
+func (printReadWaiter) Gets() uint64 { return 1 }
 
 // stabilize delivers messages in order until none are in flight. Messages that a node is delaying
 // are not sent until the clock advances.

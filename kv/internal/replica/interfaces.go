@@ -102,4 +102,7 @@ type ReadWaiter interface {
 	// Ready is called exactly once, possibly before Read returns, and must not block. If err is nil,
 	// the store contains every write that was acknowledged before the read started.
 	Ready(err error)
+	// Gets returns the number of gets that share the barrier, each of which is a sample in the
+	// histograms. It is not called after Ready.
+	Gets() uint64
 }

@@ -206,7 +206,9 @@ func (c *core) shouldRenewLease() bool {
 
 // ReadUnderLease queues a linearizable read on the leader. A leader that holds the lease serves it
 // without a ReadIndex round, and one that does not falls back to Read. Other nodes reject it.
-func (c *core) ReadUnderLease(w ReadWaiter) { c.leaseReads = append(c.leaseReads, w) }
+func (c *core) ReadUnderLease(w ReadWaiter, arrivedAt time.Duration) {
+	c.leaseReads = append(c.leaseReads, pendingRead{waiter: w, arrivedAt: arrivedAt})
+}
 
 // serveLeaseReads handles the queued lease reads.
 //
@@ -222,19 +224,14 @@ func (c *core) serveLeaseReads(eff *effects) {
 
 	switch {
 	case c.role != raft.StateLeader:
-		rejected := completedReads{waiters: slices.Clone(c.leaseReads), err: ErrNotLeader}
-		eff.completedReads = append(eff.completedReads, rejected)
+		eff.completeReads(c.leaseReads, ErrNotLeader)
 	case c.leaseExpiry().After(c.now):
 		c.counters.LeaseReads += n
-		reads := make([]pendingRead, n)
-		for i, w := range c.leaseReads {
-			reads[i] = pendingRead{waiter: w, since: c.reads.ticks}
-		}
-		c.reads.waitForIndex(c.committed, reads)
+		c.reads.waitForIndex(c.committed, slices.Clone(c.leaseReads), c.now.Sub(c.startTime))
 	default:
 		c.counters.LeaseFallbacks += n
-		for _, w := range c.leaseReads {
-			c.reads.add(w)
+		for _, read := range c.leaseReads {
+			c.reads.add(read)
 		}
 	}
 	resetSlice(&c.leaseReads)

@@ -239,7 +239,7 @@ func TestTransferRevokesLeaseForTheTerm(t *testing.T) {
 	leader := env.nodes[0]
 	read := func() (underLease bool) {
 		before := env.leaseReads()
-		leader.core.ReadUnderLease(new(readResult))
+		leader.core.ReadUnderLease(new(readResult), 0)
 		env.settle()
 		return env.leaseReads() > before
 	}
@@ -362,13 +362,13 @@ func (env *leaseCluster) step() {
 		n.propose(1)
 	case p < 9000:
 		if n = env.presumedLeader(); !env.leaseReadsPaused {
-			n.core.ReadUnderLease(n.newRead(env.maxRevisionSeen))
+			n.core.ReadUnderLease(n.newRead(env.maxRevisionSeen), 0)
 		}
 	case p < 9200:
 		n = env.presumedLeader()
-		n.core.Read(n.newRead(env.maxRevisionSeen))
+		n.core.Read(n.newRead(env.maxRevisionSeen), 0)
 	case p < 9300:
-		n.core.Read(n.newRead(env.maxRevisionSeen))
+		n.core.Read(n.newRead(env.maxRevisionSeen), 0)
 	case p < 9312:
 		env.partitioned = env.presumedLeader().id
 	case p < 9322:

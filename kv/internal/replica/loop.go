@@ -207,8 +207,8 @@ func (r *Replica) dispatch(work *coreWork) {
 	for _, task := range work.applied {
 		r.core.Applied(task)
 	}
-	for _, m := range work.durable {
-		if err := r.finishAppend(m); err != nil {
+	for _, durable := range work.durable {
+		if err := r.finishAppend(durable); err != nil {
 			r.fail(err)
 		}
 	}
@@ -223,11 +223,11 @@ func (r *Replica) dispatchRequests(work *coreWork) {
 	if len(work.writes) > 0 {
 		r.core.Enqueue(work.writes, work.firstWriteAt)
 	}
-	for _, w := range work.reads {
-		r.core.Read(w)
+	for _, read := range work.reads {
+		r.core.Read(read.waiter, read.arrivedAt)
 	}
-	for _, w := range work.leaseReads {
-		r.core.ReadUnderLease(w)
+	for _, read := range work.leaseReads {
+		r.core.ReadUnderLease(read.waiter, read.arrivedAt)
 	}
 }
 

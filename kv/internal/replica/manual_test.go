@@ -63,7 +63,7 @@ func (r *manualReplica) append() (m *raftpb.Message, snapshot *kv.View) {
 		snapshot = r.appends[0].snapshots[0]
 	}
 	r.appends = r.appends[1:]
-	require.NoError(r.t, r.finishAppend(m))
+	require.NoError(r.t, r.finishAppend(durableAppend{message: m}))
 	return m, snapshot
 }
 

@@ -159,7 +159,7 @@ func TestAllChunksCountAsReplication(t *testing.T) {
 	c.finish()
 	stages := c.first.core.histograms.Writes.Snapshot().PartMeans(0, 1)
 	assert.Zero(t, stages[0], "queue")
-	assert.Greater(t, stages[1], float64(50*time.Millisecond), "commit")
+	assert.Greater(t, stages[2], float64(50*time.Millisecond), "network")
 }
 
 // A large write has to wait for a lingering write of its stream, but other large writes don't.

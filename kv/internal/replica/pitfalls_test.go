@@ -202,7 +202,7 @@ func TestProposalRacingWithStepDown(t *testing.T) {
 func TestReadAttemptsUseUniqueContexts(t *testing.T) {
 	env := formedCluster(t, 3)
 	n := env.nodes[1]
-	n.core.Read(n.newRead(0))
+	n.core.Read(n.newRead(0), 0)
 	n.advance()
 	attempts := make(map[string]bool)
 	for tick := 0; len(attempts) < 3; tick++ {
@@ -227,7 +227,7 @@ func TestReadResponseFromBeforeRestart(t *testing.T) {
 	env := formedCluster(t, 3)
 	leader := env.nodes[0]
 	n := env.nodes[1]
-	n.core.Read(n.newRead(0))
+	n.core.Read(n.newRead(0), 0)
 	n.advance()
 	var response *raftpb.Message
 	for len(env.inFlight) > 0 {
@@ -249,7 +249,7 @@ func TestReadResponseFromBeforeRestart(t *testing.T) {
 	leader.runUntilIdle()
 	require.Len(t, env.acked, 1)
 	require.Equal(t, leader.id, n.core.leader)
-	n.core.Read(n.newRead(env.maxRevisionSeen))
+	n.core.Read(n.newRead(env.maxRevisionSeen), 0)
 	n.advance()
 	n.core.Step(response)
 	n.advance()

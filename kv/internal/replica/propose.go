@@ -39,6 +39,7 @@ type pendingEntry struct {
 	arrivals   []arrival     // the arrival times of those writes, run-length encoded
 	bytes      int           // size of the commands, as counted by admission control
 	proposedAt time.Duration // relative to core.startTime
+	diskWait   time.Duration // see recordDiskWait
 	chunk      sentChunk     // zero unless the entry is a chunk; only a write's last chunk has its waiter
 }
 

@@ -757,17 +757,19 @@ func (r *checkedRead) Ready(err error) {
 	env.maxRevisionSeen = max(env.maxRevisionSeen, s.Revision) // later reads must see this revision too
 }
 
+func (*checkedRead) Gets() uint64 { return 1 }
+
 // read requests either a ReadIndex read or a lease read, at random.
 func (n *testNode) read() {
 	r := n.newRead(n.env.maxRevisionSeen)
 	if n.env.rng.IntN(2) == 0 {
-		n.core.Read(r)
+		n.core.Read(r, 0)
 		return
 	}
 	if leader := n.env.leader(); leader > 0 && n.env.rng.IntN(4) == 0 {
 		r.node = n.env.nodes[leader-1] // otherwise use n, which may wrongly believe that it leads
 	}
-	r.node.core.ReadUnderLease(r)
+	r.node.core.ReadUnderLease(r, 0)
 	r.node.advance()
 }
 

@@ -65,15 +65,17 @@ type readRound struct {
 
 // pendingRead is a read that has not completed.
 type pendingRead struct {
-	waiter ReadWaiter
-	since  int // tick at which the read arrived
+	waiter    ReadWaiter
+	arrivedAt time.Duration // relative to core.startTime
+	since     int           // tick at which the read was queued for a round
 }
 
 // confirmedBatch is a group of reads that wait for the store to apply their read index.
 type confirmedBatch struct {
-	index uint64
-	since int // tick at which the index was confirmed
-	reads []pendingRead
+	index       uint64
+	since       int           // tick at which the index was confirmed
+	confirmedAt time.Duration // relative to core.startTime
+	reads       []pendingRead
 }
 
 func (q *readIndexQueue) init(cfg Config) {
@@ -87,8 +89,9 @@ func (q *readIndexQueue) init(cfg Config) {
 }
 
 // add queues a read for the next round.
-func (q *readIndexQueue) add(w ReadWaiter) {
-	q.waiting = append(q.waiting, pendingRead{waiter: w, since: q.ticks})
+func (q *readIndexQueue) add(read pendingRead) {
+	read.since = q.ticks
+	q.waiting = append(q.waiting, read)
 }
 
 // tick retries the rounds in flight, with exponential backoff, if they appear to be lost.
@@ -205,26 +208,32 @@ func (q *readIndexQueue) handleReadState(c *core, rs raft.ReadState) {
 	// The reads of earlier rounds, whose messages were lost, also arrived before this one started.
 	for _, confirmed := range q.rounds[:i+1] {
 		if len(confirmed.reads) > 0 {
-			q.waitForIndex(rs.Index, confirmed.reads)
+			q.waitForIndex(rs.Index, confirmed.reads, c.now.Sub(c.startTime))
 		}
 	}
 	q.rounds = slices.Delete(q.rounds, 0, i+1)
 }
 
 // waitForIndex arranges for reads to complete once index is applied.
-func (q *readIndexQueue) waitForIndex(index uint64, reads []pendingRead) {
+func (q *readIndexQueue) waitForIndex(index uint64, reads []pendingRead, confirmedAt time.Duration) {
 	i := len(q.confirmedBatches)
 	for i > 0 && q.confirmedBatches[i-1].index > index {
 		i--
 	}
-	q.confirmedBatches = slices.Insert(q.confirmedBatches, i, confirmedBatch{index: index, since: q.ticks, reads: reads})
+	batch := confirmedBatch{index: index, since: q.ticks, confirmedAt: confirmedAt, reads: reads}
+	q.confirmedBatches = slices.Insert(q.confirmedBatches, i, batch)
 }
 
 // completeApplied completes the reads whose index the store has applied.
 func (q *readIndexQueue) completeApplied(c *core, eff *effects) {
 	n := 0
 	for n < len(q.confirmedBatches) && q.confirmedBatches[n].index <= c.applied {
-		eff.completeReads(q.confirmedBatches[n].reads, nil)
+		batch := &q.confirmedBatches[n]
+		catchup := c.now.Sub(c.startTime) - batch.confirmedAt
+		for _, read := range batch.reads {
+			c.histograms.recordGets(read.waiter.Gets(), batch.confirmedAt-read.arrivedAt, catchup)
+		}
+		eff.completeReads(batch.reads, nil)
 		n++
 	}
 	q.confirmedBatches = q.confirmedBatches[n:]

@@ -25,13 +25,15 @@ func (r *readResult) Ready(err error) {
 	r.err = err
 }
 
+func (*readResult) Gets() uint64 { return 1 }
+
 // Reads succeed even if a round trip takes longer than the initial retry timeout.
 func TestReadsWithHighLatency(t *testing.T) {
 	env := formedCluster(t, 3)
 	const delay = 3 // one-way latency in ticks
 	w := new(readResult)
 	leader := env.nodes[env.leader()-1]
-	leader.core.Read(w)
+	leader.core.Read(w, 0)
 	var link [delay][]*raftpb.Message // link[i] holds the messages sent i ticks ago
 	for range 4 * leader.core.cfg.ElectionTicks {
 		for _, n := range env.nodes {
@@ -66,7 +68,7 @@ func TestReadOnALearnerWithoutItsLeader(t *testing.T) {
 	env.settle()
 	require.EqualValues(t, 1, learner.core.leader)
 	w := new(readResult)
-	learner.core.Read(w)
+	learner.core.Read(w, 0)
 	for range 10 * learner.core.cfg.ElectionTicks {
 		learner.core.Tick()
 		learner.runUntilIdle()
@@ -86,7 +88,7 @@ func TestReadResponseFromEarlierTerm(t *testing.T) {
 	n := env.nodes[1]
 	term := env.nodes[0].core.term
 	w := new(readResult)
-	n.core.Read(w)
+	n.core.Read(w, 0)
 	n.advance()
 	request := env.inFlight[len(env.inFlight)-1]
 	require.Equal(t, raftpb.MsgReadIndex, request.GetType())
@@ -122,7 +124,7 @@ func TestReadOnLaggingNode(t *testing.T) {
 	for _, want := range []error{ErrBehind, ErrStopped} {
 		n := formedCluster(t, 3).nodes[1]
 		w := new(readResult)
-		n.core.Read(w)
+		n.core.Read(w, 0)
 		n.advance()
 		request := n.env.inFlight[len(n.env.inFlight)-1]
 		n.core.Step(&raftpb.Message{
@@ -158,7 +160,7 @@ func TestReadAfterACrashOfTheOnlyVoter(t *testing.T) {
 	n.propose(1)
 	n.runUntilIdle()
 	n.restart()
-	n.core.Read(n.newRead(env.maxRevisionSeen))
+	n.core.Read(n.newRead(env.maxRevisionSeen), 0)
 	for len(env.pendingWaiters) > 0 && n.core.ticks < 100 {
 		n.core.Tick()
 		n.runUntilIdle()
@@ -172,7 +174,7 @@ func TestReadAfterACrashOfTheOnlyVoter(t *testing.T) {
 func (n *testNode) startRead() (*readResult, []*raftpb.Message) {
 	n.env.now = n.env.now.Add(2 * minRoundInterval)
 	w := new(readResult)
-	n.core.Read(w)
+	n.core.Read(w, 0)
 	n.runUntilIdle()
 	messages := n.env.inFlight
 	n.env.inFlight = nil
@@ -230,7 +232,7 @@ func TestRoundsArePaced(t *testing.T) {
 		env.deliverAll()
 
 		n.startRead()
-		n.core.Read(new(readResult))
+		n.core.Read(new(readResult), 0)
 		n.runUntilIdle()
 		require.Len(t, n.core.reads.rounds, 1)
 		require.Equal(t, want, n.core.WakeAt().Sub(env.now))

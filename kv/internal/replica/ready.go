@@ -16,6 +16,7 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 	}
 	if c.term != prevTerm {
 		c.ackMonitor = ackMonitor{}
+		c.acked = ackedIndexes{}
 	}
 	for _, rs := range rd.ReadStates {
 		c.reads.handleReadState(c, rs)

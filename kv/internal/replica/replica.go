@@ -34,8 +34,7 @@ type Replica struct {
 	wakeTimer      wakeTimer
 	delayedCommits delayedCommits
 	readHeartbeats readHeartbeats
-	receivedAt     time.Duration  // coreWork.receivedAt of the work that the core is handling
-	appendTimings  []appendTiming // one per append with entries that is in flight, oldest first
+	receivedAt     time.Duration // coreWork.receivedAt of the work that the core is handling
 
 	applyQueue *workQueue[[]*applyTask] // consumed by the apply goroutine
 	walQueue   *workQueue[walWork]      // consumed by the WAL goroutine
@@ -180,7 +179,8 @@ func (r *Replica) rejectOrRedirect(err error) error {
 // exactly once: when the store contains every write that was acknowledged before the call, or when
 // the read fails. Otherwise the error matches ErrOverloaded or ErrStopped.
 func (r *Replica) Read(w ReadWaiter) error {
-	return r.submitRead(func(work *coreWork) { work.reads = append(work.reads, w) })
+	read := pendingRead{waiter: w, arrivedAt: time.Since(r.core.startTime)}
+	return r.submitRead(func(work *coreWork) { work.reads = append(work.reads, read) })
 }
 
 // submitRead admits one read and passes it to the core.
@@ -212,11 +212,12 @@ func (r *Replica) canServeLeaseRead() bool {
 }
 
 // ReadUnderLease requests a linearizable read on the leader. If ready is true, the leader holds
-// the lease: the caller can read the store immediately, and w is not called. Otherwise it behaves
-// like Read, except that nodes other than the leader return ErrNotLeader.
+// the lease: the caller can read the store immediately, and w.Ready is not called. Otherwise it
+// behaves like Read, except that nodes other than the leader return ErrNotLeader.
 func (r *Replica) ReadUnderLease(w ReadWaiter) (ready bool, err error) {
 	if !r.stopping.Load() && r.canServeLeaseRead() {
 		r.leaseReads.Add(1)
+		r.core.histograms.recordGets(w.Gets(), 0, 0)
 		// An unconditional store would bounce the cache line between CPUs.
 		if !r.leaseRequested.Load() {
 			r.leaseRequested.Store(true)
@@ -226,7 +227,8 @@ func (r *Replica) ReadUnderLease(w ReadWaiter) (ready bool, err error) {
 	if r.Leader() != r.cfg.ID {
 		return false, ErrNotLeader
 	}
-	return false, r.submitRead(func(work *coreWork) { work.leaseReads = append(work.leaseReads, w) })
+	read := pendingRead{waiter: w, arrivedAt: time.Since(r.core.startTime)}
+	return false, r.submitRead(func(work *coreWork) { work.leaseReads = append(work.leaseReads, read) })
 }
 
 // admit counts a request against the admission limits, or returns ErrOverloaded. A single request

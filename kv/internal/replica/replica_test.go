@@ -161,6 +161,8 @@ type waiterResult struct {
 func (w chanWaiter) Done(_ int, r kv.Result, err error) { w <- waiterResult{result: r, err: err} }
 func (w chanWaiter) Ready(err error)                    { w <- waiterResult{err: err} }
 
+func (chanWaiter) Gets() uint64 { return 1 }
+
 // newPut returns a put with its size set, so that it can also be passed directly to core.Enqueue.
 func newPut(key string, value []byte, w Waiter) Write {
 	command := kv.Command{Kind: kv.KindPut, Key: []byte(key), Value: value}
@@ -227,6 +229,8 @@ func TestPanicOnFastPathStopsReplica(t *testing.T) {
 type panickingWaiter struct{}
 
 func (panickingWaiter) Ready(error) { panic("broken") }
+
+func (panickingWaiter) Gets() uint64 { return 1 }
 
 // A leader that is out of memory rejects commands that add data. Followers that are out of memory
 // still accept the leader's entries.

@@ -14,19 +14,17 @@ import (
 // Otherwise the WAL goroutine first saves the snapshot, if there is one, and writes the append, so
 // that nothing is acknowledged before it is durable (pitfall 7).
 func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
-	if len(m.GetEntries()) > 0 {
-		timing := appendTiming{issuedAt: r.core.now.Sub(r.core.startTime)}
-		if r.core.role != raft.StateLeader {
-			timing.receivedAt = r.receivedAt
-		}
-		r.appendTimings = append(r.appendTimings, timing)
+	timing := appendTiming{issuedAt: r.core.now.Sub(r.core.startTime)}
+	if r.core.role != raft.StateLeader {
+		timing.receivedAt = r.receivedAt
 	}
 
 	if r.cfg.WAL == nil {
-		return r.finishAppend(m)
+		return r.finishAppend(durableAppend{message: m, timing: timing})
 	}
 	r.walQueue.enqueue(func(work *walWork) {
 		work.appends = append(work.appends, m)
+		work.timings = append(work.timings, timing)
 		if snapshot != nil {
 			work.snapshots = append(work.snapshots, snapshot)
 		}
@@ -34,9 +32,19 @@ func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
 	return nil
 }
 
+// durableAppend is a MsgStorageAppend that no longer waits for the WAL.
+type durableAppend struct {
+	message *raftpb.Message
+	timing  appendTiming
+	// diskWait is the time until the WAL had written it, including the wait for earlier writes. It is
+	// 0 without a WAL.
+	diskWait time.Duration
+}
+
 // finishAppend adds a durable append to the in-memory log and sends the messages that were waiting
 // for it.
-func (r *Replica) finishAppend(m *raftpb.Message) error {
+func (r *Replica) finishAppend(durable durableAppend) error {
+	m := durable.message
 	if snap := m.GetSnapshot(); !raft.IsEmptySnap(snap) {
 		r.log.Restore(snap.GetMetadata())
 	}
@@ -49,10 +57,9 @@ func (r *Replica) finishAppend(m *raftpb.Message) error {
 	}
 
 	if n := len(m.GetEntries()); n > 0 {
-		r.core.histograms.recordAppend(r.appendTimings[0], time.Since(r.core.startTime), n)
-		r.appendTimings = r.appendTimings[1:]
+		r.core.histograms.recordAppend(durable.timing, time.Since(r.core.startTime), n)
 	}
-	r.send(r.core.Appended(m))
+	r.send(r.core.Appended(m, durable.diskWait))
 	return nil
 }
 
@@ -70,20 +77,26 @@ func (r *Replica) runWAL() {
 		if len(work.appends) == 0 || r.failed.Load() {
 			continue
 		}
-		if err := r.writeWAL(work.appends); err != nil {
+		if err := r.writeWAL(work.appends, work.timings); err != nil {
 			r.fail(err)
 		}
 	}
 }
 
 // writeWAL makes a batch of appends durable and reports them to the core.
-func (r *Replica) writeWAL(appends []*raftpb.Message) error {
+func (r *Replica) writeWAL(appends []*raftpb.Message, timings []appendTiming) error {
 	if err := r.cfg.WAL.Write(appends); err != nil {
 		return fmt.Errorf("writing to the WAL: %w", err)
 	}
 
 	uncontended := len(appends) == 1
-	r.runOrEnqueue(uncontended, func(work *coreWork) { work.durable = append(work.durable, appends...) })
+	writtenAt := time.Since(r.core.startTime)
+	r.runOrEnqueue(uncontended, func(work *coreWork) {
+		for i, m := range appends {
+			durable := durableAppend{message: m, timing: timings[i], diskWait: writtenAt - timings[i].issuedAt}
+			work.durable = append(work.durable, durable)
+		}
+	})
 
 	var written int64
 	for _, m := range appends {

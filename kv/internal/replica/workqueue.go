@@ -85,10 +85,10 @@ type coreWork struct {
 	receivedAt   time.Duration
 	writes       []Write
 	firstWriteAt time.Time // when the first of the writes arrived
-	reads        []ReadWaiter
-	leaseReads   []ReadWaiter
-	applied      []*applyTask      // tasks that the apply goroutine has finished
-	durable      []*raftpb.Message // appends that the WAL goroutine has written
+	reads        []pendingRead
+	leaseReads   []pendingRead
+	applied      []*applyTask    // tasks that the apply goroutine has finished
+	durable      []durableAppend // appends that the WAL goroutine has written
 	calls        []func(*core)
 }
 
@@ -106,10 +106,12 @@ func (w *coreWork) reset() {
 // walWork is a batch of work for the WAL goroutine.
 type walWork struct {
 	appends   []*raftpb.Message // of type MsgStorageAppend
+	timings   []appendTiming    // parallel to appends
 	snapshots []*kv.View        // the contents of the snapshots that these appends refer to
 }
 
 func (w *walWork) reset() {
 	resetSlice(&w.appends)
+	resetSlice(&w.timings)
 	resetSlice(&w.snapshots)
 }
