@@ -125,6 +125,16 @@ func (s *Store) stateLocked() State {
 // for an entry that is being applied.
 func (s *Store) Size() int64 { return s.size.Load() }
 
+// IsBusy reports whether [Store.Apply] would have to wait for another goroutine right now. It does
+// not block, and the result may be out of date at once.
+func (s *Store) IsBusy() bool {
+	if !s.mu.TryLock() {
+		return true
+	}
+	s.mu.Unlock()
+	return false
+}
+
 // Get returns the item for key, the state of the store at the moment of the read, and whether the
 // key exists. The caller may retain the item's slices but must not modify them.
 //

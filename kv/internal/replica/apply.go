@@ -12,7 +12,8 @@ import (
 const maxInlineApplyBytes = 4 << 10
 
 // canApplyInline reports whether tasks can skip the apply queue. That requires an uncontended node
-// and a single task with a few small entries that directly follow the last applied one.
+// and a single task with a few small entries that directly follow the last applied one. The store
+// must be idle, because Raft would stand still while it waited for the store's lock.
 func (r *Replica) canApplyInline(tasks []*applyTask) bool {
 	if !r.isUncontended() || len(tasks) != 1 {
 		return false
@@ -25,7 +26,7 @@ func (r *Replica) canApplyInline(tasks []*applyTask) bool {
 	for _, e := range entries {
 		size += maxEntryOverhead + len(e.GetData())
 	}
-	return size <= maxInlineApplyBytes
+	return size <= maxInlineApplyBytes && !r.store.IsBusy()
 }
 
 // applyInline applies entries on the goroutine that holds coreLock. The apply goroutine must have
