@@ -106,6 +106,8 @@ func TestStages(t *testing.T) {
 			assert.Zero(t, sampleCount(after["stage_step_nanos"]), "entries that the leader received")
 			assert.Zero(t, sampleCount(after["stage_durable_nanos"]), "entries that the leader received")
 			checkBreakdown(ctx, t, members[0], "write_nanos", "queue", "disk", "network", "commit", "apply", "respond")
+			kvtest.Exchange(t, requests, op(1001, opGet, "k", ""), op(1002, opGet, "k", ""), op(1003, opGet, "k", ""))
+			checkBreakdown(ctx, t, members[0], "read_nanos", "confirm", "catchup")
 			reported := map[string]uint64{}
 			for _, d := range members[0].fetchStatus(ctx, t).GetDistributions() {
 				reported[d.GetName()] = d.GetCount()
@@ -116,6 +118,8 @@ func TestStages(t *testing.T) {
 				assert.NotEmpty(t, d.GetDescription(), "%v", d)
 			}
 			assert.EqualValues(t, commands, reported["stage_commit_nanos"])
+			assert.EqualValues(t, commands, reported["stage_disk_nanos"])
+			assert.EqualValues(t, 3, reported["stage_confirm_nanos"], "gets that shared a barrier")
 			assert.Equal(t, committed, reported["commands_per_entry"])
 			assert.Zero(t, reported["stage_step_nanos"])
 		})
