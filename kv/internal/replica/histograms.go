@@ -93,7 +93,8 @@ func (h *Histograms) recordWrites(p *pendingEntry, committedAt, appliedAt, respo
 	h.Apply.RecordN(apply, uint64(len(p.refs)))
 	h.Respond.RecordN(respond, uint64(len(p.refs)))
 	for _, a := range p.arrivals {
-		h.Writes.RecordParts(a.writes, int64(p.proposedAt-a.at), int64(disk), int64(network), int64(unsplit), apply, respond)
+		queue := int64(p.proposedAt - a.at)
+		h.Writes.RecordParts(a.writes, queue, int64(disk), int64(network), int64(unsplit), apply, respond)
 	}
 }
 
