@@ -108,6 +108,24 @@ func checkCatchUp(metricKey string, m *experiment.Matrix) error {
 	return cli.Usagef(`metric catch-up requires a node that joins or returns; use --set events="join at 100ms"`)
 }
 
+// checkProcesses rejects a metric of a node's process unless each trial starts a process for each node.
+func checkProcesses(metricKey string, m *experiment.Matrix) error {
+	if metricKey != results.MetricPeakMemory && metricKey != results.MetricLeaderCPU {
+		return nil
+	}
+	name := results.MetricByKey(metricKey).FlagValue()
+	for _, v := range m.Variants {
+		switch s := &v.Settings; {
+		case s.Cluster.Topology == cluster.External:
+			return cli.Usagef("metric %s requires servers that raftbench starts; remove --endpoints", name)
+		case s.InProcess():
+			return cli.Usagef("metric %s requires a process for each node, but with topology=%s they share that of "+
+				"the load generator; use --topology %s", name, s.Cluster.Topology, cluster.Processes)
+		}
+	}
+	return nil
+}
+
 // checkSustain rejects a sustained check of an experiment with events.
 func checkSustain(e *experiment.Experiment, m *experiment.Matrix) error {
 	if e.Measure.Sustain == 0 || !m.HasEvents() {

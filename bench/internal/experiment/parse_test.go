@@ -53,8 +53,8 @@ func TestParseErrors(t *testing.T) {
 			"measure, other-stores"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, sustain, interval, " +
 			"profile-duration, profile-variants"
-		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, memory/data, " +
-			"fsyncs/op, or a percentile of one operation type, such as put-p99 or small-p99"
+		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, leader-cpu, " +
+			"fsyncs/op, memory, or a percentile of one operation type, such as put-p99 or small-p99"
 	)
 	for name, tt := range map[string]struct{ source, want string }{
 		"empty":          {source: "", want: "the experiment is empty"},

@@ -68,7 +68,6 @@ func TestLostSubject(t *testing.T) {
 		"tls tls=off":             "every variant has tls=off;",
 		"reads op=put":            "read has no effect without op=get",
 		"topology target=mystore": "only topology=processes is feasible, because target=mystore requires",
-		"memory target=mystore":   "requires servers that report their live heap",
 	} {
 		args := strings.Fields(line)
 		_, err := expandWith(t, args[0], args[1:]...)

@@ -19,7 +19,7 @@ func ParseMetric(name string) (key string, err error) {
 	known := []string{results.MetricAuto}
 	for _, m := range results.Metrics {
 		if m.CanBePrimary {
-			known = append(known, m.Name, m.Key)
+			known = append(known, m.FlagValue(), m.Key)
 		}
 	}
 	return "", fmt.Errorf("%w%s", err, cli.DidYouMean(name, known))

@@ -100,7 +100,7 @@ func (p *Planner) nodeMemory(b *Batch, s *experiment.Settings) setting.Size {
 // nodes.
 func (p *Planner) CanInterleave() bool {
 	e := p.experiment
-	if e.Measure.Slices == experiment.NoSlices || e.Metric == results.MetricMemoryRatio || p.matrix.HasEvents() {
+	if e.Measure.Slices == experiment.NoSlices || e.Metric == results.MetricPeakMemory || p.matrix.HasEvents() {
 		return false
 	}
 	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {
@@ -192,5 +192,5 @@ func (p *Planner) needsPreload(s *experiment.Settings) bool {
 // hasExplicitKeys reports whether the user or a YCSB workload has determined the number of keys, or
 // whether the memory that they take is the result.
 func (p *Planner) hasExplicitKeys(s *experiment.Settings) bool {
-	return p.experiment.IsExplicit("keys") || s.HasWorkload() || p.experiment.Metric == results.MetricMemoryRatio
+	return p.experiment.IsExplicit("keys") || s.HasWorkload() || p.experiment.Metric == results.MetricPeakMemory
 }

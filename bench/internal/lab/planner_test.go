@@ -40,7 +40,7 @@ func TestCanInterleave(t *testing.T) {
 		"vary: {topology: [processes, in-process]}":                          false,
 		"fixed: {topology: processes, rate: 100}":                            false,
 		"fixed: {topology: processes, events: kill leader at 1s}":            false,
-		"fixed: {topology: processes}\nmetric: " + results.MetricMemoryRatio: false,
+		"fixed: {topology: processes}\nmetric: " + results.MetricPeakMemory: false,
 
 		"fixed: {topology: processes, link-delay: 1ms}":                       true,
 		"fixed: {topology: processes, grpc-window@3: 64KiB}":                  true,

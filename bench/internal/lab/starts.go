@@ -83,7 +83,7 @@ func (p *Planner) reusableVariants(b *Batch) []string {
 	next := b.Upcoming[0]
 	stores := storeJobs(next)
 	// The peak memory of a process includes its earlier trials.
-	measuresMemory := p.experiment.Metric == results.MetricMemoryRatio || p.experiment.Metric == results.MetricPeakMemory
+	measuresMemory := p.experiment.Metric == results.MetricPeakMemory
 	// The next trial would inherit the work that a store has deferred.
 	defersWork := slices.ContainsFunc(b.Jobs, func(j Job) bool {
 		return p.calibrationOf(j.Variant, b.Policy).slowdown() != nil

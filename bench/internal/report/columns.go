@@ -76,6 +76,7 @@ func shownColumns(r *Report) []column {
 	primary := PrimaryMetric(r)
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""
+	columns[0].HideInterval = columns[0].HideInterval && primary != results.MetricLeaderCPU
 
 	explanatory := explanatoryColumns(r, primary)
 	hasLimits := slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {

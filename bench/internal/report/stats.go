@@ -48,7 +48,7 @@ func MetricStat(r *Report, v *analysis.VariantSummary, metric string) doc.Stat {
 		return doc.Stat{}
 	}
 	stat := doc.Stat{Name: phrase.Capitalize(c.Quantity), Value: cell.Text, Subject: r.titleOf(v)}
-	if phrase.IsRate(&c.Metric) || c.Unit == results.UnitRatio {
+	if phrase.IsRate(&c.Metric) {
 		stat.Unit = c.Name
 	}
 	if cell.Range != "" {

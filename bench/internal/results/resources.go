@@ -63,26 +63,16 @@ func usagePerOp(usage func(Process) uint64) func(*Trial) (float64, bool) {
 	}
 }
 
-// peakRSS returns the highest peak RSS of any node.
+// peakRSS returns the highest peak RSS of any node. It is unknown for nodes that share the process of
+// the load generator, whose peak may be that of an earlier trial.
 func peakRSS(t *Trial) (float64, bool) {
 	var peak uint64
 	for name, p := range t.Processes {
-		if name != ProcessGenerator {
+		if name != ProcessGenerator && name != ProcessShared {
 			peak = max(peak, p.RSSBytes)
 		}
 	}
-	return float64(peak), peak > 0
-}
-
-// memoryRatio returns the highest ratio of peak RSS to live heap of any node.
-func memoryRatio(t *Trial) (float64, bool) {
-	ratio := 0.0
-	for name, p := range t.Processes {
-		if name != ProcessGenerator && p.HeapBytes > 0 {
-			ratio = max(ratio, float64(p.RSSBytes)/float64(p.HeapBytes))
-		}
-	}
-	return ratio, ratio > 0 && t.hasCompleteUsage()
+	return float64(peak), peak > 0 && t.hasCompleteUsage()
 }
 
 // hasCompleteUsage reports whether the resource usage of every process is known. A trial that lists

@@ -31,14 +31,22 @@ func TestResourceMetrics(t *testing.T) {
 			cpuKnown:  true,
 		},
 		{
-			name: "the node with the highest memory ratio counts",
+			name: "the node with the highest peak RSS counts",
 			processes: map[string]Process{
 				"node1":          {RSSBytes: 300, HeapBytes: 200},
 				"node2":          {RSSBytes: 500, HeapBytes: 200},
 				ProcessGenerator: {RSSBytes: 900, HeapBytes: 100},
 			},
-			want:     map[string]float64{MetricMemoryRatio: 2.5},
+			want:     map[string]float64{MetricPeakMemory: 500},
 			cpuKnown: true,
+		},
+		{
+			name:      "the peak of a shared process may be that of an earlier trial",
+			processes: map[string]Process{ProcessShared: {RSSBytes: 900}},
+		},
+		{
+			name:      "the peak of a restarted node is unknown",
+			processes: map[string]Process{"node1": {RSSBytes: 300}, "node2": {Unavailable: true}},
 		},
 		{
 			name:      "a node is unavailable",
@@ -57,7 +65,7 @@ func TestResourceMetrics(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			trial := &Trial{Operations: 100, Counters: tt.counters, Processes: tt.processes}
 			got := map[string]float64{}
-			for _, key := range []string{"wire-B/op", "fsyncs/op", "B/op", "allocs/op", MetricMemoryRatio} {
+			for _, key := range []string{"wire-B/op", "fsyncs/op", "B/op", "allocs/op", MetricPeakMemory} {
 				if value, known := MetricByKey(key).Value(trial); known {
 					got[key] = value
 				}

@@ -105,14 +105,10 @@ func ConcludeInconclusive(r *report.Report, result *analysis.Result, comparisons
 func concludeSingleVariant(r *report.Report, result *analysis.Result) string {
 	m := results.MetricByKey(result.Metric)
 	value := phrase.Estimate(m, r.Variant(result.Best).Metrics[result.Metric])
-	name := m.Quantity
-	switch {
-	case phrase.IsRate(m):
+	if phrase.IsRate(m) {
 		value += " " + m.Name
-	case m.Unit == results.UnitRatio: // the value has no unit, so the name must say what is divided
-		name = m.Name
 	}
-	return fmt.Sprintf("Measured %s: %s.", name, value)
+	return fmt.Sprintf("Measured %s: %s.", m.Quantity, value)
 }
 
 func concludeUseBest(r *report.Report, result *analysis.Result) string {

@@ -12,15 +12,6 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-func TestSingleRatioNamesItsMetric(t *testing.T) {
-	r := &report.Report{Summary: analysis.Summary{Variants: []analysis.VariantSummary{{
-		Variant: results.Variant{ID: "v01"},
-		Metrics: map[string]stats.Estimate{results.MetricMemoryRatio: {Center: 1.4, N: 4}},
-	}}}}
-	result := analysis.Result{Kind: analysis.SingleVariant, Metric: results.MetricMemoryRatio, Best: "v01"}
-	assert.Equal(t, "Measured memory/data: 1.4.", Conclude(r, &result))
-}
-
 // A result without conditions of its own gets a label if other results have conditions.
 func TestDefaultConditions(t *testing.T) {
 	r := &report.Report{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
