@@ -114,7 +114,7 @@ func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*result
 	s.Trials++
 	s.Samples += t.Operations
 	s.countOperations(t)
-	s.censoredMetrics = append(s.censoredMetrics, t.CensoredMetrics...)
+	s.Overloaded = s.Overloaded || t.Overloaded
 	if doubt := t.FollowerDoubt(); doubt != nil {
 		s.followerWarnings = append(s.followerWarnings, *doubt)
 	}
@@ -131,6 +131,9 @@ func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*result
 	for _, m := range metrics {
 		if value, ok := m.Value(t); ok {
 			s.values.set(m.Key, t.Repetition, value)
+		}
+		if t.Censored(m.Key) {
+			s.censoredMetrics = append(s.censoredMetrics, m.Key)
 		}
 	}
 	s.addHalves(t)
@@ -167,7 +170,11 @@ func (s *Samples) Values(metric string) []float64 { return s.values[metric] }
 func (s *Samples) Estimate(metric string) stats.Estimate {
 	m := results.MetricByKey(metric)
 	if trials := s.latencies[m.Operation()]; m.Quantile > 0 && s.Variant.Rate() > 0 && len(trials) > 0 {
-		return pooledPercentile(trials, m.Quantile)
+		e := pooledPercentile(trials, m.Quantile)
+		if s.IsCensored(metric) && !IsFailedLatency(metric, e.Center) {
+			return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
+		}
+		return e
 	}
 	// Means add up to the whole write; medians do not.
 	if strings.HasPrefix(metric, writePrefix) || metric == metricWriteLatency {

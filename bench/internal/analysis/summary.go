@@ -64,6 +64,8 @@ type VariantSummary struct {
 	Trials int `json:"trials"`
 	// Failed reports whether the run gave up on the variant; see [results.Run.FailedVariants].
 	Failed bool `json:"failed"`
+	// Overloaded reports whether any valid trial was; see [results.Trial.Overloaded].
+	Overloaded bool `json:"overloaded,omitempty"`
 	// Limit is set if the variant failed because the load exceeds its message-size limit.
 	Limit *results.Limit `json:"limit,omitempty"`
 	// Error is the reason for the failure, or else the first problem that any trial recorded.
@@ -91,6 +93,23 @@ type VariantSummary struct {
 
 // Worked reports whether the variant has at least one valid trial and was not given up on.
 func (v *VariantSummary) Worked() bool { return !v.Failed && v.Trials > 0 }
+
+// StatusOK is the [VariantSummary.Status] of a variant whose metrics need no qualification.
+const StatusOK = "ok"
+
+// Status returns [StatusOK], "overloaded", "failed", or "unmeasured" for a variant that has no valid
+// trial although it has not failed.
+func (v *VariantSummary) Status() string {
+	switch {
+	case v.Failed:
+		return "failed"
+	case v.Trials == 0:
+		return "unmeasured"
+	case v.Overloaded:
+		return "overloaded"
+	}
+	return StatusOK
+}
 
 // Keys of the CPU utilization in [VariantSummary.Metrics], as a fraction of all cores.
 const (

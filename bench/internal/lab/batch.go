@@ -105,6 +105,9 @@ type Policy struct {
 	ToleratesLag bool
 	// DropsWarmupBacklog is as in [load.Config]. It does not apply to sustained trials.
 	DropsWarmupBacklog bool
+	// MeasuresOverload makes an open loop that cannot keep up end soon after its window, as a valid trial
+	// that is marked as [results.Trial.Overloaded]. Otherwise such a trial fails.
+	MeasuresOverload bool
 	// KeepsInterrupted evaluates the part of a whole window that precedes the cancellation of the run,
 	// unless the load generator is a remote one.
 	KeepsInterrupted bool

@@ -36,10 +36,10 @@ func newTestTrial(p *Planner, variant, repetition int) *trial {
 // Trials run one at a time if their nodes cannot be suspended or if they need the whole machine.
 func TestCanInterleave(t *testing.T) {
 	for source, want := range map[string]bool{
-		"fixed: {topology: processes}":                                       true,
-		"vary: {topology: [processes, in-process]}":                          false,
-		"fixed: {topology: processes, rate: 100}":                            false,
-		"fixed: {topology: processes, events: kill leader at 1s}":            false,
+		"fixed: {topology: processes}":                                      true,
+		"vary: {topology: [processes, in-process]}":                         false,
+		"fixed: {topology: processes, rate: 100}":                           false,
+		"fixed: {topology: processes, events: kill leader at 1s}":           false,
 		"fixed: {topology: processes}\nmetric: " + results.MetricPeakMemory: false,
 
 		"fixed: {topology: processes, link-delay: 1ms}":                       true,

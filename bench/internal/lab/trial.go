@@ -30,6 +30,10 @@ const (
 	// backlogTimeout replaces drainTimeout if an open loop is behind its schedule. A target that
 	// cannot sustain the rate will not catch up, however long the trial waits.
 	backlogTimeout = 2 * time.Second
+	// With Policy.MeasuresOverload, a load is overloaded if it ends behind its schedule by its window
+	// divided by overloadDivisor, but by at least minOverloadDelay, which a brief stall does not reach.
+	overloadDivisor  = 20
+	minOverloadDelay = 100 * time.Millisecond
 )
 
 // trial is a trial in progress: its result, its servers and its load generator.

@@ -101,6 +101,9 @@ type Config struct {
 	// BacklogTimeout shortens DrainTimeout for an open loop that has not yet sent all operations
 	// that were due in the window. The default is DrainTimeout.
 	BacklogTimeout time.Duration
+	// DropsBacklog makes an open loop stop sending at BacklogTimeout, and wait for the operations in
+	// flight as usual. Those that it has not sent are the [Recording.Backlog], and have not failed.
+	DropsBacklog bool `json:",omitempty"`
 	// RecoveryTimeout limits the wait for a target that is down when the window ends; 0 disables
 	// that wait. One client keeps sending until an operation of each class is acknowledged, and
 	// DrainTimeout and BacklogTimeout start then. Only Run uses it.

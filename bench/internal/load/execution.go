@@ -123,7 +123,7 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 		drainStart = e.now()
 		e.recovered.Store(ctx.Err() == nil)
 	}
-	if e.pacer != nil {
+	if e.pacer != nil && !e.cfg.DropsBacklog {
 		backlogDeadline := drainStart + min(e.cfg.BacklogTimeout, e.cfg.DrainTimeout)
 		if e.sleepUntil(ctx, backlogDeadline, nil) && e.pacer.isBehind(e.windowEnd) {
 			return true
@@ -205,6 +205,9 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		op, ready, due := e.nextOperation(work)
 		needsFirstSample := e.atLeastOne && lastEnd == 0
 		if due >= e.windowEnd && !needsFirstSample {
+			return
+		}
+		if e.cfg.DropsBacklog && ready >= e.windowEnd+e.cfg.BacklogTimeout {
 			return
 		}
 		start := ready

@@ -167,7 +167,7 @@ func (p *Pool) Recording() *Recording {
 	if p.pacer != nil {
 		finished := r.counts.operations + r.counts.totalErrors()
 		r.Unfinished = p.due - min(p.due, finished)
-		if p.recovered.Load() {
+		if p.recovered.Load() || p.cfg.DropsBacklog {
 			r.Backlog = r.Unfinished
 			for class := range numClasses {
 				r.Backlog -= min(r.Backlog, p.abandoned[class].Load())

@@ -53,7 +53,7 @@ type Recording struct {
 	Unfinished uint64
 	// Backlog is the number of operations of an open loop that were waiting for a free client at the end
 	// of the window, and that the drain was too short for, although the target was serving. They have not
-	// failed. It is 0 without Config.RecoveryTimeout.
+	// failed. It is 0 without Config.RecoveryTimeout or Config.DropsBacklog.
 	Backlog uint64
 	// FailedByClass breaks the sum of Errors and Unfinished down by Class.
 	FailedByClass [numClasses]uint64
@@ -159,6 +159,14 @@ func (r *Recording) Window() time.Duration { return r.End.Sub(r.Start) }
 // overloaded open loop therefore reports the throughput of the target, not the offered load.
 func (r *Recording) OpsPerSecond() float64 {
 	return float64(r.Operations) / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
+}
+
+// IsOverloaded reports whether an open loop was more than Config.BacklogTimeout behind its schedule
+// at the end of the window, or was told to slow down. The queue may be in front of the clients or,
+// if there are enough of them, in the target.
+func (r *Recording) IsOverloaded() bool {
+	unqueued := time.Duration(r.ResponseAll().ValueAtPercentile(1))
+	return r.Config.isOpenLoop() && (r.Backlog > 0 || r.BackedOff || r.DrainTime-unqueued > r.Config.BacklogTimeout)
 }
 
 // merge returns a new histogram with the sum of the given classes.

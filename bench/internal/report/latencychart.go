@@ -33,7 +33,7 @@ func latencySection(r *Report) doc.Section {
 // leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
 // of the primary metric comes first.
 func leadingCharts(r *Report) []*chart.Chart {
-	charts := []*chart.Chart{percentileChart(r), histogramChart(r), saturationChart(r)}
+	charts := []*chart.Chart{percentileChart(r), histogramChart(r), SaturationChart(r, results.MetricP99)}
 	if main := r.Findings.Chart; main != nil {
 		charts = []*chart.Chart{main, charts[2], charts[0], charts[1]}
 	}

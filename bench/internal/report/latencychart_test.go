@@ -152,7 +152,7 @@ func TestSaturationChart(t *testing.T) {
 	r := newReport(b.Run)
 	r.Variant("v01").Metrics[results.MetricThroughput] = stats.Estimate{Center: 41e3, Lo: 30e3, Hi: 75e3, N: 4}
 
-	c := saturationChart(r)
+	c := SaturationChart(r, results.MetricP99)
 	require.NotNil(t, c)
 	assert.Regexp(t, `^Going from clients=16 to 256 takes throughput from \S+ ops/s to 41k ops/s and p99`, c.Takeaway)
 	points := chart.Points(c.Series)
@@ -164,11 +164,11 @@ func TestSaturationChart(t *testing.T) {
 	assert.GreaterOrEqual(t, c.X.At(1), 75e3)
 	assert.Contains(t, histogramChart(r).Title, "16 clients", "the histogram is that of the saturated cluster")
 
-	assert.Nil(t, saturationChart(chunkSizeReport()), "the load does not vary")
+	assert.Nil(t, SaturationChart(chunkSizeReport(), results.MetricP99), "the load does not vary")
 	for i := range r.Run.Trials {
 		r.Run.Trials[i].Kind = results.TrialSearch
 	}
-	assert.Nil(t, saturationChart(r), "a search chooses its own rates")
+	assert.Nil(t, SaturationChart(r, results.MetricP99), "a search chooses its own rates")
 }
 
 func TestStageChart(t *testing.T) {

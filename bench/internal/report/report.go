@@ -1,5 +1,5 @@
 // Package report presents one recorded run: as a [doc.Document] for the terminal, Markdown and HTML,
-// or as JSON.
+// or as JSON or CSV.
 //
 //	r, err := all.Load("profiles/2026-01-31-quick-1f0c", targets)
 //	...

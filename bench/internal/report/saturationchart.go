@@ -37,7 +37,12 @@ func (l loadLine) saturationPoint() *analysis.VariantSummary {
 // loadLines groups the variants by all settings but one, and returns the longest lines first.
 func loadLines(r *Report, setting string) []loadLine {
 	others := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return axis == setting })
-	load := func(v *analysis.VariantSummary) float64 { return analysis.LoadValue(v.Variant.Config[setting]) }
+	load := func(v *analysis.VariantSummary) float64 {
+		if setting == "rate" {
+			return v.Variant.Rate()
+		}
+		return analysis.LoadValue(v.Variant.Config[setting])
+	}
 	var lines []loadLine
 	for _, v := range WorkingVariants(r) {
 		p99 := v.Metrics[results.MetricP99].Center
@@ -59,10 +64,10 @@ func loadLines(r *Report, setting string) []loadLine {
 	return lines
 }
 
-// saturationChart plots p99 latency against throughput as the offered rate or the number of clients
-// increases. It returns nil unless some variants differ only in one of these. It needs measured trials:
-// those of a search have no throughput of their own, only the rates that were tried.
-func saturationChart(r *Report) *chart.Chart {
+// SaturationChart plots a latency percentile against throughput as the offered rate or the number of
+// clients increases. It returns nil unless some variants differ only in one of these. It needs measured
+// trials: those of a search have no throughput of their own, only the rates that were tried.
+func SaturationChart(r *Report, percentile string) *chart.Chart {
 	if len(r.Run.TrialsOf("", results.TrialMeasured)) == 0 {
 		return nil
 	}
@@ -71,13 +76,13 @@ func saturationChart(r *Report) *chart.Chart {
 			continue
 		}
 		if lines := loadLines(r, setting); len(lines) > 0 && len(lines[0].variants) > 1 {
-			return plotSaturation(r, setting, lines)
+			return plotSaturation(r, setting, lines, columnOf(percentile))
 		}
 	}
 	return nil
 }
 
-func plotSaturation(r *Report, setting string, allLines []loadLine) *chart.Chart {
+func plotSaturation(r *Report, setting string, allLines []loadLine, latency *column) *chart.Chart {
 	lines := allLines[:min(len(allLines), chart.MaxSeries)]
 	throughput := columnOf(results.MetricThroughput)
 	if r.Run.Experiment.Metric == results.MetricBytesPerSecond {
@@ -92,26 +97,30 @@ func plotSaturation(r *Report, setting string, allLines []loadLine) *chart.Chart
 		s := chart.Series{Name: r.labelAmong(l.variants[0], variants, setting)}
 		for _, v := range l.variants {
 			e := v.Metrics[throughput.Key]
-			p99 := plottedEstimate(v, results.MetricP99)
-			tooltip := r.FullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(results.MetricP99, p99)
+			y := plottedEstimate(v, latency.Key)
+			tooltip := r.FullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(latency.Key, y)
 			s.Points = append(s.Points, chart.Point{
-				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: p99, Tooltip: tooltip, Label: v.Variant.Config[setting],
+				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: y, Tooltip: tooltip, Label: v.Variant.Config[setting],
+				Hollow: v.Overloaded,
 			})
 		}
 		all = append(all, s)
 	}
 
 	c := &chart.Chart{
-		Title:    phrase.Join(" with ", "Throughput and p99 latency by "+setting, r.SharedLabel(variants...)),
-		Takeaway: withCondition(all[0].Name, describeSaturation(lines[0], setting, throughput)),
+		Title:    phrase.Join(" with ", "Throughput and "+latency.Quantity+" by "+setting, r.SharedLabel(variants...)),
+		Takeaway: withCondition(all[0].Name, describeSaturation(lines[0], setting, throughput, latency)),
 		X:        saturationAxis(lines, throughput),
-		Y:        saturationAxis(lines, columnOf(results.MetricP99)),
+		Y:        saturationAxis(lines, latency),
 	}
 	c.X.WidestLabel = "500k "
 	c.AddSeries(all...)
 
 	meaning := map[string]string{"clients": "the number of clients", "rate": "the offered rate in ops/s"}[setting]
 	c.AddCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
+	if slices.ContainsFunc(variants, func(v *analysis.VariantSummary) bool { return v.Overloaded }) {
+		c.AddCaption("Hollow markers are overloaded: their latency is at least the one shown.")
+	}
 	c.AddCaption(ErrorBarCaption(all))
 	if omitted := len(allLines) - len(lines); omitted > 0 {
 		c.AddCaption(fmt.Sprintf("The chart has %d of %d lines.", len(lines), len(allLines)))
@@ -155,7 +164,7 @@ func saturationAxis(lines []loadLine, metric *column) chart.Axis {
 
 // describeSaturation says what more load does to a line: from the point at which it saturates, if it
 // does, and otherwise from its first point.
-func describeSaturation(l loadLine, setting string, throughput *column) string {
+func describeSaturation(l loadLine, setting string, throughput, latency *column) string {
 	from := l.saturationPoint()
 	last := l.variants[len(l.variants)-1]
 	if from == last {
@@ -165,7 +174,7 @@ func describeSaturation(l loadLine, setting string, throughput *column) string {
 		return "from " + phrase.WithUnit(&metric.Metric, from.Metrics[metric.Key]) + " to " +
 			phrase.WithUnit(&metric.Metric, last.Metrics[metric.Key])
 	}
-	return fmt.Sprintf("going from %s to %s takes throughput %s and p99 %s.",
+	return fmt.Sprintf("going from %s to %s takes throughput %s and %s %s.",
 		phrase.Setting(setting, from.Variant.Config[setting]), last.Variant.Config[setting],
-		change(throughput), change(columnOf(results.MetricP99)))
+		change(throughput), latency.Name, change(latency))
 }

@@ -101,9 +101,12 @@ type Trial struct {
 	// Unfinished is the number of operations that were still in flight at the end of the drain.
 	// They are acceptable only in a trial that injects faults.
 	Unfinished uint64 `json:"unfinished,omitempty"`
-	// Backlog is the number of operations that an experiment with faults had no time left for, although
-	// the cluster was serving. They count neither as failed nor in the latencies.
+	// Backlog is the number of operations that an overloaded trial or one with faults had no time left
+	// for, although the cluster was serving. They count neither as failed nor in the latencies.
 	Backlog uint64 `json:"backlog,omitempty"`
+	// Overloaded reports that a trial of a rate curve did not keep up with its rate. Its latencies are
+	// lower bounds, because they would have kept growing.
+	Overloaded bool `json:"overloaded,omitempty"`
 	// OpsPerS is the throughput in acknowledged operations per second. It equals Operations divided
 	// by WindowS, unless the trial has ShortSlices.
 	OpsPerS float64 `json:"ops_per_s"`
@@ -236,7 +239,9 @@ func (t *Trial) FilePrefix() string {
 }
 
 // Censored reports whether the trial's value of a metric is only a bound.
-func (t *Trial) Censored(metric string) bool { return slices.Contains(t.CensoredMetrics, metric) }
+func (t *Trial) Censored(metric string) bool {
+	return slices.Contains(t.CensoredMetrics, metric) || t.Overloaded && MetricByKey(metric).isResponseTime()
+}
 
 // Downgrade appends a problem to t.Problem and sets the outcome, unless it is already worse.
 func (t *Trial) Downgrade(outcome Outcome, problem string) {

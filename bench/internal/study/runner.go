@@ -55,6 +55,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			GuaranteeAxes: m.GuaranteeAxes(),
 			OneAtATime:    e.OneAtATime,
 			Plain:         e.Plain,
+			RateCurve:     e.RateCurve,
 			Metric:        e.Metric,
 			Margin:        experiment.Margin,
 		},

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/study/plain"
 	"raftlab/bench/internal/study/rank"
+	"raftlab/bench/internal/study/ratecurve"
 	"raftlab/bench/internal/study/slo"
 	"raftlab/bench/internal/study/tune"
 )
@@ -26,6 +27,8 @@ func For(run *results.Run) study.Study {
 		return slo.Study{}
 	case run.Experiment.MaxRegression > 0:
 		return gate.Study{Study: s}
+	case run.Experiment.RateCurve:
+		return ratecurve.Study{}
 	case run.Experiment.Plain:
 		return plain.Study{}
 	}

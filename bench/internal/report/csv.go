@@ -1,0 +1,201 @@
+package report
+
+import (
+	"encoding/csv"
+	"io"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/printable"
+)
+
+// csvRow is a variant together with its run.
+type csvRow struct {
+	*analysis.VariantSummary
+	report *Report
+}
+
+// csvColumn is a column of the CSV. An empty cell means that there is no value.
+type csvColumn struct {
+	heading string
+	cell    func(csvRow) string
+	// isOptional omits the column if all its cells are empty.
+	isOptional bool
+}
+
+// WriteCSV writes one table for all runs: a header with the units, and a row for each variant other than
+// the A/A controls. Numbers have neither units nor exponents, and no text can be taken for a formula.
+func WriteCSV(w io.Writer, reports []*Report) error {
+	var rows []csvRow
+	for _, r := range reports {
+		for i := range r.Summary.Variants {
+			if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleAA {
+				rows = append(rows, csvRow{VariantSummary: v, report: r})
+			}
+		}
+	}
+	records := make([][]string, 1+len(rows))
+	for _, c := range csvColumns(rows) {
+		if c.isOptional && !slices.ContainsFunc(rows, func(row csvRow) bool { return c.cell(row) != "" }) {
+			continue
+		}
+		records[0] = append(records[0], csvText(c.heading))
+		for i, row := range rows {
+			records[1+i] = append(records[1+i], c.cell(row))
+		}
+	}
+	return csv.NewWriter(w).WriteAll(records)
+}
+
+func csvColumns(rows []csvRow) []csvColumn {
+	columns := []csvColumn{
+		csvTextColumn("run", func(row csvRow) string { return row.report.Run.ID }),
+		csvTextColumn("experiment", func(row csvRow) string { return row.report.Run.Experiment.Name }),
+		csvTextColumn("variant", func(row csvRow) string { return row.Variant.Label() }),
+	}
+	for _, name := range csvSettings(rows) {
+		columns = append(columns, csvTextColumn(name, func(row csvRow) string { return row.Variant.Setting(name) }))
+	}
+	columns = append(columns,
+		csvTextColumn("status", csvRow.Status),
+		csvColumn{heading: "trials", cell: func(row csvRow) string { return strconv.Itoa(row.Trials) }},
+		csvColumn{heading: "SLO search", cell: csvRow.searchOutcome, isOptional: true},
+	)
+	for i := range results.Metrics {
+		columns = append(columns, csvMetricColumn(&results.Metrics[i]))
+	}
+	return slices.Concat(columns, csvComparisonColumns(), []csvColumn{
+		csvTextColumn("censored", csvRow.censoredMetrics),
+		csvTextColumn("problem", func(row csvRow) string { return row.Error }),
+	})
+}
+
+// csvSettings returns the settings that vary in any run, in the order of the experiments.
+func csvSettings(rows []csvRow) []string {
+	var names []string
+	for _, row := range rows {
+		for _, name := range slices.Concat(row.report.Run.Experiment.Axes, slices.Sorted(maps.Keys(row.Variant.Params))) {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+func csvTextColumn(heading string, text func(csvRow) string) csvColumn {
+	return csvColumn{heading: heading, cell: func(row csvRow) string { return csvText(text(row)) }}
+}
+
+func csvMetricColumn(m *results.Metric) csvColumn {
+	unit, size := csvUnit(m)
+	c := csvColumn{heading: m.Name, isOptional: true}
+	if unit != "" {
+		c.heading += " (" + unit + ")"
+	}
+	c.cell = func(row csvRow) string {
+		e, ok := row.Metrics[m.Key]
+		switch {
+		case !ok, row.Failed, analysis.IsFailedLatency(m.Key, e.Center):
+			return ""
+		case m.Key == results.MetricFailedOps: // the total, as in the table of variants
+			return strconv.FormatUint(row.Errors, 10)
+		}
+		return csvNumber(e.Center / size)
+	}
+	return c
+}
+
+// csvUnit returns the unit of a metric's column, or "" if the metric's name is its unit, and the size of
+// that unit in the metric's own. Units are ASCII, because spreadsheets guess the encoding of a file.
+func csvUnit(m *results.Metric) (unit string, size float64) {
+	switch {
+	case m.Key == results.MetricLeaderCPU, m.Key == results.MetricCPUPerOp:
+		return "us/op", 1e3
+	case m.Key == results.MetricPeakMemory:
+		return "MiB", 1 << 20
+	case m.Unit == results.UnitNanoseconds:
+		return "ms", 1e6
+	case m.Unit == results.UnitSeconds:
+		return "s", 1
+	case m.Unit == results.UnitBytes:
+		return "bytes", 1
+	case m.Unit == results.UnitBytesPerSecond:
+		return "", 1e6
+	case m.Unit == results.UnitFraction:
+		return "%", 0.01
+	}
+	return "", 1
+}
+
+// csvComparisonColumns returns the columns that compare a variant with its baseline.
+func csvComparisonColumns() []csvColumn {
+	column := func(heading string, needsInterval bool, cell func(csvRow) string) csvColumn {
+		return csvColumn{heading: heading, isOptional: true, cell: func(row csvRow) string {
+			if row.Failed || row.Ratio.N == 0 || needsInterval && !row.Ratio.HasInterval() {
+				return ""
+			}
+			return cell(row)
+		}}
+	}
+	percent := func(ratio float64) string { return csvNumber(100 * (ratio - 1)) }
+	return []csvColumn{
+		column("baseline", false, func(row csvRow) string {
+			return csvText(row.report.Variant(row.Comparison.Baseline).Variant.Label())
+		}),
+		column("compared by", false, func(row csvRow) string { return results.MetricByKey(row.Metric).Name }),
+		column("change (%)", false, func(row csvRow) string { return percent(row.Ratio.Center) }),
+		column("change, CI low (%)", true, func(row csvRow) string { return percent(row.Ratio.Lo) }),
+		column("change, CI high (%)", true, func(row csvRow) string { return percent(row.Ratio.Hi) }),
+		column("verdict", false, func(row csvRow) string { return string(row.Verdict) }),
+	}
+}
+
+// searchOutcome returns the outcome of the variant's SLO search, or "" if it has none.
+func (row csvRow) searchOutcome() string {
+	if search := resultOf(&row.report.Summary, row.VariantSummary).Search; search != nil {
+		return csvText(string(search.Outcome))
+	}
+	return ""
+}
+
+// censoredMetrics names the metrics whose cells are only bounds, and the percentiles whose cells are
+// empty because they fall on failed operations.
+func (row csvRow) censoredMetrics() string {
+	var names []string
+	for _, m := range results.Metrics {
+		if e := row.Metrics[m.Key]; !row.Failed && (e.Censored || analysis.IsFailedLatency(m.Key, e.Center)) {
+			names = append(names, m.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// csvNumber formats a number with six significant digits, but with all those before the decimal point.
+func csvNumber(x float64) string {
+	const digits = 6
+	switch {
+	case math.IsNaN(x), math.IsInf(x, 0):
+		return ""
+	case x == 0:
+		return "0"
+	}
+	decimals := digits - 1 - int(math.Floor(math.Log10(math.Abs(x))))
+	if decimals <= 0 {
+		return strconv.FormatFloat(x, 'f', 0, 64)
+	}
+	return strings.TrimSuffix(strings.TrimRight(strconv.FormatFloat(x, 'f', decimals, 64), "0"), ".")
+}
+
+// formulaStart matches what makes a spreadsheet evaluate a cell. In many locales, a cell also begins
+// after a semicolon.
+var formulaStart = regexp.MustCompile(`(^|;)([\pZ"]*[-=+@])`)
+
+// csvText makes text from a run, which may be untrusted, a single line that is not a formula.
+func csvText(s string) string { return formulaStart.ReplaceAllString(printable.Line(s), "$1'$2") }

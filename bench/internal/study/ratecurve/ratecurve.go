@@ -1,0 +1,107 @@
+// Package ratecurve is the study of a run that varies the rate. It shows latency against the achieved
+// rate, with one curve for each combination of the other settings. Overload is a point on a curve, and
+// nothing is compared or advised.
+package ratecurve
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/compare"
+)
+
+// Kind is the kind of the summary.
+const Kind analysis.ExperimentKind = "rate-curve"
+
+// Curve is the kind of each result. Its variants are in ascending order of their rates.
+const Curve analysis.ResultKind = "rate-curve"
+
+// The trial of each point, unless the user chooses otherwise. Five points take half a minute.
+const (
+	minWarmup = time.Second
+	window    = 5 * time.Second
+)
+
+const rateAxis = "rate"
+
+// Study measures each variant as a point on a curve.
+type Study struct{ compare.Study }
+
+// Prepare turns an experiment that [experiment.Experiment.SuitsRateCurve] into one. It keeps the options
+// that the user has chosen. Errors are of type *results.UsageError.
+func Prepare(e *experiment.Experiment, wantsProfiles bool) error {
+	m := &e.Measure
+	if m.Sustain > 0 {
+		return results.Usagef("sustain=%v has no result to check on a curve of rates; use a longer --duration", m.Sustain)
+	}
+	e.RateCurve = true
+	e.Baseline = nil
+	m.Extend(minWarmup, 0)
+	if !m.FixedDuration {
+		m.Duration = window
+	}
+	if !m.FixedRepetitions {
+		m.Repetitions = 1
+	}
+	if !wantsProfiles && !m.FixedProfileDuration {
+		m.ProfileDuration = 0
+	}
+	return nil
+}
+
+// Schedule implements [study.Study].
+func (Study) Schedule(runner *study.Runner) study.Schedule {
+	s := schedule{Repetitions: study.NewRepetitions(runner)}
+	s.Slicing = lab.Whole
+	s.Policy = lab.Policy{MeasuresOverload: true, DropsWarmupBacklog: true, ToleratesLag: true, BriefReadBack: true}
+	return s
+}
+
+type schedule struct{ *study.Repetitions }
+
+// Plan implements [study.Schedule]. A curve needs no confidence intervals, so one repetition is enough.
+func (s schedule) Plan() study.Plan {
+	plan := s.Repetitions.Plan()
+	plan.Warnings = slices.DeleteFunc(plan.Warnings, func(w results.Warning) bool {
+		return w.Kind == results.WarnFewRepetitions
+	})
+	return plan
+}
+
+// Summarize implements [study.Study]. It has one result for each curve.
+func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
+	variants := a.Run.MeasuredVariants()
+	load := func(v *results.Variant) float64 { return cmp.Or(v.Rate(), math.Inf(1)) } // a closed loop comes last
+	slices.SortStableFunc(variants, func(v, w *results.Variant) int { return cmp.Compare(load(v), load(w)) })
+
+	var curves []analysis.Result
+	for _, v := range variants {
+		conditions := map[string]string{}
+		maps.Copy(conditions, v.Params)
+		delete(conditions, rateAxis)
+		i := slices.IndexFunc(curves, func(c analysis.Result) bool { return maps.Equal(c.Conditions, conditions) })
+		if i < 0 {
+			i = len(curves)
+			curves = append(curves, analysis.Result{Kind: analysis.NoData, Conditions: conditions, Metric: a.RequestedMetric(v)})
+		}
+		c := &curves[i]
+		c.Variants = append(c.Variants, v.ID)
+		samples := a.Samples(v.ID)
+		samples.Name = analysis.FormatSetting(rateAxis, v.Setting(rateAxis))
+		if samples.Worked() {
+			c.Kind = Curve
+			c.Measured++
+		}
+	}
+	summary := a.NewSummary(curves)
+	summary.Kind = Kind
+	return summary
+}
