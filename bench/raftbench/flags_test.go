@@ -9,6 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/all"
 )
 
 // expandWith expands an experiment file with the given body and flags.
@@ -104,4 +107,57 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 	assert.True(t, e.Measure.FixedProfileDuration)
 	assert.Equal(t, experiment.ProfileAll, e.Measure.ProfileVariants)
 	assert.Contains(t, e.Alternatives[0], experiment.Axis{Key: "server-bin", Values: []string{"a,b", "c"}})
+}
+
+func TestRateCurve(t *testing.T) {
+	const rates = "--vary rate=1000,2000,4000,8000,16000 "
+	for _, tt := range []struct {
+		file, flags string
+		isCurve     bool
+		trials      int
+		window      time.Duration
+	}{
+		{flags: rates, isCurve: true, trials: 5, window: 5 * time.Second},
+		{flags: rates + "--metric p50", isCurve: true, trials: 5, window: 5 * time.Second},
+		{flags: rates + "-d 2s --repetitions 3", isCurve: true, trials: 15, window: 2 * time.Second},
+		{flags: rates + "--vary batching=greedy,none", isCurve: true, trials: 10, window: 5 * time.Second},
+		{file: "vary: {rate: [100, 200]}\nmeasure: {duration: 9s}", isCurve: true, trials: 2, window: 9 * time.Second},
+		{flags: rates + "--vary batching=greedy,none --metric p99"},
+		{flags: "--vary batching=greedy,none --max-regression 2% " + rates},
+		{flags: rates, file: "fixed: {events: kill leader at 1s}"},
+		{flags: "--set rate=100 --vary batching=greedy,none"},
+	} {
+		t.Run(tt.file+tt.flags, func(t *testing.T) {
+			e, m, err := expandWith(t, tt.file, tt.flags)
+			require.NoError(t, err)
+			require.Equal(t, tt.isCurve, e.RateCurve)
+			if !tt.isCurve {
+				return
+			}
+			run := study.NewRun(e, m)
+			runner := study.NewRunner(all.For(run), run, e, m)
+			trials, duration := runner.Estimate()
+			assert.Equal(t, tt.trials, trials)
+			assert.InEpsilon(t, time.Duration(tt.trials)*(tt.window+time.Second), duration, 0.1)
+			assert.Empty(t, runner.Plan().Warnings)
+		})
+	}
+	_, _, err := expandWith(t, "", rates+"--sustain 10s")
+	assert.ErrorContains(t, err, "sustain=10s has no result to check")
+}
+
+func TestMetricsOfProcesses(t *testing.T) {
+	for name, key := range map[string]string{"memory": results.MetricPeakMemory, "leader-cpu": results.MetricLeaderCPU} {
+		e, _, err := expandWith(t, "", "--metric "+name)
+		require.NoError(t, err)
+		assert.Equal(t, key, e.Metric)
+		_, _, err = expandWith(t, "", "--vary topology=processes,in-process --metric "+name)
+		require.ErrorContains(t, err, "metric "+name+" requires a process for each node")
+		_, _, err = expandWith(t, "metric: "+name, "--endpoints 127.0.0.1:1")
+		require.ErrorContains(t, err, "metric "+name+" requires servers that raftbench starts")
+	}
+	_, _, err := expandWith(t, "", "--metric memory/data")
+	require.ErrorContains(t, err, "use memory, which is the peak RSS")
+	_, _, err = expandWith(t, "metric: RSS/live", "")
+	require.ErrorContains(t, err, "use memory, which is the peak RSS")
 }

@@ -39,7 +39,7 @@ func variantDrift(run *results.Run, id string, level float64) stats.Estimate {
 	var first, second []float64
 	var repetitions []int
 	for _, t := range run.TrialsOf(id, results.TrialMeasured) {
-		if t.Outcome != results.OutcomeOK || len(t.Events) > 0 {
+		if t.Outcome != results.OutcomeOK || !shouldBeSteady(t) {
 			continue
 		}
 		early, late := speedByHalf(t, openLoop[t.Variant])
@@ -74,9 +74,12 @@ func checkDrift(run *results.Run) []results.Warning {
 	})
 }
 
-// addHalves records the speed in each half of a trial, unless events were meant to change it.
+// shouldBeSteady reports whether neither events nor a growing queue are known to change a trial's speed.
+func shouldBeSteady(t *results.Trial) bool { return len(t.Events) == 0 && !t.Overloaded }
+
+// addHalves records the speed in each half of a trial that should be steady.
 func (s *Samples) addHalves(t *results.Trial) {
-	if len(t.Events) == 0 {
+	if shouldBeSteady(t) {
 		first, second := speedByHalf(t, s.Variant.Rate() > 0)
 		s.halves.set(firstHalf, t.Repetition, first)
 		s.halves.set(secondHalf, t.Repetition, second)

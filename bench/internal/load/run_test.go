@@ -634,3 +634,48 @@ func TestOpenLoopIsOnTime(t *testing.T) {
 	took := time.Since(start)
 	assert.LessOrEqual(t, took, 10*time.Second, "stopping took %v", took)
 }
+
+// The target handles 1,000 ops/s. With few clients the queue is in front of them, and with many it is
+// in the target.
+func TestDropsBacklog(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rate                   float64
+		clients                int
+		delay                  time.Duration
+		overloaded, hasBacklog bool
+	}{
+		"below the capacity":    {rate: 500, clients: 4},
+		"a distant target":      {rate: 500, clients: 400, delay: 400 * time.Millisecond},
+		"far beyond":            {rate: 200000, clients: 4, overloaded: true, hasBacklog: true},
+		"a queue in the target": {rate: 2000, clients: 2000, overloaded: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := testConfig()
+				c.Rate = tt.rate
+				c.Clients = tt.clients
+				c.DropsBacklog = true
+				c.BacklogTimeout = 100 * time.Millisecond
+				server := make(chan struct{}, 1)
+				start := time.Now()
+				r, err := Run(t.Context(), c, newFakeTarget(func(ctx context.Context, _ time.Duration, _ *Op) Result {
+					server <- struct{}{}
+					time.Sleep(time.Millisecond)
+					<-server
+					return sleep(ctx, tt.delay)
+				}), nil)
+				require.NoError(t, err)
+				assert.Equal(t, tt.overloaded, r.IsOverloaded())
+				assert.Zero(t, r.Errors+r.Unfinished)
+				assert.EqualValues(t, tt.rate, r.Operations+r.Backlog)
+				assert.Equal(t, tt.hasBacklog, r.Backlog > 0)
+				if tt.overloaded {
+					assert.InEpsilon(t, 1000, r.OpsPerSecond(), 0.01)
+				}
+				if tt.hasBacklog {
+					assert.Less(t, time.Since(start), 1110*time.Millisecond)
+				}
+			})
+		})
+	}
+}

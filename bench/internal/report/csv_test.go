@@ -1,0 +1,80 @@
+package report
+
+import (
+	"encoding/csv"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// readCSV returns the cells of each row by their headings.
+func readCSV(t *testing.T, runs ...*results.Run) []map[string]string {
+	t.Helper()
+	var reports []*Report
+	for _, run := range runs {
+		reports = append(reports, &Report{Run: run, Summary: analysis.Summarize(run)})
+	}
+	var out strings.Builder
+	require.NoError(t, WriteCSV(&out, reports))
+	records, err := csv.NewReader(strings.NewReader(out.String())).ReadAll()
+	require.NoError(t, err)
+	var rows []map[string]string
+	for _, record := range records[1:] {
+		row := map[string]string{}
+		for i, heading := range records[0] {
+			row[heading] = record[i]
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func TestCSV(t *testing.T) {
+	steady := func(x float64) []float64 { return []float64{x, x, x, x, x} }
+	comparison := runtest.New([]results.Variant{
+		runtest.Baseline("v01", "a=x"),
+		runtest.Variant("v02", "a=y", "v01"),
+		runtest.Variant("v03", "a=@z", "v01"),
+		runtest.WithRole(results.RoleAA, runtest.Variant("v04", "a=x", "v01")),
+	}, runtest.Throughputs{"v01": steady(2000), "v02": steady(1000), "v03": steady(1000), "v04": steady(2000)})
+	runtest.FailVariant(comparison, "v03", "=1+1,\n\"b\"")
+	timeouts := runtest.EditTrials(runtest.OneLoad(steady(1000)), "v01", func(t *results.Trial) {
+		t.Response = runtest.Overall(results.Latency{P50Ns: 1e6, P99Ns: results.FailedLatencyNs})
+	})
+
+	rows := readCSV(t, comparison, timeouts)
+	require.Len(t, rows, 4)
+	for i, want := range []map[string]string{
+		{"a": "x", "clients": "", "status": "ok", "ops/s": "2000", "p50 (ms)": "0.5", "change (%)": ""},
+		{"baseline": "a=x", "compared by": "ops/s", "change (%)": "-50", "verdict": "worse"},
+		{"a": "'@z", "status": "failed", "ops/s": "", "change (%)": "", "problem": `'=1+1, "b"`},
+		{"clients": "1", "p50 (ms)": "1", "p99 (ms)": "", "censored": "p99"},
+	} {
+		assert.Subset(t, rows[i], want, "row %d", i)
+	}
+}
+
+func TestCSVText(t *testing.T) {
+	for text, want := range map[string]string{
+		"a=1": "a=1", "=1": "'=1", "+1": "'+1", "-1": "'-1", "@a": "'@a", "\t=1": "' =1", "\r\n=1": "'  =1",
+		"a;=1": "a;'=1", `a;"=1`: `a;'"=1`,
+	} {
+		assert.Equal(t, want, csvText(text))
+	}
+}
+
+func TestCSVNumber(t *testing.T) {
+	for x, want := range map[float64]string{
+		0: "0", 1000: "1000", 100000: "100000", 12345678.9: "12345679", -1.23456789: "-1.23457", 1e-7: "0.0000001",
+		math.Inf(1): "",
+	} {
+		assert.Equal(t, want, csvNumber(x))
+	}
+}
