@@ -38,8 +38,8 @@ func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 	rankings := []string{"settings", "settings-short"}
 	general := []string{"concurrency", "load", "quick", "throughput", "value-size"}
 	for args, want := range map[string][]string{
-		"target=mystore":           slices.Concat(general, []string{"failover", "storage"}),
-		"target=raftkv,mystore":    slices.Concat(general, []string{"failover", "storage"}),
+		"target=mystore":           slices.Concat(general, []string{"failover", "memory", "storage"}),
+		"target=raftkv,mystore":    slices.Concat(general, []string{"failover", "memory", "storage"}),
 		"target=mystore endpoints": general,
 		"endpoints":                slices.Concat(general, []string{"memory", "reads"}),
 	} {

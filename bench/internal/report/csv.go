@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/csv"
 	"io"
 	"maps"
@@ -60,7 +61,9 @@ func csvColumns(rows []csvRow) []csvColumn {
 		csvTextColumn("variant", func(row csvRow) string { return row.Variant.Label() }),
 	}
 	for _, name := range csvSettings(rows) {
-		columns = append(columns, csvTextColumn(name, func(row csvRow) string { return row.Variant.Setting(name) }))
+		columns = append(columns, csvTextColumn(name, func(row csvRow) string {
+			return cmp.Or(row.Variant.Params[name], row.Variant.Setting(name))
+		}))
 	}
 	columns = append(columns,
 		csvTextColumn("status", csvRow.Status),

@@ -64,9 +64,10 @@ type latencies struct {
 func isDrawable(h *results.Histogram) bool { return h != nil && analysis.HasSamplesFor(0.9, h.Count()) }
 
 // selectLatencies returns the histograms of the operation type that the primary metric is about, or
-// else of all operations. It returns nil if no variant has a histogram that is worth drawing.
+// else of all operations. It returns nil if no variant has a histogram that is worth drawing. That of
+// an overloaded variant is not, because it lacks the slowest requests.
 func selectLatencies(r *Report) *latencies {
-	s := selectVariants(r, func(v *analysis.VariantSummary) bool { return isDrawable(v.Latency) })
+	s := selectVariants(r, func(v *analysis.VariantSummary) bool { return isDrawable(v.Latency) && !v.Overloaded })
 	if s == nil {
 		return nil
 	}

@@ -149,7 +149,9 @@ func saturationAxis(lines []loadLine, metric *column) chart.Axis {
 			lower, upper := chart.Extent(e)
 			lo = min(lo, lower)
 			peak = max(peak, upper)
-			centers = append(centers, e.Center)
+			if !e.Censored || v == l.variants[0] { // the points before an overload must stay readable
+				centers = append(centers, e.Center)
+			}
 		}
 		peaks = append(peaks, peak)
 	}
@@ -163,11 +165,11 @@ func saturationAxis(lines []loadLine, metric *column) chart.Axis {
 }
 
 // describeSaturation says what more load does to a line: from the point at which it saturates, if it
-// does, and otherwise from its first point.
+// does so without being overloaded, and otherwise from its first point.
 func describeSaturation(l loadLine, setting string, throughput, latency *column) string {
 	from := l.saturationPoint()
 	last := l.variants[len(l.variants)-1]
-	if from == last {
+	if from == last || from.Overloaded {
 		from = l.variants[0]
 	}
 	change := func(metric *column) string {

@@ -43,6 +43,7 @@ func TestResourceMetrics(t *testing.T) {
 		{
 			name:      "the peak of a shared process may be that of an earlier trial",
 			processes: map[string]Process{ProcessShared: {RSSBytes: 900}},
+			cpuKnown:  true,
 		},
 		{
 			name:      "the peak of a restarted node is unknown",

@@ -9,7 +9,6 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // A result without conditions of its own gets a label if other results have conditions.

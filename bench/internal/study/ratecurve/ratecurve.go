@@ -90,7 +90,9 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 		i := slices.IndexFunc(curves, func(c analysis.Result) bool { return maps.Equal(c.Conditions, conditions) })
 		if i < 0 {
 			i = len(curves)
-			curves = append(curves, analysis.Result{Kind: analysis.NoData, Conditions: conditions, Metric: a.RequestedMetric(v)})
+			curves = append(curves, analysis.Result{
+				Kind: analysis.NoData, Conditions: conditions, Metric: a.RequestedMetric(v),
+			})
 		}
 		c := &curves[i]
 		c.Variants = append(c.Variants, v.ID)
