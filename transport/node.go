@@ -25,6 +25,8 @@ type localNode struct {
 	streams         streamCounts
 	snapshotLimiter snapshotLimiter
 
+	snapshotTransfers SpanLog // to all peers
+
 	wg     sync.WaitGroup // the goroutines that Close waits for
 	mu     sync.Mutex     // guards closed
 	closed bool

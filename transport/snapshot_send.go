@@ -91,8 +91,9 @@ func (s *snapshotSender) start(m *pb.Message, lost bool) {
 
 	go func() {
 		defer s.wg.Done()
-		start := time.Now()
+		start := s.snapshotTransfers.Begin()
 		bytes, err := s.send(ctx, m)
+		took := s.snapshotTransfers.End(start)
 		switch {
 		case ctx.Err() != nil:
 			// The transfer was canceled because it is obsolete, which is not a problem.
@@ -104,7 +105,7 @@ func (s *snapshotSender) start(m *pb.Message, lost bool) {
 			s.counters.snapshotProblem.Store(nil)
 			s.counters.SnapshotsSent.Add(1)
 			s.log.Info("sent snapshot", "peer", s.ID, "index", m.GetSnapshot().GetMetadata().GetIndex(),
-				"bytes", bytes, "took", time.Since(start))
+				"bytes", bytes, "took", took)
 		}
 
 		s.backOff(ctx, err)

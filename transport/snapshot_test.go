@@ -42,6 +42,9 @@ func TestSnapshot(t *testing.T) {
 			assert.EqualValues(t, size, a.peerStats().SnapshotBytesSent.Load()-before)
 			assert.EqualValues(t, i+1, a.peerStats().SnapshotsSent.Load())
 		}
+		transfers, _ := a.transport.SnapshotTransfers().Since(time.Time{})
+		require.NotEmpty(t, transfers)
+		assert.False(t, transfers[len(transfers)-1].Unfinished)
 		_, largest := b.wire.get()
 		assert.LessOrEqual(t, largest, 4096, "a message of %d bytes arrived", largest)
 		assert.Empty(t, a.peerStats().Problem)

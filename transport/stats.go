@@ -13,6 +13,12 @@ import (
 // values recorded so far, with their Count, Mean and Quantile.
 type Histogram = metric.Histogram
 
+// SpanLog is a live log of when an operation recently ran. It is safe for concurrent use.
+type SpanLog = metric.SpanLog
+
+// SnapshotTransfers returns the log of the recent attempts to send a snapshot to any peer.
+func (t *Transport) SnapshotTransfers() *SpanLog { return &t.snapshotTransfers }
+
 // PeerStats describes the connections to one peer. The struct tags of this and the following types
 // give each metric's name and help text in a node's status and in Prometheus.
 type PeerStats struct {

@@ -76,11 +76,25 @@ func (c *Client) TransferLeadership(ctx context.Context, to uint64) (*clusterv1.
 //
 // Status makes a single attempt, which only ctx limits.
 func (c *Client) Status(ctx context.Context, address string, withHash bool) (*clusterv1.StatusResponse, error) {
+	return c.status(ctx, address, &clusterv1.StatusRequest{WithStateHash: withHash})
+}
+
+// StatusWithActivity is like [Client.Status], but includes the node's fsyncs, garbage collections and
+// snapshots since a time on the node's clock, which must be after the Unix epoch. A node of release
+// 0.3.0 leaves them out.
+func (c *Client) StatusWithActivity(
+	ctx context.Context, address string, since time.Time,
+) (*clusterv1.StatusResponse, error) {
+	return c.status(ctx, address, &clusterv1.StatusRequest{ActivitySinceUnixNanos: since.UnixNano()})
+}
+
+func (c *Client) status(
+	ctx context.Context, address string, req *clusterv1.StatusRequest,
+) (*clusterv1.StatusResponse, error) {
 	dest := c.pinnedTo(address)
 	if dest.err != nil {
 		return nil, notSentError(methodStatus, codes.InvalidArgument, "%v", dest.err)
 	}
-	req := &clusterv1.StatusRequest{WithStateHash: withHash}
 	resp := &clusterv1.StatusResponse{}
 	if e := c.attempt(ctx, methodStatus, dest.pinned, 0, req, resp); e != nil {
 		return nil, e

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 
@@ -34,6 +35,9 @@ func (s *clusterService) Status(ctx context.Context, req *clusterv1.StatusReques
 		resp.AppliedIndex = state.Index
 		resp.Revision = state.Revision
 		resp.Keys = state.Keys
+	}
+	if since := req.GetActivitySinceUnixNanos(); since > 0 {
+		resp.Activity = s.activity(time.Unix(0, since))
 	}
 	return resp, nil
 }

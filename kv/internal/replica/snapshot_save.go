@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/internal/metric"
 	"raftlab/kv"
 )
 
@@ -23,7 +24,12 @@ type savedSnapshots struct {
 
 	walBytes        atomic.Int64 // bytes recovered from the WAL or written to it since the start
 	coveredWALBytes atomic.Int64 // the part of walBytes that the latest snapshot covers
+
+	attempts metric.SpanLog // to write a local snapshot
 }
+
+// SnapshotSaves returns the live log of the recent attempts to write a snapshot of the store to disk.
+func (r *Replica) SnapshotSaves() *metric.SpanLog { return &r.saved.attempts }
 
 // maybeSaveSnapshot starts to save a snapshot if one is due. It is called on every tick as well as
 // after every write to the WAL, because a snapshot may become due, or become possible, after the
@@ -87,6 +93,8 @@ func (r *Replica) saveView(view *kv.View, size, walBytes int64) error {
 		return nil
 	}
 
+	start := r.saved.attempts.Begin()
+	defer r.saved.attempts.End(start)
 	file, err := r.cfg.WAL.CreateSnapshot()
 	if err == nil {
 		defer file.Discard()

@@ -33,6 +33,9 @@ func (d *Disk) Stats() Counters {
 	}
 }
 
+// Fsyncs returns the live log of the recent fsyncs of WAL segments.
+func (d *Disk) Fsyncs() *metric.SpanLog { return &d.wal.fsyncs }
+
 // A movingMedian tracks the median of the last few durations. Only one goroutine at a time may call
 // add, but any goroutine may load median.
 type movingMedian struct {

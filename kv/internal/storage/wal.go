@@ -3,7 +3,6 @@ package storage
 import (
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -72,6 +71,7 @@ type wal struct {
 	// The histogram covers the lifetime of the process, so it is slow to reveal a disk that has just
 	// degraded.
 	recentFsyncLatency movingMedian
+	fsyncs             metric.SpanLog
 }
 
 // write appends messages. If Raft will acknowledge any of them, it makes them all durable with a
@@ -252,11 +252,12 @@ func (w *wal) sync() error {
 
 // fsync syncs a segment file and records the latency.
 func (w *wal) fsync(file File, path string) error {
-	start := time.Now()
-	if err := file.Sync(); err != nil {
+	start := w.fsyncs.Begin()
+	err := file.Sync()
+	latency := w.fsyncs.End(start)
+	if err != nil {
 		return &syncError{path: path, err: err}
 	}
-	latency := time.Since(start)
 	w.fsyncLatency.Record(int64(latency))
 	w.recentFsyncLatency.add(latency)
 	return nil

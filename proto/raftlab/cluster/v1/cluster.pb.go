@@ -714,8 +714,10 @@ type StatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Also compute a hash of the state, which reads every key.
 	WithStateHash bool `protobuf:"varint,1,opt,name=with_state_hash,json=withStateHash,proto3" json:"with_state_hash,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// If positive, also report the activity since this time on the node's clock.
+	ActivitySinceUnixNanos int64 `protobuf:"varint,2,opt,name=activity_since_unix_nanos,json=activitySinceUnixNanos,proto3" json:"activity_since_unix_nanos,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *StatusRequest) Reset() {
@@ -753,6 +755,13 @@ func (x *StatusRequest) GetWithStateHash() bool {
 		return x.WithStateHash
 	}
 	return false
+}
+
+func (x *StatusRequest) GetActivitySinceUnixNanos() int64 {
+	if x != nil {
+		return x.ActivitySinceUnixNanos
+	}
+	return 0
 }
 
 type StatusResponse struct {
@@ -797,8 +806,10 @@ type StatusResponse struct {
 	// Why this node rejects writes that add data, or would if it were the leader, and what
 	// to do about it; empty if it has room for them.
 	WriteRejection string `protobuf:"bytes,26,opt,name=write_rejection,json=writeRejection,proto3" json:"write_rejection,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set only if requested.
+	Activity      *Activity `protobuf:"bytes,27,opt,name=activity,proto3" json:"activity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1006,6 +1017,169 @@ func (x *StatusResponse) GetWriteRejection() string {
 	return ""
 }
 
+func (x *StatusResponse) GetActivity() *Activity {
+	if x != nil {
+		return x.Activity
+	}
+	return nil
+}
+
+// Activity says when a node has recently done the things that can hold up a request. It lists the
+// spans that ended at or after the requested time, and those that are unfinished. Of the fsyncs or
+// snapshots that begin in the same 100 ms, it may list only the longest.
+type Activity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time of this report. A request with this time continues where the report ends.
+	NowUnixNanos int64 `protobuf:"varint,1,opt,name=now_unix_nanos,json=nowUnixNanos,proto3" json:"now_unix_nanos,omitempty"`
+	// The time from which the report is complete. It is later than requested if the node was not
+	// running then, or does not remember that far back.
+	FromUnixNanos int64 `protobuf:"varint,2,opt,name=from_unix_nanos,json=fromUnixNanos,proto3" json:"from_unix_nanos,omitempty"`
+	// Fsyncs of WAL segments.
+	Fsyncs []*Span `protobuf:"bytes,3,rep,name=fsyncs,proto3" json:"fsyncs,omitempty"`
+	// Each is as long as the collection's stop-the-world pauses, and ends with the collection.
+	GarbageCollections []*Span `protobuf:"bytes,4,rep,name=garbage_collections,json=garbageCollections,proto3" json:"garbage_collections,omitempty"`
+	// Attempts to write a snapshot of the store to disk.
+	SnapshotsSaved []*Span `protobuf:"bytes,5,rep,name=snapshots_saved,json=snapshotsSaved,proto3" json:"snapshots_saved,omitempty"`
+	// Attempts to send a snapshot to a peer.
+	SnapshotsSent []*Span `protobuf:"bytes,6,rep,name=snapshots_sent,json=snapshotsSent,proto3" json:"snapshots_sent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Activity) Reset() {
+	*x = Activity{}
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Activity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Activity) ProtoMessage() {}
+
+func (x *Activity) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Activity.ProtoReflect.Descriptor instead.
+func (*Activity) Descriptor() ([]byte, []int) {
+	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Activity) GetNowUnixNanos() int64 {
+	if x != nil {
+		return x.NowUnixNanos
+	}
+	return 0
+}
+
+func (x *Activity) GetFromUnixNanos() int64 {
+	if x != nil {
+		return x.FromUnixNanos
+	}
+	return 0
+}
+
+func (x *Activity) GetFsyncs() []*Span {
+	if x != nil {
+		return x.Fsyncs
+	}
+	return nil
+}
+
+func (x *Activity) GetGarbageCollections() []*Span {
+	if x != nil {
+		return x.GarbageCollections
+	}
+	return nil
+}
+
+func (x *Activity) GetSnapshotsSaved() []*Span {
+	if x != nil {
+		return x.SnapshotsSaved
+	}
+	return nil
+}
+
+func (x *Activity) GetSnapshotsSent() []*Span {
+	if x != nil {
+		return x.SnapshotsSent
+	}
+	return nil
+}
+
+// Span is one execution of an operation.
+type Span struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	StartUnixNanos int64                  `protobuf:"varint,1,opt,name=start_unix_nanos,json=startUnixNanos,proto3" json:"start_unix_nanos,omitempty"`
+	DurationNanos  uint64                 `protobuf:"varint,2,opt,name=duration_nanos,json=durationNanos,proto3" json:"duration_nanos,omitempty"`
+	// The operation is still running, and the duration is the time so far.
+	Unfinished    bool `protobuf:"varint,3,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Span) Reset() {
+	*x = Span{}
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Span) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Span) ProtoMessage() {}
+
+func (x *Span) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Span.ProtoReflect.Descriptor instead.
+func (*Span) Descriptor() ([]byte, []int) {
+	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Span) GetStartUnixNanos() int64 {
+	if x != nil {
+		return x.StartUnixNanos
+	}
+	return 0
+}
+
+func (x *Span) GetDurationNanos() uint64 {
+	if x != nil {
+		return x.DurationNanos
+	}
+	return 0
+}
+
+func (x *Span) GetUnfinished() bool {
+	if x != nil {
+		return x.Unfinished
+	}
+	return false
+}
+
 // Distribution summarizes the values measured since the node started.
 type Distribution struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1027,7 +1201,7 @@ type Distribution struct {
 
 func (x *Distribution) Reset() {
 	*x = Distribution{}
-	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1213,7 @@ func (x *Distribution) String() string {
 func (*Distribution) ProtoMessage() {}
 
 func (x *Distribution) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1226,7 @@ func (x *Distribution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Distribution.ProtoReflect.Descriptor instead.
 func (*Distribution) Descriptor() ([]byte, []int) {
-	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Distribution) GetName() string {
@@ -1124,7 +1298,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1310,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1323,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PeerProgress) GetId() uint64 {
@@ -1201,7 +1375,7 @@ type PeerTransport struct {
 
 func (x *PeerTransport) Reset() {
 	*x = PeerTransport{}
-	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1387,7 @@ func (x *PeerTransport) String() string {
 func (*PeerTransport) ProtoMessage() {}
 
 func (x *PeerTransport) ProtoReflect() protoreflect.Message {
-	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_raftlab_cluster_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1400,7 @@ func (x *PeerTransport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerTransport.ProtoReflect.Descriptor instead.
 func (*PeerTransport) Descriptor() ([]byte, []int) {
-	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PeerTransport) GetId() uint64 {
@@ -1304,9 +1478,10 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x1aTransferLeadershipResponse\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\x04R\bleaderId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x120\n" +
-	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"7\n" +
+	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"r\n" +
 	"\rStatusRequest\x12&\n" +
-	"\x0fwith_state_hash\x18\x01 \x01(\bR\rwithStateHash\"\x89\t\n" +
+	"\x0fwith_state_hash\x18\x01 \x01(\bR\rwithStateHash\x129\n" +
+	"\x19activity_since_unix_nanos\x18\x02 \x01(\x03R\x16activitySinceUnixNanos\"\xc3\t\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x06R\vincarnation\x12\x1d\n" +
@@ -1337,13 +1512,27 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\rdistributions\x18\x17 \x03(\v2 .raftlab.cluster.v1.DistributionR\rdistributions\x12(\n" +
 	"\x10join_wait_reason\x18\x18 \x01(\tR\x0ejoinWaitReason\x12\x18\n" +
 	"\aproblem\x18\x19 \x01(\tR\aproblem\x12'\n" +
-	"\x0fwrite_rejection\x18\x1a \x01(\tR\x0ewriteRejection\x1a;\n" +
+	"\x0fwrite_rejection\x18\x1a \x01(\tR\x0ewriteRejection\x128\n" +
+	"\bactivity\x18\x1b \x01(\v2\x1c.raftlab.cluster.v1.ActivityR\bactivity\x1a;\n" +
 	"\rCountersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd9\x02\n" +
+	"\bActivity\x12$\n" +
+	"\x0enow_unix_nanos\x18\x01 \x01(\x03R\fnowUnixNanos\x12&\n" +
+	"\x0ffrom_unix_nanos\x18\x02 \x01(\x03R\rfromUnixNanos\x120\n" +
+	"\x06fsyncs\x18\x03 \x03(\v2\x18.raftlab.cluster.v1.SpanR\x06fsyncs\x12I\n" +
+	"\x13garbage_collections\x18\x04 \x03(\v2\x18.raftlab.cluster.v1.SpanR\x12garbageCollections\x12A\n" +
+	"\x0fsnapshots_saved\x18\x05 \x03(\v2\x18.raftlab.cluster.v1.SpanR\x0esnapshotsSaved\x12?\n" +
+	"\x0esnapshots_sent\x18\x06 \x03(\v2\x18.raftlab.cluster.v1.SpanR\rsnapshotsSent\"w\n" +
+	"\x04Span\x12(\n" +
+	"\x10start_unix_nanos\x18\x01 \x01(\x03R\x0estartUnixNanos\x12%\n" +
+	"\x0eduration_nanos\x18\x02 \x01(\x04R\rdurationNanos\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\x03 \x01(\bR\n" +
+	"unfinished\"\xbd\x01\n" +
 	"\fDistribution\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x17\n" +
@@ -1399,7 +1588,7 @@ func file_raftlab_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_raftlab_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_raftlab_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_raftlab_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_raftlab_cluster_v1_cluster_proto_goTypes = []any{
 	(Role)(0),                          // 0: raftlab.cluster.v1.Role
 	(*InitRequest)(nil),                // 1: raftlab.cluster.v1.InitRequest
@@ -1416,52 +1605,59 @@ var file_raftlab_cluster_v1_cluster_proto_goTypes = []any{
 	(*TransferLeadershipResponse)(nil), // 12: raftlab.cluster.v1.TransferLeadershipResponse
 	(*StatusRequest)(nil),              // 13: raftlab.cluster.v1.StatusRequest
 	(*StatusResponse)(nil),             // 14: raftlab.cluster.v1.StatusResponse
-	(*Distribution)(nil),               // 15: raftlab.cluster.v1.Distribution
-	(*PeerProgress)(nil),               // 16: raftlab.cluster.v1.PeerProgress
-	(*PeerTransport)(nil),              // 17: raftlab.cluster.v1.PeerTransport
-	nil,                                // 18: raftlab.cluster.v1.StatusResponse.CountersEntry
-	nil,                                // 19: raftlab.cluster.v1.StatusResponse.ConfigEntry
-	nil,                                // 20: raftlab.cluster.v1.PeerTransport.CountersEntry
-	(*v1.Member)(nil),                  // 21: raftlab.kv.v1.Member
-	(*v1.Membership)(nil),              // 22: raftlab.kv.v1.Membership
-	(*v1.NotLeader)(nil),               // 23: raftlab.kv.v1.NotLeader
+	(*Activity)(nil),                   // 15: raftlab.cluster.v1.Activity
+	(*Span)(nil),                       // 16: raftlab.cluster.v1.Span
+	(*Distribution)(nil),               // 17: raftlab.cluster.v1.Distribution
+	(*PeerProgress)(nil),               // 18: raftlab.cluster.v1.PeerProgress
+	(*PeerTransport)(nil),              // 19: raftlab.cluster.v1.PeerTransport
+	nil,                                // 20: raftlab.cluster.v1.StatusResponse.CountersEntry
+	nil,                                // 21: raftlab.cluster.v1.StatusResponse.ConfigEntry
+	nil,                                // 22: raftlab.cluster.v1.PeerTransport.CountersEntry
+	(*v1.Member)(nil),                  // 23: raftlab.kv.v1.Member
+	(*v1.Membership)(nil),              // 24: raftlab.kv.v1.Membership
+	(*v1.NotLeader)(nil),               // 25: raftlab.kv.v1.NotLeader
 }
 var file_raftlab_cluster_v1_cluster_proto_depIdxs = []int32{
-	21, // 0: raftlab.cluster.v1.DescribeResponse.node:type_name -> raftlab.kv.v1.Member
-	22, // 1: raftlab.cluster.v1.AddLearnerResponse.membership:type_name -> raftlab.kv.v1.Membership
-	23, // 2: raftlab.cluster.v1.AddLearnerResponse.leader:type_name -> raftlab.kv.v1.NotLeader
-	22, // 3: raftlab.cluster.v1.ChangeMembershipResponse.membership:type_name -> raftlab.kv.v1.Membership
-	23, // 4: raftlab.cluster.v1.ChangeMembershipResponse.leader:type_name -> raftlab.kv.v1.NotLeader
-	22, // 5: raftlab.cluster.v1.RemoveNodeResponse.membership:type_name -> raftlab.kv.v1.Membership
-	23, // 6: raftlab.cluster.v1.RemoveNodeResponse.leader:type_name -> raftlab.kv.v1.NotLeader
-	23, // 7: raftlab.cluster.v1.TransferLeadershipResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	23, // 0: raftlab.cluster.v1.DescribeResponse.node:type_name -> raftlab.kv.v1.Member
+	24, // 1: raftlab.cluster.v1.AddLearnerResponse.membership:type_name -> raftlab.kv.v1.Membership
+	25, // 2: raftlab.cluster.v1.AddLearnerResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	24, // 3: raftlab.cluster.v1.ChangeMembershipResponse.membership:type_name -> raftlab.kv.v1.Membership
+	25, // 4: raftlab.cluster.v1.ChangeMembershipResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	24, // 5: raftlab.cluster.v1.RemoveNodeResponse.membership:type_name -> raftlab.kv.v1.Membership
+	25, // 6: raftlab.cluster.v1.RemoveNodeResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	25, // 7: raftlab.cluster.v1.TransferLeadershipResponse.leader:type_name -> raftlab.kv.v1.NotLeader
 	0,  // 8: raftlab.cluster.v1.StatusResponse.role:type_name -> raftlab.cluster.v1.Role
-	22, // 9: raftlab.cluster.v1.StatusResponse.membership:type_name -> raftlab.kv.v1.Membership
-	16, // 10: raftlab.cluster.v1.StatusResponse.progress:type_name -> raftlab.cluster.v1.PeerProgress
-	17, // 11: raftlab.cluster.v1.StatusResponse.transport:type_name -> raftlab.cluster.v1.PeerTransport
-	18, // 12: raftlab.cluster.v1.StatusResponse.counters:type_name -> raftlab.cluster.v1.StatusResponse.CountersEntry
-	19, // 13: raftlab.cluster.v1.StatusResponse.config:type_name -> raftlab.cluster.v1.StatusResponse.ConfigEntry
-	15, // 14: raftlab.cluster.v1.StatusResponse.distributions:type_name -> raftlab.cluster.v1.Distribution
-	20, // 15: raftlab.cluster.v1.PeerTransport.counters:type_name -> raftlab.cluster.v1.PeerTransport.CountersEntry
-	1,  // 16: raftlab.cluster.v1.Cluster.Init:input_type -> raftlab.cluster.v1.InitRequest
-	3,  // 17: raftlab.cluster.v1.Cluster.Describe:input_type -> raftlab.cluster.v1.DescribeRequest
-	5,  // 18: raftlab.cluster.v1.Cluster.AddLearner:input_type -> raftlab.cluster.v1.AddLearnerRequest
-	7,  // 19: raftlab.cluster.v1.Cluster.ChangeMembership:input_type -> raftlab.cluster.v1.ChangeMembershipRequest
-	9,  // 20: raftlab.cluster.v1.Cluster.RemoveNode:input_type -> raftlab.cluster.v1.RemoveNodeRequest
-	11, // 21: raftlab.cluster.v1.Cluster.TransferLeadership:input_type -> raftlab.cluster.v1.TransferLeadershipRequest
-	13, // 22: raftlab.cluster.v1.Cluster.Status:input_type -> raftlab.cluster.v1.StatusRequest
-	2,  // 23: raftlab.cluster.v1.Cluster.Init:output_type -> raftlab.cluster.v1.InitResponse
-	4,  // 24: raftlab.cluster.v1.Cluster.Describe:output_type -> raftlab.cluster.v1.DescribeResponse
-	6,  // 25: raftlab.cluster.v1.Cluster.AddLearner:output_type -> raftlab.cluster.v1.AddLearnerResponse
-	8,  // 26: raftlab.cluster.v1.Cluster.ChangeMembership:output_type -> raftlab.cluster.v1.ChangeMembershipResponse
-	10, // 27: raftlab.cluster.v1.Cluster.RemoveNode:output_type -> raftlab.cluster.v1.RemoveNodeResponse
-	12, // 28: raftlab.cluster.v1.Cluster.TransferLeadership:output_type -> raftlab.cluster.v1.TransferLeadershipResponse
-	14, // 29: raftlab.cluster.v1.Cluster.Status:output_type -> raftlab.cluster.v1.StatusResponse
-	23, // [23:30] is the sub-list for method output_type
-	16, // [16:23] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	24, // 9: raftlab.cluster.v1.StatusResponse.membership:type_name -> raftlab.kv.v1.Membership
+	18, // 10: raftlab.cluster.v1.StatusResponse.progress:type_name -> raftlab.cluster.v1.PeerProgress
+	19, // 11: raftlab.cluster.v1.StatusResponse.transport:type_name -> raftlab.cluster.v1.PeerTransport
+	20, // 12: raftlab.cluster.v1.StatusResponse.counters:type_name -> raftlab.cluster.v1.StatusResponse.CountersEntry
+	21, // 13: raftlab.cluster.v1.StatusResponse.config:type_name -> raftlab.cluster.v1.StatusResponse.ConfigEntry
+	17, // 14: raftlab.cluster.v1.StatusResponse.distributions:type_name -> raftlab.cluster.v1.Distribution
+	15, // 15: raftlab.cluster.v1.StatusResponse.activity:type_name -> raftlab.cluster.v1.Activity
+	16, // 16: raftlab.cluster.v1.Activity.fsyncs:type_name -> raftlab.cluster.v1.Span
+	16, // 17: raftlab.cluster.v1.Activity.garbage_collections:type_name -> raftlab.cluster.v1.Span
+	16, // 18: raftlab.cluster.v1.Activity.snapshots_saved:type_name -> raftlab.cluster.v1.Span
+	16, // 19: raftlab.cluster.v1.Activity.snapshots_sent:type_name -> raftlab.cluster.v1.Span
+	22, // 20: raftlab.cluster.v1.PeerTransport.counters:type_name -> raftlab.cluster.v1.PeerTransport.CountersEntry
+	1,  // 21: raftlab.cluster.v1.Cluster.Init:input_type -> raftlab.cluster.v1.InitRequest
+	3,  // 22: raftlab.cluster.v1.Cluster.Describe:input_type -> raftlab.cluster.v1.DescribeRequest
+	5,  // 23: raftlab.cluster.v1.Cluster.AddLearner:input_type -> raftlab.cluster.v1.AddLearnerRequest
+	7,  // 24: raftlab.cluster.v1.Cluster.ChangeMembership:input_type -> raftlab.cluster.v1.ChangeMembershipRequest
+	9,  // 25: raftlab.cluster.v1.Cluster.RemoveNode:input_type -> raftlab.cluster.v1.RemoveNodeRequest
+	11, // 26: raftlab.cluster.v1.Cluster.TransferLeadership:input_type -> raftlab.cluster.v1.TransferLeadershipRequest
+	13, // 27: raftlab.cluster.v1.Cluster.Status:input_type -> raftlab.cluster.v1.StatusRequest
+	2,  // 28: raftlab.cluster.v1.Cluster.Init:output_type -> raftlab.cluster.v1.InitResponse
+	4,  // 29: raftlab.cluster.v1.Cluster.Describe:output_type -> raftlab.cluster.v1.DescribeResponse
+	6,  // 30: raftlab.cluster.v1.Cluster.AddLearner:output_type -> raftlab.cluster.v1.AddLearnerResponse
+	8,  // 31: raftlab.cluster.v1.Cluster.ChangeMembership:output_type -> raftlab.cluster.v1.ChangeMembershipResponse
+	10, // 32: raftlab.cluster.v1.Cluster.RemoveNode:output_type -> raftlab.cluster.v1.RemoveNodeResponse
+	12, // 33: raftlab.cluster.v1.Cluster.TransferLeadership:output_type -> raftlab.cluster.v1.TransferLeadershipResponse
+	14, // 34: raftlab.cluster.v1.Cluster.Status:output_type -> raftlab.cluster.v1.StatusResponse
+	28, // [28:35] is the sub-list for method output_type
+	21, // [21:28] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_raftlab_cluster_v1_cluster_proto_init() }
@@ -1475,7 +1671,7 @@ func file_raftlab_cluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftlab_cluster_v1_cluster_proto_rawDesc), len(file_raftlab_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
