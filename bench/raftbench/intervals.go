@@ -16,7 +16,7 @@ import (
 )
 
 // intervalColumns is the format of the heading and the rows that an intervalPrinter prints.
-const intervalColumns = "%7s %8s %9s %9s %8s"
+const intervalColumns = "%7s %8s %9s %9s %9s %8s"
 
 // intervalPrinter displays the progress of a plain load as a table with a permanent row for each
 // interval, whether or not its output is a terminal. Outside of the measurement windows, it behaves like
@@ -53,13 +53,13 @@ func (ip *intervalPrinter) printHeading(repetition int) {
 	if total := ip.run.Experiment.Repetitions; total > 1 {
 		ip.Notify(fmt.Sprintf("Repetition %d of %d", repetition, total))
 	}
-	ip.Notify(fmt.Sprintf(intervalColumns, "time", "ops/s", "p50 ms", "p99 ms", "errors"))
+	ip.Notify(fmt.Sprintf(intervalColumns, "time", "ops/s", "p50 ms", "p99 ms", "max ms", "errors"))
 }
 
 // formatInterval returns the row of an interval, without the percentiles that have too few samples.
 func formatInterval(iv *load.Interval) string {
-	percentile := func(quantile float64, latency time.Duration) string {
-		if !analysis.HasSamplesFor(quantile, iv.Operations) {
+	milliseconds := func(latency time.Duration, isKnown bool) string {
+		if !isKnown {
 			return doc.Missing
 		}
 		return fmt.Sprintf("%.2f", float64(latency)/float64(time.Millisecond))
@@ -67,5 +67,8 @@ func formatInterval(iv *load.Interval) string {
 	return fmt.Sprintf(intervalColumns,
 		(iv.Offset + iv.Length).Round(10*time.Millisecond),
 		humanize.Count(float64(iv.Operations)/iv.Length.Seconds()),
-		percentile(0.5, iv.P50), percentile(0.99, iv.P99), strconv.FormatUint(iv.Errors, 10))
+		milliseconds(iv.P50, analysis.HasSamplesFor(0.5, iv.Operations)),
+		milliseconds(iv.P99, analysis.HasSamplesFor(0.99, iv.Operations)),
+		milliseconds(iv.Max, iv.Operations > 0),
+		strconv.FormatUint(iv.Errors, 10))
 }

@@ -106,7 +106,7 @@ func (t *slicedTrial) compareSlices(ctx context.Context, o observation) (sliced,
 	if t.pool, err = t.trial.generator.newPool(ctx, t.trial.loadConfig()); err != nil {
 		return 0, 0, err
 	}
-	t.followers = t.trial.monitorLag(ctx)
+	t.followers = t.trial.monitorLag(ctx, nil)
 	defer func() { err = errors.Join(err, t.signal(syscall.SIGCONT), t.checkStall(ctx)) }()
 	if err := t.signal(syscall.SIGSTOP); err != nil {
 		return 0, 0, err

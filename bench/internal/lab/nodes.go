@@ -11,10 +11,12 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/activity"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
 )
 
 // This file watches the nodes for the failures that a trial's clients cannot see or explain.
@@ -37,9 +39,21 @@ const (
 	minOtherLagInterval = time.Second
 )
 
+// newActivityRecorder returns a recorder for an uninterrupted window, or nil if the trial keeps no
+// activity. Like monitorLag, it leaves an external store alone.
+func (t *trial) newActivityRecorder() *activity.Recorder {
+	bed := t.launch.bed
+	isCharted := t.job.Kind == results.TrialMeasured && t.timeline == nil
+	if !isCharted || !bed.HasStatus || t.variant.Settings.Cluster.Topology == cluster.External {
+		return nil
+	}
+	return activity.NewRecorder(bed.Nodes.StatusWithActivity)
+}
+
 // monitorLag returns a monitor for a load that is about to start. It leaves an external store alone,
-// whose endpoints need not be single nodes, and whose lag may be due to other clients.
-func (t *trial) monitorLag(ctx context.Context) *lag.Monitor {
+// whose endpoints need not be single nodes, and whose lag may be due to other clients. If recorder
+// is not nil, the monitor's requests go through it.
+func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder) *lag.Monitor {
 	s := &t.variant.Settings
 	bed := t.launch.bed
 	interval := max(minOtherLagInterval, t.batch.Window/otherLagSamples)
@@ -49,6 +63,11 @@ func (t *trial) monitorLag(ctx context.Context) *lag.Monitor {
 	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: simulatedLag(s)}
 	if bed.Observe != nil && s.Driver().ReportsApplied && s.Cluster.Topology != cluster.External {
 		cfg.Observe = bed.ObserveProgress
+		if recorder != nil {
+			cfg.Observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
+				return testbed.Progress(recorder.Status(ctx, n))
+			}
+		}
 	}
 	m := lag.New(cfg)
 	if bed.HasStatus { // leadership may have moved during the preload

@@ -69,7 +69,7 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	if t.pool, err = t.trial.generator.newPool(ctx, cfg); err != nil {
 		return err
 	}
-	t.followers = t.trial.monitorLag(ctx)
+	t.followers = t.trial.monitorLag(ctx, nil) // the nodes' clocks run on between the slices
 	return t.runWarmup(ctx, cfg.Warmup)
 }
 

@@ -77,7 +77,8 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 		defer func() { err = errors.Join(err, profiler.Close()) }()
 	}
 
-	followers := t.monitorLag(ctx)
+	recorder := t.newActivityRecorder()
+	followers := t.monitorLag(ctx, recorder)
 	var sampler sync.WaitGroup
 	defer sampler.Wait()
 	samplerCtx, stopSampler := context.WithCancel(ctx)
@@ -88,9 +89,10 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	defer stopMonitor()
 	var monitor sync.WaitGroup
 	var m measurement
+	var windowStart time.Time
 	task.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
-			windowStart := time.Now()
+			windowStart = time.Now()
 			followers.BeginWindow()
 			t.hasWindow.Store(true)
 			if profiler != nil {
@@ -124,6 +126,9 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	m.load = result.Recording
 	t.loadTime += task.Load.Warmup + m.load.Window()
 	t.evaluate(&m)
+	if recorder != nil {
+		t.result.Activity = recorder.Finish(ctx, t.launch.bed.Nodes.Nodes(), windowStart, m.load.Window())
+	}
 	if profiler != nil {
 		profiler.Finish(ctx, &t.result)
 	}

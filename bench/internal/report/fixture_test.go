@@ -101,6 +101,7 @@ func leaderKillReport() *Report {
 		t.Errors = uint64(t.Repetition)
 		for i := range t.Series { // there were no responses
 			t.Series[i].P50Ns = 0
+			t.Series[i].MaxNs = 0
 		}
 		t.Events = []results.Event{
 			{OffsetS: 0.51, Description: "node 2, the leader, was killed", Action: experiment.ActionKill, Node: 2},

@@ -17,10 +17,10 @@ func TestPercentilesNeedSamples(t *testing.T) {
 		columns  []string // from 4 s
 		overTime []string // from intervals of 0.1 s
 	}{
-		{opsPerS: 4},
-		{opsPerS: 100, columns: []string{"p50"}},
-		{opsPerS: 300, columns: []string{"p50", "p99"}, overTime: []string{"p50"}},
-		{opsPerS: 20e3, columns: []string{"p50", "p99"}, overTime: []string{"p50", "p99"}},
+		{opsPerS: 4, overTime: []string{"max"}},
+		{opsPerS: 100, columns: []string{"p50"}, overTime: []string{"max"}},
+		{opsPerS: 300, columns: []string{"p50", "p99"}, overTime: []string{"p50", "max"}},
+		{opsPerS: 20e3, columns: []string{"p50", "p99"}, overTime: []string{"p50", "p99", "max"}},
 	} {
 		r := newReport(runAt(tt.opsPerS))
 		for _, name := range []string{"p50", "p99"} {

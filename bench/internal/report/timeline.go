@@ -110,7 +110,7 @@ func chartEvents(t *results.Trial) []results.Event {
 // timelineChart plots the throughput of a variant's typical trial, with its events and its downtime.
 func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 	t := typicalTrial(r.Run, v)
-	throughput, _, _ := trialSeries(t)
+	throughput := newTrialSeries(t).throughput
 	var rates []float64
 	for _, p := range throughput.Points {
 		if p.Y.Center > 0 {
@@ -139,14 +139,7 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 		c.Outages = []chart.Span{{From: t.DowntimeStartS, To: t.DowntimeStartS + float64(t.DowntimeNs)/1e9, Tooltip: text}}
 		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Band, Style: chart.Outage})
 	}
-	for i, e := range chartEvents(t) {
-		number := strconv.Itoa(i + 1)
-		text := fmt.Sprintf("%.2f s: %s", e.OffsetS, e.Description)
-		c.Legend = append(c.Legend, chart.Key{Symbol: number, Text: text})
-		if e.OffsetS <= c.X.At(1) {
-			c.Callouts = append(c.Callouts, chart.Rule{X: e.OffsetS, Label: number, Tooltip: text})
-		}
-	}
+	addEvents(c, t)
 
 	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ".")
 	if v.Trials > 1 {
@@ -157,6 +150,30 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 		c.AddCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
 	}
 	return c
+}
+
+// addEvents marks a trial's events in a chart with numbers, which its legend explains.
+func addEvents(c *chart.Chart, t *results.Trial) {
+	for i, e := range chartEvents(t) {
+		number := strconv.Itoa(i + 1)
+		text := fmt.Sprintf("%.2f s: %s", e.OffsetS, e.Description)
+		c.Legend = append(c.Legend, chart.Key{Symbol: number, Text: text})
+		if e.OffsetS <= c.X.At(1) {
+			c.Callouts = append(c.Callouts, chart.Rule{X: e.OffsetS, Label: number, Tooltip: text})
+		}
+	}
+}
+
+// eventRules marks the events of several repetitions.
+func eventRules(trials []*results.Trial) []chart.Rule {
+	var rules []chart.Rule
+	for _, t := range trials {
+		for _, e := range chartEvents(t) {
+			tooltip := fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS)
+			rules = append(rules, chart.Rule{X: e.OffsetS, Tooltip: tooltip})
+		}
+	}
+	return rules
 }
 
 // trialEstimate returns the value of a metric in one trial, which is 0 if the trial has none.
@@ -191,47 +208,29 @@ func describeEffect(t *results.Trial, metric *results.Metric, downtime string) s
 // line per repetition. It returns nil if the trials have no time series.
 func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 	x := chart.Linear(run.Experiment.DurationS).Labeled(timeAxisTitle, humanize.Seconds)
-	var throughputs, latencies, tails []chart.Series
-	var events []chart.Rule
-	for _, t := range run.TrialsOf(variant, results.TrialMeasured) {
-		if len(analysis.Window(t)) < minChartPoints {
-			continue
-		}
-		throughput, p50, p99 := trialSeries(t)
-		throughputs = append(throughputs, throughput)
-		latencies = append(latencies, p50, p99)
-		tails = append(tails, p99)
-		for _, e := range chartEvents(t) {
-			tooltip := fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS)
-			events = append(events, chart.Rule{X: e.OffsetS, Tooltip: tooltip})
-		}
+	trials := slices.DeleteFunc(run.TrialsOf(variant, results.TrialMeasured), func(t *results.Trial) bool {
+		return len(analysis.Window(t)) < minChartPoints
+	})
+	var throughputs []chart.Series
+	for _, t := range trials {
+		throughputs = append(throughputs, newTrialSeries(t).throughput)
 	}
 	if len(throughputs) == 0 {
 		return nil
 	}
 
 	throughput := LineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
-	throughput.Rules = events
+	throughput.Rules = eventRules(trials)
 	throughput.Takeaway = describeSpread("Throughput", throughputs, func(y float64) string {
 		return humanize.Count(y) + " ops/s"
 	})
 	if len(throughputs) > 1 {
 		throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
 	}
-	if len(chart.Points(latencies)) == 0 {
-		return []*chart.Chart{throughput}
+	if latency := latencyOverTime(trials, x); latency != nil {
+		return []*chart.Chart{throughput, latency}
 	}
-
-	latency := LineChart("Latency over time", x, latencies, "latency", humanize.Latency[float64])
-	latency.Rules = events
-	latency.Legend = []chart.Key{{Text: "p50", Sample: chart.PlainLine, Style: chart.Color(0)}}
-	if len(chart.Points(tails)) == 0 {
-		latency.Takeaway = describeSpread("p50", latencies, humanize.Latency[float64])
-	} else {
-		latency.Takeaway = describeSpread("p99", tails, humanize.Latency[float64])
-		latency.Legend = append(latency.Legend, chart.Key{Text: "p99", Sample: chart.PlainLine, Style: chart.Color(1)})
-	}
-	return []*chart.Chart{throughput, latency}
+	return []*chart.Chart{throughput}
 }
 
 // describeSpread states the lowest and the highest value of time series, which must have points.
@@ -244,16 +243,21 @@ func describeSpread(quantity string, all []chart.Series, format func(float64) st
 		quantity, format(slices.Min(values)), format(slices.Max(values)))
 }
 
-// trialSeries converts the time series of a trial, which must have at least two intervals. A
+// trialSeries holds the lines of one trial over time.
+type trialSeries struct{ throughput, p50, p99, max chart.Series }
+
+// newTrialSeries converts the time series of a trial, which must have at least two intervals. A
 // percentile is empty if the average interval has too few samples for it. Judging each interval by
 // itself would hide the stalls.
-func trialSeries(t *results.Trial) (throughput, p50, p99 chart.Series) {
+func newTrialSeries(t *results.Trial) trialSeries {
+	var throughput, p50, p99, highest chart.Series
 	throughput.Style = chart.Color(0)
 	if t.Outcome != results.OutcomeOK {
 		throughput.Style = chart.Faint
 	}
 	p50.Style = throughput.Style
 	p99.Style = chart.Color(1)
+	highest.Style = chart.Color(2)
 
 	window := analysis.Window(t)
 	interval := window[1].OffsetS
@@ -273,6 +277,9 @@ func trialSeries(t *results.Trial) (throughput, p50, p99 chart.Series) {
 		if p.P50Ns > 0 && analysis.HasSamplesFor(0.99, perInterval) {
 			add(&p99, float64(p.P99Ns))
 		}
+		if p.MaxNs > 0 {
+			add(&highest, float64(p.MaxNs))
+		}
 	}
-	return throughput, p50, p99
+	return trialSeries{throughput: throughput, p50: p50, p99: p99, max: highest}
 }

@@ -139,6 +139,9 @@ type Trial struct {
 	FollowerLags []FollowerLag `json:"follower_lags,omitempty"`
 	// LeaderChanges lists the changes up to the end of the window. They are unknown in the same cases.
 	LeaderChanges []LeaderChange `json:"leader_changes,omitempty"`
+	// Activity says what the nodes did during the window. Only measured trials of raftkv have it, and
+	// not if they ran in time slices or at --endpoints.
+	Activity []NodeActivity `json:"activity,omitempty"`
 	// Timeline replaces Series in a sustained trial. It covers the whole load, even if the trial was
 	// stopped early.
 	Timeline []TimelinePoint `json:"timeline,omitempty"`

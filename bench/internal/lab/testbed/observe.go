@@ -20,7 +20,11 @@ func (b *Testbed) ObserveProgress(ctx context.Context, n *cluster.Node) (*target
 	if !b.HasStatus {
 		return b.Observe(ctx, n)
 	}
-	st, err := b.Nodes.Status(ctx, n)
+	return Progress(b.Nodes.Status(ctx, n))
+}
+
+// Progress converts the result of a status request to raftkv into that of [Testbed.ObserveProgress].
+func Progress(st *clusterv1.StatusResponse, err error) (*target.Observation, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -146,6 +146,7 @@ func (b *Builder) NewTrial(v results.Variant, repetition int) results.Trial {
 			Operations: uint64(scatter(opsPerS, 0.1) * window / intervals),
 			P50Ns:      latency.P50Ns,
 			P99Ns:      int64(scatter(float64(latency.P99Ns), 0.1)),
+			MaxNs:      latency.MaxNs,
 		})
 	}
 

@@ -27,6 +27,7 @@ type Chart struct {
 	Outages  []Span // shaded over the full height
 	Callouts []Rule // in ascending order, with their labels above the plot
 	Rules    []Rule // without labels
+	Lanes    []Lane // below the plot; the Callouts cross them
 
 	Bars        []Bar
 	BarHeadings []string // of the Labels of a bar, if it has several

@@ -111,6 +111,8 @@ type plot struct {
 	canvas
 	XTitle, YTitle string
 	XTicks, YTicks []placedTick
+	Lanes          []placedLane
+	LanesHeight    float64 // by which the x axis is lower than the plot area
 }
 
 func newPlot(c *Chart) *plot {
@@ -121,7 +123,10 @@ func newPlot(c *Chart) *plot {
 		YTitle: y.fullTitle(),
 		XTicks: x.placeTicks(x.horizontalTicks(labelWidth)),
 		YTicks: y.placeTicks(y.ticks(minYTickGap)),
+
+		LanesHeight: lanePitch * float64(len(c.Lanes)),
 	}
+	p.addLanes(c.Lanes, x)
 	for _, bin := range c.Bins {
 		p.addColumn("solid "+Color(0), x.pixel(bin.From)+0.5, x.pixel(bin.To)-0.5, y.pixel(bin.Height), bin.Tooltip)
 	}
@@ -138,6 +143,9 @@ func newPlot(c *Chart) *plot {
 	p.addPointLabels(c.Series, x, y)
 	return p
 }
+
+// Below returns a y coordinate of the x axis or its labels, moved down to make room for the lanes.
+func (p *plot) Below(y float64) string { return formatPixel(y + p.LanesHeight) }
 
 // Description lists the values of the markers for screen readers.
 func (p *plot) Description() string {
@@ -172,7 +180,7 @@ func (p *plot) addCallouts(callouts []Rule, x ruler) {
 		center := min(centers[i], free-labelWidth(c.Label)/2)
 		free = center - labelWidth(c.Label)/2 - gap
 		line := fmt.Sprintf("M%s %vV%vL%s %v",
-			x.coordinate(c.X), plotBottom, plotTop, formatPixel(center), plotTop-rise)
+			x.coordinate(c.X), plotBottom+p.LanesHeight, plotTop, formatPixel(center), plotTop-rise)
 		p.Paths = append(p.Paths, path{Class: "rule", D: line, Title: c.Tooltip})
 		p.addText("", center, plotTop-3*rise, c.Label)
 	}

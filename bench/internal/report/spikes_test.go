@@ -1,0 +1,37 @@
+package report
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+func TestLatencyChartShowsTheNodesOfTheWorstTrial(t *testing.T) {
+	run := runAt(500)
+	assert.Empty(t, timeSeriesCharts(run, "v01")[1].Lanes)
+
+	trials := run.TrialsOf("v01", results.TrialMeasured)
+	trials[0].Activity = []results.NodeActivity{{Node: 1, Fsyncs: []results.Span{{DurationNs: 1e9}}}}
+	worst := trials[1]
+	worst.Series[3].MaxNs = 302e6
+	worst.LeaderChanges = []results.LeaderChange{{From: 1, To: 2, Phase: results.PhaseWindow, OffsetS: 0.5}}
+	worst.Activity = []results.NodeActivity{
+		{GarbageCollections: []results.Span{{OffsetS: 0.1, DurationNs: 1e5}}},
+		{Node: 1, Unobserved: []results.Span{{DurationNs: 1e9}}},
+		{Node: 2, Fsyncs: []results.Span{{DurationNs: 30e6}, {OffsetS: 0.1, DurationNs: 300e6, Unfinished: true}}},
+		{Node: 3, SnapshotsSent: []results.Span{{OffsetS: 0.2, DurationNs: 1e8}}},
+	}
+	c := timeSeriesCharts(run, "v01")[1]
+	assert.Regexp(t, `peaked at 302 ms.* fsync took at least 300 ms, from 0.1 s on node 2\.$`, c.Takeaway)
+	assert.Equal(t, []string{
+		"p50", "max", "sending a snapshot", "slowest fsync (full height: 300 ms)", "garbage collection",
+		"0.50 s: node 2 had replaced node 1 as the leader",
+	}, legendTexts(c.Legend))
+	assert.Contains(t, c.Caption, "repetition 2")
+	require.Len(t, c.Lanes, 3)
+	assert.InDelta(t, 0.1, c.Lanes[1].Marks[0].Height, 1e-9)
+	assert.Regexp(t, `(?s)>all nodes<.*>node 2<.*>node 3<.*<title>0.10 s: fsync, at least 300 ms<`, string(c.HTML()))
+}
