@@ -39,8 +39,8 @@ func latencyOverTime(trials []*results.Trial, x chart.Axis) *chart.Chart {
 		return cmp.Compare(slowestInterval(a).MaxNs, slowestInterval(b).MaxNs)
 	})
 	peak := slowestInterval(worst)
-	c.Takeaway = fmt.Sprintf("Latency peaked at %s, about %.1f s into the measurement.",
-		humanize.Latency(peak.MaxNs), peak.OffsetS+worst.Series[1].OffsetS/2)
+	c.Takeaway = fmt.Sprintf("Latency peaked at %s, between %.1f s and %.1f s.",
+		humanize.Latency(peak.MaxNs), peak.OffsetS, peak.OffsetS+worst.Series[1].OffsetS)
 	addActivity(c, worst.Activity)
 	addEvents(c, worst)
 	c.Rules = eventRules(slices.DeleteFunc(slices.Clone(trials), func(t *results.Trial) bool { return t == worst }))
@@ -86,11 +86,11 @@ func addActivity(c *chart.Chart, nodes []results.NodeActivity) {
 			spans: func(a *results.NodeActivity) []results.Span { return a.Unobserved },
 		},
 		{
-			name: "saving a snapshot", shape: chart.Shade, style: chart.Color(1),
+			name: "saving a snapshot", shape: chart.LowerHalf, style: chart.Color(1).Strong(),
 			spans: func(a *results.NodeActivity) []results.Span { return a.SnapshotsSaved },
 		},
 		{
-			name: "sending a snapshot", shape: chart.Shade, style: chart.Color(0),
+			name: "sending a snapshot", shape: chart.UpperHalf, style: chart.Color(0).Strong(),
 			spans: func(a *results.NodeActivity) []results.Span { return a.SnapshotsSent },
 		},
 		{
@@ -113,9 +113,9 @@ func addActivity(c *chart.Chart, nodes []results.NodeActivity) {
 			}
 		}
 		if isShown {
-			key := chart.Key{Text: cmp.Or(kind.key, kind.name), Sample: chart.Solid, Style: kind.style}
-			if kind.shape == chart.Shade {
-				key.Sample = chart.Band
+			key := chart.Key{Text: cmp.Or(kind.key, kind.name), Sample: chart.Band, Style: kind.style}
+			if kind.shape == chart.Column || kind.shape == chart.Underline {
+				key.Sample = chart.Solid
 			}
 			c.Legend = append(c.Legend, key)
 		}

@@ -94,6 +94,9 @@ const (
 	Outage Style = "outage"   // the shade of [Chart.Outages]
 )
 
+// Strong returns the style with a more opaque shade, for a small area.
+func (s Style) Strong() Style { return s + " strong" }
+
 // MaxSeries is the number of styles that [Color] returns before it repeats them.
 const MaxSeries = 6
 

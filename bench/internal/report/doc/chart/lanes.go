@@ -18,10 +18,13 @@ type Mark struct {
 // Shape is the way in which a [Mark] is drawn.
 type Shape int
 
-// The shapes of marks. Each stays visible however short its range is.
+// The shapes of marks. Each stays visible however short its range is. Those that fill are
+// translucent, like a [Band].
 const (
 	Column    Shape = iota // stands on the lane's baseline
-	Shade                  // is translucent, and as high as the lane
+	Shade                  // fills the lane
+	UpperHalf              // fills that half of the lane, so that it does not overlap a LowerHalf
+	LowerHalf              // fills the other half
 	Underline              // hangs below the baseline, where no column hides it
 )
 
@@ -47,6 +50,10 @@ func (p *plot) addLanes(lanes []Lane, x ruler) {
 			switch m.Shape {
 			case Shade:
 				class, top = "band ", baseline-laneHeight
+			case UpperHalf:
+				class, top, bottom = "band ", baseline-laneHeight, baseline-laneHeight/2
+			case LowerHalf:
+				class, top = "band ", baseline-laneHeight/2
 			case Underline:
 				top, bottom = baseline+1, baseline+underlineHeight
 			case Column:
