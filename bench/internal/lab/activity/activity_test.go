@@ -63,9 +63,10 @@ func record(t *testing.T, f *fakeNode) (all []results.NodeActivity) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		nodes := cluster.Adopt([]string{"a"}, nil, cluster.Store{}).Nodes()
-		r := activity.NewRecorder(func(_ context.Context, _ *cluster.Node, since time.Time) (*clusterv1.StatusResponse, error) {
+		status := func(_ context.Context, _ *cluster.Node, since time.Time) (*clusterv1.StatusResponse, error) {
 			return f.status(start, since)
-		})
+		}
+		r := activity.NewRecorder(status)
 		for time.Since(start) < window {
 			_, _ = r.Status(t.Context(), nodes[0])
 			time.Sleep(time.Second)
