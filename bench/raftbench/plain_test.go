@@ -3,6 +3,8 @@ package raftbench
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -58,6 +60,27 @@ func TestPlainLoadProfilesItsOnlyTrial(t *testing.T) {
 		require.Len(t, run.Trials, 1)
 		assert.NotRegexp(t, "block|mutex", strings.Join(run.Trials[0].Profiles, " "))
 		assert.Positive(try, all.Summarize(run).Variants[0].Metrics["allocs/op"].Center)
+	})
+}
+
+// A simulated delay is a lower bound on its stage, however slow the machine is.
+func TestPlainLoadPrintsItsStages(t *testing.T) {
+	retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
+		args := strings.Fields("run --topology in-process --op mixed --keys 10 -c 4 --link-delay 5ms " +
+			"--warmup 0s -d 500ms --no-profiles --out")
+		code, stdout, stderr := raftbench(t.Context(), append(args, newRunPath(t))...)
+		if !assert.Equal(try, exitDone, code, stderr) {
+			return
+		}
+		for path, stage := range map[string]string{"write": "network", "get": "confirming leadership"} {
+			table := regexp.MustCompile(`(?s)Where a ` + path + `'s time goes +all ` + path + `s\n.*?` +
+				stage + ` +(\S+) ms\n.*?total +\S+ ms`).FindStringSubmatch(stdout)
+			if assert.NotNil(try, table, stdout) {
+				ms, err := strconv.ParseFloat(table[1], 64)
+				require.NoError(t, err)
+				assert.GreaterOrEqual(try, ms, 10.0, stdout)
+			}
+		}
 	})
 }
 

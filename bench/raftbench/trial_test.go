@@ -107,11 +107,10 @@ func checkStages(try *attempt, name string, trial *results.Trial, v *results.Var
 	}
 	writes := stages.Writes
 	assert.Positive(try, writes.Count, name)
-	if assert.Equal(try, []string{"queue", "commit", "apply", "respond"}, writes.Stages, name) {
-		assert.Positive(try, writes.Mean[1], "%s: commit stage", name)
-	}
-	assert.Len(try, writes.P50, 4, name)
-	assert.Len(try, writes.P99, 4, name)
+	assert.Contains(try, writes.Stages, "commit", name)
+	assert.Len(try, writes.Slowest, len(writes.Stages), name)
+	assert.GreaterOrEqual(try, writes.Response.SlowestNs, writes.Response.MeanNs, name)
+	assert.Positive(try, writes.Service.MeanNs, name)
 	assert.Positive(try, stages.OnLeader["commands_per_entry"].Count, name)
 	assert.Positive(try, stages.OnFollowers["stage_durable_nanos"].Count, name)
 }

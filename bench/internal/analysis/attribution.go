@@ -7,21 +7,21 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Attribution explains the difference between two variants by the stage of a write that
+// Attribution explains the difference between two variants by the stage of a request that
 // contributes the largest part of it.
 type Attribution struct {
 	// Slower is the ID of the slower variant.
 	Slower string `json:"slower"`
 	// Faster is the ID of the faster variant.
 	Faster string `json:"faster"`
-	// ExtraLatency is how much longer a write takes with Slower on average, in nanoseconds.
+	// Subset says which requests of the stage's path are compared.
+	Subset Subset `json:"subset"`
+	// ExtraLatency is how much longer they take with Slower on average, in nanoseconds.
 	ExtraLatency stats.Estimate `json:"extra_latency_ns"`
 	// Stage is the stage with the largest significant increase.
 	Stage Stage `json:"stage"`
 	// Fraction is the part of ExtraLatency that is spent in Stage.
 	Fraction float64 `json:"fraction"`
-	// Step is the step within StageCommit that accounts for over half of its increase, if any.
-	Step Stage `json:"step,omitempty"`
 }
 
 // attribute explains the best variant's lead over the baseline. If the baseline is the best, it
@@ -33,53 +33,86 @@ func (a *Analyzer) attribute(r *Result) *Attribution {
 		return nil
 	}
 	if r.Best != r.Baseline {
-		return a.attributeDifference(a.samples[r.Best], a.samples[r.Baseline])
+		return a.attributeDifference(r.Metric, a.samples[r.Best], a.samples[r.Baseline])
 	}
 	worst := slices.IndexFunc(r.Comparisons, func(c Comparison) bool { return c.Verdict == stats.Worse })
 	if worst < 0 {
 		return nil
 	}
-	return a.attributeDifference(a.samples[r.Best], a.samples[r.Comparisons[worst].Variant])
+	return a.attributeDifference(r.Metric, a.samples[r.Best], a.samples[r.Comparisons[worst].Variant])
 }
 
-// attributeDifference finds the stage in which the slower variant loses the most time. It returns
-// nil unless its writes are significantly slower and that stage accounts for a tenth of it or more.
-func (a *Analyzer) attributeDifference(faster, slower *Samples) *Attribution {
-	extra := stats.PairedDifference(slower.values[metricWriteLatency], faster.values[metricWriteLatency], confidence)
-	if !extra.HasInterval() || extra.Lo <= 0 {
-		return nil
-	}
-	stage, increase := largestIncrease(faster, slower, slices.Concat(CustomStages(a.Run), writeStages))
-	if stage == "" || increase < 0.1*extra.Center {
-		return nil
+// attributeDifference finds the stage in which the slower variant loses the most time: that of its
+// slowest 1% of requests if the metric is p99 or above, and otherwise that of all. It returns nil
+// unless these are significantly slower and that stage accounts for a tenth of it or more. If that
+// holds for both writes and gets, it explains those that lose more.
+func (a *Analyzer) attributeDifference(metric string, faster, slower *Samples) *Attribution {
+	m := results.MetricByKey(metric)
+	subset := AllRequests
+	if m.Quantile >= 1-results.SlowestShare {
+		subset = SlowestRequests
 	}
 
-	attribution := &Attribution{
-		Slower:       slower.Variant.ID,
-		Faster:       faster.Variant.ID,
-		ExtraLatency: extra,
-		Stage:        stage,
-		Fraction:     increase / extra.Center,
-	}
-	if stage == StageCommit {
-		if step, stepIncrease := largestIncrease(faster, slower, commitSteps); stepIncrease > increase/2 {
-			attribution.Step = step
+	var largest *Attribution
+	for _, path := range pathsOf(m.Operation()) {
+		key := path.stage(total).Key(subset)
+		extra := stats.PairedDifference(slower.values[key], faster.values[key], confidence)
+		if !extra.HasInterval() || extra.Lo <= 0 || largest != nil && extra.Center <= largest.ExtraLatency.Center {
+			continue
+		}
+		if stage, ns := largestIncrease(faster, slower, path.Stages(a.Run), subset); ns >= 0.1*extra.Center {
+			largest = &Attribution{
+				Slower:       slower.Variant.ID,
+				Faster:       faster.Variant.ID,
+				Subset:       subset,
+				ExtraLatency: extra,
+				Stage:        stage,
+				Fraction:     ns / extra.Center,
+			}
 		}
 	}
-	return attribution
+	return largest
 }
 
 // largestIncrease returns the stage whose mean increases the most from faster to slower, and that
 // increase in nanoseconds. It considers only increases that are significant after a Bonferroni
-// correction, and returns "" if there are none.
-func largestIncrease(faster, slower *Samples, stages []Stage) (largest Stage, ns float64) {
+// correction, and returns 0 if there are none.
+func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (largest Stage, ns float64) {
+	// Disk and network can be compared only if both variants have timed them throughout.
+	commitKey := StageCommit.Key(subset)
+	isUnsplit := faster.Estimate(commitKey).Center > 0 || slower.Estimate(commitKey).Center > 0
+	values := func(s *Samples, stage Stage) []float64 {
+		if stage == StageCommit {
+			return s.wholeCommit(subset)
+		}
+		return s.values[stage.Key(subset)]
+	}
+	stages = slices.DeleteFunc(slices.Clone(stages), func(stage Stage) bool {
+		if isUnsplit {
+			return stage == StageDisk || stage == StageNetwork
+		}
+		return stage == StageCommit
+	})
+
 	level := 1 - (1-confidence)/float64(len(stages))
 	for _, stage := range stages {
-		increase := stats.PairedDifference(slower.values[stage.MeanKey()], faster.values[stage.MeanKey()], level)
+		increase := stats.PairedDifference(values(slower, stage), values(faster, stage), level)
 		if increase.HasInterval() && increase.Lo > 0 && increase.Center > ns {
 			largest = stage
 			ns = increase.Center
 		}
 	}
 	return largest, ns
+}
+
+// wholeCommit returns the time from the proposal to the commit in each repetition.
+func (s *Samples) wholeCommit(subset Subset) []float64 {
+	sums := slices.Clone(s.values[StageCommit.Key(subset)])
+	for _, stage := range []Stage{StageDisk, StageNetwork} {
+		parts := s.values[stage.Key(subset)]
+		for i := range min(len(sums), len(parts)) {
+			sums[i] += parts[i]
+		}
+	}
+	return sums
 }

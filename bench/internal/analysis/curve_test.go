@@ -158,7 +158,7 @@ type writes struct{ messages, batchCount, queue, leaderCPU, extraBytes float64 }
 func (w writes) record(t *results.Trial) {
 	const count = 1000
 	latency := 1e9 / t.OpsPerS
-	t.Service = map[string]results.Latency{"put": {MeanNs: latency}}
+	client := results.ClientTime{Count: count, MeanNs: latency}
 	t.Processes = map[string]results.Process{"node1": {CPUS: w.leaderCPU * float64(t.Operations) / 1e9}}
 	t.Counters = map[string]uint64{results.CounterWireBytes: 2 * uint64(1000+w.extraBytes) * t.Operations}
 	t.Stages = &results.Stages{
@@ -167,7 +167,9 @@ func (w writes) record(t *results.Trial) {
 			"frame_bytes":           {Count: uint64(2 * count * w.messages)},
 			"commands_per_proposal": {Mean: w.batchCount},
 		},
-		Writes: &results.Breakdown{Count: count, Stages: []string{"queue"}, Mean: []float64{w.queue}},
+		Writes: &results.Breakdown{
+			Count: count, Stages: []string{"queue"}, Mean: []float64{w.queue}, Response: client, Service: client,
+		},
 	}
 }
 

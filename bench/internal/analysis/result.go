@@ -43,7 +43,7 @@ type Result struct {
 	Confidence float64 `json:"confidence"`
 	// Combined is the joint effect of all settings that a ranking recommends, if it was measured.
 	Combined *Comparison `json:"combined,omitempty"`
-	// Attribution names the stage of a write that explains the difference, if it is known.
+	// Attribution names the stage of a request that explains the difference, if it is known.
 	Attribution *Attribution `json:"attribution,omitempty"`
 
 	// Search is the outcome of the rate search. Only that study sets it and the fields below.

@@ -30,7 +30,7 @@ func samplesFor(quantile float64) uint64 {
 func (v *VariantSummary) sampleCount(metric string, e stats.Estimate) (actual, needed uint64) {
 	m := results.MetricByKey(metric)
 	quantile := m.Quantile
-	if strings.HasSuffix(metric, stageP99Suffix) {
+	if strings.HasSuffix(metric, histogramP99Suffix) {
 		quantile = 0.99
 	}
 	if quantile == 0 || IsFailedLatency(metric, e.Center) { // failures are never hidden

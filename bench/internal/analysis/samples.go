@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -50,9 +49,7 @@ type Samples struct {
 	censoredMetrics  []string                        // metrics for which some trial has only a bound
 	followerWarnings []results.Warning               // one of each valid trial that ended with a follower behind
 	isContradicted   bool                            // by the sustained check
-
-	slowestWriteNs   float64 // over the trials that recorded stages
-	impossibleStages []Stage // stages that took longer than the slowest write of some trial
+	stagedRequests   map[Path]uint64                 // in the trials that have stages for their slowest requests
 }
 
 // newSamples collects a variant's measured trials. failed is run.FailedVariants().
@@ -63,6 +60,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 		halves:         sampleTable{},
 		latencies:      map[string][]trialLatency{},
 		histograms:     map[string][]*results.Histogram{},
+		stagedRequests: map[Path]uint64{},
 	}
 	s.Error, s.Failed = failed[v.ID]
 	s.Limit = run.LimitOf(v.ID)
@@ -87,7 +85,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 			s.addTrial(run, t, metrics)
 		}
 	}
-	s.dropImpossibleStages()
+	s.dropSparseStages()
 	s.mergeHistograms()
 	return s
 }
@@ -139,6 +137,7 @@ func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*result
 	s.addHalves(t)
 	s.addCPU(run, t)
 	s.addStages(t)
+	s.addNodeHistograms(t)
 }
 
 // addCPU records the CPU utilization of the load generator and of the whole machine.
@@ -176,8 +175,8 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 		}
 		return e
 	}
-	// Means add up to the whole write; medians do not.
-	if strings.HasPrefix(metric, writePrefix) || metric == metricWriteLatency {
+	// Means add up to the whole request; medians do not.
+	if isStageMetric(metric) {
 		return s.stageMean(metric)
 	}
 

@@ -31,7 +31,7 @@ const (
 	CauseBatches    Cause = "batches"     // smaller batches cost the leader more CPU time per write
 	CauseMessages   Cause = "messages"    // more messages cost the leader more CPU time per write
 	CauseCPU        Cause = "cpu"         // the leader needs more CPU time per write for another reason
-	CauseStage      Cause = "stage"       // it is only known in which stage a write loses the time
+	CauseStage      Cause = "stage"       // it is only known in which stage a request loses the time
 )
 
 // WriteProfile holds the measurements by which a [Slope] is explained. Unknown values are 0.
@@ -71,7 +71,7 @@ const (
 // metricMessages is the key of the number of messages per write from the leader to all followers.
 const metricMessages = "leader-messages/write"
 
-// addMessages records the number of messages per write of a trial that has valid stages.
+// addMessages records the number of messages per write of a trial that has stages.
 func (s *Samples) addMessages(t *results.Trial) {
 	frames, ok := t.Stages.OnLeader[HistogramFrames]
 	if writes := t.Stages.Writes; ok && writes != nil && writes.Count > 0 {
@@ -98,14 +98,14 @@ func (a *Analyzer) findSlopes(c *Curve, metric string) {
 			return c.Verdict != stats.Worse || !c.Exceeds(a.Run.Experiment.Margin)
 		})
 		if len(losses) > 0 {
-			c.Slopes = append(c.Slopes, a.explainSlope(slices.MinFunc(losses, orderComparisons)))
+			c.Slopes = append(c.Slopes, a.explainSlope(metric, slices.MinFunc(losses, orderComparisons)))
 		}
 	}
 }
 
 // explainSlope finds the cause of a loss. It names one only if the settings make it possible and
 // the measurements show that it is large enough.
-func (a *Analyzer) explainSlope(loss Comparison) Slope {
+func (a *Analyzer) explainSlope(metric string, loss Comparison) Slope {
 	faster := a.samples[loss.Baseline]
 	slower := a.samples[loss.Variant]
 	best := faster.writeProfile()
@@ -141,7 +141,7 @@ func (a *Analyzer) explainSlope(loss Comparison) Slope {
 	case costsCPU:
 		slope.Cause = CauseCPU
 	default:
-		if slope.Attribution = a.attributeDifference(faster, slower); slope.Attribution != nil {
+		if slope.Attribution = a.attributeDifference(metric, faster, slower); slope.Attribution != nil {
 			slope.Cause = CauseStage
 		}
 	}
@@ -159,8 +159,8 @@ func (s *Samples) writeProfile() WriteProfile {
 	p := WriteProfile{
 		BatchCount:  center(LeaderHistogram(HistogramProposals).MeanKey()),
 		WireBytes:   center(results.MetricWireBytes),
-		QueueNs:     center(StageQueue.MeanKey()),
-		latencyNs:   center(metricWriteLatency),
+		QueueNs:     center(StageQueue.Key(AllRequests)),
+		latencyNs:   center(WritePath.stage(total).Key(AllRequests)),
 		intervalNs:  1e9 / center(results.MetricThroughput),
 		leaderCPUNs: center(results.MetricLeaderCPU),
 	}

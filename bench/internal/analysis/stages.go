@@ -12,71 +12,127 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Stage identifies a part of the write path, or another distribution that the nodes record.
+// Path is the way of a request through the cluster, which divides into stages.
+type Path string
+
+// The paths of requests.
+const (
+	WritePath Path = "write" // of puts and inserts
+	GetPath   Path = "get"   // of gets, unless they are stale reads
+)
+
+// Paths lists the paths in the order of a report.
+var Paths = []Path{WritePath, GetPath}
+
+// Subset selects the requests over which the durations of stages are averaged.
+type Subset string
+
+// The subsets of requests.
+const (
+	AllRequests     Subset = "mean"
+	SlowestRequests Subset = "slowest" // the slowest 1%
+)
+
+// Subsets lists the subsets in the order of a report.
+var Subsets = []Subset{AllRequests, SlowestRequests}
+
+// Stage is a part of a [Path]. The stages of a path add up to the latency that the clients see.
 type Stage string
 
-// Prefixes of a Stage, which say where it was measured.
+// The stages that raftkv's nodes time.
 const (
-	writePrefix    = "write/"     // a stage of the leader's breakdown of writes
-	leaderPrefix   = "leader/"    // a histogram on the leader
-	followerPrefix = "followers/" // a histogram, merged over all followers
+	StageQueue   Stage = "write/queue"   // from arrival at the leader until proposed
+	StageDisk    Stage = "write/disk"    // the wait for fsyncs on the node that completed the commit
+	StageNetwork Stage = "write/network" // the rest of the time from proposed until committed
+	StageCommit  Stage = "write/commit"  // disk and network together, where a node of 0.3.0 took part
+	StageApply   Stage = "write/apply"   // from committed until applied on the leader
+	StageRespond Stage = "write/respond" // from applied until the handler has the response
+
+	StageConfirm Stage = "get/confirm" // from arrival until the leadership is confirmed
+	StageCatchUp Stage = "get/catchup" // from then until the read index is applied
 )
 
-// Names of the nodes' histograms.
+// The stages that no node sees. Each is the difference between the means of two distributions.
 const (
-	histogramAppend     = "stage_append_nanos"
-	histogramReassembly = "reassembly_nanos"
-	histogramStep       = "stage_step_nanos"
-	histogramDurable    = "stage_durable_nanos"
-	histogramFsync      = "wal_fsync_duration_nanos"
-)
-
-// metricWriteLatency is the key of the mean service time of a write, as the client sees it.
-const metricWriteLatency = "write"
-
-// The stages of a write. Their means add up to the mean latency that the client sees.
-//
-// The last two are differences of means. They have no p99, because percentiles of different
-// operations cannot be subtracted.
-const (
-	StageQueue   Stage = writePrefix + "queue"   // from arrival at the leader until proposed
-	StageCommit  Stage = writePrefix + "commit"  // from proposed until the leader knows it is committed
-	StageApply   Stage = writePrefix + "apply"   // from committed until applied on the leader
-	StageRespond Stage = writePrefix + "respond" // from applied until the handler has the response
-
-	// StageOutsideRaft is the rest of a write to raftkv. Its stages cover everything from the arrival
-	// at the leader's replica to the response, so the rest is the client, network, gRPC and handler.
-	StageOutsideRaft Stage = writePrefix + "client"
+	// StageWriteUnsent and StageGetUnsent last from the scheduled start of a request until it is sent.
+	// They are 0 in a closed loop.
+	StageWriteUnsent Stage = "write/" + unsent
+	StageGetUnsent   Stage = "get/" + unsent
+	// StageWriteOutside and StageGetOutside are the rest of a request to raftkv: the client, its
+	// network, gRPC and the handler.
+	StageWriteOutside Stage = "write/" + outside
+	StageGetOutside   Stage = "get/" + outside
 	// StageUnaccounted is the rest of a write to another store. Those time only some parts of a
 	// write, so the rest may be spent anywhere, even on their disks.
-	StageUnaccounted Stage = writePrefix + "unaccounted"
+	StageUnaccounted Stage = "write/unaccounted"
 )
 
-// The steps within StageCommit, which partly overlap.
+// Names that all paths have.
 const (
-	StepLeaderAppend   Stage = leaderPrefix + histogramAppend       // the leader appends to its log
-	StepReassembly     Stage = followerPrefix + histogramReassembly // a follower collects fragments
-	StepFollowerQueue  Stage = followerPrefix + histogramStep       // a message waits for a follower's Raft
-	StepFollowerAppend Stage = followerPrefix + histogramDurable    // a follower appends and acknowledges
-	// StepRoundTrip is StageCommit minus the followers' work. As a difference of means it has no p99.
-	StepRoundTrip Stage = writePrefix + "network"
+	unsent  = "unsent"
+	outside = "outside"
+	total   = "total" // the latency that the clients see
 )
 
-// StageFsync is the duration of an fsync of the leader's WAL.
-const StageFsync Stage = leaderPrefix + histogramFsync
+// knownStages has the stages of each path in their order.
+var knownStages = map[Path][]Stage{
+	WritePath: {
+		StageWriteUnsent, StageQueue, StageDisk, StageNetwork, StageCommit, StageApply, StageRespond,
+		StageWriteOutside, StageUnaccounted,
+	},
+	GetPath: {StageGetUnsent, StageConfirm, StageCatchUp, StageGetOutside},
+}
 
-var (
-	writeStages = []Stage{StageQueue, StageCommit, StageApply, StageRespond, StageOutsideRaft, StageUnaccounted}
-	commitSteps = []Stage{StepLeaderAppend, StepReassembly, StepFollowerQueue, StepFollowerAppend, StepRoundTrip}
-)
+func (p Path) stage(name string) Stage { return Stage(string(p) + "/" + name) }
 
-// LeaderHistogram returns the Stage for the leader's histogram with the given name.
-func LeaderHistogram(name string) Stage { return Stage(leaderPrefix + name) }
+// recorded returns what a trial has recorded about the path, or nil.
+func (p Path) recorded(t *results.Trial) *results.Breakdown {
+	switch {
+	case t.Stages == nil:
+		return nil
+	case p == GetPath:
+		return t.Stages.Gets
+	}
+	return t.Stages.Writes
+}
 
-// FollowerHistogram returns the Stage for the followers' histogram with the given name.
-func FollowerHistogram(name string) Stage { return Stage(followerPrefix + name) }
+// Stages returns the stages into which the path can divide in a run, in their order. They include
+// those that only another store has reported.
+func (p Path) Stages(run *results.Run) []Stage {
+	stages := slices.Clone(knownStages[p])
+	for i := range run.Trials {
+		b := p.recorded(&run.Trials[i])
+		if b == nil {
+			continue
+		}
+		for _, name := range b.Stages {
+			if !slices.Contains(stages, p.stage(name)) {
+				stages = slices.Insert(stages, slices.Index(stages, p.stage(outside)), p.stage(name))
+			}
+		}
+	}
+	return stages
+}
 
-func writeStage(name string) Stage { return Stage(writePrefix + name) }
+// pathsOf returns the paths whose stages describe an operation type. There are none for scans, or
+// for a size class, because the nodes do not tell small requests from large ones.
+func pathsOf(op string) []Path {
+	switch {
+	case results.IsSizeClass(op) || op == "scan":
+		return nil
+	case op == "put" || op == "insert":
+		return []Path{WritePath}
+	case op == "get":
+		return []Path{GetPath}
+	}
+	return Paths
+}
+
+// Path returns the path that the stage belongs to.
+func (s Stage) Path() Path {
+	path, _, _ := strings.Cut(string(s), "/")
+	return Path(path)
+}
 
 // Name returns the name under which the store reported the stage.
 func (s Stage) Name() string {
@@ -84,173 +140,173 @@ func (s Stage) Name() string {
 	return name
 }
 
-// MeanKey returns the key of the stage's mean in [VariantSummary.Metrics].
-func (s Stage) MeanKey() string { return string(s) + "/mean" }
+// IsRemainder reports whether the stage is whatever the others leave.
+func (s Stage) IsRemainder() bool { return s.Name() == outside || s == StageUnaccounted }
 
-// P99Key returns the key of the stage's p99 in [VariantSummary.Metrics].
-func (s Stage) P99Key() string { return string(s) + stageP99Suffix }
+// Key returns the key in [VariantSummary.Metrics] of the stage's mean over a subset of the requests.
+func (s Stage) Key(subset Subset) string { return string(s) + "/" + string(subset) }
 
-const stageP99Suffix = "/p99"
+// isStageMetric reports whether a metric is the Key of a stage, or the total of a path.
+func isStageMetric(metric string) bool { return slices.Contains(Paths, Stage(metric).Path()) }
 
-// isPartOfWrite reports whether a report presents the stage as time that a write waits for.
-func (s Stage) isPartOfWrite() bool {
-	return strings.HasPrefix(string(s), writePrefix) ||
-		strings.HasPrefix(string(s), leaderPrefix+"stage_") ||
-		slices.Contains(commitSteps, s)
-}
-
-// CustomStages returns the stages of a write that other stores reported and raftkv does not have.
-func CustomStages(run *results.Run) []Stage {
-	var custom []Stage
-	for _, t := range run.Trials {
-		if t.Stages == nil || t.Stages.Writes == nil {
-			continue
-		}
-		for _, name := range t.Stages.Writes.Stages {
-			if stage := writeStage(name); !slices.Contains(writeStages, stage) && !slices.Contains(custom, stage) {
-				custom = append(custom, stage)
-			}
-		}
-	}
-	return custom
-}
-
-// WriteStages returns the stages into which the writes of a run can divide, in their order. What no
-// stage covers comes last.
-func WriteStages(run *results.Run) []Stage {
-	return slices.Insert(slices.Clone(writeStages), slices.Index(writeStages, StageOutsideRaft), CustomStages(run)...)
-}
-
-// StageTime is the mean time that a write spends in a stage.
+// StageTime is the mean time that requests spend in a stage.
 type StageTime struct {
 	Stage  Stage
 	MeanNs float64
 }
 
-// WriteBreakdown divides the variant's mean write latency among the given [WriteStages]. It returns
-// nil if the stages do not add up to that latency, because they overlap or one of them is unknown.
-func (v *VariantSummary) WriteBreakdown(stages []Stage) []StageTime {
+// Breakdown divides the mean latency of some requests among their stages.
+type Breakdown struct {
+	// Parts are in the order of the path.
+	Parts []StageTime
+	// TotalNs is the latency that the clients see, or the sum of Parts if ServerOnly is set.
+	TotalNs float64
+	// ServerOnly reports that the clients did not time these requests, because all of them were parts
+	// of read-modify-writes.
+	ServerOnly bool
+}
+
+// Of returns the time in a stage in nanoseconds, or 0 if there is no such stage. b may be nil.
+func (b *Breakdown) Of(stage Stage) float64 {
+	if b == nil {
+		return 0
+	}
+	if i := slices.IndexFunc(b.Parts, func(p StageTime) bool { return p.Stage == stage }); i >= 0 {
+		return b.Parts[i].MeanNs
+	}
+	return 0
+}
+
+// Largest returns the part that takes the most time.
+func (b *Breakdown) Largest() StageTime {
+	return slices.MaxFunc(b.Parts, func(a, b StageTime) int { return cmp.Compare(a.MeanNs, b.MeanNs) })
+}
+
+// newBreakdown returns the parts that take any time. totalNs is 0 if it is unknown. It returns nil if
+// they do not add up to it: another store's stages may overlap, and a node may have timed a slow
+// request that its client has given up on, or that ended outside the window.
+func newBreakdown(parts []StageTime, totalNs float64) *Breakdown {
 	const tolerance = 0.05
-	var parts []StageTime
+	b := &Breakdown{TotalNs: totalNs, ServerOnly: totalNs == 0}
 	sum := 0.0
-	for _, stage := range stages {
-		if mean := v.Metrics[stage.MeanKey()].Center; mean > 0 {
-			parts = append(parts, StageTime{Stage: stage, MeanNs: mean})
-			sum += mean
+	for _, part := range parts {
+		if part.MeanNs > 0 {
+			b.Parts = append(b.Parts, part)
+			sum += part.MeanNs
 		}
 	}
-	if whole := v.Metrics[metricWriteLatency].Center; whole <= 0 || math.Abs(sum/whole-1) > tolerance {
+	if b.ServerOnly {
+		b.TotalNs = sum
+	}
+	if sum == 0 || math.Abs(sum/b.TotalNs-1) > tolerance {
 		return nil
 	}
-	return parts
+	return b
+}
+
+// Breakdown divides the mean latency of a subset of the variant's requests among the stages, which
+// must be the [Path.Stages] of one path. It returns nil if they are unknown or do not add up.
+func (v *VariantSummary) Breakdown(stages []Stage, subset Subset) *Breakdown {
+	var parts []StageTime
+	for _, stage := range stages {
+		parts = append(parts, StageTime{Stage: stage, MeanNs: v.Metrics[stage.Key(subset)].Center})
+	}
+	return newBreakdown(parts, v.Metrics[stages[0].Path().stage(total).Key(subset)].Center)
+}
+
+// divide returns the stages of a subset of the requests in b, and their latency as the clients saw it,
+// which is 0 if it is unknown. The remainder is negative if the nodes have timed more than that.
+func (p Path) divide(b *results.Breakdown, subset Subset) (parts []StageTime, totalNs float64) {
+	onNodes := b.Mean
+	service := b.Service.MeanNs
+	response := b.Response.MeanNs
+	if subset == SlowestRequests {
+		onNodes = b.Slowest
+		service = b.Service.SlowestNs
+		response = b.Response.SlowestNs
+	}
+	if len(onNodes) != len(b.Stages) { // other stores report only means
+		return nil, 0
+	}
+	for i, name := range b.Stages {
+		parts = append(parts, StageTime{Stage: p.stage(name), MeanNs: onNodes[i]})
+	}
+	if response == 0 {
+		return parts, 0
+	}
+
+	remainder := StageUnaccounted
+	if timesWholeRequests := b.Count > 0; timesWholeRequests {
+		remainder = p.stage(outside)
+	}
+	parts = slices.Insert(parts, 0, StageTime{Stage: p.stage(unsent), MeanNs: response - service})
+	return append(parts, StageTime{Stage: remainder, MeanNs: service - floats.Sum(onNodes)}), response
 }
 
 // addStages records the stages of a trial.
 func (s *Samples) addStages(t *results.Trial) {
-	if t.Stages == nil || t.Stages.InvalidReason != "" {
-		return
-	}
-	s.addMessages(t)
-	// The put of a read-modify-write is not timed on its own, so it cannot represent the writes.
-	service := cmp.Or(t.Service["put"], t.Service["insert"])
-	s.slowestWriteNs = max(s.slowestWriteNs, slowestWriteNs(t))
-	for name, d := range t.Stages.OnLeader {
-		s.addStage(t, LeaderHistogram(name), d.Mean, float64(d.P99))
-	}
-	for name, d := range t.Stages.OnFollowers {
-		s.addStage(t, FollowerHistogram(name), d.Mean, float64(d.P99))
-	}
-
-	writes := t.Stages.Writes
-	if writes == nil || len(writes.Mean) < len(writes.Stages) {
-		return
-	}
-	for i, name := range writes.Stages {
-		p99 := math.NaN() // some stores report only means
-		if i < len(writes.P99) {
-			p99 = writes.P99[i]
+	for _, path := range Paths {
+		b := path.recorded(t)
+		if b == nil {
+			continue
 		}
-		s.addStage(t, writeStage(name), writes.Mean[i], p99)
-	}
-
-	if service.MeanNs > 0 {
-		remainder := StageUnaccounted
-		if timesWholeWrites := writes.Count > 0; timesWholeWrites {
-			remainder = StageOutsideRaft
-		}
-		s.values.set(metricWriteLatency, t.Repetition, service.MeanNs)
-		s.values.set(remainder.MeanKey(), t.Repetition, service.MeanNs-floats.Sum(writes.Mean))
-	}
-
-	// The round trip is the commit time on the leader's clock minus the work on the followers' clocks.
-	step, hasStep := t.Stages.OnFollowers[histogramStep]
-	durable, hasDurable := t.Stages.OnFollowers[histogramDurable]
-	if i := slices.Index(writes.Stages, StageCommit.Name()); i >= 0 && hasStep && hasDurable {
-		s.values.set(StepRoundTrip.MeanKey(), t.Repetition, writes.Mean[i]-step.Mean-durable.Mean)
-	}
-}
-
-// slowestWriteNs returns the longest service time of any operation that includes a put.
-func slowestWriteNs(t *results.Trial) float64 {
-	return float64(max(t.Service["put"].MaxNs, t.Service["insert"].MaxNs, t.Service["rmw"].MaxNs))
-}
-
-// addStage records one stage of a trial, and notes if it took longer than the slowest write.
-func (s *Samples) addStage(t *results.Trial, stage Stage, mean, p99 float64) {
-	if slowestWrite := slowestWriteNs(t); slowestWrite > 0 && stage.isPartOfWrite() {
-		const bucketResolution = 16.0 / 15 // of the nodes' histograms
-		if mean > slowestWrite || p99 > bucketResolution*slowestWrite {
-			s.impossibleStages = append(s.impossibleStages, stage)
-		}
-		p99 = min(p99, slowestWrite)
-	}
-	s.values.set(stage.MeanKey(), t.Repetition, mean)
-	s.values.set(stage.P99Key(), t.Repetition, p99)
-}
-
-// dropImpossibleStages removes each stage that took longer than the slowest write of some trial.
-// No write can have waited for such a stage. It is the work of a follower outside the quorum.
-func (s *Samples) dropImpossibleStages() {
-	for _, stage := range s.impossibleStages {
-		delete(s.values, stage.MeanKey())
-		delete(s.values, stage.P99Key())
-		if stage == StepFollowerQueue || stage == StepFollowerAppend {
-			delete(s.values, StepRoundTrip.MeanKey())
+		for _, subset := range Subsets {
+			if subset == SlowestRequests {
+				if float64(b.Requests())*results.SlowestShare < 1 {
+					continue
+				}
+				s.stagedRequests[path] += b.Requests()
+			}
+			parts, totalNs := path.divide(b, subset)
+			for _, part := range parts {
+				s.values.set(part.Stage.Key(subset), t.Repetition, part.MeanNs)
+			}
+			if totalNs > 0 {
+				s.values.set(path.stage(total).Key(subset), t.Repetition, totalNs)
+			}
 		}
 	}
 }
 
-// stageMean estimates the mean of a stage of a write. It clamps the interval to the durations that
-// a stage can have, from 0 to the slowest write, which does not reduce its coverage.
+// dropSparseStages removes the stages of the slowest requests of each path that has too few of them.
+func (s *Samples) dropSparseStages() {
+	for metric := range s.values {
+		isSlowest := isStageMetric(metric) && strings.HasSuffix(metric, "/"+string(SlowestRequests))
+		if isSlowest && !HasSamplesFor(1-results.SlowestShare, s.stagedRequests[Stage(metric).Path()]) {
+			delete(s.values, metric)
+		}
+	}
+}
+
+// stageMean estimates the mean of a stage. Its interval is clamped at 0, which does not reduce its
+// coverage.
 func (s *Samples) stageMean(metric string) stats.Estimate {
 	e := stats.Mean(s.values[metric], confidence)
 	e.Lo = max(e.Lo, 0)
-	if s.slowestWriteNs > 0 {
-		e.Hi = min(e.Hi, s.slowestWriteNs)
-	}
 	return e
 }
 
-// TailStage is the stage that dominates the latency of writes around the p99.
+// TailStage is the stage in which the slowest 1% of the requests spend the most time.
 type TailStage struct {
-	Stage   Stage   `json:"stage"`    // a stage of a write, or StageFsync
-	StageNs float64 `json:"stage_ns"` // the time spent in Stage
-	WriteNs float64 `json:"write_ns"` // the time spent in all stages
+	Stage   Stage   `json:"stage"`    // it also tells whether the requests are writes or gets
+	StageNs float64 `json:"stage_ns"` // the mean time in Stage
+	TotalNs float64 `json:"total_ns"` // the mean latency of these requests
 }
 
-// FindTailStage returns the stage that dominates the slowest writes of a trial, or nil.
-func FindTailStage(t *results.Trial) *TailStage {
-	if t.Stages == nil || t.Stages.Writes == nil || len(t.Stages.Writes.P99) == 0 || !HasSamplesFor(0.99, t.Operations) {
-		return nil
+// FindTailStage returns the largest stage of the slowest requests of an operation type in a trial, or
+// nil if it is unknown. If the type has both writes and gets, it describes the slower of the two.
+func FindTailStage(t *results.Trial, op string) *TailStage {
+	var tail *TailStage
+	for _, path := range pathsOf(op) {
+		recorded := path.recorded(t)
+		if recorded == nil || !HasSamplesFor(1-results.SlowestShare, recorded.Requests()) {
+			continue
+		}
+		b := newBreakdown(path.divide(recorded, SlowestRequests))
+		if b != nil && !b.ServerOnly && (tail == nil || b.TotalNs > tail.TotalNs) {
+			largest := b.Largest()
+			tail = &TailStage{Stage: largest.Stage, StageNs: largest.MeanNs, TotalNs: b.TotalNs}
+		}
 	}
-	writes := t.Stages.Writes
-	total := floats.Sum(writes.P99)
-	if fsync := float64(t.Stages.OnLeader[histogramFsync].P99); fsync > total/2 {
-		return &TailStage{Stage: StageFsync, StageNs: fsync, WriteNs: total}
-	}
-	i := floats.MaxIdx(writes.P99)
-	if stage := writeStage(writes.Stages[i]); slices.Contains(writeStages, stage) {
-		return &TailStage{Stage: stage, StageNs: writes.P99[i], WriteNs: total}
-	}
-	return nil
+	return tail
 }

@@ -24,33 +24,30 @@ func TestStageMetrics(t *testing.T) {
 
 	metrics := analysis.Summarize(run).Variants[0].Metrics
 	for stage, want := range map[analysis.Stage]float64{
-		analysis.StageQueue:       11e3,
-		analysis.StageCommit:      1000e3,
-		analysis.StageApply:       50e3,
-		analysis.StageRespond:     5e3,
-		analysis.StageOutsideRaft: 300e3,
+		analysis.StageQueue:        11e3,
+		analysis.StageDisk:         1000e3,
+		analysis.StageApply:        50e3,
+		analysis.StageRespond:      5e3,
+		analysis.StageWriteOutside: 300e3,
 	} {
-		assert.InDelta(t, want, metrics[stage.MeanKey()].Center, 1, stage)
-		assert.Equal(t, 4, metrics[stage.MeanKey()].N, stage)
-		if stage != analysis.StageOutsideRaft {
-			assert.InDelta(t, 10*want, metrics[stage.P99Key()].Center, 10, stage)
-		}
+		assert.InDelta(t, want, metrics[stage.Key(analysis.AllRequests)].Center, 1, stage)
+		assert.Equal(t, 4, metrics[stage.Key(analysis.AllRequests)].N, stage)
+		assert.InDelta(t, 10*want, metrics[stage.Key(analysis.SlowestRequests)].Center, 10, stage)
 	}
-	assert.NotContains(t, metrics, analysis.StageOutsideRaft.P99Key(), "percentiles cannot be subtracted")
 
-	mean := metrics[analysis.StageCommit.MeanKey()]
+	mean := metrics[analysis.StageDisk.Key(analysis.AllRequests)]
 	assert.Less(t, mean.Lo, 1000e3)
 	assert.Greater(t, mean.Hi, 1000e3)
 	assert.Equal(t, 0.95, mean.Confidence)
-	assert.Equal(t, 600e3, metrics[analysis.StepFollowerAppend.MeanKey()].Center)
-	assert.Equal(t, 4.0, metrics[analysis.StepFollowerAppend.P99Key()].Center)
 }
 
 // If stages overlap, the remainder is negative. It is then not reported as a duration.
 func TestNoNegativeStage(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:1])
 	runtest.SetStages(run, "v01", runtest.Breakdown{10e3, 1000e3, 50e3, 5e3, -300e3})
-	assert.NotContains(t, analysis.Summarize(run).Variants[0].Metrics, analysis.StageOutsideRaft.MeanKey())
+	v := analysis.Summarize(run).Variants[0]
+	assert.NotContains(t, v.Metrics, analysis.StageWriteOutside.Key(analysis.AllRequests))
+	assert.Nil(t, v.Breakdown(analysis.WritePath.Stages(run), analysis.AllRequests))
 }
 
 // A result names the stage that loses the most time, but only if the loss is significant.
@@ -70,7 +67,7 @@ func TestAttribution(t *testing.T) {
 		}
 		return breakdowns
 	}
-	spread := slower(fast, runtest.InCommit, 200e3)
+	spread := slower(fast, runtest.InDisk, 200e3)
 	for _, stage := range []int{runtest.InQueue, runtest.InApply, runtest.InRespond} {
 		spread = slower(spread, stage, 100e3)
 	}
@@ -81,14 +78,14 @@ func TestAttribution(t *testing.T) {
 		want analysis.Attribution // without the variants and the interval; zero if there must be none
 	}{
 		{
-			name: "commit",
-			slow: slower(fast, runtest.InCommit, 900e3, 1000e3, 1100e3),
-			want: analysis.Attribution{Stage: analysis.StageCommit, Step: analysis.StepFollowerAppend, Fraction: 1},
+			name: "disk",
+			slow: slower(fast, runtest.InDisk, 900e3, 1000e3, 1100e3),
+			want: analysis.Attribution{Stage: analysis.StageDisk, Fraction: 1},
 		},
 		{
 			name: "less than half",
 			slow: spread,
-			want: analysis.Attribution{Stage: analysis.StageCommit, Step: analysis.StepFollowerAppend, Fraction: 0.4},
+			want: analysis.Attribution{Stage: analysis.StageDisk, Fraction: 0.4},
 		},
 		{
 			name: "queue",
@@ -98,11 +95,11 @@ func TestAttribution(t *testing.T) {
 		{
 			name: "outside",
 			slow: slower(fast, runtest.Outside, 400e3, 410e3),
-			want: analysis.Attribution{Stage: analysis.StageOutsideRaft, Fraction: 1},
+			want: analysis.Attribution{Stage: analysis.StageWriteOutside, Fraction: 1},
 		},
-		{name: "noise", slow: slower(fast, runtest.InCommit, 900e3, -900e3, 300e3, -200e3)},
+		{name: "noise", slow: slower(fast, runtest.InDisk, 900e3, -900e3, 300e3, -200e3)},
 		{name: "no difference", slow: fast},
-		{name: "too few repetitions", slow: slower(fast, runtest.InCommit, 900e3)[:3]},
+		{name: "too few repetitions", slow: slower(fast, runtest.InDisk, 900e3)[:3]},
 		{name: "no stages"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -119,45 +116,89 @@ func TestAttribution(t *testing.T) {
 			}
 			require.NotNil(t, got)
 			assert.Equal(t, []string{"v01", "v02"}, []string{got.Slower, got.Faster})
-			assert.Equal(t, []analysis.Stage{tt.want.Stage, tt.want.Step}, []analysis.Stage{got.Stage, got.Step})
+			assert.Equal(t, tt.want.Stage, got.Stage)
 			assert.InDelta(t, tt.want.Fraction, got.Fraction, 1e-6)
 		})
 	}
 }
 
-// With noisy repetitions, a plain t-interval would extend below zero and beyond the slowest write.
+// With noisy repetitions, a plain t-interval would extend below zero.
 func TestStageIntervalsAreClamped(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:4])
 	fast := runtest.Breakdown{1e3, 1e3, 1, 1, 1}
 	slow := runtest.Breakdown{1e3, 900e3, 1, 1, 1}
 	runtest.SetStages(run, "v01", fast, fast, slow, slow)
-	for _, trial := range runtest.TrialsOf(run, "") {
-		trial.Stages.Writes.P99 = trial.Stages.Writes.Mean
-		trial.Service["put"] = results.Latency{MaxNs: 1e6}
-	}
-	mean := analysis.Summarize(run).Variants[0].Metrics[analysis.StageCommit.MeanKey()]
-	assert.Equal(t, []float64{0, 450.5e3, 1e6}, []float64{mean.Lo, mean.Center, mean.Hi})
+	mean := analysis.Summarize(run).Variants[0].Metrics[analysis.StageDisk.Key(analysis.AllRequests)]
+	assert.Equal(t, []float64{0, 450.5e3}, []float64{mean.Lo, mean.Center})
 }
 
-// A step that took longer than the slowest write is neither shown as part of a write nor subtracted
-// from one.
-func TestNoStageOutlastsSlowestWrite(t *testing.T) {
-	const step = analysis.StepFollowerQueue
-	run := runtest.OneLoad(runtest.Quiet[:4])
-	runtest.SetStages(run, "v01", slices.Repeat([]runtest.Breakdown{{1e6, 10e6, 1e6, 1e6, 1e6}}, 4)...)
-	for _, trial := range runtest.TrialsOf(run, "") {
-		trial.Stages.OnFollowers[step.Name()] = results.Distribution{Count: 10, Mean: 1e6, P99: 290e6}
+// stalledWrites are those of an open loop in which the disk stalled once.
+func stalledWrites(count uint64) *results.Breakdown {
+	return &results.Breakdown{
+		Count:    count,
+		Stages:   []string{"disk", "network", "commit"},
+		Mean:     []float64{2e6, 3e6, 0},
+		Slowest:  []float64{200e6, 4e6, 0},
+		Service:  results.ClientTime{Count: count, MeanNs: 6e6, SlowestNs: 206e6},
+		Response: results.ClientTime{Count: count, MeanNs: 6.5e6, SlowestNs: 250e6},
 	}
-	metrics := analysis.Summarize(run).Variants[0].Metrics
-	assert.Equal(t, 280e6, metrics[step.P99Key()].Center, "a bucket's upper bound is clamped to the slowest write")
-	assert.Contains(t, metrics, analysis.StepRoundTrip.MeanKey())
+}
 
-	run.Trials[2].Stages.OnFollowers[step.Name()] = results.Distribution{Count: 10, Mean: 2e6, P99: 3890e6}
-	metrics = analysis.Summarize(run).Variants[0].Metrics
-	for _, key := range []string{step.MeanKey(), step.P99Key(), analysis.StepRoundTrip.MeanKey()} {
-		assert.NotContains(t, metrics, key)
+func TestBreakdownAddsUpToTheResponseTime(t *testing.T) {
+	run := runtest.OneLoad(runtest.Quiet[:1])
+	run.Trials[0].Stages = &results.Stages{Writes: stalledWrites(2000)}
+	want := &analysis.Breakdown{TotalNs: 250e6, Parts: []analysis.StageTime{
+		{Stage: analysis.StageWriteUnsent, MeanNs: 44e6},
+		{Stage: analysis.StageDisk, MeanNs: 200e6},
+		{Stage: analysis.StageNetwork, MeanNs: 4e6},
+		{Stage: analysis.StageWriteOutside, MeanNs: 2e6},
+	}}
+	v := analysis.Summarize(run).Variants[0]
+	assert.Equal(t, want, v.Breakdown(analysis.WritePath.Stages(run), analysis.SlowestRequests))
+	assert.Nil(t, v.Breakdown(analysis.GetPath.Stages(run), analysis.AllRequests))
+
+	tail := &analysis.TailStage{Stage: analysis.StageDisk, StageNs: 200e6, TotalNs: 250e6}
+	assert.Equal(t, tail, analysis.FindTailStage(&run.Trials[0], "put"))
+	assert.Nil(t, analysis.FindTailStage(&run.Trials[0], "get"))
+}
+
+// The slowest 1% need 1,000 writes in all trials and 100 in each, however many gets the load has.
+func TestSlowestStagesNeedSamples(t *testing.T) {
+	for _, tt := range []struct {
+		trials int
+		writes uint64
+		want   bool
+	}{
+		{trials: 1, writes: 999},
+		{trials: 1, writes: 1000, want: true},
+		{trials: 4, writes: 250, want: true},
+		{trials: 20, writes: 99},
+	} {
+		run := runtest.OneLoad(slices.Repeat([]float64{1000}, tt.trials))
+		for _, trial := range runtest.TrialsOf(run, "") {
+			trial.Stages = &results.Stages{Writes: stalledWrites(tt.writes)}
+		}
+		v := analysis.Summarize(run).Variants[0]
+		stages := analysis.WritePath.Stages(run)
+		assert.NotNil(t, v.Breakdown(stages, analysis.AllRequests), "%+v", tt)
+		assert.Equal(t, tt.want, v.Breakdown(stages, analysis.SlowestRequests) != nil, "%+v", tt)
 	}
-	assert.Contains(t, metrics, analysis.StageCommit.MeanKey())
+}
+
+// A node of 0.3.0 reports disk and network as one stage. That is no reason to blame it.
+func TestAttributionAcrossReleases(t *testing.T) {
+	run := runtest.Of(runtest.Throughputs{"build=new": runtest.Quiet, "build=old": runtest.Scaled(0.2, runtest.Quiet)})
+	for _, trial := range runtest.TrialsOf(run, "") {
+		writes := stalledWrites(2000)
+		if run.Variant(trial.Variant).Params["build"] == "old" {
+			writes.Stages = []string{"queue", "commit"}
+			writes.Mean = []float64{0, 5e6}
+			writes.Service.MeanNs += 2e6
+			writes.Response.MeanNs += 2e6
+		}
+		trial.Stages = &results.Stages{Writes: writes}
+	}
+	assert.Equal(t, analysis.StageWriteOutside, firstResult(run).Attribution.Stage)
 }
 
 // etcd times its fsyncs, but not the writes to its WAL. If those get slow, the time must not be
@@ -165,10 +206,11 @@ func TestNoStageOutlastsSlowestWrite(t *testing.T) {
 func TestUnaccountedTime(t *testing.T) {
 	run := runtest.Of(runtest.Throughputs{"disk=fast": runtest.Quiet, "disk=slow": runtest.Scaled(0.2, runtest.Quiet)})
 	for _, trial := range runtest.TrialsOf(run, "") {
-		writes := &results.Breakdown{Stages: []string{"WAL fsync", "apply"}, Mean: []float64{500e3, 50e3}}
-		trial.Stages = &results.Stages{Writes: writes}
-		trial.Service = map[string]results.Latency{"put": {MeanNs: 1e9 / trial.OpsPerS, MaxNs: 1e9}}
+		trial.Stages = runtest.MeanOnlyStages(1e9/trial.OpsPerS, []string{"WAL fsync", "apply"}, 500e3, 50e3)
 	}
 	assert.Equal(t, analysis.StageUnaccounted, firstResult(run).Attribution.Stage)
-	assert.NotContains(t, analysis.Summarize(run).Variants[0].Metrics, analysis.StageOutsideRaft.MeanKey())
+	v := analysis.Summarize(run).Variants[0]
+	assert.NotContains(t, v.Metrics, analysis.StageWriteOutside.Key(analysis.AllRequests))
+	assert.NotNil(t, v.Breakdown(analysis.WritePath.Stages(run), analysis.AllRequests))
+	assert.Nil(t, v.Breakdown(analysis.WritePath.Stages(run), analysis.SlowestRequests))
 }

@@ -33,7 +33,7 @@ type SearchDiagnosis struct {
 	MetTrials int `json:"met_trials"`
 	// MaxMetRate is the highest rate of these trials in ops/s, or 0 if there are none.
 	MaxMetRate float64 `json:"max_met_rate,omitempty"`
-	// Tail names the stage that dominates the slowest writes. It is nil if that is unknown.
+	// Tail names the stage that dominates the slowest requests. It is nil if that is unknown.
 	Tail *TailStage `json:"tail,omitempty"`
 }
 

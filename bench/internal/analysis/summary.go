@@ -71,8 +71,9 @@ type VariantSummary struct {
 	// Error is the reason for the failure, or else the first problem that any trial recorded.
 	Error string `json:"error,omitempty"`
 	// Metrics holds the estimates, most of which are medians over the repetitions. The keys are those
-	// of [results.Metrics] and of each [Stage], plus [MetricGeneratorCPU] and [MetricTotalCPU].
-	// It omits the percentiles that have too few samples, except for the primary metric.
+	// of [results.Metrics] and of each [Stage] and [NodeHistogram], plus [MetricGeneratorCPU] and
+	// [MetricTotalCPU]. It omits the percentiles that have too few samples, except for the primary
+	// metric.
 	Metrics map[string]stats.Estimate `json:"metrics"`
 	// Samples counts the acknowledged operations of all repetitions.
 	Samples uint64 `json:"samples"`

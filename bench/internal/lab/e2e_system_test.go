@@ -190,10 +190,9 @@ func TestObservedSystem(t *testing.T) {
 		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	assert.Positive(t, trial.Counters["wal_fsyncs"], "%+v", trial)
-	stages := analysis.CustomStages(run)
-	assert.Equal(t, "validate", stages[0].Name())
+	assert.Contains(t, analysis.WritePath.Stages(run), analysis.Stage("write/validate"))
 	metrics := analysis.Summarize(run).Variants[0].Metrics
-	assert.InDelta(t, 500, metrics[stages[0].MeanKey()].Center, 0)
+	assert.InDelta(t, 500, metrics["write/validate/mean"].Center, 0)
 	assert.Contains(t, metrics, "write/unaccounted/mean")
 }
 

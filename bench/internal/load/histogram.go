@@ -96,12 +96,22 @@ func (h *Histogram) Max() int64 { return bucketUpperBound(max(1, h.high) - 1) }
 
 // Mean returns the mean in nanoseconds, or 0 if the histogram is empty. Each value counts as the
 // midpoint of its bucket.
-func (h *Histogram) Mean() float64 {
-	sum := 0.0
-	for i := h.low; i < h.high; i++ {
-		sum += float64(h.counts[i]) * float64(bucketUpperBound(i)+bucketUpperBound(i-1)+1) / 2
+func (h *Histogram) Mean() float64 { return h.MeanOfLargest(1) }
+
+// MeanOfLargest is like Mean for the given share of the values, such as 0.01 for the largest 1%. If
+// that is not a whole number of values, the smallest of them counts in part.
+func (h *Histogram) MeanOfLargest(share float64) float64 {
+	if h.total == 0 {
+		return 0
 	}
-	return sum / float64(max(h.total, 1))
+	count := share * float64(h.total)
+	sum := 0.0
+	for i, left := h.high-1, count; i >= h.low && left > 0; i-- {
+		n := min(left, float64(h.counts[i]))
+		sum += n * float64(bucketUpperBound(i)+bucketUpperBound(i-1)+1) / 2
+		left -= n
+	}
+	return sum / count
 }
 
 // Buckets yields the upper bound in nanoseconds and the count of each bucket that is not empty, in

@@ -77,6 +77,16 @@ func TestPercentileRank(t *testing.T) {
 	assert.Zero(t, got, "p99 of no values is %d", got)
 }
 
+func TestMeanOfLargest(t *testing.T) {
+	h := NewHistogram()
+	assert.Zero(t, h.MeanOfLargest(0.01))
+	h.Record(100, 248)
+	h.Record(600, 1)
+	h.Record(1100, 1)
+	assert.InDelta(t, (1100+600+0.5*100)/2.5, h.MeanOfLargest(0.01), 1e-9)
+	assert.InDelta(t, 106, h.Mean(), 1e-9)
+}
+
 func TestHistogramClampsValues(t *testing.T) {
 	h := NewHistogram()
 	for _, d := range []time.Duration{-1, 0, 1, time.Minute, time.Minute + 1, time.Hour} {

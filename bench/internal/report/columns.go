@@ -21,8 +21,8 @@ type column struct {
 // Sections of a variant's details on the page.
 const (
 	sectionOperations = "By operation type"
-	sectionStageMeans = "Write path, mean"
-	sectionStageTails = "Write path, around p99"
+	sectionNodeMeans  = "Measured by the nodes, mean"
+	sectionNodeTails  = "Measured by the nodes, p99"
 	sectionMore       = "More metrics, median over repetitions"
 	sectionResources  = "Resource usage"
 )
@@ -82,7 +82,7 @@ func shownColumns(r *Report) []column {
 	hasLimits := slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {
 		return LimitCell(&v).Text != ""
 	})
-	for _, c := range slices.Concat(metricColumns, stageColumns(r.Run), []column{limitColumn}) {
+	for _, c := range slices.Concat(metricColumns, stageColumns(r), nodeColumns(), []column{limitColumn}) {
 		hasValue := func(v analysis.VariantSummary) bool { return c.cell(&v).Text != "" }
 		if c.Key == primary || !slices.ContainsFunc(r.Summary.Variants, hasValue) {
 			continue

@@ -41,7 +41,13 @@ func loadDetailsSection(r *Report, columns []column) doc.Section {
 // detailedMetrics lists a variant's values of some columns by their section.
 func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
 	var metrics doc.Columns
-	titles := []string{sectionOperations, sectionStageMeans, sectionStageTails, sectionMore, sectionResources}
+	titles := []string{sectionOperations}
+	for _, path := range analysis.Paths {
+		for _, subset := range analysis.Subsets {
+			titles = append(titles, stagesTitle(path, subset))
+		}
+	}
+	titles = append(titles, sectionNodeMeans, sectionNodeTails, sectionMore, sectionResources)
 	for _, title := range titles {
 		list := doc.Properties{Title: title}
 		for _, c := range columns {

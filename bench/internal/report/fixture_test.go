@@ -66,15 +66,17 @@ func renderBoth(t *testing.T, r *Report) map[string]string {
 
 // addStages divides a variant's latency among the stages of a write.
 func addStages(metrics map[string]stats.Estimate) {
+	typical := metrics[results.MetricP50].Center
+	slow := metrics[results.MetricP99].Center
 	for stage, fraction := range map[analysis.Stage]float64{
-		analysis.StageQueue:       0.1,
-		analysis.StageCommit:      0.6,
-		analysis.StageApply:       0.05,
-		analysis.StageRespond:     0.01,
-		analysis.StageOutsideRaft: 0.24,
+		analysis.StageQueue:        0.1,
+		analysis.StageNetwork:      0.6,
+		analysis.StageApply:        0.05,
+		analysis.StageRespond:      0.01,
+		analysis.StageWriteOutside: 0.24,
 	} {
-		metrics[stage.MeanKey()] = stats.Estimate{Center: fraction * metrics[results.MetricP50].Center, N: 4}
-		metrics[stage.P99Key()] = stats.Estimate{Center: fraction * metrics[results.MetricP99].Center, N: 4}
+		metrics[stage.Key(analysis.AllRequests)] = stats.Estimate{Center: fraction * typical, N: 4}
+		metrics[stage.Key(analysis.SlowestRequests)] = stats.Estimate{Center: fraction * slow, N: 4}
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 const jsonFile = "results.json"
 
 // jsonSchema is the version of jsonDocument. Adding a field does not change it.
-const jsonSchema = 4
+const jsonSchema = 5
 
 // jsonDocument is the summary of a run together with the report's wording of it. Its Results, Curves
 // and Warnings take the place of the Summary's. Its own lists are never null.

@@ -23,11 +23,11 @@ func latencySection(r *Report) doc.Section {
 	if r.Findings.Chart != nil {
 		title = "Load and latency"
 	}
-	charts := figures(leadingCharts(r))
-	if stages := stageChart(r); stages != nil {
-		charts = append(charts, stages)
+	blocks := []doc.Block{figures(append(leadingCharts(r), stageCharts(r)...))}
+	if variants := WorkingVariants(r); len(variants) == 1 {
+		blocks = append(blocks, StageTables(r, variants[0])...)
 	}
-	return doc.Section{ID: LatencyID, Title: title, Detail: doc.Full, Blocks: []doc.Block{charts}}
+	return doc.Section{ID: LatencyID, Title: title, Detail: doc.Full, Blocks: blocks}
 }
 
 // leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart

@@ -173,28 +173,38 @@ func TestSaturationChart(t *testing.T) {
 
 func TestStageChart(t *testing.T) {
 	r := uniformReport(4 * time.Millisecond)
-	assert.Nil(t, stageChart(r))
+	assert.Empty(t, stageCharts(r))
 	setStages := func(means ...float64) {
 		for _, trial := range r.Run.TrialsOf("v01", results.TrialMeasured) {
-			trial.Service = map[string]results.Latency{"put": {MeanNs: 4e6, MaxNs: 9e6}}
-			trial.Stages.Writes = &results.Breakdown{Count: 1, Stages: []string{"queue", "commit"}, Mean: means}
+			client := results.ClientTime{Count: 1000, MeanNs: 4e6, SlowestNs: 40e6}
+			trial.Stages.Writes = &results.Breakdown{
+				Count:    1000,
+				Stages:   []string{"queue", "disk"},
+				Mean:     means,
+				Slowest:  []float64{10 * means[1], 10 * means[0]},
+				Response: client,
+				Service:  client,
+			}
 		}
 		Analyze(r)
 	}
 
 	setStages(0.5e6, 2.5e6)
-	c := stageChart(r)
-	require.NotNil(t, c)
-	assert.Contains(t, c.Takeaway, "A write takes 4 ms on average, and 62% of that is spent in replication.")
+	charts := stageCharts(r)
+	require.Len(t, charts, 2)
+	assert.Contains(t, charts[1].Takeaway,
+		"The slowest 1% of writes take 40 ms on average, and 62% of that is spent waiting for a batch.")
+	c := charts[0]
+	assert.Contains(t, c.Takeaway, "A write takes 4 ms on average, and 62% of that is spent waiting for the disk.")
 	var segments []string
 	for _, s := range c.Bars[0].Segments {
 		segments = append(segments, fmt.Sprint(s.Name, " ", s.Length/1e6))
 	}
-	assert.Equal(t, []string{"queue 0.5", "commit 2.5", "outside Raft 1"}, segments)
+	assert.Equal(t, []string{"waiting for a batch 0.5", "disk 2.5", "outside Raft 1"}, segments)
 	assert.Empty(t, activeContent(t, renderHTML(t, r)))
 
 	setStages(3e6, 3e6)
-	assert.Nil(t, stageChart(r), "stages that overlap cannot be stacked")
+	assert.Empty(t, stageCharts(r), "stages that overlap cannot be stacked")
 }
 
 func TestTimelineChart(t *testing.T) {

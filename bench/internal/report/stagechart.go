@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -11,49 +10,62 @@ import (
 	"raftlab/bench/internal/report/phrase"
 )
 
-// stageChart divides the mean latency of a write among its stages, for each selected variant. It
-// returns nil if no variant has stages.
-func stageChart(r *Report) *chart.Chart {
-	stages := analysis.WriteStages(r.Run)
-	s := selectVariants(r, func(v *analysis.VariantSummary) bool { return len(v.WriteBreakdown(stages)) > 0 })
+// stageCharts returns a chart for each path and each subset of the requests whose stages are
+// known. The slowest requests have a chart of their own, because they would dwarf the others.
+func stageCharts(r *Report) []*chart.Chart {
+	var charts []*chart.Chart
+	for _, path := range analysis.Paths {
+		for _, subset := range analysis.Subsets {
+			if c := stageChart(r, path, subset); c != nil {
+				charts = append(charts, c)
+			}
+		}
+	}
+	return charts
+}
+
+// stageChart divides the mean latency of a subset of the requests among their stages, for each
+// selected variant. It returns nil if no variant has stages.
+func stageChart(r *Report, path analysis.Path, subset analysis.Subset) *chart.Chart {
+	stages := path.Stages(r.Run)
+	s := selectVariants(r, func(v *analysis.VariantSummary) bool {
+		b := v.Breakdown(stages, subset)
+		return b != nil && !b.ServerOnly
+	})
 	if s == nil {
 		return nil
 	}
-	var totals []float64
-	used := map[analysis.Stage]bool{}
+	var breakdowns []*analysis.Breakdown
+	longest := 0.0
 	for _, v := range s.variants {
-		total := 0.0
-		for _, part := range v.WriteBreakdown(stages) {
-			total += part.MeanNs
-			used[part.Stage] = true
-		}
-		totals = append(totals, total)
+		b := v.Breakdown(stages, subset)
+		breakdowns = append(breakdowns, b)
+		longest = max(longest, b.TotalNs)
 	}
-	stages = slices.DeleteFunc(stages, func(stage analysis.Stage) bool { return !used[stage] })
+	stages = slices.DeleteFunc(stages, func(stage analysis.Stage) bool {
+		return !slices.ContainsFunc(breakdowns, func(b *analysis.Breakdown) bool { return b.Of(stage) > 0 })
+	})
 
+	reference := breakdowns[s.reference]
 	c := &chart.Chart{
-		Title:   s.title("Stages of a write"),
-		X:       chart.Linear(slices.Max(totals)).Labeled("mean latency of a write", humanize.Latency[float64]),
-		Caption: phrase.Join(" ", "Stages are in the order of the legend.", s.note),
-	}
-	if slices.ContainsFunc(s.variants, func(v *analysis.VariantSummary) bool { return v.Variant.Rate() > 0 }) {
-		c.X.Title = "mean service time of a write" // without the wait for a free client
+		Title:    s.title(stagesTitle(path, subset)),
+		Takeaway: withCondition(s.names[s.reference], formatLargestStage(subset, reference.Largest(), reference.TotalNs)),
+		X:        chart.Linear(longest).Labeled("mean latency", humanize.Latency[float64]),
+		Caption:  phrase.Join(" ", "Stages are in the order of the legend.", s.note),
 	}
 	styles := map[analysis.Stage]chart.Style{}
 	for i, stage := range stages {
 		styles[stage] = chart.Color(i)
-		if stage == analysis.StageOutsideRaft || stage == analysis.StageUnaccounted {
+		if stage.IsRemainder() {
 			styles[stage] = chart.Rest
 		}
-		info := describeStage(stage)
-		text := phrase.Join(": ", info.name, info.brief)
-		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Solid, Style: styles[stage]})
+		c.Legend = append(c.Legend, chart.Key{Text: describeStage(stage).name, Sample: chart.Solid, Style: styles[stage]})
 	}
-	for i, v := range s.variants {
-		bar := chart.Bar{Labels: []string{s.label(i)}, Text: humanize.Latency(totals[i])}
-		for _, part := range v.WriteBreakdown(stages) {
+	for i, b := range breakdowns {
+		bar := chart.Bar{Labels: []string{s.label(i)}, Text: humanize.Latency(b.TotalNs)}
+		for _, part := range b.Parts {
 			name := describeStage(part.Stage).name
-			share := humanize.Percent(part.MeanNs / totals[i])
+			share := humanize.Percent(part.MeanNs / b.TotalNs)
 			bar.Segments = append(bar.Segments, chart.Segment{
 				Name:    name,
 				Tooltip: fmt.Sprintf("%s: %s (%s)", name, humanize.Latency(part.MeanNs), share),
@@ -63,13 +75,5 @@ func stageChart(r *Report) *chart.Chart {
 		}
 		c.Bars = append(c.Bars, bar)
 	}
-
-	longest := slices.MaxFunc(s.variants[s.reference].WriteBreakdown(stages), func(a, b analysis.StageTime) int {
-		return cmp.Compare(a.MeanNs, b.MeanNs)
-	})
-	total := totals[s.reference]
-	sentence := fmt.Sprintf("a write takes %s on average, and %s of that is spent %s.",
-		humanize.Latency(total), humanize.Percent(longest.MeanNs/total), describeStage(longest.Stage).spent)
-	c.Takeaway = withCondition(s.names[s.reference], sentence)
 	return c
 }

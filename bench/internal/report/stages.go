@@ -12,120 +12,116 @@ import (
 
 // stageInfo holds the wording for a stage.
 type stageInfo struct {
-	stage       analysis.Stage
 	name        string
 	description string
-	brief       string // explains a stage of a write in a legend
 	spent       string // completes "the time is spent ..."
-	unit        results.Unit
 }
 
-// knownStages lists raftkv's stages in the order of the page: the stages of a write, the steps
-// within its commit, and other distributions.
-var knownStages = []stageInfo{
-	{
-		stage: analysis.StageQueue, name: "queue", unit: results.UnitNanoseconds,
+var (
+	unsentInfo = stageInfo{
+		name:        "waiting to be sent",
+		description: "from the scheduled start until a client sends the request",
+		spent:       "waiting to be sent",
+	}
+	outsideInfo = stageInfo{
+		name:        "outside Raft",
+		description: "client latency minus the stages: the client, its network, gRPC and the handler",
+		spent:       "outside Raft (client, network, gRPC and handler)",
+	}
+)
+
+var stageInfos = map[analysis.Stage]stageInfo{
+	analysis.StageWriteUnsent: unsentInfo,
+	analysis.StageQueue: {
+		name:        "waiting for a batch",
 		description: "from arrival at the leader until proposed",
-		brief:       "waiting to be proposed",
-		spent:       "in the proposal queue",
+		spent:       "waiting for a batch",
 	},
-	{
-		stage: analysis.StageCommit, name: "commit", unit: results.UnitNanoseconds,
-		description: "from proposed until the leader knows that the entry is committed",
-		brief:       "replication",
-		spent:       "in replication",
+	analysis.StageDisk: {
+		name:        "disk",
+		description: "the wait for fsyncs on the node that the commit waited for last",
+		spent:       "waiting for the disk",
 	},
-	{
-		stage: analysis.StageApply, name: "apply", unit: results.UnitNanoseconds,
+	analysis.StageNetwork: {
+		name:        "network",
+		description: "the rest of the time until the commit, including flow control, queues and the follower's CPU",
+		spent:       "in the network stage (links, queues and the follower's CPU)",
+	},
+	analysis.StageCommit: {
+		name:        "disk and network",
+		description: "from proposed until committed, where the nodes did not tell the two apart",
+		spent:       "waiting for the disk and the network",
+	},
+	analysis.StageApply: {
+		name:        "apply",
 		description: "from committed until applied to the leader's state machine",
-		brief:       "state machine",
-		spent:       "applying the entry",
+		spent:       "waiting for the apply",
 	},
-	{
-		stage: analysis.StageRespond, name: "respond", unit: results.UnitNanoseconds,
+	analysis.StageRespond: {
+		name:        "respond",
 		description: "from applied until the handler has the response",
 		spent:       "delivering the response",
 	},
-	{
-		stage: analysis.StageOutsideRaft, name: "outside Raft", unit: results.UnitNanoseconds,
-		description: "client latency minus the stages: client, network, gRPC and handler",
-		brief:       "client, network, gRPC",
-		spent:       "outside Raft (client, network, gRPC and handler)",
-	},
-	{
-		stage: analysis.StageUnaccounted, name: "unaccounted", unit: results.UnitNanoseconds,
+	analysis.StageWriteOutside: outsideInfo,
+	analysis.StageUnaccounted: {
+		name:        "unaccounted",
 		description: "client latency minus the stages that the store reports",
 		spent:       "outside the stages that the store reports",
 	},
-	{
-		stage: analysis.StepLeaderAppend, name: "commit: leader append", unit: results.UnitNanoseconds,
-		description: "the leader appends the entry to its own log",
-		spent:       "appending to the leader's log",
+
+	analysis.StageGetUnsent: unsentInfo,
+	analysis.StageConfirm: {
+		name:        "confirming leadership",
+		description: "from arrival at a node until the leadership is confirmed",
+		spent:       "confirming leadership",
 	},
-	{
-		stage: analysis.StepReassembly, name: "commit: reassembly", unit: results.UnitNanoseconds,
-		description: "on followers, from the first fragment of an entry to the last",
-		spent:       "reassembling fragments",
+	analysis.StageCatchUp: {
+		name:        "waiting for the apply",
+		description: "from then until the node has applied the read index",
+		spent:       "waiting for the apply",
 	},
-	{
-		stage: analysis.StepFollowerQueue, name: "commit: follower queue", unit: results.UnitNanoseconds,
-		description: "on followers, from receiving a message until Raft processes it",
-		spent:       "waiting for Raft on the followers",
-	},
-	{
-		stage: analysis.StepFollowerAppend, name: "commit: follower append", unit: results.UnitNanoseconds,
-		description: "on followers, from processed by Raft until appended to the log and acknowledged",
-		spent:       "appending to the followers' logs",
-	},
-	{
-		stage: analysis.StepRoundTrip, name: "commit: round trip", unit: results.UnitNanoseconds,
-		description: "commit minus the followers' work: network, gRPC, queues and the leader's loop",
-		spent:       "in the round trip to the followers",
-	},
-	{stage: analysis.LeaderHistogram("commands_per_entry"), name: "commands per entry", unit: results.UnitCount},
-	{stage: analysis.LeaderHistogram("commands_per_proposal"), name: "commands per proposal", unit: results.UnitCount},
-	{stage: analysis.LeaderHistogram("entries_per_message"), name: "entries per message", unit: results.UnitCount},
-	{stage: analysis.LeaderHistogram("frame_bytes"), name: "frame size", unit: results.UnitBytes},
-	{stage: analysis.StageFsync, name: "WAL fsync", unit: results.UnitNanoseconds},
-	{stage: analysis.LeaderHistogram("apply_lag_entries"), name: "leader apply lag (entries)", unit: results.UnitCount},
-	{
-		stage: analysis.FollowerHistogram("apply_lag_entries"),
-		name:  "follower apply lag (entries)",
-		unit:  results.UnitCount,
-	},
+	analysis.StageGetOutside: outsideInfo,
 }
 
 // describeStage returns the wording for a stage. Another store's stage keeps the name it came with.
 func describeStage(stage analysis.Stage) stageInfo {
-	if i := slices.IndexFunc(knownStages, func(s stageInfo) bool { return s.stage == stage }); i >= 0 {
-		return knownStages[i]
+	if info, ok := stageInfos[stage]; ok {
+		return info
 	}
-	return stageInfo{
-		stage: stage,
-		name:  stage.Name(),
-		spent: fmt.Sprintf("in the stage %q", stage.Name()),
-		unit:  results.UnitNanoseconds,
-	}
+	return stageInfo{name: stage.Name(), spent: fmt.Sprintf("in the stage %q", stage.Name())}
 }
 
-// SpentIn completes a sentence that ends in "is spent" with the name of a stage.
-func SpentIn(stage analysis.Stage) string { return describeStage(stage).spent }
-
-// stageColumns returns a column for the mean and one for the p99 of every stage.
-func stageColumns(run *results.Run) []column {
-	var stages []stageInfo
-	for _, stage := range analysis.CustomStages(run) {
-		stages = append(stages, describeStage(stage))
+// stagesTitle names the stages of a subset of the requests on a path.
+func stagesTitle(path analysis.Path, subset analysis.Subset) string {
+	if subset == analysis.SlowestRequests {
+		return fmt.Sprintf("Stages of the slowest 1%% of %ss", path)
 	}
+	return fmt.Sprintf("Stages of a %s", path)
+}
+
+// requestsTake begins a sentence about the latency of a subset of the requests on a path.
+func requestsTake(path analysis.Path, subset analysis.Subset) string {
+	if subset == analysis.SlowestRequests {
+		return fmt.Sprintf("the slowest 1%% of %ss take", path)
+	}
+	return fmt.Sprintf("a %s takes", path)
+}
+
+// stageColumns returns a column for each subset of the requests in every stage that takes any time.
+func stageColumns(r *Report) []column {
 	var columns []column
-	for _, s := range append(stages, knownStages...) {
-		mean := results.Metric{Key: s.stage.MeanKey(), Name: s.name, Title: s.description, Unit: s.unit}
-		p99 := mean
-		p99.Key = s.stage.P99Key()
-		columns = append(columns,
-			column{Metric: mean, section: sectionStageMeans},
-			column{Metric: p99, section: sectionStageTails},
-		)
+	for _, path := range analysis.Paths {
+		for _, stage := range path.Stages(r.Run) {
+			info := describeStage(stage)
+			for _, subset := range analysis.Subsets {
+				m := results.Metric{Key: stage.Key(subset), Name: info.name, Title: info.description}
+				m.Unit = results.UnitNanoseconds
+				takesTime := func(v analysis.VariantSummary) bool { return v.Metrics[m.Key].Center > 0 }
+				if slices.ContainsFunc(r.Summary.Variants, takesTime) {
+					columns = append(columns, column{Metric: m, section: stagesTitle(path, subset)})
+				}
+			}
+		}
 	}
 	return columns
 }
@@ -137,11 +133,24 @@ func formatAttribution(r *Report, a *analysis.Attribution) string {
 	if a.Fraction <= 0.5 {
 		fraction = humanize.Percent(a.Fraction)
 	}
-	where := describeStage(a.Stage).spent
-	if a.Step != "" {
-		where += ", mainly " + describeStage(a.Step).spent
+	return fmt.Sprintf("%s %s longer with %s than with %s (%s [%s, %s]). %s of that is spent %s.",
+		phrase.Capitalize(requestsTake(a.Stage.Path(), a.Subset)), humanize.Latency(extra.Center),
+		r.NameOf(a.Slower), r.NameOf(a.Faster), phrase.CILabel, humanize.Latency(extra.Lo), humanize.Latency(extra.Hi),
+		fraction, describeStage(a.Stage).spent)
+}
+
+// formatLargestStage says how long a subset of the requests takes, and how much of it is one stage. It
+// begins in lower case.
+func formatLargestStage(subset analysis.Subset, part analysis.StageTime, totalNs float64) string {
+	return fmt.Sprintf("%s %s on average, and %s of that is spent %s.", requestsTake(part.Stage.Path(), subset),
+		humanize.Latency(totalNs), humanize.Percent(min(1, part.MeanNs/totalNs)), describeStage(part.Stage).spent)
+}
+
+// FormatTailStage names the largest stage of the slowest requests, or returns "" if tail is nil.
+func FormatTailStage(tail *analysis.TailStage) string {
+	if tail == nil {
+		return ""
 	}
-	return fmt.Sprintf("A write takes %s longer with %s than with %s (%s [%s, %s]). %s of that is spent %s.",
-		humanize.Latency(extra.Center), r.NameOf(a.Slower), r.NameOf(a.Faster),
-		phrase.CILabel, humanize.Latency(extra.Lo), humanize.Latency(extra.Hi), fraction, where)
+	part := analysis.StageTime{Stage: tail.Stage, MeanNs: tail.StageNs}
+	return phrase.Capitalize(formatLargestStage(analysis.SlowestRequests, part, tail.TotalNs))
 }

@@ -1,5 +1,10 @@
 package results
 
+import "raftlab/bench/internal/load"
+
+// SlowestShare is the part of the requests that a [Breakdown] describes as the slowest.
+const SlowestShare = 0.01
+
 // Stages summarizes the histograms that the nodes recorded during a measurement window.
 //
 // The name of each histogram ends with its unit. Percentiles are the upper bounds of buckets, and
@@ -19,6 +24,9 @@ type Stages struct {
 	Discarded uint64 `json:"discarded,omitempty"`
 	// Writes breaks down the latency of writes, as measured by the leader.
 	Writes *Breakdown `json:"writes,omitempty"`
+	// Gets breaks down the latency of gets, as measured by the nodes that served them. Stale reads have
+	// no stages.
+	Gets *Breakdown `json:"gets,omitempty"`
 }
 
 // Distribution summarizes one histogram.
@@ -29,18 +37,57 @@ type Distribution struct {
 	P99   uint64  `json:"p99"`   // 99th percentile
 }
 
-// Breakdown splits the latency of writes into stages. Mean, P50 and P99 each hold the mean duration
-// of every stage in nanoseconds, over a subset of the writes, so that each adds up to the mean
-// latency of its subset.
+// Breakdown splits the latency of writes or gets into stages. Mean and Slowest each hold the mean
+// duration of every stage in nanoseconds, so that each adds up to the mean time that its requests
+// spent on the node.
 type Breakdown struct {
-	// Count is the number of writes.
+	// Count is the number of requests that the nodes timed. It is 0 for a store that times each stage
+	// separately.
 	Count uint64 `json:"count"`
 	// Stages holds the names of the stages.
 	Stages []string `json:"stages"`
-	// Mean covers all writes.
+	// Mean covers all requests.
 	Mean []float64 `json:"mean_ns"`
-	// P50 covers the writes between the 45th and 55th percentiles of latency.
-	P50 []float64 `json:"p50_ns"`
-	// P99 covers the writes between the 98.5th and 99.5th percentiles of latency.
-	P99 []float64 `json:"p99_ns"`
+	// Slowest covers the 1% of the requests that spent the most time on the node. It is nil if
+	// Count is 0.
+	Slowest []float64 `json:"slowest_ns,omitempty"`
+	// Response and Service are what the clients measured from the scheduled and from the actual start
+	// of these requests. They are zero if all requests were parts of read-modify-writes.
+	Response ClientTime `json:"response,omitzero"`
+	Service  ClientTime `json:"service,omitzero"`
+}
+
+// ClientTime summarizes the latency of acknowledged requests.
+type ClientTime struct {
+	Count     uint64  `json:"count"`      // number of requests
+	MeanNs    float64 `json:"mean_ns"`    // mean of all of them
+	SlowestNs float64 `json:"slowest_ns"` // mean of the slowest 1%
+}
+
+// Requests returns the number of requests that both the nodes and, if they timed any, the clients
+// have timed.
+func (b *Breakdown) Requests() uint64 {
+	if b.Response.Count == 0 {
+		return b.Count
+	}
+	return min(b.Count, b.Response.Count)
+}
+
+// SetClientTimes adds the clients' side to the breakdowns. s may be nil. A read-modify-write is timed
+// only as a whole, so the other requests have to represent its get and its put.
+func (s *Stages) SetClientTimes(rec *load.Recording) {
+	if s == nil {
+		return
+	}
+	summarize := func(h *load.Histogram) ClientTime {
+		return ClientTime{Count: uint64(h.TotalCount()), MeanNs: h.Mean(), SlowestNs: h.MeanOfLargest(SlowestShare)}
+	}
+	set := func(b *Breakdown, classes ...load.Class) {
+		if b != nil {
+			b.Response = summarize(rec.Response(classes...))
+			b.Service = summarize(rec.Service(classes...))
+		}
+	}
+	set(s.Writes, load.SmallPut, load.LargePut, load.Insert)
+	set(s.Gets, load.SmallGet, load.LargeGet)
 }

@@ -119,7 +119,7 @@ func (s Sample) Total(counter string) uint64 {
 	return total
 }
 
-// StagesSince summarizes the stages of the writes since an earlier sample. It returns nil if no node
+// StagesSince summarizes the stages of requests since an earlier sample. It returns nil if no node
 // responded to one of the samples. Durations above maxDuration are discarded, unless it is 0.
 func (s Sample) StagesSince(before Sample, maxDuration time.Duration) *results.Stages {
 	return stagesBetween(before.stages, s.stages, maxDuration)

@@ -1,7 +1,9 @@
 package testbed
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -11,8 +13,11 @@ import (
 	"raftlab/internal/metric"
 )
 
-// writeHistogram is the name of the histogram that breaks the latency of writes down into stages.
-const writeHistogram = "write_nanos"
+// Names of the histograms that break the latency of requests down into stages.
+const (
+	writeHistogram = "write_nanos"
+	readHistogram  = "read_nanos"
+)
 
 // nodeStages is a snapshot of a node's role and histograms, or a sum of differences between such
 // snapshots.
@@ -20,11 +25,12 @@ type nodeStages struct {
 	isLeader   bool
 	term       uint64
 	histograms map[string]metric.Snapshot // by name; those of individual peers are merged
-	stageNames []string                   // the stages of a write, in order
+	parts      map[string][]string        // the stages of each breakdown, by the name of its histogram
+	stageNames []string                   // another store's stages of a write, which have a histogram each
 }
 
 func emptyNodeStages() *nodeStages {
-	return &nodeStages{histograms: map[string]metric.Snapshot{}}
+	return &nodeStages{histograms: map[string]metric.Snapshot{}, parts: map[string][]string{}}
 }
 
 func newNodeStages(o *target.Observation) *nodeStages {
@@ -45,8 +51,8 @@ func newNodeStages(o *target.Observation) *nodeStages {
 			snapshot.Buckets = append(snapshot.Buckets, bucket)
 		}
 		s.histograms[h.GetName()] = s.histograms[h.GetName()].Merge(snapshot)
-		if h.GetName() == writeHistogram {
-			s.stageNames = h.GetParts()
+		if len(h.GetParts()) > 0 {
+			s.parts[h.GetName()] = h.GetParts()
 		}
 	}
 	return s
@@ -63,6 +69,7 @@ func (s *nodeStages) addDelta(before, after *nodeStages) bool {
 	for name, h := range after.histograms {
 		s.histograms[name] = s.histograms[name].Merge(h.Sub(before.histograms[name]))
 	}
+	maps.Copy(s.parts, after.parts)
 	s.stageNames = after.stageNames
 	return true
 }
@@ -102,7 +109,8 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 	}
 	stages.OnLeader = leader.distributions()
 	stages.OnFollowers = followers.distributions()
-	stages.Writes = leader.breakdown()
+	stages.Writes = cmp.Or(leader.stageMeans(), breakdown(writeHistogram, leader))
+	stages.Gets = breakdown(readHistogram, leader, followers)
 	return stages
 }
 
@@ -138,20 +146,20 @@ func findLeader(nodes map[uint64]*nodeStages) (leaderID, term uint64) {
 	return leaderID, term
 }
 
-// distributions summarizes all histograms that have values, except for the breakdown of writes.
+// distributions summarizes all histograms that have values, except for the breakdowns.
 func (s *nodeStages) distributions() map[string]results.Distribution {
 	all := map[string]results.Distribution{}
 	for name, h := range s.histograms {
-		if n := h.Count(); n > 0 && name != writeHistogram {
+		if n := h.Count(); n > 0 && name != writeHistogram && name != readHistogram {
 			all[name] = results.Distribution{Count: n, Mean: h.Mean(), P50: h.Quantile(0.5), P99: h.Quantile(0.99)}
 		}
 	}
 	return all
 }
 
-// breakdown returns the time that writes spent in each stage, or nil if there were no writes.
-func (s *nodeStages) breakdown() *results.Breakdown {
-	// Other stores time each stage separately, so only the means are known.
+// stageMeans returns the stages of a write to another store, or nil if it reported none. Those time
+// each stage separately, so only the means are known.
+func (s *nodeStages) stageMeans() *results.Breakdown {
 	means := &results.Breakdown{}
 	for _, stage := range s.stageNames {
 		if h := s.histograms[stage]; h.Count() > 0 {
@@ -159,20 +167,30 @@ func (s *nodeStages) breakdown() *results.Breakdown {
 			means.Mean = append(means.Mean, h.Mean())
 		}
 	}
-	if len(means.Stages) > 0 {
-		return means
+	if len(means.Stages) == 0 {
+		return nil
 	}
+	return means
+}
 
-	// Percentiles of stages do not add up, so average the stages of the writes near each percentile.
-	writes := s.histograms[writeHistogram]
-	if writes.Count() == 0 {
+// breakdown returns the time that the requests in a histogram of some nodes spent in each stage, or
+// nil if there were none.
+func breakdown(histogram string, nodes ...*nodeStages) *results.Breakdown {
+	var requests metric.Snapshot
+	var stages []string
+	for _, s := range nodes {
+		if h := s.histograms[histogram]; h.Count() > 0 {
+			requests = requests.Merge(h)
+			stages = s.parts[histogram]
+		}
+	}
+	if len(stages) == 0 {
 		return nil
 	}
 	return &results.Breakdown{
-		Count:  writes.Count(),
-		Stages: s.stageNames,
-		Mean:   writes.PartMeans(0, 1),
-		P50:    writes.PartMeans(0.45, 0.55),
-		P99:    writes.PartMeans(0.985, 0.995),
+		Count:   requests.Count(),
+		Stages:  stages,
+		Mean:    requests.PartMeans(0, 1),
+		Slowest: requests.PartMeans(1-results.SlowestShare, 1),
 	}
 }

@@ -14,11 +14,12 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// fakeNode returns the stages of a node after the given numbers of writes and received entries.
+// fakeNode returns the stages of a node after the given numbers of writes and received entries. It
+// has served one get for each of these entries.
 func fakeNode(isLeader bool, term uint64, writes, received int) *nodeStages {
 	var queue, step, frames metric.Histogram
 	w := metric.NewBreakdown("queue", "commit")
-	r := metric.NewBreakdown("step", "durable")
+	r := metric.NewBreakdown("confirm", "catchup")
 	for i := range writes {
 		queue.Record(int64(i + 1))
 		w.RecordParts(1, int64(i+1), 100)
@@ -38,7 +39,7 @@ func fakeNode(isLeader bool, term uint64, writes, received int) *nodeStages {
 		{"frame_bytes", &frames},
 		{"frame_bytes", &frames},
 		{"write_nanos", w},
-		{"received_entry_nanos", r},
+		{"read_nanos", r},
 	} {
 		s := named.hist.Snapshot()
 		m := &labv1.Histogram{Name: named.name, Sum: s.Sum, Parts: named.hist.Parts}
@@ -77,9 +78,12 @@ func TestStagesBetween(t *testing.T) {
 		t.Errorf("followers' step: %+v", d)
 	}
 	if w := s.Writes; w.Count != 100 || !slices.Equal(w.Stages, []string{"queue", "commit"}) ||
-		math.Abs(w.Mean[0]-150.5) > 1e-6 || math.Abs(w.P50[0]-150.5) > 10 || w.P99[0] < 190 || math.Abs(w.P99[1]-100) > 1e-6 {
+		math.Abs(w.Mean[0]-150.5) > 1e-6 || w.Slowest[0] < 190 || math.Abs(w.Slowest[1]-100) > 1e-6 {
 		t.Errorf("writes: %+v", w)
 	}
+	assert.EqualValues(t, 51, s.Gets.Count, "gets count on every node")
+	assert.Equal(t, []string{"confirm", "catchup"}, s.Gets.Stages)
+	assert.Equal(t, []float64{5, 7}, s.Gets.Mean)
 }
 
 func TestStagesRequireStableLeader(t *testing.T) {

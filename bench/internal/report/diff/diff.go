@@ -60,6 +60,9 @@ func Digest(a, b Side) (doc.Document, error) {
 	d.Sections = append(d.Sections, differencesSection(pairs))
 	for _, part := range parts {
 		d.Sections = append(d.Sections, changesSection(part, commonDifferences(pairs)))
+		if len(part) == 1 {
+			d.Sections = append(d.Sections, stageSections(part[0])...)
+		}
 	}
 	d.Sections = append(d.Sections,
 		doc.Section{Blocks: slices.Concat(caveats(a, 0, pairs), caveats(b, 1, pairs), doc.Paragraphs(driftNote))},

@@ -75,6 +75,18 @@ func TestTwoLoads(t *testing.T) {
 	assert.NotContains(t, text(t, side("a", a), side("my b", b)), "diff_base", "it covers other processes")
 }
 
+func TestStages(t *testing.T) {
+	a := newRun("one", 1000, 16)
+	b := newRun("other", 400, 16)
+	runtest.SetStages(a, "v01", runtest.Breakdown{10e3, 0, 50e3, 5e3, 300e3})
+	assert.NotContains(t, text(t, side("a", a), side("b", b)), "time goes", "only one run has stages")
+
+	runtest.SetStages(b, "v01", runtest.Breakdown{10e3, 2e6, 50e3, 5e3, 300e3})
+	got := strings.Join(strings.Fields(text(t, side("a", a), side("b", b))), " ")
+	assert.Contains(t, got, "A: all writes B: all writes A: slowest 1% B: slowest 1%")
+	assert.Contains(t, got, "disk – 2.00 ms – 20.00 ms")
+}
+
 func TestOverviews(t *testing.T) {
 	a := side("a", newRun("first", 1000, 1, 2, 4, 8), newRun("second", 50, 1))
 	first := newRun("first", 2000, 4, 2, 1)

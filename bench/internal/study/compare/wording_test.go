@@ -76,7 +76,7 @@ func TestWording(t *testing.T) {
 	}
 
 	for name, slow := range map[string]runtest.Breakdown{
-		"commit":         {10e3, 1500e3, 50e3, 5e3, 300e3},
+		"disk":           {10e3, 1500e3, 50e3, 5e3, 300e3},
 		"less than half": {110e3, 700e3, 150e3, 105e3, 300e3},
 		"queue":          {410e3, 500e3, 50e3, 5e3, 300e3},
 		"outside":        {10e3, 500e3, 50e3, 5e3, 700e3},
@@ -86,9 +86,23 @@ func TestWording(t *testing.T) {
 		runtest.SetStages(run, "v02", slices.Repeat([]runtest.Breakdown{{10e3, 500e3, 50e3, 5e3, 300e3}}, 6)...)
 		runs["stages: "+name] = run
 	}
+	// The slower variant loses its time in the queue, but its slowest writes wait for the disk.
+	byTail := runtest.EditTrials(pair(runtest.Quiet, runtest.Quiet), "v01", func(t *results.Trial) {
+		for op, latency := range t.Response {
+			latency.P99Ns *= 5
+			t.Response[op] = latency
+		}
+	})
+	byTail.Experiment.Metric = results.MetricP99
+	runtest.SetStages(byTail, "v01", slices.Repeat([]runtest.Breakdown{{410e3, 500e3, 50e3, 5e3, 300e3}}, 6)...)
+	runtest.SetStages(byTail, "v02", slices.Repeat([]runtest.Breakdown{{10e3, 500e3, 50e3, 5e3, 300e3}}, 6)...)
+	runs["stages: by p99"] = runtest.EditTrials(byTail, "v01", func(t *results.Trial) {
+		t.Stages.Writes.Slowest[runtest.InDisk] += 20e6
+		t.Stages.Writes.Service.SlowestNs += 20e6
+		t.Stages.Writes.Response.SlowestNs += 20e6
+	})
 	runs["stages: another store"] = runtest.EditTrials(pair(runtest.Quiet, half), "", func(t *results.Trial) {
-		t.Stages = &results.Stages{Writes: &results.Breakdown{Stages: []string{"WAL fsync"}, Mean: []float64{500e3}}}
-		t.Service = map[string]results.Latency{"put": {MeanNs: 1e9 / t.OpsPerS, MaxNs: 1e9}}
+		t.Stages = runtest.MeanOnlyStages(1e9/t.OpsPerS, []string{"WAL fsync"}, 500e3)
 	})
 
 	// The election counts as part of the downtime only if it fits into it, and a new leader is claimed

@@ -59,9 +59,23 @@ func (Study) Findings(r *report.Report) report.Findings {
 			doc.Note{Severity: doc.Warning, Text: m.shortfall()},
 		}},
 		{Blocks: []doc.Block{histogram}},
-		{Blocks: []doc.Block{figures(m.cpu(r))}},
 	}
+	for _, table := range report.StageTables(r, m.VariantSummary) {
+		f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{table}})
+	}
+	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(missingStages(r.Run), m.cpu(r))}})
 	return f
+}
+
+// missingStages says why a load has no stages if that is because every trial had a leader change.
+func missingStages(run *results.Run) doc.Property {
+	isUnaffected := func(t *results.Trial) bool {
+		return len(t.LeaderChanges) == 0 || t.Stages == nil || t.Stages.InvalidReason == ""
+	}
+	if slices.ContainsFunc(run.TrialsOf("", results.TrialMeasured), isUnaffected) {
+		return doc.Property{}
+	}
+	return doc.Property{Name: "Stages", Value: "unknown, because the leader changed"}
 }
 
 // figures lists those of some properties that have a value.

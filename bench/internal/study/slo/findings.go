@@ -104,7 +104,7 @@ func concludeSearch(r *report.Report, result *analysis.Result) string {
 	slo := r.Run.SLO
 	search := result.Search
 	diagnosis := result.Diagnosis
-	tail := formatTailStage(diagnosis.Tail)
+	tail := report.FormatTailStage(diagnosis.Tail)
 	lagging := formatLagging(r.Run, search)
 
 	if check := contradiction(r, result); check != nil {
@@ -263,18 +263,6 @@ func formatLowRates(search *results.SearchResult, diagnosis *analysis.SearchDiag
 		text += ", which suggests that the disk or the machine stalls"
 	}
 	return text
-}
-
-// formatTailStage names the stage that dominates the slowest writes, or returns "" if tail is nil.
-func formatTailStage(tail *analysis.TailStage) string {
-	switch {
-	case tail == nil:
-		return ""
-	case tail.Stage == analysis.StageFsync:
-		return fmt.Sprintf("The p99 fsync latency of this disk is %s.", humanize.Latency(tail.StageNs))
-	}
-	return fmt.Sprintf("At p99, a write takes %s in the cluster, of which %s is spent %s.",
-		humanize.Latency(tail.WriteNs), humanize.Latency(tail.StageNs), report.SpentIn(tail.Stage))
 }
 
 func formatRate(opsPerS float64) string { return humanize.Count(results.RoundRate(opsPerS)) }

@@ -37,7 +37,7 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 		if t == nil {
 			continue
 		}
-		diagnosis.Tail = analysis.FindTailStage(t)
+		diagnosis.Tail = analysis.FindTailStage(t, search.Operation)
 		v.Trials = search.Rate.N
 		v.SetTrial(run, t)
 		if search.Outcome == results.SearchFound {

@@ -3,7 +3,6 @@ package runtest
 import (
 	"gonum.org/v1/gonum/floats"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 )
 
@@ -13,35 +12,36 @@ type Breakdown [5]float64
 // Indexes into a Breakdown.
 const (
 	InQueue = iota
-	InCommit
+	InDisk
 	InApply
 	InRespond
 	Outside
 )
 
-// SetStages gives the first trials of a variant one breakdown each. The p99 is ten times the mean.
+// SetStages gives the first trials of a variant one breakdown each, in a closed loop. The
+// slowest 1% of the writes take ten times the mean.
 func SetStages(run *results.Run, id string, breakdowns ...Breakdown) {
+	const count = 80000
 	for i, b := range breakdowns {
-		t := TrialsOf(run, id)[i]
 		inside := b[:Outside]
-		t.Stages = &results.Stages{
-			Writes: &results.Breakdown{
-				Count:  80000,
-				Stages: []string{"queue", "commit", "apply", "respond"},
-				Mean:   inside,
-				P50:    inside,
-				P99:    Scaled(10, inside),
-			},
-			OnLeader: map[string]results.Distribution{
-				analysis.StepLeaderAppend.Name(): {Count: 10, Mean: b[InCommit] / 10, P50: 1, P99: 2},
-			},
-			OnFollowers: map[string]results.Distribution{
-				analysis.StepFollowerAppend.Name(): {Count: 10, Mean: 0.6 * b[InCommit], P50: 3, P99: 4},
-			},
-		}
 		total := floats.Sum(b[:])
-		t.Service = map[string]results.Latency{
-			"put": {MeanNs: total, P50Ns: int64(total), P99Ns: int64(10 * total), MaxNs: int64(20 * total)},
+		client := results.ClientTime{Count: count, MeanNs: total, SlowestNs: 10 * total}
+		TrialsOf(run, id)[i].Stages = &results.Stages{
+			Writes: &results.Breakdown{
+				Count:    count,
+				Stages:   []string{"queue", "disk", "apply", "respond"},
+				Mean:     inside,
+				Slowest:  Scaled(10, inside),
+				Response: client,
+				Service:  client,
+			},
 		}
 	}
+}
+
+// MeanOnlyStages returns the stages of a store that reports only their means, in nanoseconds, under a
+// closed loop whose writes take latencyNs on average.
+func MeanOnlyStages(latencyNs float64, stages []string, means ...float64) *results.Stages {
+	client := results.ClientTime{Count: 80000, MeanNs: latencyNs, SlowestNs: 10 * latencyNs}
+	return &results.Stages{Writes: &results.Breakdown{Stages: stages, Mean: means, Response: client, Service: client}}
 }

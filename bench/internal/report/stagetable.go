@@ -1,0 +1,80 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/doc"
+)
+
+// StageTables returns a table for the variant's writes and one for its gets, as far as their stages
+// are known. It has a column for all requests and, if there are enough, one for the slowest 1%.
+func StageTables(r *Report, v *analysis.VariantSummary) []doc.Block {
+	var tables []doc.Block
+	for _, path := range analysis.Paths {
+		stages := path.Stages(r.Run)
+		var columns []StageColumn
+		for _, subset := range analysis.Subsets {
+			if b := v.Breakdown(stages, subset); b != nil {
+				columns = append(columns, StageColumn{Heading: SubsetHeading(path, subset), Breakdown: b})
+			}
+		}
+		if len(columns) > 0 {
+			tables = append(tables, StageTable(stages, columns))
+		}
+	}
+	return tables
+}
+
+// SubsetHeading names a subset of the requests on a path above a column.
+func SubsetHeading(path analysis.Path, subset analysis.Subset) string {
+	if subset == analysis.SlowestRequests {
+		return "slowest 1%"
+	}
+	return fmt.Sprintf("all %ss", path)
+}
+
+// StageColumn is a column of a [StageTable].
+type StageColumn struct {
+	Heading string
+	*analysis.Breakdown
+}
+
+// StageTable has a row for each of a path's stages that takes any time in some column, and one for the
+// total. Neither list may be empty.
+func StageTable(stages []analysis.Stage, columns []StageColumn) doc.Table {
+	t := doc.Table{Columns: doc.TextColumns(fmt.Sprintf("Where a %s's time goes", stages[0].Path()))}
+	for _, c := range columns {
+		t.Columns = append(t.Columns, doc.NumberColumns(c.Heading)...)
+	}
+	addRow := func(name string, ns func(StageColumn) float64) {
+		row := []string{name}
+		for _, c := range columns {
+			row = append(row, formatStageTime(ns(c), c.TotalNs))
+		}
+		t.AddRow(row...)
+	}
+	for _, stage := range stages {
+		if slices.ContainsFunc(columns, func(c StageColumn) bool { return c.Of(stage) > 0 }) {
+			addRow(describeStage(stage).name, func(c StageColumn) float64 { return c.Of(stage) })
+		}
+	}
+	total := "total"
+	if slices.ContainsFunc(columns, func(c StageColumn) bool { return c.ServerOnly }) {
+		total = "total in Raft"
+	}
+	addRow(total, func(c StageColumn) float64 { return c.TotalNs })
+	return t
+}
+
+// formatStageTime formats a part of a total in milliseconds, so that all parts line up.
+func formatStageTime(ns, totalNs float64) string {
+	switch {
+	case ns == 0:
+		return doc.Missing
+	case totalNs < 1e6:
+		return fmt.Sprintf("%.3f ms", ns/1e6)
+	}
+	return fmt.Sprintf("%.2f ms", ns/1e6)
+}
