@@ -29,7 +29,7 @@ var uniformSettings = map[string]string{
 }
 
 // processSettings configure the Go runtime, which the nodes of one process share.
-var processSettings = []string{"memory-limit", "gomaxprocs"}
+var processSettings = []string{"memory-limit", "gomaxprocs", "gogc"}
 
 func isLinkSetting(key string) bool { return strings.HasPrefix(key, "link-") }
 

@@ -139,6 +139,7 @@ func TestBadSettings(t *testing.T) {
 		{"grpc-write-buffer=1KiB", "grpc-write-buffer=1KiB must be at least 4KiB"},
 		{"grpc-write-buffer=1GiB", "grpc-write-buffer=1GiB exceeds the maximum 64MiB"},
 		{"memory-limit=1MiB", "memory-limit=1MiB must be at least 32MiB"},
+		{"gogc=-1", "gogc=-1 must not be negative"},
 		{"gomaxprocs=-1", "gomaxprocs=-1 must not be negative"},
 		{"gomaxprocs=2000", "gomaxprocs=2000 exceeds the maximum 1024"},
 		{"gomaxprocs=x", `gomaxprocs="x" is not an integer`},

@@ -7,15 +7,15 @@ import (
 	"raftlab/kv/internal/memlimit"
 )
 
-// ConfigureRuntime applies the memory-limit and gomaxprocs settings to the process, and starts
-// tuning the garbage collector to the size of the live heap. From then on, all nodes in the process
-// reject writes when the live heap approaches the limit. The environment variables GOGC, GOMEMLIMIT
-// and GOMAXPROCS are honored unless one of these settings overrides them.
+// ConfigureRuntime applies the memory-limit, gogc and gomaxprocs settings to the process. Without a
+// fixed percentage, it starts tuning the garbage collector to the size of the live heap. From then
+// on, all nodes in the process reject writes when the live heap approaches the limit. The environment
+// variables GOGC, GOMEMLIMIT and GOMAXPROCS are honored unless one of these settings overrides them.
 //
 // Calling restore undoes the changes, except that an overridden GOMAXPROCS returns to the runtime's
 // default unless the environment sets it. ConfigureRuntime is not safe for concurrent use.
 func (c *Config) ConfigureRuntime() (restore func()) {
-	restoreMemory := memlimit.Apply(int64(c.MemoryLimit))
+	restoreMemory := memlimit.Apply(int64(c.MemoryLimit), c.GOGC)
 	restoreProcs := func() {}
 	if c.GOMAXPROCS > 0 {
 		restoreProcs = process.SetGOMAXPROCS(c.GOMAXPROCS)

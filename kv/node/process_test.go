@@ -37,9 +37,10 @@ func TestConfigureRuntime(t *testing.T) {
 	c := DefaultConfig()
 	c.MemoryLimit = 3 << 30
 	c.GOMAXPROCS = before.procs + 1
+	c.GOGC = 1234
 	restore := c.ConfigureRuntime()
 	set := read()
-	assert.Equal(t, state{set.gc, 3 << 30, before.procs + 1}, set)
+	assert.Equal(t, state{1234, 3 << 30, before.procs + 1}, set)
 	restore()
 	assert.Equal(t, before, read(), "after restore")
 
@@ -47,6 +48,7 @@ func TestConfigureRuntime(t *testing.T) {
 	defer debug.SetMemoryLimit(before.limit)
 	c.MemoryLimit = 0
 	c.GOMAXPROCS = 0
+	c.GOGC = 0
 	for _, environment := range []int64{math.MaxInt64, 5 << 30} {
 		debug.SetMemoryLimit(environment)
 		restore = c.ConfigureRuntime()

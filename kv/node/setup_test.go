@@ -48,7 +48,8 @@ func componentConfigs(t *testing.T, settings string) map[string]string {
 func TestSettingsReachTheirComponents(t *testing.T) {
 	seen := map[string]bool{}
 	// These settings are covered by TestJoin, TestNewErrors, the TLS tests and TestConfigureRuntime.
-	for name := range strings.FieldsSeq("join insecure tls-cert tls-key tls-ca client-auth memory-limit gomaxprocs") {
+	const covered = "join insecure tls-cert tls-key tls-ca client-auth memory-limit gomaxprocs gogc"
+	for name := range strings.FieldsSeq(covered) {
 		seen[name] = true
 	}
 	defaults := componentConfigs(t, "storage=wal")

@@ -32,6 +32,7 @@ func TestPerNodeErrors(t *testing.T) {
 		"tick@2: 1s":                                 "tick must be the same on all of them",
 		"storage@2: wal":                             "storage must be the same on all of them",
 		"clients@2: 4":                               "clients is not a setting of a raftkv node",
+		"gogc@2: 400, topology: in-process":          "requires topology=processes",
 		"gomaxprocs@2: 1, topology: in-process":      "requires topology=processes",
 		"disk-delay@1: 1ms":                          "disk-delay@1=1ms has no effect without storage=wal",
 		"batching@3: none":                           "batching@3=none has no effect without an event",

@@ -135,8 +135,8 @@ func asGenerator(ctx context.Context, fn func(context.Context)) {
 }
 
 // configureRuntime applies a batch's Go runtime settings to this process, and returns a function
-// that restores them. The memory limit and GOMAXPROCS apply only if the nodes run in this process,
-// because the load generator must not be the bottleneck.
+// that restores them. The memory limit, GOGC and GOMAXPROCS apply only if the nodes run in this
+// process, because the load generator must not be the bottleneck.
 func configureRuntime(jobs []Job) (restore func()) {
 	s := &jobs[0].Variant.Settings
 	cfg := s.Node
@@ -150,6 +150,7 @@ func configureRuntime(jobs []Job) (restore func()) {
 	}
 	cfg.MemoryLimit = 0
 	cfg.GOMAXPROCS = 0
+	cfg.GOGC = 0
 	restoreProcs := generator.RaiseGOMAXPROCS(maxRate)
 	restoreSettings := cfg.ConfigureRuntime()
 	return func() {

@@ -74,8 +74,33 @@ func (n notebook) recordEnvironment(v *experiment.Variant, variables []string) {
 		listed.ServerEnv = variables
 	}
 	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
-		n.warn(results.WarnEnvWithheld.New("variables", strings.Join(withheld, " ")))
+		n.warn(results.WarnEnvWithheld.New("variables", strings.Join(withheld, " "),
+			"flags", equivalentFlags(&v.Settings, withheld)))
 	}
+}
+
+// runtimeSettings holds the settings that take the place of the Go runtime's environment variables.
+var runtimeSettings = map[string]string{"GOGC": "gogc", "GOMAXPROCS": "gomaxprocs", "GOMEMLIMIT": "memory-limit"}
+
+// equivalentFlags returns the flags that pass variables of the form NAME=VALUE on to the servers. It
+// omits a variable if their target has no such setting, or does not accept the value.
+func equivalentFlags(s *experiment.Settings, variables []string) string {
+	var flags []string
+	for _, variable := range variables {
+		name, value, _ := strings.Cut(variable, "=")
+		key, ok := runtimeSettings[name]
+		if !ok || !s.Uses(key) {
+			continue
+		}
+		changed, err := s.With(experiment.Field{Key: key, Value: value})
+		if err != nil {
+			continue
+		}
+		if field, err := changed.Lookup(key); err == nil && field.Validate() == nil {
+			flags = append(flags, "--set "+key+"="+field.String())
+		}
+	}
+	return strings.Join(flags, " ")
 }
 
 // recordVersion adds the version of a store to the run's list of server versions.

@@ -72,8 +72,8 @@ func (w Warning) Fact() string { return w.expand(w.Kind.wording().fact) }
 // String returns the subject, the fact and the remedy.
 func (w Warning) String() string {
 	text := w.withSubject(w.Fact())
-	if remedy := w.Kind.wording().remedy; remedy != "" {
-		text += "; " + w.expand(remedy)
+	if remedy := w.expand(w.Kind.wording().remedy); remedy != "" {
+		text += "; " + remedy
 	}
 	return text
 }

@@ -393,7 +393,7 @@ var wordings = []wording{
 	{
 		kind:   WarnEnvWithheld,
 		fact:   "servers don't inherit {{.variables}} from the shell",
-		remedy: "use a setting such as --set gogc=400",
+		remedy: "{{with .flags}}use {{.}}{{end}}",
 	},
 	{
 		kind:   WarnDefaultLowered,

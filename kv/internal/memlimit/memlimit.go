@@ -2,7 +2,7 @@
 // holds the policy for memory pressure: when the live heap is too large, a [Guard] first releases
 // what the node can do without, and only then rejects writes.
 //
-//	restore := memlimit.Apply(limit)
+//	restore := memlimit.Apply(limit, 0)
 //	defer restore()
 //	guard := memlimit.NewGuard(releaseScans, releaseLog) // call guard.Tick periodically
 //	...
@@ -38,11 +38,11 @@ const (
 
 // Apply sets the runtime's soft memory limit to limit bytes and starts tuning the garbage
 // collector. If limit is 0, it keeps a limit that is already set, for example by GOMEMLIMIT, and
-// otherwise derives one from the memory of the container or machine. If GOGC is set, it is left
-// unchanged.
+// otherwise derives one from the memory of the container or machine. A positive gogc fixes the
+// garbage collection target percentage instead of tuning it. If gogc is 0, so does GOGC, if it is set.
 //
 // Calling restore undoes the changes. Apply is not safe for concurrent use.
-func Apply(limit int64) (restore func()) {
+func Apply(limit int64, gogc int) (restore func()) {
 	previousLimit := Current()
 	switch {
 	case limit > 0:
@@ -52,7 +52,10 @@ func Apply(limit int64) (restore func()) {
 	}
 
 	previousGCPercent := currentGCPercent()
-	t := startTuner()
+	if gogc > 0 {
+		debug.SetGCPercent(gogc)
+	}
+	t := startTuner(gogc > 0 || os.Getenv("GOGC") != "")
 	return func() {
 		t.stop()
 		debug.SetGCPercent(previousGCPercent)

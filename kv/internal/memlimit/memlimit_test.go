@@ -38,7 +38,7 @@ func TestGCPercentFollowsLiveHeap(t *testing.T) {
 	}
 	assert.Equal(t, 20, gcPercent(750<<20, 0, 1000<<20), "the heap must be measured before it is critical")
 	t.Setenv("GOGC", "")
-	defer Apply(0)()
+	defer Apply(0, 0)()
 	data := make([]byte, 128<<20) // never written, so it takes no memory
 	testutil.Eventually(t, "a lower percentage", func() bool {
 		runtime.GC()
@@ -47,6 +47,20 @@ func TestGCPercentFollowsLiveHeap(t *testing.T) {
 		return now <= 225
 	})
 	runtime.KeepAlive(data)
+}
+
+// A fixed percentage overrides both the tuner and GOGC, and the live heap is still monitored.
+func TestFixedGCPercent(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(77))
+	for _, environment := range []string{"", "77"} {
+		t.Setenv("GOGC", environment)
+		runtime.GC()
+		restore := Apply(0, 1234)
+		assert.Equal(t, 1234, currentGCPercent(), "with GOGC=%q", environment)
+		assert.NotNil(t, lastUsage.Load())
+		restore()
+		assert.Equal(t, 77, currentGCPercent())
+	}
 }
 
 // GOGC and GOMEMLIMIT from the environment stay in effect, and the limit is still monitored.
@@ -67,7 +81,7 @@ func TestRuntimeEnvironmentIsHonored(t *testing.T) {
 			defer debug.SetMemoryLimit(debug.SetMemoryLimit(test.limit))
 			runtime.GC()
 			procs := runtime.GOMAXPROCS(0)
-			restore := Apply(0)
+			restore := Apply(0, 0)
 			assert.Equal(t, test.percent, currentGCPercent())
 			assert.Equal(t, test.limit, debug.SetMemoryLimit(-1))
 			assert.Equal(t, procs, runtime.GOMAXPROCS(0))
@@ -82,7 +96,7 @@ func TestRuntimeEnvironmentIsHonored(t *testing.T) {
 func TestStopClearsFullState(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 20))
-	running := startTuner()
+	running := startTuner(false)
 	assert.Error(t, NewGuard().Check())
 	running.stop()
 	assert.NoError(t, NewGuard().Check())

@@ -1,7 +1,6 @@
 package memlimit
 
 import (
-	"os"
 	"runtime"
 	"runtime/debug"
 	"sync"
@@ -11,15 +10,15 @@ import (
 // that size.
 type tuner struct {
 	limit     int64 // the runtime's memory limit in bytes
-	fixedGOGC bool  // the user has set GOGC, so the tuner only measures
+	fixedGOGC bool  // the user has set gogc or GOGC, so the tuner only measures
 
 	mu      sync.Mutex
 	stopped bool
 }
 
 // startTuner starts a tuner for the runtime's current memory limit.
-func startTuner() *tuner {
-	t := &tuner{limit: Current(), fixedGOGC: os.Getenv("GOGC") != ""}
+func startTuner(fixedGOGC bool) *tuner {
+	t := &tuner{limit: Current(), fixedGOGC: fixedGOGC}
 	t.tune()
 	return t
 }

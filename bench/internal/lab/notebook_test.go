@@ -1,0 +1,34 @@
+package lab
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+)
+
+// The warning about the shell's variables advises only flags that the target accepts.
+func TestWithheldVariablesBecomeFlags(t *testing.T) {
+	for _, test := range []struct{ target, variables, remedy string }{
+		{
+			target:    "raftkv",
+			variables: "GOGC=77 GOMAXPROCS=1 GOMEMLIMIT=1GiB",
+			remedy:    "; use --set gogc=77 --set gomaxprocs=1 --set memory-limit=1GiB",
+		},
+		{target: "raftkv", variables: "GOGC=off GOMEMLIMIT=1MiB GODEBUG=gctrace=1"},
+		{target: "etcd", variables: "GOGC=77 GOMEMLIMIT=1GiB", remedy: "; use --set gogc=77"},
+	} {
+		targets := experiment.NewRegistry()
+		require.NoError(t, targets.Use(test.target, ""))
+		s, err := experiment.DefaultSettings(targets).With(
+			experiment.Field{Key: "target", Value: test.target}, experiment.Field{Key: "topology", Value: "processes"})
+		require.NoError(t, err)
+		w := results.WarnEnvWithheld.New("variables", test.variables,
+			"flags", equivalentFlags(&s, strings.Fields(test.variables)))
+		assert.Equal(t, w.Fact()+test.remedy, w.String())
+	}
+}
