@@ -91,6 +91,7 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 		duration:        3 * time.Second,
 		repetitions:     9,
 		profileDuration: 7 * time.Second,
+		profileKind:     "mutex",
 		profileVariants: experiment.ProfileAll,
 		slices:          experiment.LongSlices,
 	}
@@ -105,6 +106,7 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 	assert.True(t, e.Measure.FixedRepetitions)
 	assert.Equal(t, 7*time.Second, e.Measure.ProfileDuration)
 	assert.True(t, e.Measure.FixedProfileDuration)
+	assert.Equal(t, "mutex", e.Measure.ProfileKind)
 	assert.Equal(t, experiment.ProfileAll, e.Measure.ProfileVariants)
 	assert.Contains(t, e.Alternatives[0], experiment.Axis{Key: "server-bin", Values: []string{"a,b", "c"}})
 }

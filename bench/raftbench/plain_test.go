@@ -84,6 +84,32 @@ func TestPlainLoadPrintsItsStages(t *testing.T) {
 	})
 }
 
+// The chosen kind of profile replaces the CPU profile, and the report names it and its file.
+func TestProfileKind(t *testing.T) {
+	for _, test := range []struct{ kind, args, file string }{
+		{kind: "mutex", args: "-d 300ms", file: "pprof/process/mutex.pb.gz"},
+		{kind: "trace", args: "-d 300ms", file: "pprof/process/trace.out"},
+		{
+			kind: "block",
+			args: "-d 100ms --repetitions 1 --vary link-delay@3=0,1ms --profile-variants all",
+			file: "pprof/v02-link-delay@3=1ms/process/block.pb.gz",
+		},
+	} {
+		retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
+			out := newRunPath(t)
+			args := strings.Fields("run --topology in-process --warmup 0s --profile-kind " + test.kind + " " + test.args)
+			code, stdout, stderr := raftbench(t.Context(), append(args, "--out", out)...)
+			if !assert.Equal(try, exitDone, code, stderr) {
+				return
+			}
+			assert.Contains(try, stdout+stderr, "profile-kind="+test.kind)
+			assert.Contains(try, stdout, filepath.Join(out, test.file))
+			assertNonEmptyFile(try, filepath.Join(out, test.file))
+			assert.NoFileExists(try, filepath.Join(out, filepath.Dir(test.file), results.CPUProfileFile))
+		})
+	}
+}
+
 func TestCombinedOutputHasTheConditionsOnce(t *testing.T) {
 	retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
 		file, err := os.Create(filepath.Join(t.TempDir(), "output"))

@@ -116,7 +116,7 @@ func checkStages(try *attempt, name string, trial *results.Trial, v *results.Var
 }
 
 func checkProfiles(try *attempt, dir string, trial *results.Trial, v *results.Variant) {
-	kinds := []string{"cpu", "heap", "allocs", "mutex", "block", "goroutine"}
+	kinds := []string{"cpu", "heap", "allocs", "goroutine"}
 	processes := []string{results.ProcessShared}
 	if v.Config["topology"] == cluster.Processes {
 		processes = []string{results.LeaderDir, "follower-1", "follower-2", results.ProcessGenerator}

@@ -91,8 +91,11 @@ type MissingProfile struct {
 	Reason  string `json:"reason"`  // as the trial recorded it
 }
 
-// summarizeProfiles returns nil if the run has not tried to profile a leader.
+// summarizeProfiles returns nil if the run has not tried to take a CPU profile of a leader.
 func summarizeProfiles(run *results.Run, summary *Summary) *Profiles {
+	if run.ProfileKind() != results.ProfileCPU {
+		return nil
+	}
 	p := &Profiles{Unit: results.PerMB, Leaders: []LeaderProfile{}}
 	trials := map[string]*results.Trial{}
 	var ids []string

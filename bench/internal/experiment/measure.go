@@ -54,12 +54,17 @@ type Measure struct {
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If
 	// it is 0, no profiles are captured. Unless FixedProfileDuration is set, it is only the limit of a
 	// window that depends on the leader's CPU usage.
-	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h" usage:"length of the trials that capture pprof profiles, in whole seconds; unless it is set explicitly, it is an upper limit and the length depends on the leader's CPU usage (0: no profiles)"`
+	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h" usage:"length of the trials that capture pprof profiles, in whole seconds; unless it is set explicitly, it is an upper limit and the length of a CPU profile depends on the leader's CPU usage (0: no profiles)"`
 	// FixedProfileDuration reports that the user chose ProfileDuration.
 	FixedProfileDuration bool
 	// ProfileVariants is ProfilePair to profile a baseline and its most different variant, or
 	// ProfileAll.
 	ProfileVariants string `setting:"profile-variants" values:"pair,all" usage:"variants to profile. pair: a baseline and the variant that differs most from it; all: every variant"`
+	// ProfileKind is what the processes record during the window of a trial that takes profiles, such as
+	// [results.ProfileCPU].
+	ProfileKind string `setting:"profile-kind" values:"cpu,mutex,block,trace" usage:"what the nodes record during the whole window of a trial that takes profiles. cpu: CPU time; mutex: who holds the locks that others wait for; block: where goroutines wait; trace: an execution trace"`
+	// FixedProfileKind reports that the user chose ProfileKind.
+	FixedProfileKind bool
 }
 
 // Extend raises the measurement window to at least duration. Unless the warm-up is fixed, it also

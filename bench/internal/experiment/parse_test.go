@@ -41,6 +41,7 @@ func TestParse(t *testing.T) {
 		Measure: Measure{
 			Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, Slices: AutoSlices,
 			ProfileDuration: 20 * time.Second,
+			ProfileKind:     "cpu",
 			ProfileVariants: ProfilePair,
 		},
 	}
@@ -52,7 +53,7 @@ func TestParseErrors(t *testing.T) {
 		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, each, baseline, group-by, metric, " +
 			"measure, other-stores"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, sustain, interval, " +
-			"profile-duration, profile-variants"
+			"profile-duration, profile-variants, profile-kind"
 		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, leader-cpu, " +
 			"fsyncs/op, memory, or a percentile of one operation type, such as put-p99 or small-p99"
 	)
@@ -158,7 +159,7 @@ func TestParseErrors(t *testing.T) {
 		},
 		"incomplete key under measure": {
 			source: "name: x\nmeasure:\n  profile: 1s\n",
-			want:   `line 3: unknown key "profile" under "measure" (did you mean profile-duration?)` + validMeasureKeys,
+			want:   `line 3: unknown key "profile" under "measure" (did you mean profile-kind?)` + validMeasureKeys,
 		},
 		"list under measure": {
 			source: "name: x\nmeasure: {warmup: [1s, 2s]}\n",

@@ -132,34 +132,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	if profiler != nil {
 		profiler.Finish(ctx, &t.result)
 	}
-	if err := t.decideOutcome(ctx, &m); err != nil {
-		return err
-	}
-	if profiler == nil || !t.job.Profile.Detailed || !t.isRunnable() {
-		return nil
-	}
-	return t.profileContention(alive, profiler, m.load)
-}
-
-// profileContention resumes the load of a window for the block and mutex profiles.
-func (t *trial) profileContention(ctx context.Context, profiler *profile.Profiler, window *load.Recording) error {
-	cfg := t.loadConfig()
-	cfg.InsertedKeys = window.InsertedKeys
-	cfg.Warmup = 0
-	cfg.Duration = profile.ContentionWindow
-	cfg.MaxCompletions = 0
-	cfg.RecoveryTimeout = 0
-
-	var recording sync.WaitGroup
-	defer recording.Wait()
-	task := t.newTask(generator.Measure, cfg)
-	task.OnInterval = func(iv load.Interval) {
-		if iv.BeginsWindow() {
-			recording.Go(func() { profiler.RecordContention(ctx, &t.result) })
-		}
-	}
-	_, err := t.run(ctx, task)
-	return err
+	return t.decideOutcome(ctx, &m)
 }
 
 // monitorWindow samples all counters at both ends of the window and injects the planned events in

@@ -10,9 +10,9 @@ import (
 
 // variantDetails returns what the page shows when a variant's row is expanded.
 func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []doc.Block {
-	profile := doc.Commands{Title: "CPU profile"}
+	profile := doc.Commands{Items: recordingCommands(r, v.Variant.ID)}
 	if command := pprofCommand(r, v.Variant.ID); command != "" {
-		profile.Items = []doc.Command{{Line: command}}
+		profile = doc.Commands{Title: "CPU profile", Items: []doc.Command{{Line: command}}}
 	}
 	origin := "Its files in the run directory start with " + v.Variant.ID + "."
 	if v.Samples > 0 {

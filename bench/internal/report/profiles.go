@@ -280,7 +280,7 @@ func formatCPUChange(ns, scaleNs float64) string {
 
 // profileFilePattern matches the names that the lab gives to profiles. pprof would fetch other
 // names from the network if there is no such file.
-var profileFilePattern = regexp.MustCompile(`^pprof/(\w[\w=.,-]*/)?\w[\w-]*/[\w-]+\.pb\.gz$`)
+var profileFilePattern = regexp.MustCompile(`^pprof/(\w[\w=@+.,-]*/)?\w[\w-]*/([\w-]+\.pb\.gz|trace\.out)$`)
 
 // profilePath returns the path of a file in a profile's directory. It returns "" if the run has no
 // directory, or if it recorded a name that the lab would not have chosen.
@@ -349,17 +349,23 @@ func diffCommand(runDir string, p *analysis.Profiles) string {
 }
 
 // profileSteps returns, for each run, the command that opens the CPU profile of its baseline's leader.
+// For a run that recorded another kind of profile, it returns those of all profiled variants.
 func profileSteps(reports []*Report) []doc.Command {
 	var steps []doc.Command
 	for i, r := range reports {
+		var ofRun string
+		if len(reports) > 1 {
+			ofRun = fmt.Sprintf(" of experiment %d", i+1)
+		}
+		for _, step := range recordingCommands(r, "") {
+			step.Purpose += ofRun
+			steps = append(steps, step)
+		}
 		dir := r.LeaderProfileDir()
 		if dir == "" {
 			continue
 		}
-		name := "Profile"
-		if len(reports) > 1 {
-			name += fmt.Sprintf(" of experiment %d", i+1)
-		}
+		name := "Profile" + ofRun
 		if leader := r.Summary.Profiles.Leaders[0]; leader.FewSamples {
 			name += fmt.Sprintf(" (only %d samples)", leader.Samples)
 		}

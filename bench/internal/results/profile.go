@@ -1,6 +1,9 @@
 package results
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // MinProfileSamples is the number of CPU samples that a readable flame graph needs. Go takes 100
 // samples per second of CPU time.
@@ -14,6 +17,28 @@ const (
 	// CPUProfileFile is the CPU profile of a process.
 	CPUProfileFile = "cpu.pb.gz"
 )
+
+// The kinds of profile that the processes of a trial can record during its window.
+const (
+	ProfileCPU   = "cpu"
+	ProfileMutex = "mutex"
+	ProfileBlock = "block"
+	ProfileTrace = "trace" // an execution trace
+)
+
+// ProfileKindKey is the name of the setting that chooses among them.
+const ProfileKindKey = "profile-kind"
+
+// ProfileKind returns the kind of profile that covers the windows of [Run.ProfiledTrials].
+func (r *Run) ProfileKind() string { return cmp.Or(r.Experiment.Measure[ProfileKindKey], ProfileCPU) }
+
+// ProfileFile returns the name of the file for a kind of profile, such as mutex or heap.
+func ProfileFile(kind string) string {
+	if kind == ProfileTrace {
+		return "trace.out"
+	}
+	return kind + ".pb.gz"
+}
 
 // WorkUnit is the amount of work to which CPU time is related, so that variants with different
 // throughputs can be compared.

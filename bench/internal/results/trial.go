@@ -218,9 +218,10 @@ type Trial struct {
 	Logs []string `json:"logs,omitempty"`
 	// Hlog is the name of the HdrHistogram log, relative to the run directory.
 	Hlog string `json:"hlog,omitempty"`
-	// Profiles lists the names of the pprof files, relative to the run directory.
+	// Profiles lists the names of the pprof files and execution traces, relative to the run directory.
 	Profiles []string `json:"profiles,omitempty"`
-	// LeaderProfile summarizes the leader's CPU profile. It is set only in [Run.ProfiledTrials].
+	// LeaderProfile summarizes the leader's CPU profile. It is set only in [Run.ProfiledTrials],
+	// and only if [Run.ProfileKind] is ProfileCPU.
 	LeaderProfile *CPUProfile `json:"leader_profile,omitempty"`
 	// NoLeaderProfile says why such a trial has no LeaderProfile.
 	NoLeaderProfile string `json:"no_leader_profile,omitempty"`

@@ -42,7 +42,7 @@ func (r *Repetitions) profileCount() int {
 	// These metrics time a single event. It is too short for a profile, and not bound by the CPU.
 	metric := r.Runner.Experiment.Metric
 	timesEvent := metric == results.MetricDowntime || metric == results.MetricCatchUp
-	if timesEvent && !measure.FixedProfileDuration {
+	if timesEvent && !measure.FixedProfileDuration && !measure.FixedProfileKind {
 		return 0
 	}
 	return min(variants, 2)
@@ -58,6 +58,9 @@ func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.D
 	seconds := measure.Duration.Seconds()
 	switch {
 	case len(v.Settings.Events) > 0: // they are timed for this window, so a longer one would dilute them
+	case measure.ProfileKind != results.ProfileCPU:
+		// A wait that is rare, but affected the measurements, is likely to recur in as much time.
+		seconds = min(seconds*float64(measure.Repetitions), measure.ProfileDuration.Seconds())
 	case cores == 0:
 		seconds = min(seconds, measure.ProfileDuration.Seconds())
 	default:
@@ -92,7 +95,7 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 
 func (r *Repetitions) profileCost(v *experiment.Variant, window time.Duration) time.Duration {
 	planner := r.Runner.Planner
-	return planner.StartTime(lab.Job{Variant: v}) + planner.TrialTime(v, window, r.Policy) + profile.ContentionWindow
+	return planner.StartTime(lab.Job{Variant: v}) + planner.TrialTime(v, window, r.Policy)
 }
 
 // profileJobs returns the profile trials that the results so far call for: a baseline and the variant
@@ -119,6 +122,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 		v := runner.Matrix.Variant(id)
 		jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialProfile, Profile: &profile.Options{
 			Dir:      profileDir(measured),
+			Kind:     r.Options.ProfileKind,
 			Window:   r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
 			Detailed: true,
 			// Without this warm-up, the profile of large values would be dominated by page faults.

@@ -20,6 +20,10 @@ func TestProfileJobs(t *testing.T) {
 			"pprof/v02-batching=linger": 20 * time.Second,
 			"pprof/v03-batching=none":   9 * time.Second,
 		},
+		"duration: 2s, profile-kind: mutex": {
+			"pprof/v01-batching=greedy": 8 * time.Second,
+			"pprof/v03-batching=none":   8 * time.Second,
+		},
 		"profile-duration: 1m": {"pprof/v01-batching=greedy": time.Minute, "pprof/v03-batching=none": time.Minute},
 		"profile-duration: 0s": {},
 	} {

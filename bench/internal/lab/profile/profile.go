@@ -1,5 +1,5 @@
-// Package profile collects the pprof profiles of all processes of a trial, and saves them in the run
-// directory under the roles that the nodes had.
+// Package profile collects the pprof profiles and execution traces of all processes of a trial, and
+// saves them in the run directory under the roles that the nodes had.
 package profile
 
 import (
@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"os"
 	"path"
 	"slices"
 	"sync"
@@ -30,11 +31,13 @@ import (
 type Options struct {
 	// Dir receives the profiles. It is relative to the run directory.
 	Dir string
-	// Window is the time that the CPU profiles cover.
+	// Kind is the profile that covers the window, such as [results.ProfileCPU]. Only one kind is recorded,
+	// because each profiler would show up in the results of the others.
+	Kind string
+	// Window is the time that this profile covers.
 	Window time.Duration
-	// Detailed restricts the allocation profiles to the window, which must be a whole number of seconds,
-	// and asks for block and mutex profiles after it. Otherwise nothing but the CPU profiler runs, and
-	// the allocation profiles cover the lifetime of each process.
+	// Detailed restricts the allocation profiles to the window, which must be a whole number of seconds.
+	// Otherwise they cover the lifetime of each process.
 	Detailed bool
 	// HeapWarmup extends the warm-up until the heaps have reached their full size.
 	HeapWarmup time.Duration
@@ -50,20 +53,8 @@ type Processes struct {
 	Self string
 }
 
-// ContentionWindow is the time that the block and mutex profiles cover.
-const ContentionWindow = time.Second
-
-// contentionRates holds the sampling rates of these profiles.
-var contentionRates = map[string]int{
-	"mutex": 100,    // sample one in 100 contention events
-	"block": 10_000, // sample one event per 10 µs spent blocked
-}
-
-const (
-	cpuKind = "cpu"
-	// leaderTimeout limits the search for the leader of a store whose nodes don't report their state.
-	leaderTimeout = 2 * time.Second
-)
+// leaderTimeout limits the search for the leader of a store whose nodes don't report their state.
+const leaderTimeout = 2 * time.Second
 
 // errOwnCPUProfile takes the place of the CPU profile of this process, which can run only one.
 var errOwnCPUProfile = errors.New("--profile cpu is profiling the same process; see --profile-dir")
@@ -87,11 +78,21 @@ type Profiler struct {
 	captures map[string]map[string]capture // by process name and kind of profile
 }
 
-// capture is the outcome of fetching a profile. It stays in memory until the roles of the nodes during
-// the window are known.
+// capture is the outcome of fetching a profile. It is saved once the roles of the nodes during the window
+// are known.
 type capture struct {
 	data []byte
+	file *os.File // a temporary file that replaces data for a trace, which grows with the load and the window
 	err  error
+}
+
+func (c capture) writeTo(w io.Writer) error {
+	if c.file == nil {
+		_, err := w.Write(c.data)
+		return err
+	}
+	_, err := io.Copy(w, io.NewSectionReader(c.file, 0, math.MaxInt64))
+	return err
 }
 
 // New prepares to profile the processes of a trial. So that this process can be profiled in the same
@@ -142,8 +143,16 @@ func New(ctx context.Context, options *Options, processes Processes, dir *result
 	return p, nil
 }
 
-// Close closes the connections to the processes, and stops serving pprof.
+// Close waits for what Start has begun, which ends early if its context is done. It then removes the
+// temporary files, closes the connections to the processes, and stops serving pprof.
 func (p *Profiler) Close() error {
+	p.wg.Wait()
+	for _, captures := range p.captures {
+		if file := captures[p.options.Kind].file; file != nil {
+			_ = file.Close() // its content has been saved, or is not needed
+			_ = os.Remove(file.Name())
+		}
+	}
 	p.client.CloseIdleConnections()
 	if p.stopServing == nil {
 		return nil
@@ -152,20 +161,40 @@ func (p *Profiler) Close() error {
 }
 
 // Start begins to collect the profiles that cover the window, in the background. Closing interrupt,
-// which may be nil, ends the CPU profiles early.
+// which may be nil, ends those of Options.Kind early.
 func (p *Profiler) Start(ctx context.Context, interrupt <-chan struct{}) {
 	for name := range p.baseURLs {
-		p.wg.Go(func() { p.fetchCPU(ctx, name, interrupt) })
+		p.wg.Go(func() { p.keep(name, p.options.Kind, p.recordWindow(ctx, name, interrupt)) })
 		if p.options.Detailed {
 			p.wg.Go(func() { p.fetch(ctx, name, "allocs", fmt.Sprintf("allocs?seconds=%.0f", p.options.Window.Seconds())) })
 		}
 	}
 }
 
-// fetchCPU fetches the CPU profile of a process. net/http/pprof accepts only whole seconds, and has no
-// request that stops a profile. But it responds with the samples so far if the client closes its half of
-// the connection.
-func (p *Profiler) fetchCPU(ctx context.Context, name string, interrupt <-chan struct{}) {
+// recordWindow records the profile of a process that covers the window.
+func (p *Profiler) recordWindow(ctx context.Context, name string, interrupt <-chan struct{}) capture {
+	var c capture
+	switch kind := p.options.Kind; {
+	case kind == results.ProfileMutex, kind == results.ProfileBlock:
+		c.data, c.err = p.recordContention(ctx, name, interrupt)
+	case kind == results.ProfileTrace:
+		if c.file, c.err = os.CreateTemp("", "raftbench-trace-"); c.err == nil {
+			c.err = p.stream(ctx, name, "trace", interrupt, c.file)
+		}
+	case name == p.self && process.Profiling() == results.ProfileCPU:
+		c.err = errOwnCPUProfile
+	default:
+		var data bytes.Buffer
+		c.err = p.stream(ctx, name, "profile", interrupt, &data)
+		c.data = data.Bytes()
+	}
+	return c
+}
+
+// stream copies the CPU profile or the execution trace of the window to w. net/http/pprof accepts only
+// whole seconds for the former, and has no request that stops either. But it responds with what it has
+// recorded so far if the client closes its half of the connection.
+func (p *Profiler) stream(ctx context.Context, name, page string, interrupt <-chan struct{}, w io.Writer) error {
 	var windowEnd <-chan time.Time
 	if p.options.Window%time.Second != 0 {
 		windowEnd = time.After(p.options.Window)
@@ -184,19 +213,18 @@ func (p *Profiler) fetchCPU(ctx context.Context, name string, interrupt <-chan s
 		}
 	}
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { go endEarly(info.Conn) }}
-	query := fmt.Sprintf("profile?seconds=%.0f", math.Ceil(p.options.Window.Seconds()))
-	p.fetch(httptrace.WithClientTrace(ctx, trace), name, cpuKind, query)
+	query := fmt.Sprintf("%s?seconds=%.0f", page, math.Ceil(p.options.Window.Seconds()))
+	return p.download(httptrace.WithClientTrace(ctx, trace), name, query, w)
 }
 
-// fetch fetches one profile of a process and keeps the outcome until it is saved.
+// fetch fetches one profile of a process and keeps the outcome.
 func (p *Profiler) fetch(ctx context.Context, name, kind, query string) {
-	var c capture
-	if kind == cpuKind && name == p.self && process.Profiling() == cpuKind {
-		c.err = errOwnCPUProfile
-	} else {
-		c.data, c.err = p.get(ctx, p.baseURLs[name]+"/debug/pprof/"+query)
-	}
+	data, err := p.get(ctx, name, query)
+	p.keep(name, kind, capture{data: data, err: err})
+}
 
+// keep holds a capture until it is saved.
+func (p *Profiler) keep(name, kind string, c capture) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.captures[name] == nil {
@@ -205,21 +233,30 @@ func (p *Profiler) fetch(ctx context.Context, name, kind, query string) {
 	p.captures[name][kind] = c
 }
 
-func (p *Profiler) get(ctx context.Context, url string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+// get returns a page below /debug/pprof of a process.
+func (p *Profiler) get(ctx context.Context, name, query string) ([]byte, error) {
+	var data bytes.Buffer
+	err := p.download(ctx, name, query, &data)
+	return data.Bytes(), err
+}
+
+// download copies such a page to w.
+func (p *Profiler) download(ctx context.Context, name, query string, w io.Writer) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.baseURLs[name]+"/debug/pprof/"+query, nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	resp, err := p.client.Do(req)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer resp.Body.Close() //nolint:errcheck // ReadAll reports any error that matters
-	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(body))
+	defer resp.Body.Close() //nolint:errcheck // reading reports any error that matters
+	if resp.StatusCode != http.StatusOK {
+		message, _ := io.ReadAll(resp.Body) // the status is the error
+		return fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(message))
 	}
-	return body, err
+	_, err = io.Copy(w, resp.Body)
+	return err
 }
 
 // Finish waits for the profiles of the window and adds heap and goroutine snapshots. It saves all of
@@ -241,44 +278,27 @@ func (p *Profiler) Finish(ctx context.Context, t *results.Trial) {
 	if p.captures[results.ProcessShared] != nil {
 		subject = results.ProcessShared
 	}
-	if err := p.summarize(t, subject, p.dirs[subject]); err != nil {
-		t.NoLeaderProfile = err.Error()
-	}
-	p.saveCaptures(t)
-}
-
-// RecordContention takes block and mutex profiles for ContentionWindow, and adds them to the trial. It
-// follows Finish, because these profilers would account for several percent of a CPU profile.
-func (p *Profiler) RecordContention(ctx context.Context, t *results.Trial) {
-	for name, baseURL := range p.baseURLs {
-		for kind, rate := range contentionRates {
-			p.wg.Go(func() {
-				p.fetch(ctx, name, kind, fmt.Sprintf("%s?rate=%d&seconds=%.0f", kind, rate, ContentionWindow.Seconds()))
-				_, _ = p.get(ctx, baseURL+"/debug/pprof/"+kind+"?rate=0") // the process may have been killed
-			})
+	if p.options.Kind == results.ProfileCPU {
+		if err := p.summarize(t, subject, p.dirs[subject]); err != nil {
+			t.NoLeaderProfile = err.Error()
 		}
 	}
-	p.wg.Wait()
 	p.saveCaptures(t)
 }
 
-// saveCaptures moves the profiles that have been fetched to the run directory.
+// saveCaptures copies the profiles that have been fetched to the run directory.
 func (p *Profiler) saveCaptures(t *results.Trial) {
 	for _, name := range slices.Sorted(maps.Keys(p.captures)) {
 		for _, kind := range slices.Sorted(maps.Keys(p.captures[name])) {
 			c := p.captures[name][kind]
 			if c.err == nil {
-				c.err = p.save(t, p.dirs[name], kind+".pb.gz", func(w io.Writer) error {
-					_, err := w.Write(c.data)
-					return err
-				})
+				c.err = p.save(t, p.dirs[name], results.ProfileFile(kind), c.writeTo)
 			}
 			if c.err != nil && !errors.Is(c.err, errOwnCPUProfile) {
 				t.Warnings.Add(results.WarnProfileFailed.New("profile", kind, "process", name, "error", c.err))
 			}
 		}
 	}
-	clear(p.captures)
 	slices.Sort(t.Profiles)
 }
 
@@ -295,7 +315,7 @@ func (p *Profiler) save(t *results.Trial, dir, file string, write func(io.Writer
 // summarize records the summary of the CPU profile of the leader's process, whose name is empty if it
 // is unknown. It also saves that profile scaled to each unit of work.
 func (p *Profiler) summarize(t *results.Trial, name, dir string) error {
-	c, ok := p.captures[name][cpuKind]
+	c, ok := p.captures[name][results.ProfileCPU]
 	switch {
 	case !slices.ContainsFunc(slices.Collect(maps.Keys(p.captures)), isServer):
 		return errors.New("raftbench knows no pprof address of the servers, so it profiled only the load generator")

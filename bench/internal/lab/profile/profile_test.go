@@ -7,16 +7,20 @@ import (
 	"net/http/pprof"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/google/pprof/profile"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/cpuprofile"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
 )
 
 func TestRoleDirs(t *testing.T) {
@@ -52,7 +56,7 @@ func TestProfilesFollowTheLeader(t *testing.T) {
 		t.Cleanup(dir.Close)
 		p := &Profiler{
 			dir:      dir,
-			options:  &Options{Dir: "pprof/v01", Window: time.Second},
+			options:  &Options{Dir: "pprof/v01", Kind: "cpu", Window: time.Second},
 			baseURLs: map[string]string{},
 			captures: map[string]map[string]capture{},
 		}
@@ -91,27 +95,88 @@ func newProfiler(t *testing.T, options *Options, handler http.HandlerFunc) *Prof
 	}
 }
 
-func TestContentionIsProfiledAfterTheCPU(t *testing.T) {
-	var samplers atomic.Int32
-	p := newProfiler(t, &Options{Window: time.Second, Detailed: true}, func(_ http.ResponseWriter, r *http.Request) {
-		if rate := r.FormValue("rate"); rate != "" && rate != "0" {
-			samplers.Add(1)
+// contend makes a goroutine wait for a lock once.
+func contend(hold func(unlock func())) {
+	var mu sync.Mutex
+	var waiter sync.WaitGroup
+	mu.Lock()
+	waiter.Go(func() { waitForLock(&mu) })
+	for stacks := make([]byte, 1<<20); ; time.Sleep(time.Millisecond) {
+		if parkedWaiter.Match(stacks[:runtime.Stack(stacks, true)]) {
+			break
+		}
+	}
+	hold(mu.Unlock)
+	waiter.Wait()
+}
+
+var parkedWaiter = regexp.MustCompile(`\[sync.Mutex.Lock.*\n(.+\n)*.*waitForLock`)
+
+func waitForLock(mu *sync.Mutex) {
+	mu.Lock()
+	defer mu.Unlock()
+}
+
+func holdBeforeWindow(unlock func()) { unlock() }
+func holdInWindow(unlock func())     { unlock() }
+
+// A single wait is enough for a profile, which has nothing from before the window and survives an
+// interrupt.
+func TestContentionCoversTheWindow(t *testing.T) {
+	for kind, function := range map[string]string{"mutex": "holdInWindow", "block": "waitForLock"} {
+		runtime.SetMutexProfileFraction(1)
+		contend(holdBeforeWindow)
+		runtime.SetMutexProfileFraction(0)
+
+		served := make(chan struct{}, 16)
+		debugPort := process.DebugServer(nil, http.NewServeMux(), nil).Handler
+		p := newProfiler(t, &Options{Kind: kind, Window: time.Hour}, func(w http.ResponseWriter, r *http.Request) {
+			debugPort.ServeHTTP(w, r)
+			served <- struct{}{}
+		})
+		interrupt := make(chan struct{})
+		p.Start(t.Context(), interrupt)
+		<-served
+		contend(holdInWindow)
+		close(interrupt)
+		trial := &results.Trial{}
+		p.Finish(t.Context(), trial)
+		assert.Empty(t, trial.Warnings)
+		assert.NotContains(t, trial.Profiles, "node1/cpu.pb.gz")
+		assert.Zero(t, runtime.SetMutexProfileFraction(-1), "the sampling rate after the window")
+
+		data, err := os.ReadFile(filepath.Join(p.dir.Path, "node1", kind+".pb.gz"))
+		require.NoError(t, err)
+		recorded, err := profile.ParseData(data)
+		require.NoError(t, err)
+		assert.Contains(t, recorded.String(), function)
+		assert.NotContains(t, recorded.String(), "holdBeforeWindow")
+	}
+}
+
+func TestInterruptEndsTheTrace(t *testing.T) {
+	interrupt := make(chan struct{})
+	p := newProfiler(t, &Options{Kind: "trace", Window: time.Hour}, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/trace") {
+			close(interrupt)
+			pprof.Trace(w, r)
 		}
 	})
 	trial := &results.Trial{}
-	p.Start(t.Context(), nil)
+	p.Start(t.Context(), interrupt)
 	p.Finish(t.Context(), trial)
-	assert.Zero(t, samplers.Load())
+	assert.Empty(t, trial.Warnings)
+	require.NoError(t, p.Close())
+	assert.NoFileExists(t, p.captures["node1"]["trace"].file.Name())
 
-	p.RecordContention(t.Context(), trial)
-	assert.EqualValues(t, 2, samplers.Load())
-	assert.Len(t, trial.Profiles, 6)
-	assert.Subset(t, trial.Profiles, []string{"node1/block.pb.gz", "node1/mutex.pb.gz"})
+	data, err := os.ReadFile(filepath.Join(p.dir.Path, "node1", "trace.out"))
+	require.NoError(t, err)
+	assert.Regexp(t, `^go 1\.\d+ trace`, string(data))
 }
 
 func TestInterruptEndsTheCPUProfile(t *testing.T) {
 	interrupt := make(chan struct{})
-	p := newProfiler(t, &Options{Window: time.Hour}, func(w http.ResponseWriter, r *http.Request) {
+	p := newProfiler(t, &Options{Kind: "cpu", Window: time.Hour}, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/profile") {
 			close(interrupt)
 			pprof.Profile(w, r)

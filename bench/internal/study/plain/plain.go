@@ -72,7 +72,7 @@ func (s schedule) batch(repetition int) lab.Batch {
 	b := s.Repetition(repetition, nil)[0]
 	j := &b.Jobs[0]
 	if repetition == 1 && s.Options.ProfileDuration > 0 && j.Variant.Settings.Cluster.Topology != cluster.External {
-		j.Profile = &profile.Options{Dir: "pprof", Window: b.Window}
+		j.Profile = &profile.Options{Dir: "pprof", Kind: s.Options.ProfileKind, Window: b.Window}
 	}
 	return b
 }
