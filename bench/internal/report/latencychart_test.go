@@ -203,6 +203,9 @@ func TestStageChart(t *testing.T) {
 	assert.Equal(t, []string{"waiting for a batch 0.5", "disk 2.5", "outside Raft 1"}, segments)
 	assert.Empty(t, activeContent(t, renderHTML(t, r)))
 
+	r.Variant("v01").Overloaded = true
+	assert.Empty(t, stageCharts(r), "the wait in a growing backlog is only a lower bound")
+
 	setStages(3e6, 3e6)
 	assert.Empty(t, stageCharts(r), "stages that overlap cannot be stacked")
 }

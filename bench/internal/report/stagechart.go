@@ -25,12 +25,13 @@ func stageCharts(r *Report) []*chart.Chart {
 }
 
 // stageChart divides the mean latency of a subset of the requests among their stages, for each
-// selected variant. It returns nil if no variant has stages.
+// selected variant. It returns nil if no variant has stages. An overloaded variant has no bar, because
+// its backlog grows with the window and would dwarf the other bars.
 func stageChart(r *Report, path analysis.Path, subset analysis.Subset) *chart.Chart {
 	stages := path.Stages(r.Run)
 	s := selectVariants(r, func(v *analysis.VariantSummary) bool {
 		b := v.Breakdown(stages, subset)
-		return b != nil && !b.ServerOnly
+		return b != nil && !b.ServerOnly && !v.Overloaded
 	})
 	if s == nil {
 		return nil
