@@ -56,7 +56,9 @@ func subtract(last, first []byte) ([]byte, error) {
 		return nil, err
 	}
 	before.Scale(-1)
-	delta, err := pprof.Merge([]*pprof.Profile{before, after})
+	// The first profile's mappings prevail. Those of an empty one are not marked as symbolized, so pprof
+	// would look for the binary, which may be gone.
+	delta, err := pprof.Merge([]*pprof.Profile{after, before})
 	if err != nil {
 		return nil, err
 	}
