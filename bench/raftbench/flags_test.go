@@ -148,6 +148,19 @@ func TestRateCurve(t *testing.T) {
 	assert.ErrorContains(t, err, "sustain=10s has no result to check")
 }
 
+func TestRateCurveProfilesEveryPointOnRequest(t *testing.T) {
+	const rates = "--vary rate=100,200,400 "
+	for _, flags := range []string{"--profile-kind mutex", "--profile-duration 2s", "--profile-variants all"} {
+		e, m, err := expandWith(t, "", rates+flags)
+		require.NoError(t, err)
+		run := study.NewRun(e, m)
+		trials, _ := study.NewRunner(all.For(run), run, e, m).Estimate()
+		assert.Equal(t, 6, trials, flags)
+	}
+	_, _, err := expandWith(t, "", rates+"--profile-variants pair")
+	assert.ErrorContains(t, err, "profile-variants=pair needs a baseline")
+}
+
 func TestMetricsOfProcesses(t *testing.T) {
 	for name, key := range map[string]string{"memory": results.MetricPeakMemory, "leader-cpu": results.MetricLeaderCPU} {
 		e, _, err := expandWith(t, "", "--metric "+name)

@@ -36,8 +36,9 @@ const rateAxis = "rate"
 type Study struct{ compare.Study }
 
 // Prepare turns an experiment that [experiment.Experiment.SuitsRateCurve] into one. It keeps the options
-// that the user has chosen. Errors are of type *results.UsageError.
-func Prepare(e *experiment.Experiment, wantsProfiles bool) error {
+// that the user has chosen, and explicitVariants says whether profile-variants is among them. A curve
+// takes profiles only on request, and then of every point. Errors are of type *results.UsageError.
+func Prepare(e *experiment.Experiment, explicitVariants bool) error {
 	m := &e.Measure
 	if m.Sustain > 0 {
 		return results.Usagef("sustain=%v has no result to check on a curve of rates; use a longer --duration", m.Sustain)
@@ -51,7 +52,13 @@ func Prepare(e *experiment.Experiment, wantsProfiles bool) error {
 	if !m.FixedRepetitions {
 		m.Repetitions = 1
 	}
-	if !wantsProfiles && !m.FixedProfileDuration {
+	switch {
+	case explicitVariants && m.ProfileVariants != experiment.ProfileAll && m.ProfileDuration > 0:
+		return results.Usagef("profile-variants=%s needs a baseline, which a curve of rates does not have; use %s",
+			m.ProfileVariants, experiment.ProfileAll)
+	case explicitVariants || m.FixedProfileDuration || m.FixedProfileKind:
+		m.ProfileVariants = experiment.ProfileAll
+	default:
 		m.ProfileDuration = 0
 	}
 	return nil
