@@ -286,17 +286,23 @@ func (p *Profiler) Finish(ctx context.Context, t *results.Trial) {
 	p.saveCaptures(t)
 }
 
-// saveCaptures copies the profiles that have been fetched to the run directory.
+// saveCaptures copies the profiles that have been fetched to the run directory. A process that has
+// been killed lacks all of them, so each process gets one warning at most, preferably for Options.Kind.
 func (p *Profiler) saveCaptures(t *results.Trial) {
 	for _, name := range slices.Sorted(maps.Keys(p.captures)) {
+		var failed string
+		var cause error
 		for _, kind := range slices.Sorted(maps.Keys(p.captures[name])) {
 			c := p.captures[name][kind]
 			if c.err == nil {
 				c.err = p.save(t, p.dirs[name], results.ProfileFile(kind), c.writeTo)
 			}
-			if c.err != nil && !errors.Is(c.err, errOwnCPUProfile) {
-				t.Warnings.Add(results.WarnProfileFailed.New("profile", kind, "process", name, "error", c.err))
+			if c.err != nil && !errors.Is(c.err, errOwnCPUProfile) && (cause == nil || kind == p.options.Kind) {
+				failed, cause = kind, c.err
 			}
+		}
+		if cause != nil {
+			t.Warnings.Add(results.WarnProfileFailed.New("profile", failed, "process", name, "error", cause))
 		}
 	}
 	slices.Sort(t.Profiles)

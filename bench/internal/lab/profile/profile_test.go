@@ -154,6 +154,17 @@ func TestContentionCoversTheWindow(t *testing.T) {
 	}
 }
 
+func TestLostProcessGetsOneWarning(t *testing.T) {
+	p := newProfiler(t, &Options{Kind: "mutex", Window: time.Hour}, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	})
+	trial := &results.Trial{}
+	p.Start(t.Context(), nil)
+	p.Finish(t.Context(), trial)
+	require.Len(t, trial.Warnings, 1)
+	assert.Contains(t, trial.Warnings[0].String(), "mutex profile of node1")
+}
+
 func TestInterruptEndsTheTrace(t *testing.T) {
 	interrupt := make(chan struct{})
 	p := newProfiler(t, &Options{Kind: "trace", Window: time.Hour}, func(w http.ResponseWriter, r *http.Request) {
