@@ -30,9 +30,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	f.Repetitions = 0
 	f.Duration = 0
 	if len(r.Run.Sustained) == 0 && !r.Run.Complete {
-		planned := r.Run.Experiment.DurationS * float64(r.Run.Experiment.Repetitions)
-		f.Incomplete = fmt.Sprintf("The results cover %s of the planned %s.",
-			humanize.Seconds(m.seconds), humanize.Seconds(planned))
+		f.Incomplete = m.incomplete(&r.Run.Experiment, len(f.Failures) > 0)
 	}
 	for i := range r.Summary.Sustained {
 		f.Sustained = append(f.Sustained, report.DescribeSustained(r, &r.Summary.Sustained[i]))
@@ -114,6 +112,19 @@ func newMeasurement(r *report.Report) (m measurement, ok bool) {
 		}
 	}
 	return m, m.Trials > 0
+}
+
+// incomplete says what is missing from a run that has ended early. It returns "" if the load has
+// failed after all its windows, because the failure is then the whole story.
+func (m measurement) incomplete(e *results.ExperimentInfo, hasFailed bool) string {
+	planned := e.DurationS * float64(e.Repetitions)
+	switch covered := humanize.Seconds(m.seconds); {
+	case m.seconds < planned && covered != humanize.Seconds(planned):
+		return fmt.Sprintf("The results cover %s of the planned %s.", covered, humanize.Seconds(planned))
+	case hasFailed:
+		return ""
+	}
+	return "The load was measured in full, but the run did not finish."
 }
 
 // stats returns the large numbers of the page, which are among the figures in the terminal.

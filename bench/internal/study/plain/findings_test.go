@@ -1,0 +1,107 @@
+package plain_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// newLoad returns a plain load of one trial of 5 s, which has no stages.
+func newLoad() (*results.Run, *results.Trial) {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Name: "load", Plain: true, Metric: results.MetricAuto, Repetitions: 1, DurationS: 5,
+	})
+	v := b.AddMeasured(1000, 4e5)
+	b.Run.Trials = []results.Trial{b.NewTrial(*v, 1)}
+	trial := &b.Run.Trials[0]
+	trial.WindowS = 5
+	trial.Stages = nil
+	return b.Run, trial
+}
+
+// digest returns what the terminal shows of a run, with single spaces between all words.
+func digest(t *testing.T, run *results.Run) string {
+	t.Helper()
+	r := &report.Report{Run: run}
+	all.Analyze(r)
+	var out strings.Builder
+	require.NoError(t, report.Digest(r).WriteText(&out))
+	return strings.Join(strings.Fields(out.String()), " ")
+}
+
+func TestStageTable(t *testing.T) {
+	run, trial := newLoad()
+	writes := &results.Breakdown{
+		Count:    2000,
+		Stages:   []string{"disk", "network", "commit"},
+		Mean:     []float64{2e6, 3e6, 0},
+		Slowest:  []float64{200e6, 4e6, 0},
+		Service:  results.ClientTime{Count: 2000, MeanNs: 6e6, SlowestNs: 206e6},
+		Response: results.ClientTime{Count: 2000, MeanNs: 6.5e6, SlowestNs: 250e6},
+	}
+	trial.Stages = &results.Stages{Leader: 1, Writes: writes}
+	const (
+		heading = "Where a write's time goes all writes slowest 1% "
+		inRaft  = "disk 2.00 ms 200.00 ms network 3.00 ms 4.00 ms "
+	)
+	assert.Contains(t, digest(t, run), heading+"waiting to be sent 0.50 ms 44.00 ms "+inRaft+
+		"outside Raft 1.00 ms 2.00 ms total 6.50 ms 250.00 ms")
+
+	// The clients do not time the parts of a read-modify-write.
+	writes.Service = results.ClientTime{}
+	writes.Response = results.ClientTime{}
+	assert.Contains(t, digest(t, run), heading+inRaft+"total in Raft 5.00 ms 204.00 ms")
+}
+
+func TestMissingStagesAreBlamedOnlyOnALeaderChange(t *testing.T) {
+	const line = "Stages unknown, because the leader changed"
+	run, trial := newLoad()
+	trial.Stages = &results.Stages{InvalidReason: "node 1 restarted during the window"}
+	assert.NotContains(t, digest(t, run), line)
+
+	trial.LeaderChanges = []results.LeaderChange{{From: 1, To: 2, Phase: results.PhaseWindow, OffsetS: 0.5}}
+	assert.Contains(t, digest(t, run), line)
+
+	trial.Stages = &results.Stages{Leader: 2}
+	assert.NotContains(t, digest(t, run), line, "the change did not invalidate the stages")
+
+	trial.Stages = nil
+	assert.NotContains(t, digest(t, run), line, "the store reports no stages")
+}
+
+func TestRunThatEndedEarly(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		repetitions int
+		windowS     float64
+		fails       bool
+		want        string
+	}{
+		{name: "interrupted in the window", repetitions: 1, windowS: 3, want: "cover 3 s of the planned 5 s."},
+		{name: "interrupted after it", repetitions: 1, windowS: 5, want: "in full, but the run did not finish."},
+		{name: "failed after it", repetitions: 1, windowS: 5, fails: true},
+		{name: "failed after a rounded one", repetitions: 1, windowS: 4.9999, fails: true},
+		{name: "failed halfway", repetitions: 2, windowS: 5, fails: true, want: "cover 5 s of the planned 10 s."},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			run, trial := newLoad()
+			run.Complete = false
+			run.Experiment.Repetitions = tt.repetitions
+			trial.WindowS = tt.windowS
+			if tt.fails {
+				trial.Downgrade(results.OutcomeFailed, "node 3 does not catch up")
+			}
+			out := digest(t, run)
+			assert.Equal(t, tt.fails, strings.Contains(out, "does not catch up"), out)
+			assert.Equal(t, tt.want != "", strings.Contains(out, "INCOMPLETE"), out)
+			assert.Contains(t, out, tt.want)
+		})
+	}
+}
