@@ -1,6 +1,8 @@
 package raftbench
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -175,4 +177,24 @@ func TestMetricsOfProcesses(t *testing.T) {
 	require.ErrorContains(t, err, "use memory, which is the peak RSS")
 	_, _, err = expandWith(t, "metric: RSS/live", "")
 	require.ErrorContains(t, err, "use memory, which is the peak RSS")
+}
+
+func TestLeaderCPURequiresNodesThatReportTheirRole(t *testing.T) {
+	const store = "put: PUT /${key}\nstart: {command: '${port}'}\n"
+	for status, isAccepted := range map[string]bool{
+		"": false,
+		"status: {call: GET /status, applied: index}": false,
+		"status: {call: GET /status, leader: leader}": true,
+	} {
+		path := filepath.Join(t.TempDir(), "store.yaml")
+		require.NoError(t, os.WriteFile(path, []byte(store+status), 0o600))
+		_, _, err := expandWith(t, "", "--metric memory --set target="+path)
+		require.NoError(t, err, status)
+		_, _, err = expandWith(t, "", "--metric leader-cpu --set target="+path)
+		if isAccepted {
+			require.NoError(t, err, status)
+		} else {
+			require.ErrorContains(t, err, "status.leader in a target file, but those of target=store do not", status)
+		}
+	}
 }

@@ -108,7 +108,8 @@ func checkCatchUp(metricKey string, m *experiment.Matrix) error {
 	return cli.Usagef(`metric catch-up requires a node that joins or returns; use --set events="join at 100ms"`)
 }
 
-// checkProcesses rejects a metric of a node's process unless each trial starts a process for each node.
+// checkProcesses rejects a metric of a node's process unless each trial starts a process for each node,
+// and the leader's CPU time unless the nodes report their roles.
 func checkProcesses(metricKey string, m *experiment.Matrix) error {
 	if metricKey != results.MetricPeakMemory && metricKey != results.MetricLeaderCPU {
 		return nil
@@ -121,6 +122,9 @@ func checkProcesses(metricKey string, m *experiment.Matrix) error {
 		case s.InProcess():
 			return cli.Usagef("metric %s requires a process for each node, but with topology=%s they share that of "+
 				"the load generator; use --topology %s", name, s.Cluster.Topology, cluster.Processes)
+		case metricKey == results.MetricLeaderCPU && !s.Driver().ReportsLeader:
+			return cli.Usagef("metric %s requires nodes that report which of them is the leader, as with "+
+				"status.leader in a target file, but those of target=%s do not", name, s.Target)
 		}
 	}
 	return nil

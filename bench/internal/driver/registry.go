@@ -147,6 +147,7 @@ func (r *Registry) addFile(file *targetfile.File) error {
 	d := r.Lookup(file.Name)
 	d.File = file
 	d.ReportsApplied = file.ReportsApplied()
+	d.ReportsLeader = file.ReportsLeader()
 	return nil
 }
 

@@ -26,6 +26,7 @@ func FromSystem(system target.System) *Driver {
 			NeedsRelay:       system.SupportsRelay,
 			SupportsJoins:    system.SupportsJoins,
 			ReportsApplied:   system.Observe != nil,
+			ReportsLeader:    system.Observe != nil,
 			SupportsConns:    system.SupportsConns,
 			SupportsScans:    system.SupportsScans,
 			StaleReads:       system.StaleReads,

@@ -152,6 +152,9 @@ func (f *File) System() target.System {
 // ReportsApplied reports whether the file says how to read a node's applied index.
 func (f *File) ReportsApplied() bool { return !f.doc.Status.Applied.IsZero() }
 
+// ReportsLeader reports whether the file says how to recognize the leader by its status.
+func (f *File) ReportsLeader() bool { return !f.doc.Status.Leader.IsZero() }
+
 // Info describes the file for the record of a run. It has a hash instead of the text, which may
 // contain a secret.
 func (f *File) Info() results.TargetFile {
