@@ -203,6 +203,25 @@ func TestMaxStageDuration(t *testing.T) {
 	})
 }
 
+// The wait before sending is the difference between the two times that the clients add to the stages.
+func TestClientTimesOfAGrowingBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// One put is due every 5 ms and takes 10 ms, so the last of the 200 ends after 1,005 ms.
+		cfg := load.Config{
+			Clients: 1, Keys: 1, Rate: 200, Arrivals: load.Even, Duration: time.Second,
+			DrainTimeout: time.Minute, BacklogTimeout: time.Minute,
+		}
+		rec, err := load.Run(timer.WithFakeTime(t.Context()), cfg, fixedLatencyTarget(10*time.Millisecond), nil)
+		require.NoError(t, err)
+		stages := results.Stages{Writes: &results.Breakdown{}, Gets: &results.Breakdown{}}
+		stages.SetClientTimes(rec)
+		w := stages.Writes
+		assert.InEpsilonSlice(t, []float64{10e6, 10e6, 507.5e6, 1002.5e6},
+			[]float64{w.Service.MeanNs, w.Service.SlowestNs, w.Response.MeanNs, w.Response.SlowestNs}, 0.01)
+		assert.Zero(t, stages.Gets.Response)
+	})
+}
+
 // fixedLatencyTarget is a target that responds after a fixed time.
 type fixedLatencyTarget time.Duration
 

@@ -1,11 +1,13 @@
 package report
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 )
 
@@ -30,6 +32,8 @@ func TestLatencyChartShowsTheNodesOfTheWorstTrial(t *testing.T) {
 		"p50", "max", "sending a snapshot", "slowest fsync (full height: 300 ms)", "garbage collection",
 		"0.50 s: node 2 had replaced node 1 as the leader",
 	}, legendTexts(c.Legend))
+	assert.True(t, slices.ContainsFunc(chart.Points(c.Series), func(p chart.Point) bool { return p.Y.Center == 302e6 }),
+		"the maximum is drawn")
 	assert.Contains(t, c.Caption, "repetition 2")
 	require.Len(t, c.Lanes, 3)
 	assert.InDelta(t, 0.1, c.Lanes[1].Marks[0].Height, 1e-9)

@@ -2,6 +2,7 @@ package profile
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/pprof"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/pprof/profile"
@@ -119,6 +121,43 @@ func waitForLock(mu *sync.Mutex) {
 
 func holdBeforeWindow(unlock func()) { unlock() }
 func holdInWindow(unlock func())     { unlock() }
+
+// requestLog is a transport that notes when each page is requested, and answers with an empty profile.
+type requestLog struct {
+	began    time.Time
+	requests []string
+}
+
+func (l *requestLog) RoundTrip(r *http.Request) (*http.Response, error) {
+	page := strings.TrimPrefix(r.URL.RequestURI(), "/debug/pprof/")
+	l.requests = append(l.requests, fmt.Sprint(time.Since(l.began), " ", page))
+	w := httptest.NewRecorder()
+	err := (&profile.Profile{PeriodType: &profile.ValueType{}}).Write(w)
+	return w.Result(), err
+}
+
+func TestEveryKindIsRecordedForTheWholeWindow(t *testing.T) {
+	for kind, want := range map[string][]string{
+		results.ProfileCPU:   {"0s profile?seconds=40"},
+		results.ProfileTrace: {"0s trace?seconds=40"},
+		results.ProfileMutex: {"0s mutex?rate=1", "40s mutex?rate=0"},
+		results.ProfileBlock: {"0s block?rate=10000", "40s block?rate=0"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := &requestLog{began: time.Now()}
+			p := &Profiler{
+				options:  &Options{Kind: kind, Window: 40 * time.Second},
+				baseURLs: map[string]string{"node1": "http://node1"},
+				client:   http.Client{Transport: log},
+				captures: map[string]map[string]capture{},
+			}
+			p.Start(t.Context(), nil)
+			require.NoError(t, p.Close())
+			require.NoError(t, p.captures["node1"][kind].err)
+			assert.Equal(t, want, log.requests)
+		})
+	}
+}
 
 // A single wait is enough for a profile, which has nothing from before the window and survives an
 // interrupt.

@@ -86,6 +86,17 @@ func TestStagesBetween(t *testing.T) {
 	assert.Equal(t, []float64{5, 7}, s.Gets.Mean)
 }
 
+// One slow write in a hundred is not diluted by the others.
+func TestBreakdownOfTheSlowestRequests(t *testing.T) {
+	writes := metric.NewBreakdown("queue", "disk")
+	writes.RecordParts(990, 100, 10)
+	writes.RecordParts(10, 100, 5000)
+	leader := emptyNodeStages()
+	leader.histograms[writeHistogram] = writes.Snapshot()
+	leader.parts[writeHistogram] = writes.Parts
+	assert.InDeltaSlice(t, []float64{100, 5000}, breakdown(writeHistogram, leader).Slowest, 1e-6)
+}
+
 func TestStagesRequireStableLeader(t *testing.T) {
 	leader := fakeNode(true, 3, 10, 0)
 	follower := fakeNode(false, 3, 0, 10)

@@ -46,8 +46,15 @@ func TestWording(t *testing.T) {
 	late := openLoop(20_000, 0.6)
 	late.Outcome = results.OutcomeLate
 	late.Service = met.Response
+	onSlowDisk := openLoop(20_000, 0.6)
+	client := results.ClientTime{Count: onSlowDisk.Operations, MeanNs: 30e6, SlowestNs: 50e6}
+	onSlowDisk.Stages = &results.Stages{Writes: &results.Breakdown{
+		Count: client.Count, Stages: []string{"disk", "network"},
+		Mean: []float64{9e6, 20e6}, Slowest: []float64{40e6, 5e6}, Response: client, Service: client,
+	}}
 
 	runs := map[string]*results.Run{
+		"missed: slow disk":                 searched(results.SearchMissed, onSlowDisk),
 		"found":                             searched(results.SearchFound, met, overloaded),
 		"missed: too slow":                  searched(results.SearchMissed, overloaded),
 		"missed: a single trial met it":     searched(results.SearchMissed, stalled, met),
