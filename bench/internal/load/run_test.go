@@ -658,7 +658,8 @@ func TestDropsBacklog(t *testing.T) {
 				c.BacklogTimeout = 100 * time.Millisecond
 				server := make(chan struct{}, 1)
 				start := time.Now()
-				r, err := Run(t.Context(), c, newFakeTarget(func(ctx context.Context, _ time.Duration, _ *Op) Result {
+				ctx := timer.WithFakeTime(t.Context())
+				r, err := Run(ctx, c, newFakeTarget(func(ctx context.Context, _ time.Duration, _ *Op) Result {
 					server <- struct{}{}
 					time.Sleep(time.Millisecond)
 					<-server
