@@ -1,19 +1,20 @@
 package dial
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 
 	"google.golang.org/grpc/status"
+
+	"raftlab/internal/printable"
 )
 
 // DescribeError returns the message of a gRPC error for display to a user, as one line without
 // control characters. It omits a proxy's error page, strips the prefixes that grpc-go adds to
 // connection errors, and replaces common TLS errors with an explanation.
 func DescribeError(err error) string {
-	message := describeConnectionError(OmitErrorPages(status.Convert(err).Message()))
+	message := describeConnectionError(printable.OmitErrorPages(status.Convert(err).Message()))
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -21,16 +22,6 @@ func DescribeError(err error) string {
 		return ' '
 	}, message)
 }
-
-// errorPage matches what grpc-go appends to the HTTP status of a response that is not gRPC: a
-// complaint about its content type, and up to 1 KiB of its body on a second line.
-var errorPage = regexp.MustCompile(
-	`(; (transport: received unexpected content-type "(\\.|[^"\\])*"|malformed header: missing HTTP content-type))?` +
-		`\ndata: "(\\.|[^"\\])*"`)
-
-// OmitErrorPages removes the bodies of HTTP responses, such as a proxy's error page, from a message
-// that may quote gRPC errors. It keeps their HTTP statuses and all other text.
-func OmitErrorPages(message string) string { return errorPage.ReplaceAllString(message, "") }
 
 // describeConnectionError returns the cause of a connection error, and any other message as it is.
 func describeConnectionError(message string) string {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"raftlab/internal/dial"
+	"raftlab/internal/printable"
 	"raftlab/internal/testutil"
 )
 
@@ -26,7 +27,7 @@ func TestErrorPageIsOmitted(t *testing.T) {
 		want := fmt.Sprintf("unexpected HTTP status code received from server: %d (%s)", code, text)
 		assert.Equal(t, want, dial.DescribeError(err))
 		quoted := fmt.Sprintf("first: %[1]s\nsecond: %[1]s (end)", status.Convert(err).Message())
-		assert.Equal(t, fmt.Sprintf("first: %[1]s\nsecond: %[1]s (end)", want), dial.OmitErrorPages(quoted))
+		assert.Equal(t, fmt.Sprintf("first: %[1]s\nsecond: %[1]s (end)", want), printable.OmitErrorPages(quoted))
 	}
 }
 

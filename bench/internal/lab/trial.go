@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/dial"
+	"raftlab/internal/printable"
 	"raftlab/internal/process"
 	"raftlab/internal/timer"
 	"raftlab/kv/node"
@@ -111,7 +111,7 @@ func (t *trial) close(ctx context.Context) error {
 
 // fail marks the trial as failed. If the error is permanent, the variant is not tried again.
 func (t *trial) fail(err error) {
-	reason := dial.OmitErrorPages(err.Error())
+	reason := printable.OmitErrorPages(err.Error())
 	t.result.Downgrade(results.OutcomeFailed, reason)
 	if load.IsPermanent(err) {
 		t.result.Limit = limitOf(&t.variant.Settings, err)

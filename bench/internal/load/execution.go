@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/internal/dial"
+	"raftlab/internal/printable"
 	"raftlab/internal/timer"
 )
 
@@ -337,7 +337,7 @@ func (e *execution) handleError(ctx context.Context, class Class, due time.Durat
 		e.cancel(err)
 		return false
 	case e.recorder.firstError.Load() == nil:
-		message := dial.OmitErrorPages(err.Error())
+		message := printable.OmitErrorPages(err.Error())
 		e.recorder.firstError.CompareAndSwap(nil, &message)
 	}
 	return true

@@ -113,7 +113,7 @@ func (c *client) describeMismatch(r reply, want []byte) string {
 			"address the same key, and that %s is right", get, put, valueAt)
 	case !r.found:
 		return fmt.Sprintf("the response to %s has no value at %s %s: %.300s",
-			get, valueAt, c.service.description.ValueAt, printable(response))
+			get, valueAt, c.service.description.ValueAt, oneLine(response))
 	}
 
 	advice := "check both calls"
