@@ -108,28 +108,6 @@ func checkCatchUp(metricKey string, m *experiment.Matrix) error {
 	return cli.Usagef(`metric catch-up requires a node that joins or returns; use --set events="join at 100ms"`)
 }
 
-// checkProcesses rejects a metric of a node's process unless each trial starts a process for each node,
-// and the leader's CPU time unless the nodes report their roles.
-func checkProcesses(metricKey string, m *experiment.Matrix) error {
-	if metricKey != results.MetricPeakMemory && metricKey != results.MetricLeaderCPU {
-		return nil
-	}
-	name := results.MetricByKey(metricKey).FlagValue()
-	for _, v := range m.Variants {
-		switch s := &v.Settings; {
-		case s.Cluster.Topology == cluster.External:
-			return cli.Usagef("metric %s requires servers that raftbench starts; remove --endpoints", name)
-		case s.InProcess():
-			return cli.Usagef("metric %s requires a process for each node, but with topology=%s they share that of "+
-				"the load generator; use --topology %s", name, s.Cluster.Topology, cluster.Processes)
-		case metricKey == results.MetricLeaderCPU && !s.Driver().ReportsLeader:
-			return cli.Usagef("metric %s requires nodes that report which of them is the leader, as with "+
-				"status.leader in a target file, but those of target=%s do not", name, s.Target)
-		}
-	}
-	return nil
-}
-
 // checkSustain rejects a sustained check of an experiment with events.
 func checkSustain(e *experiment.Experiment, m *experiment.Matrix) error {
 	if e.Measure.Sustain == 0 || !m.HasEvents() {

@@ -175,7 +175,8 @@ func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 			m, err := Expand(e)
 			switch {
 			case err != nil:
-				const reasons = "^no (variant|event) is feasible: |cannot answer its question|compares settings of raftkv"
+				const reasons = "^no (variant|event) is feasible: |cannot answer its question|" +
+					"compares settings of raftkv|^metric memory requires"
 				const want = reasons
 				assert.Regexp(t, want, err.Error(), "%s with %s", name, override)
 			case isExternal:

@@ -41,7 +41,7 @@ func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 		"target=mystore":           slices.Concat(general, []string{"failover", "memory", "storage"}),
 		"target=raftkv,mystore":    slices.Concat(general, []string{"failover", "memory", "storage"}),
 		"target=mystore endpoints": general,
-		"endpoints":                slices.Concat(general, []string{"memory", "reads"}),
+		"endpoints":                slices.Concat(general, []string{"reads"}),
 	} {
 		if testing.Short() && args != "target=mystore" {
 			continue
