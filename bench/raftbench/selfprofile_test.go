@@ -44,7 +44,7 @@ func TestRunProfilesItself(t *testing.T) {
 
 		trials := readRun(t, out).TrialsOf("", results.TrialProfile)
 		if assert.NoError(try, err, "%s", output) && assert.Len(try, trials, 1) {
-			assert.Len(try, trials[0].Profiles, 5)
+			assert.Len(try, trials[0].Profiles, 3) // allocs, goroutine and heap
 			assert.NotContains(try, trials[0].Warnings.String(), "cpu profile")
 			assert.Contains(try, trials[0].NoLeaderProfile, "--profile cpu is profiling the same process")
 		}
