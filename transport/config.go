@@ -29,6 +29,9 @@ type Config struct {
 	// ChunkSize is the maximum encoded size, in bytes, of a snapshot frame and, if the strategy
 	// declares so, of every frame. A peer's receive limit takes precedence if it is lower.
 	ChunkSize int
+	// MaxAppendSize is Raft's MaxSizePerMsg, in bytes. [PeerTransportUnary] does not merge appends
+	// beyond it. Zero means unlimited.
+	MaxAppendSize int
 	// MaxQueueBytes bounds the total size of the messages queued in one lane. An empty queue
 	// accepts a message of any size.
 	MaxQueueBytes int64
@@ -69,7 +72,8 @@ type Config struct {
 
 // Values of [Config.PeerTransport].
 const (
-	// PeerTransportUnary sends each frame in its own RPC and waits for the response.
+	// PeerTransportUnary sends each frame in its own RPC, and has one RPC with entries in flight. The
+	// appends that are queued meanwhile share the next one.
 	PeerTransportUnary = "unary"
 	// PeerTransportStream pipelines frames on one long-lived stream per lane.
 	PeerTransportStream = "stream"

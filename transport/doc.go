@@ -50,15 +50,17 @@
 // Messages that share a TCP connection suffer from head-of-line blocking: a heartbeat behind
 // megabytes of entries can arrive after the election timeout. With [LanesSplit], each peer has a
 // control lane for votes, heartbeats and responses, and a log lane for appends. Each lane has its
-// own queue, goroutine and connection, and preserves the order of its messages. Snapshots use a
+// own queue, goroutine and connection, and preserves the order of its entries. Snapshots use a
 // third connection.
 //
 // # Pipelining, flow control and backpressure
 //
 // With [PeerTransportStream], a lane pipelines its frames on one long-lived stream, and the
 // receiver acknowledges them cumulatively. With [PeerTransportUnary], a lane waits for the response
-// to each frame, which limits it to one frame per round trip. Heartbeats may come faster than that,
-// so those that are waiting in the queue are merged into one.
+// to each frame of entries, which limits it to one such frame per round trip. The appends that are
+// queued meanwhile are merged as far as they fit into one frame, and so are the heartbeats. The lane
+// does not wait after a heartbeat, an append without entries or a response to either, because these
+// need no order and must not hold up entries.
 //
 // HTTP/2 flow control bounds the bytes in flight on a stream, so a lane's throughput is at most
 // [Config.GRPCWindow] per round trip. When the window is full, the lane's goroutine blocks and its
@@ -103,9 +105,10 @@
 //	Transport.Send  peers.go             looks up the peer
 //	peer            peer.go              applies injected faults and chooses the lane
 //	sendQueue       queue.go             buffers the message, bounded in bytes and messages
+//	  merging       merge.go             joins the appends that wait for a unary RPC
 //	lane            lane.go              drains the queue, and for each message:
 //	  split         split.go             splits it into frames that fit the peer's limit
-//	  frameSender   sender.go            sends them on the stream or in unary RPCs
+//	  frameSender   sender*.go           sends them on the stream or in unary RPCs
 //	  peerCodec     codec*.go, encode.go encodes them
 //	connection      connection.go        dials and performs the handshake
 //	  link          link.go              simulates latency and bandwidth, if configured

@@ -29,7 +29,8 @@ type frame struct {
 	Entries  []*pb.Entry // owned by Raft; must not be modified
 	Fragment fragment
 
-	size int // cached by encodedSize
+	unordered bool // see isUnordered; not encoded
+	size      int  // cached by encodedSize
 }
 
 // fragment is a part of one encoded entry.

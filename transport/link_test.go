@@ -250,13 +250,13 @@ func TestFlowControlWindowLimitsThroughput(t *testing.T) {
 	}
 }
 
-// With one RPC at a time, each frame pays a round trip.
+// With one RPC at a time, each frame of entries pays a round trip.
 func TestUnaryPaysRoundTripPerFrame(t *testing.T) {
 	const delay = 50 * time.Millisecond
 	a, b := startPair(t, Config{Faults: Faults{Delay: delay}, PeerTransport: PeerTransportUnary})
 	start := time.Now()
 	for i := range 5 {
-		a.transport.Send([]*pb.Message{appendMessage(uint64(i), 100)})
+		a.transport.Send([]*pb.Message{appendMessage(2*uint64(i), 100)}) // the gaps prevent merging
 	}
 	b.waitFor(t, "appends", func() bool { return b.steps == 5 })
 	assert.GreaterOrEqual(t, time.Since(start), 9*delay)

@@ -149,8 +149,8 @@ func TestBackoffResets(t *testing.T) {
 	})
 }
 
-// With peer-transport=unary, a lane sends one message per round trip. Raft may produce heartbeats
-// and their responses faster than that, and they must not pile up in front of other messages.
+// With peer-transport=unary, Raft may produce heartbeats and their responses faster than one per
+// round trip. They must not pile up in front of other messages.
 func TestHeartbeatsDoNotPileUpOnUnaryLanes(t *testing.T) {
 	const tick, roundTrip = 100 * time.Millisecond, 300 * time.Millisecond
 	for _, kind := range []pb.MessageType{pb.MsgHeartbeat, pb.MsgHeartbeatResp} {

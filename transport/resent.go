@@ -14,6 +14,11 @@ type sentRange struct {
 	first, last uint64
 }
 
+// contains reports whether the range includes the entry that the leader of a term has at an index.
+func (r *sentRange) contains(term, index uint64) bool {
+	return term == r.term && r.first <= index && index <= r.last
+}
+
 // add records a message that has log entries, and returns the size of the data of those that were in
 // the range already. It takes constant time unless there are any.
 func (r *sentRange) add(m *pb.Message) (resentBytes uint64) {

@@ -20,6 +20,7 @@ import (
 // concurrently with other methods.
 type frameSender interface {
 	// send returns when gRPC has accepted the frame (stream) or the peer has acknowledged it (unary).
+	// It never waits for the acknowledgment of an unordered frame.
 	send(f *frame) error
 	// done returns a channel that is closed when the sender has failed.
 	done() <-chan struct{}
@@ -39,7 +40,7 @@ func newFrameSender(ctx context.Context, c *connection) (frameSender, error) {
 		return nil, err
 	}
 	if c.cfg.PeerTransport == PeerTransportUnary {
-		return unarySender{stream}, nil
+		return newUnarySender(stream), nil
 	}
 	return stream, nil
 }
@@ -150,38 +151,4 @@ func (s *streamSender) lastAcked() uint64 { return s.acked.Load() }
 func (s *streamSender) close() {
 	s.cancel()
 	<-s.stopped
-}
-
-// unaryTimeout bounds a Send RPC, because a peer can hang while its connection stays healthy.
-const unaryTimeout = 30 * time.Second
-
-// unarySender sends each frame in its own RPC. gRPC does not order concurrent RPCs, so it waits for
-// each response before it sends the next frame.
-//
-// No RPC is open between two frames, so it also keeps an idle stream, whose end tells either node
-// that the other is gone. Otherwise an idle lane would not notice that its peer has restarted: gRPC
-// would silently reconnect for the next frame, and the peer would reject that frame for lack of a
-// handshake.
-type unarySender struct{ *streamSender }
-
-func (u unarySender) send(f *frame) error {
-	conn, err := u.conn.clientConn()
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(u.ctx, unaryTimeout)
-	defer cancel()
-
-	start := time.Now()
-	err = conn.Invoke(ctx, transportv1.RaftTransport_Send_FullMethodName,
-		u.conn.codec.frameMessage(f), new(transportv1.FrameAck), grpc.StaticMethod())
-	if err != nil {
-		if status.Code(err) == codes.Unavailable {
-			u.conn.reset()
-		}
-		return err
-	}
-	u.acked.Store(f.Sequence)
-	u.conn.counters.RoundTrips.Record(int64(time.Since(start)))
-	return nil
 }

@@ -50,7 +50,8 @@ type Counters struct {
 	// Dials counts connection attempts.
 	Dials atomic.Uint64 `counter:"dials" usage:"attempts to connect to the peer"`
 
-	// MessagesSent counts the Raft messages sent, excluding snapshots.
+	// MessagesSent counts the Raft messages sent, excluding snapshots. In all counters, messages that
+	// a lane has merged count as one.
 	MessagesSent atomic.Uint64 `counter:"messages_sent" usage:"Raft messages sent, excluding snapshots"`
 	// AppendsSent counts the subset of MessagesSent that carried log entries.
 	AppendsSent atomic.Uint64 `counter:"appends_sent" usage:"Raft messages with log entries sent"`

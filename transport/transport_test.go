@@ -83,7 +83,11 @@ func TestDeliveredMessagesOwnTheirMemory(t *testing.T) {
 					for i := range sent {
 						want = append(want, randomBytes(8, uint64(i)))
 					}
-					assert.Equal(t, want, contexts)
+					if cfg.PeerTransport == PeerTransportUnary { // heartbeats may overtake each other
+						assert.ElementsMatch(t, want, contexts)
+					} else {
+						assert.Equal(t, want, contexts)
+					}
 				})
 			}
 		}

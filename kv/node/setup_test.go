@@ -70,6 +70,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"chunking=none", "transport", "Chunking:none"},
 		{"chunk-size=7KiB", "transport", "ChunkSize:7168"},
 		{"append-size=7KiB", "raft", "AppendSize:7168"},
+		{"append-size=2MiB", "transport", "MaxAppendSize:2097152 "},
 		{"peer-transport=unary", "transport", "PeerTransport:unary"},
 		{"codec=proto", "transport", "Codec:proto"},
 		{"compression=zstd", "transport", "Compression:zstd"},
