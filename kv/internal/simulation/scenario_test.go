@@ -61,6 +61,9 @@ func (s *simulation) chooseParameters() (nodes int) {
 			s.settings[name] = values[s.rng.IntN(len(values))]
 		}
 	}
+	if s.seed%5 == 4 { // its lanes merge and reorder messages, so one of the fixed seeds must have it
+		s.settings["peer-transport"] = "unary"
+	}
 	s.leaseReadsPaused.Store(s.rng.IntN(2) == 0)
 	if s.rng.IntN(4) == 0 {
 		s.maxValueSize = 200 << 10
@@ -350,7 +353,7 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 			Delay:     time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))),
 			Bandwidth: int64(10_000 + s.rng.IntN(1_000_000)),
 		}
-		if s.settings["peer-transport"] != "" { // with unary RPCs, each message waits for the previous response
+		if s.settings["peer-transport"] != "" { // with unary RPCs, each chunk waits for the previous response
 			slow.Delay /= 20
 		}
 		fault = fmt.Sprintf("has slow links: %+v", slow)
