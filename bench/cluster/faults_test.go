@@ -88,7 +88,7 @@ func TestLossyNetwork(t *testing.T) {
 			ctx := testutil.Context(t)
 			faults := faults
 			if cfg.Node.PeerTransport == transport.PeerTransportUnary {
-				// Unary RPCs are not pipelined, so each message waits a round trip for the previous
+				// Unary RPCs are not pipelined, so each chunk waits a round trip for the previous
 				// one. Longer delays would only fill the queue.
 				faults.Delay = 500 * time.Microsecond
 				faults.Jitter = 500 * time.Microsecond
