@@ -73,8 +73,6 @@ func TestDropProbability(t *testing.T) {
 // connection, and all connections share one link.
 func withVirtualLink(t *testing.T, f Faults, test func(l *link, dial func() (local net.Conn, peer net.Conn))) {
 	t.Helper()
-	useRuntimeTimers.Store(true) // synctest does not control kernel timers
-	defer useRuntimeTimers.Store(false)
 	synctest.Test(t, func(*testing.T) {
 		l := newLink(1, 2, f)
 		var open []net.Conn

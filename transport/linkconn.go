@@ -16,9 +16,6 @@ import (
 // maxPacketsInFlight bounds the delayed packets of one connection in each direction.
 const maxPacketsInFlight = 4096
 
-// useRuntimeTimers is set by tests that run in virtual time, where kernel timers do not work.
-var useRuntimeTimers atomic.Bool
-
 // linkCredentials routes connections over a link and has liveness watch them. This happens in the
 // handshake rather than in the dialer, because gRPC sets TCP_USER_TIMEOUT in between, and only on
 // an unwrapped *net.TCPConn. It also lets liveness replace that timeout with its own.
@@ -216,7 +213,10 @@ func (c *linkWriter) enqueue(packets chan<- packet, p packet) bool {
 // deliverOnArrival calls deliver for each packet at its arrival time, in order, until the
 // connection is closed.
 func (c *linkWriter) deliverOnArrival(packets <-chan packet, deliver func(packet)) {
-	t := timer.New(c.ctx, !useRuntimeTimers.Load())
+	// Go's timers can double a delay of 1 ms. But an in-memory connection may run in virtual time,
+	// which does not drive the precise timers of the kernel.
+	isSocket := c.LocalAddr().Network() != "pipe"
+	t := timer.New(c.ctx, isSocket)
 	defer t.Close()
 	for {
 		select {

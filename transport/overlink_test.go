@@ -50,8 +50,6 @@ func TestOverLinkFollowsTheFaultsOfItsNode(t *testing.T) {
 
 // A client that claims to be a node, and does not read, cannot make the link buffer all its responses.
 func TestOverLinkBoundsTheBytesInFlight(t *testing.T) {
-	useRuntimeTimers.Store(true) // synctest does not control kernel timers
-	defer useRuntimeTimers.Store(false)
 	synctest.Test(t, func(t *testing.T) {
 		_, a := startWatchingPair(t)
 		require.NoError(t, a.transport.SetFaults(nil, Faults{Partition: true}))
