@@ -1,108 +1,259 @@
 package node
 
 import (
-	"strings"
-	"sync"
-	"sync/atomic"
+	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/shaper"
+	"raftlab/kv/client"
 )
 
-// closedLoop is a load of puts on three nodes whose links to each other have a round-trip time.
-type closedLoop struct {
-	settings  string // names and values, separated by spaces
-	roundTrip time.Duration
-	clients   int
-	valueSize int
-	puts      int           // per client, after one that warms up
-	pause     time.Duration // before each put; does not count as its latency
+// arithmeticTolerance is how far a result may be from its ideal. It covers the hops of the in-memory
+// network, the framing that a link carries besides the values, and the edges of a short window.
+const arithmeticTolerance = 0.1
+
+// expectation checks the result of a flow.
+type expectation func(*testing.T, flowResult)
+
+// wantThroughput expects a closed loop to complete the given number of operations in each period.
+func wantThroughput(operations float64, period time.Duration) expectation {
+	return wantThroughputBetween(operations, period, period)
 }
 
-// run returns the puts per second that follow from the mean latency. Virtual time has an infinitely
-// fast CPU, so only links and disks limit them.
-func (l closedLoop) run(t *testing.T) (perSecond float64) {
-	synctest.Test(t, func(t *testing.T) {
-		c := startVirtualCluster(t, 3, strings.Fields(l.settings)...)
-		for _, from := range c.members {
-			for _, to := range c.members {
-				route := testutil.Route{From: hostOf(from.ID()), To: hostOf(to.ID())}
-				c.SetLinks(testutil.Link{Delay: l.roundTrip / 2}, route)
-			}
-		}
-		cl := c.newClient(t, 1, true)
-		value := make([]byte, l.valueSize)
-		var total atomic.Int64
-		var clients sync.WaitGroup
-		for client := range l.clients {
-			clients.Go(func() {
-				for i := range 1 + l.puts {
-					time.Sleep(l.pause)
-					start := time.Now()
-					_, err := cl.Put(t.Context(), []byte{'k', byte(client)}, value)
-					assert.NoError(t, err)
-					if i > 0 {
-						total.Add(int64(time.Since(start)))
-					}
-				}
-			})
-		}
-		clients.Wait()
-		meanLatency := time.Duration(total.Load()).Seconds() / float64(l.clients*l.puts)
-		perSecond = float64(l.clients) / meanLatency
-	})
-	return perSecond
+// wantThroughputBetween is like wantThroughput if the period depends on lucky timing.
+func wantThroughputBetween(operations float64, shortest, longest time.Duration) expectation {
+	return func(t *testing.T, r flowResult) {
+		t.Helper()
+		lowest := operations / longest.Seconds()
+		highest := operations / shortest.Seconds()
+		t.Logf("%.1f ops/s, ideal %.1f to %.1f", r.throughput(), lowest, highest)
+		assert.GreaterOrEqual(t, r.throughput(), (1-arithmeticTolerance)*lowest, "ops/s")
+		assert.LessOrEqual(t, r.throughput(), (1+arithmeticTolerance)*highest, "ops/s")
+	}
+}
+
+// wantLatency expects a percentile of the latency to be near its ideal.
+func wantLatency(percentile float64, ideal time.Duration) expectation {
+	return wantLatencyBetween(percentile, ideal, ideal)
+}
+
+// wantLatencyBetween is like wantLatency if arithmetic gives only bounds.
+func wantLatencyBetween(percentile float64, lowest, highest time.Duration) expectation {
+	return func(t *testing.T, r flowResult) {
+		t.Helper()
+		got := r.percentile(percentile)
+		t.Logf("p%v %v of %d operations, ideal %v to %v", percentile, got, len(r.latencies), lowest, highest)
+		assert.GreaterOrEqual(t, got.Seconds(), (1-arithmeticTolerance)*lowest.Seconds(), "p%v", percentile)
+		assert.LessOrEqual(t, got.Seconds(), (1+arithmeticTolerance)*highest.Seconds(), "p%v", percentile)
+	}
+}
+
+// The links and disks of TestThroughputMatchesArithmetic.
+const (
+	linkRoundTrip = 10 * time.Millisecond
+	linkBandwidth = 2_000_000 // bytes per second
+	diskFsync     = 20 * time.Millisecond
+)
+
+var (
+	longLink = fmt.Sprintf("link-delay=%v ", linkRoundTrip/2)
+	slowLink = fmt.Sprintf("link-bandwidth=%d/s ", linkBandwidth)
+	slowDisk = fmt.Sprintf("storage=wal disk-delay=%v ", diskFsync)
+)
+
+// transmissionTime returns how long slowLink takes to transmit the given number of bytes.
+func transmissionTime(bytes int) time.Duration {
+	return time.Duration(bytes) * time.Second / linkBandwidth
+}
+
+// arithmeticCase is a load whose results follow from its links and disks.
+type arithmeticCase struct {
+	name string
+	load virtualLoad
+	want []expectation // one for each flow
+}
+
+// singleFlow returns a case with one flow, measured for several times the period of its operations.
+func singleFlow(name, settings string, f flow, want expectation) arithmeticCase {
+	load := virtualLoad{
+		settings: settings,
+		flows:    []flow{f},
+		warmup:   100 * time.Millisecond,
+		duration: 250 * time.Millisecond,
+	}
+	if f.rate > 0 { // a percentile needs more samples than a steady period
+		load.duration = time.Second
+	}
+	return arithmeticCase{name: name, load: load, want: []expectation{want}}
 }
 
 // TestThroughputMatchesArithmetic holds results that a link or a disk limits near their ideal values.
 // A variant that falls short of its ideal would lose a comparison through a fault of ours.
 func TestThroughputMatchesArithmetic(t *testing.T) {
-	const (
-		roundTrip = 10 * time.Millisecond
-		perSecond = float64(time.Second / roundTrip)
-		unary     = "peer-transport unary "
-	)
-	small := func(settings string) closedLoop {
-		return closedLoop{settings: settings, roundTrip: roundTrip, clients: 64, valueSize: 256, puts: 15}
-	}
-	large := func(settings string) closedLoop { // eight chunks
-		return closedLoop{
-			settings: settings + " chunk-size 16KiB", roundTrip: roundTrip, clients: 1, valueSize: 120 << 10, puts: 5,
+	for _, group := range []struct {
+		name  string
+		cases []arithmeticCase
+	}{
+		{name: "pipelining", cases: pipeliningCases()},
+		{name: "chunk size", cases: chunkSizeCases()},
+		{name: "batching", cases: batchingCases()},
+		{name: "compression", cases: compressionCases()},
+		{name: "mixed sizes", cases: mixedSizeCases()},
+		{name: "reads", cases: readCases()},
+	} {
+		for _, tt := range group.cases {
+			t.Run(group.name+"/"+tt.name, func(t *testing.T) {
+				for i, result := range tt.load.run(t) {
+					tt.want[i](t, result)
+				}
+			})
 		}
 	}
-	for _, tt := range []struct {
-		name  string
-		load  closedLoop
-		ideal float64 // puts per second
-		best  float64 // if lucky timing can exceed the ideal, the most that it can give
-	}{
-		{name: "stream, small values", load: small(""), ideal: 64 * perSecond},
-		{name: "stream, large values", load: large(""), ideal: perSecond},
-		// A put waits for the RPC in flight, unless it arrives just in time, and then for its own. The
-		// lower bound is 0.45 times the stream's ideal.
-		{name: "unary, small values", load: small(unary), ideal: 64 * perSecond / 2, best: 64 * perSecond},
-		{
-			name: "unary, small values, shared lane", ideal: 64 * perSecond / 2, best: 64 * perSecond,
-			load: small(unary + "lanes shared codec proto chunking none"),
-		},
-		{name: "unary, large values", load: large(unary), ideal: perSecond / 8},
-		{
-			// Each put starts while the commit index of the previous one is in flight.
-			name: "unary, idle lane", ideal: perSecond,
-			load: closedLoop{
-				settings: unary, roundTrip: roundTrip, clients: 1, valueSize: 256, puts: 20, pause: roundTrip / 2,
+}
+
+func pipeliningCases() []arithmeticCase {
+	const unary = "peer-transport=unary "
+	small := flow{op: putOp(256), clients: 16}
+	// A put waits for the append in flight, unless it arrives just in time, and then for its own.
+	stopAndWait := wantThroughputBetween(16, linkRoundTrip, 2*linkRoundTrip)
+	return []arithmeticCase{
+		// Every put takes one round trip, however many others are in flight.
+		singleFlow("stream", longLink, small, wantThroughput(16, linkRoundTrip)),
+		singleFlow("unary", longLink+unary, small, stopAndWait),
+		singleFlow("unary, shared lane", longLink+unary+"lanes=shared codec=proto chunking=none", small, stopAndWait),
+		singleFlow("one append in flight", longLink+"inflight-messages=1", small, stopAndWait),
+		// The entries that wait for the append in flight share the next one.
+		singleFlow("one append in flight, no batching", longLink+"inflight-messages=1 batching=none", small, stopAndWait),
+		// Each put starts while the commit index of the previous one is in flight, and does not wait for it.
+		singleFlow("unary, idle lane", longLink+unary,
+			flow{op: putOp(256), clients: 1, pause: linkRoundTrip / 2}, wantThroughput(1, linkRoundTrip)),
+	}
+}
+
+func chunkSizeCases() []arithmeticCase {
+	const size = 64 << 10
+	unary := longLink + "peer-transport=unary "
+	one := flow{op: putOp(size), clients: 1}
+	return []arithmeticCase{
+		// A stream sends all chunks at once, while each unary RPC takes a round trip.
+		singleFlow("stream, eight chunks", longLink+"chunk-size=8500", one, wantThroughput(1, linkRoundTrip)),
+		singleFlow("unary, eight chunks", unary+"chunk-size=8500", one, wantThroughput(1, 8*linkRoundTrip)),
+		// The framing makes a value of exactly the chunk size take a second chunk.
+		singleFlow("unary, chunk as large as the value", unary+"chunk-size=64KiB", one, wantThroughput(1, 2*linkRoundTrip)),
+		singleFlow("unary, chunk just above the value", unary+"chunk-size=65KiB", one, wantThroughput(1, linkRoundTrip)),
+
+		// A slow link adds the time to transmit the value, and is idle during each round trip.
+		singleFlow("unary, slow link, low limit", unary+slowLink+"max-message-size=16KiB", one,
+			wantThroughput(1, transmissionTime(size)+5*linkRoundTrip)),
+		singleFlow("unary, slow link, higher limit alone", unary+slowLink+"max-message-size=256KiB chunk-size=16KiB", one,
+			wantThroughput(1, transmissionTime(size)+5*linkRoundTrip)),
+		singleFlow("unary, slow link, higher limit and chunk", unary+slowLink+"max-message-size=256KiB chunk-size=256KiB",
+			one, wantThroughput(1, transmissionTime(size)+linkRoundTrip)),
+		// A stream keeps the link busy even with small chunks. Only if both values share an entry is it
+		// idle for a round trip.
+		singleFlow("stream, slow link", longLink+slowLink+"chunk-size=4KiB", flow{op: putOp(size), clients: 2},
+			wantThroughputBetween(2, transmissionTime(2*size), transmissionTime(2*size)+linkRoundTrip)),
+	}
+}
+
+func batchingCases() []arithmeticCase {
+	const linger = diskFsync / 2
+	lingering := fmt.Sprintf("batching=linger linger=%v ", linger)
+	closed := flow{op: putOp(256), clients: 32}
+	open := flow{op: putOp(256), rate: 500}
+	// The first put starts an fsync and the others share the next one, so the clients form two groups that
+	// wait for each other, unless all arrive at once. The WAL does this even if proposals are not batched.
+	groupCommit := wantThroughputBetween(32, diskFsync, 2*diskFsync)
+	return []arithmeticCase{
+		singleFlow("greedy", slowDisk+"batching=greedy", closed, groupCommit),
+		singleFlow("none", slowDisk+"batching=none", closed, groupCommit),
+		singleFlow("greedy, full batches", slowDisk+"batch-count=32", closed, groupCommit),
+		// Lingering gathers all clients into one fsync, and ends early only if the batch can fill.
+		singleFlow("linger", slowDisk+lingering, closed, wantThroughput(32, linger+diskFsync)),
+		singleFlow("linger, full batches", slowDisk+lingering+"batch-count=32", closed, wantThroughput(32, diskFsync)),
+
+		// In an open loop, the median put waits for half of the fsync in progress, and then for its own.
+		// Lingering only adds to that: half of its time, on average.
+		singleFlow("open loop, greedy", slowDisk, open, wantLatency(50, diskFsync/2+diskFsync)),
+		singleFlow("open loop, linger", slowDisk+lingering, open, wantLatency(50, linger/2+diskFsync/2+diskFsync)),
+	}
+}
+
+func compressionCases() []arithmeticCase {
+	const size = 16 << 10
+	random := flow{op: putOp(size), clients: 4}
+	halfZeros := flow{op: compressiblePutOp(size, size/2), clients: 4}
+	// The link is always busy, and carries the random bytes of a value or all of them.
+	whole := wantThroughput(1, transmissionTime(size))
+	halved := wantThroughput(1, transmissionTime(size/2))
+	return []arithmeticCase{
+		singleFlow("none", slowLink, halfZeros, whole),
+		singleFlow("gzip", slowLink+"compression=gzip", halfZeros, halved),
+		singleFlow("zstd", slowLink+"compression=zstd", halfZeros, halved),
+		singleFlow("zstd, random values", slowLink+"compression=zstd", random, whole),
+	}
+}
+
+// mixedSizeCases have small puts and linearizable reads beside large values that keep the link busy for a
+// third of the time.
+func mixedSizeCases() []arithmeticCase {
+	const largeSize, chunkSize = 256 << 10, 4 << 10
+	transmission := transmissionTime(largeSize)
+	load := func(settings string) virtualLoad {
+		return virtualLoad{
+			settings: longLink + slowLink + settings,
+			flows: []flow{
+				{op: putOp(largeSize), clients: 1, pause: 2 * transmission},
+				{op: putOp(16), rate: 200},
+				{op: getOp(client.ReadLinearizable), rate: 200},
 			},
+			warmup:   4 * transmission,
+			duration: 10 * transmission,
+		}
+	}
+	var (
+		// A large value takes its transmission and a round trip, with or without pacing.
+		large = wantLatency(50, transmission+linkRoundTrip)
+		// The unluckiest small requests arrive just after a large value, and wait for all of it.
+		behindValue = wantLatency(99, transmission+linkRoundTrip)
+		// On a connection of its own, a heartbeat waits for the link's backlog and the packet at its end, and
+		// for one packet of the other connection before the previous heartbeat and one before itself.
+		behindBacklog = wantLatencyBetween(99, linkRoundTrip, linkRoundTrip+shaper.MaxBacklog+3*shaper.Quantum)
+		// Pacing aims at 1.25 times the commit latency of a single chunk, plus 1 ms. Its window has room
+		// for one more chunk, and the last chunk that it admits may exceed it. The small requests in front
+		// of this one take up to half a chunk.
+		chunk        = transmissionTime(chunkSize)
+		behindChunks = wantLatencyBetween(99, linkRoundTrip, (linkRoundTrip+chunk)*5/4+time.Millisecond+chunk*5/2)
+	)
+	paced := fmt.Sprintf("chunking=paced chunk-size=%d ", chunkSize)
+	return []arithmeticCase{
+		{name: "shared lane", load: load("lanes=shared"), want: []expectation{large, behindValue, behindValue}},
+		// Reads pass the value, but puts follow it in the log.
+		{name: "split lanes", load: load("lanes=split"), want: []expectation{large, behindValue, behindBacklog}},
+		{name: "paced", load: load(paced), want: []expectation{large, behindChunks, behindChunks}},
+		{
+			name: "paced, shared lane",
+			load: load(paced + "lanes=shared"),
+			want: []expectation{large, behindChunks, behindChunks},
 		},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			got := tt.load.run(t)
-			t.Logf("%.1f puts/s, ideal %.1f", got, tt.ideal)
-			assert.GreaterOrEqual(t, got, 0.9*tt.ideal)
-			assert.LessOrEqual(t, got, max(tt.ideal, tt.best))
-		})
+	}
+}
+
+func readCases() []arithmeticCase {
+	linearizable := flow{op: getOp(client.ReadLinearizable), clients: 8}
+	return []arithmeticCase{
+		// A read takes one round of heartbeats, and no fsync.
+		singleFlow("linearizable", longLink+slowDisk, linearizable, wantThroughput(8, linkRoundTrip)),
+		// A read cannot use the round in flight, which started before it, so it waits for the next one.
+		singleFlow("one round in flight", longLink+"inflight-read-rounds=1", linearizable,
+			wantThroughputBetween(8, linkRoundTrip, 2*linkRoundTrip)),
+		singleFlow("unary", longLink+"peer-transport=unary", linearizable,
+			wantThroughputBetween(8, linkRoundTrip, 2*linkRoundTrip)),
+		// A follower first asks the leader for its commit index.
+		singleFlow("follower", longLink, flow{op: getOp(client.ReadFollower), node: 2, clients: 8},
+			wantThroughput(8, 2*linkRoundTrip)),
 	}
 }
