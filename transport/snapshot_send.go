@@ -207,7 +207,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		Offer: &transportv1.SnapshotOffer{From: s.selfID, To: s.ID, Epoch: epoch, Message: encoded},
 	}
 	if size := proto.Size(offer); size > limit {
-		return 0, errTooLarge(size, limit)
+		return 0, errTooLarge(size, limit, nil)
 	}
 
 	transfer := &snapshotTransfer{

@@ -2,6 +2,8 @@ package transport
 
 import (
 	"fmt"
+	"math/bits"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 )
@@ -35,10 +37,25 @@ func EncodeMessage(chunking string, m *pb.Message, maxFrameSize int) ([][]byte, 
 	return encoded, nil
 }
 
-// errTooLarge returns the error for a frame that a peer needs but cannot accept.
-func errTooLarge(size, limit int) error {
-	return fmt.Errorf("message too large: %d bytes exceed the limit of %d; "+
-		"raise max-message-size on the follower, or set chunking=fragment on all nodes", size, limit)
+// FittingAppendSize returns a value for Raft's MaxSizePerMsg with which every append of several
+// entries fits into a frame of maxFrameSize bytes; see [MaxFrameSize]. It is a power of two.
+// maxFrameSize must result from a limit of at least [MinReceiveLimit].
+func FittingAppendSize(maxFrameSize int) int {
+	// MaxSizePerMsg ignores the tag and the length of each entry, which add half to the smallest one.
+	room := max(1, (maxFrameSize-appendOverhead)/3*2)
+	return 1 << (bits.Len(uint(room)) - 1)
+}
+
+// errTooLarge returns the error for a frame that a peer needs but cannot accept. It suggests a lower
+// append-size only if each of the frame's entries would fit on its own, since Raft never cuts one.
+func errTooLarge(size, limit int, entries []*pb.Entry) error {
+	remedies := "raise max-message-size on the follower, or set chunking=fragment on all nodes"
+	exceedsLimit := func(e *pb.Entry) bool { return appendOverhead+fieldSize(entrySize(e)) > limit }
+	if len(entries) > 1 && !slices.ContainsFunc(entries, exceedsLimit) {
+		remedies = fmt.Sprintf("set append-size=%d or chunking=fragment on all nodes, "+
+			"or raise max-message-size on the follower", FittingAppendSize(limit))
+	}
+	return fmt.Errorf("message too large: %d bytes exceed the limit of %d; %s", size, limit, remedies)
 }
 
 // split divides m into frames of at most limit encoded bytes, and appends them to dst in sending
@@ -55,7 +72,7 @@ func split(chunking string, dst []frame, m *pb.Message, limit int) ([]frame, err
 	isSplittable := m.GetType() == pb.MsgApp && len(m.Entries) > 0
 	strategy := LookupChunking(chunking)
 	if !isSplittable || !strategy.SplitsAppends() {
-		return dst, errTooLarge(whole.encodedSize(), limit)
+		return dst, errTooLarge(whole.encodedSize(), limit, m.Entries)
 	}
 	return strategy.splitAppend(dst, m, limit)
 }
@@ -88,7 +105,7 @@ func packEntries(dst []frame, m *pb.Message, limit int, cut entryCutter) ([]fram
 
 		// The entry does not even fit into a frame of its own.
 		if cut == nil {
-			return dst, errTooLarge(size, limit)
+			return dst, errTooLarge(size, limit, m.Entries[i:i+1])
 		}
 		dst = cut(dst, m, i, limit)
 		start = i + 1

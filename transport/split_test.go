@@ -3,6 +3,7 @@ package transport
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -153,9 +154,11 @@ func TestSplitStrategies(t *testing.T) {
 		{
 			chunking: ChunkingNone,
 			message:  appendMessage(5, 500, 500),
-			wantErr:  "message too large: 1076 bytes exceed the limit of 1024",
+			wantErr:  "message too large: 1076 bytes exceed the limit of 1024; set append-size=512 or",
 		},
-		{chunking: ChunkingRaft, message: appendMessage(5, 1000, 10), wantErr: "message too large"},
+		// No append-size helps if a single entry is too large.
+		{chunking: ChunkingNone, message: appendMessage(5, 2000), wantErr: "limit of 1024; raise max-message-size"},
+		{chunking: ChunkingRaft, message: appendMessage(5, 1000, 10), wantErr: "limit of 1024; raise max-message-size"},
 		{chunking: ChunkingReactive, message: appendMessage(5, 400, 400, 400), entries: []int{2, 1}},
 		{chunking: ChunkingReactive, message: appendMessage(5, 10, 5000), entries: []int{1}, wantErr: "message too large"},
 		{chunking: ChunkingFragment, message: appendMessage(5, 10, 3000, 10, 10), entries: []int{1, 0, 0, 0, 0, 2}},
@@ -173,6 +176,18 @@ func TestSplitStrategies(t *testing.T) {
 		} else {
 			assert.ErrorContains(t, err, test.wantErr, test.chunking)
 		}
+	}
+}
+
+// Raft counts the encoded entries against MaxSizePerMsg. The smallest ones have the most framing.
+func TestFittingAppendSize(t *testing.T) {
+	assert.Equal(t, 512<<10, FittingAppendSize(MaxFrameSize(CompressionZstd, 1<<20)))
+	entry := &pb.Entry{Term: new(uint64(1)), Index: new(uint64(1))}
+	for limit := MaxFrameSize(CompressionGzip, MinReceiveLimit); limit < 4<<10; limit++ {
+		m := appendMessage(math.MaxUint64 - 100)
+		m.Entries = slices.Repeat([]*pb.Entry{entry}, FittingAppendSize(limit)/proto.Size(entry))
+		_, err := split(ChunkingNone, nil, m, limit)
+		require.NoError(t, err)
 	}
 }
 

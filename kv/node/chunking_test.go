@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -137,6 +138,22 @@ func TestLargeValuesSurviveBufferReuse(t *testing.T) {
 				require.NoError(t, err)
 				require.True(t, bytes.Equal(want.GetValue(), got.GetValue()), "the value of %s changed", want.GetKey())
 			}
+		}
+	}
+}
+
+// The append-size that the errors suggest lets chunking=none carry batches of many times the limit,
+// whether their commands share entries or each has the framing of its own entry.
+func TestFittingAppendSizeAvoidsTheStall(t *testing.T) {
+	const limit = 1 << 10
+	for _, packing := range []string{"packed", "entry"} {
+		for _, valueSize := range []int{0, limit / 3, limit * 2 / 3} {
+			virtualLoad{
+				settings: fmt.Sprintf("chunking=none max-message-size=%d append-size=%d packing=%s batching=linger",
+					limit, transport.FittingAppendSize(limit), packing),
+				flows:    []flow{{op: putOp(valueSize), clients: 128}},
+				duration: time.Millisecond,
+			}.run(t)
 		}
 	}
 }
