@@ -68,7 +68,7 @@ measure: {warmup: 0s, duration: 1h, repetitions: 3, profile-duration: 0s}`, nil)
 
 	require.ErrorContains(t, err, "replication stalls")
 	assert.Len(t, run.Trials, 2)
-	assert.Equal(t, &results.Limit{Kind: results.LimitStalls, Bytes: 8 << 10}, run.LimitOf("v01"))
+	assert.Equal(t, &results.Limit{Kind: results.LimitStalls, Bytes: 8 << 10, AppendSize: 4 << 10}, run.LimitOf("v01"))
 	rejection := run.LimitOf("v02")
 	require.NotNil(t, rejection)
 	assert.Equal(t, results.LimitRejectsValues, rejection.Kind)
@@ -90,7 +90,7 @@ measure: {warmup: 0s, duration: %v, repetitions: 1, profile-duration: 0s}`
 	// The stall ends the trial, however long it takes to appear.
 	run, _, err := tryExecute(t, fmt.Sprintf(source, transport.ChunkingNone, time.Hour), nil)
 	require.ErrorContains(t, err, "replication stalls")
-	assert.Equal(t, &results.Limit{Kind: results.LimitStalls, Bytes: 64 << 10}, run.LimitOf("v01"))
+	assert.Equal(t, &results.Limit{Kind: results.LimitStalls, Bytes: 64 << 10, AppendSize: 32 << 10}, run.LimitOf("v01"))
 
 	// The node has to join within the window, so a slow machine gets a longer one.
 	catchUp := func(chunking string) *results.Trial {

@@ -84,7 +84,7 @@ func (log pilotLog) problemOf(v *experiment.Variant) string {
 // limitOf returns the limit that explains the error of a trial, or nil.
 func limitOf(s *experiment.Settings, err error) *results.Limit {
 	if stall, ok := errors.AsType[*testbed.StallError](err); ok {
-		return &results.Limit{Kind: results.LimitStalls, Bytes: stall.Limit}
+		return &results.Limit{Kind: results.LimitStalls, Bytes: stall.Limit, AppendSize: stall.AppendSize}
 	}
 	if s.HasOversizedValues() && status.Code(err) == codes.InvalidArgument {
 		return &results.Limit{Kind: results.LimitRejectsValues, Bytes: s.MaxValueSize()}

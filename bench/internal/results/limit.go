@@ -11,6 +11,8 @@ type Limit struct {
 	Kind LimitKind `json:"kind"`
 	// Bytes is the size that was exceeded. Each kind documents its meaning.
 	Bytes uint64 `json:"bytes"`
+	// AppendSize is a value of append-size that avoids a limit of the kind LimitStalls, if one is known.
+	AppendSize uint64 `json:"append_size,omitempty"`
 }
 
 // LimitKind is the type of a [Limit].

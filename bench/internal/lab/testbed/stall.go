@@ -11,6 +11,7 @@ import (
 	"raftlab/internal/timer"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	"raftlab/transport"
 )
 
 // This file recognizes replication that has stopped at the message-size limit. A stall looks like
@@ -32,12 +33,28 @@ type StallError struct {
 	Node uint64
 	// Limit is its receive limit in bytes.
 	Limit uint64
+	// AppendSize is a value of append-size that avoids the stall, or 0 if a single entry may exceed Limit.
+	AppendSize uint64
 }
 
 // Error implements error.
 func (e *StallError) Error() string {
-	return fmt.Sprintf("replication stalls: the appends to node %d exceed max-message-size=%s; "+
-		"raise that limit or use chunking=fragment", e.Node, setting.Size(e.Limit))
+	remedies := "raise that limit or use chunking=fragment"
+	if e.AppendSize > 0 {
+		remedies = fmt.Sprintf("set append-size=%s, raise that limit, or use chunking=fragment", setting.Size(e.AppendSize))
+	}
+	return fmt.Sprintf("replication stalls: the appends to node %d exceed max-message-size=%s; %s",
+		e.Node, setting.Size(e.Limit), remedies)
+}
+
+// fittingAppendSize returns [StallError.AppendSize] for a leader with the given settings. A leader
+// accepts no entry above its own limit, but its log may have some above a lower one.
+func fittingAppendSize(leaderConfig map[string]string, limit uint64) uint64 {
+	ownLimit, err := setting.ParseSize(leaderConfig["max-message-size"])
+	if err != nil || limit < uint64(ownLimit) {
+		return 0
+	}
+	return uint64(transport.FittingAppendSize(transport.MaxFrameSize(leaderConfig["compression"], int(limit))))
 }
 
 // CancelOnStall calls cancel with a permanent *StallError if replication stalls before ctx is done.
@@ -100,7 +117,8 @@ func (d *stallDetector) observe(st *clusterv1.StatusResponse) *StallError {
 		case !known, now.match != mark.match, progress.GetPendingSnapshotIndex() != 0:
 			d.peers[id] = now
 		case now.dropped >= mark.dropped+minDroppedRetries:
-			stall = &StallError{Node: id, Limit: counters["receive_limit_bytes"]}
+			limit := counters["receive_limit_bytes"]
+			stall = &StallError{Node: id, Limit: limit, AppendSize: fittingAppendSize(st.GetConfig(), limit)}
 			if slices.Contains(voters, id) {
 				available--
 			}

@@ -61,3 +61,19 @@ func TestStallDetector(t *testing.T) {
 		})
 	}
 }
+
+// A lower append-size is a remedy only if no entry can exceed the follower's limit of 1KiB.
+func TestStallSuggestsAppendSize(t *testing.T) {
+	for leaderLimit, want := range map[string]string{
+		"1KiB": "exceed max-message-size=1KiB; set append-size=512, raise that limit",
+		"4MiB": "exceed max-message-size=1KiB; raise that limit",
+	} {
+		var d stallDetector
+		require.Nil(t, d.observe(leaderStatus(1, [3]peerState{})))
+		blocked := leaderStatus(1, [3]peerState{{dropped: 2}, {dropped: 2}})
+		blocked.Config = map[string]string{"max-message-size": leaderLimit, "compression": "none"}
+		stall := d.observe(blocked)
+		require.NotNil(t, stall)
+		assert.ErrorContains(t, stall, want)
+	}
+}

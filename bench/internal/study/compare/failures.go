@@ -2,6 +2,7 @@ package compare
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // failures returns one line for each variant that failed or had too many errors, with the reason.
@@ -70,7 +72,11 @@ func concludeLimits(r *report.Report, result *analysis.Result) string {
 	var clauses []string
 	for _, limit := range limits {
 		subject := humanize.ShortList(names[limit], phrase.MaxNamed)
-		clauses = append(clauses, subject+" "+phrase.Limit(&limit, len(names[limit])))
+		clause := subject + " " + phrase.Limit(&limit, len(names[limit]))
+		if limit.AppendSize > 0 {
+			clause += fmt.Sprintf(", which append-size=%s avoids", setting.Size(limit.AppendSize))
+		}
+		clauses = append(clauses, clause)
 	}
 	return strings.Join(clauses, "; ") + "."
 }
