@@ -42,10 +42,9 @@ func (a *Analyzer) ChooseAmongValid(r *Result) {
 	}
 
 	// Both of these kinds claim that nothing is better, which wide intervals cannot support.
-	if (r.Kind == LoadSweep || r.Kind == KeepBaseline) && r.MayHideGain() {
-		r.Kind = Inconclusive
-	}
-	if r.baselineDoubt != nil {
+	isUnsupported := r.Kind == LoadSweep && r.mayHideGain() ||
+		r.Kind == KeepBaseline && r.IsUndecided(a.Run.Experiment.Margin)
+	if isUnsupported || r.baselineDoubt != nil {
 		r.Kind = Inconclusive
 	}
 }

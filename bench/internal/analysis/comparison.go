@@ -61,6 +61,27 @@ func (c *Comparison) Improves(margin float64) bool {
 	return c.Verdict == stats.Better && !c.anyOperationIs(stats.Worse, margin)
 }
 
+// IsUndecided reports whether the comparison is no reason to prefer either side, because it is
+// inconclusive, or because the variant is ahead and may be better by more than the margin. No advice to
+// keep the baseline may rest on such a comparison.
+func (c *Comparison) IsUndecided(margin float64) bool {
+	switch {
+	case c.Fails(), c.Ratio.Significant():
+		return false
+	case !c.Ratio.Equivalent():
+		return true
+	}
+	return c.Speedup() > 1 && maxPossibleGain(c.Metric, c.Ratio) > margin
+}
+
+// maxPossibleGain returns the largest improvement that the interval of a ratio allows, as a fraction.
+func maxPossibleGain(metric string, ratio stats.Estimate) float64 {
+	if Direction(metric) == stats.HigherIsBetter {
+		return ratio.Hi - 1
+	}
+	return 1 - ratio.Lo
+}
+
 // Speedup returns Ratio oriented so that higher is better. It is 0 for a variant that fails.
 func (c *Comparison) Speedup() float64 {
 	if Direction(c.Metric) == stats.HigherIsBetter || c.Problem != nil {

@@ -39,6 +39,8 @@ type Curve struct {
 	// Plateau holds the values that are nearly as good as the best. It is nil if the intervals are
 	// too wide to name any.
 	Plateau *Plateau `json:"plateau,omitempty"`
+	// Edge is set if there is a plateau, and Best has the largest or smallest value tried.
+	Edge *Edge `json:"-"`
 	// Unexercised replaces Plateau if the load cannot tell the values on it apart.
 	Unexercised *Unexercised `json:"unexercised,omitempty"`
 	// Slopes describe the sides of Best on which the primary metric gets significantly worse.
@@ -131,25 +133,39 @@ func differIn(axis string, v, w *results.Variant) bool {
 	return isChosen && settingOf(v, axis) != settingOf(w, axis)
 }
 
-// orderedPoints sorts variants by their value of an axis. It returns nil if the setting has no
-// order, or if the experiment gives it too few values.
-func orderedPoints(axis string, variants []*results.Variant) []CurvePoint {
+// sortedPoints sorts variants by their value of an axis. It returns nil if the setting has no order.
+func sortedPoints(axis string, variants []*results.Variant) []CurvePoint {
 	if strings.HasSuffix(setting.NameOf(axis), "-seed") {
 		return nil
 	}
 	var points []CurvePoint
-	chosen := map[string]bool{}
 	for _, v := range variants {
 		value := settingOf(v, axis)
 		if x, ok := parseOrdered(value); ok {
 			points = append(points, CurvePoint{Variant: v.ID, Value: value, X: x, Metrics: map[string]stats.Estimate{}})
-			chosen[v.Params[axis]] = true
 		}
 	}
 	slices.SortStableFunc(points, func(a, b CurvePoint) int { return cmp.Compare(a.X, b.X) })
+	return points
+}
 
-	// A size, count or rate of 0 stands for "unlimited" or "automatic". Only a fraction can be 0.
-	if len(points) > 0 && points[0].Value == "0" && points[len(points)-1].X > 1 {
+// startsWithSpecialZero reports whether the first of some sorted points is a size, count or rate of
+// 0, which stands for "unlimited" or "automatic". Only a fraction can be 0.
+func startsWithSpecialZero(points []CurvePoint) bool {
+	return len(points) > 0 && points[0].Value == "0" && points[len(points)-1].X > 1
+}
+
+// orderedPoints returns the points of a curve over an axis. It returns nil if the setting has no
+// order, or if the experiment gives it too few values.
+func orderedPoints(axis string, variants []*results.Variant) []CurvePoint {
+	points := sortedPoints(axis, variants)
+	chosen := map[string]bool{}
+	for _, v := range variants {
+		if _, ok := parseOrdered(v.Params[axis]); ok {
+			chosen[v.Params[axis]] = true
+		}
+	}
+	if startsWithSpecialZero(points) {
 		points = points[1:]
 		delete(chosen, "0")
 	}
@@ -193,12 +209,21 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
 	for _, metric := range c.Metrics {
 		c.setMetric(metric, working)
 	}
-	if !a.groups.isCondition(axis) && !results.IsWorkloadSetting(axis) {
+	if a.isTunable(axis) {
 		a.findPlateau(&c, primary)
 		a.findSlopes(&c, primary)
 		a.findUnexercised(&c, primary)
 	}
+	if c.Plateau != nil {
+		c.Edge = a.edgeOf(primary, a.samples[c.Best], axis)
+	}
 	return c
+}
+
+// isTunable reports whether an axis is a setting that users choose, as opposed to a condition such
+// as the load.
+func (a *Analyzer) isTunable(axis string) bool {
+	return !a.groups.isCondition(axis) && !results.IsWorkloadSetting(axis)
 }
 
 // curveMetrics returns the primary metric, followed by throughput, p99 latency, the leader's CPU

@@ -24,11 +24,14 @@ type Result struct {
 	// MinRepetitions is the number of repetitions that a confidence interval needs.
 	MinRepetitions int `json:"min_repetitions"`
 	// Best is the ID of the recommended variant. That is the baseline, unless another variant is
-	// significantly better. It is empty if no variant has a value for the metric.
+	// significantly better. It is empty if no variant has a value for the metric. In an inconclusive
+	// result it is only the variant to examine further, and results.json omits it.
 	Best string `json:"best"`
 	// Contenders are the IDs of the variants that Best is not significantly better than: beating the
 	// baseline does not imply beating the runner-up. It is set only if Kind is UseBest.
 	Contenders []string `json:"contenders,omitempty"`
+	// Edges are the settings in which a recommended Best has the largest or smallest value tried.
+	Edges []Edge `json:"-"`
 	// Baseline is the ID of the variant that the others are compared with: the experiment's baseline
 	// or, if that did not work, the first variant that did.
 	Baseline string `json:"baseline"`
@@ -68,7 +71,7 @@ const (
 	NotExercised  ResultKind = "unexercised"  // the load exercises none of the settings that differ
 	SingleVariant ResultKind = "single"       // there is only one variant, so nothing to compare
 	UseBest       ResultKind = "use"          // Best beats the baseline, or nothing else works
-	KeepBaseline  ResultKind = "keep"         // no variant is significantly better than the baseline
+	KeepBaseline  ResultKind = "keep"         // every other variant is worse, is equivalent, or fails
 	TradeOff      ResultKind = "trade-off"    // variants differ in guarantees, or favor different operation types
 	LoadSweep     ResultKind = "load-sweep"   // only the load differs, and throughput saturates at Best
 )
@@ -96,20 +99,24 @@ func (r *Result) SignificantlyBest() bool {
 func (r *Result) MaxPossibleGain() float64 {
 	gain := 0.0
 	for _, c := range r.Comparisons {
-		switch {
-		case !c.Ratio.HasInterval(), c.Ratio.Significant():
-		case Direction(r.Metric) == stats.HigherIsBetter:
-			gain = max(gain, c.Ratio.Hi-1)
-		default:
-			gain = max(gain, 1-c.Ratio.Lo)
+		if c.Ratio.HasInterval() && !c.Ratio.Significant() {
+			gain = max(gain, maxPossibleGain(r.Metric, c.Ratio))
 		}
 	}
 	return gain
 }
 
-// MayHideGain reports whether a variant without a significant gain could still beat the baseline
+// IsUndecided reports whether a warning or one of the comparisons stands in the way of advice to keep
+// the baseline; see [Comparison.IsUndecided].
+func (r *Result) IsUndecided(margin float64) bool {
+	return r.Warning() != nil || slices.ContainsFunc(r.Comparisons, func(c Comparison) bool {
+		return c.IsUndecided(margin)
+	})
+}
+
+// mayHideGain reports whether a variant without a significant gain could still beat the baseline
 // by more than the equivalence margin.
-func (r *Result) MayHideGain() bool {
+func (r *Result) mayHideGain() bool {
 	return r.MaxPossibleGain() > stats.EquivalenceMargin || r.Warning() != nil || r.Unmeasured() != nil
 }
 
@@ -186,6 +193,7 @@ func (a *Analyzer) evaluateGroup(group []*results.Variant, judge func(*Result)) 
 		r.Kind = Inconclusive
 	default:
 		judge(&r)
+		r.Edges = a.edgesOf(&r)
 	}
 	return r
 }

@@ -82,15 +82,19 @@ func TestBestMustBeatRunnerUp(t *testing.T) {
 	assert.True(t, result.SignificantlyBest())
 }
 
-// A wide interval is no reason to keep the baseline, unless it rules out a gain.
+// An undecided comparison is no reason to keep the baseline.
 func TestNoAdviceFromWideIntervals(t *testing.T) {
+	ahead := []float64{1070, 990, 1070, 990, 1070, 990} // of Quiet, by [-2%, +8%]
 	for want, runs := range map[analysis.ResultKind][]*results.Run{
 		analysis.Inconclusive: {
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayGain}),
+			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayLose}),
+			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": ahead}),
 			runtest.TwoLoads(runtest.Quiet, runtest.MayGain),
 		},
 		analysis.KeepBaseline: {
-			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayLose}),
+			runtest.Comparison(runtest.Throughputs{"codec=a": ahead, "codec=b": runtest.Quiet}),
+			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.Quiet}),
 		},
 		analysis.LoadSweep: {
 			runtest.WithMetric(results.MetricP99, runtest.TwoLoads(runtest.Quiet, runtest.Scaled(0.5, runtest.Quiet))),

@@ -33,7 +33,17 @@ func curveTitle(run *results.Run, c *analysis.Curve) string {
 
 // ConcludeCurve states the plateau of a curve. It returns "" if users do not tune the setting, or if
 // no value has a bound.
-func ConcludeCurve(c *analysis.Curve) string {
+func ConcludeCurve(c *analysis.Curve) string { return withEdge(concludePlateau(c), c) }
+
+// withEdge adds to the conclusion of a curve that its best value is the largest or smallest one tried.
+func withEdge(conclusion string, c *analysis.Curve) string {
+	if c.Plateau == nil || c.Edge == nil {
+		return conclusion
+	}
+	return phrase.Join(" ", conclusion, DescribeEdges(*c.Edge))
+}
+
+func concludePlateau(c *analysis.Curve) string {
 	best := c.Point(c.Best)
 	if best == nil || best.MaxLoss == nil {
 		return ""
@@ -173,6 +183,10 @@ func PlottedValue(p *analysis.CurvePoint, metric string) float64 {
 
 // ConcludeCurveBriefly is like ConcludeCurve, but leaves room for a prefix on the same line.
 func ConcludeCurveBriefly(r *Report, c *analysis.Curve) string {
+	return withEdge(concludePlateauBriefly(r, c), c)
+}
+
+func concludePlateauBriefly(r *Report, c *analysis.Curve) string {
 	best := c.Point(c.Best)
 	if best == nil {
 		return ""

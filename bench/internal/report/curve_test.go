@@ -43,7 +43,7 @@ func TestCurveInAllFormats(t *testing.T) {
 // Variants that lie on no curve are still compared with the baseline.
 func TestCurveBesideOtherVariants(t *testing.T) {
 	text := unwrap(renderText(t, curveReport("chunking=none")))
-	assert.Contains(t, text, "=> Keep chunk-size=1MiB")
+	assert.Regexp(t, `=> Inconclusive: .* over chunk-size=1MiB`, text)
 	assert.Regexp(t, `variant ops/s .* chunk-size=1MiB .* chunking=none .* By chunk-size .*`+plateauOfCurveReport, text)
 	assert.NotRegexp(t, `chunk-size=16KiB \d`, text)
 }

@@ -96,6 +96,9 @@ func newJSONDocument(r *Report) jsonDocument {
 	}
 	for i, result := range r.Summary.Results {
 		entry := jsonResult{Result: result, Conclusion: r.Findings.conclusion(i)}
+		if result.Kind == analysis.Inconclusive || result.Kind == analysis.NotExercised {
+			entry.Best = "" // a script would take it for advice
+		}
 		if result.Attribution != nil {
 			entry.Explanation = formatAttribution(r, result.Attribution)
 		}

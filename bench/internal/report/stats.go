@@ -136,5 +136,8 @@ func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
 		quantity := results.MetricByKey(c.Metrics[0]).Quantity
 		stat.Detail = fmt.Sprintf("within %s of the best %s", formatBound(c.Plateau.MaxLoss), quantity)
 	}
+	if len(c.Plateau.Values) == 1 {
+		stat.Detail = phrase.Join("; ", stat.Detail, describeEdge(c.Edge))
+	}
 	return stat
 }

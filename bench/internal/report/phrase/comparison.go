@@ -67,6 +67,8 @@ func Uncertainty(result *analysis.Result, baseline string) string {
 		return "there are no valid trials of " + humanize.ShortList(unmeasured, MaxNamed)
 	case result.Warning() != nil:
 		return result.Warning().String()
+	case result.MaxPossibleGain() == 0: // the undecided comparisons have no interval
+		return "a gain over " + baseline + " is not ruled out"
 	}
 	gain := humanize.Percent(result.MaxPossibleGain())
 	return fmt.Sprintf("a gain of up to %s over %s is not ruled out", gain, baseline)

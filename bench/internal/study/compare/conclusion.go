@@ -46,7 +46,7 @@ func qualify(r *report.Report, result *analysis.Result, text string) string {
 	if curve := r.CurveOf(result); curve != nil {
 		text = report.ConcludeCurve(curve)
 	} else {
-		text = phrase.Join(" ", text, r.ExplainUnexercised(result))
+		text = phrase.Join(" ", text, report.DescribeEdges(result.Edges...), r.ExplainUnexercised(result))
 	}
 	switch differences := result.OperationDifferences(r.Run.Experiment.Margin); {
 	case len(differences) == 0:

@@ -92,7 +92,7 @@ func loadsHeadline(r *report.Report) string {
 	case len(exceptions) > 0, slices.ContainsFunc(r.Summary.Results, isTradeOff):
 	case mean.Verdict == stats.Better:
 		advice = fmt.Sprintf("Use %s instead of %s", phrase.OrBaseline(mean.Name), baseline)
-	case mean.Verdict == stats.Worse, mean.Ratio.Equivalent():
+	case !mean.IsUndecided(r.Run.Experiment.Margin):
 		advice = "Keep " + baseline
 	}
 	text := fmt.Sprintf("%s: on average over %d loads, %s.", advice, len(loads), phrase.Comparison(mean))

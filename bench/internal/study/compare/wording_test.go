@@ -2,6 +2,7 @@ package compare_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,6 +24,7 @@ func builtin(t *testing.T, name string) *results.Run {
 func TestWording(t *testing.T) {
 	twice := runtest.Scaled(2, runtest.Quiet)
 	half := runtest.Scaled(0.5, runtest.Quiet)
+	mayGainALittle := []float64{1070, 990, 1070, 990, 1070, 990}
 	runs := map[string]*results.Run{
 		"use": pair(runtest.Quiet, twice),
 		"use, with a contender and a failure": runtest.FailVariant(runtest.Comparison(runtest.Throughputs{
@@ -31,11 +33,11 @@ func TestWording(t *testing.T) {
 		"inconclusive, with a stall": runtest.EditTrials(runtest.FailVariant(runtest.Comparison(runtest.Throughputs{
 			"a=x": runtest.Quiet[:2], "a=y": runtest.Quiet[:2], "a=z": runtest.Quiet[:2],
 		}), "v03", "message too large"), "v03", func(t *results.Trial) {
-			t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}
+			t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20, AppendSize: 2 << 20}
 		}),
 		"use the only one that works": runtest.FailVariant(pair(runtest.Quiet, runtest.Quiet), "v01", "broken"),
 		"keep":                        pair(runtest.Quiet, half),
-		"keep, without equivalence":   pair(runtest.Quiet, runtest.MayLose),
+		"keep, with equivalence":      pair(mayGainALittle, runtest.Quiet),
 		"keep, because of errors": runtest.EditTrials(pair(runtest.Quiet, twice), "v02", func(t *results.Trial) {
 			t.Errors = t.Operations / 30
 		}),
@@ -45,6 +47,8 @@ func TestWording(t *testing.T) {
 		"single variant":            runtest.Of(runtest.Throughputs{"value-size=1": runtest.Quiet}),
 
 		"inconclusive: wide intervals":             pair(runtest.Quiet, runtest.MayGain),
+		"inconclusive: behind, but undecided":      pair(runtest.Quiet, runtest.MayLose),
+		"inconclusive: ahead, but undecided":       pair(runtest.Quiet, mayGainALittle),
 		"inconclusive: too few repetitions":        pair(runtest.Quiet[:3], twice[:3]),
 		"inconclusive: a variant was not measured": pair(runtest.Quiet, nil),
 		"inconclusive: a lower bound": runtest.TwoBuilds(
@@ -63,6 +67,12 @@ func TestWording(t *testing.T) {
 		"loads: the average must not hide a loss": runtest.SixLoads(runtest.Scaled(0.8, runtest.Quiet)),
 		"loads: slower on average": runtest.EditTrials(runtest.SixLoads(nil), "", func(t *results.Trial) {
 			t.OpsPerS = 1e6 / t.OpsPerS
+		}),
+		"loads: ahead, but undecided": runtest.EditTrials(runtest.SixLoads(nil), "", func(t *results.Trial) {
+			t.OpsPerS = runtest.Quiet[t.Repetition-1]
+			if strings.HasSuffix(t.Variant, "-new") {
+				t.OpsPerS = mayGainALittle[t.Repetition-1]
+			}
 		}),
 		"curve":             runtest.Curve(1, 0.01, map[string]float64{"tick=1ms": 500, "tick=2ms": 1000, "tick=4ms": 700}),
 		"curve: no plateau": runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000}),

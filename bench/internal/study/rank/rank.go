@@ -51,7 +51,7 @@ func rank(a *analysis.Analyzer, r *analysis.Result) {
 	r.Kind = ResultKind
 	r.SortComparisons()
 	hasEffect := func(c analysis.Comparison) bool { return c.Fails() || c.Exceeds(margin) }
-	if !slices.ContainsFunc(r.Comparisons, hasEffect) && r.MayHideGain() {
+	if !slices.ContainsFunc(r.Comparisons, hasEffect) && r.IsUndecided(margin) {
 		r.Kind = analysis.Inconclusive
 	}
 

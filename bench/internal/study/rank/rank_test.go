@@ -69,7 +69,8 @@ func TestInconclusiveRanking(t *testing.T) {
 	half := runtest.Scaled(0.5, quiet)
 	assert.Equal(t, analysis.Inconclusive, firstResult(twoChanges(quiet, runtest.MayGain)).Kind)
 	assert.Equal(t, analysis.Inconclusive, firstResult(twoChanges(quiet, nil)).Kind)
-	assert.Equal(t, rank.ResultKind, firstResult(twoChanges(quiet, runtest.MayLose)).Kind)
+	assert.Equal(t, analysis.Inconclusive, firstResult(twoChanges(quiet, runtest.MayLose)).Kind)
+	assert.Equal(t, rank.ResultKind, firstResult(twoChanges(quiet, quiet)).Kind)
 	assert.Equal(t, rank.ResultKind, firstResult(twoChanges(half, runtest.MayGain)).Kind)
 }
 

@@ -33,7 +33,7 @@ func TestWording(t *testing.T) {
 
 	studytest.CheckWording(t, map[string]*results.Run{
 		"no effect":                  twoChanges(runtest.Quiet, runtest.Scaled(0.99, runtest.Quiet)),
-		"no gain":                    twoChanges(runtest.Quiet, runtest.MayLose),
+		"a setting is undecided":     twoChanges(half, runtest.MayLose),
 		"slowdowns":                  twoChanges(runtest.Scaled(0.7, runtest.Quiet), half),
 		"a gain is not ruled out":    twoChanges(half, runtest.MayGain),
 		"inconclusive":               twoChanges(runtest.Quiet, runtest.MayGain),

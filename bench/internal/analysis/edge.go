@@ -1,0 +1,74 @@
+package analysis
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// Edge says that a recommended value of an ordered setting is the largest or the smallest one that
+// the run tried, so that a better one may lie beyond it.
+type Edge struct {
+	// Setting is the name of the setting, and Value is the recommended value.
+	Setting, Value string
+	// IsLargest tells the largest value from the smallest.
+	IsLargest bool
+}
+
+// edgesOf returns the edges at which a result's advice lies.
+func (a *Analyzer) edgesOf(r *Result) []Edge {
+	recommendsChange := r.Best != r.Baseline && r.Conclusive() && r.Kind != TradeOff
+	if !recommendsChange && r.Kind != KeepBaseline {
+		return nil
+	}
+	best := a.samples[r.Best]
+	var edges []Edge
+	for _, axis := range a.Run.Experiment.Axes {
+		if recommendsChange && !differIn(axis, &best.Variant, &a.samples[r.Baseline].Variant) {
+			continue // the advice does not mention it
+		}
+		if edge := a.edgeOf(r.Metric, best, axis); edge != nil {
+			edges = append(edges, *edge)
+		}
+	}
+	return edges
+}
+
+// edgeOf returns the edge of an axis at which the best variant lies. It returns nil if there is none,
+// or if the metric has leveled off before it.
+func (a *Analyzer) edgeOf(metric string, best *Samples, axis string) *Edge {
+	if !a.isTunable(axis) {
+		return nil
+	}
+	aligned := slices.DeleteFunc(a.Run.MeasuredVariants(), func(v *results.Variant) bool {
+		return !a.differOnlyIn(axis, v, &best.Variant)
+	})
+	points := sortedPoints(axis, aligned)
+	points = slices.CompactFunc(points, func(p, q CurvePoint) bool { return p.X == q.X })
+	if len(points) < 2 || startsWithSpecialZero(points) {
+		return nil
+	}
+
+	edge := &Edge{Setting: axis, Value: settingOf(&best.Variant, axis)}
+	var neighbor CurvePoint
+	switch last := len(points) - 1; edge.Value {
+	case points[0].Value:
+		neighbor = points[1]
+	case points[last].Value:
+		neighbor = points[last-1]
+		edge.IsLargest = true
+	default:
+		return nil
+	}
+	if neighbor.X == 0 { // the run only turned something on
+		return nil
+	}
+	step := a.compareBy(metric, a.Confidence, best, []string{neighbor.Variant})[0]
+	isImproving := step.Verdict == stats.Worse && step.Exceeds(a.Run.Experiment.Margin)
+	mayBeImproving := step.Verdict == stats.Inconclusive && step.Ratio.HasInterval()
+	if !isImproving && !mayBeImproving {
+		return nil
+	}
+	return edge
+}
