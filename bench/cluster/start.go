@@ -158,6 +158,13 @@ func serveFlags(cfg node.Config, includeIdentity bool) []string {
 	for _, s := range setting.List(&defaultConfig) {
 		defaults[s.Name] = s.String()
 	}
+	// Older builds, which server-bin may select, derive the same value but reject the flag.
+	derived := cfg
+	derived.InflightBytes = 0
+	if derived.Effective().InflightBytes == cfg.InflightBytes {
+		cfg = derived
+	}
+
 	var flags []string
 	for _, s := range setting.List(&cfg) {
 		if (includeIdentity || !s.IsIdentity) && s.String() != defaults[s.Name] {

@@ -117,6 +117,9 @@ func (c Config) validateCombination() error {
 	switch {
 	case c.ChunkingStrategy().UsesChunkSize() && c.ChunkSize > c.MaxMessageSize:
 		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size=%s", c.MaxMessageSize)
+	case c.InflightBytes < c.AppendSize:
+		return setting.Errorf("inflight-bytes", c.InflightBytes,
+			"is less than append-size=%s; raise it, or lower append-size", c.AppendSize)
 	case lingers && c.Linger >= c.electionTimeout():
 		return setting.Errorf("linger", c.Linger,
 			"must be less than the election timeout (tick=%s times election-ticks=%d)", c.Tick, c.ElectionTicks)

@@ -89,6 +89,8 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"tick=7ms", "raft", "Tick:7000000"},
 		{"election-ticks=7", "raft", "ElectionTicks:7 "},
 		{"failure-detector=timeout", "transport", "DetectCrashes:false"},
+		{"inflight-bytes=17MiB", "raft", "InflightBytes:17825792 "},
+		{"inflight-bytes=1GiB", "transport", "MaxQueueBytes:2147483648 "},
 		{"inflight-messages=7", "raft", "InflightMsgs:7 "},
 		{"inflight-read-rounds=7", "raft", "InflightReadRounds:7 "},
 		{"peer-transport=unary", "raft", "InflightReadRounds:1 "},

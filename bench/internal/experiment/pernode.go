@@ -18,7 +18,7 @@ import (
 // leaderSettings have an effect on a node only while it leads.
 var leaderSettings = []string{
 	"batching", "linger", "batch-count", "batch-size", "packing", "chunking", "chunk-size", "append-size",
-	"inflight-messages", "inflight-read-rounds", "snapshot-rate",
+	"inflight-messages", "inflight-bytes", "inflight-read-rounds", "snapshot-rate",
 }
 
 const needsLeadership = "an event that changes the leader, because it applies only to followers, which do not use it"

@@ -34,6 +34,9 @@ type Config struct {
 	// InflightMsgs limits the number of unacknowledged appends that are pipelined to one peer
 	// (raft.Config.MaxInflightMsgs). It must be at least 1.
 	InflightMsgs int
+	// InflightBytes limits their total size (raft.Config.MaxInflightBytes), which the last append may
+	// exceed. It must be at least AppendSize, or 0 for no limit.
+	InflightBytes uint64
 	// InflightReadRounds limits the number of ReadIndex rounds that this node has in flight. It must
 	// be at least 1.
 	InflightReadRounds int
@@ -86,14 +89,9 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-const (
-	// maxApplyBytes limits the committed entries that are handed to the store at a time. It is
-	// deliberately independent of AppendSize (pitfall 2).
-	maxApplyBytes = 64 << 20
-	// maxInflightBytes limits the unacknowledged appends to one peer. It is raised if necessary so
-	// that two appends can always be in flight.
-	maxInflightBytes = 64 << 20
-)
+// maxApplyBytes limits the committed entries that are handed to the store at a time. It is
+// deliberately independent of AppendSize (pitfall 2).
+const maxApplyBytes = 64 << 20
 
 // Raft returns the configuration for the raft package, without Storage and Logger. Some of its
 // values are deliberately not configurable (pitfalls 2 and 11).
@@ -106,7 +104,7 @@ func (c *Config) Raft() raft.Config {
 		MaxSizePerMsg:            c.AppendSize,
 		MaxCommittedSizePerReady: maxApplyBytes,
 		MaxInflightMsgs:          c.InflightMsgs,
-		MaxInflightBytes:         max(maxInflightBytes, 2*c.AppendSize),
+		MaxInflightBytes:         c.InflightBytes,
 		// MaxUncommittedEntriesSize is not set; see core.proposeQueued.
 		// StepDownOnRemoval is not set; see core.transferIfRemoved.
 		CheckQuorum:               true,
@@ -128,6 +126,8 @@ func (c *Config) validate() error {
 		return fmt.Errorf("id=%d is reserved", c.ID)
 	case c.InflightMsgs < 1:
 		return fmt.Errorf("inflight-messages=%d must be at least 1", c.InflightMsgs)
+	case c.InflightBytes != 0 && c.InflightBytes < c.AppendSize:
+		return fmt.Errorf("inflight-bytes=%d must be at least append-size=%d", c.InflightBytes, c.AppendSize)
 	case c.InflightReadRounds < 1:
 		return fmt.Errorf("inflight-read-rounds=%d must be at least 1", c.InflightReadRounds)
 	}

@@ -38,6 +38,7 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 		{change: func(c *Config) { c.ID = 0 }, want: "id=0 is reserved"},
 		{change: func(c *Config) { c.ID = raft.LocalAppendThread }, want: "id=18446744073709551615 is reserved"},
 		{change: func(c *Config) { c.ID = raft.LocalApplyThread }, want: "id=18446744073709551614 is reserved"},
+		{change: func(c *Config) { c.InflightBytes = 1 }, want: "inflight-bytes=1 must be at least append-size="},
 		{change: func(c *Config) { c.InflightMsgs = 0 }, want: "inflight-messages=0 must be at least 1"},
 	} {
 		cfg := testConfig(1)
