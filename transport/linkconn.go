@@ -24,6 +24,7 @@ type linkCredentials struct {
 
 	link     *link
 	liveness *dial.Liveness
+	counters *peerCounters
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
@@ -31,7 +32,11 @@ func (c linkCredentials) ClientHandshake(
 	ctx context.Context, authority string, conn net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
 	c.liveness.Watch(conn)
-	return c.TransportCredentials.ClientHandshake(ctx, authority, newLinkConn(conn, c.link))
+	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, newLinkConn(conn, c.link))
+	if err != nil {
+		return nil, nil, err
+	}
+	return newWindowConn(conn, &c.counters.WindowReached), info, nil
 }
 
 // Clone implements credentials.TransportCredentials.

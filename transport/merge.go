@@ -9,22 +9,23 @@ import (
 // dequeueMerged removes the first message and returns it as a batch of one, or nil if the queue is
 // empty. If it is an append, the appends that continue it are merged into it as long as the result
 // fits into a frame of limit bytes. They pass messages of other types, but never another append.
-// The size of the result is what the caller must release for all of them.
+// The size of the result is what the caller must release for all of them. isFull reports whether the
+// limit has kept an append from being merged.
 //
 // Nothing is merged into an append that starts with an entry in sent. A follower ignores the whole
 // of an append that starts below its commit index, so it would lose the new entries too.
-func (q *sendQueue) dequeueMerged(limit int, sent sentRange) []queuedMessage {
+func (q *sendQueue) dequeueMerged(limit int, sent sentRange) (batch []queuedMessage, isFull bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.overflowed = false
 	if len(q.pending) == 0 {
-		return nil
+		return nil, false
 	}
 	first := q.pending[0]
 	q.pending[0] = queuedMessage{}
 	q.pending = q.pending[1:]
 	if m := first.message; m.GetType() != pb.MsgApp || sent.contains(m.GetTerm(), m.GetIndex()+1) {
-		return []queuedMessage{first}
+		return []queuedMessage{first}, false
 	}
 
 	run := []*pb.Message{first.message}
@@ -35,7 +36,11 @@ func (q *sendQueue) dequeueMerged(limit int, sent sentRange) []queuedMessage {
 			continue
 		}
 		frameSize += next.size - appendOverhead
-		if frameSize > limit || !continues(next.message, run[len(run)-1]) {
+		if !continues(next.message, run[len(run)-1]) {
+			break
+		}
+		if frameSize > limit {
+			isFull = hasLogEntries(next.message)
 			break
 		}
 		run = append(run, next.message)
@@ -45,7 +50,7 @@ func (q *sendQueue) dequeueMerged(limit int, sent sentRange) []queuedMessage {
 	passed := slices.DeleteFunc(q.pending[:end], func(m queuedMessage) bool { return m.message.GetType() == pb.MsgApp })
 	q.pending = slices.Delete(q.pending, len(passed), end)
 	first.message = mergeAppends(run)
-	return []queuedMessage{first}
+	return []queuedMessage{first}, isFull
 }
 
 // continues reports whether the append next starts where the append previous ends, in the same term.

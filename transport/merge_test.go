@@ -83,7 +83,8 @@ func TestDequeueMerged(t *testing.T) {
 			}
 			var got []string
 			for len(q.pending) > 0 {
-				next := q.dequeueMerged(1000, test.sent)[0]
+				batch, _ := q.dequeueMerged(1000, test.sent)
+				next := batch[0]
 				q.release(next.size)
 				m := next.message
 				require.NoError(t, validateMessage(m, 2, 1))

@@ -43,6 +43,16 @@ type outgoingChunk struct {
 	isLast bool
 }
 
+// encodedSize returns the length of the result of encode. The generated code omits an offset of zero,
+// and is then a few bytes shorter.
+func (c *outgoingChunk) encodedSize() int {
+	size := snapshotOverhead + fieldSize(len(*c.data))
+	if !c.isLast {
+		size -= protowire.SizeTag(chunkFieldLast) + protowire.SizeVarint(1)
+	}
+	return size
+}
+
 // encode does not copy the data. It may be called only once, because the result owns the data, which
 // gRPC returns to the pool when it has been sent.
 func (c *outgoingChunk) encode() mem.BufferSlice {

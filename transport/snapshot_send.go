@@ -206,9 +206,11 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 	offer := &transportv1.SnapshotFrame{
 		Offer: &transportv1.SnapshotOffer{From: s.selfID, To: s.ID, Epoch: epoch, Message: encoded},
 	}
-	if size := proto.Size(offer); size > limit {
-		return 0, errTooLarge(size, limit, nil)
+	offerSize := proto.Size(offer)
+	if offerSize > limit {
+		return 0, errTooLarge(offerSize, limit, nil)
 	}
+	s.countUncompressed(offerSize)
 
 	transfer := &snapshotTransfer{
 		remoteNode: s.remoteNode,
@@ -216,6 +218,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		stream:     stream,
 		onProgress: func() { watchdog.Reset(timeout) },
 		chunkSize:  min(maxSnapshotChunk(min(s.cfg.ChunkSize, limit)), s.snapshotLimiter.maxChunk),
+		peerLimit:  limit,
 	}
 	err = transfer.run(offer, data)
 	if status.Code(err) == codes.Unavailable {
@@ -236,6 +239,7 @@ type snapshotTransfer struct {
 	stream     transportv1.RaftTransport_SnapshotClient
 	onProgress func() // resets the watchdog
 	chunkSize  int
+	peerLimit  int // the peer's receive limit
 	bytesSent  int64
 
 	resumeOffset uint64  // the number of bytes that the peer already has
@@ -323,7 +327,9 @@ func (t *snapshotTransfer) skip(p []byte) []byte {
 func (t *snapshotTransfer) sendChunk(isLast bool) error {
 	chunk := &outgoingChunk{offset: t.offset, data: t.chunk, isLast: isLast}
 	size := len(*t.chunk)
+	encodedSize := chunk.encodedSize()
 	t.chunk = nil
+	t.countLimits(size)
 	if err := t.snapshotLimiter.WaitN(t.ctx, size); err != nil {
 		return err
 	}
@@ -332,10 +338,24 @@ func (t *snapshotTransfer) sendChunk(isLast bool) error {
 	if err := t.codec.sendChunk(t.send, chunk); err != nil {
 		return err
 	}
+	t.countUncompressed(encodedSize)
 	t.counters.SnapshotBytesSent.Add(uint64(size))
 	t.bytesSent += int64(size)
 	t.offset += uint64(size)
 	return nil
+}
+
+// countLimits counts the limits that a chunk of the given size reaches, before it is sent.
+func (t *snapshotTransfer) countLimits(size int) {
+	if size == maxSnapshotChunk(t.cfg.ChunkSize) {
+		t.counters.SnapshotChunkSizeReached.Add(1)
+	}
+	if size == maxSnapshotChunk(t.peerLimit) {
+		t.counters.MessageSizeReached.Add(1)
+	}
+	if t.cfg.SnapshotRate > 0 && t.snapshotLimiter.Tokens() < float64(size) {
+		t.counters.SnapshotRateReached.Add(1)
+	}
 }
 
 // send sends one frame. It returns io.EOF if the peer has ended the stream, in which case

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"runtime"
 	"slices"
@@ -263,4 +264,43 @@ func TestConcurrentSnapshotsAreReported(t *testing.T) {
 			assert.EqualValues(t, 1, b.commits)
 		})
 	})
+}
+
+func TestSnapshotsAreCounted(t *testing.T) {
+	const size = 200_000
+	type limits struct{ chunkSize, messageSize, rate bool }
+	for name, tt := range map[string]struct {
+		cfg  Config
+		want limits
+	}{
+		"one chunk":     {cfg: Config{}},
+		"generated":     {cfg: Config{Codec: CodecProto}},
+		"compressed":    {cfg: Config{Compression: CompressionZstd}},
+		"both":          {cfg: Config{Codec: CodecProto, Compression: CompressionGzip}},
+		"chunk size":    {cfg: Config{ChunkSize: 16 << 10, SnapshotRate: 1 << 30}, want: limits{chunkSize: true}},
+		"receive limit": {cfg: Config{MaxMessageSize: 16 << 10}, want: limits{messageSize: true}},
+		"rate":          {cfg: Config{SnapshotRate: 100_000}, want: limits{rate: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				tt.cfg.ChunkSize = cmp.Or(tt.cfg.ChunkSize, 1<<20)
+				tt.cfg.MaxMessageSize = cmp.Or(tt.cfg.MaxMessageSize, 4<<20)
+				a, _ := startPairInMemory(t, tt.cfg)
+				a.snapshot = append(randomBytes(size/2, 1), make([]byte, size/2)...)
+				a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+				a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 1 })
+
+				c := a.peerStats().Counters
+				assert.InEpsilon(t, size, c.WireBytesSent.Load()+c.CompressionSavedBytes.Load(), 0.01)
+				if tt.cfg.Compression != "" {
+					assert.InEpsilon(t, size/2, c.WireBytesSent.Load(), 0.05)
+				}
+				assert.Equal(t, tt.want, limits{
+					chunkSize:   c.SnapshotChunkSizeReached.Load() > 0,
+					messageSize: c.MessageSizeReached.Load() > 0,
+					rate:        c.SnapshotRateReached.Load() > 0,
+				})
+			})
+		})
+	}
 }

@@ -61,10 +61,25 @@ type Counters struct {
 	// entry counts as sent once the lane starts to pass its append to gRPC, even if the stream fails
 	// before all of it has crossed the network.
 	EntryBytesResent atomic.Uint64 `counter:"entry_resent_bytes" usage:"bytes of log entries that were sent again in the same term, by Raft or after a rejection"`
-	// WireBytesSent is the size of all frames after compression, including gRPC's message headers.
-	WireBytesSent atomic.Uint64 `counter:"wire_sent_bytes" usage:"bytes of frames sent, after compression and including gRPC's 5-byte message header"`
+	// WireBytesSent is the size of all frames after compression, including those of snapshots and gRPC's
+	// message headers.
+	WireBytesSent atomic.Uint64 `counter:"wire_sent_bytes" usage:"bytes of messages and snapshots sent, after compression and including gRPC's 5-byte message header"`
+	// CompressionSavedBytes is the amount by which compression has shrunk those frames. Frames that it
+	// has enlarged count as zero.
+	CompressionSavedBytes atomic.Uint64 `counter:"compression_saved_bytes" usage:"bytes by which compression shrank the messages and snapshots sent"`
 	// RejectedTooLarge counts the messages that the peer rejected for exceeding its receive limit.
 	RejectedTooLarge atomic.Uint64 `counter:"messages_rejected_too_large" usage:"messages that the peer rejected for exceeding its receive limit"`
+
+	// ChunkSizeReached counts the appends that Config.ChunkSize split or kept from being merged.
+	ChunkSizeReached atomic.Uint64 `counter:"chunk_size_reached" usage:"appends that chunk-size split, or kept from sharing a unary RPC"`
+	// MessageSizeReached counts the appends that the peer's receive limit split, dropped or kept from
+	// being merged, and the snapshot frames that it cut short.
+	MessageSizeReached atomic.Uint64 `counter:"max_message_size_reached" usage:"appends and snapshot chunks that the peer's max-message-size limited"`
+	// MergeSizeReached counts the appends that Config.MaxAppendSize kept from being merged.
+	MergeSizeReached atomic.Uint64 `counter:"merged_append_size_reached" usage:"appends that append-size kept from sharing a unary RPC"`
+	// WindowReached counts the writes that left at most a quarter of the peer's flow-control window,
+	// which is when gRPC may have to wait.
+	WindowReached atomic.Uint64 `counter:"grpc_window_reached" usage:"writes to a connection that left at most a quarter of the peer's flow-control window"`
 
 	// DroppedQueueFull counts the messages dropped because of backpressure.
 	DroppedQueueFull atomic.Uint64 `counter:"messages_dropped_queue_full" usage:"messages dropped because the peer's queue was full"`
@@ -81,6 +96,10 @@ type Counters struct {
 	SnapshotsSent atomic.Uint64 `counter:"snapshots_sent" usage:"snapshot transfers completed"`
 	// SnapshotBytesSent is the snapshot data sent, including that of failed transfers.
 	SnapshotBytesSent atomic.Uint64 `counter:"snapshot_sent_bytes" usage:"bytes of snapshot data sent"`
+	// SnapshotChunkSizeReached counts the snapshot frames that Config.ChunkSize cut short.
+	SnapshotChunkSizeReached atomic.Uint64 `counter:"snapshot_chunk_size_reached" usage:"snapshot chunks that chunk-size limited"`
+	// SnapshotRateReached counts the snapshot frames that had to wait because of Config.SnapshotRate.
+	SnapshotRateReached atomic.Uint64 `counter:"snapshot_rate_reached" usage:"snapshot chunks that snapshot-rate delayed"`
 	// SnapshotsResumed counts the transfers that continued an interrupted one.
 	SnapshotsResumed atomic.Uint64 `counter:"snapshots_resumed" usage:"interrupted snapshot transfers that were resumed"`
 	// SnapshotBytesResumed is the snapshot data that resumed transfers did not have to send again.

@@ -53,6 +53,7 @@ func parseTag(tag reflect.StructTag) Setting {
 		IsIdentity:       tag.Get("kind") == "identity",
 		AffectsGuarantee: tag.Get("guarantee") == "true",
 		AllowsAuto:       tag.Get("auto") != "",
+		Evidence:         splitList(tag.Get("evidence")),
 		defaultTag:       tag.Get("default"),
 		minTag:           tag.Get("min"),
 		maxTag:           tag.Get("max"),

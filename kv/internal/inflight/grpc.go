@@ -295,6 +295,9 @@ func Receive(ctx context.Context, receive func() error) (Reservation, error) {
 	}
 
 	size := int64(prefix.size)
+	if size > cfg.StreamWindow {
+		r.conn.limiter.overWindow.Add(1)
+	}
 	switch {
 	case size > cfg.MaxRequestSize: // grpc-go rejects it without reading it
 		size = 0

@@ -60,7 +60,8 @@ type Limiter struct {
 	waiters    atomic.Int64
 	rejections atomic.Uint64
 	rejecting  metric.Recent
-	watching   atomic.Bool // a timer is set to call closeStalled
+	overWindow atomic.Uint64 // requests that exceeded Config.StreamWindow
+	watching   atomic.Bool   // a timer is set to call closeStalled
 	overdrafts [directions]overdraftWatch
 
 	mu           sync.Mutex
@@ -98,6 +99,8 @@ type Stats struct {
 	Rejections uint64 `counter:"client_rejections" usage:"number of calls rejected because requests and responses in flight had reached their limit"`
 	// Rejecting is set for a few seconds after each rejection.
 	Rejecting bool `gauge:"client_rejecting" usage:"whether client_rejections has increased in the last 3 seconds"`
+	// WindowReached is the number of requests that were larger than [Config.StreamWindow].
+	WindowReached uint64 `counter:"client_window_reached" usage:"number of client requests that were larger than the flow-control window of their stream"`
 }
 
 // Stats returns the current metrics.
@@ -107,6 +110,8 @@ func (l *Limiter) Stats() Stats {
 		Waiting:    uint64(l.waiters.Load()),
 		Rejections: l.rejections.Load(),
 		Rejecting:  l.rejecting.Occurred(),
+
+		WindowReached: l.overWindow.Load(),
 	}
 }
 

@@ -58,6 +58,9 @@ func (c *core) maybeCompact() {
 		return
 	}
 	_ = c.log.Compact(compactIndex) // cannot fail for an index within the log
+	if tooLarge {
+		c.counters.LogRetentionReached++
+	}
 }
 
 // maxCompactIndex returns the highest index up to which the log can be compacted without

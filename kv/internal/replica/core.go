@@ -40,6 +40,7 @@ type core struct {
 	sent          sentWatermark
 	appendMonitor appendMonitor
 	ackMonitor    ackMonitor
+	flow          flowMonitor
 	acked         ackedIndexes
 	handover      handover
 	tickCommits   [2]uint64 // the commit index as of the last two ticks, newest first
@@ -173,6 +174,7 @@ func (c *core) Step(m *raftpb.Message) {
 	c.recordHandover(m)
 	if m.GetType() == raftpb.MsgAppResp && m.GetTerm() == c.term {
 		c.ackMonitor.recordResponse(m)
+		c.flow.recordResponse(m)
 		c.recordDiskWait(m)
 	}
 	if isVoteResponse(m) && m.GetCommit() > c.committed {

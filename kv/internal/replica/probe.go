@@ -28,6 +28,7 @@ func (c *core) truncateProbe(m *raftpb.Message) {
 	})
 	if fitting >= 0 && c.isProbing(m.GetTo()) {
 		m.Entries = slices.Clip(m.Entries[:max(1, fitting)])
+		c.counters.ProbesTruncated++
 	}
 }
 

@@ -116,11 +116,13 @@ func (c *core) proposeBatches() {
 	for proposed < len(c.queue) {
 		rest := c.queue[proposed:]
 		age := c.now.Sub(c.startTime) - rest[0].arrivedAt
-		n, wait := c.cfg.Batching.next(rest, c.queueBytes, age)
+		bytes := c.queueBytes
+		n, wait := c.cfg.Batching.next(rest, bytes, age)
 		c.proposeAfter(wait)
 		if n == 0 || !c.propose(rest[:n]) {
 			break
 		}
+		c.countBatch(rest, bytes, n, age)
 		proposed += n
 	}
 	c.queue = slices.Delete(c.queue, 0, proposed)
@@ -220,9 +222,12 @@ func (c *core) stepProposal(entries []*raftpb.Entry) bool {
 	return true
 }
 
-// recordProposed adds the writes of a proposed entry to the histograms.
+// recordProposed adds the writes of a proposed entry to the metrics.
 func (c *core) recordProposed(p *pendingEntry) {
 	c.histograms.CommandsPerEntry.Record(int64(len(p.refs)))
+	if len(p.refs) > 1 {
+		c.counters.PackedEntries++
+	}
 	for _, a := range p.arrivals {
 		c.histograms.Queue.RecordN(int64(p.proposedAt-a.at), a.writes)
 	}

@@ -42,6 +42,8 @@ type readIndexQueue struct {
 	rounds    []readRound   // in flight, oldest first; all of one term
 	roundTrip time.Duration // duration of the last confirmed round
 	wakeAt    time.Time     // when the next round is due, if only its start time holds it back
+	lastStart time.Time     // of the last round
+	isHeld    bool          // the next round has had to wait for those in flight
 
 	confirmedBatches []confirmedBatch // sorted by index
 	ticks            int
@@ -136,6 +138,7 @@ func (q *readIndexQueue) maybeStartRound(c *core) {
 		q.retry()
 	}
 	if len(q.rounds) >= q.maxRounds || c.leader == raft.None {
+		q.isHeld = len(q.waiting) > 0 && c.leader != raft.None
 		return
 	}
 	if len(q.waiting) == 0 && !c.shouldRenewLease() {
@@ -148,9 +151,16 @@ func (q *readIndexQueue) maybeStartRound(c *core) {
 		interval := max(minRoundInterval, q.roundTrip/time.Duration(q.maxRounds))
 		if due := q.rounds[n-1].start.Add(interval); c.now.Before(due) {
 			q.wakeAt = due
+			q.isHeld = interval > minRoundInterval
 			return
 		}
 	}
+	// No limit would have let the round start within minRoundInterval.
+	if q.isHeld && c.now.Sub(q.lastStart) > minRoundInterval {
+		c.counters.InflightReadRoundsReached++
+	}
+	q.isHeld = false
+	q.lastStart = c.now
 
 	q.sequence++
 	q.rounds = append(q.rounds, readRound{

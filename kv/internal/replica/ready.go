@@ -16,6 +16,7 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 	}
 	if c.term != prevTerm {
 		c.ackMonitor = ackMonitor{}
+		c.flow = flowMonitor{}
 		c.acked = ackedIndexes{}
 	}
 	for _, rs := range rd.ReadStates {
@@ -47,6 +48,9 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 
 	if rd.SoftState != nil {
 		c.handleSoftState(*rd.SoftState, prevTerm, eff)
+	}
+	if c.role == raft.StateLeader {
+		c.countFlowLimits(eff)
 	}
 }
 

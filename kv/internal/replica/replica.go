@@ -56,6 +56,7 @@ type Replica struct {
 	admittedOps       atomic.Int64  // operations that were admitted and have not completed
 	admittedBytes     atomic.Int64  // size of their commands
 	overloaded        metric.Recent // admit has failed
+	bytesRejections   atomic.Uint64 // admit has failed because of Config.AdmissionBytes
 	uncontendedStreak atomic.Int64  // consecutive requests admitted while no other was in flight
 
 	wg       sync.WaitGroup
@@ -241,6 +242,9 @@ func (r *Replica) admit(ops, bytes int64) error {
 	if tooManyOps || tooManyBytes {
 		r.release(ops, bytes)
 		r.overloaded.Record()
+		if tooManyBytes {
+			r.bytesRejections.Add(1)
+		}
 		return fmt.Errorf("%w: %d operations (%d bytes) are in flight; the limits are %d operations and admission-bytes=%d",
 			ErrOverloaded, totalOps-ops, totalBytes-bytes, r.cfg.AdmissionOps, r.cfg.AdmissionBytes)
 	}
@@ -400,6 +404,7 @@ func (r *Replica) Status(ctx context.Context) (Status, error) {
 	s, err := callCore(ctx, r, func(c *core, reply func(Status, error)) { reply(c.Status(), nil) }, nil)
 	s.AdmittedOps = uint64(max(0, r.admittedOps.Load()))
 	s.AdmittedBytes = uint64(max(0, r.admittedBytes.Load()))
+	s.Counters.AdmissionBytesReached = r.bytesRejections.Load()
 	s.Overloaded = r.overloaded.Occurred()
 	s.Counters.LeaseReads += r.leaseReads.Load()
 	s.Counters.SnapshotsSaved = r.saved.count.Load()

@@ -84,6 +84,20 @@ type Counters struct {
 	SnapshotsTaken     uint64 `counter:"snapshots_taken" usage:"snapshots of the store taken to be sent to followers"`
 	SnapshotsInstalled uint64 `counter:"snapshots_installed" usage:"snapshots received from a leader and installed"`
 	SnapshotsSaved     uint64 `counter:"snapshots_saved" usage:"snapshots saved to disk, each of which allows the WAL to be truncated"`
+
+	BatchedProposals uint64 `counter:"proposals_batched" usage:"proposals with more than one command"`
+	PackedEntries    uint64 `counter:"entries_packed" usage:"log entries proposed that hold more than one command"`
+	ProbesTruncated  uint64 `counter:"probes_truncated" usage:"appends that probed a follower's log, and were shortened because the transport would have split them"`
+
+	BatchCountReached         uint64 `counter:"batch_count_reached" usage:"proposals that batch-count cut short"`
+	BatchSizeReached          uint64 `counter:"batch_size_reached" usage:"proposals that batch-size cut short"`
+	LingerReached             uint64 `counter:"linger_reached" usage:"proposals that waited for the whole linger time without filling up"`
+	AppendSizeReached         uint64 `counter:"append_size_reached" usage:"appends that left entries behind because of append-size"`
+	InflightMessagesReached   uint64 `counter:"inflight_messages_reached" usage:"times inflight-messages held entries back from a quorum, or from a follower that was more than one append behind"`
+	InflightBytesReached      uint64 `counter:"inflight_size_reached" usage:"times inflight-bytes held entries back from a quorum, or from a follower that was more than one append behind"`
+	InflightReadRoundsReached uint64 `counter:"inflight_read_rounds_reached" usage:"ReadIndex rounds that inflight-read-rounds delayed"`
+	LogRetentionReached       uint64 `counter:"log_retention_reached" usage:"compactions of a log that exceeded log-retention"`
+	AdmissionBytesReached     uint64 `counter:"admission_size_reached" usage:"requests rejected because of admission-bytes"`
 }
 
 // visitProgress calls f with the progress of each node. It does nothing unless this node is the

@@ -1,0 +1,159 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// This file counts when a limit binds: when something has to wait or to be split because of it.
+
+// countBatch counts the limit, if any, that made the first n writes of the queue a batch. bytes is the
+// size of the queue, and age that of its oldest write.
+func (c *core) countBatch(queue []Write, bytes, n int, age time.Duration) {
+	b := &c.cfg.Batching
+	uses := LookupBatching(b.Strategy).Uses
+	lingers := slices.Contains(uses, "linger")
+	isCutShort := n < len(queue) || lingers && age < b.Linger
+	switch {
+	case !slices.Contains(uses, "batch-count"):
+	case isCutShort && n == b.MaxCount:
+		c.counters.BatchCountReached++
+	case isCutShort:
+		c.counters.BatchSizeReached++
+	case lingers && b.hasRoom(queue, bytes):
+		c.counters.LingerReached++
+	}
+	if n > 1 {
+		c.counters.BatchedProposals++
+	}
+}
+
+// flowMonitor follows the leader's appends to find out when Raft's flow control holds entries back,
+// which Raft does not report. The zero value is ready for use, and is valid for one term.
+type flowMonitor struct {
+	followers map[uint64]*followerFlow
+	lastIndex uint64 // of the leader's log, as of the last Ready
+}
+
+// followerFlow mirrors Raft's tracker.Inflights of one follower.
+type followerFlow struct {
+	inFlight []sentAppend // oldest first
+	bytes    uint64       // of the appends in inFlight
+	last     sentAppend   // the latest append, even if it has been acknowledged
+
+	// These fields describe the moment after the latest append.
+	hadBacklog bool      // the log had further entries
+	wasFull    fullLimit // what kept them from being sent
+}
+
+// sentAppend is a MsgApp with entries.
+type sentAppend struct {
+	lastIndex uint64
+	bytes     uint64 // the data of the entries, which counts against Config.InflightBytes
+	maxSize   uint64 // an upper bound on their encoded size, which counts against Config.AppendSize
+}
+
+// fullLimit says which limits on the appends in flight a follower has reached.
+type fullLimit struct{ messages, bytes bool }
+
+func (f *followerFlow) full(cfg *Config) fullLimit {
+	return fullLimit{
+		messages: len(f.inFlight) >= cfg.InflightMsgs,
+		bytes:    cfg.InflightBytes > 0 && f.bytes >= cfg.InflightBytes,
+	}
+}
+
+// recordResponse frees the appends that a MsgAppResp of the current term acknowledges.
+func (fm *flowMonitor) recordResponse(m *raftpb.Message) {
+	f := fm.followers[m.GetFrom()]
+	if f == nil || m.GetReject() {
+		return
+	}
+	n := 0
+	for ; n < len(f.inFlight) && f.inFlight[n].lastIndex <= m.GetIndex(); n++ {
+		f.bytes -= f.inFlight[n].bytes
+	}
+	f.inFlight = slices.Delete(f.inFlight, 0, n)
+}
+
+// countFlowLimits counts the limits that have held entries back in a Ready of the leader.
+func (c *core) countFlowLimits(eff *effects) {
+	appended := eff.storageAppend.GetEntries()
+	if n := len(appended); n > 0 {
+		c.flow.lastIndex = appended[n-1].GetIndex()
+	}
+	for _, m := range eff.messages {
+		if m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 {
+			c.countAppend(m)
+		}
+	}
+	if len(appended) > 0 {
+		c.countDelayedCommit()
+	}
+}
+
+// countAppend records an append. If the previous append had no room for its first entry, the follower
+// is more than one append behind, and the limits determine how fast it catches up.
+func (c *core) countAppend(m *raftpb.Message) {
+	f := c.flow.followers[m.GetTo()]
+	if f == nil {
+		if c.flow.followers == nil {
+			c.flow.followers = make(map[uint64]*followerFlow)
+		}
+		f = &followerFlow{}
+		c.flow.followers[m.GetTo()] = f
+	}
+
+	firstSize := uint64(len(m.Entries[0].GetData())) + maxEntryOverhead
+	switch {
+	case m.GetIndex() != f.last.lastIndex: // Raft has started over, with nothing in flight
+		f.inFlight = f.inFlight[:0]
+		f.bytes = 0
+	case f.hadBacklog && f.last.maxSize+firstSize > c.cfg.AppendSize:
+		c.counters.AppendSizeReached++
+		c.countFull(f.wasFull)
+	}
+
+	count := uint64(len(m.Entries))
+	f.last = sentAppend{lastIndex: m.GetIndex() + count}
+	for _, e := range m.Entries {
+		f.last.bytes += uint64(len(e.GetData()))
+	}
+	f.last.maxSize = f.last.bytes + count*maxEntryOverhead
+	f.inFlight = append(f.inFlight, f.last)
+	f.bytes += f.last.bytes
+	f.hadBacklog = f.last.lastIndex < c.flow.lastIndex
+	f.wasFull = f.full(&c.cfg)
+}
+
+// countDelayedCommit counts the limits that keep the newest entry from being sent to a quorum. The
+// slowest follower alone reaches a low limit now and then with any load, and no write waits for it.
+func (c *core) countDelayedCommit() {
+	voters := c.membership.GetVoters()
+	var reached fullLimit
+	lacking := 0
+	for _, id := range voters {
+		f := c.flow.followers[id]
+		if f == nil || f.last.lastIndex >= c.flow.lastIndex {
+			continue
+		}
+		lacking++
+		full := f.full(&c.cfg)
+		reached.messages = reached.messages || full.messages
+		reached.bytes = reached.bytes || full.bytes
+	}
+	if 2*lacking >= len(voters) {
+		c.countFull(reached)
+	}
+}
+
+func (c *core) countFull(reached fullLimit) {
+	if reached.messages {
+		c.counters.InflightMessagesReached++
+	}
+	if reached.bytes {
+		c.counters.InflightBytesReached++
+	}
+}
