@@ -33,9 +33,9 @@ const maxBasePort = 64_500
 // Config describes a cluster. The zero value describes three nodes in this process.
 type Config struct {
 	// Topology determines where the nodes run. The default is [InProcess].
-	Topology string `setting:"topology" values:"in-process,processes,kubernetes,external" usage:"where the nodes run. in-process: in the process of the load generator; processes: in child processes; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
+	Topology string `setting:"topology" values:"in-process,processes,kubernetes,external" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; processes: in child processes; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
 	// Nodes is the number of nodes. The default is 3.
-	Nodes int `setting:"nodes" min:"1" max:"9" usage:"number of nodes in the cluster"`
+	Nodes int `setting:"nodes" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
 	// Node has the settings that all nodes share. Unset fields take the defaults of raftkv serve.
 	// [Start] assigns the IDs, addresses, data directories and certificates.
 	Node node.Config
@@ -49,7 +49,7 @@ type Config struct {
 	PerNode map[string]string
 	// ServerBin is the raftkv executable for the [Processes] topology. If it is empty, [FindServer]
 	// searches for one.
-	ServerBin string `setting:"server-bin" usage:"path to the raftkv executable for topology=processes (default: the raftkv next to raftbench, or else the one on PATH)"`
+	ServerBin string `setting:"server-bin" evidence:"always" usage:"path to the raftkv executable for topology=processes (default: the raftkv next to raftbench, or else the one on PATH)"`
 	// ServerArgs are further arguments for raftkv serve in the [Processes] topology, such as
 	// --log-level=debug.
 	ServerArgs []string
@@ -61,7 +61,7 @@ type Config struct {
 	// peer port is 1000 higher. By default, the nodes use any free ports.
 	BasePort int
 	// TLS is [TLSOff] by default. With [TLSOn], [Start] creates a CA and certificates for the cluster.
-	TLS string `setting:"tls" guarantee:"true" values:"off,on" usage:"whether all ports of the nodes use mutual TLS"`
+	TLS string `setting:"tls" guarantee:"true" values:"off,on" evidence:"always" usage:"whether all ports of the nodes use mutual TLS"`
 	// DataRoot is the directory under which the certificates and the nodes' data are stored until
 	// [Cluster.Close]. The default is [os.TempDir].
 	DataRoot string

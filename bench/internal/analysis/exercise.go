@@ -1,16 +1,18 @@
 package analysis
 
 import (
+	"maps"
 	"slices"
 
-	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
 )
 
 // Two values of a setting measure alike if the load gives the setting nothing to do, and that is no
-// reason to recommend either. This file tells such comparisons from the counters of their trials.
-// Package experiment rejects the settings whose lack of effect is certain before a run.
+// reason to recommend either. This file tells such comparisons from the counters that each setting
+// declares as its evidence. Package experiment rejects the settings whose lack of effect is certain
+// before a run.
 
 // Unexercised describes variants that the load cannot tell apart from another one.
 type Unexercised struct {
@@ -18,163 +20,81 @@ type Unexercised struct {
 	Variants []string `json:"variants"`
 	// Setting is the name of the setting in which they differ.
 	Setting string `json:"setting"`
-	// Lacks is what the load would have to cause.
-	Lacks Activity `json:"lacks"`
-	// ValueSize is the size in bytes of values that would reach all limits, if the load lacks large
-	// appends or large batches.
+	// Lacks is the counter that the load would have to raise; see [results.EvidenceOf].
+	Lacks string `json:"lacks"`
+	// ValueSize is the size in bytes of values that would reach all limits, if Lacks is about a size.
 	ValueSize int64 `json:"value_size,omitempty"`
+	// Smaller is set for a curve whose smaller values did have an effect. It compares them with the
+	// first of Variants, which is the smallest value that is large enough.
+	Smaller []Comparison `json:"smaller,omitempty"`
 }
 
-// Activity is something that has to happen in a cluster for a setting to matter.
-type Activity string
-
-// The activities that settings depend on.
-const (
-	Writes         Activity = "writes"
-	LargeAppends   Activity = "large-appends" // above a limit on their size
-	LargeBatches   Activity = "large-batches" // likewise
-	Batches        Activity = "batches"       // of more than one write
-	LongBatches    Activity = "long-batches"  // above a limit on the number of their writes
-	Reads          Activity = "reads"
-	ReadRounds     Activity = "read-rounds"
-	SentSnapshots  Activity = "sent-snapshots"
-	SavedSnapshots Activity = "saved-snapshots"
-	Elections      Activity = "elections"
-)
-
-// prerequisites lists the activities that each setting of raftkv needs. Any load exercises the others.
-var prerequisites = map[string][]Activity{
-	"chunking":                {Writes, LargeAppends},
-	"chunk-size":              {Writes, LargeAppends},
-	"max-message-size":        {Writes, LargeAppends},
-	"append-size":             {Writes, LargeAppends},
-	"batching":                {Writes, Batches},
-	"packing":                 {Writes, Batches},
-	"batch-count":             {Writes, LongBatches},
-	"batch-size":              {Writes, LargeBatches},
-	"linger":                  {Writes},
-	"inflight-messages":       {Writes},
-	"codec":                   {Writes},
-	"compression":             {Writes},
-	"lanes":                   {Writes},
-	"storage":                 {Writes},
-	"sync":                    {Writes},
-	"log-retention":           {Writes},
-	"snapshot-threshold-size": {Writes, SavedSnapshots},
-	"snapshot-rate":           {SentSnapshots},
-	"read":                    {Reads},
-	"inflight-read-rounds":    {ReadRounds},
-	"election-ticks":          {Elections},
-	"failure-detector":        {Elections},
-}
-
-// The means above which splitting and batching are more than an exception.
-const (
-	minChunksPerAppend = 1.1
-	minWritesPerBatch  = 1.1
-)
-
-// shows reports whether a trial of the variant v had the activity. limit is the size or count that
-// the activity has to exceed, if it has one.
-func (activity Activity) shows(v *results.Variant, t *results.Trial, limit float64) bool {
-	count := func(name string) float64 { return float64(t.Counters[name]) }
-	appends := count(results.CounterAppends)
-	writesPerBatch := count(results.CounterCommands) / max(1, count(results.CounterProposals))
-
-	switch activity {
-	case Writes:
-		return writesPerBatch > 0 || appends > 0 || SentSnapshots.shows(v, t, 0)
-	case LargeAppends:
-		// A strategy may cut the data before it becomes an append, so the batches count too. Snapshots
-		// are sent in chunks of the same size.
-		isSplit := count(results.CounterAppendChunks) > minChunksPerAppend*appends
-		isLarge := appends > 0 && count(results.CounterWireBytes)/appends > limit
-		return isSplit || isLarge || LargeBatches.shows(v, t, limit) || SentSnapshots.shows(v, t, 0)
-	case LargeBatches:
-		writeSize := LoadValue(v.Config["key-size"]) + LoadValue(v.Config["value-size"])
-		return max(writesPerBatch*writeSize, float64(largestValue(v))) >= limit
-	case Batches:
-		return writesPerBatch > minWritesPerBatch
-	case LongBatches:
-		return writesPerBatch > limit
-	case Reads:
-		return count(results.CounterReads)+count(results.CounterLeaseReads) > 0
-	case ReadRounds:
-		return count(results.CounterReads) > 0
-	case SentSnapshots:
-		return count(results.CounterSnapshotsTaken) > 0
-	case SavedSnapshots:
-		return count(results.CounterSnapshotsSaved) > 0
-	default: // Elections
-		return count(results.CounterElections) > 0
+// isRuledOut reports whether a trial has a counter, and the counter shows no effect. A node of an older
+// build lacks some counters, and a trial in which a node has exited lacks all.
+func isRuledOut(t *results.Trial, counter string) bool {
+	n, isCounted := t.Counters[counter]
+	if counter == results.CounterCompressionSaved {
+		// Keys and headers shrink even if the values are random. A saving that is too small to be a
+		// relevant gain on a saturated link says nothing about values that do compress.
+		return isCounted && float64(n) <= stats.EquivalenceMargin*float64(t.Counters[results.CounterWireBytes])
 	}
+	return isCounted && n == 0
 }
 
-// largestValue returns the size of the largest values of a variant's load. They may be too rare to
-// show in a mean, and still determine the tail latency.
-func largestValue(v *results.Variant) setting.Size {
-	var sizes load.SizeMix
-	if sizes.UnmarshalText([]byte(v.Config["value-size"])) != nil {
-		return 0
+// mayHaveCounted reports whether any of the counters shows an effect in a trial of any of the variants,
+// or is unknown.
+func (a *Analyzer) mayHaveCounted(counters []string, variants ...*results.Variant) bool {
+	for _, v := range variants {
+		for _, t := range a.Run.TrialsOf(v.ID, results.TrialMeasured) {
+			if slices.ContainsFunc(counters, func(counter string) bool { return !isRuledOut(t, counter) }) {
+				return true
+			}
+		}
 	}
-	if v.Config["large-value-ratio"] == "0" {
-		return sizes.Max()
-	}
-	return max(sizes.Max(), setting.Size(LoadValue(v.Config["large-value-size"])))
+	return false
 }
 
-// mayHave reports whether any trial of a variant had an activity, or lacks the counters to tell.
-func (a *Analyzer) mayHave(v *results.Variant, activity Activity, limit float64) bool {
-	return slices.ContainsFunc(a.Run.TrialsOf(v.ID, results.TrialMeasured), func(t *results.Trial) bool {
-		_, isCounted := t.Counters[results.CounterCommands]
-		return !isCounted || activity.shows(v, t, limit)
-	})
-}
-
-// minOverrulingFactor is the effect that a confidence interval must exceed to overrule the counters. On a
-// busy machine, two clusters that do the same work can differ significantly by 10%.
-const minOverrulingFactor = 1.25
-
-// unexercised returns what the load lacks for a comparison, or nil if it exercises one of the
-// settings that differ. The counters give only means, so a large effect overrules them.
+// unexercised returns what the load lacks for a comparison, or nil if any of the settings that differ
+// may have had an effect.
 func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
 	v := &a.samples[c.Variant].Variant
 	baseline := &a.samples[c.Baseline].Variant
-	isClear := func(c Comparison) bool {
-		return c.Ratio.Significant() && max(c.Ratio.Lo, 1/c.Ratio.Hi) > minOverrulingFactor
-	}
-	hasEffect := c.Problem != nil || isClear(*c) || slices.ContainsFunc(c.ByOperation, isClear)
-	if hasEffect || !v.Target().IsRaftkv() {
+	if c.Problem != nil || !v.Target().IsRaftkv() {
 		return nil
 	}
 
+	evidence := a.Run.Experiment.Evidence
 	var found *Unexercised
 	for _, axis := range a.Run.Experiment.Axes {
 		if !differIn(axis, v, baseline) {
 			continue
 		}
-		name := setting.NameOf(axis)
-		limits := []float64{limitOf(v, axis), limitOf(baseline, axis)}
-		i := slices.IndexFunc(prerequisites[name], func(activity Activity) bool {
-			return !a.mayHave(v, activity, slices.Min(limits)) && !a.mayHave(baseline, activity, slices.Min(limits))
-		})
-		if i < 0 {
+		counters := evidence[setting.NameOf(axis)]
+		if len(counters) == 0 || a.mayHaveCounted(counters, v, baseline) {
 			return nil
 		}
-		found = &Unexercised{Variants: []string{v.ID}, Setting: axis, Lacks: prerequisites[name][i]}
-		if found.Lacks == LargeAppends || found.Lacks == LargeBatches {
-			found.ValueSize = int64(slices.Max(limits))
+		found = &Unexercised{Variants: []string{v.ID}, Setting: axis, Lacks: counters[0]}
+	}
+	// An axis also acts through the defaults that are derived from it, as max-message-size does through
+	// chunk-size.
+	hasEffect := func(name string) bool {
+		return v.Config[name] != baseline.Config[name] && a.mayHaveCounted(evidence[name], v, baseline)
+	}
+	if found == nil || slices.ContainsFunc(slices.Collect(maps.Keys(evidence)), hasEffect) {
+		return nil
+	}
+
+	switch lacking := results.EvidenceOf(found.Lacks); {
+	case lacking.NeedsWrites && !a.mayHaveCounted([]string{results.CounterCommands}, v, baseline):
+		found.Lacks = results.CounterCommands
+	case lacking.SizeSetting != "":
+		key := lacking.SizeSetting
+		if setting.NameOf(found.Setting) == key {
+			key = found.Setting
 		}
+		found.ValueSize = int64(max(LoadValue(v.Setting(key)), LoadValue(baseline.Setting(key))))
 	}
 	return found
-}
-
-// limitOf returns the size or count above which an axis matters to a variant, if it has one.
-func limitOf(v *results.Variant, axis string) float64 {
-	if setting.NameOf(axis) == "chunking" {
-		return LoadValue(v.LeaderSetting("chunk-size"))
-	}
-	return LoadValue(v.Setting(axis))
 }
 
 // IfExercised returns a judge for [Analyzer.Results] that gives no advice on settings that the load
@@ -198,31 +118,38 @@ func (a *Analyzer) IfExercised(judge func(*Result)) func(*Result) {
 	}
 }
 
-// findUnexercised withdraws the plateau of a curve if it includes values that the load cannot tell
-// from the highest one. They are the same measurement, so they would always form a plateau.
+// findUnexercised withdraws the plateau of a curve if it includes the highest values, and the load cannot
+// tell those apart. They are the same measurement, so they would always form a plateau.
 func (a *Analyzer) findUnexercised(c *Curve, metric string) {
-	highest := a.samples[c.Points[len(c.Points)-1].Variant]
+	ids := c.variantIDs()
+	highest := a.samples[ids[len(ids)-1]]
 	if !highest.Worked() {
 		return
 	}
 	var found *Unexercised
-	var ids []string
-	for _, comparison := range a.Compare(metric, highest, c.variantIDs()...) {
-		if u := a.unexercised(&comparison); u != nil {
-			found = u
-			ids = append(ids, comparison.Variant)
+	first := len(ids) - 1 // of the values that the load cannot tell apart
+	for _, comparison := range slices.Backward(a.Compare(metric, highest, ids...)) {
+		u := a.unexercised(&comparison)
+		if u == nil {
+			break
 		}
+		found = u
+		first = slices.Index(ids, comparison.Variant)
 	}
-	if found == nil {
-		return
-	}
-	ids = append(ids, highest.Variant.ID)
+	alike := ids[first:]
 	isOnPlateau := func(id string) bool { return slices.Contains(c.Plateau.Values, c.Point(id).Value) }
-	if c.Plateau != nil && !slices.ContainsFunc(ids, isOnPlateau) {
+	if found == nil || c.Plateau != nil && !slices.ContainsFunc(alike, isOnPlateau) {
 		return
 	}
-	found.Variants = ids
+
+	found.Variants = alike
+	found.Smaller = a.Compare(metric, a.samples[alike[0]], ids[:first]...)
 	c.Unexercised = found
 	c.Plateau = nil
-	c.Slopes = slices.DeleteFunc(c.Slopes, func(s Slope) bool { return slices.Contains(ids, s.Comparison.Variant) })
+	if slices.Contains(alike, c.Best) && c.Point(alike[0]).MaxLoss != nil {
+		c.Best = alike[0] // only noise ranks them
+		c.Slopes = nil
+		a.findSlopes(c, metric)
+	}
+	c.Slopes = slices.DeleteFunc(c.Slopes, func(s Slope) bool { return slices.Contains(alike, s.Comparison.Variant) })
 }

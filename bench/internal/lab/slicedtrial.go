@@ -236,7 +236,7 @@ func (t *slicedTrial) attributeUsage(r *results.Trial, rec *load.Recording) {
 		r.Processes[name] = p
 	}
 	for name, n := range r.Counters {
-		r.Counters[name] = scale(n)
+		r.Counters[name] = max(scale(n), min(n, 1)) // zero would say that it never happened
 	}
 	if r.Relay != nil {
 		r.Relay.Bytes = scale(r.Relay.Bytes)

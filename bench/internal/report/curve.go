@@ -53,7 +53,8 @@ func concludePlateau(c *analysis.Curve) string {
 	name := phrase.Setting(c.Setting, best.Value)
 	switch {
 	case c.Unexercised != nil:
-		return phrase.Capitalize(concludeUnexercisedCurve(c))
+		brief, details := concludeUnexercisedCurve(c)
+		return phrase.Join(" ", phrase.Capitalize(brief), details)
 	case c.Plateau == nil:
 		return fmt.Sprintf("Inconclusive: %s measured best (%s), but could be up to %s worse than another value.",
 			name, value, formatBound(*best.MaxLoss))
@@ -200,7 +201,8 @@ func concludePlateauBriefly(r *Report, c *analysis.Curve) string {
 
 	switch {
 	case c.Unexercised != nil:
-		return concludeUnexercisedCurve(c)
+		brief, _ := concludeUnexercisedCurve(c)
+		return brief
 	case c.Plateau == nil && len(slower) > 0:
 		return fmt.Sprintf("avoid %s; the other sizes are inconclusive.", formatCurveValues(c, slower))
 	case best.MaxLoss == nil:

@@ -8,45 +8,39 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
+	"raftlab/transport"
 )
-
-// missingActivities says what was observed instead of each activity, and which load would cause it.
-// That load is empty if it is a matter of Unexercised.ValueSize.
-var missingActivities = map[analysis.Activity]struct{ observed, load string }{
-	analysis.Writes:         {observed: "nothing was written", load: "op=put"},
-	analysis.LargeAppends:   {observed: "few or no messages were large enough to be split"},
-	analysis.LargeBatches:   {observed: "the average batch was below the limit"},
-	analysis.Batches:        {observed: "writes were proposed one at a time", load: "more clients"},
-	analysis.LongBatches:    {observed: "the average batch was below the limit", load: "more clients"},
-	analysis.Reads:          {observed: "nothing was read", load: "op=get"},
-	analysis.ReadRounds:     {observed: "no read needed a ReadIndex round", load: "op=get with read=linearizable"},
-	analysis.SentSnapshots:  {observed: "no snapshot was sent", load: "the snapshot experiment"},
-	analysis.SavedSnapshots: {observed: "no snapshot was saved", load: "larger values or a longer --duration"},
-	analysis.Elections:      {observed: "there was no election", load: "the failover experiment"},
-}
 
 // maxSuggestedValueSize keeps a suggested value well below the default of max-request-size.
 const maxSuggestedValueSize = 32 << 20
 
-// noAdvice says why there is no advice on a subject, and which load would exercise it.
-func noAdvice(subject string, lacks analysis.Activity, valueSize int64) string {
-	words := missingActivities[lacks]
-	if words.load == "" {
-		words.load = phrase.Setting("value-size", setting.Size(min(valueSize, maxSuggestedValueSize)).String())
+// suggestLoad names a load that would raise a counter.
+func suggestLoad(counter string, valueSize int64) string {
+	evidence := results.EvidenceOf(counter)
+	if evidence.SizeSetting == "" {
+		return evidence.Load
 	}
-	return fmt.Sprintf("no advice on %s: %s. Try %s.", subject, words.observed, words.load)
+	size := setting.Size(min(valueSize, maxSuggestedValueSize))
+	return phrase.Join(" with ", phrase.Setting("value-size", size.String()), evidence.Load)
 }
 
-// ExplainUnexercised has a sentence for each activity that the load of a result lacks. It returns ""
-// if the load exercised all settings.
+// noAdvice says why there is no advice on a subject, and which load would exercise it.
+func noAdvice(subject, lacks string, valueSize int64) string {
+	return fmt.Sprintf("no advice on %s: %s. Try %s.",
+		subject, results.EvidenceOf(lacks).Observed, suggestLoad(lacks, valueSize))
+}
+
+// ExplainUnexercised has a sentence for each counter that the load of a result did not raise. It returns
+// "" if the load exercised all settings.
 func (r *Report) ExplainUnexercised(result *analysis.Result) string {
-	var activities []analysis.Activity
-	subjects := map[analysis.Activity][]string{}
-	var valueSize int64
+	var counters []string
+	subjects := map[string][]string{}
+	valueSizes := map[string]int64{}
 	for _, u := range result.Unexercised {
 		if subjects[u.Lacks] == nil {
-			activities = append(activities, u.Lacks)
+			counters = append(counters, u.Lacks)
 		}
 		subject := u.Setting
 		if result.Kind != analysis.NotExercised { // other values of the setting may have a verdict
@@ -55,22 +49,59 @@ func (r *Report) ExplainUnexercised(result *analysis.Result) string {
 		if !slices.Contains(subjects[u.Lacks], subject) {
 			subjects[u.Lacks] = append(subjects[u.Lacks], subject)
 		}
-		valueSize = max(valueSize, u.ValueSize)
+		valueSizes[u.Lacks] = max(valueSizes[u.Lacks], u.ValueSize)
 	}
 
 	var sentences []string
-	for _, activity := range activities {
-		sentences = append(sentences, phrase.Capitalize(noAdvice(humanize.List(subjects[activity]), activity, valueSize)))
+	for _, counter := range counters {
+		sentence := noAdvice(humanize.List(subjects[counter]), counter, valueSizes[counter])
+		sentences = append(sentences, phrase.Capitalize(sentence))
 	}
 	return strings.Join(sentences, " ")
 }
 
-// concludeUnexercisedCurve names the values of a curve that its load cannot tell apart.
-func concludeUnexercisedCurve(c *analysis.Curve) string {
+// concludeUnexercisedCurve names the values of a curve that its load cannot tell apart. If it can tell
+// smaller values from them, the first is large enough, and the details compare the others with it.
+func concludeUnexercisedCurve(c *analysis.Curve) (brief, details string) {
 	u := c.Unexercised
 	var values []string
 	for _, id := range u.Variants {
 		values = append(values, c.Point(id).Value)
 	}
-	return noAdvice(formatCurveValues(c, values), u.Lacks, u.ValueSize)
+	if len(u.Smaller) == 0 {
+		return noAdvice(formatCurveValues(c, values), u.Lacks, u.ValueSize), ""
+	}
+	brief = fmt.Sprintf("with this load, %s is large enough: %s.",
+		phrase.Setting(c.Setting, values[0]), results.EvidenceOf(u.Lacks).Observed)
+	details = fmt.Sprintf("Compared with it, %s. To compare %s, try %s.",
+		phrase.Comparisons(u.Smaller), humanize.List(values), suggestLoad(u.Lacks, u.ValueSize))
+	return brief, details
+}
+
+// ExplainSnapshots names the settings that did not apply to the snapshots that the variants of some
+// results have sent. It returns "" if there are none.
+func (r *Report) ExplainSnapshots(of ...analysis.Result) string {
+	var ids, ignored []string
+	for i := range of {
+		ids = append(ids, of[i].Variants...)
+	}
+	for _, id := range ids {
+		v := &r.Variant(id).Variant
+		trials := r.Run.TrialsOf(id, results.TrialMeasured)
+		if !v.Target().IsRaftkv() || !slices.ContainsFunc(trials, (*results.Trial).SentSnapshot) {
+			continue
+		}
+		if value := v.LeaderSetting("peer-transport"); value == transport.PeerTransportUnary {
+			ignored = append(ignored, phrase.Setting("peer-transport", value))
+		}
+		if value := v.LeaderSetting("chunking"); value != "" && !transport.LookupChunking(value).BoundsFrames() {
+			ignored = append(ignored, phrase.Setting("chunking", value))
+		}
+	}
+	if len(ignored) == 0 {
+		return ""
+	}
+	slices.Sort(ignored)
+	return fmt.Sprintf("Snapshots are always streamed in chunks, so %s did not apply to those of this run.",
+		humanize.List(slices.Compact(ignored)))
 }

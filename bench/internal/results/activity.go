@@ -41,3 +41,10 @@ type Span struct {
 
 // EndS returns the end of the span in seconds since the start of the window.
 func (s Span) EndS() float64 { return s.OffsetS + float64(s.DurationNs)/1e9 }
+
+// SentSnapshot reports whether a node is known to have sent a snapshot during the trial. A trial in which
+// a node has exited has no counters, but the other nodes still report their activity.
+func (t *Trial) SentSnapshot() bool {
+	hasSent := func(a NodeActivity) bool { return len(a.SnapshotsSent) > 0 }
+	return t.Counters[CounterSnapshotsTaken] > 0 || slices.ContainsFunc(t.Activity, hasSent)
+}

@@ -77,9 +77,7 @@ const (
 	CounterDroppedTooLarge  = "peer_messages_dropped_too_large"  // by the sender
 
 	CounterCommands       = "commands_proposed"
-	CounterProposals      = "proposals" // batches of commands
-	CounterReads          = "reads"     // those that need a ReadIndex round
-	CounterLeaseReads     = "lease_reads"
+	CounterReads          = "reads"           // those that need a ReadIndex round
 	CounterSnapshotsTaken = "snapshots_taken" // for followers
 	CounterSnapshotsSaved = "snapshots_saved" // to disk
 	CounterElections      = "elections_won"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"sync"
 
 	"google.golang.org/grpc"
 
@@ -14,6 +15,7 @@ import (
 	"raftlab/bench/target"
 	"raftlab/internal/dial"
 	"raftlab/kv/node"
+	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
@@ -99,8 +101,20 @@ var chunkingTotals = map[string]string{
 	"messages_dropped_too_large":  results.CounterDroppedTooLarge,
 }
 
-// nodeCounters returns a node's counters, plus the bytes and messages that it has sent to all
-// peers. It omits gauges, because the difference between two samples of a gauge is meaningless.
+// isEvidence holds the names of the counters that show whether a node's setting had an effect.
+var isEvidence = sync.OnceValue(func() map[string]bool {
+	names := map[string]bool{}
+	for _, s := range setting.List(&node.Config{}) {
+		for _, name := range s.Evidence {
+			names[name] = true
+		}
+	}
+	return names
+})
+
+// nodeCounters returns a node's counters, plus the totals over all peers of the bytes and messages that
+// it has sent, and of the limits that they reached. It omits gauges, because the difference between two
+// samples of a gauge is meaningless.
 func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 	counters := maps.Clone(st.GetCounters())
 	for name, isGauge := range node.MetricNames() {
@@ -110,9 +124,12 @@ func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 	}
 	for _, peer := range st.GetTransport() {
 		counters[results.CounterWireBytes] += peer.GetCounters()["wire_sent_bytes"]
-		for name, total := range chunkingTotals {
-			if n, ok := peer.GetCounters()[name]; ok {
+		for name, n := range peer.GetCounters() {
+			if total, ok := chunkingTotals[name]; ok {
 				counters[total] += n
+			}
+			if isEvidence()[name] {
+				counters[name] += n
 			}
 		}
 	}

@@ -1,8 +1,8 @@
 package compare_test
 
 import (
-	"cmp"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,43 +16,72 @@ import (
 
 func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 	type counters = map[string]uint64
-	const chunks = "vary: {chunk-size: [16KiB, 1MiB]}; baseline: {chunk-size: 16KiB}"
-	const curve = "vary: {chunk-size: [64KiB, 256KiB, 1MiB]}; baseline: {chunk-size: 1MiB}"
-	const counts = "vary: {batch-count: [64, 4096]}; baseline: {batch-count: 64}"
-	const snapshots = "fixed: {storage: wal}; each: {snapshot-threshold-size: 1GiB}"
+	const (
+		chunks    = "vary: {chunk-size: [16KiB, 1MiB]}; baseline: {chunk-size: 16KiB}"
+		curve     = "vary: {chunk-size: [512, 16KiB, 1MiB, 4MiB]}; baseline: {chunk-size: 1MiB}"
+		counts    = "vary: {batch-count: [64, 4096]}; baseline: {batch-count: 64}"
+		snapshots = "fixed: {storage: wal}; each: {snapshot-threshold-size: 1GiB}"
+		messages  = "vary: {max-message-size: [64KiB, 4MiB]}; baseline: {max-message-size: 4MiB}"
+		zstd      = "vary: {compression: [none, zstd]}; baseline: {compression: none}"
+	)
+	split := counters{"chunk_size_reached": 1}
 	for _, tt := range []struct {
 		name, source string
-		counters     counters // replace those of batches of 8 small writes
-		slow         string   // the variant that has less throughput
-		loss         float64  // how much less; half by default
+		counters     counters // are set for the variants in only, or else for all
+		only         string   // names of variants, separated by spaces
+		missing      string   // a counter that the nodes lack
+		slow         string   // names of the variants that have half the throughput
 		want         string
 	}{
 		{name: "small values", source: chunks, want: `^No advice on chunk-size: .* split\. Try value-size=1MiB\.\s*$`},
-		{name: "split appends", source: chunks, counters: counters{results.CounterAppendChunks: 300}, want: "^Keep"},
-		{name: "large appends", source: chunks, counters: counters{results.CounterWireBytes: 8e6}, want: "^Keep"},
-		{name: "cut before the append", source: chunks + "; fixed: {value-size: 4KiB}", want: "^Keep"},
-		{name: "rare large values", source: chunks + "; fixed: {value-size: '1:999+1MiB:1'}", want: "^Keep"},
-		{name: "clear effect", source: chunks, slow: "chunk-size=16KiB", want: "^Use chunk-size=1MiB"},
-		{name: "slow cluster", source: chunks, slow: "chunk-size=1MiB", loss: 0.12, want: "^No advice on chunk-size: "},
+		{name: "split appends", source: chunks, counters: split, only: "chunk-size=16KiB", want: "^Keep"},
+		{name: "paced", source: chunks, counters: counters{"chunk_entries_proposed": 2}, want: "^Keep"},
+		{name: "older build", source: chunks, missing: "chunk_size_reached", want: "^Keep"},
+		{name: "slow cluster", source: chunks, slow: "chunk-size=1MiB", want: "^No advice on chunk-size: "},
 		{name: "whole curve", source: curve, want: "^No advice on chunk-size: "},
 		{
-			name: "top of a curve", source: curve + "; fixed: {value-size: 250KiB}", slow: "chunk-size=64KiB",
-			counters: counters{results.CounterCommands: 100}, want: "^No advice on chunk-size=256KiB to 1MiB: ",
+			name: "top of a curve", source: curve, counters: split,
+			only: "chunk-size=512 chunk-size=16KiB", slow: "chunk-size=512 chunk-size=16KiB",
+			want: `^With this load, chunk-size=1MiB is large enough: .* chunk-size=512 lowers throughput \(-50%.* ` +
+				`chunk-size=16KiB lowers .* To compare 1MiB and 4MiB, try value-size=4MiB\.`,
 		},
-		{name: "one node", source: "each: {batch-size@1: 1MiB}", want: "^No advice on batch-size@1: "},
+		{name: "message size", source: messages, want: "^No advice on max-message-size: "},
+		{name: "derived chunk size", source: messages, counters: split, want: "^Keep"},
+		{
+			name: "equal chunk sizes", source: messages + "; fixed: {chunk-size: 16KiB}", counters: split,
+			want: "^No advice on max-message-size: ",
+		},
+		{name: "one node", source: "each: {batch-size@1: 1MiB}", want: "^No advice on batch-size@1: .* value-size=8MiB"},
 		{name: "strategies", source: "vary: {chunking: [fragment, raft]}", want: "^No advice on chunking: "},
 		{name: "short batches", source: counts, want: "^No advice on batch-count: .* Try more clients"},
-		{name: "long batches", source: counts, counters: counters{results.CounterCommands: 9000}, want: "^Keep"},
+		{name: "long batches", source: counts, counters: counters{"batch_count_reached": 9}, want: "^Keep"},
 		{
 			name: "no writes", source: counts + "; fixed: {op: get}",
-			counters: counters{results.CounterCommands: 0, results.CounterAppends: 0}, want: "Try op=put",
+			counters: counters{results.CounterCommands: 0}, want: "Try op=put",
 		},
 		{name: "no reads", source: "fixed: {op: mixed, read-ratio: 0}; each: {read: lease}", want: "Try op=get"},
 		{name: "no snapshot", source: snapshots, want: "^No advice on snapshot-threshold-size: "},
 		{name: "snapshot", source: snapshots, counters: counters{results.CounterSnapshotsSaved: 1}, want: "^Keep"},
+		{name: "window", source: "each: {grpc-window: 64KiB}", want: "^No advice on grpc-window: .* Try value-size=8MiB"},
+		{
+			name: "pipelining", source: "each: {inflight-messages: 2}", want: "^No advice on inflight-messages: .* more clients",
+		},
+		{
+			name: "random values", source: zstd, counters: counters{results.CounterCompressionSaved: 20e3},
+			slow: "compression=zstd", want: "^No advice on compression: .* Try value-compressibility",
+		},
+		{
+			name: "compressible values", source: zstd, counters: counters{results.CounterCompressionSaved: 200e3}, want: "^Keep",
+		},
 		{
 			name: "ranking", source: "each: {batching: none, batch-size: 1MiB}", slow: "batching=none",
-			want: `^Largest slowdown: batching=none .* No advice on batch-size=1MiB: `,
+			counters: counters{"proposals_batched": 100},
+			want:     `^Largest slowdown: batching=none .* No advice on batch-size=1MiB: `,
+		},
+		{
+			name: "sent snapshots", source: "fixed: {peer-transport: unary}; vary: {chunking: [fragment, none]}",
+			counters: counters{results.CounterSnapshotsTaken: 1},
+			want:     `^No advice on chunking: .* so chunking=none and peer-transport=unary did not apply`,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -62,18 +91,26 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			run := studytest.Simulate(t, e, 1)
 			run.Complete = true
 			run.Experiment.OneAtATime = e.OneAtATime
+			run.Experiment.Evidence = experiment.Evidence()
 			for i := range run.Trials {
 				trial := &run.Trials[i]
+				name := strings.TrimSuffix(run.Variant(trial.Variant).Name, "/arm=aa")
 				trial.OpsPerS = float64(1000 + i%3)
-				if run.Variant(trial.Variant).Name == tt.slow || run.Variant(trial.Variant).Name == tt.slow+"/arm=aa" {
-					trial.OpsPerS *= 1 - cmp.Or(tt.loss, 0.5)
+				if slices.Contains(strings.Fields(tt.slow), name) {
+					trial.OpsPerS /= 2
 				}
 				trial.BytesPerS = 256 * trial.OpsPerS
-				trial.Counters = counters{
-					results.CounterCommands: 800, results.CounterProposals: 100,
-					results.CounterAppends: 200, results.CounterAppendChunks: 200, results.CounterWireBytes: 480e3,
+
+				trial.Counters = counters{results.CounterCommands: 800, results.CounterWireBytes: 480e3}
+				for _, declared := range run.Experiment.Evidence {
+					for _, counter := range declared {
+						trial.Counters[counter] += 0
+					}
 				}
-				maps.Copy(trial.Counters, tt.counters)
+				if tt.only == "" || slices.Contains(strings.Fields(tt.only), name) {
+					maps.Copy(trial.Counters, tt.counters)
+				}
+				delete(trial.Counters, tt.missing)
 			}
 			assert.Regexp(t, tt.want, studytest.Wording(t, run))
 		})

@@ -54,7 +54,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 				doc.Property{Name: "Downtime", Value: m.downtime(r)},
 				doc.Property{Name: "Catch-up", Value: report.MetricCell(m.VariantSummary, results.MetricCatchUp).Text},
 			),
-			doc.Note{Severity: doc.Warning, Text: m.shortfall()},
+			doc.Note{Severity: doc.Warning, Text: phrase.Join(" ", m.shortfall(), r.ExplainSnapshots(r.Summary.Results...))},
 		}},
 		{Blocks: []doc.Block{histogram}},
 	}

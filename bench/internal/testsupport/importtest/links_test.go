@@ -41,7 +41,7 @@ func TestHistogramsOfTheAnalysisExist(t *testing.T) {
 	assert.Contains(t, node.MetricNames(), analysis.HistogramFrames)
 	assert.Contains(t, node.MetricNames(), analysis.HistogramProposals)
 	for _, name := range []string{
-		results.CounterCommands, results.CounterProposals, results.CounterReads, results.CounterLeaseReads,
+		results.CounterCommands, results.CounterReads, results.CounterCompressionSaved,
 		results.CounterSnapshotsTaken, results.CounterSnapshotsSaved, results.CounterElections,
 		results.CounterSnapshotsInstalled,
 	} {

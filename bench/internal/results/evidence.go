@@ -1,0 +1,69 @@
+package results
+
+// Evidence describes a counter that shows whether a setting had an effect. A setting names such
+// counters in its evidence tag, and the first of them explains why there is no advice on it.
+type Evidence struct {
+	// Observed says what it means that the counter stayed at zero.
+	Observed string
+	// Load says what would make it count, apart from SizeSetting.
+	Load string
+	// SizeSetting, if not empty, names the setting whose value is a size of values that reaches the limit.
+	SizeSetting string
+	// NeedsWrites reports that the load has to write, before anything else can make a difference.
+	NeedsWrites bool
+}
+
+// CounterCompressionSaved is the key in Trial.Counters of the bytes by which compression has reduced
+// [CounterWireBytes].
+const CounterCompressionSaved = "compression_saved_bytes"
+
+var evidenceByCounter = map[string]Evidence{
+	CounterCommands:         {Observed: "nothing was written", Load: "op=put"},
+	CounterReads:            {Observed: "nothing was read", Load: "op=get"},
+	CounterElections:        {Observed: "there was no election", Load: "the failover experiment"},
+	"snapshot_rate_reached": {Observed: "no snapshot had to wait", Load: "the snapshot experiment"},
+	"inflight_read_rounds_reached": {
+		Observed: "no read had to wait for a round in flight", Load: "op=get with more clients and a link-delay",
+	},
+	"grpc_window_reached": {
+		Observed: "the data in flight never filled the window", Load: "a link-delay", SizeSetting: "grpc-window",
+	},
+	"chunk_size_reached": {
+		Observed: "no append was split", SizeSetting: "chunk-size", NeedsWrites: true,
+	},
+	"max_message_size_reached": {
+		Observed: "no message reached the limit", Load: "a larger chunk-size", NeedsWrites: true,
+		SizeSetting: "max-message-size",
+	},
+	"append_size_reached": {
+		Observed: "no append left entries behind", Load: "more clients", SizeSetting: "append-size", NeedsWrites: true,
+	},
+	"batch_size_reached": {
+		Observed: "no batch reached the limit", Load: "more clients", SizeSetting: "batch-size", NeedsWrites: true,
+	},
+	"batch_count_reached": {Observed: "no batch reached the limit", Load: "more clients", NeedsWrites: true},
+	"proposals_batched":   {Observed: "writes were proposed one at a time", Load: "more clients", NeedsWrites: true},
+	"entries_packed": {
+		Observed: "no writes shared an entry", Load: "more clients with small values", NeedsWrites: true,
+	},
+	"linger_reached": {Observed: "every batch filled up in time", Load: "fewer clients", NeedsWrites: true},
+	"inflight_messages_reached": {
+		Observed: "no write had to wait for the appends in flight", Load: "more clients and a link-delay", NeedsWrites: true,
+	},
+	"inflight_size_reached": {
+		Observed: "no write had to wait for the bytes in flight", Load: "larger values with more clients", NeedsWrites: true,
+	},
+	"admission_size_reached": {
+		Observed: "no request was rejected", Load: "larger values with more clients", NeedsWrites: true,
+	},
+	"log_retention_reached": {Observed: "the log never reached the limit", Load: "larger values", NeedsWrites: true},
+	CounterSnapshotsSaved: {
+		Observed: "no snapshot was saved", Load: "larger values or a longer --duration", NeedsWrites: true,
+	},
+	CounterCompressionSaved: {
+		Observed: "the messages hardly shrank", Load: "value-compressibility=0.5 with a link-bandwidth", NeedsWrites: true,
+	},
+}
+
+// EvidenceOf describes a counter. It returns the zero value if no setting names the counter first.
+func EvidenceOf(counter string) Evidence { return evidenceByCounter[counter] }
