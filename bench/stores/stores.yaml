@@ -1,6 +1,13 @@
 # `make compare` builds all stores and runs this experiment. All gRPC servers are called with unary
 # RPCs from grpc-go, and NATS with nats.go. raftkv is also measured with its Go client, which batches
 # concurrent operations (calls=batched).
+#
+# etcd and nats stand for those servers as they ship, with Go's default GOGC=100. hashicorp stands
+# for a service that embeds hashicorp/raft with Vault's log cache and batching, and with raft-wal as
+# Consul offers it. dragonboat stands for a service that embeds dragonboat with its Tan log store,
+# but with one Raft group where its own benchmarks have 48. Both libraries get raftkv's garbage
+# collector policy and gRPC server options. Only raftkv has calls=batched, so that row says nothing
+# about the other stores.
 name: stores
 question: How fast is raftlab compared with other replicated stores and Raft libraries?
 fixed: {keys: 1000}

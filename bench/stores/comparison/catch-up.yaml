@@ -4,6 +4,9 @@
 #
 # raftkv's own partition drops messages, while the relay holds them. The target file puts raftkv behind
 # the relay too.
+#
+# Each other variant stands for that server as it ships, after a partition that its TCP connections
+# survive. raftkv without the relay stands for a follower whose connections did not survive.
 name: catch-up
 question: How fast does a follower catch up after a partition?
 subject: events

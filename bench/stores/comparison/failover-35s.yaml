@@ -1,5 +1,8 @@
 # This is failover-5s.yaml for Valkey, whose Sentinels wait for 30 s by default. They demote a former
 # primary only about 10 s after it has returned.
+#
+# The variant stands for the sentinel.conf that Valkey ships. A deployment that cares about downtime
+# lowers down-after-milliseconds, as the target file does for other experiments.
 name: failover-35s
 question: How much downtime does a leader failure cause, and are acknowledged writes lost?
 subject: events

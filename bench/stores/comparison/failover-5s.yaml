@@ -3,6 +3,10 @@
 # No key is written twice during a trial, so each key that lacks its value is one lost write. There
 # are enough clients to read all of those keys back over the slow link. The number of keys is left at its
 # default, because setting it would preload them in every trial.
+#
+# etcd stands for a store that detects every failure by its election timeout, with the default of 1
+# s. raftkv has the same timeout, and also stands for a store that reacts to reset connections. With
+# failure-detector=timeout, it loses that advantage.
 name: failover-5s
 question: How much downtime does a leader failure cause, and are acknowledged writes lost?
 subject: events

@@ -1,5 +1,8 @@
 # All stores accept these values with their default limits, of which Consul's 512 KiB is the lowest.
 # The clients keep 8 MiB in flight, three times the bandwidth-delay product of the link.
+#
+# Each variant stands for that server as it ships, between distant data centers. Valkey stands for
+# asynchronous replication, so the link does not bound it.
 name: large-values
 question: How much of a slow link does each store use for large values?
 fixed:

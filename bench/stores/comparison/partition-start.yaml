@@ -1,5 +1,9 @@
 # Every trial starts a new cluster, so a fault at a fixed time always meets the leader's timers in about
 # the same phase. This moves the partition of failover-5s.yaml through one election timeout.
+#
+# The variants are one design, an election timeout that a leader's heartbeats keep resetting, and
+# differ only in when the fault begins. They show the uncertainty of the failover results, and rank
+# nothing.
 name: partition-start
 question: Does the downtime depend on when a partition begins?
 subject: events

@@ -2,6 +2,11 @@
 # link, and Valkey's own timeouts in place of the shorter ones of its target file.
 #
 # With several clients, a request can have to wait for a round that is already in flight.
+#
+# Each variant stands for that server as it ships, except that Consul's gets are ?consistent, which
+# is not its default. etcd stands for one ReadIndex round at a time, and raftkv for pipelined
+# rounds. A closed loop is the worst case for etcd, because its clients return just after a round
+# has begun.
 name: round-trips
 question: How many round trips between the nodes does a put or a get take?
 fixed:
