@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"raftlab/bench/stores/internal/options"
 	"raftlab/bench/target"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -109,4 +110,17 @@ func TestConnPool(t *testing.T) {
 	}
 	assert.EqualValues(t, 4, listeners[0].accepted.Load())
 	assert.Zero(t, listeners[1].accepted.Load())
+}
+
+// raftnode tunes its garbage collector unless GOGC is set, so even Go's default of 100 must be passed.
+func TestLibrariesGetGOGCOnlyIfItIsSet(t *testing.T) {
+	t.Run("hashicorp", testGOGC[options.Hashicorp])
+	t.Run("dragonboat", testGOGC[options.Dragonboat])
+}
+
+func testGOGC[Settings any](t *testing.T) {
+	d := deployment{settings: newSettings[Settings](t), defaults: newSettings[Settings](t)}
+	assert.Empty(t, d.environment())
+	d.settings = newSettings[Settings](t, "gogc=100")
+	assert.Equal(t, []string{"GOGC=100"}, d.environment())
 }

@@ -14,6 +14,10 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 )
 
+// logCacheSize is the number of recent entries that Consul, Nomad and Vault keep in memory. Without
+// the cache, a leader reads each entry back from its log store for every follower.
+const logCacheSize = 512
+
 // hashicorpStore implements store with hashicorp/raft.
 type hashicorpStore struct {
 	stateMachine
@@ -21,8 +25,11 @@ type hashicorpStore struct {
 	isLeader atomic.Bool // true once this node is the leader and has applied all earlier entries
 }
 
+// The library looks for ApplyBatch at run time, and silently does without it.
+var _ raft.BatchingFSM = (*hashicorpStore)(nil)
+
 func newHashicorp(c config) (store, error) {
-	logs, snapshots, err := openHashicorpStorage(c)
+	storage, err := openHashicorpStorage(c)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +44,8 @@ func newHashicorp(c config) (store, error) {
 	}
 
 	h := &hashicorpStore{stateMachine: stateMachine{data: map[string][]byte{}}}
-	if h.raft, err = raft.NewRaft(hashicorpConfig(c), h, logs, logs, snapshots, transport); err != nil {
+	h.raft, err = raft.NewRaft(hashicorpConfig(c), h, storage.logs, storage.stable, storage.snapshots, transport)
+	if err != nil {
 		return nil, err
 	}
 	go func() {
@@ -71,25 +79,29 @@ func hashicorpConfig(c config) *raft.Config {
 	return cfg
 }
 
-// logStore stores the Raft log together with the current term and vote.
-type logStore interface {
-	raft.LogStore
-	raft.StableStore
+// hashicorpStorage holds the stores that raft.NewRaft takes.
+type hashicorpStorage struct {
+	logs      raft.LogStore
+	stable    raft.StableStore // the current term and vote
+	snapshots raft.SnapshotStore
 }
 
-func openHashicorpStorage(c config) (logStore, raft.SnapshotStore, error) {
+func openHashicorpStorage(c config) (hashicorpStorage, error) {
 	if !c.durable {
-		return raft.NewInmemStore(), raft.NewInmemSnapshotStore(), nil
+		memory := raft.NewInmemStore()
+		return hashicorpStorage{logs: memory, stable: memory, snapshots: raft.NewInmemSnapshotStore()}, nil
 	}
-	logs, err := wal.Open(c.dir)
+	disk, err := wal.Open(c.dir)
 	if err != nil {
-		return nil, nil, err
+		return hashicorpStorage{}, err
+	}
+	// The cache is write-through, so an append still returns only after its fsync.
+	cached, err := raft.NewLogCache(logCacheSize, disk)
+	if err != nil {
+		return hashicorpStorage{}, err
 	}
 	snapshots, err := raft.NewFileSnapshotStore(c.dir, 1, os.Stderr)
-	if err != nil {
-		return nil, nil, err
-	}
-	return logs, snapshots, nil
+	return hashicorpStorage{logs: cached, stable: disk, snapshots: snapshots}, err
 }
 
 func (h *hashicorpStore) put(_ context.Context, key, value []byte) error {
@@ -112,6 +124,17 @@ func (h *hashicorpStore) get(_ context.Context, key []byte) (value []byte, found
 func (h *hashicorpStore) Apply(entry *raft.Log) any {
 	h.apply(entry.Data)
 	return nil
+}
+
+// ApplyBatch implements raft.BatchingFSM, as Vault does. Unlike Apply, it also receives
+// configuration changes.
+func (h *hashicorpStore) ApplyBatch(entries []*raft.Log) []any {
+	for _, entry := range entries {
+		if entry.Type == raft.LogCommand {
+			h.apply(entry.Data)
+		}
+	}
+	return make([]any, len(entries))
 }
 
 // Snapshot implements raft.FSM.

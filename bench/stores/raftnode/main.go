@@ -1,6 +1,7 @@
 // Command raftnode runs one node of a key-value store that consists of a Raft library and a minimal
 // gRPC server. It serves the Put and Get RPCs of raftkv's API, so that the libraries can be compared
-// with everything else being equal.
+// with everything else being equal. That includes raftkv's own tuning of the garbage collector and of
+// the gRPC server.
 package main
 
 import (
@@ -19,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/stores/internal/options"
+	"raftlab/kv/node"
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -63,26 +65,30 @@ func main() {
 	flag.BoolVar(&c.durable, "durable", false, "fsync the log before a put returns")
 	flag.Parse()
 	c.peers = strings.Split(*peers, ",")
-	log.Fatal(serve(libraries[*library], c, *addr))
+	log.Fatal(serve(context.Background(), libraries[*library], c, *addr))
 }
 
-func serve(open func(config) (store, error), c config, addr string) error {
+// serve runs a node until ctx is done.
+func serve(ctx context.Context, open func(config) (store, error), c config, addr string) error {
 	if open == nil {
 		return errors.New("-library must be dragonboat or hashicorp")
 	}
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
+	raftkv := node.DefaultConfig()
+	defer raftkv.ConfigureRuntime()() // honors GOGC
 	s, err := open(c)
 	if err != nil {
 		return err
 	}
-	lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
+	lis, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	if err != nil {
 		return err
 	}
-	server := grpc.NewServer()
+	server := grpc.NewServer(raftkv.ClientPortTuning()...)
 	kvv1.RegisterKVServer(server, &kvServer{store: s})
+	defer context.AfterFunc(ctx, server.Stop)()
 	return server.Serve(lis)
 }
 
