@@ -1,4 +1,7 @@
 # Once throughput is saturated, more clients only add queueing latency.
+#
+# calls=unary is how etcd's clients call it. calls=batched resembles TiKV's BatchCommands stream,
+# which carries many requests in each message.
 name: concurrency
 question: How do throughput and latency scale with the number of clients?
 fixed: {conns: 4}

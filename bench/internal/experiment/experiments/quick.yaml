@@ -1,5 +1,7 @@
 # Six loads for comparing builds and stores. "list" leaves it out, because the experiment throughput
 # answers the same question.
+#
+# calls=unary is how etcd's clients call it, and calls=batched resembles TiKV's BatchCommands stream.
 name: quick
 question: What throughput and latency does raftkv achieve?
 include:

@@ -46,7 +46,7 @@ func TestResultFitsTheExperiment(t *testing.T) {
 	for e, want := range map[*experiment.Experiment][]analysis.ResultKind{
 		studytest.LoadExperiment(t, "value-size"): {analysis.LoadSweep},
 		// Being slower is no reason to turn off TLS.
-		studytest.LoadExperiment(t, "tls"): {analysis.TradeOff, analysis.TradeOff, analysis.TradeOff},
+		studytest.LoadExperiment(t, "tls"): slices.Repeat([]analysis.ResultKind{analysis.TradeOff}, 4),
 		// There is nothing to choose from.
 		inMemory: {analysis.SingleVariant, analysis.SingleVariant, analysis.SingleVariant},
 	} {
