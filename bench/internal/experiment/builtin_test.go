@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -32,15 +33,49 @@ func TestBuiltInExperimentsStartFromTheDefaults(t *testing.T) {
 	}
 }
 
+// A curve of unary RPCs rises until a whole value fits into a chunk, so it must go that far. All
+// other chunk sizes must split the values, or they would measure the same thing twice.
 func TestBuiltInSweepsSplitTheirValues(t *testing.T) {
 	for _, name := range Names() {
 		e := mustLoad(t, name)
 		if e.OneAtATime || !slices.Contains(e.axisKeys(), "chunk-size") {
 			continue
 		}
-		for _, v := range mustExpand(t, e).Variants {
+		unsplit := map[string][]string{} // the variants of each curve
+		for _, v := range mustExpand(t, e).Measured() {
 			s := &v.Settings
-			assert.GreaterOrEqual(t, max(s.ValueSize.Max(), s.LargeValueSize), s.Node.ChunkSize, "%s: %s", name, v.Name)
+			curve := v.Config["peer-transport"] + " " + v.Config["link-delay"] + " " + v.Config["codec"]
+			variants := unsplit[curve]
+			if max(s.ValueSize.Max(), s.LargeValueSize) < s.Node.ChunkSize {
+				variants = append(variants, v.Name)
+			}
+			unsplit[curve] = variants
 		}
+		for curve, variants := range unsplit {
+			assert.LessOrEqual(t, len(variants), 1, "%s: %s", name, variants)
+			if strings.HasPrefix(curve, "unary") {
+				assert.NotEmpty(t, variants, "%s: %s", name, curve)
+			}
+		}
+	}
+}
+
+// A higher limit changes nothing unless the chunks grow with it.
+func TestMessageLimitUsesItsLimits(t *testing.T) {
+	for _, v := range mustExpand(t, mustLoad(t, "message-limit")).Variants {
+		assert.Equal(t, v.Settings.Node.MaxMessageSize, v.Settings.Node.ChunkSize, v.Name)
+	}
+}
+
+// A lingering batch that the clients cannot fill always waits for its whole time.
+func TestLingeringBatchesCanFill(t *testing.T) {
+	canFill := map[string]bool{} // by disk and link
+	for _, v := range mustExpand(t, mustLoad(t, "batching")).Variants {
+		group := v.Config["disk-delay"] + " " + v.Config["link-delay"]
+		fills := v.Config["batching"] == "linger" && v.Settings.Node.BatchCount <= v.Settings.Load.Clients
+		canFill[group] = canFill[group] || fills
+	}
+	for group, ok := range canFill {
+		assert.True(t, ok, group)
 	}
 }

@@ -111,7 +111,7 @@ func TestVarySetsBaseline(t *testing.T) {
 		{
 			experiment: "settings-short", vary: "lanes=split,shared",
 			baselines: 1, variants: 5,
-			baseline: "[{peer-transport stream} {batching greedy} {compression none} {lanes split}]",
+			baseline: "[{peer-transport stream} {batching greedy} {inflight-messages 256} {lanes split}]",
 		},
 	} {
 		t.Run(tt.experiment+" "+tt.vary, func(t *testing.T) {

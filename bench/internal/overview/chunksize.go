@@ -16,13 +16,16 @@ import (
 	"raftlab/kv/setting"
 )
 
-// pointlessChunkSizes implements [Part.Pointless]. Every chunk size has to split the values.
+// pointlessChunkSizes implements [Part.Pointless]. The baseline has to split the values, so that a
+// larger chunk size can show what it saves.
 func pointlessChunkSizes(m *experiment.Matrix) string {
 	s := &m.Variants[0].Settings
-	var largest setting.Size
+	var baseline setting.Size
 	isCompared := false
 	for _, v := range m.Measured() {
-		largest = max(largest, v.Settings.Node.ChunkSize)
+		if v.Baseline {
+			baseline = max(baseline, v.Settings.Node.ChunkSize)
+		}
 		isCompared = isCompared || v.BaselineID != ""
 	}
 	switch {
@@ -36,8 +39,8 @@ func pointlessChunkSizes(m *experiment.Matrix) string {
 		return "op=" + s.Op + " replicates no values"
 	case s.Load.Rate > 0:
 		return "rate=" + s.Get("rate") + " fixes the throughput by which chunk sizes are compared"
-	case max(s.ValueSize.Max(), s.LargeValueSize) < largest:
-		return fmt.Sprintf("value-size=%s is below the largest chunk; use at least value-size=%s", s.ValueSize, largest)
+	case max(s.ValueSize.Max(), s.LargeValueSize) < baseline:
+		return fmt.Sprintf("value-size=%s fits into one chunk; use at least value-size=%s", s.ValueSize, baseline)
 	}
 	return ""
 }

@@ -132,7 +132,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	t.Helper()
 	factors := map[string]float64{
 		"calls=batched": 3.15, "op=get": 1.3, "storage=wal": 0.7,
-		"batching=none": 0.6, "compression=gzip": 0.55, "peer-transport=unary": 0.2,
+		"batching=none": 0.6, "inflight-messages=1": 0.55, "peer-transport=unary": 0.2,
 	}
 	smallValues := func(config map[string]string) float64 {
 		clients := analysis.LoadValue(config["clients"])
@@ -147,7 +147,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	largeValues := func(config map[string]string) float64 {
 		chunks := analysis.LoadValue(config["value-size"]) / analysis.LoadValue(config["chunk-size"])
 		if config["peer-transport"] == "unary" {
-			return 1 / (0.002 + 0.0023*math.Ceil(chunks))
+			return 1 / (0.002 + 0.0023*math.Floor(chunks+1)) // the entry adds a few bytes
 		}
 		return 1 / (0.012 + 5e-6*chunks)
 	}
@@ -224,7 +224,7 @@ func TestPage(t *testing.T) {
 		">storage=wal</li>",
 		`href="throughput/report.html"`,
 		"Chunk size, streamed: loopback",
-		"Chunk size, one RPC per chunk: 10 ms RTT",
+		"Chunk size, one RPC per chunk: 20 ms RTT",
 		"greedy → none",
 		"Where the leader's CPU time goes with 256 B values",
 		"settings/pprof/v01-baseline/leader/cpu.pb.gz",
@@ -283,13 +283,13 @@ func TestWithoutPlateau(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
 	unary := &r.Summary.Curves[1]
 	unary.Plateau = nil
-	assert.Equal(t, "avoid chunk-size=64KiB to 256KiB; the other sizes are inconclusive.",
+	assert.Equal(t, "avoid chunk-size=256KiB; the other sizes are inconclusive.",
 		report.ConcludeCurveBriefly(r, unary))
 
 	for _, p := range unary.Points {
 		r.Variant(p.Variant).Verdict = stats.Inconclusive
 	}
-	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; 1MiB measured best")
+	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; 2MiB measured best")
 
 	unary.Point(unary.Best).MaxLoss = nil
 	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; not every size")

@@ -29,6 +29,7 @@ var conditionPhrases = map[string]string{
 	"op=mixed":                    "puts and gets",
 	"key-distribution=sequential": "sequential keys",
 	"large-value-ratio=0":         "no large values",
+	"value-compressibility=0":     "random values",
 	"storage=memory":              "",
 	"storage=wal":                 "log on disk",
 }
@@ -79,6 +80,8 @@ func describeCondition(name, value string) string {
 		return quantity + " large values"
 	case "large-value-ratio":
 		return formatFraction(value) + " large values"
+	case "value-compressibility":
+		return "values that compress by " + formatFraction(value)
 	case "clients":
 		clients, _ := strconv.Atoi(value)
 		return humanize.Plural(clients, "client")
