@@ -31,6 +31,7 @@ func (a *Analyzer) ChooseAmongValid(r *Result) {
 	case UseBest:
 		r.SortComparisons()
 		a.selectBest(r)
+		a.dropUndecidedChanges(r)
 		r.Contenders = a.contenders(r)
 		r.Attribution = a.attribute(r)
 	case TradeOff:
@@ -92,6 +93,37 @@ func (a *Analyzer) selectBest(r *Result) {
 			return
 		}
 	}
+}
+
+// dropUndecidedChanges keeps a result from recommending a change that is not known to help. It prefers
+// a contender that improves on the baseline with only some of the best variant's changes.
+func (a *Analyzer) dropUndecidedChanges(r *Result) {
+	contenders := a.contenders(r)
+	changes := a.changesOf(r, r.Best)
+	isExtra := func(change string) bool { return !slices.Contains(changes, change) }
+	fewest := len(changes)
+	for _, c := range r.Comparisons {
+		if !slices.Contains(contenders, c.Variant) || !c.Improves(a.Run.Experiment.Margin) {
+			continue
+		}
+		if own := a.changesOf(r, c.Variant); len(own) < fewest && !slices.ContainsFunc(own, isExtra) {
+			r.Best = c.Variant
+			fewest = len(own)
+		}
+	}
+}
+
+// changesOf returns the settings in which a variant differs from the baseline of a result, each as
+// "name=value".
+func (a *Analyzer) changesOf(r *Result, id string) []string {
+	v := &a.samples[id].Variant
+	var changes []string
+	for _, axis := range a.Run.Experiment.Axes {
+		if differIn(axis, v, &a.samples[r.Baseline].Variant) {
+			changes = append(changes, FormatSetting(axis, settingOf(v, axis)))
+		}
+	}
+	return changes
 }
 
 // contenders returns the variants that the best one is not significantly better than. The best has

@@ -82,6 +82,29 @@ func TestBestMustBeatRunnerUp(t *testing.T) {
 	assert.True(t, result.SignificantlyBest())
 }
 
+// Of two changes, one is recommended only if it is known to add to the other.
+func TestNoAdviceOnUndecidedSecondChange(t *testing.T) {
+	both := []float64{28.6, 27.8, 28.4, 28}
+	nearly := []float64{28, 28.3, 27.8, 28.3}
+	for _, tt := range []struct {
+		other  string
+		values []float64
+		want   string
+	}{
+		{"codec=b/lanes=a", nearly, "codec=b/lanes=a"},
+		{"codec=b/lanes=a", runtest.Scaled(0.8, nearly), "codec=b/lanes=b"},
+		{"codec=c/lanes=a", nearly, "codec=b/lanes=b"},
+	} {
+		run := runtest.Comparison(runtest.Throughputs{
+			"codec=a/lanes=a": {10, 10.1, 9.9, 10}, "codec=b/lanes=b": both, tt.other: tt.values,
+		})
+		run.Experiment.Axes = []string{"codec", "lanes"}
+		result := firstResult(run)
+		assert.Equal(t, analysis.UseBest, result.Kind)
+		assert.Equal(t, tt.want, run.Variant(result.Best).Name, "next to %s with %v", tt.other, tt.values)
+	}
+}
+
 // An undecided comparison is no reason to keep the baseline.
 func TestNoAdviceFromWideIntervals(t *testing.T) {
 	ahead := []float64{1070, 990, 1070, 990, 1070, 990} // of Quiet, by [-2%, +8%]
