@@ -40,6 +40,15 @@ func TestBuiltinExperiments(t *testing.T) {
 	}
 }
 
+// catch-up has chunking=none twice, and only the one with the baseline's append-size stalls.
+func TestStallNamesItsAppendSize(t *testing.T) {
+	run := builtin(t, "catch-up")
+	run = runtest.EditTrials(runtest.FailVariant(run, "v04", "message too large"), "v04", func(t *results.Trial) {
+		t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20, AppendSize: 2 << 20}
+	})
+	assert.Contains(t, studytest.Wording(t, run), "chunking=none append-size=16MiB stalls on appends above 4MiB")
+}
+
 func TestResultFitsTheExperiment(t *testing.T) {
 	inMemory := studytest.LoadExperiment(t, "storage")
 	require.NoError(t, inMemory.Set("storage", "memory"))

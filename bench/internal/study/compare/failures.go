@@ -64,7 +64,7 @@ func concludeLimits(r *report.Report, result *analysis.Result) string {
 		if !slices.Contains(limits, *v.Limit) {
 			limits = append(limits, *v.Limit)
 		}
-		names[*v.Limit] = append(names[*v.Limit], cmp.Or(v.Name, "The baseline"))
+		names[*v.Limit] = append(names[*v.Limit], nameAtLimit(r, result, v))
 	}
 	if len(limits) == 0 {
 		return ""
@@ -79,4 +79,18 @@ func concludeLimits(r *report.Report, result *analysis.Result) string {
 		clauses = append(clauses, clause)
 	}
 	return strings.Join(clauses, "; ") + "."
+}
+
+// nameAtLimit names a variant that has a limit. A name omits what the variant shares with its baseline,
+// so this adds an append-size that causes a stall, if the result also has other values of it.
+func nameAtLimit(r *report.Report, result *analysis.Result, v *analysis.VariantSummary) string {
+	const axis = "append-size"
+	value := v.Variant.Params[axis]
+	cause := phrase.Setting(axis, value)
+	differs := func(id string) bool { return r.Variant(id).Variant.Params[axis] != value }
+	isCause := v.Limit.AppendSize > 0 && value != "" && slices.ContainsFunc(result.Variants, differs)
+	if isCause && !slices.Contains(strings.Fields(v.Name), cause) {
+		return phrase.Join(" ", v.Name, cause)
+	}
+	return cmp.Or(v.Name, "The baseline")
 }
