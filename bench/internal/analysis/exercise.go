@@ -69,7 +69,7 @@ func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
 		if !differIn(axis, v, baseline) {
 			continue
 		}
-		counters := evidence[setting.NameOf(axis)]
+		counters := evidence[axis]
 		if len(counters) == 0 || a.mayHaveCounted(counters, v, baseline) {
 			return nil
 		}
@@ -78,7 +78,7 @@ func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
 	// An axis also acts through the defaults that are derived from it, as max-message-size does through
 	// chunk-size.
 	hasEffect := func(name string) bool {
-		return v.Config[name] != baseline.Config[name] && a.mayHaveCounted(evidence[name], v, baseline)
+		return v.Setting(name) != baseline.Setting(name) && a.mayHaveCounted(evidence[name], v, baseline)
 	}
 	if found == nil || slices.ContainsFunc(slices.Collect(maps.Keys(evidence)), hasEffect) {
 		return nil

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"maps"
 	"slices"
 
 	"raftlab/bench/cluster"
@@ -18,12 +19,51 @@ func raftkvSettings() []setting.Setting {
 
 // Evidence returns the value of results.ExperimentInfo.Evidence. The caller owns the map, but not the
 // slices in it.
-func Evidence() map[string][]string {
+func (m *Matrix) Evidence() map[string][]string {
 	evidence := map[string][]string{}
 	for _, s := range raftkvSettings() {
 		if !slices.Contains(s.Evidence, setting.Always) {
 			evidence[s.Name] = s.Evidence
 		}
 	}
+
+	// A run does not record the defaults that single nodes derive from an axis such as chunk-size@1, so
+	// the axis takes on their evidence.
+	for _, axis := range m.Axes {
+		counters := slices.Clone(evidence[setting.NameOf(axis)])
+		if !setting.IsPerNode(axis) || len(counters) == 0 {
+			continue
+		}
+		for i := range m.Variants {
+			for _, name := range m.Variants[i].Settings.changedBy(axis) {
+				for _, counter := range evidence[name] {
+					if !slices.Contains(counters, counter) {
+						counters = append(counters, counter)
+					}
+				}
+			}
+		}
+		evidence[axis] = counters
+	}
 	return evidence
+}
+
+// changedBy returns the names of the settings whose effective value on some node depends on a key that
+// names nodes. It may repeat a name.
+func (s *Settings) changedBy(key string) []string {
+	without := *s
+	without.Cluster.PerNode = maps.Clone(s.Cluster.PerNode)
+	delete(without.Cluster.PerNode, key)
+	others := without.NodeConfigs()
+
+	var names []string
+	for i, cfg := range s.NodeConfigs() {
+		otherSettings := setting.List(&others[i])
+		for j, field := range setting.List(&cfg) {
+			if field.String() != otherSettings[j].String() {
+				names = append(names, field.Name)
+			}
+		}
+	}
+	return names
 }

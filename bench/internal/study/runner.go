@@ -53,7 +53,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Explicit:      e.Explicit(),
 			GroupBy:       slices.Clone(e.GroupBy),
 			GuaranteeAxes: m.GuaranteeAxes(),
-			Evidence:      experiment.Evidence(),
+			Evidence:      m.Evidence(),
 			OneAtATime:    e.OneAtATime,
 			Plain:         e.Plain,
 			RateCurve:     e.RateCurve,

@@ -52,6 +52,18 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			want: "^No advice on max-message-size: ",
 		},
 		{name: "one node", source: "each: {batch-size@1: 1MiB}", want: "^No advice on batch-size@1: .* value-size=8MiB"},
+		{
+			name: "derived on one node", source: "fixed: {chunking: raft}; each: {chunk-size@1: 4KiB}",
+			counters: counters{"append_size_reached": 9}, want: "^Keep",
+		},
+		{
+			name: "not derived on one node", source: "each: {chunk-size@1: 4KiB}",
+			counters: counters{"append_size_reached": 9}, want: "^No advice on chunk-size@1: ",
+		},
+		{
+			name: "chunk size of one node", source: strings.ReplaceAll(messages, "size", "size@1"),
+			counters: split, want: "^Keep",
+		},
 		{name: "strategies", source: "vary: {chunking: [fragment, raft]}", want: "^No advice on chunking: "},
 		{name: "short batches", source: counts, want: "^No advice on batch-count: .* Try more clients"},
 		{name: "long batches", source: counts, counters: counters{"batch_count_reached": 9}, want: "^Keep"},
@@ -62,6 +74,10 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{name: "no reads", source: "fixed: {op: mixed, read-ratio: 0}; each: {read: lease}", want: "Try op=get"},
 		{name: "no snapshot", source: snapshots, want: "^No advice on snapshot-threshold-size: "},
 		{name: "snapshot", source: snapshots, counters: counters{results.CounterSnapshotsSaved: 1}, want: "^Keep"},
+		{
+			name: "compacted before the window", source: "fixed: {op: get}; each: {log-retention: 1MiB}",
+			counters: counters{results.CounterCommands: 0, results.CounterSnapshotsTaken: 1}, want: "^Keep",
+		},
 		{name: "window", source: "each: {grpc-window: 64KiB}", want: "^No advice on grpc-window: .* Try value-size=8MiB"},
 		{
 			name: "pipelining", source: "each: {inflight-messages: 2}", want: "^No advice on inflight-messages: .* more clients",
@@ -91,7 +107,9 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			run := studytest.Simulate(t, e, 1)
 			run.Complete = true
 			run.Experiment.OneAtATime = e.OneAtATime
-			run.Experiment.Evidence = experiment.Evidence()
+			matrix, err := experiment.Expand(e)
+			require.NoError(t, err)
+			run.Experiment.Evidence = matrix.Evidence()
 			for i := range run.Trials {
 				trial := &run.Trials[i]
 				name := strings.TrimSuffix(run.Variant(trial.Variant).Name, "/arm=aa")
