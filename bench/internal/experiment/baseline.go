@@ -9,8 +9,9 @@ import (
 )
 
 // isBaseline reports whether a variant with the effective settings s matches the experiment's
-// baseline in every setting that affects it.
-func (m *Matrix) isBaseline(s Settings) bool {
+// baseline in every setting that affects it. Only the requested settings show those that act through a
+// derived default, as chunk-size does with chunking=raft.
+func (m *Matrix) isBaseline(s Settings, requested *Settings) bool {
 	fields := m.experiment.Baseline
 	baseline := s
 	if len(fields) == 0 || fields.applyTo(&baseline) != nil {
@@ -18,7 +19,9 @@ func (m *Matrix) isBaseline(s Settings) bool {
 	}
 	baseline = baseline.Effective()
 
-	differs := func(f Field) bool { return s.Uses(f.Key) && s.Get(f.Key) != baseline.Get(f.Key) }
+	differs := func(f Field) bool {
+		return (s.Uses(f.Key) || requested.Uses(f.Key)) && s.Get(f.Key) != baseline.Get(f.Key)
+	}
 	return !slices.ContainsFunc(fields, differs)
 }
 

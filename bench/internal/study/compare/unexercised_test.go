@@ -35,6 +35,10 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 	}{
 		{name: "small values", source: chunks, want: `^No advice on chunk-size: .* split\. Try value-size=1MiB\.\s*$`},
 		{name: "split appends", source: chunks, counters: split, only: "chunk-size=16KiB", want: "^Keep"},
+		{
+			name: "derived append size", source: chunks + "; fixed: {chunking: raft}",
+			counters: counters{"append_size_reached": 9}, slow: "chunk-size=16KiB", want: "^Use chunk-size=1MiB",
+		},
 		{name: "paced", source: chunks, counters: counters{"chunk_entries_proposed": 2}, want: "^Keep"},
 		{name: "older build", source: chunks, missing: "chunk_size_reached", want: "^Keep"},
 		{name: "slow cluster", source: chunks, slow: "chunk-size=1MiB", want: "^No advice on chunk-size: "},
