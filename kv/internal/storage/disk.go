@@ -57,7 +57,10 @@ type Disk struct {
 	wal               *wal
 	walBytesAtMeasure int64 // wal.bytesWritten when free space was last measured
 
-	mu                   sync.Mutex   // acquired after writeMu; guards the fields below
+	reclaimMu chanMutex // acquired after writeMu; serializes the recycling and removal of segments
+
+	// Every Write acquires mu, so it must not be held across a call to the file system.
+	mu                   sync.Mutex   // acquired last; guards the fields below
 	err                  error        // the fatal error, or ErrClosed
 	snapshot             snapshotInfo // the latest snapshot; its index is 0 if there is none
 	partialSnapshotBytes int64        // total size of the snapshots that are being written
@@ -77,7 +80,7 @@ func Open(opts Options) (*Disk, error) {
 		return nil, err
 	}
 
-	d := &Disk{opts: opts, dirLock: dirLock, writeMu: newChanMutex()}
+	d := &Disk{opts: opts, dirLock: dirLock, writeMu: newChanMutex(), reclaimMu: newChanMutex()}
 	d.waitCtx, d.cancelWaits = context.WithCancel(context.Background())
 	d.faultyFS = newFaultyFS(d.waitCtx, opts.FS, opts.Faults)
 	d.opts.FS = d.faultyFS
@@ -155,28 +158,6 @@ func (d *Disk) Write(messages []*raftpb.Message) error {
 	return d.fatalError()
 }
 
-// Release reclaims the WAL segments that hold no entries after index, by recycling or removing
-// them. It never releases entries beyond the latest snapshot. Of its errors, only a failed fsync is
-// fatal.
-func (d *Disk) Release(index uint64) error {
-	d.writeMu.Lock()
-	defer d.writeMu.Unlock()
-	if err := d.fatalError(); err != nil {
-		return err
-	}
-	return d.releaseLocked(index)
-}
-
-// releaseLocked is Release for callers that hold d.writeMu.
-func (d *Disk) releaseLocked(index uint64) error {
-	snapshot := d.latestSnapshot()
-	err := d.wal.release(min(index, snapshot.index), max(snapshot.size, d.opts.SnapshotThreshold))
-	if isSyncError(err) {
-		return d.fail(err)
-	}
-	return wrapNoSpace(err)
-}
-
 // Close syncs the WAL according to [Options.Sync], trims its unused space and unlocks the
 // directory. A Write that is waiting for space fails. Close returns the fatal error if there was
 // one. All later calls return [ErrClosed].
@@ -184,6 +165,8 @@ func (d *Disk) Close() error {
 	d.cancelWaits()
 	d.writeMu.Lock()
 	defer d.writeMu.Unlock()
+	d.reclaimMu.Lock()
+	defer d.reclaimMu.Unlock()
 
 	err := d.fatalError()
 	if errors.Is(err, ErrClosed) {

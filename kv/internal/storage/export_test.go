@@ -30,3 +30,16 @@ func SealSegment(b []byte, incarnation uint64) []byte {
 	}
 	return append(out, b...)
 }
+
+// BlocksWrites reports whether somebody holds a lock that Write needs.
+func (d *Disk) BlocksWrites() bool {
+	if !d.writeMu.TryLock() {
+		return true
+	}
+	defer d.writeMu.Unlock()
+	if !d.mu.TryLock() {
+		return true
+	}
+	defer d.mu.Unlock()
+	return false
+}

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -78,9 +77,7 @@ func (w *wal) createSegment(number uint64, prevSize int64) error {
 
 	tempPath := w.tempPath(number)
 	var file File
-	if len(w.spares) > 0 {
-		spare := w.spares[len(w.spares)-1]
-		w.spares = w.spares[:len(w.spares)-1]
+	if spare, ok := w.spares.pop(); ok {
 		tempPath = w.tempPath(spare.number)
 		seg.fileSize = spare.fileSize
 		file, err = w.fs.Open(tempPath)
@@ -143,56 +140,4 @@ func (w *wal) writeAt(file File, data []byte, offset int64) error {
 		_, err := file.WriteAt(data, offset)
 		return err
 	})
-}
-
-// release drops the oldest segments as long as they have no entries after index. About nextBytes
-// will be written before the next release, so it keeps enough spares for that and removes the rest.
-//
-// The directory is synced after each segment. Otherwise a crash could bring back an older segment
-// but not a newer one, which would look like corruption, or could give a spare its old name back
-// after it has been overwritten.
-func (w *wal) release(index uint64, nextBytes int64) error {
-	maxSpares := int((nextBytes + w.segmentSize - 1) / w.segmentSize)
-	if err := w.trimSpares(maxSpares); err != nil {
-		return err
-	}
-
-	count := 0
-	for count < len(w.segments)-1 && w.segments[count].maxIndex <= index {
-		count++
-	}
-
-	for _, seg := range w.segments[:count] {
-		path := w.path(seg.number)
-		recycle := w.syncPolicy != SyncNever && !w.lowSpace && len(w.spares) < maxSpares
-		var err error
-		if recycle {
-			err = w.fs.Rename(path, w.tempPath(seg.number))
-		} else {
-			err = w.fs.Remove(path)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("release WAL segments up to index %d: %w", index, err)
-		}
-
-		w.segments = w.segments[1:]
-		if err := w.syncDir(); err != nil {
-			return err
-		}
-		if recycle && err == nil {
-			w.spares = append(w.spares, seg)
-		}
-	}
-	return nil
-}
-
-// trimSpares removes spares until at most keep are left.
-func (w *wal) trimSpares(keep int) error {
-	for len(w.spares) > keep {
-		if err := w.fs.Remove(w.tempPath(w.spares[0].number)); err != nil {
-			return err
-		}
-		w.spares = w.spares[1:]
-	}
-	return nil
 }

@@ -158,13 +158,15 @@ func (f *SnapshotFile) publish(info snapshotInfo) error {
 		return &syncError{path: d.opts.Dir, err: err}
 	}
 
+	// The old snapshot goes first. Until then it occupies the space that the new one counts as free.
+	if old := d.latestSnapshot(); old.index != 0 && old.index != info.index {
+		d.removeObsolete(old.path)
+	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.partialSnapshotBytes -= info.size
 	d.walBytesAtSnapshot = f.walBytes
-	if old := d.snapshot; old.index != 0 && old.index != info.index {
-		d.removeObsolete(old.path)
-	}
 	d.snapshot = info
 	return nil
 }

@@ -66,7 +66,7 @@ func (d *Disk) checkSpaceLocked() {
 		return
 	}
 
-	if err := errors.Join(d.releaseLocked(math.MaxUint64), d.wal.trimSpares(0)); err != nil {
+	if err := d.reclaim(d.retireLocked(math.MaxUint64)); err != nil {
 		d.opts.Logger.Warn("failed to reclaim disk space", "dir", d.opts.Dir, "error", err)
 	}
 	d.measureSpaceLocked()

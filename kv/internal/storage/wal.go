@@ -29,8 +29,8 @@ const (
 	pageSize = 4 << 10
 )
 
-// A wal is the write-ahead log. It appends messages to its last segment. Apart from its metrics, it
-// is not safe for concurrent use.
+// A wal is the write-ahead log. It appends messages to its last segment. Apart from its metrics and
+// reclaim, it is not safe for concurrent use.
 //
 // It maintains these invariants:
 //
@@ -44,8 +44,9 @@ type wal struct {
 	segmentSize int64
 	incarnation uint64
 
-	segments []segment // oldest first; the last one is the current segment
-	spares   []segment // released segments, with their old numbers; always empty with SyncNever
+	segments []segment    // oldest first; the last one is the current segment
+	retired  segmentQueue // the segments before those, whose files have yet to be reclaimed
+	spares   segmentQueue // released segments, with their old numbers; always empty with SyncNever
 
 	// lowSpace turns off spares and preallocation, and makes segments smaller so that they can be
 	// released sooner.
