@@ -134,9 +134,9 @@ func (f snapshotFileAdapter) Write(p []byte) (int, error) {
 
 func (f snapshotFileAdapter) Flush() error { return translateNoSpace(f.SnapshotFile.Flush()) }
 
-// translateNoSpace makes the error for a full disk match replica.ErrFull.
+// translateNoSpace makes the error for a full disk match replica.ErrFull, unless it is fatal.
 func translateNoSpace(err error) error {
-	if errors.Is(err, storage.ErrNoSpace) {
+	if errors.Is(err, storage.ErrNoSpace) && !storage.IsSyncError(err) {
 		return fmt.Errorf("the disk is %w: %w", replica.ErrFull, err)
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
 	"raftlab/kv/internal/storage/storagetest"
 	"raftlab/kv/setting"
@@ -165,4 +167,25 @@ func TestStatusShowsRecentFsyncLatency(t *testing.T) {
 		require.NoError(t, err)
 	}
 	assert.GreaterOrEqual(t, time.Duration(n.fetchStatus(ctx, t).GetCounters()["wal_recent_fsync_nanos"]), delay)
+}
+
+// The replica retries a snapshot after ErrFull. It must not after a failed writeback, whatever the
+// cause.
+func TestOnlyAFailedWriteMeansThatTheDiskIsFull(t *testing.T) {
+	for kind, wantFull := range map[string]bool{"write": true, "writeback": false} {
+		fs := storagetest.New()
+		disk, err := storage.Open(storage.Options{Dir: nodeDir, FS: fs, Node: 1})
+		require.NoError(t, err)
+		fs.BeforeOp = func(op storagetest.Op) error {
+			if op.Kind == kind {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+		file, err := walAdapter{disk}.CreateSnapshot()
+		require.NoError(t, err)
+		_, err = file.Write(make([]byte, 9<<20))
+		require.ErrorIs(t, err, syscall.ENOSPC, kind)
+		assert.Equal(t, wantFull, errors.Is(err, replica.ErrFull), kind)
+	}
 }

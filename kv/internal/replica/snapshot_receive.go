@@ -64,10 +64,22 @@ func (s *SnapshotSink) Write(p []byte) (n int, err error) {
 	}
 	if s.file == nil {
 		if s.file, err = cfg.WAL.CreateSnapshot(); err != nil {
-			return 0, err
+			return 0, s.checkDiskError(err)
 		}
 	}
-	return s.file.Write(p)
+	n, err = s.file.Write(p)
+	return n, s.checkDiskError(err)
+}
+
+// checkDiskError returns err, and stops the replica if err is fatal according to [WAL]. Nothing else
+// would notice a broken disk, because a follower that waits for a snapshot does not write its WAL.
+func (s *SnapshotSink) checkDiskError(err error) error {
+	if err != nil && !errors.Is(err, ErrFull) {
+		s.replica.enqueueCall(func(*core) {
+			s.replica.fail(fmt.Errorf("writing the received snapshot at index %d: %w", s.index, err))
+		})
+	}
+	return err
 }
 
 // Needed reports whether the snapshot is still ahead of this node's commit index. If it is not,
@@ -109,7 +121,7 @@ func (s *SnapshotSink) finish(m *raftpb.Message) (*kv.View, error) {
 		return nil, fmt.Errorf("snapshot {%v} was announced as {%v}", received, announced)
 	}
 	if s.file != nil {
-		err = s.file.Flush()
+		err = s.checkDiskError(s.file.Flush())
 	}
 	return view, err
 }

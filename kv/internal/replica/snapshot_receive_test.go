@@ -13,6 +13,7 @@ import (
 
 	"raftlab/kv"
 	"raftlab/kv/internal/storage"
+	"raftlab/kv/internal/storage/storagetest"
 )
 
 // testMemory is a Memory whose state the test decides.
@@ -161,6 +162,44 @@ func TestStoreIsKeptIfTheSnapshotCannotBeSaved(t *testing.T) {
 		assert.False(t, errors.Is(r.Err(), ErrStopped), "the error must be that of the disk: %v", r.Err())
 		requireValue(t, r.store, "a")
 	})
+}
+
+func TestDiskErrorWhileReceivingIsFatal(t *testing.T) {
+	errDisk := errors.New("the disk fails")
+	for _, tt := range []struct {
+		name      string
+		op        string
+		valueSize int // in thousands of bytes
+		fault     error
+		want      error
+	}{
+		{name: "create", op: "create", valueSize: 1, fault: errDisk, want: errDisk},
+		{name: "flush", op: "write", valueSize: 1, fault: errDisk, want: errDisk},
+		{name: "writeback", op: "writeback", valueSize: 1000, fault: errDisk, want: errDisk},
+		{name: "a full disk is not", op: "write", valueSize: 1000, fault: ErrFull},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newTestWAL(t)
+				d.fs.BeforeOp = func(op storagetest.Op) error {
+					if op.Kind == tt.op && strings.Contains(op.Name, "snapshot") {
+						return tt.fault
+					}
+					return nil
+				}
+				r := startReceiver(t, d, nil)
+				m, data := snapshotBytes(t, 10, strings.Repeat("a", tt.valueSize))
+				sink, err := r.AcceptSnapshot(m)
+				require.NoError(t, err)
+				if _, err = sink.Write(data); err == nil {
+					err = sink.Commit(m)
+				}
+				require.ErrorIs(t, err, tt.fault)
+				synctest.Wait()
+				assert.ErrorIs(t, r.Err(), tt.want)
+			})
+		})
+	}
 }
 
 // Without a WAL there is nowhere else to keep a snapshot.

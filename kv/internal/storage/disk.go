@@ -32,9 +32,9 @@ import (
 // replaces the node instead.
 //
 // A WAL write that finds the disk full waits for space. Any other failure to write or sync the WAL
-// is fatal, and so is a failure to sync or rename a snapshot. After a fatal error the content of
-// the disk is unknown, and all later calls return that error. Retrying an fsync would prove
-// nothing, because the kernel marks pages as clean even if it failed to write them.
+// is fatal, and so is a failure to write back, sync or rename a snapshot. After a fatal error the
+// content of the disk is unknown, and all later calls return that error. Retrying an fsync would
+// prove nothing, because the kernel marks pages as clean even if it failed to write them.
 type Disk struct {
 	opts     Options
 	faultyFS *faultyFS // the same as opts.FS

@@ -95,7 +95,8 @@
 // Start with the comment on [Disk], which explains the order of writes and the state after a crash.
 // format.go encodes the format above, and wal.go and segment.go write it. scan.go and replay.go
 // read it back, and recover.go reconciles it with the latest snapshot. release.go reclaims old
-// segments, and space.go handles a full disk.
+// segments, snapshotwriter.go keeps a snapshot from delaying the WAL, and space.go handles a full
+// disk.
 //
 // Package storagetest simulates power loss, a killed process and I/O errors, which
 // powerloss_test.go injects at every operation. recover_test.go lists the kinds of corruption.

@@ -33,7 +33,7 @@ func corruptAt(path string, offset int64, reason string) error {
 	return fmt.Errorf("%s is %w at offset %d: %s; %s", path, ErrCorrupt, offset, reason, replaceNodeAdvice)
 }
 
-// A syncError reports a failed fsync, after which the content of the disk is unknown.
+// A syncError reports a failed fsync or writeback, after which the content of the disk is unknown.
 type syncError struct {
 	path string
 	err  error
@@ -42,7 +42,9 @@ type syncError struct {
 func (e *syncError) Error() string { return "fsync " + e.path + ": " + e.err.Error() }
 func (e *syncError) Unwrap() error { return e.err }
 
-func isSyncError(err error) bool {
+// IsSyncError reports whether err stems from a failed fsync or writeback. Such an error is fatal,
+// even if it also matches [ErrNoSpace].
+func IsSyncError(err error) bool {
 	_, ok := errors.AsType[*syncError](err)
 	return ok
 }

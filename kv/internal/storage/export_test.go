@@ -43,3 +43,6 @@ func (d *Disk) BlocksWrites() bool {
 	defer d.mu.Unlock()
 	return false
 }
+
+// SetWriteBackSize replaces defaultWriteBackSize, so that small snapshots are written back too.
+func (o *Options) SetWriteBackSize(size int) { o.writeBackSize = size }

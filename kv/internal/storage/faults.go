@@ -8,8 +8,9 @@ import (
 	"raftlab/internal/timer"
 )
 
-// Faults describes a simulated slow disk. They affect every fsync of a file or a directory, but not
-// reads and writes, which the page cache serves. The zero value injects nothing.
+// Faults describes a simulated slow disk. They affect every fsync of a file or a directory, and
+// [File.WriteBack] counts as one. They do not affect reads and writes, which the page cache serves.
+// The zero value injects nothing.
 type Faults struct {
 	// Delay is added to each fsync. Concurrent fsyncs do not wait for each other.
 	Delay time.Duration
@@ -101,4 +102,9 @@ type faultyFile struct {
 func (f faultyFile) Sync() error {
 	f.fs.wait()
 	return f.File.Sync()
+}
+
+func (f faultyFile) WriteBack() error {
+	f.fs.wait()
+	return f.File.WriteBack()
 }

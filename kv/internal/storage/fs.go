@@ -42,6 +42,9 @@ type File interface {
 	Truncate(size int64) error
 	// Sync makes the content and the size of the file durable.
 	Sync() error
+	// WriteBack writes the dirty pages of the file to the device and waits for that. It costs less than
+	// Sync, but makes nothing durable. If it fails, a later Sync may succeed although data is lost.
+	WriteBack() error
 }
 
 // mkdirAll durably creates a directory and any missing parents.

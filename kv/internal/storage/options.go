@@ -43,6 +43,8 @@ type Options struct {
 	Load func(data io.Reader) (*raftpb.SnapshotMetadata, error)
 	// Logger receives recovery events and warnings. By default they are discarded.
 	Logger *slog.Logger
+
+	writeBackSize int // replaces defaultWriteBackSize in tests
 }
 
 func (o *Options) setDefaults() {
@@ -54,6 +56,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.SegmentSize == 0 {
 		o.SegmentSize = defaultSegmentSize
+	}
+	if o.writeBackSize == 0 {
+		o.writeBackSize = defaultWriteBackSize
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

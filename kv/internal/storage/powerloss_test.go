@@ -151,6 +151,7 @@ func newDriver(seed uint64, syncPolicy string) *driver {
 	// Segments hold only a few messages. They either fit into one page or are large enough to grow.
 	size := []int64{400, 400, 6000}[seed%3]
 	s.opts = storage.Options{Dir: "/data/node", FS: s.fs, Sync: syncPolicy, SegmentSize: size, Node: 7, Load: loadState}
+	s.opts.SetWriteBackSize(2 << 10) // most snapshots are larger
 	return s
 }
 
@@ -406,6 +407,7 @@ func TestPowerLoss(t *testing.T) {
 	crashImages := 0
 	resumed := 0
 	recycled := 0
+	writeBacks := 0
 	for seed := range uint64(3) {
 		s := newDriver(seed, storage.SyncBatched)
 		crashes := rand.New(rand.NewPCG(seed, 2))
@@ -430,6 +432,8 @@ func TestPowerLoss(t *testing.T) {
 				created = op.Name
 			case op.Kind == "rename" && isTempSegment && op.Name != created:
 				recycled++
+			case op.Kind == "writeback":
+				writeBacks++
 			}
 			if crashed == nil && crashes.IntN(60) == 0 {
 				crashed = s.fs.Crash(50, crashes)
@@ -459,6 +463,9 @@ func TestPowerLoss(t *testing.T) {
 		operations, crashImages, resumed, recycled)
 	if recycled == 0 {
 		t.Error("no segment was recycled")
+	}
+	if writeBacks == 0 {
+		t.Error("no snapshot was written back")
 	}
 }
 
@@ -588,7 +595,7 @@ func (s *driver) checkFatal(op *storagetest.Op, cause error) error {
 		return nil
 	}
 	isWAL := strings.Contains(op.Name, segmentPrefix)
-	if !isWAL && op.Kind != "sync" && op.Kind != "syncdir" && op.Kind != "rename" {
+	if !isWAL && !slices.Contains([]string{"writeback", "sync", "syncdir", "rename"}, op.Kind) {
 		return nil
 	}
 	vote := &raftpb.Message{Term: new(s.current().term + 1), Vote: new(uint64(1)), Commit: new(s.current().commit)}

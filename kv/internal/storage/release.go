@@ -43,7 +43,7 @@ func (d *Disk) reclaim(maxSpares int) error {
 		return err
 	}
 	err := d.wal.reclaim(maxSpares)
-	if isSyncError(err) {
+	if IsSyncError(err) {
 		return d.fail(err)
 	}
 	return wrapNoSpace(err)

@@ -11,10 +11,7 @@ import (
 
 // A snapshot file holds exactly the bytes that the state machine wrote. This package adds no
 // framing, because the state machine's format has its own checksum.
-const (
-	snapshotPrefix     = "snapshot-"
-	snapshotBufferSize = 256 << 10
-)
+const snapshotPrefix = "snapshot-"
 
 func snapshotName(index uint64) string { return fmt.Sprintf("%s%020d", snapshotPrefix, index) }
 
@@ -29,8 +26,6 @@ type snapshotInfo struct {
 // it is committed. It is not safe for concurrent use, but several may exist at the same time.
 type SnapshotFile struct {
 	disk     *Disk
-	tempPath string
-	walBytes int64 // wal.bytesWritten when the file was created
 	writer   snapshotWriter
 	buffered *bufio.Writer // nil once the file has been committed or discarded
 }
@@ -48,20 +43,20 @@ func (d *Disk) CreateSnapshot() (*SnapshotFile, error) {
 		return nil, fmt.Errorf("create snapshot: %w", wrapNoSpace(err))
 	}
 	f := &SnapshotFile{
-		disk:     d,
-		tempPath: tempPath,
-		walBytes: int64(d.wal.bytesWritten.Load()),
-		writer:   snapshotWriter{disk: d, file: file},
+		disk:   d,
+		writer: snapshotWriter{disk: d, file: file, path: tempPath, walBytes: int64(d.wal.bytesWritten.Load())},
 	}
-	f.buffered = bufio.NewWriterSize(&f.writer, snapshotBufferSize)
+	f.buffered = bufio.NewWriterSize(&f.writer, f.writer.blockSize())
 	return f, nil
 }
 
-// Write appends to the snapshot. An error, such as [ErrNoSpace], affects only this snapshot.
+// Write appends to the snapshot. It waits for the device from time to time, so that an fsync of the
+// WAL does not have to wait for the whole snapshot. An error, such as [ErrNoSpace], affects only
+// this snapshot, unless [IsSyncError] reports true for it.
 func (f *SnapshotFile) Write(p []byte) (int, error) { return f.buffered.Write(p) }
 
-// Flush writes the buffered bytes to the file without syncing it. If it returns nil, Commit needs no
-// more space.
+// Flush writes the buffered bytes to the file without syncing it, and fails like Write. If it
+// returns nil, Commit needs no more space.
 func (f *SnapshotFile) Flush() error { return f.buffered.Flush() }
 
 // Commit makes the file the snapshot at index, which must not be lower than that of the latest
@@ -94,7 +89,7 @@ func (f *SnapshotFile) Discard() {
 		return
 	}
 	f.close()
-	f.disk.removeObsolete(f.tempPath)
+	f.disk.removeObsolete(f.writer.path)
 	f.disk.addPartialSnapshotBytes(-f.writer.size)
 }
 
@@ -102,7 +97,7 @@ func (f *SnapshotFile) close() {
 	f.buffered = nil
 	if err := f.writer.file.Close(); err != nil {
 		// The data is either durable or unwanted, so at worst a file descriptor leaks.
-		f.disk.opts.Logger.Warn("failed to close snapshot file", "file", f.tempPath, "error", err)
+		f.disk.opts.Logger.Warn("failed to close snapshot file", "file", f.writer.path, "error", err)
 	}
 }
 
@@ -112,31 +107,6 @@ func (d *Disk) ReadSnapshot(read func(io.Reader) error) error {
 	return withFile(d.opts.FS, d.latestSnapshot().path, func(file File, size int64) error {
 		return read(io.NewSectionReader(file, 0, size))
 	})
-}
-
-// A snapshotWriter writes a snapshot file and accounts for the disk space that it uses.
-type snapshotWriter struct {
-	disk *Disk
-	file File
-	size int64 // bytes written so far
-}
-
-// Write fails with ErrNoSpace shortly before the disk is full, so that a snapshot that does not fit
-// cannot stall the WAL.
-func (w *snapshotWriter) Write(p []byte) (int, error) {
-	var n int
-	free, err := w.disk.freeIncludingBallast()
-	if err == nil && free < snapshotHeadroom && w.size >= ballastSize {
-		err = fmt.Errorf("%w: the remaining %d bytes are reserved for the WAL", ErrNoSpace, free)
-	} else {
-		n, err = w.file.WriteAt(p, w.size)
-	}
-	if err != nil {
-		return n, fmt.Errorf("write to snapshot at offset %d: %w", w.size, wrapNoSpace(err))
-	}
-	w.size += int64(n)
-	w.disk.addPartialSnapshotBytes(int64(n))
-	return n, nil
 }
 
 func (d *Disk) addPartialSnapshotBytes(delta int64) {
@@ -149,9 +119,9 @@ func (d *Disk) addPartialSnapshotBytes(delta int64) {
 func (f *SnapshotFile) publish(info snapshotInfo) error {
 	d := f.disk
 	if err := f.writer.file.Sync(); err != nil {
-		return &syncError{path: f.tempPath, err: err}
+		return &syncError{path: f.writer.path, err: err}
 	}
-	if err := d.opts.FS.Rename(f.tempPath, info.path); err != nil {
+	if err := d.opts.FS.Rename(f.writer.path, info.path); err != nil {
 		return err
 	}
 	if err := d.opts.FS.SyncDir(d.opts.Dir); err != nil {
@@ -166,7 +136,7 @@ func (f *SnapshotFile) publish(info snapshotInfo) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.partialSnapshotBytes -= info.size
-	d.walBytesAtSnapshot = f.walBytes
+	d.walBytesAtSnapshot = f.writer.walBytes
 	d.snapshot = info
 	return nil
 }

@@ -137,7 +137,7 @@ func (d *Disk) removeBallast() {
 // cause. The caller must hold d.writeMu.
 func (d *Disk) waitForSpace(err error) (retry bool) {
 	isFull := errors.Is(wrapNoSpace(err), ErrNoSpace)
-	if !isFull || isSyncError(err) || d.waitCtx.Err() != nil {
+	if !isFull || IsSyncError(err) || d.waitCtx.Err() != nil {
 		return false
 	}
 

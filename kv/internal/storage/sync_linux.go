@@ -15,3 +15,18 @@ func (f osFile) Sync() error {
 		}
 	}
 }
+
+// WriteBack uses sync_file_range, which unlike fdatasync neither commits the journal of the file
+// system nor flushes the cache of the device.
+func (f osFile) WriteBack() error {
+	const flags = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
+	for {
+		err := unix.SyncFileRange(int(f.Fd()), 0, 0, flags) // a length of 0 means the whole file
+		if errors.Is(err, errors.ErrUnsupported) {
+			return f.Sync()
+		}
+		if !errors.Is(err, unix.EINTR) {
+			return err
+		}
+	}
+}

@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -73,6 +74,7 @@ type wal struct {
 	// degraded.
 	recentFsyncLatency movingMedian
 	fsyncs             metric.SpanLog
+	lastFsync          atomic.Pointer[time.Time] // when the latest fsync ended; nil before the first
 }
 
 // write appends messages. If Raft will acknowledge any of them, it makes them all durable with a
@@ -261,6 +263,7 @@ func (w *wal) fsync(file File, path string) error {
 	}
 	w.fsyncLatency.Record(int64(latency))
 	w.recentFsyncLatency.add(latency)
+	w.lastFsync.Store(new(start.Add(latency)))
 	return nil
 }
 

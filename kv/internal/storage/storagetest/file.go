@@ -20,7 +20,7 @@ type file struct {
 // passing any fault that BeforeOp has injected so that apply can simulate a partial failure.
 func (f *file) do(op Op, apply func(fault error) error) error {
 	var err error
-	modifies := op.Kind == "write" || op.Kind == "truncate" || op.Kind == "sync"
+	modifies := op.Kind == "write" || op.Kind == "truncate" || op.Kind == "sync" || op.Kind == "writeback"
 	if modifies && f.fs.BeforeOp != nil {
 		err = f.fs.BeforeOp(op)
 	}
@@ -89,6 +89,15 @@ func (f *file) Sync() error {
 			f.persist()
 		}
 		clear(f.dirty) // even after a failure, as kernels do
+		return fault
+	})
+}
+
+func (f *file) WriteBack() error {
+	return f.do(Op{Kind: "writeback", Name: f.name}, func(fault error) error {
+		if fault != nil {
+			clear(f.dirty)
+		}
 		return fault
 	})
 }

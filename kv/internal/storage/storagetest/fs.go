@@ -23,7 +23,7 @@ import (
 
 // Op describes an operation that modifies the file system or makes part of it durable.
 type Op struct {
-	// Kind is one of mkdir, create, write, truncate, sync, rename, remove, syncdir and lock.
+	// Kind is one of mkdir, create, write, truncate, writeback, sync, rename, remove, syncdir and lock.
 	Kind string
 	// Name is the path of the file or directory. For a rename, it is the old path.
 	Name string
@@ -52,7 +52,7 @@ type FS struct {
 	// call Crash but must not perform operations itself.
 	//
 	// If it returns an error, the operation fails. A failed write still writes half of its data. A
-	// failed sync makes nothing durable but marks all sectors as clean, as kernels do.
+	// failed sync or writeback makes nothing durable but marks all sectors as clean, as kernels do.
 	BeforeOp func(Op) error
 
 	mu         sync.Mutex
