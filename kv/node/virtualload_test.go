@@ -28,6 +28,8 @@ type virtualLoad struct {
 	// The operations that start after warmup and within the following duration are measured. The load
 	// goes on until they are complete.
 	warmup, duration time.Duration
+	// background, if not nil, runs beside the flows, and must return once isDone reports true.
+	background func(c *virtualCluster, isDone func() bool)
 }
 
 // flow is a stream of similar operations on a connection of its own. It is a closed loop if it has
@@ -103,6 +105,9 @@ func (l virtualLoad) run(t *testing.T) []flowResult {
 		for i, f := range l.flows {
 			cl := c.newClient(t, max(f.node, 1), true)
 			flows.Go(func() { results[i] = f.run(t, cl, w, uint64(i)) })
+		}
+		if l.background != nil {
+			flows.Go(func() { l.background(c, w.isDone) })
 		}
 		flows.Wait()
 	})
