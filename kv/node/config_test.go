@@ -20,6 +20,16 @@ func validConfig() Config {
 	return c
 }
 
+// batchingNames returns the batching strategies that use a setting, or all of them if it is empty.
+func batchingNames(uses string) (names []string) {
+	for _, choice := range (Config{}).Choices()["batching"] {
+		if uses == "" || slices.Contains(choice.Uses, uses) {
+			names = append(names, choice.Name)
+		}
+	}
+	return names
+}
+
 // parseConfig returns a valid Config with settings such as "tick=1s batching=linger" applied. It
 // stops at the first error.
 func parseConfig(settings string) (c Config, err error) {
@@ -120,7 +130,7 @@ func TestBadSettings(t *testing.T) {
 		{"link-bandwidth=fast", `link-bandwidth="fast" is not a rate such as 200MB/s or 1GiB/s`},
 		{"batch-count=0", "batch-count=0 must be at least 1"},
 		{"batch-size=0", "batch-size=0 must be at least 1"},
-		{"batching=often", `batching="often" is not one of none, greedy, linger`},
+		{"batching=often", `batching="often" is not one of ` + strings.Join(batchingNames(""), ", ")},
 		{"linger=-1ms", `linger=-1ms must not be negative`},
 		{"linger=soon", `linger="soon" is not a duration such as 5ms or 1s`},
 		{"snapshot-rate=1000", "snapshot-rate=1KB/s must be at least 1KiB/s"},
@@ -174,6 +184,8 @@ func TestBadSettings(t *testing.T) {
 
 // An explicit setting that has no effect is rejected, even if its value is the default.
 func TestValidateExplicit(t *testing.T) {
+	counting := batchingNames("batch-count")
+	last := len(counting) - 1
 	for _, test := range []struct{ set, want string }{
 		{"", ""},
 		{"sync=never", "sync=never has no effect without storage=wal"},
@@ -182,7 +194,11 @@ func TestValidateExplicit(t *testing.T) {
 		{"sync=never storage=wal", ""},
 		{"linger=5ms", "linger=5ms has no effect without batching=linger"},
 		{"linger=5ms batching=linger", ""},
-		{"batch-count=2 batching=none", "batch-count=2 has no effect without batching=greedy or batching=linger"},
+		{
+			"batch-count=2 batching=none",
+			"batch-count=2 has no effect without batching=" +
+				strings.Join(counting[:last], ", batching=") + " or batching=" + counting[last],
+		},
 		{"chunk-size=64KiB chunking=none", ""}, // snapshots are still sent in chunks
 		{"client-auth=off", "client-auth=off has no effect without tls-cert"},
 		{"client-auth=off tls-cert=a tls-key=b tls-ca=c", ""},

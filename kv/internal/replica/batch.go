@@ -14,6 +14,7 @@ var BatchStrategies = []BatchStrategy{
 	noBatching,
 	greedyBatching,
 	lingerBatching,
+	adaptiveBatching,
 }
 
 // BatchStrategy describes one way to form proposals from queued writes.
@@ -26,9 +27,48 @@ type BatchStrategy struct {
 	// is an error for a user to set one of the others.
 	Uses []string
 
-	// next implements Batching.next. The queue is never empty.
-	next func(b *Batching, queue []Write, bytes int, age time.Duration) (n int, wait time.Duration)
+	// newBatcher returns the strategy's state for one term of a leader.
+	newBatcher func(Batching) batcher
 }
+
+// batcher decides when a leader proposes its queued writes. Like the core, it has no clock of its own.
+type batcher interface {
+	// next returns how many writes from the front of the queue, which is not empty, to propose now. If n
+	// is 0, wait must be positive, and next is called again after that time or at any earlier event.
+	next(s batchState) (n int, wait time.Duration)
+	// arrived reports writes that are about to join the queue.
+	arrived(s batchState, writes int)
+	// committed reports an entry that is no longer in flight, and whose writers get their responses.
+	committed(s batchState, e committedEntry)
+}
+
+// batchState is what a batcher is told about the leader.
+type batchState struct {
+	now      time.Duration // relative to core.startTime; never decreases
+	queue    []Write       // oldest first
+	bytes    int           // size of the commands in queue
+	inFlight int           // writes that are proposed and not committed
+	isPacing bool          // whether the chunks of a large write are being proposed as well
+	// fsync is the recent latency of a write to the leader's WAL, or 0 without a WAL. It is at most what
+	// a quorum takes to commit, so it does not grow if only the leader's disk stalls.
+	fsync time.Duration
+}
+
+// age returns how long the oldest write has been in the queue.
+func (s batchState) age() time.Duration { return s.now - s.queue[0].arrivedAt }
+
+// committedEntry describes the commit of an entry.
+type committedEntry struct {
+	writes   int
+	latency  time.Duration // since its proposal
+	diskWait time.Duration // the part of latency that it is known to have waited for a WAL
+}
+
+// noFeedback is embedded by a batcher that looks only at the present state.
+type noFeedback struct{}
+
+func (noFeedback) arrived(batchState, int)              {}
+func (noFeedback) committed(batchState, committedEntry) {}
 
 // LookupBatching returns the strategy with the given name, or the zero value if there is none.
 func LookupBatching(name string) BatchStrategy {
@@ -56,7 +96,7 @@ const (
 	noLimit = math.MaxUint64
 )
 
-// Batching decides how many queued writes form the next proposal.
+// Batching selects and configures the strategy that forms proposals from queued writes.
 type Batching struct {
 	// Strategy is the name of one of BatchStrategies.
 	Strategy string
@@ -68,10 +108,25 @@ type Batching struct {
 	Linger time.Duration
 }
 
-// next returns how many writes from the front of queue to propose now, given the queue's size in
-// bytes and the age of its oldest write. If n is 0, next should be called again after wait.
-func (b *Batching) next(queue []Write, bytes int, age time.Duration) (n int, wait time.Duration) {
-	return LookupBatching(b.Strategy).next(b, queue, bytes, age)
+// resetBatcher makes the batching strategy start over.
+func (c *core) resetBatcher() {
+	c.batcher = LookupBatching(c.cfg.Batching.Strategy).newBatcher(c.cfg.Batching)
+	c.isBatchDelayed = false
+}
+
+// batchState returns the state for a batcher, with the given part of the queue.
+func (c *core) batchState(queue []Write) batchState {
+	s := batchState{
+		now:      max(c.now.Sub(c.startTime), c.lastArrival),
+		queue:    queue,
+		bytes:    c.queueBytes,
+		inFlight: c.pendingWrites,
+		isPacing: len(c.pacer.writes) > 0,
+	}
+	if a := &c.appendMonitor; c.cfg.WAL != nil {
+		s.fsync = min(a.latencies[0], a.latencies[1], a.quorumLatency)
+	}
+	return s
 }
 
 // hasRoom reports whether the whole queue is below the limits of a batch.

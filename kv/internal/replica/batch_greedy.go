@@ -7,10 +7,17 @@ import "time"
 const BatchGreedy = "greedy"
 
 var greedyBatching = BatchStrategy{
-	Name: BatchGreedy,
-	Help: "batches whatever is queued and adds no latency",
-	Uses: []string{"batch-count", "batch-size"},
-	next: func(b *Batching, queue []Write, bytes int, _ time.Duration) (int, time.Duration) {
-		return b.largestBatch(queue, bytes), 0
-	},
+	Name:       BatchGreedy,
+	Help:       "batches whatever is queued and adds no latency",
+	Uses:       []string{"batch-count", "batch-size"},
+	newBatcher: func(b Batching) batcher { return &greedyBatcher{cfg: b} },
+}
+
+type greedyBatcher struct {
+	noFeedback
+	cfg Batching
+}
+
+func (b *greedyBatcher) next(s batchState) (int, time.Duration) {
+	return b.cfg.largestBatch(s.queue, s.bytes), 0
 }

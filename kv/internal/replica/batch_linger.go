@@ -7,13 +7,20 @@ import "time"
 const BatchLinger = "linger"
 
 var lingerBatching = BatchStrategy{
-	Name: BatchLinger,
-	Help: "waits for more commands, trading latency for larger batches",
-	Uses: []string{"batch-count", "batch-size", "linger"},
-	next: func(b *Batching, queue []Write, bytes int, age time.Duration) (int, time.Duration) {
-		if b.hasRoom(queue, bytes) && age < b.Linger {
-			return 0, b.Linger - age
-		}
-		return b.largestBatch(queue, bytes), 0
-	},
+	Name:       BatchLinger,
+	Help:       "waits for more commands, trading latency for larger batches",
+	Uses:       []string{"batch-count", "batch-size", "linger"},
+	newBatcher: func(b Batching) batcher { return &lingerBatcher{cfg: b} },
+}
+
+type lingerBatcher struct {
+	noFeedback
+	cfg Batching
+}
+
+func (b *lingerBatcher) next(s batchState) (int, time.Duration) {
+	if b.cfg.hasRoom(s.queue, s.bytes) && s.age() < b.cfg.Linger {
+		return 0, b.cfg.Linger - s.age()
+	}
+	return b.cfg.largestBatch(s.queue, s.bytes), 0
 }

@@ -6,7 +6,11 @@ import "time"
 const BatchNone = "none"
 
 var noBatching = BatchStrategy{
-	Name: BatchNone,
-	Help: "proposes each command separately",
-	next: func(*Batching, []Write, int, time.Duration) (int, time.Duration) { return 1, 0 },
+	Name:       BatchNone,
+	Help:       "proposes each command separately",
+	newBatcher: func(Batching) batcher { return singleBatcher{} },
 }
+
+type singleBatcher struct{ noFeedback }
+
+func (singleBatcher) next(batchState) (int, time.Duration) { return 1, 0 }

@@ -46,7 +46,7 @@ func TestBatching(t *testing.T) {
 			queue[i].size = sizes[i]
 			bytes += sizes[i]
 		}
-		n, wait := b.next(queue, bytes, c.age)
+		n, wait := LookupBatching(c.strategy).newBatcher(b).next(batchState{now: c.age, queue: queue, bytes: bytes})
 		assert.Equal(t, c.want, n, "%+v", c)
 		assert.Equal(t, c.wantWait, wait, "%+v", c)
 	}
@@ -61,10 +61,12 @@ func TestBatchingConformance(t *testing.T) {
 			decisions := func(b Batching) (all []string) {
 				for queued := 1; queued <= 30; queued++ {
 					queue := slices.Repeat([]Write{{size: writeSize}}, queued)
-					n, wait := b.next(queue, queued*writeSize, 0)
+					s := batchState{queue: queue, bytes: queued * writeSize}
+					n, wait := strategy.newBatcher(b).next(s)
 					if n == 0 {
 						require.Positive(t, wait, "the queue would never be looked at again")
-						n, _ = b.next(queue, queued*writeSize, time.Hour)
+						s.now = time.Hour
+						n, _ = strategy.newBatcher(b).next(s)
 					}
 					require.Positive(t, n)
 					require.LessOrEqual(t, n, min(queued, b.MaxCount, b.MaxBytes/writeSize))

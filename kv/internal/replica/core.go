@@ -149,6 +149,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 	}
 	c.lease.init(cfg, now)
 	c.reads.init(cfg)
+	c.resetBatcher()
 	return c, nil
 }
 
@@ -339,7 +340,7 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	return !eff.isEmpty()
 }
 
-// WakeAt returns the time at which a lingering batch, a chunk or a ReadIndex round is due and Advance
+// WakeAt returns the time at which a delayed batch, a chunk or a ReadIndex round is due and Advance
 // must be called again, or the zero time if there is none. It is valid after Advance has returned
 // false.
 func (c *core) WakeAt() time.Time {

@@ -2,31 +2,37 @@ package replica
 
 import (
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
 
 // This file counts when a limit binds: when something has to wait or to be split because of it.
 
-// countBatch counts the limit, if any, that made the first n writes of the queue a batch. bytes is the
-// size of the queue, and age that of its oldest write.
-func (c *core) countBatch(queue []Write, bytes, n int, age time.Duration) {
+// countBatch counts the limit, if any, that made the first n writes of the queue a batch.
+func (c *core) countBatch(s batchState, n int) {
 	b := &c.cfg.Batching
 	uses := LookupBatching(b.Strategy).Uses
 	lingers := slices.Contains(uses, "linger")
-	isCutShort := n < len(queue) || lingers && age < b.Linger
+	hasRoom := b.hasRoom(s.queue, s.bytes)
+	wouldWait := c.isBatchDelayed
+	if lingers {
+		wouldWait = s.age() < b.Linger
+	}
+	isCutShort := n < len(s.queue) || wouldWait && !hasRoom
 	switch {
 	case !slices.Contains(uses, "batch-count"):
 	case isCutShort && n == b.MaxCount:
 		c.counters.BatchCountReached++
 	case isCutShort:
 		c.counters.BatchSizeReached++
-	case lingers && b.hasRoom(queue, bytes):
+	case lingers && hasRoom:
 		c.counters.LingerReached++
 	}
 	if n > 1 {
 		c.counters.BatchedProposals++
+	}
+	if c.isBatchDelayed {
+		c.counters.DelayedProposals++
 	}
 }
 

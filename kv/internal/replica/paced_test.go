@@ -76,6 +76,7 @@ func TestWritesOfAStreamKeepTheirOrder(t *testing.T) {
 	c := newPacedCluster(t)
 	c.first.core.cfg.Batching.Strategy = BatchLinger
 	c.first.core.cfg.Batching.Linger = 50 * time.Millisecond
+	c.first.core.resetBatcher()
 	for i, chunks := range []int{0, 1, 20, 0, 3, 2, 0} {
 		c.put(string(rune('a'+i)), chunks, 1)
 	}
@@ -168,6 +169,7 @@ func TestLingeringStreamDoesNotHoldUpOtherChunks(t *testing.T) {
 		c := newPacedCluster(t)
 		c.first.core.cfg.Batching.Strategy = BatchLinger
 		c.first.core.cfg.Batching.Linger = time.Second
+		c.first.core.resetBatcher()
 		for i := range waitingStreams {
 			c.put(fmt.Sprint("small", i), 0, i+1)
 			c.put(fmt.Sprint("large", i), 2, i+1)

@@ -22,8 +22,12 @@ import (
 type proposalState struct {
 	queue            []Write
 	queueBytes       int             // total size of the commands in queue
-	proposalDueAt    time.Time       // when the lingering batch or the next chunk is due, or zero
+	lastArrival      time.Duration   // of a write, relative to core.startTime
+	batcher          batcher         // decides when the queue is proposed
+	isBatchDelayed   bool            // whether batcher has held the queue back since the last batch
+	proposalDueAt    time.Time       // when the delayed batch or the next chunk is due, or zero
 	pending          []*pendingEntry // oldest first
+	pendingWrites    int             // number of writes in pending
 	failPendingTick  uint64          // tick until which a former leader waits to hear from a successor
 	deposedTick      uint64          // tick at which this node last lost leadership
 	lastProposalTick uint64          // tick of the last proposal, or of winning the election
@@ -78,6 +82,8 @@ func (p *pendingEntry) free() {
 // Enqueue queues admitted writes for proposal. since is when the first of them arrived.
 func (c *core) Enqueue(writes []Write, since time.Time) {
 	arrivedAt := since.Sub(c.startTime)
+	c.lastArrival = max(c.lastArrival, arrivedAt)
+	c.batcher.arrived(c.batchState(c.queue), len(writes))
 	for i := range writes {
 		writes[i].arrivedAt = arrivedAt
 		c.route(&writes[i])
@@ -110,19 +116,22 @@ func (c *core) proposeQueued(eff *effects) {
 	c.proposeChunks(eff)
 }
 
-// proposeBatches proposes the writes in the queue, in batches of the size that Batching chooses.
+// proposeBatches proposes the writes in the queue, in batches of the size that the batcher chooses.
 func (c *core) proposeBatches() {
 	proposed := 0
 	for proposed < len(c.queue) {
-		rest := c.queue[proposed:]
-		age := c.now.Sub(c.startTime) - rest[0].arrivedAt
-		bytes := c.queueBytes
-		n, wait := c.cfg.Batching.next(rest, bytes, age)
-		c.proposeAfter(wait)
-		if n == 0 || !c.propose(rest[:n]) {
+		s := c.batchState(c.queue[proposed:])
+		n, wait := c.batcher.next(s)
+		if n == 0 {
+			c.isBatchDelayed = true
+			c.proposeAfter(wait)
 			break
 		}
-		c.countBatch(rest, bytes, n, age)
+		if !c.propose(s.queue[:n]) {
+			break
+		}
+		c.countBatch(s, n)
+		c.isBatchDelayed = false
 		proposed += n
 	}
 	c.queue = slices.Delete(c.queue, 0, proposed)
@@ -222,8 +231,9 @@ func (c *core) stepProposal(entries []*raftpb.Entry) bool {
 	return true
 }
 
-// recordProposed adds the writes of a proposed entry to the metrics.
+// recordProposed counts the writes of a proposed entry as pending, and adds them to the metrics.
 func (c *core) recordProposed(p *pendingEntry) {
+	c.pendingWrites += len(p.refs)
 	c.histograms.CommandsPerEntry.Record(int64(len(p.refs)))
 	if len(p.refs) > 1 {
 		c.counters.PackedEntries++
@@ -271,6 +281,7 @@ func (c *core) popPending() *pendingEntry {
 	p := c.pending[0]
 	c.pending[0] = nil
 	c.pending = c.pending[1:]
+	c.pendingWrites -= len(p.refs)
 	return p
 }
 

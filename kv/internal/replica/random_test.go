@@ -58,7 +58,7 @@ func TestRandomCluster(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			env := newTestCluster(t, 4, 5, seed)
 			for _, n := range env.nodes {
-				n.core.cfg.Batching = env.randomBatching()
+				n.setBatching(env.randomBatching())
 				if seed%4 < 2 {
 					n.core.cfg.ChunkSize = 20 + env.rng.IntN(60)
 				}
@@ -174,6 +174,12 @@ func (env *testCluster) randomBatching() Batching {
 		MaxBytes: 1 + env.rng.IntN(500),
 		Linger:   time.Duration(env.rng.IntN(20)) * time.Millisecond,
 	}
+}
+
+// setBatching changes the node's batching until it restarts.
+func (n *testNode) setBatching(b Batching) {
+	n.core.cfg.Batching = b
+	n.core.resetBatcher()
 }
 
 // addNode adds an empty node with the next ID.
@@ -477,7 +483,7 @@ func (env *testCluster) spareNode() *testNode {
 	last := env.nodes[len(env.nodes)-1]
 	if m := env.latestMembership(); m.Member(last.id) != nil || slices.Contains(m.GetRemovedIds(), last.id) {
 		last = env.addNode()
-		last.core.cfg.Batching = env.randomBatching()
+		last.setBatching(env.randomBatching())
 	}
 	return last
 }

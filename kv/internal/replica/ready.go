@@ -104,6 +104,7 @@ func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effect
 		c.problem = ""
 		c.lastProposalTick = c.ticks
 		c.pacer.window = newChunkWindow(c.cfg.ChunkSize)
+		c.resetBatcher()
 		c.handover.startTerm(c.now)
 		clear(c.lastSentIndex)
 		clear(c.compactedPast)
@@ -175,7 +176,10 @@ func (c *core) handleCommitted(m *raftpb.Message, eff *effects) {
 			task.pending = make([]*pendingEntry, len(task.entries))
 		}
 		task.pending[i] = p
-		c.histograms.Commit.RecordN(int64(task.committedAt-p.proposedAt), uint64(len(p.refs)))
+		latency := task.committedAt - p.proposedAt
+		c.histograms.Commit.RecordN(int64(latency), uint64(len(p.refs)))
+		diskWait, _, _ := p.splitCommit(task.committedAt)
+		c.batcher.committed(c.batchState(c.queue), committedEntry{writes: len(p.refs), latency: latency, diskWait: diskWait})
 	}
 	eff.applyTasks = append(eff.applyTasks, task)
 }

@@ -86,6 +86,7 @@ type Counters struct {
 	SnapshotsSaved     uint64 `counter:"snapshots_saved" usage:"snapshots saved to disk, each of which allows the WAL to be truncated"`
 
 	BatchedProposals uint64 `counter:"proposals_batched" usage:"proposals with more than one command"`
+	DelayedProposals uint64 `counter:"proposals_delayed" usage:"proposals that the batching strategy held back to wait for more commands"`
 	PackedEntries    uint64 `counter:"entries_packed" usage:"log entries proposed that hold more than one command"`
 	ProbesTruncated  uint64 `counter:"probes_truncated" usage:"appends that probed a follower's log, and were shortened because the transport would have split them"`
 

@@ -1,0 +1,125 @@
+package replica
+
+import "time"
+
+// BatchAdaptive lets the clients of a closed loop share one fsync. With BatchGreedy, they fall into
+// groups, each of which waits for another's fsync before its own.
+//
+// After a commit, the leader awaits as many writes as it has just answered. It gives up after an
+// fsync, or sooner if the missing writers would gain less than the others lose. In a closed loop,
+// nearly all writes arrive while they are awaited. In an open loop, the share that does is just the
+// share of the time, because arrivals do not depend on commits. The leader compares the two shares,
+// which delays no write. Only while the first is much larger does it hold the queue back, until the
+// batch in flight is committed and its writers are no longer awaited.
+const BatchAdaptive = "adaptive"
+
+var adaptiveBatching = BatchStrategy{
+	Name:       BatchAdaptive,
+	Help:       "waits for the clients that were just answered, if that saves them an fsync",
+	Uses:       []string{"batch-count", "batch-size"},
+	newBatcher: func(b Batching) batcher { return &adaptiveBatcher{cfg: b} },
+}
+
+const (
+	// minAdaptiveFsync is the shortest fsync that is worth a wait; see wakeTimer for its accuracy.
+	minAdaptiveFsync = 2 * time.Millisecond
+	// minAwaitedExcess is by how much the share of the writes that were awaited must exceed the share
+	// of the time. For minSampleWrites Poisson arrivals, that is at least 4.5 standard deviations.
+	minAwaitedExcess = 0.4
+	// A sample is complete once it has minSampleWrites writes and has lasted for minSampleFsyncs fsyncs.
+	// If that takes longer than maxSampleTime, too few writes overlap to gain anything.
+	minSampleWrites = 32
+	minSampleFsyncs = 8
+	maxSampleTime   = 3 * time.Second
+)
+
+type adaptiveBatcher struct {
+	cfg       Batching
+	isHolding bool // the result of the last sample
+	sample    arrivalSample
+
+	proposedAt  time.Duration // of the last batch
+	committedAt time.Duration // of the last entry
+	awaited     int           // answered writers that have not returned
+	awaitUntil  time.Duration // when they are given up
+}
+
+// arrivalSample compares arrivals with commits. It leaves out the time without any write in the queue
+// or in flight, because a write that arrives then has no fsync to share.
+type arrivalSample struct {
+	start, end             time.Duration
+	writes, awaitedWrites  int
+	busyTime, awaitingTime time.Duration
+	// isDiskBound is set by a commit that spent little time outside a WAL. On a long link, waiting for
+	// a commit would leave the disks idle.
+	isDiskBound bool
+}
+
+func (b *adaptiveBatcher) next(s batchState) (int, time.Duration) {
+	// Paced chunks start an fsync whether or not the queue waits.
+	if b.isHolding && s.fsync >= minAdaptiveFsync && !s.isPacing && b.cfg.hasRoom(s.queue, s.bytes) {
+		until := b.awaitUntil
+		if s.inFlight > 0 { // a commit that takes longer than this is held up by something else
+			until = b.proposedAt + 2*s.fsync
+		}
+		if s.now < until {
+			return 0, until - s.now
+		}
+	}
+	b.proposedAt = s.now
+	return b.cfg.largestBatch(s.queue, s.bytes), 0
+}
+
+func (b *adaptiveBatcher) arrived(s batchState, writes int) {
+	present := len(s.queue) + s.inFlight
+	b.observe(s, present)
+	returned := min(writes, b.awaited)
+	if present > 0 {
+		b.sample.writes += writes
+		b.sample.awaitedWrites += returned
+	}
+	b.await(s, b.awaited-returned, present+writes)
+}
+
+func (b *adaptiveBatcher) committed(s batchState, e committedEntry) {
+	present := len(s.queue) + s.inFlight
+	b.observe(s, present+e.writes)
+	if e.latency-e.diskWait < s.fsync/2 {
+		b.sample.isDiskBound = true
+	}
+	b.committedAt = s.now
+	b.await(s, b.awaited+e.writes, present)
+}
+
+// await sets the number of awaited writers. Each of them gains an fsync by joining the writes that are
+// present, and each of those loses the time that it takes.
+func (b *adaptiveBatcher) await(s batchState, awaited, present int) {
+	breakEven := s.fsync * time.Duration(awaited) / time.Duration(max(present, 1))
+	b.awaited = awaited
+	b.awaitUntil = min(s.now+breakEven, b.committedAt+s.fsync)
+}
+
+// observe extends the sample to the current time, until which the given number of writes were present.
+// If the sample is complete, it decides whether to hold the queue back during the next one.
+func (b *adaptiveBatcher) observe(s batchState, present int) {
+	m := &b.sample
+	if present > 0 {
+		m.busyTime += s.now - m.end
+		m.awaitingTime += max(0, min(s.now, b.awaitUntil)-m.end)
+	}
+	m.end = s.now
+	if s.now >= b.awaitUntil {
+		b.awaited = 0
+	}
+
+	switch {
+	case m.end-m.start > maxSampleTime:
+		b.isHolding = false
+	case m.writes >= minSampleWrites && m.busyTime > minSampleFsyncs*s.fsync:
+		excess := float64(m.awaitedWrites)/float64(m.writes) - float64(m.awaitingTime)/float64(m.busyTime)
+		b.isHolding = m.isDiskBound && excess >= minAwaitedExcess
+	default:
+		return
+	}
+	*m = arrivalSample{start: s.now, end: s.now}
+}
