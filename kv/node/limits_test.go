@@ -149,6 +149,18 @@ func TestSharingIsCounted(t *testing.T) {
 	}
 }
 
+func TestDelayedProposalsAreCounted(t *testing.T) {
+	for settings, want := range map[string]bool{
+		"batching greedy storage wal disk-delay 50ms":   false,
+		"batching adaptive storage wal disk-delay 50ms": true,
+		"batching adaptive":                             false,
+		"batching linger":                               true,
+	} {
+		counters := limitLoad{settings: settings, clients: 8, valueSize: 256}.run(t)
+		assert.Equal(t, want, counters["proposals_delayed"] > 0, settings)
+	}
+}
+
 func TestCompressionSavingsAreCounted(t *testing.T) {
 	const sent = 2 * 8 * (16 << 10) // to both followers
 	load := limitLoad{settings: "compression zstd", clients: 1, valueSize: 16 << 10}

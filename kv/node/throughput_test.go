@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -100,6 +101,7 @@ func TestThroughputMatchesArithmetic(t *testing.T) {
 		{name: "pipelining", cases: pipeliningCases()},
 		{name: "chunk size", cases: chunkSizeCases()},
 		{name: "batching", cases: batchingCases()},
+		{name: "adaptive batching", cases: adaptiveBatchingCases()},
 		{name: "compression", cases: compressionCases()},
 		{name: "mixed sizes", cases: mixedSizeCases()},
 		{name: "reads", cases: readCases()},
@@ -180,6 +182,31 @@ func batchingCases() []arithmeticCase {
 		singleFlow("open loop, greedy", slowDisk, open, wantLatency(50, diskFsync/2+diskFsync)),
 		singleFlow("open loop, linger", slowDisk+lingering, open, wantLatency(50, linger/2+diskFsync/2+diskFsync)),
 	}
+}
+
+func adaptiveBatchingCases() []arithmeticCase {
+	const lateness = diskFsync / 4
+	adaptive := slowDisk + "batching=adaptive "
+	closed := flow{op: putOp(256), clients: 8}
+	// The clients return one after the other, as they do if the CPU is busy.
+	late := flow{clients: 8, op: func(ctx context.Context, cl *client.Client, n uint64) error {
+		time.Sleep(lateness * time.Duration(n%8) / 7)
+		return closed.op(ctx, cl, n)
+	}}
+	oneFsync := wantThroughput(8, diskFsync)
+	cases := []arithmeticCase{
+		// All clients share each fsync, which starts when the last of them has returned.
+		singleFlow("closed loop", adaptive, closed, oneFsync),
+		singleFlow("late clients", adaptive, late, wantThroughput(8, lateness+diskFsync)),
+		singleFlow("forwarded", adaptive, flow{op: putOp(256), clients: 8, node: 2}, oneFsync),
+		// Nothing is delayed in an open loop, or without a WAL.
+		singleFlow("open loop", adaptive, flow{op: putOp(256), rate: 500}, wantLatency(50, diskFsync/2+diskFsync)),
+		singleFlow("long link", longLink+"batching=adaptive", late, wantThroughput(8, lateness/2+linkRoundTrip)),
+	}
+	for i := range cases {
+		cases[i].load.warmup = 20 * diskFsync // the leader first has to observe the load
+	}
+	return cases
 }
 
 func compressionCases() []arithmeticCase {

@@ -26,6 +26,9 @@ const (
 	// minAwaitedExcess is by how much the share of the writes that were awaited must exceed the share
 	// of the time. For minSampleWrites Poisson arrivals, that is at least 4.5 standard deviations.
 	minAwaitedExcess = 0.4
+	// minConcurrency is the mean number of writes that must be present. Two clients cannot be told from
+	// an open loop that sends one write per fsync at even intervals.
+	minConcurrency = 2.5
 	// A sample is complete once it has minSampleWrites writes and has lasted for minSampleFsyncs fsyncs.
 	// If that takes longer than maxSampleTime, too few writes overlap to gain anything.
 	minSampleWrites = 32
@@ -38,7 +41,7 @@ type adaptiveBatcher struct {
 	isHolding bool // the result of the last sample
 	sample    arrivalSample
 
-	proposedAt  time.Duration // of the last batch
+	busySince   time.Duration // the last commit, or the last proposal with nothing else in flight
 	committedAt time.Duration // of the last entry
 	awaited     int           // answered writers that have not returned
 	awaitUntil  time.Duration // when they are given up
@@ -50,6 +53,7 @@ type arrivalSample struct {
 	start, end             time.Duration
 	writes, awaitedWrites  int
 	busyTime, awaitingTime time.Duration
+	writeTime              time.Duration // busyTime, weighted by the number of writes present
 	// isDiskBound is set by a commit that spent little time outside a WAL. On a long link, waiting for
 	// a commit would leave the disks idle.
 	isDiskBound bool
@@ -60,13 +64,15 @@ func (b *adaptiveBatcher) next(s batchState) (int, time.Duration) {
 	if b.isHolding && s.fsync >= minAdaptiveFsync && !s.isPacing && b.cfg.hasRoom(s.queue, s.bytes) {
 		until := b.awaitUntil
 		if s.inFlight > 0 { // a commit that takes longer than this is held up by something else
-			until = b.proposedAt + 2*s.fsync
+			until = b.busySince + 2*s.fsync
 		}
 		if s.now < until {
 			return 0, until - s.now
 		}
 	}
-	b.proposedAt = s.now
+	if s.inFlight == 0 {
+		b.busySince = s.now
+	}
 	return b.cfg.largestBatch(s.queue, s.bytes), 0
 }
 
@@ -87,6 +93,7 @@ func (b *adaptiveBatcher) committed(s batchState, e committedEntry) {
 	if e.latency-e.diskWait < s.fsync/2 {
 		b.sample.isDiskBound = true
 	}
+	b.busySince = s.now
 	b.committedAt = s.now
 	b.await(s, b.awaited+e.writes, present)
 }
@@ -95,6 +102,9 @@ func (b *adaptiveBatcher) committed(s batchState, e committedEntry) {
 // present, and each of those loses the time that it takes.
 func (b *adaptiveBatcher) await(s batchState, awaited, present int) {
 	breakEven := s.fsync * time.Duration(awaited) / time.Duration(max(present, 1))
+	if b.isHolding { // a writer that misses this batch also waits for the next one to form
+		breakEven += breakEven / 2
+	}
 	b.awaited = awaited
 	b.awaitUntil = min(s.now+breakEven, b.committedAt+s.fsync)
 }
@@ -105,6 +115,7 @@ func (b *adaptiveBatcher) observe(s batchState, present int) {
 	m := &b.sample
 	if present > 0 {
 		m.busyTime += s.now - m.end
+		m.writeTime += time.Duration(present) * (s.now - m.end)
 		m.awaitingTime += max(0, min(s.now, b.awaitUntil)-m.end)
 	}
 	m.end = s.now
@@ -117,7 +128,8 @@ func (b *adaptiveBatcher) observe(s batchState, present int) {
 		b.isHolding = false
 	case m.writes >= minSampleWrites && m.busyTime > minSampleFsyncs*s.fsync:
 		excess := float64(m.awaitedWrites)/float64(m.writes) - float64(m.awaitingTime)/float64(m.busyTime)
-		b.isHolding = m.isDiskBound && excess >= minAwaitedExcess
+		concurrency := float64(m.writeTime) / float64(m.busyTime)
+		b.isHolding = m.isDiskBound && concurrency >= minConcurrency && excess >= minAwaitedExcess
 	default:
 		return
 	}

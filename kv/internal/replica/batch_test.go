@@ -1,8 +1,7 @@
 package replica
 
 import (
-	"fmt"
-	"slices"
+	"reflect"
 	"testing"
 	"time"
 
@@ -52,39 +51,36 @@ func TestBatching(t *testing.T) {
 	}
 }
 
-// Every strategy in the table makes progress, keeps to its limits, and reacts to exactly the settings
-// that it declares.
+// Every strategy in the table proposes all writes under any load, even if commits stall. It keeps to its
+// limits, which the model checks, and reacts to exactly the settings that it declares.
 func TestBatchingConformance(t *testing.T) {
-	const writeSize = 10
+	const ms, s = time.Millisecond, time.Second
+	phases := []batchPhase{
+		{duration: s, fsync: 10 * ms, clients: 1},
+		{duration: s, fsync: 10 * ms, clients: 8},
+		{duration: s, fsync: s, rate: 100},
+		{duration: s, fsync: 10 * ms, clients: 50, lateness: 3 * ms},
+		{duration: s, fsync: 10 * ms, rate: 1000},
+		{duration: s, fsync: 10 * ms, network: 50 * ms, clients: 8},
+		{duration: s / 10, clients: 50},
+	}
 	for _, strategy := range BatchStrategies {
 		t.Run(strategy.Name, func(t *testing.T) {
-			decisions := func(b Batching) (all []string) {
-				for queued := 1; queued <= 30; queued++ {
-					queue := slices.Repeat([]Write{{size: writeSize}}, queued)
-					s := batchState{queue: queue, bytes: queued * writeSize}
-					n, wait := strategy.newBatcher(b).next(s)
-					if n == 0 {
-						require.Positive(t, wait, "the queue would never be looked at again")
-						s.now = time.Hour
-						n, _ = strategy.newBatcher(b).next(s)
-					}
-					require.Positive(t, n)
-					require.LessOrEqual(t, n, min(queued, b.MaxCount, b.MaxBytes/writeSize))
-					all = append(all, fmt.Sprint(n, wait))
-				}
-				return all
+			base := Batching{Strategy: strategy.Name, MaxCount: 20, MaxBytes: 20 * modelWriteSize, Linger: ms}
+			baseResults := runBatchModel(t, base, phases...)
+			for i, r := range baseResults {
+				assert.Less(t, r.longestHold, 100*ms, "time in the queue in phase %d", i)
 			}
 
-			base := Batching{Strategy: strategy.Name, MaxCount: 20, MaxBytes: 20 * writeSize, Linger: time.Millisecond}
 			var effective []string
 			for name, change := range map[string]func(*Batching){
 				"batch-count": func(b *Batching) { b.MaxCount = 1 },
-				"batch-size":  func(b *Batching) { b.MaxBytes = writeSize },
+				"batch-size":  func(b *Batching) { b.MaxBytes = modelWriteSize },
 				"linger":      func(b *Batching) { b.Linger *= 2 },
 			} {
 				changed := base
 				change(&changed)
-				if !slices.Equal(decisions(base), decisions(changed)) {
+				if !reflect.DeepEqual(baseResults, runBatchModel(t, changed, phases...)) {
 					effective = append(effective, name)
 				}
 			}

@@ -25,6 +25,7 @@ type diskLoad struct {
 	step     time.Duration // the resolution of time; 20 ms if zero
 	duration time.Duration
 	dropped  raftpb.MessageType
+	batching string // greedy if empty
 
 	distant uint64                                   // a node whose messages take 40 ms longer each way, or 0
 	isIdle  func(at time.Duration) bool              // whether the clients pause; never if nil
@@ -53,6 +54,7 @@ func (l diskLoad) run(t *testing.T) (changes []time.Duration) {
 	}
 	for _, n := range env.nodes {
 		n.core.cfg.Tick = tick
+		n.setBatching(Batching{Strategy: cmp.Or(l.batching, BatchGreedy), MaxCount: 1000, MaxBytes: 1 << 20})
 		n.core.cfg.LogEntries, n.core.cfg.LogSize = 1<<20, 1<<30
 	}
 	var (

@@ -733,6 +733,10 @@ func (n *testNode) propose(count int) {
 		write.Canceled = &w.canceled
 		writes = append(writes, write)
 	}
+	// A random schedule never looks like a closed loop for long enough.
+	if b, ok := n.core.batcher.(*adaptiveBatcher); ok && n.env.submitted%8 == 0 {
+		b.isHolding = true
+	}
 	n.core.Enqueue(writes, n.time())
 }
 

@@ -179,7 +179,8 @@ func (c *core) handleCommitted(m *raftpb.Message, eff *effects) {
 		latency := task.committedAt - p.proposedAt
 		c.histograms.Commit.RecordN(int64(latency), uint64(len(p.refs)))
 		diskWait, _, _ := p.splitCommit(task.committedAt)
-		c.batcher.committed(c.batchState(c.queue), committedEntry{writes: len(p.refs), latency: latency, diskWait: diskWait})
+		entry := committedEntry{writes: len(p.refs), latency: latency, diskWait: diskWait}
+		c.batcher.committed(c.batchState(c.queue), entry)
 	}
 	eff.applyTasks = append(eff.applyTasks, task)
 }
