@@ -21,9 +21,9 @@ func durableConfig(sync string, snapshotThreshold setting.Size) node.Config {
 	return node.Config{Storage: node.StorageWAL, Sync: sync, SnapshotThresholdSize: snapshotThreshold}
 }
 
-// defaultKillRounds is how often TestNothingDurableIsLost kills all nodes. `make soak` raises it
-// with RAFTLAB_KILLS.
-const defaultKillRounds = 3
+// defaultKillRounds is how often TestNothingDurableIsLost kills all nodes, spread over the batching
+// strategies. `make soak` raises it with RAFTLAB_KILLS.
+const defaultKillRounds = 8
 
 func killRounds(t *testing.T) int {
 	t.Helper()
@@ -41,11 +41,21 @@ func killRounds(t *testing.T) int {
 // last acknowledged value or a later one.
 func TestNothingDurableIsLost(t *testing.T) {
 	testutil.SkipIfShort(t)
+	strategies := node.Config{}.Choices()["batching"]
+	rounds := (killRounds(t) + len(strategies) - 1) / len(strategies)
+	for _, strategy := range strategies {
+		t.Run("batching="+strategy.Name, func(t *testing.T) { killAllRepeatedly(t, strategy.Name, rounds) })
+	}
+}
+
+func killAllRepeatedly(t *testing.T, batching string, rounds int) {
 	// With such a low threshold, the nodes constantly take snapshots and truncate the WAL.
 	cfg := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durableConfig("batched", 64<<10)}
+	cfg.Node.Batching = batching
+	cfg.Node.DiskDelay = 5 * time.Millisecond // a strategy may wait only on a slow disk
 	c := clustertest.Start(t, cfg)
 	ctx := testutil.ContextWithTimeout(t, 10*time.Minute)
-	for range killRounds(t) {
+	for range rounds {
 		w := startWriters(ctx, t, c)
 		_ = testutil.Sleep(ctx, 200*time.Millisecond)
 		nodes := c.Nodes()

@@ -21,7 +21,7 @@ var settingChoices = map[string][]string{
 	"chunking":                {"raft", "reactive", "paced"},
 	"codec":                   {"proto"},
 	"compression":             {"gzip"},
-	"batching":                {"none", "linger"},
+	"batching":                otherBatchingStrategies(),
 	"packing":                 {"entry"},
 	"max-message-size":        {"16KiB", "64KiB"},
 	"snapshot-rate":           {"20KiB/s", "1MiB/s"},
@@ -31,6 +31,16 @@ var settingChoices = map[string][]string{
 	"inflight-read-rounds":    {"1", "2"},
 	"election-ticks":          {"5"},
 	"sync":                    {"never"},
+}
+
+// otherBatchingStrategies returns all batching strategies but the default.
+func otherBatchingStrategies() (names []string) {
+	for _, choice := range (node.Config{}).Choices()["batching"] {
+		if choice.Name != node.DefaultConfig().Batching {
+			names = append(names, choice.Name)
+		}
+	}
+	return names
 }
 
 // configure applies the simulation's settings to the configuration of a node.
