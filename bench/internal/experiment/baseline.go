@@ -8,20 +8,17 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// isBaseline reports whether a variant with the effective settings s matches the experiment's
-// baseline in every setting that affects it. Only the requested settings show those that act through a
-// derived default, as chunk-size does with chunking=raft.
-func (m *Matrix) isBaseline(s Settings, requested *Settings) bool {
+// isBaseline reports whether a variant matches the experiment's baseline in every setting that
+// affects it.
+func (m *Matrix) isBaseline(v *Variant) bool {
 	fields := m.experiment.Baseline
-	baseline := s
+	baseline := v.Settings
 	if len(fields) == 0 || fields.applyTo(&baseline) != nil {
 		return false
 	}
 	baseline = baseline.Effective()
 
-	differs := func(f Field) bool {
-		return (s.Uses(f.Key) || requested.Uses(f.Key)) && s.Get(f.Key) != baseline.Get(f.Key)
-	}
+	differs := func(f Field) bool { return v.uses(f.Key) && v.Settings.Get(f.Key) != baseline.Get(f.Key) }
 	return !slices.ContainsFunc(fields, differs)
 }
 
@@ -91,7 +88,7 @@ func (m *Matrix) haveSameLoad(a, b *Variant) bool {
 // other than the axes that define the baseline.
 func (m *Matrix) isComparable(v, baseline *Variant) bool {
 	return !slices.ContainsFunc(m.Axes, func(key string) bool {
-		affectsBoth := v.Settings.Uses(key) && baseline.Settings.Uses(key)
+		affectsBoth := v.uses(key) && baseline.uses(key)
 		return affectsBoth && !m.experiment.Baseline.has(key) && v.Settings.Get(key) != baseline.Settings.Get(key)
 	})
 }

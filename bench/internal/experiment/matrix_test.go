@@ -319,3 +319,16 @@ func TestShuffledOrder(t *testing.T) {
 	})
 	assert.NotEqual(t, ShuffledOrder(1, 1, 30), ShuffledOrder(1, 2, 30), "two repetitions have the same order")
 }
+
+// With chunking=raft, chunk-size acts only through the append-size that is derived from it.
+func TestBaselineAgreesOnDerivedSettings(t *testing.T) {
+	m := mustExpand(t, parse(t, `
+name: x
+vary: {chunking: [fragment, raft], chunk-size: [16KiB, 1MiB]}
+baseline: {chunking: fragment}
+`))
+	got := formatMatrix(m)
+	assert.Contains(t, got, "v02 chunking=fragment/chunk-size=1MiB baseline\n")
+	assert.Contains(t, got, "v03 chunking=raft/chunk-size=16KiB against v01\n")
+	assert.Contains(t, got, "v04 chunking=raft/chunk-size=1MiB against v02\n")
+}
