@@ -61,10 +61,10 @@ func TestLoadChart(t *testing.T) {
 // A comparison of settings gets a dot plot, with the best variant first and one axis per group.
 func TestDotPlot(t *testing.T) {
 	r := chunkSizeReport()
-	groups := measuredVariants(r, true).Groups
+	groups := measuredVariants(r, r.Summary.Results, true).Groups
 	require.Len(t, groups, 2)
 	assert.Equal(t, "link-delay=0s link-bandwidth=0 (unlimited)", groups[0].Title)
-	assert.Len(t, referencesTable(r).Groups, 1)
+	assert.Len(t, referencesTables(r), 1)
 
 	for _, group := range groups {
 		require.NotNil(t, group.Plot)
@@ -85,7 +85,7 @@ func TestDotPlot(t *testing.T) {
 
 func TestOneVariantPerResultIsRecommended(t *testing.T) {
 	r := chunkSizeReport()
-	for i, group := range measuredVariants(r, true).Groups {
+	for i, group := range measuredVariants(r, r.Summary.Results, true).Groups {
 		recommended := slices.DeleteFunc(group.Rows, func(row variantRow) bool { return !row.Recommended })
 		require.Len(t, recommended, 1)
 		assert.Equal(t, r.Summary.Results[i].Best, recommended[0].Variant.ID)

@@ -139,7 +139,7 @@ func fullChecks(r *Report) doc.Section {
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
 		foldedList("Passed checks", passedChecks(r)),
-		doc.Fold{Title: "A/A controls and other references", Blocks: []doc.Block{referencesTable(r)}},
+		doc.Fold{Title: "A/A controls and other references", Blocks: doc.Blocks(referencesTables(r))},
 		Glossary(),
 	)
 }

@@ -60,20 +60,41 @@ func columnOf(metric string) *column {
 }
 
 // PrimaryMetric returns the key of the metric that a report shows first.
-func PrimaryMetric(r *Report) string {
+func PrimaryMetric(r *Report) string { return primaryMetricOf(r, r.Summary.Results) }
+
+// primaryMetricOf returns the key of the metric that a table of some results shows first.
+func primaryMetricOf(r *Report, all []analysis.Result) string {
 	primary := results.MetricThroughput
-	if len(r.Summary.Results) > 0 {
+	if len(all) > 0 {
 		// Under a mixed load, each result has its own slowest operation type. The deltas come from
 		// those that compare something.
-		primary = r.Summary.Results[max(0, slices.IndexFunc(r.Summary.Results, hasComparisons))].Metric
+		primary = all[max(0, slices.IndexFunc(all, hasComparisons))].Metric
 	}
 	return cmp.Or(r.Findings.Metric, primary)
 }
 
+// resultsByTable divides the results into those that can share a table, in which the changes follow one
+// metric. A run with closed and open loops has some that compare throughput, and some that compare
+// latency.
+func resultsByTable(r *Report) [][]analysis.Result {
+	var tables [][]analysis.Result
+	for _, result := range r.Summary.Results {
+		isLatency := results.IsLatency(cmp.Or(r.Findings.Metric, result.Metric))
+		i := slices.IndexFunc(tables, func(table []analysis.Result) bool {
+			return results.IsLatency(primaryMetricOf(r, table)) == isLatency
+		})
+		if i < 0 {
+			i = len(tables)
+			tables = append(tables, nil)
+		}
+		tables[i] = append(tables[i], result)
+	}
+	return tables
+}
+
 // shownColumns returns the columns for which some variant has a value. The primary metric comes first,
 // followed by its delta.
-func shownColumns(r *Report) []column {
-	primary := PrimaryMetric(r)
+func shownColumns(r *Report, primary string) []column {
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""
 	columns[0].HideInterval = columns[0].HideInterval && primary != results.MetricLeaderCPU
@@ -120,7 +141,7 @@ func shownColumns(r *Report) []column {
 // first. Without withDetails, it returns only those of the main table.
 func ShownMetrics(r *Report, withDetails bool) []string {
 	var keys []string
-	for _, c := range shownColumns(r) {
+	for _, c := range shownColumns(r, PrimaryMetric(r)) {
 		if results.MetricByKey(c.Key).Key == c.Key && (withDetails || c.section == "") {
 			keys = append(keys, c.Key)
 		}

@@ -5,23 +5,55 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 func TestFsyncsExplainBatching(t *testing.T) {
 	isShown := func(c column) bool { return c.Key == results.MetricFsyncs && c.section == "" }
 	for axis, want := range map[string]bool{"batching": true, "lanes": false} {
 		r := reportOfVariants(axis, axis+"=a", axis+"=b")
-		assert.False(t, slices.ContainsFunc(shownColumns(r), isShown), "%s without a WAL", axis)
+		assert.False(t, slices.ContainsFunc(shownColumns(r, PrimaryMetric(r)), isShown), "%s without a WAL", axis)
 		r.Summary.Variants[0].Metrics[results.MetricFsyncs] = stats.Estimate{Center: 0.2, N: 4}
-		assert.Equal(t, want, slices.ContainsFunc(shownColumns(r), isShown), axis)
+		assert.Equal(t, want, slices.ContainsFunc(shownColumns(r, PrimaryMetric(r)), isShown), axis)
 	}
 }
 
 func TestManyConditionsBecomeSubheadings(t *testing.T) {
 	r := reportOfVariants("nodes clients link-delay disk-delay",
 		"nodes=3 clients=1 link-delay=0s disk-delay=0s", "nodes=5 clients=2 link-delay=1ms disk-delay=1ms")
-	assert.Equal(t, []string{"nodes=3 clients=1 link-delay=0s disk-delay=0s"}, variantsTable(r, 10).Rows[0])
+	assert.Equal(t, []string{"nodes=3 clients=1 link-delay=0s disk-delay=0s"}, resultTables(r, 10)[0].Rows[0])
+}
+
+// A change follows the column of its metric, and a dot plot shows that metric.
+func TestClosedAndOpenLoopsGetATableEach(t *testing.T) {
+	r := newReport(runtest.BothLoops())
+	brief := resultTables(r, 10)
+	references := referencesTables(r)
+	page := variantsSection(r).Blocks
+	require.Len(t, brief, 2)
+	require.Len(t, references, 2)
+	for i, want := range []struct{ metric, best, control string }{
+		{metric: "ops/s", best: "batching=greedy", control: "v03"},
+		{metric: "p99", best: "batching=linger", control: "v06"},
+	} {
+		assert.Equal(t, want.metric, brief[i].Columns[2].Heading)
+		assert.Len(t, brief[i].Rows, 2)
+
+		variants := page[i].(doc.ExpandableTable)
+		assert.Equal(t, want.metric, variants.Columns[0].Heading)
+		require.Len(t, variants.Groups, 1)
+		assert.Equal(t, want.best, variants.Groups[0].Rows[0].Name)
+
+		assert.Equal(t, want.metric, references[i].Columns[0].Heading)
+		assert.Equal(t, want.control, references[i].Groups[0].Rows[0].ID)
+	}
+
+	abridged := resultTables(r, 3)
+	assert.Len(t, abridged[0].Rows, 1, "the limit is for all tables together")
+	assert.Len(t, abridged[1].Notes, 1)
 }

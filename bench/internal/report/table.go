@@ -21,23 +21,43 @@ func tablesSection(r *Report, maxVariants int) doc.Section {
 	)}
 }
 
-// resultTables returns the tables of the study, or else a table of up to maxVariants variants.
+// resultTables returns the tables of the study, or else tables of up to maxVariants variants.
 func resultTables(r *Report, maxVariants int) []doc.Table {
 	if len(r.Findings.Tables) > 0 || len(r.Summary.Results) == 0 {
 		return r.Findings.Tables
 	}
-	return []doc.Table{variantsTable(r, maxVariants)}
+	measured := r.Run.MeasuredVariants()
+	total := len(measured)
+	for _, v := range measured {
+		if isLeftToCurves(r, v.ID) {
+			total--
+		}
+	}
+
+	var tables []doc.Table
+	omitted := false
+	for _, all := range resultsByTable(r) {
+		t, isComplete := variantsTable(r, all, total > maxVariants)
+		tables = append(tables, t)
+		omitted = omitted || !isComplete
+	}
+	if omitted {
+		last := &tables[len(tables)-1]
+		last.Notes = append(last.Notes,
+			fmt.Sprintf("Only baselines and recommended variants are shown; the HTML report has all %d.", len(measured)))
+	}
+	return tables
 }
 
 // maxConditionColumns is the number of conditions beyond which their columns would crowd out the
 // metrics, so that they become subheadings.
 const maxConditionColumns = 3
 
-// variantsTable returns the measured variants for the brief report, with as many columns as
-// fit. It omits those that curves show. If there are more than maxVariants others, it shows only
-// baselines and recommended variants.
-func variantsTable(r *Report, maxVariants int) doc.Table {
-	list := measuredVariants(r, false)
+// variantsTable returns the variants of some results for the brief report, with as many columns as
+// fit. It omits those that curves show. If abridge is set, it shows only baselines and recommended
+// variants, and isComplete says whether those were all.
+func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table, isComplete bool) {
+	list := measuredVariants(r, all, false)
 	// The number of keys merely follows from the value size.
 	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
 	hasLimits := list.Columns[len(list.Columns)-1].Key == limitKey
@@ -56,27 +76,22 @@ func variantsTable(r *Report, maxVariants int) doc.Table {
 	for _, c := range columns[1:] {
 		headings = append(headings, c.Name)
 	}
-	t := doc.Table{Columns: slices.Concat(
+	t = doc.Table{Columns: slices.Concat(
 		doc.TextColumns(axes...), doc.TextColumns("variant"), doc.NumberColumns(headings...),
 	)}
 	if hasLimits {
 		t.Columns[len(t.Columns)-1].Numeric = false
 	}
 
-	total := 0
-	for i := range list.Groups {
-		group := &list.Groups[i]
-		group.Rows = slices.DeleteFunc(group.Rows, func(row variantRow) bool { return isLeftToCurves(r, row.Variant.ID) })
-		total += len(group.Rows)
-	}
-	omitted := false
+	isComplete = true
 	for _, group := range list.Groups {
+		group.Rows = slices.DeleteFunc(group.Rows, func(row variantRow) bool { return isLeftToCurves(r, row.Variant.ID) })
 		for i, row := range group.Rows {
 			if useSubheadings && (i == 0 || group.Title == "") {
 				t.AddRow(r.FormatConditions(row.Conditions))
 			}
-			if total > maxVariants && i > 0 && !row.Recommended {
-				omitted = true
+			if abridge && i > 0 && !row.Recommended {
+				isComplete = false
 				continue
 			}
 			t.AddRow(row.plainCells(axes, columns)...)
@@ -86,13 +101,7 @@ func variantsTable(r *Report, maxVariants int) doc.Table {
 		moveSettingToHeading(&t, len(axes))
 	}
 	t.Fit(len(axes) + 2) // the conditions, the name and the primary metric
-
-	if omitted {
-		t.Notes = append(t.Notes,
-			fmt.Sprintf("Only baselines and recommended variants are shown; the HTML report has all %d.",
-				len(r.Run.MeasuredVariants())))
-	}
-	return t
+	return t, isComplete
 }
 
 // plainCells returns the row's conditions, name and values. The first value is followed by its

@@ -15,41 +15,56 @@ import (
 
 // variantsSection lists all measured variants on the page, each with its details.
 func variantsSection(r *Report) doc.Section {
-	list := measuredVariants(r, r.Findings.Chart == nil)
-	if len(list.Groups) == 0 {
+	if len(r.Summary.Results) == 0 {
 		return doc.Section{}
 	}
 	if r.Findings.Figures != nil {
-		return loadDetailsSection(r, shownColumns(r))
+		return loadDetailsSection(r, shownColumns(r, PrimaryMetric(r)))
+	}
+	var tables []doc.ExpandableTable
+	for _, all := range resultsByTable(r) {
+		tables = append(tables, expandableTable(r, measuredVariants(r, all, r.Findings.Chart == nil)))
 	}
 	help := "Expand a row for its details."
-	if list.PlotTitle != "" {
+	if slices.ContainsFunc(tables, func(t doc.ExpandableTable) bool { return t.PlotTitle != "" }) {
 		help += " The axis of the dot plot does not always start at zero."
 	}
 	sideCurves := curveSections(r, true)
-	return doc.Section{ID: "variants", Title: "Variants", Detail: doc.Full, Blocks: []doc.Block{
-		expandableTable(r, list),
+	return doc.Section{ID: "variants", Title: "Variants", Detail: doc.Full, Blocks: append(doc.Blocks(tables),
 		doc.Paragraph{Text: help, Tone: doc.Soft},
 		doc.Properties{Layout: doc.Legend, Items: Legend(r)},
 		doc.Fold{Title: fmt.Sprintf("Curves (%d)", len(sideCurves)), Blocks: doc.Blocks(sideCurves)},
-	}}
+	)}
 }
 
-// referencesTable lists the variants that are measured only for reference, such as the A/A
-// controls.
-func referencesTable(r *Report) doc.ExpandableTable {
-	var group variantGroup
-	for i := range r.Summary.Variants {
-		if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleMeasured {
-			group.Rows = append(group.Rows, variantRow{VariantSummary: v})
+// referencesTables lists the variants that are measured only for reference, such as the A/A
+// controls. Each has the columns of its baseline.
+func referencesTables(r *Report) []doc.ExpandableTable {
+	byTable := resultsByTable(r)
+	if len(byTable) == 0 {
+		byTable = append(byTable, nil) // references need no result
+	}
+	tableOf := func(id string) int {
+		hasVariant := func(result analysis.Result) bool { return slices.Contains(result.Variants, id) }
+		return max(0, slices.IndexFunc(byTable, func(all []analysis.Result) bool {
+			return slices.ContainsFunc(all, hasVariant)
+		}))
+	}
+	var tables []doc.ExpandableTable
+	for n, all := range byTable {
+		var group variantGroup
+		for i := range r.Summary.Variants {
+			if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleMeasured && tableOf(v.Variant.BaselineID) == n {
+				group.Rows = append(group.Rows, variantRow{VariantSummary: v})
+			}
+		}
+		if len(group.Rows) > 0 {
+			list := newVariantList(r, all)
+			list.Groups = []variantGroup{group}
+			tables = append(tables, expandableTable(r, list))
 		}
 	}
-	if len(group.Rows) == 0 {
-		return doc.ExpandableTable{}
-	}
-	list := newVariantList(r)
-	list.Groups = []variantGroup{group}
-	return expandableTable(r, list)
+	return tables
 }
 
 func expandableTable(r *Report, list variantList) doc.ExpandableTable {
@@ -120,9 +135,10 @@ type variantRow struct {
 	Plotted     stats.Estimate    // its dot in the group's Plot, or zero
 }
 
-func newVariantList(r *Report) variantList {
+// newVariantList returns an empty list with the columns for some results.
+func newVariantList(r *Report, all []analysis.Result) variantList {
 	var list variantList
-	for _, c := range shownColumns(r) {
+	for _, c := range shownColumns(r, primaryMetricOf(r, all)) {
 		if c.section == "" {
 			list.Columns = append(list.Columns, c)
 		} else {
@@ -132,13 +148,13 @@ func newVariantList(r *Report) variantList {
 	return list
 }
 
-// measuredVariants lists the measured variants, grouped by result. Variants that are compared with
-// nothing share the first group. With a dot plot, each group is sorted from best to worst.
-func measuredVariants(r *Report, withPlot bool) variantList {
-	list := newVariantList(r)
+// measuredVariants lists the variants of some results, with a group for each. Variants that are compared
+// with nothing share the first group. With a dot plot, each group is sorted from best to worst.
+func measuredVariants(r *Report, all []analysis.Result, withPlot bool) variantList {
+	list := newVariantList(r, all)
 	var ungrouped variantGroup
-	for i := range r.Summary.Results {
-		group := newVariantGroup(r, &r.Summary.Results[i])
+	for i := range all {
+		group := newVariantGroup(r, &all[i])
 		if len(group.Rows) == 1 {
 			ungrouped.Rows = append(ungrouped.Rows, group.Rows...)
 			continue

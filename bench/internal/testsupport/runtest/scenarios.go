@@ -150,3 +150,29 @@ func Doubtful() *results.Run {
 	run.Warnings.Add(results.WarnTargetNote.New("note", "3 keys are left"))
 	return run
 }
+
+// BothLoops compares two batching strategies in a closed and in an open loop, each with an A/A control.
+// batching=linger has half the throughput in the first, and half the latency in the second.
+func BothLoops() *results.Run {
+	b := NewBuilder(1, results.ExperimentInfo{
+		Axes:        []string{"rate", "batching"},
+		Metric:      results.MetricAuto,
+		Repetitions: 4,
+		DurationS:   1,
+	})
+	for _, load := range []struct {
+		rate                       string
+		lingerOpsPerS, lingerP50Ns float64
+	}{
+		{rate: "rate=0", lingerOpsPerS: 5e3, lingerP50Ns: 2e6},
+		{rate: "rate=10000", lingerOpsPerS: 10e3, lingerP50Ns: 0.5e6},
+	} {
+		baseline := b.AddMeasured(10e3, 1e6, load.rate, "batching=greedy")
+		baseline.Baseline = true
+		id := baseline.ID
+		b.AddMeasured(load.lingerOpsPerS, load.lingerP50Ns, load.rate, "batching=linger").BaselineID = id
+		b.AddVariant(results.RoleAA, 10e3, 1e6, load.rate, "batching=greedy").BaselineID = id
+	}
+	b.AddTrials()
+	return b.Run
+}
