@@ -26,14 +26,17 @@ func footer(r *report.Report, notes ...string) string {
 }
 
 // barsImage draws the primary metric of each measured variant as a bar. It has a panel with its own
-// scale for each group of variants. It fails if there are no variants.
+// scale for each group of variants. Of a run with closed and open loops, it draws the kind that comes
+// first. It fails if there are no variants.
 func barsImage(r *report.Report) (*chart.Image, error) {
-	groups := groupsOf(r)
+	metric := results.MetricByKey(report.PrimaryMetric(r))
+	groups := slices.DeleteFunc(groupsOf(r), func(group variantGroup) bool {
+		return results.IsLatency(group.metric) != results.IsLatency(metric.Key)
+	})
 	rows := allRows(groups)
 	if len(rows) == 0 {
 		return nil, errNoResults
 	}
-	metric := results.MetricByKey(report.PrimaryMetric(r))
 	notes := []string{"Error bars: " + intervalHeadingOf(rows, metric.Key) + "."}
 	if slices.ContainsFunc(rows, func(row variantRow) bool { return row.isBaseline }) {
 		notes = append(notes, "The baseline is gray.")

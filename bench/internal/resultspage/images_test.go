@@ -117,3 +117,11 @@ func TestBarsImage(t *testing.T) {
 
 	assert.Contains(t, parseFigure(t, barsImage, runtest.Chunking()).Texts, "failed")
 }
+
+// The throughput of an open loop is only its rate.
+func TestBarsLeaveOutTheOtherLoop(t *testing.T) {
+	img, err := barsImage(analyze(runtest.BothLoops()))
+	require.NoError(t, err)
+	require.Len(t, img.Panels, 1)
+	assert.NotContains(t, img.Panels[0].Title, "10000")
+}

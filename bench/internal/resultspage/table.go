@@ -18,8 +18,9 @@ import (
 
 // variantGroup holds variants that a table or a bar chart shows together.
 type variantGroup struct {
-	title string // empty for the only group of a run
-	rows  []variantRow
+	title  string // empty for the only group of a run
+	metric string // by which its variants are compared
+	rows   []variantRow
 }
 
 // variantRow is a variant with the cells that identify it. All rows of a run have the same labels.
@@ -35,7 +36,7 @@ func groupsOf(r *report.Report) []variantGroup {
 	var groups []variantGroup
 	for i := range r.Summary.Results {
 		result := &r.Summary.Results[i]
-		group := variantGroup{title: resultTitle(r, result)}
+		group := variantGroup{title: resultTitle(r, result), metric: result.Metric}
 		for _, variant := range r.Run.MeasuredVariants() {
 			if slices.Contains(result.Variants, variant.ID) {
 				group.rows = append(group.rows, newRow(r, variant.ID, result))
@@ -59,7 +60,7 @@ func groupsOf(r *report.Report) []variantGroup {
 			}
 		}
 	}
-	return []variantGroup{{rows: append(healthy, faulty...)}}
+	return []variantGroup{{metric: results.MetricDowntime, rows: append(healthy, faulty...)}}
 }
 
 func newRow(r *report.Report, id string, result *analysis.Result) variantRow {
@@ -130,27 +131,33 @@ const maxSubheading = 36
 // change. Large groups with long titles get a table each.
 func (e excerpt) Table(metrics ...string) (string, error) {
 	groups := groupsOf(e.r)
-	columns, err := columnsOf(e.r, allRows(groups), metrics)
+	hasLongTitle := func(group variantGroup) bool { return len(group.title) > maxSubheading }
+	isSmall := func(group variantGroup) bool { return len(group.rows) <= 2 }
+	if !slices.ContainsFunc(groups, hasLongTitle) || slices.ContainsFunc(groups, isSmall) {
+		return tableOf(e.r, groups, metrics)
+	}
+
+	var paragraphs []string
+	for _, group := range groups {
+		table, err := tableOf(e.r, []variantGroup{{rows: group.rows}}, metrics)
+		if err != nil {
+			return "", err
+		}
+		paragraphs = append(paragraphs, "**"+doc.EscapeMarkdown(group.title)+"**", table)
+	}
+	return strings.Join(paragraphs, "\n\n"), nil
+}
+
+// tableOf returns one table of some groups, with their titles as subheadings.
+func tableOf(r *report.Report, groups []variantGroup, metrics []string) (string, error) {
+	columns, err := columnsOf(r, allRows(groups), metrics)
 	if err != nil {
 		return "", err
 	}
-	var headings []doc.Column
+	var t doc.Table
 	for _, c := range columns {
-		headings = append(headings, c.Column)
+		t.Columns = append(t.Columns, c.Column)
 	}
-
-	hasLongTitle := func(group variantGroup) bool { return len(group.title) > maxSubheading }
-	isSmall := func(group variantGroup) bool { return len(group.rows) <= 2 }
-	if slices.ContainsFunc(groups, hasLongTitle) && !slices.ContainsFunc(groups, isSmall) {
-		var paragraphs []string
-		for _, group := range groups {
-			t := doc.Table{Columns: headings, Rows: group.cells(columns)}
-			paragraphs = append(paragraphs, "**"+doc.EscapeMarkdown(group.title)+"**", doc.Markdown(t))
-		}
-		return strings.Join(paragraphs, "\n\n"), nil
-	}
-
-	t := doc.Table{Columns: headings}
 	for _, group := range groups {
 		if group.title != "" {
 			t.AddRow(group.title)
