@@ -53,6 +53,8 @@ func TestClosedAndOpenLoopsGetATableEach(t *testing.T) {
 		assert.Equal(t, want.control, references[i].Groups[0].Rows[0].ID)
 	}
 
+	assert.Equal(t, "Compared by p99 latency", brief[1].Title)
+
 	abridged := resultTables(r, 3)
 	assert.Len(t, abridged[0].Rows, 1, "the limit is for all tables together")
 	assert.Len(t, abridged[1].Notes, 1)

@@ -36,8 +36,12 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 
 	var tables []doc.Table
 	omitted := false
-	for _, all := range resultsByTable(r) {
+	byTable := resultsByTable(r)
+	for _, all := range byTable {
 		t, isComplete := variantsTable(r, all, total > maxVariants)
+		if len(byTable) > 1 {
+			t.Title = "Compared by " + columnOf(primaryMetricOf(r, all)).Quantity
+		}
 		tables = append(tables, t)
 		omitted = omitted || !isComplete
 	}
