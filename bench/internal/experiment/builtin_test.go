@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/kv/node"
 	"raftlab/transport"
@@ -67,15 +68,40 @@ func TestMessageLimitUsesItsLimits(t *testing.T) {
 	}
 }
 
-// A lingering batch that the clients cannot fill always waits for its whole time.
+// A lingering batch that the clients cannot fill always waits for its whole time. An open loop has no
+// number of writes to wait for.
 func TestLingeringBatchesCanFill(t *testing.T) {
-	canFill := map[string]bool{} // by disk and link
-	for _, v := range mustExpand(t, mustLoad(t, "batching")).Variants {
-		group := v.Config["disk-delay"] + " " + v.Config["link-delay"]
+	canFill := map[string]bool{} // by group
+	m := mustExpand(t, mustLoad(t, "batching"))
+	for _, v := range m.Variants {
+		if v.Rate() > 0 {
+			continue
+		}
+		group := m.groupOf(&v)
 		fills := v.Config["batching"] == "linger" && v.Settings.Node.BatchCount <= v.Settings.Load.Clients
 		canFill[group] = canFill[group] || fills
 	}
 	for group, ok := range canFill {
 		assert.True(t, ok, group)
+	}
+}
+
+func TestBatchingComparesEveryStrategyInBothLoops(t *testing.T) {
+	e := mustLoad(t, "batching")
+	assert.False(t, e.SuitsRateCurve(), "a curve compares nothing")
+
+	m := mustExpand(t, e)
+	strategies := map[string][]string{} // by group
+	isOpenLoop := map[bool]bool{}
+	for _, v := range m.Measured() {
+		group := m.groupOf(v)
+		strategies[group] = append(strategies[group], v.Config["batching"])
+		isOpenLoop[v.Rate() > 0] = true
+	}
+	assert.Len(t, isOpenLoop, 2)
+	batching, _ := m.Variants[0].Settings.lookup("batching")
+	require.NotEmpty(t, batching.Values)
+	for group, measured := range strategies {
+		assert.Subset(t, measured, batching.Values, group)
 	}
 }

@@ -214,6 +214,7 @@ func TestEstimateIncludesPreload(t *testing.T) {
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	maxSeconds := map[string]float64{
 		"quick": 150, "chunk-size": 400, "chunk-size-short": 75, "reads": 150, "wan": 130, "failover": 360,
+		"batching": 260,
 	}
 	for name, limit := range maxSeconds {
 		e, m := expandWith(t, name)
