@@ -28,7 +28,7 @@ type Log interface {
 
 // WAL is a write-ahead log with snapshots, which makes the Raft log durable. All errors are fatal
 // to the node, except that creating or writing a snapshot may fail with ErrFull if the snapshot does
-// not fit on the disk at the moment.
+// not fit on the disk at the moment, or with EMFILE or ENFILE if too many files are open.
 type WAL interface {
 	// Write makes messages of type MsgStorageAppend durable, in order. Each may carry entries, hard
 	// state, and the metadata of a snapshot at which the log restarts. Raft acknowledges them when

@@ -74,7 +74,7 @@ func (s *SnapshotSink) Write(p []byte) (n int, err error) {
 // checkDiskError returns err, and stops the replica if err is fatal according to [WAL]. Nothing else
 // would notice a broken disk, because a follower that waits for a snapshot does not write its WAL.
 func (s *SnapshotSink) checkDiskError(err error) error {
-	if err != nil && !errors.Is(err, ErrFull) {
+	if err != nil && !isShortage(err) {
 		s.replica.enqueueCall(func(*core) {
 			s.replica.fail(fmt.Errorf("writing the received snapshot at index %d: %w", s.index, err))
 		})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -177,6 +178,8 @@ func TestDiskErrorWhileReceivingIsFatal(t *testing.T) {
 		{name: "flush", op: "write", valueSize: 1, fault: errDisk, want: errDisk},
 		{name: "writeback", op: "writeback", valueSize: 1000, fault: errDisk, want: errDisk},
 		{name: "a full disk is not", op: "write", valueSize: 1000, fault: ErrFull},
+		{name: "too many open files are not", op: "create", valueSize: 1, fault: syscall.EMFILE},
+		{name: "too many open files in the system are not", op: "create", valueSize: 1, fault: syscall.ENFILE},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -5,14 +5,21 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"raftlab/internal/metric"
 	"raftlab/kv"
 )
 
-// saveRetryInterval is the time between attempts to save a snapshot while the disk is full.
+// saveRetryInterval is the time between attempts to save a snapshot during a shortage.
 const saveRetryInterval = 5 * time.Second
+
+// isShortage reports whether a snapshot could not be written for lack of disk space or of file
+// descriptors. That says nothing about the content of the disk, so a later attempt may succeed.
+func isShortage(err error) bool {
+	return errors.Is(err, ErrFull) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
 
 // savedSnapshots tracks the snapshots that are saved to disk.
 type savedSnapshots struct {
@@ -70,9 +77,9 @@ func (r *Replica) saveInBackground() {
 	size := r.store.Size()
 	walBytes := r.saved.walBytes.Load()
 	r.wg.Go(func() {
-		err := r.saveView(view, size, walBytes)
-		if errors.Is(err, ErrFull) {
-			r.cfg.Logger.Warn("postponed a snapshot because the disk is full", "error", err)
+		mayRetry, err := r.saveView(view, size, walBytes)
+		if mayRetry {
+			r.cfg.Logger.Warn("postponed a snapshot", "error", err)
 			time.AfterFunc(saveRetryInterval, func() { r.saved.inProgress.Store(false) })
 			return
 		}
@@ -84,13 +91,14 @@ func (r *Replica) saveInBackground() {
 }
 
 // saveView writes a view to disk, unless a snapshot at least as recent has already been saved. size
-// and walBytes are as of the time at which the view was taken.
-func (r *Replica) saveView(view *kv.View, size, walBytes int64) error {
+// and walBytes are as of the time at which the view was taken. An error is fatal unless mayRetry is
+// true, which it never is once the commit has begun.
+func (r *Replica) saveView(view *kv.View, size, walBytes int64) (mayRetry bool, err error) {
 	r.saved.lock <- struct{}{}
 	defer func() { <-r.saved.lock }()
 	index := view.State().Index
 	if index <= r.saved.index.Load() {
-		return nil
+		return false, nil
 	}
 
 	start := r.saved.attempts.Begin()
@@ -104,10 +112,10 @@ func (r *Replica) saveView(view *kv.View, size, walBytes int64) error {
 		err = file.Flush()
 	}
 	if err != nil {
-		return fmt.Errorf("writing a snapshot at index %d: %w", index, err)
+		return isShortage(err), fmt.Errorf("writing a snapshot at index %d: %w", index, err)
 	}
 	r.saved.size.Store(size)
-	return r.commitSnapshot(file, index, walBytes)
+	return false, r.commitSnapshot(file, index, walBytes)
 }
 
 // commitSnapshot makes a complete file the latest snapshot and truncates the WAL, of which it covers

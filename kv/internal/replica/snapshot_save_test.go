@@ -3,6 +3,8 @@ package replica
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +14,7 @@ import (
 
 	"raftlab/kv"
 	"raftlab/kv/internal/storage"
+	"raftlab/kv/internal/storage/storagetest"
 )
 
 // startWithWAL starts a cluster of one node, which saves a snapshot after threshold bytes.
@@ -49,6 +52,39 @@ func TestPostponedSnapshotIsRetriedWithoutWrites(t *testing.T) {
 		assert.Equal(t, r.applied.Load(), r.saved.index.Load(), "index of the snapshot")
 		assert.EqualValues(t, 1, r.saved.count.Load())
 	})
+}
+
+func TestSnapshotWithTooManyOpenFiles(t *testing.T) {
+	// The directory is opened to sync the new name of the snapshot, which is too late to give up.
+	for op, isFatal := range map[string]bool{"create": false, "syncdir": true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newTestWAL(t)
+			var isShort atomic.Bool
+			d.fs.BeforeOp = func(o storagetest.Op) error {
+				if o.Kind == op && isShort.Load() {
+					return syscall.EMFILE
+				}
+				return nil
+			}
+			r := startReceiver(t, d, nil) // which is allowed to fail
+			formCluster(t, []*Replica{r})
+			putKilobytes(t, r, 1)
+			isShort.Store(true)
+			require.True(t, r.SaveSnapshot())
+			synctest.Wait()
+			if isFatal {
+				assert.ErrorIs(t, r.Err(), syscall.EMFILE)
+				return
+			}
+			require.NoError(t, r.Err())
+
+			isShort.Store(false)
+			time.Sleep(2 * saveRetryInterval)
+			require.True(t, r.SaveSnapshot())
+			synctest.Wait()
+			assert.EqualValues(t, 1, r.saved.count.Load())
+		})
+	}
 }
 
 // Deletes write little to the WAL, but make most of the latest snapshot obsolete.
