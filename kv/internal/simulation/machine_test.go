@@ -112,7 +112,7 @@ func (m *machine) start() {
 	disk := m.disk
 	disk.BeforeOp = func(o storagetest.Op) error {
 		if o.Kind == "sync" || o.Kind == "syncdir" {
-			time.Sleep(rand.N(3*time.Millisecond) + time.Duration(m.syncDelay.Load()))
+			time.Sleep(m.s.minSyncDelay + rand.N(3*time.Millisecond) + time.Duration(m.syncDelay.Load()))
 		}
 		if m.opsUntilPowerLoss.Load() > 0 && m.opsUntilPowerLoss.Add(-1) == 0 {
 			m.cutPower(p, disk)

@@ -82,6 +82,9 @@ func (s *simulation) chooseParameters() (nodes int) {
 	if s.seed%3 == 2 {
 		s.chooseLargeWrites()
 	}
+	if s.hasBusyUsers() {
+		s.chooseBusyUsers()
+	}
 	nodes = 2 + s.rng.IntN(4)
 	if s.rng.IntN(3) == 0 {
 		s.joinCount = nodes
@@ -108,6 +111,37 @@ func (s *simulation) chooseLargeWrites() {
 	s.largeValueOdds = 1
 }
 
+// hasBusyUsers reports whether the seed is one of those for chooseBusyUsers.
+func (s *simulation) hasBusyUsers() bool { return s.seed%6 == 3 }
+
+// chooseBusyUsers makes the users wait for slow disks and hardly think, which is when
+// batching=adaptive holds writes back. The disks are slow enough to keep the history short.
+func (s *simulation) chooseBusyUsers() {
+	s.settings["batching"] = "adaptive"
+	delete(s.settings, "sync")
+	s.minSyncDelay = 80 * time.Millisecond
+	s.maxThinkTime = 5 * time.Millisecond
+	s.maxValueSize = 100
+}
+
+// waitHolding waits until a leader has held writes back, so that the busy users serve their purpose.
+func (s *simulation) waitHolding() {
+	machines := s.allMachines()
+	c := s.newClient("127.0.2.200", s.rng, machines...)
+	defer c.Close() //nolint:errcheck // always nil
+	for range 60 {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		status, _ := c.Status(ctx, s.leaderOr(machines[0]).address(), false) // nil counts as 0
+		cancel()
+		if delayed := status.GetCounters()["proposals_delayed"]; delayed > 0 {
+			s.logf("the leader has delayed %d proposals", delayed)
+			return
+		}
+		time.Sleep(time.Second)
+	}
+	s.failf("batching=adaptive held no write back for a minute without faults")
+}
+
 // run runs the whole scenario.
 func (s *simulation) run() {
 	s.net = testutil.NewNetwork()
@@ -127,7 +161,11 @@ func (s *simulation) run() {
 		})
 	}
 	usersCtx, stopUsers := context.WithCancel(context.Background())
-	for i := range 2 + s.rng.IntN(4) {
+	userCount := 2 + s.rng.IntN(4)
+	if s.hasBusyUsers() {
+		userCount = 5
+	}
+	for i := range userCount {
 		u := s.newUser(i + 1)
 		users.Go(func() { u.run(usersCtx) })
 	}
@@ -152,6 +190,9 @@ func (s *simulation) run() {
 		<-done
 	}
 	s.waitAvailable("after the last fault")
+	if s.hasBusyUsers() {
+		s.waitHolding()
+	}
 
 	s.tolerateOneFault()
 	s.suspectLiveLeader()

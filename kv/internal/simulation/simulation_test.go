@@ -86,6 +86,7 @@ type simulation struct {
 	maxValueSize   int               // in bytes
 	largeValueOdds int               // one in this many values has a random size up to maxValueSize
 	maxThinkTime   time.Duration     // maximum pause between two operations of a user
+	minSyncDelay   time.Duration     // the least latency of an fsync on any machine
 
 	// rollingRestartSince is the value of now at which the rolling restart began, or 0 if none is
 	// in progress. During a rolling restart, no operation may fail.
