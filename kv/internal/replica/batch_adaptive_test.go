@@ -132,7 +132,8 @@ func TestAdaptiveBatchingDoesNotHideASlowDisk(t *testing.T) {
 			}
 			adaptive := load.run(t)
 			require.Len(t, adaptive, 1, "leader changes")
-			// The lost time also depends on how the writes happen to fall on the fsyncs of the followers.
+			// The lost time also depends on how the writes happen to fall on the fsyncs of the followers,
+			// so either strategy may be the first to hand over.
 			assert.InEpsilon(t, greedy[0]-s, adaptive[0]-s, 0.2, "time until the handover")
 		})
 	}
