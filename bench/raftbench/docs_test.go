@@ -242,7 +242,7 @@ func readDocument(t *testing.T, path string) string {
 // is documented.
 func TestDocumentedNamesExist(t *testing.T) {
 	var (
-		experimentPattern = regexp.MustCompile("`raftbench run ([a-z-]+)[ `]")
+		experimentPattern = regexp.MustCompile("`raftbench run ([a-z][a-z-]*)[ `]")
 		settingPattern    = regexp.MustCompile("`([a-z]+(?:-[a-z]+)+)`")
 		metricPattern     = regexp.MustCompile("`([a-z]+(?:_[a-z]+)+)`")
 	)
