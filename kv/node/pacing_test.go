@@ -66,20 +66,15 @@ func TestPacingToleratesJitter(t *testing.T) {
 				return results[0], results[1]
 			}
 			fragmentLarge, fragmentSmall := run("fragment", time.Second)
-			// The order of goroutines and the hops of the network are random, so a rare run is unlucky. A
-			// window that takes jitter for a queue reaches about a third of the throughput in every run.
-			const maxRuns, minThroughput, maxP99 = 3, 0.75, 0.3
-			for range maxRuns {
-				large, small := run("paced", 8*time.Second) // long enough for a stable p99
-				throughput := large.throughput() / fragmentLarge.throughput()
-				p99 := small.percentile(99).Seconds() / fragmentSmall.percentile(99).Seconds()
-				t.Logf("against fragment: throughput %.2fx, p99 of small puts %.2fx", throughput, p99)
-				if throughput >= minThroughput && p99 <= maxP99 {
-					return
-				}
-			}
-			t.Errorf("none of %d runs had a throughput of at least %vx and a p99 of at most %vx",
-				maxRuns, minThroughput, maxP99)
+			large, small := run("paced", 8*time.Second) // long enough for a stable p99
+			throughput := large.throughput() / fragmentLarge.throughput()
+			p99 := small.percentile(99).Seconds() / fragmentSmall.percentile(99).Seconds()
+			t.Logf("against fragment: throughput %.2fx, p99 of small puts %.2fx", throughput, p99)
+			// The order of goroutines is random, so runs have a throughput of 0.8x to 1x and a p99 of 0.2x to
+			// 0.3x. A window that takes jitter for a queue has a throughput below 0.4x. The seeded model in
+			// package replica has tighter bounds.
+			assert.GreaterOrEqual(t, throughput, 0.6, "throughput against fragment")
+			assert.LessOrEqual(t, p99, 0.4, "p99 of small puts against fragment")
 		})
 	}
 }
