@@ -72,9 +72,6 @@ func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table,
 	}
 	// See joinTable for these.
 	columns := slices.DeleteFunc(list.Columns, func(c column) bool { return slices.Contains(joinMetrics, c.Key) })
-	if len(r.Summary.Results) <= analysis.MaxDetailedResults { // the conclusions state the deltas
-		columns = slices.DeleteFunc(columns, func(c column) bool { return c.Key == deltaKey })
-	}
 
 	headings := []string{columns[0].Name, rangeHeading(r, columns[0].Key)}
 	for _, c := range columns[1:] {
@@ -104,8 +101,23 @@ func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table,
 	if hasLimits { // make room for its text
 		moveSettingToHeading(&t, len(axes))
 	}
-	t.Fit(len(axes) + 2) // the conditions, the name and the primary metric
+	required := len(axes) + 2 // the conditions, the name and the primary metric
+	trial := doc.Table{Columns: t.Columns, Rows: slices.Clone(t.Rows)}
+	if !trial.Fit(required) && len(r.Summary.Results) <= analysis.MaxDetailedResults {
+		clearColumn(&t, columnOf(deltaKey).Name) // the conclusions state the deltas, but not the other metrics
+	}
+	t.Fit(required)
 	return t, isComplete
+}
+
+// clearColumn removes the values below a heading, so that [doc.Table.Fit] drops the column.
+func clearColumn(t *doc.Table, heading string) {
+	i := slices.IndexFunc(t.Columns, func(c doc.Column) bool { return c.Heading == heading })
+	for _, row := range t.Rows {
+		if i >= 0 && !doc.IsSubheading(row) {
+			row[i] = doc.Missing
+		}
+	}
 }
 
 // plainCells returns the row's conditions, name and values. The first value is followed by its

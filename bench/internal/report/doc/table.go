@@ -87,8 +87,9 @@ const maxReservedWidth = 42
 
 // Fit removes the columns that have no values, and those that don't fit into the terminal. The
 // columns with an index below required are never dropped for their width. Nor is a last column of
-// text, which can wrap.
-func (t *Table) Fit(required int) {
+// text, which can wrap. Fit reports whether it has kept all columns that have values.
+func (t *Table) Fit(required int) (keptAll bool) {
+	keptAll = true
 	var keep []int
 	total := len(indent)
 	widths := t.widths()
@@ -99,9 +100,13 @@ func (t *Table) Fit(required int) {
 	}
 	for i, width := range widths {
 		fits := i < required || i == last && endsWithText || total+columnGap+width <= TextWidth
-		if fits && t.hasValues(i) {
+		switch {
+		case !t.hasValues(i):
+		case fits:
 			keep = append(keep, i)
 			total += columnGap + width
+		default:
+			keptAll = false
 		}
 	}
 	t.Columns = pick(t.Columns, keep)
@@ -110,6 +115,7 @@ func (t *Table) Fit(required int) {
 			t.Rows[i] = pick(row, keep)
 		}
 	}
+	return keptAll
 }
 
 // pick returns the elements at the given indexes.
