@@ -102,6 +102,15 @@ func simulateMixedSizes(t *testing.T) *results.Run {
 	return run
 }
 
+// The page shows the overview's table beside the run's charts, and links to the run's own tables.
+func TestPercentilesAreThoseOfTheRun(t *testing.T) {
+	r := saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID]
+	v := featuredVariant(r)
+	want := fmt.Sprintf("%.2f", v.Metrics[results.MetricP99].Center/1e6)
+	require.NotEqual(t, want, fmt.Sprintf("%.2f", float64(v.Latency.Quantile(0.99))/1e6))
+	assert.Equal(t, want, formatMilliseconds(v, results.MetricP99))
+}
+
 // Both the overview and the run's own table have the gain and its cost in one row.
 func TestMixedSizesSideBySide(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), MixedSizesID)
@@ -213,8 +222,8 @@ func TestPage(t *testing.T) {
 	for _, want := range []string{
 		"k <small>ops/s</small></dd><dd>put, 256 clients",
 		">in-memory log (not durable)</dd>",
-		">4.08 ms</dd><dd>256 clients",
-		"p99 13.11 ms",
+		">4.07 ms</dd><dd>256 clients",
+		"p99 13.52 ms",
 		">256KiB to 1MiB</dd><dd>streamed",
 		"Change in throughput",
 		"Unless labeled otherwise: op=put calls=unary",

@@ -128,18 +128,16 @@ func formatValueSize(v *results.Variant) string {
 	return phrase.SettingValue("value-size", v.Config["value-size"]) + " values"
 }
 
-// formatMilliseconds formats a latency percentile of all repetitions together, so that it agrees
-// with the histogram. It omits the unit, and any percentile with fewer than ten slower operations.
+// formatMilliseconds formats a latency percentile without its unit, if it has enough samples.
 func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
-	quantile := results.MetricByKey(metric).Quantile
-	if v.Latency == nil || !analysis.HasSamplesFor(quantile, v.Latency.Count()+v.Latency.Failed) {
+	e := v.Metrics[metric]
+	switch {
+	case e.Center == 0 || !v.Supports(metric, e):
 		return doc.Missing
-	}
-	latency := v.Latency.Quantile(quantile)
-	if analysis.IsFailedLatency(metric, float64(latency)) {
+	case analysis.IsFailedLatency(metric, e.Center):
 		return "failed"
 	}
-	return fmt.Sprintf("%.2f", float64(latency)/float64(time.Millisecond))
+	return fmt.Sprintf("%.2f", e.Center/float64(time.Millisecond))
 }
 
 // featuredVariant returns the variant that an overview leads with: the baseline with the most

@@ -101,7 +101,7 @@ func percentileChart(r *Report) *chart.Chart {
 	minMedian := math.Inf(1)
 	hasFailures := false
 	for i, h := range l.histograms {
-		line := percentileSeries(h, l.label(i))
+		line := percentileSeries(l.variants[i], h, l.label(i))
 		all = append(all, line)
 		lo = min(lo, line.Points[0].Y.Center)
 		last := line.Points[len(line.Points)-1]
@@ -142,14 +142,14 @@ func percentileChart(r *Report) *chart.Chart {
 func describeHistograms(variants ...*analysis.VariantSummary) string {
 	text := phrase.Capitalize(describeLoop(variants...))
 	if slices.ContainsFunc(variants, func(v *analysis.VariantSummary) bool { return v.Trials > 1 }) {
-		text += ", all repetitions merged"
+		text += ", all repetitions merged; the stated percentiles are those of the tables"
 	}
 	return text + "."
 }
 
-// percentileSeries returns the line of a histogram. Its x values count nines: 2 is the 99th
+// percentileSeries returns the line of a variant's histogram. Its x values count nines: 2 is the 99th
 // percentile. It has a marker at each whole nine, and where its failed requests begin.
-func percentileSeries(h *results.Histogram, name string) chart.Series {
+func percentileSeries(v *analysis.VariantSummary, h *results.Histogram, name string) chart.Series {
 	// The slowest acknowledged request is at the quantile 1-(Failed+1)/total, rounded up.
 	total := float64(h.Count() + h.Failed)
 	slowest := math.Log10(total / (float64(h.Failed) + 1))
@@ -157,15 +157,15 @@ func percentileSeries(h *results.Histogram, name string) chart.Series {
 	line := chart.Series{Name: name}
 	for step := 0.0; ; step++ {
 		nines := min(end, step/stepsPerNine)
-		latency := h.Quantile(1 - math.Pow(10, -nines))
-		percentile := formatNines(nines)
-		if nines == slowest {
-			latency = time.Duration(h.MaxNs)
-			percentile = "slowest"
-		}
-		p := chart.Point{X: nines, Y: stats.Estimate{Center: float64(latency)}}
-		if nines == slowest || nines > 0 && nines == math.Trunc(nines) {
-			p.Tooltip = phrase.Join(", ", name, percentile+": "+humanize.Latency(latency))
+		quantile := 1 - math.Pow(10, -nines)
+		p := chart.Point{X: nines, Y: stats.Estimate{Center: float64(h.Quantile(quantile))}}
+		switch {
+		case nines == slowest:
+			p.Y.Center = float64(h.MaxNs)
+			p.Tooltip = phrase.Join(", ", name, "slowest: "+humanize.Latency(h.MaxNs))
+		case nines > 0 && nines == math.Trunc(nines):
+			latency := phrase.Value(results.MetricByKey(results.MetricP99), statedPercentile(v, h, quantile))
+			p.Tooltip = phrase.Join(", ", name, formatNines(nines)+": "+latency)
 		}
 		line.Points = append(line.Points, p)
 		if nines == end {
@@ -184,14 +184,20 @@ func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
 	return analysis.HasSamplesFor(metric.Quantile, h.Count()+h.Failed)
 }
 
-// statedPercentile returns a percentile for the text of a chart of the histogram h. If that holds
-// exactly one trial, it returns the value in the variant's table, from which the buckets would
-// deviate slightly.
-func statedPercentile(v *analysis.VariantSummary, h *results.Histogram, metric *results.Metric) float64 {
-	if exact := v.Metrics[metric.Key].Center; exact > 0 && v.Trials == 1 && v.Errors == 0 && h.Count() == v.Samples {
-		return exact
+// statedPercentile returns a percentile for the text of a chart of h, which is one of the variant's
+// histograms. It is the value in the tables, so that a report has only one. Only a percentile that
+// no table has is read from the histogram.
+func statedPercentile(v *analysis.VariantSummary, h *results.Histogram, quantile float64) float64 {
+	const rounding = 1e-9
+	for i := range results.Metrics {
+		m := &results.Metrics[i]
+		op := m.Operation()
+		isOfHistogram := h == v.OperationLatency[op] || op == results.AllOperations && h == v.Latency
+		if value := v.Metrics[m.Key].Center; isOfHistogram && math.Abs(m.Quantile-quantile) < rounding && value > 0 {
+			return value
+		}
 	}
-	return float64(h.Quantile(metric.Quantile))
+	return float64(h.Quantile(quantile))
 }
 
 // describeTails compares the variants at p99, or at p90 if some variant has too few
@@ -205,15 +211,13 @@ func (l *latencies) describeTails() string {
 			break
 		}
 	}
-	byTail := func(a, b *results.Histogram) int {
-		return cmp.Compare(a.Quantile(metric.Quantile), b.Quantile(metric.Quantile))
+	tailOf := func(h *results.Histogram) float64 {
+		return statedPercentile(l.variants[slices.Index(l.histograms, h)], h, metric.Quantile)
 	}
+	byTail := func(a, b *results.Histogram) int { return cmp.Compare(tailOf(a), tailOf(b)) }
 	lowest := slices.MinFunc(l.histograms, byTail)
 	highest := slices.MaxFunc(l.histograms, byTail)
 	nameOf := func(h *results.Histogram) string { return inSentence(l.names[slices.Index(l.histograms, h)]) }
-	tailOf := func(h *results.Histogram) float64 {
-		return statedPercentile(l.variants[slices.Index(l.histograms, h)], h, metric)
-	}
 
 	switch {
 	case analysis.IsFailedLatency(metric.Key, tailOf(highest)):
@@ -241,7 +245,13 @@ func histogramChart(r *Report) *chart.Chart {
 func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histogram, requests string) *chart.Chart {
 	h := &results.Histogram{MaxNs: all.MaxNs, Buckets: all.Buckets} // failed requests have no latency
 	quantile := func(q float64) float64 { return max(1, float64(h.Quantile(q))) }
-	x := chart.Linear(quantile(0.99))
+	stated := func(q float64) float64 {
+		if latency := statedPercentile(v, all, q); latency < float64(results.FailedLatencyNs) {
+			return max(1, latency)
+		}
+		return 0
+	}
+	x := chart.Linear(max(quantile(0.99), stated(0.99)))
 	numBins := int(min(maxBins, max(maxBins/4, h.Count()/minBinCount)))
 	if quantile(0.99) > maxLinearTail*quantile(0.5) {
 		x = chart.Log(quantile(0), quantile(1)+1)
@@ -265,14 +275,18 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 	c.Y = chart.Linear(highest).Labeled("share of "+requests, humanize.Percent)
 	for _, key := range []string{results.MetricP50, results.MetricP99} {
 		metric := results.MetricByKey(key)
-		if latency := max(1, statedPercentile(v, h, metric)); hasSamplesFor(h, metric) {
+		if latency := stated(metric.Quantile); latency > 0 && hasSamplesFor(h, metric) {
 			c.Callouts = append(c.Callouts, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
 		}
 	}
 
+	p90 := quantile(0.9)
+	if all.Failed == 0 { // otherwise the tables' p90 is about other requests than this sentence
+		p90 = stated(0.9)
+	}
 	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s to %s, and the slowest took %s.",
 		humanize.Count(float64(h.Count())), requests,
-		humanize.Latency(quantile(0.1)), humanize.Latency(quantile(0.9)), humanize.Latency(h.MaxNs))
+		humanize.Latency(quantile(0.1)), humanize.Latency(p90), humanize.Latency(h.MaxNs))
 	c.AddCaption(describeHistograms(v))
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
 		c.AddCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",

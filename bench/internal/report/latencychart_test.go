@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
@@ -24,6 +25,14 @@ func uniformHistogram(n int, longest time.Duration, failed uint64) *results.Hist
 		h.Record(longest*time.Duration(i+1)/time.Duration(n), 1)
 	}
 	return results.NewHistogram(h, failed)
+}
+
+// percentilesOf returns what a trial with a histogram records besides it.
+func percentilesOf(h *results.Histogram) results.Latency {
+	at := func(quantile float64) int64 { return int64(h.Quantile(quantile)) }
+	return results.Latency{
+		Count: h.Count(), P50Ns: at(0.5), P90Ns: at(0.9), P99Ns: at(0.99), P999Ns: at(0.999), MaxNs: h.MaxNs,
+	}
 }
 
 // uniformReport has one variant for each of the given latencies, of which the first is the baseline.
@@ -44,6 +53,7 @@ func uniformReport(longest ...time.Duration) *Report {
 		h := uniformHistogram(2500, longest[i], 0)
 		for _, t := range b.Run.TrialsOf(v.ID, results.TrialMeasured) {
 			t.Histograms[results.AllOperations] = h
+			t.Response[results.AllOperations] = percentilesOf(h)
 		}
 	}
 	return newReport(b.Run)
@@ -83,6 +93,7 @@ func TestPercentileChart(t *testing.T) {
 func TestPercentileChartEndsAtFailures(t *testing.T) {
 	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
 	r.Variant("v02").Latency = uniformHistogram(9000, 9*time.Millisecond, 1000)
+	r.Variant("v02").Metrics[results.MetricP99] = stats.Estimate{Center: float64(results.FailedLatencyNs), N: 4}
 	c := percentileChart(r)
 	end := c.Series[1].Points[len(c.Series[1].Points)-1]
 	assert.Equal(t, "codec=c1, slowest: 9 ms", end.Tooltip)
@@ -95,8 +106,8 @@ func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 	r.Run.Experiment.Metric = "get-p99-latency-ns"
 	r.Run.Variants[0].Config["op"] = "mixed"
 	for _, trial := range r.Run.TrialsOf("v01", results.TrialMeasured) {
-		trial.Response["get"] = trial.Response[results.AllOperations]
 		trial.Histograms["get"] = uniformHistogram(1000, time.Millisecond, 0)
+		trial.Response["get"] = percentilesOf(trial.Histograms["get"])
 	}
 	Analyze(r)
 	assert.Equal(t, "p99 is 990 µs, and the slowest of the gets took 1 ms.", percentileChart(r).Takeaway)
@@ -257,13 +268,28 @@ func TestChartsFollowTheRules(t *testing.T) {
 	}
 }
 
-func TestChartsOfOneTrialStateItsPercentiles(t *testing.T) {
-	r, err := Load(referenceRun, nil)
-	require.NoError(t, err)
-	r.Run.Trials = []results.Trial{*r.Run.TrialsOf("v01", results.TrialMeasured)[0]}
-	Analyze(r)
-	p99 := r.Variant("v01").Metrics[results.MetricP99].Center
-	require.NotEqual(t, p99, float64(r.Variant("v01").Latency.Quantile(0.99)))
-	assert.InDelta(t, p99, histogramChart(r).Callouts[1].X, 0)
-	assert.Contains(t, percentileChart(r).Takeaway, MetricCell(r.Variant("v01"), results.MetricP99).Text)
+// The merged histogram that a chart draws has other percentiles than the median trial.
+func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
+	for _, rate := range []string{"0", "500"} {
+		r, err := Load(referenceRun, nil)
+		require.NoError(t, err)
+		for i := range r.Run.Variants {
+			r.Run.Variants[i].Config["rate"] = rate
+		}
+		Analyze(r)
+		v := r.Variant("v01")
+		cell := func(metric string) string { return MetricCell(v, metric).Text }
+		require.NotEqual(t, cell(results.MetricP99), humanize.Latency(v.Latency.Quantile(0.99)))
+
+		histogram := histogramChart(r)
+		assert.Equal(t, "p50 "+cell(results.MetricP50), histogram.Callouts[0].Label)
+		assert.Equal(t, "p99 "+cell(results.MetricP99), histogram.Callouts[1].Label)
+		assert.Contains(t, histogram.Takeaway, " to "+cell("p90-latency-ns"))
+
+		lines := percentileChart(r)
+		assert.Contains(t, lines.Takeaway, "from "+cell(results.MetricP99))
+		for i, metric := range []string{"p90-latency-ns", results.MetricP99, results.MetricP999} {
+			assert.Contains(t, lines.Series[0].Points[(i+1)*stepsPerNine].Tooltip, "%: "+cell(metric))
+		}
+	}
 }
