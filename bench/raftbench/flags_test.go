@@ -86,6 +86,23 @@ func TestQuestionNamesWhatIsMeasured(t *testing.T) {
 	}
 }
 
+func TestQuestionNamesWhatFlagsCompare(t *testing.T) {
+	for flags, want := range map[string]string{
+		"-c 4":                        "What throughput and latency does raftkv achieve under this load?",
+		"-c 4 --batching greedy,none": "How do the throughput and latency of raftkv depend on batching?",
+		"-c 1,4 --vary nodes=1,3":     "How do the throughput and latency of raftkv depend on clients and nodes?",
+		"--vary target=raftkv,etcd":   "How do raftkv and etcd compare in throughput and latency?",
+		"--set target=etcd -c 1,4":    "How do the throughput and latency of etcd depend on clients?",
+	} {
+		f := &runFlags{targets: experiment.NewRegistry()}
+		cmd := f.command()
+		require.NoError(t, cmd.ParseFlags(strings.Fields(flags)))
+		e, _, err := f.expand(cmd, experiment.PlainLoad)
+		require.NoError(t, err, flags)
+		assert.Equal(t, want, e.Question)
+	}
+}
+
 func TestFlagsAreAppliedToExperiment(t *testing.T) {
 	f := runFlags{
 		vary:            []string{`server-bin="a,b",c`},
