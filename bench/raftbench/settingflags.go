@@ -47,6 +47,22 @@ func (f settingFlag) Set(text string) error {
 	return flags.Set("vary", name+"="+text)
 }
 
+// settingFlagWords reverses [settingFlag.Set]: it returns the arguments with which the user gave a
+// value of the flag "set" or "vary". It returns nil unless that was the setting's own flag.
+func settingFlagWords(flags *pflag.FlagSet, flag, value string) []string {
+	name, text, _ := strings.Cut(value, "=")
+	if flag != "set" && flag != "vary" || !flags.Changed(name) {
+		return nil
+	}
+	if _, ok := flags.Lookup(name).Value.(settingFlag); !ok {
+		return nil
+	}
+	if flag == "set" {
+		text = quoteCSV(text)
+	}
+	return []string{"--" + name, text}
+}
+
 func (f settingFlag) forNodes(key string) pflag.Value {
 	f.setting.Name = key
 	return f

@@ -26,9 +26,9 @@ func TestEverySettingIsAFlag(t *testing.T) {
 func TestSettingFlagsAreRecordedOnceAndInOrder(t *testing.T) {
 	cmd := newRunCommand(experiment.NewRegistry())
 	require.NoError(t, cmd.ParseFlags(strings.Fields(
-		`-c64 -d 3s --tls off,on --vary nodes=1,3 --batching greedy,none --server-bin "a,b"`)))
-	assert.Equal(t, "--duration 3s --set clients=64 --set server-bin=a,b "+
-		"--vary tls=off,on --vary nodes=1,3 --vary batching=greedy,none", strings.Join(reproduceCommand(cmd)[1:], " "))
+		`-c64 -d 3s --tls off,on --vary nodes=1,3 --batching greedy,none --server-bin "a,b" --set op=get`)))
+	assert.Equal(t, `--duration 3s --clients 64 --server-bin "a,b" --set op=get `+
+		"--tls off,on --vary nodes=1,3 --batching greedy,none", strings.Join(reproduceCommand(cmd)[1:], " "))
 }
 
 func TestSettingFlagErrors(t *testing.T) {

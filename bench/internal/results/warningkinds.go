@@ -146,7 +146,7 @@ var wordings = []wording{
 	{
 		kind:   WarnCoordinatedOmission,
 		fact:   "{{.metric}} was measured in a closed loop, which hides stalls (coordinated omission)",
-		remedy: "measure latency at a fixed rate, such as --set rate={{.rate}}",
+		remedy: "measure latency at a fixed rate, such as --rate {{.rate}}",
 	},
 	{
 		kind:   WarnFewSamples,
@@ -231,13 +231,13 @@ var wordings = []wording{
 		kind: WarnClientLimit,
 		fact: "operations waited for a free client, so the bottleneck may be clients={{.clients}} and not the " +
 			"target",
-		remedy: "try --set clients={{.suggested}}",
+		remedy: "try --clients {{.suggested}}",
 	},
 	{
 		kind: WarnBacklog,
 		fact: "clients={{.clients}} did not keep up with rate={{.rate}}, so the load ended with a backlog, which the " +
 			"errors and latencies omit",
-		remedy: "try --set clients={{.suggested}} or a lower rate",
+		remedy: "try --clients {{.suggested}} or a lower rate",
 	},
 	{kind: WarnElection, fact: "a leader election occurred during the measurement window"},
 	{kind: WarnNoCounters, fact: "counters are missing because a node exited or did not respond"},
@@ -355,7 +355,7 @@ var wordings = []wording{
 		kind: WarnKeysLowered,
 		fact: "keys={{.keys}} was lowered to {{.lowered}}, so that loading or deleting the keys at rate={{.rate}} " +
 			"takes at most {{.limit}}",
-		remedy: "use --set keys={{.keys}} to keep it",
+		remedy: "use --keys {{.keys}} to keep it",
 	},
 	{kind: WarnUncheckedWrites, fact: "{{.reason}}, so its acknowledged writes are not checked"},
 	{

@@ -142,7 +142,7 @@ func TestOptionsAreDifferences(t *testing.T) {
 	a := newRun("mine", 1000, 1)
 	b := newRun("mine", 1000, 1)
 	a.Command = []string{"raftbench", "run", "mine.yaml", "--out", "a", "--verify=false", "--warmup", "30s"}
-	b.Command = []string{"raftbench", "run", "mine.yaml", "--format", "json", "--out", "b"}
+	b.Command = []string{"raftbench", "run", "mine.yaml", "--format", "json", "--out", "b", "--link-delay@2", "0s"}
 	a.Experiment.Measure = map[string]string{"warmup": "30s"}
 	b.Experiment.Measure = map[string]string{"warmup": "30s"}
 	assert.Contains(t, text(t, side("a", a), side("b", b)), "are the same")

@@ -8,11 +8,13 @@ import (
 	"strconv"
 	"strings"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // difference is a setting or another condition that has different values in A and B.
@@ -67,6 +69,7 @@ var ignoredOptions = []string{
 func (v variant) options() map[string]string {
 	run := v.report.Run
 	options := map[string]string{}
+	settings := new(experiment.DefaultSettings(experiment.NewRegistry())).All() // compared by their effect
 	for i, arg := range run.Command {
 		flag, isFlag := strings.CutPrefix(arg, "--")
 		if !isFlag {
@@ -79,7 +82,8 @@ func (v variant) options() map[string]string {
 				value = rest[0]
 			}
 		}
-		if value != "false" {
+		isSetting := func(s setting.Setting) bool { return s.Name == setting.NameOf(name) }
+		if value != "false" && !slices.ContainsFunc(settings, isSetting) {
 			options[name] = phrase.Join(",", options[name], value)
 		}
 	}

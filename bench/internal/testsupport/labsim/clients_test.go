@@ -33,7 +33,7 @@ func TestSearchKeepsVariedClients(t *testing.T) {
 // If the store can sustain a rate but there are too few clients for it, the report blames the
 // clients.
 func TestRateBeyondTheClients(t *testing.T) {
-	const advice = "the bottleneck may be clients=4 and not the target; try --set clients=16"
+	const advice = "the bottleneck may be clients=4 and not the target; try --clients 16"
 	const run = "quick --set op=put --warmup 1s --duration 5s --repetitions 1 "
 	for _, rate := range []string{"33", "100"} { // at 33, operations wait for a client; at 100, some are never sent
 		o := runCommand(t, distantStore, 1, run+"--set clients=4 --set rate="+rate)
@@ -53,7 +53,7 @@ func TestCoordinatedOmission(t *testing.T) {
 	} {
 		o := runCommand(t, groundTruth{Throughput: 100, Deterministic: true}, 1, run+flags)
 		if warns {
-			assert.Regexp(t, `coordinated omission.* --set rate=50`, o.report())
+			assert.Regexp(t, `coordinated omission.* --rate 50`, o.report())
 		} else {
 			assert.NotContains(t, o.report(), "coordinated omission")
 		}
