@@ -32,8 +32,10 @@ type Summary struct {
 	Sustained []Sustained `json:"sustained,omitempty"`
 	// Gate is the outcome of a regression gate. It is empty for other runs.
 	Gate GateStatus `json:"-"`
-	// Warnings are the reasons to doubt the metrics, the most serious first.
+	// Warnings are the reasons to doubt the conclusions, the most serious first.
 	Warnings results.Warnings `json:"warnings"`
+	// Observations would be warnings, but are too small to change any conclusion.
+	Observations results.Warnings `json:"observations,omitempty"`
 }
 
 // Variant returns the summary of the variant with the given ID, or an empty one if there is none.

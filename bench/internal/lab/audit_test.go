@@ -252,3 +252,12 @@ func TestValueSizeIsBlamedOnlyWithEvidence(t *testing.T) {
 	assert.Equal(t, cause, blame(nil, errReset, errReset), "it has gone down again")
 	assert.Equal(t, cause, blame(nil, external.ErrSpaceLimit), "the value was never sent")
 }
+
+// The analysis can weigh a warning about the machine only if it has the share as a number.
+func TestMachineWarningsRecordTheirShare(t *testing.T) {
+	var shares []float64
+	for _, w := range (cpuTimes{total: 100, stolen: 5, programs: 60, own: 20}).audit(false) {
+		shares = append(shares, w.Estimate.Center)
+	}
+	assert.Equal(t, []float64{0.05, 0.4}, shares)
+}

@@ -38,7 +38,7 @@ func (m *machineMonitor) audit(notes notebook, isExternal bool) {
 	notes.warn(times.audit(isExternal)...)
 	notes.run.BackgroundCPU = times.backgroundFraction()
 	if fraction := m.idleServerCPU / times.total; fraction > maxBackgroundCPUFraction {
-		notes.warn(results.WarnBusyIdleServers.New("share", humanize.Percent(fraction)))
+		notes.warn(withShare(results.WarnBusyIdleServers.New("share", humanize.Percent(fraction)), fraction))
 	}
 }
 
@@ -47,12 +47,18 @@ func (m *machineMonitor) audit(notes notebook, isExternal bool) {
 func (t cpuTimes) audit(isExternal bool) results.Warnings {
 	var warnings results.Warnings
 	if fraction := t.stolen / t.total; fraction > maxStealFraction {
-		warnings.Add(results.WarnSteal.New("share", fmt.Sprintf("%.1f%%", 100*fraction)))
+		warnings.Add(withShare(results.WarnSteal.New("share", fmt.Sprintf("%.1f%%", 100*fraction)), fraction))
 	}
 	if fraction := (t.programs - t.own) / t.total; fraction > maxBackgroundCPUFraction && !isExternal {
-		warnings.Add(results.WarnBusyMachine.New("share", humanize.Percent(fraction)))
+		warnings.Add(withShare(results.WarnBusyMachine.New("share", humanize.Percent(fraction)), fraction))
 	}
 	return warnings
+}
+
+// withShare records a fraction of the CPU time with a warning, so that the analysis can weigh it.
+func withShare(w results.Warning, fraction float64) results.Warning {
+	w.Estimate.Center = fraction
+	return w
 }
 
 // backgroundFraction returns the fraction of the CPU time that other programs and other virtual

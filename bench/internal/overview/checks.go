@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -60,6 +61,7 @@ func fullChecks(o *Overview) doc.Section {
 	return doc.Section{ID: report.ChecksID, Title: "Checks", Blocks: []doc.Block{
 		doc.Paragraph{Text: readBackCheck(reports)},
 		report.Warnings(warnings(reports)),
+		report.Observations(observations(reports)),
 		report.Glossary(),
 		doc.Fold{Title: "Machine and build", Blocks: []doc.Block{machine}},
 	}}
@@ -116,13 +118,40 @@ func missingParts(o *Overview) []string {
 	return lines
 }
 
+// weigh returns the warnings and the observations of a part. The overview shows the absolute values of
+// its first part, and none of the verdicts that the part's own report has.
+func weigh(r *report.Report) (warnings, observations results.Warnings) {
+	if filepath.Base(r.Dir) == ThroughputID {
+		return r.Summary.WeighForValues()
+	}
+	return r.Summary.Warnings, r.Summary.Observations
+}
+
+// observations returns the observations of all runs, and the intervals of the A/A controls that are
+// equivalent, each after the name of its experiment.
+func observations(reports []*report.Report) []string {
+	var texts []string
+	for _, r := range reports {
+		prefix := r.Run.Experiment.Name + ": "
+		_, harmless := weigh(r)
+		for _, w := range harmless {
+			texts = append(texts, prefix+w.Observation())
+		}
+		if control := analysis.WorstControl(r.Summary.Variants); control != nil && control.Ratio.Equivalent() {
+			texts = append(texts, prefix+report.ControlCheck(&r.Summary))
+		}
+	}
+	return texts
+}
+
 // warnings returns each distinct warning once, after the names of its experiments unless all have
 // it.
 func warnings(reports []*report.Report) []string {
 	var warnings []string
 	experiments := map[string][]string{}
 	for _, r := range reports {
-		for _, w := range r.Summary.Warnings {
+		relevant, _ := weigh(r)
+		for _, w := range relevant {
 			text := w.Brief()
 			if experiments[text] == nil {
 				warnings = append(warnings, text)

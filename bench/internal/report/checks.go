@@ -135,6 +135,7 @@ func fullChecks(r *Report) doc.Section {
 	}
 	return doc.InFull(
 		Warnings(warningsBesides(r, conclusionTexts(r))),
+		Observations(observationTexts(r.Summary.Observations)),
 		foldedList("Leader changes after events", analysis.LeaderChangesAfterEvents(r.Run)),
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
@@ -152,6 +153,19 @@ func Warnings(warnings []string) doc.Fold {
 	return list
 }
 
+// Observations lists for a page what would be warnings if it could change a conclusion.
+func Observations(observations []string) doc.Fold {
+	return foldedList("Noise that changes no conclusion", observations)
+}
+
+func observationTexts(observations results.Warnings) []string {
+	var texts []string
+	for _, w := range observations {
+		texts = append(texts, w.Observation())
+	}
+	return texts
+}
+
 func foldedList(title string, items []string) doc.Fold {
 	return doc.Fold{Title: fmt.Sprintf("%s (%d)", title, len(items)), Blocks: []doc.Block{doc.Note{Items: items}}}
 }
@@ -164,7 +178,7 @@ func passedChecks(r *Report) []string {
 	if len(r.Run.Violations()) == 0 && !r.Summary.Warnings.Has(results.WarnLostWrites) {
 		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
 	}
-	checks = append(checks, controlCheck(&r.Summary))
+	checks = append(checks, ControlCheck(&r.Summary))
 	checks = slices.DeleteFunc(checks, func(check string) bool { return check == "" })
 	if len(checks) > 0 {
 		checks[0] = phrase.Join(" ", r.Findings.ChecksScope, checks[0])
@@ -240,10 +254,16 @@ func linearizabilityCheck(run *results.Run) string {
 	return text + "."
 }
 
-func controlCheck(summary *analysis.Summary) string {
+// ControlCheck gives the interval of the worst A/A control. It returns "" if there is none, or if a control
+// has a warning.
+func ControlCheck(summary *analysis.Summary) string {
 	control := analysis.WorstControl(summary.Variants)
-	if control == nil || !control.Ratio.Equivalent() {
+	switch {
+	case control == nil,
+		summary.Warnings.Has(results.WarnControlDiffers), summary.Warnings.Has(results.WarnControlInconclusive):
 		return ""
+	case control.Ratio.Equivalent():
+		return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
 	}
-	return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
+	return fmt.Sprintf("A/A control: its noise changes no conclusion (%s).", phrase.CI(control.Ratio))
 }

@@ -17,8 +17,8 @@ const jsonFile = "results.json"
 // jsonSchema is the version of jsonDocument. Adding a field does not change it.
 const jsonSchema = 5
 
-// jsonDocument is the summary of a run together with the report's wording of it. Its Results, Curves
-// and Warnings take the place of the Summary's. Its own lists are never null.
+// jsonDocument is the summary of a run together with the report's wording of it. Its Results, Curves,
+// Warnings and Observations take the place of the Summary's. Its own lists are never null.
 type jsonDocument struct {
 	Schema     int                 `json:"schema"`
 	Run        string              `json:"run"`
@@ -32,10 +32,11 @@ type jsonDocument struct {
 	Violations []string            `json:"violations"`
 	Failures   []string            `json:"failures"` // one line per variant that failed
 	analysis.Summary
-	Tuning   *results.Tuning `json:"tuning,omitempty"`
-	Results  []jsonResult    `json:"results"`
-	Curves   []jsonCurve     `json:"curves,omitempty"`
-	Warnings []jsonWarning   `json:"warnings"`
+	Tuning       *results.Tuning `json:"tuning,omitempty"`
+	Results      []jsonResult    `json:"results"`
+	Curves       []jsonCurve     `json:"curves,omitempty"`
+	Warnings     []jsonWarning   `json:"warnings"`
+	Observations []jsonWarning   `json:"observations,omitempty"`
 }
 
 type jsonResult struct {
@@ -109,6 +110,9 @@ func newJSONDocument(r *Report) jsonDocument {
 	}
 	for _, w := range r.Summary.Warnings {
 		out.Warnings = append(out.Warnings, jsonWarning{Warning: w, Text: w.String()})
+	}
+	for _, w := range r.Summary.Observations {
+		out.Observations = append(out.Observations, jsonWarning{Warning: w, Text: w.Observation()})
 	}
 	return out
 }

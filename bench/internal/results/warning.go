@@ -26,7 +26,7 @@ type Warning struct {
 	Subject string `json:"subject,omitempty"`
 	// Values fill in the wording. They are formatted for a reader.
 	Values map[string]string `json:"values,omitempty"`
-	// Estimate is the evidence for a warning of the analysis, if it has any: the ratio of an A/A control
+	// Estimate is the evidence for a warning, if it has any: the ratio of an A/A control
 	// to its baseline, or of the second half of the trials to the first; the fraction or the bound that
 	// the text states; or, for WarnCoordinatedOmission, the lowest throughput of any trial.
 	Estimate stats.Estimate `json:"estimate,omitzero"`
@@ -85,6 +85,9 @@ func (w Warning) Brief() string {
 	}
 	return w.String()
 }
+
+// Observation returns the subject and the fact, for a warning that needs no remedy.
+func (w Warning) Observation() string { return w.withSubject(w.Fact()) }
 
 func (w Warning) withSubject(text string) string {
 	if w.Subject == "" {

@@ -19,7 +19,8 @@ import (
 func (e excerpt) Notes() []string {
 	r := e.r
 	clauses := slices.Concat([]string{describeControl(r)}, r.Run.Violations(), r.Findings.Failures)
-	for _, w := range mergeFailedReadBacks(r.Summary.Warnings) {
+	warnings, _ := r.Summary.WeighForValues() // the tables have absolute values
+	for _, w := range mergeFailedReadBacks(warnings) {
 		clauses = append(clauses, describeWarning(r, w))
 	}
 	var sentences []string

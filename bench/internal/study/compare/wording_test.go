@@ -78,9 +78,8 @@ func TestWording(t *testing.T) {
 		"curve: no plateau": runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000}),
 
 		"warnings": runtest.Doubtful(),
-		"warnings: lag": runtest.EditTrials(pair(runtest.Quiet, runtest.Quiet), "v01", func(t *results.Trial) {
-			t.LagFraction = 0.06 * float64(t.Repetition)
-		}),
+		"warnings: lag": runtest.EditTrials(runtest.WithMetric(results.MetricP99, pair(runtest.Quiet, runtest.Quiet)),
+			"v01", func(t *results.Trial) { t.LagFraction = 0.06 * float64(t.Repetition) }),
 		"warnings: drift":           runtest.Drifting(map[string]float64{"v01": 0.5, "v02": 0.5}, "0"),
 		"warnings: opposite drifts": runtest.Drifting(map[string]float64{"v01": 0.6, "v02": -0.4}, "0"),
 	}

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -303,4 +304,15 @@ func TestGateHasNoCurves(t *testing.T) {
 	assert.Len(t, all.Summarize(run).Curves, 1)
 	run.Experiment.MaxRegression = 0.02
 	assert.Empty(t, all.Summarize(run).Curves)
+}
+
+// A loss of 50% is beyond doubt, but not whether it exceeds the limit.
+func TestGateKeepsWarningsAboutNoise(t *testing.T) {
+	run := runtest.TwoBuilds(runtest.OneLoad(runtest.Quiet), runtest.OneLoad(runtest.Scaled(0.5, runtest.Quiet)))
+	run.Warnings.Add(results.Warning{Kind: results.WarnBusyMachine, Estimate: stats.Estimate{Center: 0.2}})
+	assert.Empty(t, analysis.Summarize(run).Warnings)
+
+	run.Experiment.MaxRegression = 0.45
+	summary := gate.Study{Study: compare.Study{}}.Summarize(analysis.New(run))
+	assert.True(t, summary.Warnings.Has(results.WarnBusyMachine))
 }

@@ -20,6 +20,7 @@ type Study struct {
 // Summarize implements [study.Study].
 func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	g := newEvaluator(a).evaluate()
+	a.KeepsWarnings = true // a gate compares with its limit, which can be close however large an effect is
 	summary := s.Study.Summarize(a)
 	if g != nil {
 		summary.Gate = g.Status

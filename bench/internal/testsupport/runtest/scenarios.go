@@ -176,3 +176,15 @@ func BothLoops() *results.Run {
 	b.AddTrials()
 	return b.Run
 }
+
+// WithControl adds an A/A control with the given throughputs to a run, for the baseline with the given ID.
+func WithControl(run *results.Run, baselineID string, opsPerS []float64) *results.Run {
+	control := *run.Variant(baselineID)
+	control.ID += "-aa"
+	control.Role = results.RoleAA
+	control.Baseline = false
+	control.BaselineID = baselineID
+	run.Variants = append(run.Variants, control)
+	run.Trials = append(run.Trials, New([]results.Variant{control}, Throughputs{control.ID: opsPerS}).Trials...)
+	return run
+}
