@@ -179,3 +179,11 @@ func (s *Summary) WeighForValues() (warnings, observations results.Warnings) {
 	}
 	return warnings, observations
 }
+
+// WarnAboutValues turns the observations that could change an absolute value back into warnings. A study
+// calls it if it states such values in addition to the verdicts.
+func (s *Summary) WarnAboutValues() {
+	warnings, observations := (&Summary{Observations: s.Observations}).WeighForValues()
+	s.Warnings.Add(warnings...)
+	s.Observations = observations
+}

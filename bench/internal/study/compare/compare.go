@@ -12,5 +12,8 @@ type Study struct{}
 func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	summary := a.SummarizeBy(a.IfExercised(a.Choose))
 	summary.Kind = Classify(a.Run, summary.Results)
+	if summary.Kind == Throughput || summary.Kind == Stores || summary.Kind == Downtime { // see headline
+		summary.WarnAboutValues()
+	}
 	return summary
 }
