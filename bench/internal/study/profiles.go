@@ -5,6 +5,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/bench/internal/analysis"
@@ -139,10 +140,9 @@ var unsafeInPath = regexp.MustCompile(`[^\w=@+.-]+`)
 func profileDir(v *analysis.VariantSummary) string {
 	name := v.Name
 	switch {
-	case name != "":
-	case v.Variant.Baseline:
+	case v.Variant.Baseline && len(strings.Fields(name)) != 1: // a list of settings would make a long path
 		name = "baseline"
-	default:
+	case name == "":
 		name = v.Variant.Label()
 	}
 	name = unsafeInPath.ReplaceAllString(name, ",")
