@@ -53,7 +53,7 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 		names = append(names, group.names...)
 	}
 	// These repeat the question of another.
-	names = append(names, "load", "quick", "chunk-size-short", "mixed-sizes-short", "settings-short")
+	names = append(names, "load", "quick", "batching-short", "chunking-short", "chunk-size-short", "mixed-sizes-short")
 	assert.ElementsMatch(t, experiment.Names(), names, "list B is from experimentGroups")
 }
 

@@ -32,8 +32,8 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 	f := &runFlags{targets: targets}
 	cmd := &cobra.Command{
 		Use:   "overview",
-		Short: "Measure throughput, latency, chunk sizes and the main settings",
-		Long: "Measure throughput, latency, chunk sizes and the main settings, in under three minutes.\n\n" +
+		Short: "Measure throughput, latency, batching and chunking",
+		Long: "Measure throughput, latency, batching and chunking, in under three minutes.\n\n" +
 			`This is what "make bench" runs. It prints the result of each part ` +
 			"as soon as the part ends, and writes one HTML report with charts and CPU " +
 			`profiles. Settings apply to all parts, and a part that they make pointless is skipped. ` +

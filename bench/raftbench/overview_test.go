@@ -98,23 +98,30 @@ func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []results.O
 	f := &runFlags{targets: experiment.NewRegistry()}
 	cmd := f.command()
 	cmd.SetContext(t.Context())
-	f.set = append(strings.Fields(settings), "server-bin="+filepath.Join(binDir, "raftkv"))
+	f.set = strings.Fields(settings)
+	if !slices.Contains(f.set, "topology=in-process") {
+		f.set = append(f.set, "server-bin="+filepath.Join(binDir, "raftkv"))
+	}
 	return f.planOverview(cmd)
 }
 
 func TestOverviewSkipsPointlessParts(t *testing.T) {
 	for settings, want := range map[string]string{
-		"storage=wal nodes=5 batching=none":        "^$",
-		"clients=8 link-delay=5ms value-size=1MiB": "^mixed-sizes: it has its own load and link; [^;]*;$",
+		"storage=wal nodes=5": "^$",
+		"topology=in-process": "^$",
 
-		"value-size=1KiB":        "^chunk-size: .* use at least value-size=1MiB;mixed-sizes: .* value-size",
+		"link-delay=5ms":         "^mixed-sizes: it has its own conditions; to change link-delay, [^;]*;$",
+		"batching=none":          "^batching: batching=none leaves no strategies to compare;$",
+		"storage=memory":         "^batching: [^;]*;$",
+		"clients=8":              "^batching: .* clients, .*;chunking: .* clients, .*;mixed-sizes: ",
+		"value-size=1KiB":        "^chunking: .*;chunk-size: .* use at least value-size=32KiB;mixed-sizes: .* value-size",
 		"chunk-size=64KiB":       "^chunk-size: chunk-size=64KiB leaves no sizes to compare;$",
-		"max-message-size=64KiB": "^chunk-size: .*max-message-size",
-		"chunking=none":          "^chunk-size: .*chunk-size has no effect",
-		"chunking=paced":         "^mixed-sizes: chunking=paced leaves no strategies to compare;$",
-		"op=get":                 "^chunk-size: op=get replicates no values;mixed-sizes: ",
-		"rate=100":               "^chunk-size: rate=100 fixes the throughput",
-		"nodes=1 batching=none":  "^chunk-size: nodes=1 .*;settings: every setting",
+		"max-message-size=16KiB": "^chunking: .*;chunk-size: .*max-message-size",
+		"chunking=none":          "^chunking: .*;chunk-size: .*does not fit into max-message-size",
+		"chunking=paced":         "^chunking: .*;mixed-sizes: chunking=paced leaves no strategies to compare;$",
+		"op=get":                 "^batching: .*;chunk-size: op=get replicates no values;mixed-sizes: ",
+		"rate=100":               "^batching: .*;chunk-size: rate=100 fixes the throughput",
+		"nodes=1":                "^chunking: nodes=1 .*;chunk-size: nodes=1 ",
 	} {
 		_, plan, err := planOverviewWith(t, settings)
 		require.NoError(t, err, settings)
@@ -127,7 +134,7 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 		assert.Regexp(t, want, skipped.String(), settings)
 	}
 
-	_, _, err := planOverviewWith(t, "linger=2ms")
+	_, _, err := planOverviewWith(t, "batching=greedy linger=2ms")
 	assert.ErrorContains(t, err, "has no effect without batching=linger")
 }
 
@@ -139,7 +146,7 @@ func TestPlannedDurationOfOverview(t *testing.T) {
 	for _, p := range parts {
 		total += p.duration
 	}
-	assert.LessOrEqual(t, parts[0].duration, 35*time.Second)
+	assert.LessOrEqual(t, parts[0].duration, 40*time.Second)
 	assert.LessOrEqual(t, total, 150*time.Second)
 }
 

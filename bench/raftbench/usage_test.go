@@ -114,7 +114,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run --profile-kind mutex --no-profiles", want: "has no effect with --no-profiles"},
 		{args: "run --profile-kind mutex --slo p99<10ms", want: "has no effect with --no-profiles, --slo"},
 		{args: "run --profile-kind mutex --batching greedy,none --max-regression 5%", want: "take no profiles"},
-		{args: "run throughput --profile-kind block", want: "has no effect with profile-duration=0s"},
+		{args: "run batching-short --profile-kind block", want: "has no effect with profile-duration=0s"},
 		{args: "run --profile-kind trace --endpoints localhost:1", want: "has no effect with --endpoints"},
 		{args: "run --profile-kind block --target etcd", want: "requires target=raftkv"},
 		{args: "run --profile-duration 5s", want: "has no effect on a single load"},

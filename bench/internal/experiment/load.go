@@ -30,7 +30,7 @@ func Names() []string {
 	for _, file := range files {
 		names = append(names, strings.TrimSuffix(filepath.Base(file), ".yaml"))
 	}
-	return names
+	return slices.Sorted(slices.Values(names))
 }
 
 // Load reads a built-in experiment or, if name contains a dot or a slash, a YAML file. The target

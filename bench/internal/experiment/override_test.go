@@ -105,11 +105,11 @@ func TestVarySetsBaseline(t *testing.T) {
 			baselines: 5, variants: 10, baseline: "[{chunk-size 1KiB}]",
 		},
 		{
-			experiment: "settings-short", vary: "grpc-window=8MiB,2MiB server-bin=old,new",
+			experiment: "testdata/three-settings.yaml", vary: "grpc-window=8MiB,2MiB server-bin=old,new",
 			baselines: 2, variants: 4, baseline: "[{server-bin old}]",
 		},
 		{
-			experiment: "settings-short", vary: "lanes=split,shared",
+			experiment: "testdata/three-settings.yaml", vary: "lanes=split,shared",
 			baselines: 1, variants: 5,
 			baseline: "[{peer-transport stream} {batching greedy} {inflight-messages 256} {lanes split}]",
 		},

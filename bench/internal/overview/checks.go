@@ -188,7 +188,7 @@ func paths(o *Overview) []doc.Command {
 	if _, err := os.Stat(filepath.Join(dir, report.HTMLFile)); err == nil { // an overview that was killed has no page
 		paths = append(paths, doc.Command{Purpose: "Report", Line: cli.ShellQuote(filepath.Join(dir, report.HTMLFile))})
 	}
-	if r := o.Runs[SettingsID]; r != nil && r.LeaderProfileDir() != "" {
+	if r := o.Runs[ThroughputID]; r != nil && r.LeaderProfileDir() != "" {
 		profile := filepath.Join(r.LeaderProfileDir(), results.CPUProfileFile)
 		if below, err := filepath.Rel(o.Dir, profile); err == nil {
 			line := report.PprofViewer + " " + cli.ShellQuote(filepath.Join(dir, below))

@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
 )
 
@@ -45,101 +45,65 @@ func pointlessChunkSizes(m *experiment.Matrix) string {
 	return ""
 }
 
-// chunkSizeSections has a table of the run's curves for the brief form. The page has the run's own
-// sections instead, under titles that a newcomer can read.
+// chunkSizeSections has a table of the run's curve for the brief form. The page has the curve's own
+// charts instead, under a title that a newcomer can read.
 func chunkSizeSections(r *report.Report) []doc.Section {
-	list := []doc.Section{
-		{ID: ChunkSizeID, Title: "Chunk size", Detail: doc.Brief, Blocks: []doc.Block{curvesTable(r)}},
+	if len(r.Summary.Curves) == 0 {
+		return []doc.Section{doc.InFull(detailsLink(r))}
 	}
-	ofRun := report.Sections(r)
-	for i, c := range r.Summary.Curves {
-		name, conditions := describeTransfer(&r.Variant(c.Points[0].Variant).Variant)
-		for _, s := range doc.Select(ofRun, report.CurveID(i)) {
-			s.Title = fmt.Sprintf("Chunk size, %s: %s", name, conditions)
-			list = append(list, s)
-		}
+	c := &r.Summary.Curves[0]
+	list := []doc.Section{{ID: ChunkSizeID, Title: "Chunk size", Detail: doc.Brief, Blocks: []doc.Block{curveTable(r, c)}}}
+	for _, s := range doc.Select(report.Sections(r), report.CurveID(0)) {
+		s.Title = "Chunk size: " + describeTransfer(r, c)
+		s.Blocks = slices.Concat(s.Blocks, doc.Paragraphs(describeCliff(r, c)))
+		list = append(list, s)
 	}
-	last := &list[len(list)-1]
-	if last.Detail != doc.Full { // no curve has enough points for a chart
-		return append(list, doc.InFull(detailsLink(r)))
-	}
-	last.Blocks = append(last.Blocks, detailsLink(r))
-	return append(list, profileSections(r)...)
+	return slices.Concat(list, []doc.Section{doc.InFull(detailsLink(r))}, profileSections(r))
 }
 
-// curvesTable puts the run's curves side by side, with one row for each value of their setting.
-// Its notes are their conclusions.
-func curvesTable(r *report.Report) doc.Table {
-	curves := r.Summary.Curves
-	if len(curves) == 0 {
-		return doc.Table{}
-	}
-	first := &curves[0]
+// curveTable has a row for each chunk size. Its notes are the conclusions.
+func curveTable(r *report.Report, c *analysis.Curve) doc.Table {
+	primary := results.MetricByKey(c.Metrics[0])
 	t := doc.Table{
-		Title:   describeLoad(r),
-		Columns: doc.NumberColumns(first.Setting),
+		Title: describeLoad(r) + ", " + describeTransfer(r, c),
+		Columns: slices.Concat(
+			doc.NumberColumns(c.Setting, primary.Name), doc.TextColumns(""), doc.NumberColumns("change", phrase.CILabel),
+		),
+		Notes: []string{phrase.Capitalize(report.ConcludeCurveBriefly(r, c)), describeCliff(r, c)},
 	}
-	var points []analysis.CurvePoint
-	for _, c := range curves {
-		points = append(points, c.Points...)
-	}
-	slices.SortFunc(points, func(a, b analysis.CurvePoint) int { return cmp.Compare(a.X, b.X) })
-	for _, p := range slices.CompactFunc(points, func(a, b analysis.CurvePoint) bool { return a.X == b.X }) {
-		t.AddRow(p.Value)
-	}
-
-	for i := range curves {
-		c := &curves[i]
-		variant := &r.Variant(c.Points[0].Variant).Variant
-		name, conditions := describeTransfer(variant)
-		primary := results.MetricByKey(c.Metrics[0])
-		t.Groups = append(t.Groups, doc.ColumnGroup{First: len(t.Columns), Heading: name + ", " + conditions})
-		t.Columns = slices.Concat(t.Columns,
-			doc.NumberColumns(primary.Name), doc.TextColumns(""), doc.NumberColumns("change", phrase.CILabel))
-
-		for j, row := range t.Rows {
-			t.Rows[j] = append(row, curveCells(r, c, row[0])...)
+	for i := range c.Points {
+		p := &c.Points[i]
+		if report.PlottedValue(p, primary.Key) == 0 {
+			t.AddRow(p.Value, doc.Missing, "", "", "")
+			continue
 		}
-		if conclusion := report.ConcludeCurveBriefly(r, c); conclusion != "" {
-			switch {
-			case len(r.ValuesOf("peer-transport")) < len(curves): // the curves differ only in their links
-				name += ", " + conditions
-			case variant.LeaderSetting("peer-transport") != "unary":
-				name += " (the default)"
-			}
-			t.Notes = append(t.Notes, phrase.Capitalize(name)+": "+conclusion)
-		}
+		change, interval := changeCells(r.Variant(p.Variant))
+		t.AddRow(p.Value, phrase.Value(primary, p.Metrics[primary.Key].Center), report.CurveBar(c, p), change, interval)
 	}
 	return t
 }
 
-// curveCells returns a curve's result at one value of its setting: the primary metric, its bar, and
-// its change and interval against the baseline.
-func curveCells(r *report.Report, c *analysis.Curve, value string) []string {
-	i := slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == value })
-	if i < 0 || report.PlottedValue(&c.Points[i], c.Metrics[0]) == 0 {
-		return []string{doc.Missing, "", "", ""}
+// describeCliff explains why chunks of 64KiB are slower than those of 32KiB, if they significantly are
+// and grpc-go's buffer pool is in use. See "The cliff above 32 KiB" in docs/chunking.md.
+func describeCliff(r *report.Report, c *analysis.Curve) string {
+	for _, p := range c.Points {
+		v := r.Variant(p.Variant)
+		isDrop := p.Value == "64KiB" && v.Verdict == stats.Worse &&
+			r.Variant(v.Baseline).Variant.Config["chunk-size"] == "32KiB"
+		if isDrop && v.Variant.Config["codec"] == "proto" {
+			return "64KiB is slower than 32KiB: grpc-go's buffer pool has no size between 32KiB and 1MiB."
+		}
 	}
-	p := &c.Points[i]
-	primary := results.MetricByKey(c.Metrics[0])
-	cells := []string{phrase.Value(primary, p.Metrics[primary.Key].Center), report.CurveBar(c, p)}
-	switch ratio := r.Variant(p.Variant).Ratio; {
-	case p.Variant == report.CurveBaseline(r, c):
-		return append(cells, "", "baseline")
-	case ratio.N == 0:
-		return append(cells, "", "")
-	default:
-		return append(cells, phrase.Delta(ratio), phrase.DeltaBounds(ratio))
-	}
+	return ""
 }
 
-// describeTransfer says how a variant sends its chunks, and over which link.
-func describeTransfer(v *results.Variant) (name, link string) {
-	name = "streamed"
+// describeTransfer says how the chunks of a curve are sent, and over which link.
+func describeTransfer(r *report.Report, c *analysis.Curve) string {
+	v := &r.Variant(c.Points[0].Variant).Variant
 	if v.LeaderSetting("peer-transport") == "unary" {
-		name = "one RPC per chunk"
+		return "one RPC per chunk, " + describeLink(v)
 	}
-	return name, describeLink(v)
+	return "streamed, " + describeLink(v)
 }
 
 // describeLink names the link between the nodes of a variant, as in "4 ms RTT at 50MB/s".

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -8,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -34,7 +35,7 @@ func (o *Overview) Page() doc.Document {
 	return doc.Document{
 		Name:     "Overview · raftlab",
 		Preface:  []doc.Block{doc.Paragraph{Text: preface, Tone: doc.Soft}},
-		Title:    "Raft over gRPC: throughput, latency and chunk sizes",
+		Title:    "Raft over gRPC: throughput, latency, batching and chunking",
 		Sections: append(o.Sections(), fullChecks(o)),
 	}
 }
@@ -74,6 +75,25 @@ func resultSection(o *Overview) doc.Section {
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
 
+// comparisonSections presents a run by a table, to which the page adds the run's charts of latency.
+func comparisonSections(r *report.Report, id, title string, table doc.Table) []doc.Section {
+	charts, _ := doc.First[doc.Charts](doc.Select(report.Sections(r), report.LatencyID)...)
+	return []doc.Section{{ID: id, Title: title, Blocks: []doc.Block{table, doc.InFull(charts, detailsLink(r))}}}
+}
+
+// changeCells returns a variant's change against its baseline, or the verdict if the change is not
+// significant, and its confidence interval.
+func changeCells(v *analysis.VariantSummary) (change, interval string) {
+	if v.Variant.Baseline {
+		return "", "baseline"
+	}
+	change = phrase.Verdict(v.Ratio)
+	if v.Ratio.Significant() {
+		change = phrase.Delta(v.Ratio)
+	}
+	return change, cmp.Or(phrase.DeltaBounds(v.Ratio), doc.Missing)
+}
+
 // detailsLink links to the page of one run.
 func detailsLink(r *report.Report) doc.Paragraph {
 	subject := "The report of the experiment " + r.Run.Experiment.Name
@@ -105,10 +125,7 @@ func header(first *report.Report) []string {
 	if variants := run.MeasuredVariants(); len(variants) > 0 {
 		config := variants[0].Config
 		nodes, _ := strconv.Atoi(config["nodes"])
-		topology := config["topology"]
-		if topology == cluster.Processes {
-			topology = "multi-process"
-		}
+		topology := describeTopology(variants[0])
 		setup = phrase.Join(", ", humanize.Plural(nodes, "node"), topology, describeStorage(variants[0]))
 	}
 	hardware := humanize.Plural(run.Environment.Cores, "core")

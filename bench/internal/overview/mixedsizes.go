@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,30 +16,22 @@ import (
 
 // pointlessMixedSizes implements [Part.Pointless].
 func pointlessMixedSizes(m *experiment.Matrix) string {
-	s := &m.Variants[0].Settings
-	switch {
-	case !slices.Contains(m.Axes, "chunking"):
-		return "chunking=" + s.Get("chunking") + " leaves no strategies to compare"
-	case s.Cluster.Nodes == 1:
-		return "nodes=1 has no follower to send chunks to"
+	if reason := pointlessStrategies(m); reason != "" {
+		return reason
 	}
 	// Under other conditions, the fixed rate may overload the cluster or never fill the link.
-	for _, field := range s.All() {
+	var conditions []string
+	for _, field := range m.Variants[0].Settings.All() {
 		name := setting.NameOf(field.Name)
-		isCondition := results.IsWorkloadSetting(name) && name != "nodes" || name == "peer-transport"
-		if isCondition && m.IsExplicit(field.Name) {
-			return `it has its own load and link; to change ` + field.Name + `, use "raftbench run mixed-sizes"`
+		if results.IsWorkloadSetting(name) && name != "nodes" || name == "peer-transport" {
+			conditions = append(conditions, field.Name)
 		}
 	}
-	return ""
+	return keepsOwnLoad(m, "mixed-sizes", conditions...)
 }
 
 func mixedSizesSections(r *report.Report) []doc.Section {
-	charts, _ := doc.First[doc.Charts](doc.Select(report.Sections(r), report.LatencyID)...)
-	return []doc.Section{{ID: MixedSizesID, Title: "Mixed sizes", Blocks: []doc.Block{
-		mixedSizesTable(r),
-		doc.InFull(charts, detailsLink(r)),
-	}}}
+	return comparisonSections(r, MixedSizesID, "Mixed sizes", mixedSizesTable(r))
 }
 
 // mixedSizesTable puts the tail latency of small puts beside the latency of the large ones, with a
@@ -63,14 +54,7 @@ func mixedSizesTable(r *report.Report) doc.Table {
 		),
 	}
 	for _, v := range variants {
-		change, interval := "", "baseline"
-		if !v.Variant.Baseline {
-			change = phrase.Verdict(v.Ratio)
-			if v.Ratio.Significant() {
-				change = phrase.Delta(v.Ratio)
-			}
-			interval = cmp.Or(phrase.DeltaBounds(v.Ratio), doc.Missing)
-		}
+		change, interval := changeCells(v)
 		t.AddRow(v.Variant.Config["chunking"], v.Variant.Config["chunk-size"],
 			report.MetricCell(v, small).PlainText(), change, interval, report.MetricCell(v, large).PlainText())
 	}

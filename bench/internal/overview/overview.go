@@ -1,7 +1,7 @@
 // Package overview reports on the runs of `make bench` together.
 //
 // Its page selects sections from the reports of the runs. Its tables are terser than theirs,
-// because all of them have to fit on one screen.
+// because all of them are printed together.
 package overview
 
 import (

@@ -6,6 +6,7 @@ import (
 	"math"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -59,24 +60,12 @@ func simulateBuiltIn(
 		b.P50Ns[v.ID] = 0.9e9 * float64(v.Settings.Load.Clients) / b.OpsPerS[v.ID]
 	}
 	b.AddTrials()
+	b.Run.Trials = slices.DeleteFunc(b.Run.Trials, func(t results.Trial) bool { return t.Kind == results.TrialProfile })
 	histograms := map[string]*results.Histogram{}
 	for i := range b.Run.Trials {
 		trial := &b.Run.Trials[i]
 		trial.AckedKeys = 1000
 		trial.VerifiedKeys = 1000
-		if trial.Kind == results.TrialProfile && trial.Variant == "v01" {
-			trial.Profiles = []string{"pprof/v01-baseline/leader/cpu.pb.gz"}
-			trial.LeaderProfile = &results.CPUProfile{
-				Dir:       "pprof/v01-baseline/leader",
-				DurationS: 6,
-				CPUS:      4,
-				Samples:   400,
-				Layers: map[results.Layer]int64{
-					results.LayerSyscalls: 240, results.LayerGRPC: 100, results.LayerRaft: 60,
-				},
-				Functions: []results.ProfileFunction{{Name: "syscall.write", Flat: 240, Cumulative: 240}},
-			}
-		}
 		if histograms[trial.Variant] == nil {
 			histograms[trial.Variant] = logNormalHistogram(time.Duration(b.P50Ns[trial.Variant]), 0.5)
 		}
@@ -111,6 +100,101 @@ func TestPercentilesAreThoseOfTheRun(t *testing.T) {
 	assert.Equal(t, want, formatMilliseconds(v, results.MetricP99))
 }
 
+// simulateThroughput returns a run with stages, and with a profile of its featured variant.
+func simulateThroughput(t *testing.T, set map[string]string, opsPerS func(map[string]string) float64) *results.Run {
+	t.Helper()
+	run := simulateBuiltIn(t, "throughput", set, opsPerS)
+	profiled := ""
+	for _, v := range run.MeasuredVariants() {
+		stages := runtest.Breakdown{0.2e6, 0, 0.3e6, 0.1e6, 4e6}
+		if v.Config["storage"] == "wal" {
+			stages[runtest.InDisk] = 2e6
+		}
+		if v.Config["op"] != "put" {
+			continue
+		}
+		runtest.SetStages(run, v.ID, slices.Repeat([]runtest.Breakdown{stages}, run.Experiment.Repetitions)...)
+		if v.Baseline {
+			profiled = v.ID
+		}
+	}
+
+	trial := *runtest.TrialsOf(run, profiled)[0]
+	trial.Kind = results.TrialProfile
+	dir := "pprof/" + profiled + "-baseline/leader"
+	trial.Profiles = []string{dir + "/cpu.pb.gz"}
+	trial.LeaderProfile = &results.CPUProfile{
+		Dir:       dir,
+		DurationS: 6,
+		CPUS:      4,
+		Samples:   400,
+		Layers:    map[results.Layer]int64{results.LayerSyscalls: 240, results.LayerGRPC: 100, results.LayerRaft: 60},
+		Functions: []results.ProfileFunction{{Name: "syscall.write", Flat: 240, Cumulative: 240}},
+	}
+	run.Trials = append(run.Trials, trial)
+	return run
+}
+
+// simulateBatching returns a run in which waiting for the clients saves them an fsync.
+func simulateBatching(t *testing.T, set map[string]string) *results.Run {
+	t.Helper()
+	opsPerS := map[string]float64{"greedy": 1500, "none": 1500, "adaptive": 2300, "linger": 2350}
+	run := simulateBuiltIn(t, "batching-short", set, func(c map[string]string) float64 { return opsPerS[c["batching"]] })
+	for i := range run.Trials {
+		run.Trials[i].Counters = map[string]uint64{"wal_fsyncs": 270}
+	}
+	return run
+}
+
+// simulateChunking returns a run in which the strategies fail where the real ones do.
+func simulateChunking(t *testing.T) *results.Run {
+	t.Helper()
+	run := simulateBuiltIn(t, "chunking-short", nil, func(map[string]string) float64 { return 1000 })
+	for _, v := range run.MeasuredVariants() {
+		var limit results.Limit
+		switch strategy := v.Config["chunking"]; {
+		case v.Config["value-size"] == "256KiB" && strategy != "fragment" && strategy != "paced":
+			limit = results.Limit{Kind: results.LimitRejectsValues, Bytes: 65300}
+		case strategy == "none" && v.Config["append-size"] == "16MiB":
+			limit = results.Limit{Kind: results.LimitStalls, Bytes: 64 << 10, AppendSize: 32 << 10}
+		default:
+			continue
+		}
+		run = runtest.EditTrials(runtest.FailVariant(run, v.ID, "too large"), v.ID, func(t *results.Trial) {
+			t.Limit = &limit
+		})
+	}
+	return run
+}
+
+// The remedy for a stall is named only if it was seen to work.
+func TestNamesAppendSizeThatAvoidsStall(t *testing.T) {
+	r := saveOverview(t, t.TempDir(), ChunkingID).Runs[ChunkingID]
+	table := chunkingTable(r)
+	assert.Equal(t, []string{"none, append-size=32KiB", "works", "rejects values above 63.7 KiB"}, table.Rows[1])
+	assert.Contains(t, strings.Join(table.Notes, ""), "append-size=32KiB avoids")
+
+	r.Run = runtest.FailVariant(r.Run, "v02", "node 1 has exited")
+	all.Analyze(r)
+	table = chunkingTable(r)
+	assert.Equal(t, "failed", table.Rows[1][1])
+	assert.Empty(t, table.Notes)
+}
+
+// The buffer pool is blamed only for a significant drop, and only if it is grpc-go's.
+func TestExplainsCliff(t *testing.T) {
+	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
+	c := &r.Summary.Curves[0]
+	assert.GreaterOrEqual(t, len(c.Points), 5)
+	assert.Contains(t, describeCliff(r, c), "64KiB is slower than 32KiB")
+
+	r.Variant(c.Points[2].Variant).Verdict = stats.Inconclusive
+	assert.Empty(t, describeCliff(r, c))
+
+	r = saveOverviewWith(t, t.TempDir(), map[string]string{"codec": "zero-copy"}, ChunkSizeID).Runs[ChunkSizeID]
+	assert.Empty(t, describeCliff(r, &r.Summary.Curves[0]))
+}
+
 // Both the overview and the run's own table have the gain and its cost in one row.
 func TestMixedSizesSideBySide(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), MixedSizesID)
@@ -140,8 +224,7 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ...string) *Overview {
 	t.Helper()
 	factors := map[string]float64{
-		"calls=batched": 3.15, "op=get": 1.3, "storage=wal": 0.7,
-		"batching=none": 0.6, "inflight-messages=1": 0.55, "peer-transport=unary": 0.2,
+		"calls=batched": 3.15, "op=get": 1.3, "storage=wal": 0.7, "topology=in-process": 1.2,
 	}
 	smallValues := func(config map[string]string) float64 {
 		clients := analysis.LoadValue(config["clients"])
@@ -155,16 +238,15 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	}
 	largeValues := func(config map[string]string) float64 {
 		chunks := analysis.LoadValue(config["value-size"]) / analysis.LoadValue(config["chunk-size"])
-		if config["peer-transport"] == "unary" {
-			return 1 / (0.002 + 0.0023*math.Floor(chunks+1)) // the entry adds a few bytes
-		}
-		return 1 / (0.012 + 5e-6*chunks)
+		cliff := map[string]float64{"64KiB": 0.008, "256KiB": 0.001}
+		return 1 / (0.02 + 2e-5*chunks + cliff[config["chunk-size"]])
 	}
 	runs := map[string]func() *results.Run{
-		ThroughputID: func() *results.Run { return simulateBuiltIn(t, "throughput", set, smallValues) },
+		ThroughputID: func() *results.Run { return simulateThroughput(t, set, smallValues) },
+		BatchingID:   func() *results.Run { return simulateBatching(t, set) },
+		ChunkingID:   func() *results.Run { return simulateChunking(t) },
 		ChunkSizeID:  func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", set, largeValues) },
 		MixedSizesID: func() *results.Run { return simulateMixedSizes(t) },
-		SettingsID:   func() *results.Run { return simulateBuiltIn(t, "settings-short", set, smallValues) },
 	}
 
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
@@ -182,7 +264,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	return o
 }
 
-var allParts = []string{ThroughputID, ChunkSizeID, MixedSizesID, SettingsID}
+var allParts = []string{ThroughputID, BatchingID, ChunkingID, ChunkSizeID, MixedSizesID}
 
 func renderPage(t *testing.T, o *Overview) string {
 	t.Helper()
@@ -193,7 +275,7 @@ func renderPage(t *testing.T, o *Overview) string {
 
 func assertFitsOnScreen(t *testing.T, text string) {
 	t.Helper()
-	assert.LessOrEqual(t, strings.Count(text, "\n"), 60, text)
+	assert.LessOrEqual(t, strings.Count(text, "\n"), 80, text)
 	for line := range strings.SplitSeq(text, "\n") {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
 	}
@@ -222,21 +304,25 @@ func TestPage(t *testing.T) {
 	for _, want := range []string{
 		"k <small>ops/s</small></dd><dd>put, 256 clients",
 		">in-memory log (not durable)</dd>",
-		">4.07 ms</dd><dd>256 clients",
-		"p99 13.52 ms",
-		">256KiB to 1MiB</dd><dd>streamed",
+		">4.09 ms</dd><dd>256 clients",
+		"p99 13.32 ms",
+		"</dd><dd>streamed",
 		"Change in throughput",
 		"Unless labeled otherwise: op=put calls=unary",
 		"Latency by percentile",
 		"Latency histogram with 256 clients<",
 		"Throughput and p99 latency by clients",
 		">storage=wal</li>",
+		"Stages of a write",
+		">in-process<",
 		`href="throughput/report.html"`,
-		"Chunk size, streamed: loopback",
-		"Chunk size, one RPC per chunk: 20 ms RTT",
-		"greedy → none",
 		"Where the leader's CPU time goes with 256 B values",
-		"settings/pprof/v01-baseline/leader/cpu.pb.gz",
+		"throughput/pprof/v03-baseline/leader/cpu.pb.gz",
+		">adaptive<",
+		"stalls on appends above 64KiB",
+		"Chunk size: streamed, loopback",
+		"64KiB is slower than 32KiB",
+		">paced<",
 	} {
 		var found bool
 		_, rest, found = strings.Cut(rest, want)
@@ -255,7 +341,7 @@ func TestWithManyWarnings(t *testing.T) {
 	}
 	for i := range 30 {
 		warning := results.WarnTargetNote.New("note", "problem "+strconv.Itoa(i))
-		o.Runs[SettingsID].Summary.Warnings = append(o.Runs[SettingsID].Summary.Warnings, warning)
+		o.Runs[BatchingID].Summary.Warnings = append(o.Runs[BatchingID].Summary.Warnings, warning)
 	}
 
 	text := o.Digest().Text()
@@ -263,7 +349,7 @@ func TestWithManyWarnings(t *testing.T) {
 	shown := strings.Count(text, "! problem")
 	assert.Positive(t, shown)
 	assert.Contains(t, text, fmt.Sprintf("! The HTML report has %d more warnings", 30-shown))
-	assert.Contains(t, renderPage(t, o), "settings-short: problem 29")
+	assert.Contains(t, renderPage(t, o), "batching-short: problem 29")
 }
 
 func TestMergesWarnings(t *testing.T) {
@@ -281,31 +367,31 @@ func TestMergesWarnings(t *testing.T) {
 }
 
 func TestFlagsShortProfile(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), SettingsID)
-	o.Runs[SettingsID].Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile.Samples = 250
-	all.Analyze(o.Runs[SettingsID])
+	o := saveOverview(t, t.TempDir(), ThroughputID)
+	o.Runs[ThroughputID].Run.TrialsOf("v03", results.TrialProfile)[0].LeaderProfile.Samples = 250
+	all.Analyze(o.Runs[ThroughputID])
 	assert.Contains(t, o.Digest().Text(), "(only 250 samples)")
 }
 
 // If the fastest sizes cannot be ranked, the significantly slower ones are still worth naming.
 func TestWithoutPlateau(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
-	unary := &r.Summary.Curves[1]
-	unary.Plateau = nil
-	assert.Equal(t, "avoid chunk-size=256KiB; the other sizes are inconclusive.",
-		report.ConcludeCurveBriefly(r, unary))
+	curve := &r.Summary.Curves[0]
+	curve.Plateau = nil
+	assert.Equal(t, "avoid chunk-size=4KiB and 64KiB; the other sizes are inconclusive.",
+		report.ConcludeCurveBriefly(r, curve))
 
-	for _, p := range unary.Points {
+	for _, p := range curve.Points {
 		r.Variant(p.Variant).Verdict = stats.Inconclusive
 	}
-	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; 2MiB measured best")
+	assert.Contains(t, report.ConcludeCurveBriefly(r, curve), "inconclusive; 1MiB measured best")
 
-	unary.Point(unary.Best).MaxLoss = nil
-	assert.Contains(t, report.ConcludeCurveBriefly(r, unary), "inconclusive; not every size")
+	curve.Point(curve.Best).MaxLoss = nil
+	assert.Contains(t, report.ConcludeCurveBriefly(r, curve), "inconclusive; not every size")
 }
 
 func TestShowsViolations(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ChunkSizeID, SettingsID)
+	o := saveOverview(t, t.TempDir(), ChunkSizeID, ThroughputID)
 	o.Runs[ChunkSizeID].Run.Trials[0].Violations = []string{"key k1 was lost"}
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		assert.Regexp(t, `key\s+k1\s+was\s+lost`, output)
@@ -313,15 +399,15 @@ func TestShowsViolations(t *testing.T) {
 	}
 }
 
-// The line about the leader's CPU time doesn't name its variant, so it must be about the defaults.
+// The line about the leader's CPU time names only the load, so it must be about the defaults.
 func TestWithoutProfileOfBaseline(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), SettingsID)
-	total, _ := leaderCPU(o.Runs[SettingsID])
+	o := saveOverview(t, t.TempDir(), ThroughputID)
+	total, _ := leaderCPU(o.Runs[ThroughputID])
 	require.NotEmpty(t, total)
 
-	o.Runs[SettingsID].Run.TrialsOf("v01", results.TrialProfile)[0].Variant = "v02"
-	all.Analyze(o.Runs[SettingsID])
-	total, _ = leaderCPU(o.Runs[SettingsID])
+	o.Runs[ThroughputID].Run.TrialsOf("v03", results.TrialProfile)[0].Variant = "v04"
+	all.Analyze(o.Runs[ThroughputID])
+	total, _ = leaderCPU(o.Runs[ThroughputID])
 	assert.Empty(t, total)
 }
 
@@ -332,7 +418,7 @@ func TestInterruptedOverview(t *testing.T) {
 	o.Runs[ThroughputID].Run.TrialsCompleted = 2
 	all.Analyze(o.Runs[ThroughputID])
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
-		assert.Contains(t, output, "INCOMPLETE: no results for chunk-size, mixed-sizes and settings")
+		assert.Contains(t, output, "INCOMPLETE: no results for batching, chunking, chunk-size and mixed-sizes")
 		assert.Contains(t, output, "The results cover 2 of")
 	}
 }
@@ -379,7 +465,7 @@ func TestTitlesFollowTheSettings(t *testing.T) {
 	set := map[string]string{
 		"storage": "wal", "sync": "never", "nodes": "5", "value-size": "3MiB", "clients": "4", "link-delay": "10ms",
 	}
-	o := saveOverviewWith(t, t.TempDir(), set, ThroughputID, ChunkSizeID, SettingsID)
+	o := saveOverviewWith(t, t.TempDir(), set, ThroughputID, ChunkSizeID)
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		for _, want := range []string{"5 nodes, multi-process, WAL without fsync", "link-delay=10ms", "3MiB values"} {
 			assert.Contains(t, output, want)

@@ -5,12 +5,11 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
 // leadingStats returns the large numbers of the page: a row about the featured load, and a row
-// about chunking and the other settings.
+// about batching and chunking.
 func leadingStats(o *Overview) []doc.Block {
 	var load, advice doc.Stats
 	if r := o.Runs[ThroughputID]; r != nil {
@@ -19,7 +18,7 @@ func leadingStats(o *Overview) []doc.Block {
 	if r := o.Runs[ChunkSizeID]; r != nil {
 		advice = report.Vetted(r, chunkSizeStats(r))
 	}
-	for _, id := range []string{MixedSizesID, SettingsID} {
+	for _, id := range []string{BatchingID, MixedSizesID} {
 		if r := o.Runs[id]; r != nil && len(r.Summary.Results) > 0 {
 			changes := report.ChangeStats(r, &r.Summary.Results[0])
 			advice = append(advice, report.Vetted(r, changes[:min(len(changes), 1)])...)
@@ -65,8 +64,7 @@ func chunkSizeStats(r *report.Report) doc.Stats {
 	var list doc.Stats
 	for _, c := range r.Summary.Curves {
 		stat := report.PlateauStat(r, &c)
-		name, conditions := describeTransfer(&r.Variant(c.Points[0].Variant).Variant)
-		stat.Subject = phrase.Join(", ", name, conditions)
+		stat.Subject = describeTransfer(r, &c)
 		list = append(list, stat)
 	}
 	return list

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
@@ -17,7 +18,8 @@ import (
 )
 
 func throughputSections(r *report.Report) []doc.Section {
-	return []doc.Section{throughputSection(r), histogramSection(r)}
+	list := []doc.Section{throughputSection(r), histogramSection(r), stagesSection(r), leaderCPUSection(r)}
+	return append(list, profileSections(r)...)
 }
 
 // throughputSection has the run's charts of latency, and a row for each of its variants.
@@ -40,9 +42,44 @@ func histogramSection(r *report.Report) doc.Section {
 	if len(t.Rows) == 0 {
 		return doc.Section{}
 	}
-	load := phrase.Join(", ", v.Variant.LoadName(), humanize.Plural(clientsOf(v), "client"))
-	t.Title = load + ": " + t.Title
+	t.Title = describeClients(v) + ": " + t.Title
 	return doc.Section{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{t}}
+}
+
+// stagesSection stands in for the charts of the stages. It shows the featured variant, and beside it
+// the same load with another storage.
+func stagesSection(r *report.Report) doc.Section {
+	featured := featuredVariant(r)
+	if featured == nil {
+		return doc.Section{}
+	}
+	variants := []*analysis.VariantSummary{featured}
+	for _, v := range report.WorkingVariants(r) {
+		if v.Variant.BaselineID == featured.Variant.ID && v.Variant.Config["storage"] != featured.Variant.Config["storage"] {
+			variants = append(variants, v)
+		}
+	}
+	for _, path := range analysis.Paths {
+		stages := path.Stages(r.Run)
+		var columns []report.StageColumn
+		for _, v := range variants {
+			for _, subset := range analysis.Subsets {
+				heading := describeCluster(&v.Variant)
+				if subset == analysis.SlowestRequests {
+					heading = "its " + report.SubsetHeading(path, subset)
+				}
+				if b := v.Breakdown(stages, subset); b != nil {
+					columns = append(columns, report.StageColumn{Heading: heading, Breakdown: b})
+				}
+			}
+		}
+		if len(columns) > 0 {
+			t := report.StageTable(stages, columns)
+			t.Title = describeClients(featured) + ": mean latency"
+			return doc.Section{ID: "stages", Title: "Stages", Detail: doc.Brief, Blocks: []doc.Block{t}}
+		}
+	}
+	return doc.Section{}
 }
 
 // throughputTable has a row for each variant of the run that worked.
@@ -70,14 +107,15 @@ func throughputTable(r *report.Report) doc.Table {
 	t := doc.Table{
 		Title: phrase.Join(", ", formatValueSize(first), loop, r.Conditions().Trials),
 		Columns: slices.Concat(
-			doc.TextColumns("op", "calls", "cluster"),
+			doc.TextColumns("op", "calls", "topology", "storage"),
 			doc.NumberColumns("clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
 		),
 	}
 	for i, v := range variants {
 		config := v.Variant.Config
 		row := []string{
-			v.Variant.LoadName(), cmp.Or(config["calls"], doc.Missing), describeCluster(&v.Variant),
+			v.Variant.LoadName(), cmp.Or(config["calls"], doc.Missing),
+			cmp.Or(describeTopology(&v.Variant), doc.Missing), describeCluster(&v.Variant),
 			config["clients"], formatRate(rates[i].Center),
 			cmp.Or(phrase.Range(rates[i], formatRate), doc.Missing),
 		}
@@ -87,6 +125,18 @@ func throughputTable(r *report.Report) doc.Table {
 		t.AddRow(row...)
 	}
 	return t
+}
+
+func describeTopology(v *results.Variant) string {
+	if v.Config["topology"] == cluster.Processes {
+		return "multi-process"
+	}
+	return v.Config["topology"]
+}
+
+// describeClients names a variant's operation and its clients, as in "put, 256 clients".
+func describeClients(v *analysis.VariantSummary) string {
+	return phrase.Join(", ", v.Variant.LoadName(), humanize.Plural(clientsOf(v), "client"))
 }
 
 // describeCluster names a variant's storage in a table cell.

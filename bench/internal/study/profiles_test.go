@@ -55,7 +55,7 @@ func TestProfileJobs(t *testing.T) {
 // Built-in experiments take profiles, except for those that time a single event.
 func TestBuiltinExperimentsTakeProfiles(t *testing.T) {
 	for name, want := range map[string]int{
-		"settings-short": 2, "chunk-size": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
+		"throughput": 2, "chunk-size": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
 	} {
 		assert.Len(t, newRunner(t, name).Plan().Profiles, want, name)
 	}
@@ -72,7 +72,7 @@ func TestOverviewProfilesLongEnough(t *testing.T) {
 		trial.Stages = &results.Stages{Leader: 1}
 		trial.Processes = map[string]results.Process{"node1": {CPUS: 0.8 * trial.WindowS}}
 	}}
-	l.Run(t, newRunner(t, "settings-short"))
+	l.Run(t, newRunner(t, "throughput"))
 	assert.Greater(t, 73*window.Seconds(), float64(results.MinProfileSamples))
 }
 

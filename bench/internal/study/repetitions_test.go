@@ -112,6 +112,30 @@ func TestProblemIsReportedAtOnce(t *testing.T) {
 	}
 }
 
+// A stall at the message-size limit is a result if chunking strategies are compared, and else a problem.
+func TestLimitIsReportedAtOnceUnlessItIsTheSubject(t *testing.T) {
+	for name, notices := range map[string]int{"chunking-short": 0, "batching-short": 1} {
+		l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+			if j.Variant.ID == "v02" {
+				trial.Downgrade(results.OutcomeFailed, "replication stalls")
+				trial.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 64 << 10}
+			}
+		}}
+		l.Run(t, newRunner(t, name))
+		assert.Len(t, l.Notices, notices, name)
+	}
+}
+
+func TestSingleRepetitionIsWarnedOfOnlyIfChosen(t *testing.T) {
+	r := newRunner(t, "chunking-short")
+	assert.False(t, r.Plan().Warnings.Has(results.WarnFewRepetitions))
+
+	e, m := expandWith(t, "chunking-short")
+	e.Measure.FixedRepetitions = true
+	r = study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m)
+	assert.True(t, r.Plan().Warnings.Has(results.WarnFewRepetitions))
+}
+
 // A batch with an invalid trial is retried, twice per run at most. All its trials stay on record,
 // as superseded ones. A consistency violation is never retried.
 func TestRetry(t *testing.T) {

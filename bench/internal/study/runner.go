@@ -254,6 +254,9 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	if !ok || !shouldWork || slices.ContainsFunc(r.Run.Trials, isAlike) {
 		return
 	}
+	if t.Limit != nil && slices.Contains(r.Experiment.Subject, "chunking") { // it is what the experiment asks
+		return
+	}
 	if r.Experiment.Plain && r.Run.Experiment.Repetitions == 1 { // the result follows at once, with the reason
 		if len(t.Logs) > 0 {
 			r.Notify("the logs of the servers are in " + filepath.Join(r.Dir.Path, filepath.Dir(t.Logs[0])))

@@ -42,6 +42,7 @@ func TestWhichExperimentsUseShortSlices(t *testing.T) {
 }
 
 func TestAdaptRepetitions(t *testing.T) {
+	const twoRepetitions = "../experiment/testdata/three-settings.yaml"
 	for _, tt := range []struct {
 		experiment string
 		set        string // a setting as name=value
@@ -53,10 +54,10 @@ func TestAdaptRepetitions(t *testing.T) {
 		{experiment: "settings", explicit: "repetitions", want: "6 x 1s"},
 		{experiment: "settings", set: "storage=wal", explicit: "repetitions", want: "6 x 600ms"},
 		{experiment: "settings", explicit: "duration", want: "6 x 600ms"},
-		{experiment: "settings-short", want: "2 x 1.25s"},
-		{experiment: "settings-short", set: "link-delay=1ms", want: "4 x 630ms"},
-		{experiment: "settings-short", set: "link-delay=1ms", explicit: "duration", want: "4 x 1.25s"},
-		{experiment: "settings-short", set: "link-delay=1ms", explicit: "repetitions", want: "2 x 1.25s"},
+		{experiment: twoRepetitions, want: "2 x 1.25s"},
+		{experiment: twoRepetitions, set: "link-delay=1ms", want: "4 x 630ms"},
+		{experiment: twoRepetitions, set: "link-delay=1ms", explicit: "duration", want: "4 x 1.25s"},
+		{experiment: twoRepetitions, set: "link-delay=1ms", explicit: "repetitions", want: "2 x 1.25s"},
 	} {
 		e, m := expandWith(t, tt.experiment, strings.Fields(tt.set)...)
 		e.Measure.FixedDuration = tt.explicit == "duration"

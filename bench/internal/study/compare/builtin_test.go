@@ -26,7 +26,7 @@ func TestBuiltinExperiments(t *testing.T) {
 			summary := all.Summarize(run)
 			assert.NotEmpty(t, summary.Results)
 			for _, result := range summary.Results {
-				if result.Measured > 1 {
+				if result.Measured > 1 && name != "chunking-short" { // it asks only what works
 					assert.NotZero(t, result.Confidence, result.Conditions)
 				}
 			}
@@ -71,7 +71,7 @@ func TestResultFitsTheExperiment(t *testing.T) {
 func TestBuildsAreComparedWithEachOther(t *testing.T) {
 	speedOfCalls := map[string]float64{"batched": 4, "unary": 1}
 	speedOfBuild := map[string]float64{"old": 1, "new": 0.8}
-	for _, name := range []string{"quick", "settings-short", "chunk-size", "concurrency"} {
+	for _, name := range []string{"quick", "settings", "chunk-size", "concurrency"} {
 		e := studytest.LoadExperiment(t, name)
 		require.NoError(t, e.SetVary("batching", []string{"greedy", "none"}))
 		require.NoError(t, e.SetVary("server-bin", []string{"old", "new"}))

@@ -1,0 +1,21 @@
+# A part of `make bench`: the first and the last load of the experiment chunking. It shows whether a
+# strategy works, stalls or rejects the values, which takes no repetitions. To compare the speed of
+# those that work, run chunking.
+#
+# In the first load, every value fits into a message, and only the writes of many clients add up to
+# appends above the limit. chunking=none is therefore also measured with an append-size below the
+# limit, which is how it is used in practice. In the second load, a single value exceeds the limit.
+#
+# The variants stand for the same designs as in chunking and mixed-sizes.
+name: chunking-short
+question: What does each chunking strategy do above the message-size limit?
+subject: chunking
+fixed: {max-message-size: 64KiB, conns: 4, keys: 64, log-retention: 8MiB}
+include:
+  - {value-size: 16KiB, clients: 64, chunking: none, append-size: [16MiB, 32KiB]}
+  - {value-size: 16KiB, clients: 64, chunking: [reactive, raft, fragment, paced]}
+  - {value-size: 256KiB, clients: 16, chunking: none, append-size: [16MiB, 32KiB]}
+  - {value-size: 256KiB, clients: 16, chunking: [reactive, raft, fragment, paced]}
+baseline: {chunking: fragment, append-size: 16MiB}
+group-by: [value-size, clients]
+measure: {warmup: 150ms, duration: 500ms, repetitions: 1, profile-duration: 0s}

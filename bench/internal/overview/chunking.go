@@ -1,0 +1,114 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// pointlessChunking implements [Part.Pointless].
+func pointlessChunking(m *experiment.Matrix) string {
+	if reason := pointlessStrategies(m); reason != "" {
+		return reason
+	}
+	// The loads are chosen to exceed the limit, each in its own way.
+	return keepsOwnLoad(m, "chunking", "op", "clients", "rate", "value-size", "max-message-size")
+}
+
+// pointlessStrategies says why chunking strategies cannot be compared under any load, or returns "".
+func pointlessStrategies(m *experiment.Matrix) string {
+	s := &m.Variants[0].Settings
+	switch {
+	case !slices.Contains(m.Axes, "chunking"):
+		return "chunking=" + s.Get("chunking") + " leaves no strategies to compare"
+	case s.Cluster.Nodes == 1:
+		return "nodes=1 has no follower to send chunks to"
+	}
+	return ""
+}
+
+func chunkingSections(r *report.Report) []doc.Section {
+	return []doc.Section{{ID: ChunkingID, Title: "Message-size limit", Blocks: []doc.Block{
+		chunkingTable(r),
+		doc.InFull(detailsLink(r)),
+	}}}
+}
+
+// chunkingTable says what happens at the limit, with a row for each strategy and a column for each
+// load. It has no throughput, because a single trial cannot rank the strategies that work.
+func chunkingTable(r *report.Report) doc.Table {
+	var strategies, loads []string
+	outcomes := map[[2]string]string{}
+	t := doc.Table{Columns: doc.TextColumns("chunking")}
+	for _, measured := range r.Run.MeasuredVariants() {
+		v := r.Variant(measured.ID)
+		strategy := measured.Config["chunking"]
+		if strategy == "none" { // the others work with any append-size
+			strategy += ", " + phrase.Setting("append-size", measured.Config["append-size"])
+		}
+		load := formatValueSize(&v.Variant) + ", " + humanize.Plural(clientsOf(v), "client")
+		if !slices.Contains(strategies, strategy) {
+			strategies = append(strategies, strategy)
+		}
+		if !slices.Contains(loads, load) {
+			loads = append(loads, load)
+		}
+		outcomes[[2]string{strategy, load}] = describeOutcome(v)
+		t.Title = phrase.Setting("max-message-size", measured.Config["max-message-size"]) + " between the nodes"
+		if remedy := describeRemedy(r, v); remedy != "" {
+			t.Notes = []string{remedy}
+		}
+	}
+
+	t.Columns = append(t.Columns, doc.TextColumns(loads...)...)
+	for _, strategy := range strategies {
+		row := []string{strategy}
+		for _, load := range loads {
+			row = append(row, cmp.Or(outcomes[[2]string{strategy, load}], doc.Missing))
+		}
+		t.AddRow(row...)
+	}
+	return t
+}
+
+// describeOutcome says what became of a variant's load. It returns "" if the variant has no trial.
+func describeOutcome(v *analysis.VariantSummary) string {
+	switch {
+	case v.Limit != nil:
+		return phrase.Limit(v.Limit, 1)
+	case v.Failed:
+		return "failed"
+	case !v.Worked():
+		return ""
+	case v.Metrics[results.MetricDroppedAppends].Center > 0:
+		return "drops appends above the limit"
+	case v.Errors > 0:
+		return "some puts fail"
+	case v.Metrics[results.MetricRetriedAppends].Center > 0:
+		return "works after a rejected append"
+	}
+	return "works"
+}
+
+// describeRemedy names the append-size with which the load of a stalled variant has worked. It returns
+// "" if there is none, or if the variant has not stalled.
+func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
+	if v.Limit == nil || v.Limit.Kind != results.LimitStalls {
+		return ""
+	}
+	for _, other := range report.WorkingVariants(r) {
+		config := other.Variant.Config
+		if config["chunking"] == v.Variant.Config["chunking"] && config["value-size"] == v.Variant.Config["value-size"] {
+			return "Values that fit into a message add up to appends that do not, which " +
+				phrase.Setting("append-size", config["append-size"]) + " avoids."
+		}
+	}
+	return ""
+}
