@@ -51,7 +51,8 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1, profile-duration: 0s}
 		require.NoError(t, json.Unmarshal(encoded, &doc))
 		assert.Empty(try, doc.Failures)
 		assert.Greater(try, doc.Variants[0].Metrics[results.MetricChunksPerAppend].Center, 1.0)
-		assert.Equal(try, &results.Limit{Kind: results.LimitStalls, Bytes: 64 << 10}, doc.Variants[1].Limit)
+		stall := &results.Limit{Kind: results.LimitStalls, Bytes: 64 << 10, AppendSize: 32 << 10}
+		assert.Equal(try, stall, doc.Variants[1].Limit)
 		assert.Positive(try, doc.Variants[2].Metrics[results.MetricRetriedAppends].Center)
 	})
 	requireNoProcesses(t)
