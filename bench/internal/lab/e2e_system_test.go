@@ -375,7 +375,7 @@ func TestColdSystem(t *testing.T) {
 // On a rate curve, a rate that the store cannot sustain gives a valid trial.
 func TestOverloadIsMeasured(t *testing.T) {
 	addSystem(t, target.System{})
-	run := execute(t, "name: x\nfixed: {target: mystore, rate: 5000000, clients: 2, keys: 10}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, rate: 5000, clients: 2, keys: 10}\n"+
 		"measure: {warmup: 50ms, duration: 200ms, repetitions: 1, profile-duration: 0s}\n",
 		func(o *options) { o.run.Experiment.RateCurve = true })
 	trial := &run.Trials[0]
