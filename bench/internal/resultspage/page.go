@@ -73,16 +73,6 @@ func (p *page) Run(name string) (excerpt, error) {
 	return excerpt{r}, nil
 }
 
-// Text returns the content of a file that was recorded along with the runs, without its last line
-// break. It returns "" if there is no such file.
-func (p *page) Text(name string) (string, error) {
-	content, err := os.ReadFile(filepath.Join(p.runs.dir, name)) //nolint:gosec // the template chooses the file
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
-	return string(bytes.TrimSpace(content)), err
-}
-
 // Installed returns the stores of the comparison that the run with the given name has measured.
 func (p *page) Installed(name string) (installed, error) {
 	r, err := p.runs.load(name)

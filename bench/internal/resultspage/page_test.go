@@ -73,19 +73,6 @@ func TestWritePage(t *testing.T) {
 	assert.Subset(t, svg.Texts, []string{"A & B", "memory", "wal"})
 }
 
-func TestPageIncludesRecordedText(t *testing.T) {
-	runs, out := t.TempDir(), t.TempDir()
-	templates := templatesWith(t, `<{{.Text "table.md"}}>`)
-	_, err := writePages(runs, out, templates)
-	require.NoError(t, err)
-	assert.Equal(t, "<>", readFile(t, out, "results.md"))
-
-	require.NoError(t, os.WriteFile(filepath.Join(runs, "table.md"), []byte("| a |\n"), 0o600))
-	_, err = writePages(runs, out, templates)
-	require.NoError(t, err)
-	assert.Equal(t, "<| a |>", readFile(t, out, "results.md"))
-}
-
 func TestRunsMustBelongTogether(t *testing.T) {
 	for _, tt := range []struct{ name, from, to, want string }{
 		{"other commit", `"commit": "\w+"`, `"commit": "0123456789ab"`, "measured commit 0123456789ab"},

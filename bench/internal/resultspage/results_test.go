@@ -37,10 +37,6 @@ func experimentOf(t *testing.T, run string) *experiment.Experiment {
 		e, err := experiment.Load("../../stores/"+run+".yaml", targets)
 		require.NoError(t, err)
 		return e
-	case "etcd-settings":
-		e := studytest.LoadExperiment(t, "settings")
-		require.NoError(t, e.Set("target", "etcd"))
-		return e
 	}
 	return studytest.LoadExperiment(t, run)
 }
