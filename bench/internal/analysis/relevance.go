@@ -152,8 +152,9 @@ func (a *Analyzer) couldChange(w *results.Warning, s *Summary, verdicts []Compar
 			return false
 		case c.Fails(): // a slow machine can cause an overload, but no message gets larger on it
 			return shiftsValues(w) && a.samples[c.Variant].Limit == nil
-		case c.Verdict == stats.Inconclusive: // there might be a verdict without the cause
-			return true
+		case c.Verdict == stats.Inconclusive:
+			// It claims nothing, but a withheld verdict and a result without any verdict need their reason.
+			return c.Ratio.Significant() || !s.hasVerdictBeside(c.Variant)
 		}
 		wider := c.Ratio
 		wider.Lo /= f
@@ -161,6 +162,14 @@ func (a *Analyzer) couldChange(w *results.Warning, s *Summary, verdicts []Compar
 		return wider.Verdict(Direction(c.Metric)) != c.Verdict
 	}
 	return slices.ContainsFunc(s.Results, changesValues) || slices.ContainsFunc(verdicts, changesVerdict)
+}
+
+// hasVerdictBeside reports whether the result that covers a variant has a conclusive comparison.
+func (s *Summary) hasVerdictBeside(id string) bool {
+	isConclusive := func(c Comparison) bool { return c.Verdict != stats.Inconclusive }
+	return slices.ContainsFunc(s.Results, func(r Result) bool {
+		return slices.Contains(r.Variants, id) && slices.ContainsFunc(r.WithoutFailures(), isConclusive)
+	})
 }
 
 // shiftsValues reports whether a warning says more about an absolute value than the range beside it does. An

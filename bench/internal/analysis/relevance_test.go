@@ -73,6 +73,16 @@ func TestControlWarnsAboutAPlateau(t *testing.T) {
 	}
 }
 
+// An inconclusive comparison claims nothing that noise could change, and its interval shows the noise.
+func TestControlWarnsAboutAnInconclusiveComparisonOnlyIfThereIsNoOther(t *testing.T) {
+	for other, isWarning := range map[float64]bool{1: true, 0.2: false} {
+		run := runtest.Comparison(runtest.Throughputs{
+			"a=x": runtest.Quiet, "a=y": runtest.Noisy, "a=z": runtest.Scaled(other, runtest.Noisy),
+		})
+		assertWeighed(t, runtest.WithControl(run, "v01", runtest.MayGain), results.WarnControlInconclusive, isWarning)
+	}
+}
+
 // The warning is about the control beside the doubtful verdict, although another one is noisier.
 func TestWarningNamesTheControlThatMatters(t *testing.T) {
 	run := runtest.New([]results.Variant{
