@@ -44,9 +44,10 @@ type LeaderProfile struct {
 	FewSamples bool `json:"few_samples,omitempty"`
 	// DurationS is the time that the profile covers, in seconds.
 	DurationS float64 `json:"duration_s"`
-	// Cores is the number of cores that the leader kept busy.
+	// Cores is the number of cores that the leader kept busy, according to the samples.
 	Cores float64 `json:"cores"`
-	// CPUNs is the CPU time per unit of work, in nanoseconds.
+	// CPUNs is the CPU time per unit of work, in nanoseconds. It is that of the variant's measured
+	// trials, which the profile only divides. If they have none, it is the sampled time.
 	CPUNs float64 `json:"cpu_ns"`
 	// Layers splits the CPU time by [results.Layer]. This and the other lists are in descending order,
 	// and omit what has fewer than [MinSamples].
@@ -121,19 +122,33 @@ func summarizeProfiles(run *results.Run, summary *Summary) *Profiles {
 		p.Unit = results.PerOperation
 	}
 	for _, id := range ids {
-		p.Leaders = append(p.Leaders, newLeaderProfile(trials[id], p.Unit))
+		p.Leaders = append(p.Leaders, newLeaderProfile(trials[id], cpuNs(summary.Variant(id), trials[id], p.Unit)))
 	}
 	if len(pair) == 2 && p.Leaders[0].Shared == p.Leaders[1].Shared {
-		p.Change = compareProfiles(trials[pair[0]], trials[pair[1]], p.Unit)
+		p.Change = compareProfiles(trials[pair[0]], trials[pair[1]], p.Leaders[0].sampleNs(), p.Leaders[1].sampleNs())
 	}
 	return p
 }
 
-// sampleNs returns the CPU time per unit of work that one sample of a trial's profile stands for.
-func sampleNs(t *results.Trial, unit results.WorkUnit) float64 {
+// cpuNs returns [LeaderProfile.CPUNs] for a variant and its profile trial. The sampled time would be a
+// second value for the same figure, and a worse one: it is from one trial, and the profiler misses
+// some of the CPU time.
+func cpuNs(v *VariantSummary, t *results.Trial, unit results.WorkUnit) float64 {
 	cpu := t.LeaderProfile
-	return 1e9 * cpu.CPUS / float64(cpu.Samples) / (unit.Rate(t) * cpu.DurationS)
+	var measured float64
+	switch {
+	case cpu.Shared: // no metric has the time of all processes per MB
+		measured = v.Metrics[results.MetricCPUPerOp].Center * (t.OpsPerS / unit.Rate(t))
+	case unit == results.PerMB:
+		measured = v.Metrics[results.MetricLeaderCPUPerMB].Center
+	default:
+		measured = v.Metrics[results.MetricLeaderCPU].Center
+	}
+	return cmp.Or(measured, 1e9*cpu.CPUS/(unit.Rate(t)*cpu.DurationS))
 }
+
+// sampleNs returns the CPU time per unit of work that one sample stands for.
+func (p *LeaderProfile) sampleNs() float64 { return p.CPUNs / float64(p.Samples) }
 
 // sampleCounts holds numbers of samples by the name of a function or a layer.
 type sampleCounts map[string]int64
@@ -146,9 +161,9 @@ func layerCounts(cpu *results.CPUProfile) sampleCounts {
 	return counts
 }
 
-func newLeaderProfile(t *results.Trial, unit results.WorkUnit) LeaderProfile {
+func newLeaderProfile(t *results.Trial, totalNs float64) LeaderProfile {
 	cpu := t.LeaderProfile
-	weight := sampleNs(t, unit)
+	weight := totalNs / float64(cpu.Samples)
 	top := func(counts sampleCounts, limit int) []CPUShare {
 		shares := []CPUShare{}
 		for _, name := range slices.Sorted(maps.Keys(counts)) {
@@ -176,16 +191,15 @@ func newLeaderProfile(t *results.Trial, unit results.WorkUnit) LeaderProfile {
 		FewSamples: cpu.Samples < results.MinProfileSamples,
 		DurationS:  cpu.DurationS,
 		Cores:      cpu.CPUS / cpu.DurationS,
-		CPUNs:      float64(cpu.Samples) * weight,
+		CPUNs:      totalNs,
 		Layers:     top(layerCounts(cpu), len(cpu.Layers)),
 		Flat:       top(flat, maxTopFunctions),
 		Cumulative: top(cumulative, maxTopFunctions),
 	}
 }
 
-func compareProfiles(baseline, variant *results.Trial, unit results.WorkUnit) *ProfileChange {
-	baselineWeight := sampleNs(baseline, unit)
-	variantWeight := sampleNs(variant, unit)
+// compareProfiles compares the profiles of two trials. A weight is the time that one sample stands for.
+func compareProfiles(baseline, variant *results.Trial, baselineWeight, variantWeight float64) *ProfileChange {
 	compare := func(before, after sampleCounts) []CPUChange {
 		names := slices.Concat(slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after)))
 		slices.Sort(names)

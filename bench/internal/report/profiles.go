@@ -16,7 +16,6 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
 )
 
@@ -116,16 +115,15 @@ func concludeProfiles(r *Report) []string {
 	if conditions := r.SharedLabel(profiledVariants(r)...); conditions != "" && conditions != name {
 		name += " (" + conditions + ")"
 	}
-	usage := fmt.Sprintf("With %s, %s uses %s of a core, or %s of sampled CPU time per %s", name, subject,
-		humanize.Percent(first.Cores), humanize.Latency(first.CPUNs), p.Unit)
+	usage := fmt.Sprintf("With %s, %s uses %s of CPU time per %s", name, subject, humanize.Latency(first.CPUNs), p.Unit)
 	conclusions := []string{phrase.Join(": ", usage, strings.Join(layers, "; ")) + "."}
 	if p.Change == nil {
 		return conclusions
 	}
 
 	second := &p.Leaders[1]
-	text := fmt.Sprintf("With %s, it uses %s per %s (%s).", profileName(r, second.Variant),
-		humanize.Latency(second.CPUNs), p.Unit, phrase.Delta(stats.Estimate{Center: second.CPUNs / first.CPUNs}))
+	text := fmt.Sprintf("With %s, it uses %s per %s.", profileName(r, second.Variant),
+		humanize.Latency(second.CPUNs), p.Unit)
 	if i := slices.IndexFunc(p.Change.Layers, func(c analysis.CPUChange) bool { return c.ExceedsNoise }); i >= 0 {
 		c := p.Change.Layers[i]
 		text += fmt.Sprintf(" The largest change is %s in %s.", formatCPUChange(c.DeltaNs(), first.CPUNs), layerName(c.Name))

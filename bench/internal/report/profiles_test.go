@@ -2,6 +2,7 @@ package report
 
 import (
 	"html"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -35,6 +36,9 @@ func profiledReport(change func(baseline, variant *results.Trial)) *Report {
 			},
 		}
 	}
+	for i := range b.Run.Trials { // without measured CPU time, the sampled time counts
+		b.Run.Trials[i].Processes = nil
+	}
 	trials := b.Run.TrialsOf("", results.TrialProfile)
 	setProfile(trials[0], "pprof/v01-batching=greedy", 100e3, 600, 400)
 	setProfile(trials[1], "pprof/v02-batching=none", 10e3, 359, 41)
@@ -50,9 +54,9 @@ func TestProfileSection(t *testing.T) {
 	r := profiledReport(nil)
 	assert.Empty(t, profileWarnings(r))
 	assert.Equal(t, []string{
-		"With batching=greedy, the leader uses 100% of a core, or 10 µs of sampled CPU time per op: " +
+		"With batching=greedy, the leader uses 10 µs of CPU time per op: " +
 			"60% in system calls; 40% in Raft and its log.",
-		"With batching=none, it uses 40 µs per op (4.0x). The largest change is +29.9 µs in system calls.",
+		"With batching=none, it uses 40 µs per op. The largest change is +29.9 µs in system calls.",
 	}, concludeProfiles(r))
 	assert.Equal(t, [][]string{
 		{"system calls", "6 µs", "60%", "35.9 µs", "90%", "+29.9 µs"},
@@ -71,12 +75,43 @@ func TestProfileSection(t *testing.T) {
 	assert.Contains(t, renderJSON(t, r), `"name": "syscall.write"`)
 }
 
+// A profile divides the CPU time of the measured trials, so that a report has one value for it.
+func TestProfileDividesMeasuredCPUTime(t *testing.T) {
+	for metric, change := range map[string]func(*results.Trial){
+		results.MetricLeaderCPU:      func(*results.Trial) {},
+		results.MetricLeaderCPUPerMB: func(t *results.Trial) { t.BytesPerS = 1e5 * t.OpsPerS },
+		results.MetricCPUPerOp:       func(t *results.Trial) { t.LeaderProfile.Shared = true },
+	} {
+		run := profiledReport(func(baseline, variant *results.Trial) {
+			change(baseline)
+			change(variant)
+		}).Run
+		for _, trial := range run.TrialsOf("", results.TrialMeasured) {
+			trial.BytesPerS = 1e5 * trial.OpsPerS
+			trial.Stages = &results.Stages{Leader: 1}
+			trial.Processes = map[string]results.Process{
+				"node1": {CPUS: 1.5}, "node2": {CPUS: 0.2}, "node3": {CPUS: 0.2}, results.ProcessGenerator: {CPUS: 0.1},
+			}
+		}
+		r := newReport(run)
+		p := r.Summary.Profiles
+		for _, leader := range p.Leaders {
+			v := r.Variant(leader.Variant)
+			assert.InEpsilon(t, v.Metrics[metric].Center, leader.CPUNs, 1e-9, metric)
+			assert.InEpsilon(t, leader.CPUNs, leader.Layers[0].CPUNs+leader.Layers[1].CPUNs, 1e-9, metric)
+			assert.Contains(t, strings.Join(concludeProfiles(r), " "), "uses "+MetricCell(v, metric).Text, metric)
+		}
+		assert.InEpsilon(t, p.Leaders[1].CPUNs-p.Leaders[0].CPUNs,
+			p.Change.Layers[0].DeltaNs()+p.Change.Layers[1].DeltaNs(), 1e-9, metric)
+	}
+}
+
 func TestProfilesOfLargeValuesArePerMB(t *testing.T) {
 	r := profiledReport(func(baseline, variant *results.Trial) {
 		baseline.BytesPerS = 1e5 * baseline.OpsPerS
 		variant.BytesPerS = 1e5 * variant.OpsPerS
 	})
-	assert.Contains(t, concludeProfiles(r)[0], "100 µs of sampled CPU time per MB")
+	assert.Contains(t, concludeProfiles(r)[0], "100 µs of CPU time per MB")
 	assert.Contains(t, diffCommand(r.Dir, r.Summary.Profiles), "cpu-per-MB.pb.gz")
 }
 
