@@ -18,8 +18,9 @@ const (
 
 // Values of [Measure.ProfileVariants].
 const (
-	ProfilePair = "pair"
-	ProfileAll  = "all"
+	ProfileBaseline = "baseline"
+	ProfilePair     = "pair"
+	ProfileAll      = "all"
 )
 
 // DefaultSustain is [Measure.Sustain] for the studies that have a sustained check by default.
@@ -57,9 +58,9 @@ type Measure struct {
 	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h" usage:"length of the trials that capture pprof profiles, in whole seconds; unless it is set explicitly, it is an upper limit and the length of a CPU profile depends on the leader's CPU usage (0: no profiles)"`
 	// FixedProfileDuration reports that the user chose ProfileDuration.
 	FixedProfileDuration bool
-	// ProfileVariants is ProfilePair to profile a baseline and its most different variant, or
-	// ProfileAll.
-	ProfileVariants string `setting:"profile-variants" values:"pair,all" usage:"variants to profile. pair: a baseline and the variant that differs most from it; all: every variant"`
+	// ProfileVariants is ProfilePair to profile a baseline and its most different variant,
+	// ProfileBaseline for that baseline alone, or ProfileAll.
+	ProfileVariants string `setting:"profile-variants" values:"baseline,pair,all" usage:"variants to profile. pair: a baseline and the variant that differs most from it; baseline: only that baseline; all: every variant"`
 	// ProfileKind is what the processes record during the window of a trial that takes profiles, such as
 	// [results.ProfileCPU].
 	ProfileKind string `setting:"profile-kind" values:"cpu,mutex,block,trace" usage:"what the nodes record during the whole window of a trial that takes profiles. cpu: CPU time; mutex: who holds the locks that others wait for; block: where goroutines wait; trace: an execution trace"`

@@ -46,6 +46,9 @@ func (r *Repetitions) profileCount() int {
 	if timesEvent && !measure.FixedProfileDuration && !measure.FixedProfileKind {
 		return 0
 	}
+	if measure.ProfileVariants == experiment.ProfileBaseline {
+		return min(variants, 1)
+	}
 	return min(variants, 2)
 }
 
@@ -100,7 +103,7 @@ func (r *Repetitions) profileCost(v *experiment.Variant, window time.Duration) t
 }
 
 // profileJobs returns the profile trials that the results so far call for: a baseline and the variant
-// that differs most from it, or else all variants that work.
+// that differs most from it, that baseline alone, or all variants that work.
 func (r *Repetitions) profileJobs() []lab.Job {
 	if r.profileCount() == 0 {
 		return nil
@@ -108,6 +111,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 	runner := r.Runner
 	summary := runner.Summarize()
 	ids := analysis.MostDifferent(runner.Run, &summary)
+	ids = ids[:min(len(ids), r.profileCount())]
 	if r.Options.ProfileVariants == experiment.ProfileAll {
 		ids = nil
 		for _, v := range summary.Variants {

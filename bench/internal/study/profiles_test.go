@@ -15,6 +15,7 @@ func TestProfileJobs(t *testing.T) {
 	for measure, want := range map[string]map[string]time.Duration{
 		"duration: 10s": {"pprof/v01-batching=greedy": 5 * time.Second, "pprof/v03-batching=none": 9 * time.Second},
 		"duration: 1s":  {"pprof/v01-batching=greedy": 5 * time.Second, "pprof/v03-batching=none": 6 * time.Second},
+		"duration: 10s, profile-variants: baseline": {"pprof/v01-batching=greedy": 5 * time.Second},
 		"duration: 10s, profile-variants: all": {
 			"pprof/v01-batching=greedy": 5 * time.Second,
 			"pprof/v02-batching=linger": 20 * time.Second,
@@ -55,7 +56,7 @@ func TestProfileJobs(t *testing.T) {
 // Built-in experiments take profiles, except for those that time a single event.
 func TestBuiltinExperimentsTakeProfiles(t *testing.T) {
 	for name, want := range map[string]int{
-		"throughput": 2, "chunk-size": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
+		"throughput": 1, "chunk-size": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
 	} {
 		assert.Len(t, newRunner(t, name).Plan().Profiles, want, name)
 	}
