@@ -54,12 +54,8 @@ func stageChart(r *Report, path analysis.Path, subset analysis.Subset) *chart.Ch
 		X:        chart.Linear(longest).Labeled("mean latency", humanize.Latency[float64]),
 		Caption:  phrase.Join(" ", "Stages are in the order of the legend.", s.note),
 	}
-	styles := map[analysis.Stage]chart.Style{}
-	for i, stage := range stages {
-		styles[stage] = chart.Color(i)
-		if stage.IsRemainder() {
-			styles[stage] = chart.Rest
-		}
+	styles := stageStyles(stages)
+	for _, stage := range stages {
 		c.Legend = append(c.Legend, chart.Key{Text: describeStage(stage).name, Sample: chart.Solid, Style: styles[stage]})
 	}
 	for i, b := range breakdowns {
@@ -77,4 +73,41 @@ func stageChart(r *Report, path analysis.Path, subset analysis.Subset) *chart.Ch
 		c.Bars = append(c.Bars, bar)
 	}
 	return c
+}
+
+// stageColors gives a stage the same color in every chart, whichever other stages it has.
+var stageColors = map[analysis.Stage]int{
+	analysis.StageQueue:       0,
+	analysis.StageDisk:        1,
+	analysis.StageNetwork:     2,
+	analysis.StageConfirm:     2,
+	analysis.StageApply:       3,
+	analysis.StageCatchUp:     3,
+	analysis.StageRespond:     4,
+	analysis.StageWriteUnsent: 5,
+	analysis.StageGetUnsent:   5,
+}
+
+// stageStyles returns the style of each stage of a chart. There are too few colors to reserve any for
+// the stages of other stores and older releases, so each of those takes the least used one.
+func stageStyles(stages []analysis.Stage) map[analysis.Stage]chart.Style {
+	styles := map[analysis.Stage]chart.Style{}
+	uses := make([]int, chart.MaxSeries)
+	for _, stage := range stages {
+		if color, ok := stageColors[stage]; ok {
+			styles[stage] = chart.Color(color)
+			uses[color]++
+		}
+	}
+	for _, stage := range stages {
+		switch {
+		case stage.IsRemainder():
+			styles[stage] = chart.Rest
+		case styles[stage] == "":
+			color := slices.Index(uses, slices.Min(uses))
+			styles[stage] = chart.Color(color)
+			uses[color]++
+		}
+	}
+	return styles
 }
