@@ -332,3 +332,23 @@ baseline: {chunking: fragment}
 	assert.Contains(t, got, "v03 chunking=raft/chunk-size=16KiB against v01\n")
 	assert.Contains(t, got, "v04 chunking=raft/chunk-size=1MiB against v02\n")
 }
+
+func TestWarnsIfVariantIgnoresServerBin(t *testing.T) {
+	for _, test := range []struct {
+		experiment, serverBin string
+		want                  bool
+	}{
+		{experiment: "throughput", serverBin: "old/raftkv", want: true},
+		{experiment: "throughput"},
+		{experiment: "batching-short", serverBin: "old/raftkv"},
+	} {
+		e, err := Load(test.experiment, NewRegistry())
+		require.NoError(t, err)
+		if test.serverBin != "" {
+			require.NoError(t, e.Set(results.ServerBinKey, test.serverBin))
+		}
+		m, err := Expand(e)
+		require.NoError(t, err)
+		assert.Equal(t, test.want, m.Warnings.Has(results.WarnOwnBuild), test)
+	}
+}
