@@ -34,7 +34,7 @@ func batchingTable(r *report.Report) doc.Table {
 		return doc.Table{}
 	}
 	t := doc.Table{
-		Title: describeLoad(r) + ", WAL with " + phrase.Setting("disk-delay", variants[0].Variant.Config["disk-delay"]),
+		Title: describeLoad(r) + ", " + describeDisk(&variants[0].Variant),
 		Columns: slices.Concat(
 			doc.TextColumns("batching"),
 			doc.NumberColumns("ops/s", "change", phrase.CILabel, "p50 ms", "fsyncs/op"),
@@ -51,4 +51,9 @@ func batchingTable(r *report.Report) doc.Table {
 			formatMilliseconds(v, results.MetricP50), report.MetricCell(v, results.MetricFsyncs).PlainText())
 	}
 	return t
+}
+
+// describeDisk names the simulated disk of a variant.
+func describeDisk(v *results.Variant) string {
+	return "WAL with " + phrase.Setting("disk-delay", v.Config["disk-delay"])
 }

@@ -119,10 +119,14 @@ func missingParts(o *Overview) []string {
 }
 
 // weigh returns the warnings and the observations of a part. The overview shows the absolute values of
-// its first part, and none of the verdicts that the part's own report has.
+// its first part and the outcomes at the message-size limit, and none of the verdicts that the reports of
+// those parts have.
 func weigh(r *report.Report) (warnings, observations results.Warnings) {
-	if filepath.Base(r.Dir) == ThroughputID {
+	switch filepath.Base(r.Dir) {
+	case ThroughputID:
 		return r.Summary.WeighForValues()
+	case ChunkingID:
+		return weighForOutcomes(r)
 	}
 	return r.Summary.Warnings, r.Summary.Observations
 }

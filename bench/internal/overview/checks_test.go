@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -24,4 +25,23 @@ func TestWarningsSuitWhatAPartShows(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Whether a strategy works at the message-size limit does not depend on speed, but a timeout does.
+func TestSpeedDoesNotChangeOutcomesAtTheLimit(t *testing.T) {
+	r := saveOverview(t, t.TempDir(), ChunkingID).Runs[ChunkingID]
+	speed := results.Warnings{results.WarnWarmupIncomplete.New(), results.WarnBusyMachine.New()}
+	election := results.WarnElection.New()
+	r.Summary.Warnings = slices.Clone(speed)
+	r.Summary.Warnings.Add(election)
+	r.Summary.Observations = nil
+
+	relevant, harmless := weigh(r)
+	assert.Equal(t, results.Warnings{election}, relevant)
+	assert.Equal(t, speed, harmless)
+
+	r.Variant("v02").Errors = 1
+	relevant, harmless = weigh(r)
+	assert.Equal(t, r.Summary.Warnings, relevant)
+	assert.Empty(t, harmless)
 }

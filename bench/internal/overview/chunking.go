@@ -112,3 +112,32 @@ func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
 	}
 	return ""
 }
+
+// speedWarnings are the kinds of warnings that only cast doubt on throughput and latency.
+var speedWarnings = []results.WarningKind{
+	results.WarnWarmupIncomplete, results.WarnFixedWarmup, results.WarnSharedWarmup, results.WarnDrift,
+	results.WarnSlowingDown, results.WarnDeferredWork, results.WarnSpeedup, results.WarnSlowdown,
+	results.WarnNotInterleaved, results.WarnCatchesUp, results.WarnShortWindow,
+	results.WarnControlFar, results.WarnControlDiffers, results.WarnControlInconclusive,
+	results.WarnFewSamples, results.WarnFewRepetitions, results.WarnCoordinatedOmission,
+	results.WarnRelayThroughput, results.WarnRelayLatency,
+	results.WarnSteal, results.WarnBusyMachine, results.WarnBusyIdleServers,
+}
+
+// weighForOutcomes returns the warnings and the observations for a reader of the chunkingTable. No message
+// gets larger on a slow machine, so speed matters only if something has failed for another reason.
+func weighForOutcomes(r *report.Report) (warnings, observations results.Warnings) {
+	hasOtherFailure := slices.ContainsFunc(r.Run.MeasuredVariants(), func(measured *results.Variant) bool {
+		v := r.Variant(measured.ID)
+		return v.Limit == nil && (v.Failed || v.Errors > 0)
+	})
+	observations = r.Summary.Observations
+	for _, w := range r.Summary.Warnings {
+		if hasOtherFailure || !slices.Contains(speedWarnings, w.Kind) {
+			warnings.Add(w)
+		} else {
+			observations.Add(w)
+		}
+	}
+	return warnings, observations
+}

@@ -100,6 +100,21 @@ func TestPercentilesAreThoseOfTheRun(t *testing.T) {
 	assert.Equal(t, want, formatMilliseconds(v, results.MetricP99))
 }
 
+// The large number, the terminal's line and the profile's section agree.
+func TestLeaderCPUHasOneValue(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), ThroughputID)
+	r := o.Runs[ThroughputID]
+	for _, trial := range r.Run.TrialsOf(featuredVariant(r).Variant.ID, results.TrialMeasured) {
+		trial.Stages.Leader = 1
+		trial.Processes = map[string]results.Process{"node1": {CPUS: 0.9}}
+	}
+	all.Analyze(r)
+	want := report.MetricStat(r, featuredVariant(r), results.MetricLeaderCPU).Value
+	require.NotEmpty(t, want)
+	assert.Contains(t, o.Digest().Text(), ": "+want+" per operation")
+	assert.Contains(t, renderPage(t, o), "uses "+want+" of CPU time per op")
+}
+
 // simulateThroughput returns a run with stages, and with a profile of its featured variant.
 func simulateThroughput(t *testing.T, set map[string]string, opsPerS func(map[string]string) float64) *results.Run {
 	t.Helper()
@@ -308,6 +323,8 @@ func TestPage(t *testing.T) {
 		"p99 13.32 ms",
 		"</dd><dd>streamed",
 		"Change in throughput",
+		"batching=adaptive against greedy, WAL with disk-delay=10ms",
+		"chunking=paced against fragment, 4 ms RTT",
 		"Unless labeled otherwise: op=put calls=unary",
 		"Latency by percentile",
 		"Latency histogram with 256 clients<",

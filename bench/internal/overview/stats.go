@@ -18,13 +18,30 @@ func leadingStats(o *Overview) []doc.Block {
 	if r := o.Runs[ChunkSizeID]; r != nil {
 		advice = report.Vetted(r, chunkSizeStats(r))
 	}
-	for _, id := range []string{BatchingID, MixedSizesID} {
-		if r := o.Runs[id]; r != nil && len(r.Summary.Results) > 0 {
-			changes := report.ChangeStats(r, &r.Summary.Results[0])
-			advice = append(advice, report.Vetted(r, changes[:min(len(changes), 1)])...)
-		}
+	// batching=linger is tuned to the load, so its gain must not stand without that of batching=adaptive.
+	if r := o.Runs[BatchingID]; r != nil {
+		advice = append(advice, changeStats(r, "batching", 2, describeDisk)...)
+	}
+	if r := o.Runs[MixedSizesID]; r != nil {
+		advice = append(advice, changeStats(r, "chunking", 1, describeLink)...)
 	}
 	return []doc.Block{load, advice}
+}
+
+// changeStats shows up to limit changes of a run that compares the values of a setting. Each names its
+// baseline and the condition that decides it, because the page has nothing else nearby that would.
+func changeStats(r *report.Report, setting string, limit int, condition func(*results.Variant) string) doc.Stats {
+	if len(r.Summary.Results) == 0 {
+		return nil
+	}
+	result := &r.Summary.Results[0]
+	changes := report.ChangeStats(r, result)
+	changes = changes[:min(len(changes), limit)]
+	for i := range changes {
+		baseline := r.Run.Variant(result.Baseline)
+		changes[i].Subject += " against " + baseline.Config[setting] + ", " + condition(baseline)
+	}
+	return report.Vetted(r, changes)
 }
 
 // loadStats shows the throughput, latency and CPU time of the featured variant, and the
