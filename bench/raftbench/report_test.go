@@ -125,6 +125,19 @@ func TestReportOfEmptyRunFails(t *testing.T) {
 	assert.Equal(t, exitDone, code, stderr)
 }
 
+func TestOnlyCSVWarnsOnStderr(t *testing.T) {
+	dir := recordRun(t, "aaaa", map[string][]float64{"old": {1000, 0, 1001}})
+	for format := range reportWriters {
+		code, _, stderr := raftbench(t.Context(), "report", dir, "--format", format)
+		assert.Equal(t, exitDone, code, format)
+		if format == "csv" {
+			assert.Regexp(t, `^! .*the trial failed`, stderr)
+		} else {
+			assert.Empty(t, stderr, format)
+		}
+	}
+}
+
 // A run with an older schema gets the same one-line error however it is named, and does not hide the
 // runs that this build can read.
 func TestRunsOfOlderSchema(t *testing.T) {

@@ -54,6 +54,28 @@ func WriteCSV(w io.Writer, reports []*Report) error {
 	return csv.NewWriter(w).WriteAll(records)
 }
 
+// WriteCSVWarnings writes the violations and warnings for which the table of [WriteCSV] has no place, one
+// per line. The table has absolute values, so they include the noise that changes no verdict.
+func WriteCSVWarnings(w io.Writer, reports []*Report) error {
+	var text strings.Builder
+	for _, r := range reports {
+		prefix := "! "
+		if len(reports) > 1 {
+			prefix += "run " + r.Run.ID + ": "
+		}
+		for _, violation := range r.Run.Violations() {
+			text.WriteString(printable.Line(prefix+"VIOLATION: "+violation) + "\n")
+		}
+		summary := analysis.Summary{Warnings: slices.Clone(r.Summary.Warnings), Observations: r.Summary.Observations}
+		summary.WarnAboutValues()
+		for _, warning := range summary.Warnings.Strings() {
+			text.WriteString(printable.Line(prefix+warning) + "\n")
+		}
+	}
+	_, err := io.WriteString(w, text.String())
+	return err
+}
+
 func csvColumns(rows []csvRow) []csvColumn {
 	columns := []csvColumn{
 		csvTextColumn("run", func(row csvRow) string { return row.report.Run.ID }),

@@ -78,3 +78,24 @@ func TestCSVNumber(t *testing.T) {
 		assert.Equal(t, want, csvNumber(x))
 	}
 }
+
+func TestCSVWarnings(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Scaled(3, runtest.Quiet)})
+	write := func(reports ...*Report) string {
+		var out strings.Builder
+		require.NoError(t, WriteCSVWarnings(&out, reports))
+		return out.String()
+	}
+	assert.Empty(t, write(newReport(run)))
+
+	steal := results.WarnSteal.New("share", "5%")
+	steal.Estimate.Center = 0.05
+	run.Warnings.Add(steal)
+	r := newReport(run)
+	require.Empty(t, r.Summary.Warnings, "it cannot change the verdict, but it does change the values")
+	assert.Equal(t, "! "+steal.String()+"\n", write(r))
+	assert.Equal(t, strings.Repeat("! run "+run.ID+": "+steal.String()+"\n", 2), write(r, r))
+
+	run.Trials[0].Violations = []string{"key x\nwas lost"}
+	assert.Regexp(t, `^! VIOLATION: .*key x.+was lost\n`, write(newReport(run)))
+}
