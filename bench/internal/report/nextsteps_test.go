@@ -2,6 +2,7 @@ package report
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -22,4 +23,14 @@ func TestRerunCommand(t *testing.T) {
 		r := &Report{Run: &results.Run{Command: append([]string{"raftbench", "run"}, tt.args...)}}
 		assert.Equal(t, "raftbench run "+tt.want, r.RerunCommand("--seed", "9"))
 	}
+}
+
+func TestLongerTrialsComeWithEnoughRepetitionsForAVerdict(t *testing.T) {
+	r := &Report{Run: &results.Run{Complete: true, Command: []string{"raftbench", "run", "--repetitions", "2"}}}
+	r.Findings.Duration = 3 * time.Second
+	r.Findings.Repetitions = 8
+	assert.Equal(t, "raftbench run --repetitions 2 --duration 3s", rerunStep(r).Line)
+
+	r.Summary.Warnings.Add(results.WarnFewRepetitions.New("needed", 4, "repetitions", 2))
+	assert.Equal(t, "raftbench run --duration 3s --repetitions 8", rerunStep(r).Line)
 }
