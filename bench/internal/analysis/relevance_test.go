@@ -145,3 +145,11 @@ func TestOtherWarningsStayBesideAnyEffect(t *testing.T) {
 		assertWeighed(t, run, kind, true)
 	}
 }
+
+func TestFewRepetitionsWarnOnlyIfVariantsAreCompared(t *testing.T) {
+	for setting, isWarning := range map[string]bool{"linger": true, "link-delay": false} {
+		run := runtest.Comparison(runtest.Throughputs{setting + "=1ms": {900, 910}, setting + "=5ms": {500, 510}})
+		run.Warnings.Add(results.WarnFewRepetitions.New("needed", 4, "repetitions", 2))
+		assert.Equal(t, isWarning, analysis.Summarize(run).Warnings.Has(results.WarnFewRepetitions), setting)
+	}
+}
