@@ -36,7 +36,7 @@ func (a *Analyzer) edgesOf(r *Result) []Edge {
 }
 
 // edgeOf returns the edge of an axis at which the best variant lies. It returns nil if there is none,
-// or if the metric has leveled off before it.
+// if the metric has leveled off before it, or if it is a limit that the load did not reach.
 func (a *Analyzer) edgeOf(metric string, best *Samples, axis string) *Edge {
 	if !a.isTunable(axis) {
 		return nil
@@ -62,6 +62,9 @@ func (a *Analyzer) edgeOf(metric string, best *Samples, axis string) *Edge {
 		return nil
 	}
 	if neighbor.X == 0 { // the run only turned something on
+		return nil
+	}
+	if edge.IsLargest && a.isUnreached(axis, &best.Variant, &a.samples[neighbor.Variant].Variant) {
 		return nil
 	}
 	step := a.compareBy(metric, a.Confidence, best, []string{neighbor.Variant})[0]

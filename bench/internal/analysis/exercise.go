@@ -97,6 +97,22 @@ func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
 	return found
 }
 
+// isUnreached reports whether the counters show that v never reached its value of an axis, so that a
+// larger one would change nothing. That includes the defaults that are derived from the axis, which are
+// the settings in which v differs from its neighbor on it.
+func (a *Analyzer) isUnreached(axis string, v, neighbor *results.Variant) bool {
+	evidence := a.Run.Experiment.Evidence
+	if len(evidence[axis]) == 0 || !v.Target().IsRaftkv() {
+		return false
+	}
+	for name, counters := range evidence {
+		if (name == axis || v.Setting(name) != neighbor.Setting(name)) && a.mayHaveCounted(counters, v) {
+			return false
+		}
+	}
+	return true
+}
+
 // IfExercised returns a judge for [Analyzer.Results] that gives no advice on settings that the load
 // did not exercise. It moves their comparisons to Result.Unexercised, and leaves the rest to judge.
 func (a *Analyzer) IfExercised(judge func(*Result)) func(*Result) {

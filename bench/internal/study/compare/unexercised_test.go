@@ -39,6 +39,18 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			name: "derived append size", source: chunks + "; fixed: {chunking: raft}",
 			counters: counters{"append_size_reached": 9}, slow: "chunk-size=16KiB", want: "^Use chunk-size=1MiB",
 		},
+		{
+			name: "largest value is not reached", source: chunks, counters: split,
+			only: "chunk-size=16KiB", slow: "chunk-size=16KiB", want: `^Use chunk-size=1MiB: .*\]\)\.\s*$`,
+		},
+		{
+			name: "largest value is reached", source: chunks, counters: split,
+			slow: "chunk-size=16KiB", want: "1MiB is the largest chunk-size value tried",
+		},
+		{
+			name: "derived value is reached", source: messages, counters: split,
+			slow: "max-message-size=64KiB", want: "4MiB is the largest max-message-size value tried",
+		},
 		{name: "paced", source: chunks, counters: counters{"chunk_entries_proposed": 2}, want: "^Keep"},
 		{name: "older build", source: chunks, missing: "chunk_size_reached", want: "^Keep"},
 		{name: "slow cluster", source: chunks, slow: "chunk-size=1MiB", want: "^No advice on chunk-size: "},
