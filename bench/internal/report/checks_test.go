@@ -45,7 +45,8 @@ func TestPassedChecks(t *testing.T) {
 	}
 	Analyze(r)
 	assert.Empty(t, passedChecks(r), "no key was read back, and every history timed out")
-	assert.Equal(t, "events=none, repetition 1 and 9 more: acknowledged keys could not be read back: no node responds",
+	assert.Equal(t,
+		"events=none, repetition 1 (and 9 other trials): acknowledged keys could not be read back: no node responds",
 		r.Summary.Warnings.Strings()[0])
 
 	last.VerifiedKeys = 1
