@@ -68,13 +68,18 @@ func StageTable(stages []analysis.Stage, columns []StageColumn) doc.Table {
 	return t
 }
 
-// formatStageTime formats a part of a total in milliseconds, so that all parts line up.
+// formatStageTime formats a part of a total in milliseconds, so that all parts line up. A stage that
+// does not occur has no value, and one that does is never rounded to zero.
 func formatStageTime(ns, totalNs float64) string {
+	decimals, resolutionNs := 2, 1e4
+	if totalNs < 1e6 {
+		decimals, resolutionNs = 3, 1e3
+	}
 	switch {
 	case ns == 0:
 		return doc.Missing
-	case totalNs < 1e6:
-		return fmt.Sprintf("%.3f ms", ns/1e6)
+	case ns < resolutionNs/2:
+		return fmt.Sprintf("< %.*f ms", decimals, resolutionNs/1e6)
 	}
-	return fmt.Sprintf("%.2f ms", ns/1e6)
+	return fmt.Sprintf("%.*f ms", decimals, ns/1e6)
 }
