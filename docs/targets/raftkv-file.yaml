@@ -1,6 +1,6 @@
 # raftkv, described as any other store would be. It shows a relay, a join and settings that share their
-# names with raftkv's own. Use the built-in target for measurements: it has a faster client and more
-# metrics.
+# names with raftkv's own. Use the built-in target for measurements: it has calls=batched and more
+# metrics. The nodes here have the defaults of raftkv serve, including codec=zero-copy.
 usage: raftkv, started and called through a target file
 
 put: raftlab.kv.v1.KV/Put
