@@ -141,6 +141,7 @@ func TestImage(t *testing.T) {
 		{Labels: []string{"long"}, Text: "2", Value: &stats.Estimate{Center: 2, Lo: 1, Hi: 4}},
 		{Labels: []string{"none"}, Text: "failed"},
 	}}
+	longLabel := &Chart{Bars: []Bar{{Labels: []string{strings.Repeat("x", 55)}, Value: &stats.Estimate{Center: 1}}}}
 	for _, tt := range []struct {
 		panels []*Chart
 		height int
@@ -148,6 +149,7 @@ func TestImage(t *testing.T) {
 	}{
 		{[]*Chart{bars}, 182, `<path class="bar baseline" d="M66.4 97.5H248.4"/>`},
 		{[]*Chart{bars, bars}, 182, `<path class="range" d="M563.4 118.5H794.4"/>`},
+		{[]*Chart{longLabel, longLabel}, 148, `<path class="bar" d="M403 105.5H834"/>`},
 		{[]*Chart{everyMark(), everyMark(), everyMark()}, 570, `<path class="line c1" d="M84 494L252 415"/>`},
 	} {
 		var b strings.Builder

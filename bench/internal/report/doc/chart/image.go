@@ -7,8 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// Image is a standalone SVG file with two charts in each row. A panel has less wording than a chart
-// on a page: its Takeaway is a short note after its Title, and it has no caption and no legend.
+// Image is a standalone SVG file with two charts in each row, or one if long labels would leave two no
+// room for their bars. A panel has less wording than a chart on a page: its Takeaway is a short note
+// after its Title, and it has no caption and no legend.
 type Image struct {
 	Title, Subtitle, Footer string
 	// Panels all have Series, or all have Bars with the same number of labels. Bars need no axes,
@@ -45,6 +46,7 @@ const (
 	barPanelGap  = 8.0  // above a panel
 	barTextGap   = 6.0  // between a bar and its value
 	barLabelGap  = 20.0 // after a column of labels
+	minBarLength = 80.0 // of the longest bar of a panel that shares its row
 )
 
 // sheet is the geometry of an Image, and the data of the template "image".
@@ -61,7 +63,7 @@ func (img *Image) WriteSVG(w io.Writer) error {
 	s.addText("subtitle", imageMargin, 51, img.Subtitle)
 	s.addLegend(img.Legend)
 	bars := newBarLayout(img.Panels)
-	for row := range slices.Chunk(img.Panels, panelsPerRow) {
+	for row := range slices.Chunk(img.Panels, bars.panelsPerRow) {
 		top := s.Height
 		for i, c := range row {
 			left := imageMargin + float64(i)*(panelWidth+imageMargin)
@@ -139,13 +141,14 @@ func (s *sheet) addLinePanel(c *Chart, left, top float64) float64 {
 
 // barLayout holds what the panels with bars have in common.
 type barLayout struct {
-	labelWidths []float64
-	barLength   float64 // of the longest bar of a panel, with its error bar
+	panelsPerRow int
+	labelWidths  []float64
+	barLength    float64 // of the longest bar of a panel, with its error bar
 }
 
 // newBarLayout gives the bars the part of a panel's width that the labels and the values leave.
 func newBarLayout(panels []*Chart) barLayout {
-	var layout barLayout
+	layout := barLayout{panelsPerRow: panelsPerRow}
 	widen := func(labels []string) {
 		for i, label := range labels {
 			if i == len(layout.labelWidths) {
@@ -162,13 +165,13 @@ func newBarLayout(panels []*Chart) barLayout {
 			valueWidth = max(valueWidth, imageTextWidth(bar.Text))
 		}
 	}
-	width := panelWidth
-	if len(panels) == 1 {
-		width = imageWidth - 2*imageMargin
-	}
-	layout.barLength = width - barTextGap - valueWidth
+	layout.barLength = panelWidth - barTextGap - valueWidth
 	for _, labelWidth := range layout.labelWidths {
 		layout.barLength -= labelWidth
+	}
+	if len(panels) == 1 || layout.barLength < minBarLength {
+		layout.panelsPerRow = 1
+		layout.barLength += imageWidth - 2*imageMargin - panelWidth
 	}
 	return layout
 }
