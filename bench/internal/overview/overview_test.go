@@ -213,7 +213,7 @@ func TestExplainsCliff(t *testing.T) {
 // Both the overview and the run's own table have the gain and its cost in one row.
 func TestMixedSizesSideBySide(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), MixedSizesID)
-	assert.Regexp(t, `paced +64KiB +12 ms +-75% .* 54 ms`, o.Digest().Text())
+	assert.Regexp(t, `paced +32KiB +12 ms +-75% .* 54 ms`, o.Digest().Text())
 	ofRun := doc.Document{Sections: report.Sections(o.Runs[MixedSizesID])}
 	assert.Regexp(t, `chunking=paced +12 ms .* 54 ms`, ofRun.Text())
 }
