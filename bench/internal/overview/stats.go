@@ -18,7 +18,7 @@ func leadingStats(o *Overview) []doc.Block {
 	if r := o.Runs[ChunkSizeID]; r != nil {
 		advice = report.Vetted(r, chunkSizeStats(r))
 	}
-	// batching=linger is tuned to the load, so its gain must not stand without that of batching=adaptive.
+	// batching=linger is tuned to the load, so there is room for batching=adaptive beside it.
 	if r := o.Runs[BatchingID]; r != nil {
 		advice = append(advice, changeStats(r, "batching", 2, describeDisk)...)
 	}
