@@ -67,12 +67,17 @@ func scale(x, base float64, units ...string) string {
 }
 
 // List joins items as an English list: "a, b and c".
-func List(items []string) string {
+func List(items []string) string { return list(items, "and") }
+
+// Alternatives is like [List], but for items of which one is to be chosen: "a, b or c".
+func Alternatives(items []string) string { return list(items, "or") }
+
+func list(items []string, conjunction string) string {
 	if len(items) < 2 {
 		return strings.Join(items, "")
 	}
 	last := len(items) - 1
-	return strings.Join(items[:last], ", ") + " and " + items[last]
+	return strings.Join(items[:last], ", ") + " " + conjunction + " " + items[last]
 }
 
 // ShortList is like [List], but names at most limit items and counts the rest: "a, b and 3 more".

@@ -79,12 +79,19 @@ func formatPlateau(c *analysis.Curve) string { return formatCurveValues(c, c.Pla
 
 // formatCurveValues names some values of a curve with their setting: "chunk-size=64KiB to 1MiB".
 func formatCurveValues(c *analysis.Curve, values []string) string {
-	return listCurveValues(c, values, phrase.Setting)
+	return listCurveValues(c, values, phrase.Setting, humanize.List)
+}
+
+// formatChoice names the values on a curve's plateau as alternatives: "chunk-size=32KiB or 1MiB".
+func formatChoice(c *analysis.Curve) string {
+	return listCurveValues(c, c.Plateau.Values, phrase.Setting, humanize.Alternatives)
 }
 
 // listCurveValues gives some values of a curve as a range if they are neighbors, and as a list
 // otherwise.
-func listCurveValues(c *analysis.Curve, values []string, formatFirst func(name, value string) string) string {
+func listCurveValues(
+	c *analysis.Curve, values []string, formatFirst func(name, value string) string, list func([]string) string,
+) string {
 	indexOf := func(value string) int {
 		return slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == value })
 	}
@@ -92,7 +99,7 @@ func listCurveValues(c *analysis.Curve, values []string, formatFirst func(name, 
 	if last > 0 && indexOf(values[last])-indexOf(values[0]) == last {
 		return formatFirst(c.Setting, values[0]) + " to " + values[last]
 	}
-	return humanize.List(append([]string{formatFirst(c.Setting, values[0])}, values[1:]...))
+	return list(append([]string{formatFirst(c.Setting, values[0])}, values[1:]...))
 }
 
 // explainCurve returns one sentence for each slope of a curve, and one for a saturated link.
@@ -211,10 +218,10 @@ func concludePlateauBriefly(r *Report, c *analysis.Curve) string {
 		return fmt.Sprintf("inconclusive; %s measured best, but another size could be %s better.",
 			best.Value, formatBound(1/(1-*best.MaxLoss)-1))
 	case slices.ContainsFunc(c.Slopes, func(s analysis.Slope) bool { return s.Cause == analysis.CauseRoundTrips }):
-		return fmt.Sprintf("each chunk costs a round trip, so use %s.", formatPlateau(c))
+		return fmt.Sprintf("each chunk costs a round trip, so use %s.", formatChoice(c))
 	case c.Plateau.MaxLoss == 0:
-		return fmt.Sprintf("use %s, the fastest.", formatPlateau(c))
+		return fmt.Sprintf("use %s, the fastest.", formatChoice(c))
 	}
-	return fmt.Sprintf("use %s (at most %s slower than the best).", formatPlateau(c),
+	return fmt.Sprintf("use %s (at most %s slower than the best).", formatChoice(c),
 		formatBound(c.Plateau.MaxLoss))
 }

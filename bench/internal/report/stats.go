@@ -129,7 +129,7 @@ func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
 	}
 	stat := doc.Stat{
 		Name:    "Recommended " + c.Setting,
-		Value:   listCurveValues(c, c.Plateau.Values, phrase.SettingValue),
+		Value:   listCurveValues(c, c.Plateau.Values, phrase.SettingValue, humanize.Alternatives),
 		Subject: r.SharedLabel(r.variantsOf(c)...),
 	}
 	if c.Plateau.MaxLoss > 0 {
