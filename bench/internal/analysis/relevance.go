@@ -160,7 +160,7 @@ func (a *Analyzer) couldChange(w *results.Warning, s *Summary, verdicts []Compar
 			return shiftsValues(w) && a.samples[c.Variant].Limit == nil
 		case c.Verdict == stats.Inconclusive:
 			// It claims nothing, but a withheld verdict and a result without any verdict need their reason.
-			return c.Ratio.Significant() || !s.hasVerdictBeside(c.Variant)
+			return c.Warning != nil || !s.hasVerdictBeside(c.Variant)
 		}
 		wider := c.Ratio
 		wider.Lo /= f

@@ -83,6 +83,15 @@ func TestControlWarnsAboutAnInconclusiveComparisonOnlyIfThereIsNoOther(t *testin
 	}
 }
 
+// The loss is far beyond the control's noise, but the reader must learn why the gain has no verdict.
+func TestControlWarnsIfItWithholdsAVerdict(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{
+		"a=x": runtest.Quiet, "a=y": runtest.Scaled(1.2, runtest.Quiet), "a=z": runtest.Scaled(0.1, runtest.Quiet),
+	})
+	runtest.WithControl(run, "v01", runtest.Scaled(1.3, runtest.Quiet))
+	assertWeighed(t, run, results.WarnControlDiffers, true)
+}
+
 // The warning is about the control beside the doubtful verdict, although another one is noisier.
 func TestWarningNamesTheControlThatMatters(t *testing.T) {
 	run := runtest.New([]results.Variant{
