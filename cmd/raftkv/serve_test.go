@@ -40,7 +40,9 @@ func startServe(t *testing.T, args ...string) *serving {
 	stdin, stdinEnd := io.Pipe()
 	stdout, stdoutEnd := io.Pipe()
 	s.stdin = stdinEnd
+	exited := make(chan struct{})
 	go func() {
+		defer close(exited)
 		code := run(ctx, append([]string{"serve", "--id", "1", "--addr", "127.0.0.1:0"}, args...), stdin, stdoutEnd,
 			&s.stderr)
 		_ = stdoutEnd.Close()
@@ -49,6 +51,7 @@ func startServe(t *testing.T, args ...string) *serving {
 	t.Cleanup(func() {
 		stop()
 		_ = stdinEnd.Close()
+		<-exited // a leader that hands over to a stopped node takes longer than the leak check waits
 	})
 	line, err := bufio.NewReader(stdout).ReadBytes('\n')
 	if err != nil {
