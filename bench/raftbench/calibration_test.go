@@ -87,6 +87,10 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 
 // TestSlowdownIsFound runs the regression gate on real builds of raftkv. A build whose operations
 // take 3% longer must fail it, and an identical build must pass.
+//
+// The limit is low for a shared machine. If the two trials of a repetition differ with a standard
+// deviation of 5%, the default of 140 repetitions leaves about one gate in ten inconclusive for an
+// identical build. The test therefore allows more, which only such gates use up.
 func TestSlowdownIsFound(t *testing.T) {
 	runs := runsFromEnv(t, "RAFTLAB_DETECT")
 	dir := t.TempDir()
@@ -110,7 +114,8 @@ func TestSlowdownIsFound(t *testing.T) {
 			for range runs {
 				stdout, code := runBinary(t, "run", "quick",
 					"--set", "op=put", "--set", "calls=unary", "--set", "clients=1", "--set", "codec=zero-copy",
-					"--vary", "server-bin="+baseline+","+tt.binary, "--max-regression", "1.5%", "--out", newRunPath(t))
+					"--vary", "server-bin="+baseline+","+tt.binary, "--max-regression", "1.5%",
+					"--repetitions", "340", "--out", newRunPath(t))
 				assert.Equal(t, tt.want, code)
 				t.Log(stdout)
 			}
