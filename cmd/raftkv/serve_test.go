@@ -40,9 +40,7 @@ func startServe(t *testing.T, args ...string) *serving {
 	stdin, stdinEnd := io.Pipe()
 	stdout, stdoutEnd := io.Pipe()
 	s.stdin = stdinEnd
-	exited := make(chan struct{})
 	go func() {
-		defer close(exited)
 		code := run(ctx, append([]string{"serve", "--id", "1", "--addr", "127.0.0.1:0"}, args...), stdin, stdoutEnd,
 			&s.stderr)
 		_ = stdoutEnd.Close()
@@ -51,11 +49,11 @@ func startServe(t *testing.T, args ...string) *serving {
 	t.Cleanup(func() {
 		stop()
 		_ = stdinEnd.Close()
-		<-exited // a leader that hands over to a stopped node takes longer than the leak check waits
+		s.wait(t) // a leader that hands over to a stopped node takes longer than the leak check waits
 	})
 	line, err := bufio.NewReader(stdout).ReadBytes('\n')
 	if err != nil {
-		t.Fatalf("no ready line: %v; exit code %d: %s", err, <-s.code, &s.stderr)
+		t.Fatalf("no ready line: %v; exit code %d: %s", err, s.wait(t), &s.stderr)
 	}
 	require.NoError(t, json.Unmarshal(line, &s.ready), "ready line %q", line)
 	return s
