@@ -90,7 +90,7 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 //
 // The limit is low for a shared machine. If the two trials of a repetition differ with a standard
 // deviation of 5%, the default of 140 repetitions leaves about one gate in ten inconclusive for an
-// identical build. The test therefore allows more, which only such gates use up.
+// identical build. The test therefore allows 340.
 func TestSlowdownIsFound(t *testing.T) {
 	runs := runsFromEnv(t, "RAFTLAB_DETECT")
 	dir := t.TempDir()
