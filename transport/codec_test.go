@@ -81,7 +81,7 @@ func TestEachCodecUsesItsOwnPool(t *testing.T) {
 	})
 }
 
-// codec=proto copies no data that a program with only generated code would not copy.
+// The conversions of codec=proto copy no data, except for the first fragment of an entry.
 func TestProtoFrameSharesData(t *testing.T) {
 	m := appendMessage(5, 100, 5000)
 	frames, err := split(ChunkingFragment, nil, m, 1024)
