@@ -79,14 +79,36 @@ func (s *clusterService) waitUntilInitialized(ctx context.Context, needLeader bo
 }
 
 // Describe implements clusterv1.ClusterServer.
-func (s *clusterService) Describe(context.Context, *clusterv1.DescribeRequest) (*clusterv1.DescribeResponse, error) {
+func (s *clusterService) Describe(
+	ctx context.Context, _ *clusterv1.DescribeRequest,
+) (*clusterv1.DescribeResponse, error) {
+	clusterID, err := s.durableClusterID(ctx)
+	if err != nil {
+		return nil, err
+	}
 	return &clusterv1.DescribeResponse{
 		Node:           s.member.self,
-		ClusterId:      s.member.ClusterID(),
+		ClusterId:      clusterID,
 		Join:           s.cfg.initialMembers(),
 		Protocol:       transport.ProtocolVersion,
 		MaxRequestSize: uint64(s.cfg.MaxRequestSize),
 	}, nil
+}
+
+// durableClusterID returns the ID of this node's cluster, or 0 if it is in none. During a bootstrap it
+// waits until the first entry is durable. A node that crashes before then bootstraps again with another
+// ID, and would forever reject the clients that have bound themselves to the first. Returning 0 instead
+// would let an operator create a second cluster.
+func (s *clusterService) durableClusterID(ctx context.Context) (uint64, error) {
+	id := s.member.ClusterID()
+	if id == s.member.joinedClusterID.Load() || id == 0 {
+		return id, nil
+	}
+	if err := s.waitUntilInitialized(ctx, false); err != nil {
+		return 0, status.Errorf(codes.Unavailable, "node %d has not yet saved the first entry of its cluster", s.member.id())
+	}
+	s.member.joinedClusterID.CompareAndSwap(0, id) // later calls don't have to wait for the store's lock
+	return id, nil
 }
 
 // runOnLeader serves a request that changes the cluster. On the leader it calls change, which fills

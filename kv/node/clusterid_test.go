@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -223,4 +224,25 @@ func TestDataDirStaysInItsCluster(t *testing.T) {
 	described, err := n.cluster.Describe(testutil.Context(t), &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
 	assert.EqualValues(t, 7, described.GetClusterId())
+}
+
+// Clients bind themselves to the ID that Describe returns, so it must survive a crash.
+func TestClusterIDIsAnnouncedOnceDurable(t *testing.T) {
+	ctx := testutil.Context(t)
+	m := startNode(t, 1, withWAL(t.TempDir(), 1<<30))
+	require.NoError(t, m.SetDiskFaults(DiskFaults{Stall: true}))
+	id, created, err := m.member.createCluster(ctx, m.member.self)
+	require.NoError(t, err)
+	require.True(t, created)
+
+	// A response without an ID would be wrong too: it invites the caller to create another cluster.
+	shortCtx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	resp, err := m.cluster.Describe(shortCtx, &clusterv1.DescribeRequest{})
+	assert.Error(t, err, "response: %v", resp)
+
+	require.NoError(t, m.SetDiskFaults(DiskFaults{}))
+	resp, err = m.cluster.Describe(ctx, &clusterv1.DescribeRequest{})
+	require.NoError(t, err)
+	assert.Equal(t, id, resp.GetClusterId())
 }

@@ -23,7 +23,8 @@ type localMember struct {
 	// joinLock is a semaphore of capacity 1 that is held while the node creates or joins a cluster.
 	joinLock chan struct{}
 	// joinedClusterID is the cluster that the data directory belongs to, or whose log this node has
-	// started to receive. It is known before the membership has been applied.
+	// started to receive or to apply. It can be known before the membership has been applied, but never
+	// before it is as durable as the node's storage.
 	joinedClusterID atomic.Uint64
 }
 
