@@ -92,11 +92,15 @@ func delayedLink(t *testing.T, d delays, deliver func([]*raftpb.Message)) func([
 		for {
 			select {
 			case p := <-packets:
-				select {
-				case <-time.After(time.Until(p.due)):
-					deliver([]*raftpb.Message{p.message})
-				case <-t.Context().Done():
+				// Creating no timer for a packet that is due avoids a rare crash of Go's race detector.
+				if wait := time.Until(p.due); wait > 0 {
+					select {
+					case <-time.After(wait):
+					case <-t.Context().Done():
+						return
+					}
 				}
+				deliver([]*raftpb.Message{p.message})
 			case <-t.Context().Done():
 				return
 			}
