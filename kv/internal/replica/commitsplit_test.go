@@ -92,7 +92,7 @@ func delayedLink(t *testing.T, d delays, deliver func([]*raftpb.Message)) func([
 		for {
 			select {
 			case p := <-packets:
-				// Creating no timer for a packet that is due avoids a rare crash of Go's race detector.
+				// Timers that are already due are the suspected cause of a rare crash of Go's race detector.
 				if wait := time.Until(p.due); wait > 0 {
 					select {
 					case <-time.After(wait):
