@@ -104,6 +104,8 @@ func (s *clusterService) durableClusterID(ctx context.Context) (uint64, error) {
 	if id == s.member.joinedClusterID.Load() || id == 0 {
 		return id, nil
 	}
+	ctx, cancel := withEarlierDeadline(ctx)
+	defer cancel()
 	if err := s.waitUntilInitialized(ctx, false); err != nil {
 		return 0, status.Errorf(codes.Unavailable, "node %d has not yet saved the first entry of its cluster", s.member.id())
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -226,23 +227,42 @@ func TestDataDirStaysInItsCluster(t *testing.T) {
 	assert.EqualValues(t, 7, described.GetClusterId())
 }
 
-// Clients bind themselves to the ID that Describe returns, so it must survive a crash.
+// Clients bind themselves to the ID that Describe returns, so it must survive a crash. Until it would,
+// the node must not pass for an empty one either, and its callers are told why they can't go on.
 func TestClusterIDIsAnnouncedOnceDurable(t *testing.T) {
-	ctx := testutil.Context(t)
-	m := startNode(t, 1, withWAL(t.TempDir(), 1<<30))
-	require.NoError(t, m.SetDiskFaults(DiskFaults{Stall: true}))
-	id, created, err := m.member.createCluster(ctx, m.member.self)
-	require.NoError(t, err)
-	require.True(t, created)
+	synctest.Test(t, func(t *testing.T) {
+		c := newVirtualCluster(t)
+		other := startCluster(t, 1, c.withSettings(t))[0]
+		stalled := startNode(t, 2, c.withSettings(t, "storage", "wal"))
+		empty := startNode(t, 3, c.withSettings(t))
+		require.NoError(t, stalled.SetDiskFaults(DiskFaults{Stall: true}))
+		id, created, err := stalled.member.createCluster(t.Context(), stalled.member.self)
+		require.NoError(t, err)
+		require.True(t, created)
 
-	// A response without an ID would be wrong too: it invites the caller to create another cluster.
-	shortCtx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-	defer cancel()
-	resp, err := m.cluster.Describe(shortCtx, &clusterv1.DescribeRequest{})
-	assert.Error(t, err, "response: %v", resp)
+		const reason = "node 2 has not yet saved the first entry of its cluster"
+		shortly := func() context.Context { return testutil.ContextWithTimeout(t, 3*time.Second) }
+		_, err = stalled.cluster.Describe(shortly(), &clusterv1.DescribeRequest{})
+		assert.Equal(t, codes.Unavailable, status.Code(err))
+		assert.ErrorContains(t, err, reason)
 
-	require.NoError(t, m.SetDiskFaults(DiskFaults{}))
-	resp, err = m.cluster.Describe(ctx, &clusterv1.DescribeRequest{})
-	require.NoError(t, err)
-	assert.Equal(t, id, resp.GetClusterId())
+		_, err = other.cluster.AddLearner(shortly(), &clusterv1.AddLearnerRequest{Id: 2, Address: hostOf(2) + ":1"})
+		assert.ErrorContains(t, err, reason)
+		assert.Nil(t, other.member.Membership().Member(2))
+
+		operator, err := client.New(client.Config{
+			Endpoints:   []string{hostOf(3) + ":1", hostOf(2) + ":1"},
+			DialOptions: []grpc.DialOption{grpc.WithContextDialer(c.Dialer("127.0.2.1"))},
+		})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = operator.Close() })
+		_, err = operator.Init(shortly(), false)
+		assert.ErrorContains(t, err, reason)
+		assert.Zero(t, empty.member.ClusterID(), "a second cluster")
+
+		require.NoError(t, stalled.SetDiskFaults(DiskFaults{}))
+		resp, err := stalled.cluster.Describe(shortly(), &clusterv1.DescribeRequest{})
+		require.NoError(t, err)
+		assert.Equal(t, id, resp.GetClusterId())
+	})
 }

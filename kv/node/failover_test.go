@@ -32,9 +32,22 @@ func hostOf(id uint64) string { return fmt.Sprintf("127.0.1.%d", id) }
 // startVirtualCluster starts a cluster with settings of the form name, value, name, value.
 func startVirtualCluster(t *testing.T, nodes int, settings ...string) *virtualCluster {
 	t.Helper()
-	c := &virtualCluster{Network: testutil.NewNetwork(), disks: map[uint64]*storagetest.FS{}}
+	c := newVirtualCluster(t)
+	c.members = startCluster(t, nodes, c.withSettings(t, settings...))
+	t.Cleanup(c.Heal)
+	time.Sleep(time.Second)
+	return c
+}
+
+// newVirtualCluster returns a cluster that has no nodes yet.
+func newVirtualCluster(t *testing.T) *virtualCluster {
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what the stopped nodes sent last
-	c.members = startCluster(t, nodes, func(o *Options) {
+	return &virtualCluster{Network: testutil.NewNetwork(), disks: map[uint64]*storagetest.FS{}}
+}
+
+// withSettings returns an option that puts a node on the network of c, and applies the settings.
+func (c *virtualCluster) withSettings(t *testing.T, settings ...string) func(*Options) {
+	return func(o *Options) {
 		host := hostOf(o.Config.ID)
 		o.Config.Tick = 100 * time.Millisecond
 		o.Config.Advertise = host + ":1"
@@ -51,10 +64,7 @@ func startVirtualCluster(t *testing.T, nodes int, settings ...string) *virtualCl
 			o.Config.DataDir = nodeDir
 			o.fs = c.disks[o.Config.ID]
 		}
-	})
-	t.Cleanup(c.Heal)
-	time.Sleep(time.Second)
-	return c
+	}
 }
 
 // resetAndRefuse makes the leader look crashed to the given followers until Heal is called.

@@ -43,7 +43,8 @@ type ClusterClient interface {
 	// Init bootstraps a single-node cluster on this node.
 	Init(ctx context.Context, in *InitRequest, opts ...grpc.CallOption) (*InitResponse, error)
 	// Describe returns the identity and addresses of this node. The leader
-	// calls it to add the node.
+	// calls it to add the node. While the node bootstraps a cluster, the call waits
+	// until the cluster's ID is durable, or fails with UNAVAILABLE shortly before its deadline.
 	Describe(ctx context.Context, in *DescribeRequest, opts ...grpc.CallOption) (*DescribeResponse, error)
 	// AddLearner adds a node that receives the log but has no vote. The leader
 	// asks the node for its incarnation and peer address. The call returns when
@@ -154,7 +155,8 @@ type ClusterServer interface {
 	// Init bootstraps a single-node cluster on this node.
 	Init(context.Context, *InitRequest) (*InitResponse, error)
 	// Describe returns the identity and addresses of this node. The leader
-	// calls it to add the node.
+	// calls it to add the node. While the node bootstraps a cluster, the call waits
+	// until the cluster's ID is durable, or fails with UNAVAILABLE shortly before its deadline.
 	Describe(context.Context, *DescribeRequest) (*DescribeResponse, error)
 	// AddLearner adds a node that receives the log but has no vote. The leader
 	// asks the node for its incarnation and peer address. The call returns when
