@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/testutil"
 	"raftlab/internal/timer"
 )
 
@@ -86,12 +87,7 @@ func fixedLatency(d time.Duration) handler {
 }
 
 func sleep(ctx context.Context, d time.Duration) Result {
-	select {
-	case <-time.After(d):
-		return Result{}
-	case <-ctx.Done():
-		return Result{Err: ctx.Err()}
-	}
+	return Result{Err: testutil.Sleep(ctx, d)}
 }
 
 // isNear reports whether a histogram value equals want to three significant digits.

@@ -92,13 +92,8 @@ func delayedLink(t *testing.T, d delays, deliver func([]*raftpb.Message)) func([
 		for {
 			select {
 			case p := <-packets:
-				// Timers that are already due are the suspected cause of a rare crash of Go's race detector.
-				if wait := time.Until(p.due); wait > 0 {
-					select {
-					case <-time.After(wait):
-					case <-t.Context().Done():
-						return
-					}
+				if testutil.Sleep(t.Context(), time.Until(p.due)) != nil {
+					return
 				}
 				deliver([]*raftpb.Message{p.message})
 			case <-t.Context().Done():
