@@ -6,15 +6,9 @@ import (
 )
 
 // PooledP99 estimates the p99 over some trials, and reports whether they were too short for it.
-func PooledP99(latencies []results.Latency, timeSeries [][]results.Point) (p99 stats.Estimate, tooShort bool) {
-	s := &Samples{
-		VariantSummary: VariantSummary{Variant: results.Variant{Config: map[string]string{"rate": "1"}}},
-		latencies:      map[string][]trialLatency{},
-		timeSeries:     timeSeries,
-	}
-	for _, l := range latencies {
-		trial := trialLatency{Latency: l, failed: l.Failed}
-		s.latencies[results.AllOperations] = append(s.latencies[results.AllOperations], trial)
-	}
+func PooledP99(trials []*results.Histogram, timeSeries [][]results.Point) (p99 stats.Estimate, tooShort bool) {
+	s := &Samples{timeSeries: timeSeries}
+	s.Variant.Config = map[string]string{"rate": "1"}
+	s.histograms = map[string][]*results.Histogram{results.AllOperations: trials}
 	return s.Estimate(results.MetricP99), s.tooShort(results.MetricP99)
 }

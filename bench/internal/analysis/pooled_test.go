@@ -26,7 +26,7 @@ func TestPooledPercentile(t *testing.T) {
 		var ratios []float64
 		for seed := range runs {
 			random := rand.New(rand.NewPCG(uint64(seed), 2))
-			var trials []results.Latency
+			var trials []*results.Histogram
 			var timeSeries [][]results.Point
 			for range 4 {
 				rate := runtest.DefaultCapacity * utilization
@@ -37,8 +37,11 @@ func TestPooledPercentile(t *testing.T) {
 					points = append(points, results.Point{P50Ns: int64(1e9 * second[len(second)/2])})
 				}
 				timeSeries = append(timeSeries, points)
-				slices.Sort(latencies)
-				trials = append(trials, runtest.Percentiles(latencies))
+				h := load.NewHistogram()
+				for _, seconds := range latencies {
+					h.Record(time.Duration(1e9*seconds), 1)
+				}
+				trials = append(trials, results.NewHistogram(h, 0))
 			}
 
 			p99, isTooShort := analysis.PooledP99(trials, timeSeries)
@@ -66,16 +69,34 @@ func TestPooledPercentile(t *testing.T) {
 // occurred or a failure, and never something in between.
 func TestPooledPercentileWithFailures(t *testing.T) {
 	pooledP99 := func(failures ...uint64) float64 {
-		var trials []results.Latency
+		var trials []*results.Histogram
 		for _, failed := range failures {
 			h := load.NewHistogram()
 			h.Record(time.Millisecond, 480)
 			h.Record(20*time.Millisecond, 20)
-			trials = append(trials, results.NewLatency(h, failed))
+			trials = append(trials, results.NewHistogram(h, failed))
 		}
 		p99, _ := analysis.PooledP99(trials, nil)
 		return p99.Center
 	}
 	assert.InEpsilon(t, float64(20*time.Millisecond), pooledP99(8, 8, 0, 0), 0.05)
 	assert.EqualValues(t, results.FailedLatencyNs, pooledP99(12, 12, 0, 0))
+}
+
+// A burst in one trial counts with its true share of all operations, wherever it lies between the
+// percentiles that the trial records.
+func TestPooledPercentileWithBurst(t *testing.T) {
+	pooledP99 := func(slowOf1000 uint64) float64 {
+		var trials []*results.Histogram
+		for _, slow := range []uint64{slowOf1000, 0, 0, 0} {
+			h := load.NewHistogram()
+			h.Record(time.Millisecond, 1000-slow)
+			h.Record(100*time.Millisecond, slow)
+			trials = append(trials, results.NewHistogram(h, 0))
+		}
+		p99, _ := analysis.PooledP99(trials, nil)
+		return p99.Center
+	}
+	assert.InEpsilon(t, float64(time.Millisecond), pooledP99(40), 0.03)
+	assert.InEpsilon(t, float64(100*time.Millisecond), pooledP99(41), 0.03)
 }

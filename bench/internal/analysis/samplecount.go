@@ -41,13 +41,17 @@ func (v *VariantSummary) sampleCount(metric string, e stats.Estimate) (actual, n
 	if counts, ok := v.Operations[m.Operation()]; ok {
 		actual = counts.Samples + counts.Errors
 	}
-	needed = samplesFor(quantile)
-	if v.Variant.Rate() == 0 {
-		// The estimate is the median of the trials' percentiles. Unless each trial has a slower
-		// request, that is the median of their maximums.
-		needed = max(needed, needed*uint64(e.N)/MinSamples)
+	return actual, samplesFor(quantile) * v.SlowerRequestsNeeded(e.N) / MinSamples
+}
+
+// SlowerRequestsNeeded returns how many requests must be slower than a percentile that is estimated
+// from so many trials. In a closed loop, the estimate is the median of the trials' percentiles. Unless
+// each trial has a slower request, that is the median of their maximums.
+func (v *VariantSummary) SlowerRequestsNeeded(trials int) uint64 {
+	if v.Variant.Rate() > 0 {
+		return MinSamples
 	}
-	return actual, needed
+	return uint64(max(MinSamples, trials))
 }
 
 // Supports reports whether the variant has enough samples for an estimate of a metric.

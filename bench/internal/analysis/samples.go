@@ -40,26 +40,22 @@ type Samples struct {
 	// UnusableTrials is the number of trials that failed or are invalid, including pilots.
 	UnusableTrials int
 
-	values           sampleTable                     // by metric
-	halves           sampleTable                     // speed in the firstHalf and secondHalf of trials without events
-	latencies        map[string][]trialLatency       // of each valid trial, by operation type
-	histograms       map[string][]*results.Histogram // likewise
-	timeSeries       [][]results.Point               // of each valid trial
-	shortSliceTrials []*results.Trial                // the valid trials that were measured in short slices
-	censoredMetrics  []string                        // metrics for which some trial has only a bound
-	followerWarnings []results.Warning               // one of each valid trial that ended with a follower behind
-	isContradicted   bool                            // by the sustained check
-	stagedRequests   map[Path]uint64                 // in the trials that have stages for their slowest requests
+	values           sampleTable       // by metric
+	halves           sampleTable       // speed in the firstHalf and secondHalf of trials without events
+	timeSeries       [][]results.Point // of each valid trial
+	shortSliceTrials []*results.Trial  // the valid trials that were measured in short slices
+	censoredMetrics  []string          // metrics for which some trial has only a bound
+	followerWarnings []results.Warning // one of each valid trial that ended with a follower behind
+	isContradicted   bool              // by the sustained check
+	stagedRequests   map[Path]uint64   // in the trials that have stages for their slowest requests
 }
 
 // newSamples collects a variant's measured trials. failed is run.FailedVariants().
 func newSamples(run *results.Run, v *results.Variant, failed map[string]string) *Samples {
 	s := &Samples{
-		VariantSummary: VariantSummary{Variant: *v},
+		VariantSummary: VariantSummary{Variant: *v, histograms: map[string][]*results.Histogram{}},
 		values:         sampleTable{},
 		halves:         sampleTable{},
-		latencies:      map[string][]trialLatency{},
-		histograms:     map[string][]*results.Histogram{},
 		stagedRequests: map[Path]uint64{},
 	}
 	s.Error, s.Failed = failed[v.ID]
@@ -95,7 +91,8 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 func (s *Samples) mergeHistograms() {
 	for op, parts := range s.histograms {
 		switch {
-		case len(parts) < len(s.latencies[op]):
+		case slices.Contains(parts, nil):
+			delete(s.histograms, op)
 		case op == results.AllOperations:
 			s.Latency = results.MergeHistograms(parts...)
 		case slices.Contains(s.Variant.ReportedOperations(), op):
@@ -121,10 +118,7 @@ func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*result
 		s.shortSliceTrials = append(s.shortSliceTrials, t)
 	}
 	for op := range t.Response {
-		s.latencies[op] = append(s.latencies[op], newTrialLatency(t, op))
-		if d := t.Histograms[op]; d != nil {
-			s.histograms[op] = append(s.histograms[op], d)
-		}
+		s.histograms[op] = append(s.histograms[op], t.HistogramOf(op))
 	}
 	for _, m := range metrics {
 		if value, ok := m.Value(t); ok {
@@ -167,26 +161,33 @@ func (s *Samples) Values(metric string) []float64 { return s.values[metric] }
 // Estimate returns a metric's median over the repetitions, with its confidence interval. There are
 // two exceptions: open-loop percentiles are pooled over all operations, and stages use the mean.
 func (s *Samples) Estimate(metric string) stats.Estimate {
-	m := results.MetricByKey(metric)
-	if trials := s.latencies[m.Operation()]; m.Quantile > 0 && s.Variant.Rate() > 0 && len(trials) > 0 {
-		e := pooledPercentile(trials, m.Quantile)
-		if s.IsCensored(metric) && !IsFailedLatency(metric, e.Center) {
-			return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
-		}
-		return e
-	}
 	// Means add up to the whole request; medians do not.
 	if isStageMetric(metric) {
 		return s.stageMean(metric)
 	}
 
-	e := stats.MedianInterval(s.values[metric], confidence)
-	if s.IsCensored(metric) {
+	var e stats.Estimate
+	m := results.MetricByKey(metric)
+	switch trials := s.histograms[m.Operation()]; {
+	case m.Quantile == 0:
+		e = stats.MedianInterval(s.values[metric], confidence)
+	case s.Variant.Rate() > 0 && len(trials) > 1: // a single trial has recorded more precise percentiles
+		e = pooledPercentile(trials, m.Quantile)
+	default:
+		e = medianLatency(s.values[metric])
+	}
+	if s.IsCensored(metric) && !IsFailedLatency(metric, e.Center) {
 		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
 	}
-	known := slices.DeleteFunc(slices.Clone(s.values[metric]), math.IsNaN)
+	return e
+}
+
+// medianLatency returns the median of the trials' values of a percentile, ignoring those that are NaN.
+func medianLatency(latencies []float64) stats.Estimate {
+	e := stats.MedianInterval(latencies, confidence)
+	known := slices.DeleteFunc(slices.Clone(latencies), math.IsNaN)
 	slices.Sort(known)
-	if n := len(known); n > 0 && IsFailedLatency(metric, known[n/2]) {
+	if n := len(known); n > 0 && known[n/2] >= float64(results.FailedLatencyNs) {
 		e.Center = known[n/2] // the midpoint between a latency and a failure would be meaningless
 	}
 	return e

@@ -85,13 +85,29 @@ type VariantSummary struct {
 	// Metrics also has entries for each type, such as put-p99-latency-ns.
 	Operations map[string]OperationCounts `json:"operations,omitempty"`
 	// Latency is the histogram of the response times of all valid trials together. It is nil if any
-	// of them has none. Its percentiles can differ from those in Metrics, which in a closed loop are
+	// of them has none. In a closed loop, its percentiles differ from those in Metrics, which are
 	// medians over the repetitions.
 	Latency *results.Histogram `json:"latency,omitempty"`
 	// OperationLatency splits Latency by operation type. It is set only for a mixed load.
 	OperationLatency map[string]*results.Histogram `json:"operation_latency,omitempty"`
 	// Comparison compares the variant with its baseline. It is zero if there is no baseline.
 	Comparison
+
+	histograms map[string][]*results.Histogram // of each valid trial, by operation type
+}
+
+// Percentile returns the latency in nanoseconds at any quantile from 0 to 1, for one operation type
+// or for [results.AllOperations]. It combines the trials as Metrics does, but has only the precision of
+// their histograms. It returns 0 if there are none.
+func (v *VariantSummary) Percentile(op string, quantile float64) float64 {
+	if v.Variant.Rate() > 0 {
+		return float64(results.MergeHistograms(v.histograms[op]...).Quantile(quantile))
+	}
+	var latencies []float64
+	for _, h := range v.histograms[op] {
+		latencies = append(latencies, float64(h.Quantile(quantile)))
+	}
+	return medianLatency(latencies).Center
 }
 
 // Worked reports whether the variant has at least one valid trial and was not given up on.

@@ -85,7 +85,7 @@ func simulateMixedSizes(t *testing.T) *results.Run {
 			small, large = 12e6, 54e6
 		}
 		trial.Histograms = nil
-		trial.Response["small"] = results.Latency{Count: 392, P99Ns: small + 1e4*int64(trial.Repetition)}
+		trial.Response["small"] = results.Latency{Count: 392, P99Ns: small + 1e3*int64(trial.Repetition)}
 		trial.Response["large"] = results.Latency{Count: 8, P50Ns: large}
 	}
 	return run

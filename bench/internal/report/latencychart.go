@@ -128,7 +128,7 @@ func percentileChart(r *Report) *chart.Chart {
 	}
 	c.AddSeries(all...)
 
-	c.AddCaption(describeHistograms(l.variants...))
+	c.AddCaption(describeRepetitions("repetitions combined as in the tables", l.variants...))
 	if hasFailures {
 		c.AddCaption("A line ends where its samples run out or its failed requests begin.")
 	} else {
@@ -138,34 +138,36 @@ func percentileChart(r *Report) *chart.Chart {
 	return c
 }
 
-// describeHistograms says how the histograms of some variants were measured.
-func describeHistograms(variants ...*analysis.VariantSummary) string {
+// describeRepetitions says how the latencies of some variants were measured. combined says what a chart
+// does with their repetitions, if there are several.
+func describeRepetitions(combined string, variants ...*analysis.VariantSummary) string {
 	text := phrase.Capitalize(describeLoop(variants...))
 	if slices.ContainsFunc(variants, func(v *analysis.VariantSummary) bool { return v.Trials > 1 }) {
-		text += ", all repetitions merged; the stated percentiles are those of the tables"
+		text += ", " + combined
 	}
 	return text + "."
 }
 
-// percentileSeries returns the line of a variant's histogram. Its x values count nines: 2 is the 99th
-// percentile. It has a marker at each whole nine, and where its failed requests begin.
+// percentileSeries returns the line of a variant's percentiles for the requests in h, which is one of its
+// histograms. Its x values count nines: 2 is the 99th percentile. It has a marker at each whole nine, and
+// where its failed requests begin.
 func percentileSeries(v *analysis.VariantSummary, h *results.Histogram, name string) chart.Series {
 	// The slowest acknowledged request is at the quantile 1-(Failed+1)/total, rounded up.
 	total := float64(h.Count() + h.Failed)
 	slowest := math.Log10(total / (float64(h.Failed) + 1))
-	end := min(maxNines, slowest, math.Log10(total/analysis.MinSamples))
+	end := min(maxNines, slowest, math.Log10(total/float64(v.SlowerRequestsNeeded(v.Trials))))
 	line := chart.Series{Name: name}
 	for step := 0.0; ; step++ {
 		nines := min(end, step/stepsPerNine)
-		quantile := 1 - math.Pow(10, -nines)
-		p := chart.Point{X: nines, Y: stats.Estimate{Center: float64(h.Quantile(quantile))}}
+		latency := statedPercentile(v, h, 1-math.Pow(10, -nines))
+		p := chart.Point{X: nines, Y: stats.Estimate{Center: latency}}
 		switch {
-		case nines == slowest:
+		case nines == slowest || latency >= float64(results.FailedLatencyNs):
+			end = nines // the median trial can reach its failures before the merged ones do
 			p.Y.Center = float64(h.MaxNs)
 			p.Tooltip = phrase.Join(", ", name, "slowest: "+humanize.Latency(h.MaxNs))
 		case nines > 0 && nines == math.Trunc(nines):
-			latency := phrase.Value(results.MetricByKey(results.MetricP99), statedPercentile(v, h, quantile))
-			p.Tooltip = phrase.Join(", ", name, formatNines(nines)+": "+latency)
+			p.Tooltip = phrase.Join(", ", name, formatNines(nines)+": "+humanize.Latency(latency))
 		}
 		line.Points = append(line.Points, p)
 		if nines == end {
@@ -184,20 +186,25 @@ func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
 	return analysis.HasSamplesFor(metric.Quantile, h.Count()+h.Failed)
 }
 
-// statedPercentile returns a percentile for the text of a chart of h, which is one of the variant's
-// histograms. It is the value in the tables, so that a report has only one. Only a percentile that
-// no table has is read from the histogram.
+// statedPercentile returns a percentile of the requests in h, which is one of the variant's histograms.
+// It is the value in the tables, so that a report has only one. A percentile that no table has combines
+// the trials in the same way.
 func statedPercentile(v *analysis.VariantSummary, h *results.Histogram, quantile float64) float64 {
+	op := results.AllOperations
+	for name, ofType := range v.OperationLatency {
+		if ofType == h {
+			op = name
+		}
+	}
 	const rounding = 1e-9
 	for i := range results.Metrics {
 		m := &results.Metrics[i]
-		op := m.Operation()
-		isOfHistogram := h == v.OperationLatency[op] || op == results.AllOperations && h == v.Latency
-		if value := v.Metrics[m.Key].Center; isOfHistogram && math.Abs(m.Quantile-quantile) < rounding && value > 0 {
+		isWanted := m.Quantile > 0 && m.Operation() == op && math.Abs(m.Quantile-quantile) < rounding
+		if value := v.Metrics[m.Key].Center; isWanted && value > 0 {
 			return value
 		}
 	}
-	return float64(h.Quantile(quantile))
+	return v.Percentile(op, quantile)
 }
 
 // describeTails compares the variants at p99, or at p90 if some variant has too few
@@ -287,7 +294,7 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s to %s, and the slowest took %s.",
 		humanize.Count(float64(h.Count())), requests,
 		humanize.Latency(quantile(0.1)), humanize.Latency(p90), humanize.Latency(h.MaxNs))
-	c.AddCaption(describeHistograms(v))
+	c.AddCaption(describeRepetitions("all repetitions merged; the stated percentiles are those of the tables", v))
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
 		c.AddCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",
 			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))

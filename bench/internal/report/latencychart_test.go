@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,6 +36,11 @@ func percentilesOf(h *results.Histogram) results.Latency {
 	}
 }
 
+func setHistogram(t *results.Trial, h *results.Histogram) {
+	t.Histograms[results.AllOperations] = h
+	t.Response[results.AllOperations] = percentilesOf(h)
+}
+
 // uniformReport has one variant for each of the given latencies, of which the first is the baseline.
 // Each of its four trials has 2,500 latencies that are spread evenly up to that one.
 func uniformReport(longest ...time.Duration) *Report {
@@ -52,8 +58,7 @@ func uniformReport(longest ...time.Duration) *Report {
 	for i, v := range b.Run.Variants {
 		h := uniformHistogram(2500, longest[i], 0)
 		for _, t := range b.Run.TrialsOf(v.ID, results.TrialMeasured) {
-			t.Histograms[results.AllOperations] = h
-			t.Response[results.AllOperations] = percentilesOf(h)
+			setHistogram(t, h)
 		}
 	}
 	return newReport(b.Run)
@@ -91,14 +96,23 @@ func TestPercentileChart(t *testing.T) {
 
 // Failed requests are the slowest of all, so a line must not pass off the others as the whole tail.
 func TestPercentileChartEndsAtFailures(t *testing.T) {
-	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
-	r.Variant("v02").Latency = uniformHistogram(9000, 9*time.Millisecond, 1000)
-	r.Variant("v02").Metrics[results.MetricP99] = stats.Estimate{Center: float64(results.FailedLatencyNs), N: 4}
-	c := percentileChart(r)
-	end := c.Series[1].Points[len(c.Series[1].Points)-1]
-	assert.Equal(t, "codec=c1, slowest: 9 ms", end.Tooltip)
-	assert.InDelta(t, 1, end.X, 0.01, "it ends at 90%")
-	assert.Equal(t, "With codec=c1, 10% of the requests failed, so there is no p99.", c.Takeaway)
+	for name, tt := range map[string]struct {
+		failingTrials int
+		takeaway      string
+	}{
+		"all trials":         {4, "With codec=c1, 10% of the requests failed, so there is no p99."},
+		"half of the trials": {2, "With codec=c1, 5% of the requests failed, so there is no p99."},
+	} {
+		run := uniformReport(4*time.Millisecond, 9*time.Millisecond).Run
+		for _, trial := range run.TrialsOf("v02", results.TrialMeasured)[:tt.failingTrials] {
+			setHistogram(trial, uniformHistogram(2250, 9*time.Millisecond, 250))
+		}
+		c := percentileChart(newReport(run))
+		end := c.Series[1].Points[len(c.Series[1].Points)-1]
+		assert.Equal(t, "codec=c1, slowest: 9 ms", end.Tooltip, name)
+		assert.InDelta(t, 1, end.X, 0.05, "%s: it ends at 90%%", name)
+		assert.Equal(t, tt.takeaway, c.Takeaway, name)
+	}
 }
 
 func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
@@ -268,7 +282,7 @@ func TestChartsFollowTheRules(t *testing.T) {
 	}
 }
 
-// The merged histogram that a chart draws has other percentiles than the median trial.
+// In a closed loop, the merged histogram has other percentiles than the median trial.
 func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 	for _, rate := range []string{"0", "500"} {
 		r, err := Load(referenceRun, nil)
@@ -279,7 +293,7 @@ func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 		Analyze(r)
 		v := r.Variant("v01")
 		cell := func(metric string) string { return MetricCell(v, metric).Text }
-		require.NotEqual(t, cell(results.MetricP99), humanize.Latency(v.Latency.Quantile(0.99)))
+		require.Equal(t, rate != "0", cell(results.MetricP99) == humanize.Latency(v.Latency.Quantile(0.99)))
 
 		histogram := histogramChart(r)
 		assert.Equal(t, "p50 "+cell(results.MetricP50), histogram.Callouts[0].Label)
@@ -289,7 +303,23 @@ func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 		lines := percentileChart(r)
 		assert.Contains(t, lines.Takeaway, "from "+cell(results.MetricP99))
 		for i, metric := range []string{"p90-latency-ns", results.MetricP99, results.MetricP999} {
-			assert.Contains(t, lines.Series[0].Points[(i+1)*stepsPerNine].Tooltip, "%: "+cell(metric))
+			marker := lines.Series[0].Points[(i+1)*stepsPerNine]
+			assert.Contains(t, marker.Tooltip, "%: "+cell(metric))
+			assert.InDelta(t, v.Metrics[metric].Center, marker.Y.Center, 0)
 		}
+	}
+}
+
+// The whole line follows the tables, and not only its markers: one slow trial out of four decides the
+// tail of an open loop, but does not move the median trial of a closed loop.
+func TestPercentileChartCombinesTrialsLikeTheTables(t *testing.T) {
+	for rate, want := range map[string]float64{"0": 3.87e6, "500": 34.9e6} {
+		run := uniformReport(4 * time.Millisecond).Run
+		run.Variants[0].Config["rate"] = rate
+		setHistogram(&run.Trials[0], uniformHistogram(2500, 40*time.Millisecond, 0))
+
+		points := percentileChart(newReport(run)).Series[0].Points
+		assert.InEpsilon(t, want, points[stepsPerNine*3/2].Y.Center, 0.01, "p96.8 with rate=%s", rate)
+		assert.True(t, slices.IsSortedFunc(points, func(a, b chart.Point) int { return cmp.Compare(a.Y.Center, b.Y.Center) }))
 	}
 }

@@ -107,6 +107,23 @@ func MergeHistograms(parts ...*Histogram) *Histogram {
 	return merged
 }
 
+// Without returns the histogram that remains if one of the parts that were merged into h is left out.
+// It keeps MaxNs, which is then only an upper bound.
+func (h *Histogram) Without(part *Histogram) *Histogram {
+	rest := &Histogram{Failed: h.Failed - part.Failed, MaxNs: h.MaxNs, Buckets: make(Buckets, 0, len(h.Buckets))}
+	removed := part.Buckets
+	for _, bucket := range h.Buckets {
+		if len(removed) > 0 && removed[0].UpperNs == bucket.UpperNs {
+			bucket.Count -= removed[0].Count
+			removed = removed[1:]
+		}
+		if bucket.Count > 0 {
+			rest.Buckets = append(rest.Buckets, bucket)
+		}
+	}
+	return rest
+}
+
 // Count returns the number of acknowledged operations.
 func (h *Histogram) Count() uint64 {
 	var n uint64

@@ -18,9 +18,6 @@ type Latency struct {
 	P99Ns  int64   `json:"p99_ns"`           // 99th percentile
 	P999Ns int64   `json:"p999_ns"`          // 99.9th percentile
 	MaxNs  int64   `json:"max_ns"`           // maximum
-
-	// MaxAckedNs is the maximum of the acknowledged operations. It is only set if others have failed.
-	MaxAckedNs int64 `json:"max_acked_ns,omitempty"`
 }
 
 // NewLatency summarizes a histogram of acknowledged operations and a number of failed ones. It
@@ -30,9 +27,6 @@ func NewLatency(h *load.Histogram, failed uint64) Latency {
 		return Latency{}
 	}
 	l := Latency{Count: uint64(h.TotalCount()), Failed: failed, MeanNs: h.Mean()}
-	if failed > 0 {
-		l.MaxAckedNs = min(h.Max(), FailedLatencyNs)
-	}
 
 	h.Record(load.MaxLatency, failed)
 	percentile := func(p float64) int64 { return min(h.ValueAtPercentile(p), FailedLatencyNs) }
@@ -113,6 +107,20 @@ func (t *Trial) setHistogram(op string, h *load.Histogram, failed uint64) {
 		t.Histograms = map[string]*Histogram{}
 	}
 	t.Histograms[op] = NewHistogram(h, failed)
+}
+
+// HistogramOf returns the histogram of the response times of one operation type, or of AllOperations.
+// It returns nil if the trial has none. The caller must not modify it.
+func (t *Trial) HistogramOf(op string) *Histogram {
+	if h := t.Histograms[op]; h != nil {
+		return h
+	}
+	// A type to which all acknowledged operations belong has no histogram of its own.
+	all := t.Histograms[AllOperations]
+	if latency := t.Response[op]; all != nil && latency.Count == all.Count() {
+		return &Histogram{Failed: latency.Failed, MaxNs: all.MaxNs, Buckets: all.Buckets}
+	}
+	return nil
 }
 
 // IncludeOverrun raises the maximum latencies to cover the operations that a closed loop had in

@@ -120,6 +120,11 @@ func TestLatenciesByOperation(t *testing.T) {
 			assert.Equal(t, trial.Failed(), failedPuts)
 			assert.Equal(t, puts+failedPuts, trial.CountOverLimit("put", 0))
 			assert.Zero(t, trial.CountOverLimit("get", 0))
+			for op, latency := range trial.Response { // if no put succeeds, gets have no histogram of their own
+				h := trial.HistogramOf(op)
+				require.NotNil(t, h, op)
+				assert.Equal(t, []uint64{latency.Count, latency.Failed}, []uint64{h.Count(), h.Failed}, op)
+			}
 
 			for text, want := range map[string]bool{"p99<100ms": false, "put-p99<100ms": false, "get-p99<100ms": true} {
 				slo, err := ParseSLO(text)

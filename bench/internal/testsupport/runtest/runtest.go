@@ -194,6 +194,7 @@ func SetErrors(t *results.Trial, succeeded, failed int) {
 	}
 	t.Operations = uint64(succeeded)
 	t.Errors = uint64(failed)
+	t.Histograms = map[string]*results.Histogram{results.AllOperations: results.NewHistogram(h, t.Errors)}
 	l := results.NewLatency(h, t.Errors)
 	t.Response = Overall(l)
 	t.Service = Overall(l)

@@ -82,6 +82,7 @@ func Timeouts(errorRates []float64) *results.Run {
 		}
 		trial := Trial(id, repetition, float64(operations-failed))
 		trial.Errors = uint64(failed)
+		trial.Histograms = map[string]*results.Histogram{results.AllOperations: results.NewHistogram(h, trial.Errors)}
 		trial.Response = Overall(results.NewLatency(h, trial.Errors))
 		run.Trials = append(run.Trials, trial)
 	}
