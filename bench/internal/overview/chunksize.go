@@ -91,7 +91,8 @@ func describeCliff(r *report.Report, c *analysis.Curve) string {
 		isDrop := p.Value == "64KiB" && v.Verdict == stats.Worse &&
 			r.Variant(v.Baseline).Variant.Config["chunk-size"] == "32KiB"
 		if isDrop && v.Variant.Config["codec"] == "proto" {
-			return "64KiB is slower than 32KiB: grpc-go's buffer pool has no size between 32KiB and 1MiB."
+			return fmt.Sprintf("64KiB is slower than 32KiB (%s): grpc-go's buffer pool has no size between 32KiB and 1MiB.",
+				phrase.Delta(v.Ratio))
 		}
 	}
 	return ""
