@@ -293,7 +293,7 @@ func TestReady(t *testing.T) {
 		time.Sleep(10 * time.Millisecond) // until it has asked the other node
 	}
 	got := command(waiting, "1m", "status")
-	assert.Contains(t, got.stdout, "127.0.0.1:1 may have a cluster but is not responding", "%+v", got)
+	assert.Contains(t, got.stdout, "127.0.0.1:1 may have a cluster but is unavailable", "%+v", got)
 	assert.Equal(t, exitFailure, command(plain, "50ms", "ready").code)
 	require.Equal(t, exitOK, command(plain, "1m", "init").code)
 	assert.Equal(t, exitOK, command(plain, "1m", "ready").code)

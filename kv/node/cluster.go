@@ -107,7 +107,8 @@ func (s *clusterService) durableClusterID(ctx context.Context) (uint64, error) {
 	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
 	if err := s.waitUntilInitialized(ctx, false); err != nil {
-		return 0, status.Errorf(codes.Unavailable, "node %d has not yet saved the first entry of its cluster", s.member.id())
+		return 0, status.Errorf(codes.Unavailable,
+			"node %d is still waiting for its disk to save the first entry of its cluster", s.member.id())
 	}
 	s.member.joinedClusterID.CompareAndSwap(0, id) // later calls don't have to wait for the store's lock
 	return id, nil
@@ -180,9 +181,9 @@ func (s *clusterService) addLearner(ctx context.Context, id uint64, address stri
 		member := membership.Member(id)
 		switch {
 		case member == nil:
-			return nil, rejectedf("the node at %s is not responding: %s", address, dial.DescribeError(err))
+			return nil, rejectedf("the node at %s is unavailable: %s", address, dial.DescribeError(err))
 		case member.GetAddress() != address:
-			return nil, rejectedf("node %d is a member at %s, not %s, which is not responding: %s",
+			return nil, rejectedf("node %d is a member at %s, not %s, which is unavailable: %s",
 				id, member.GetAddress(), address, dial.DescribeError(err))
 		}
 		return membership, nil // the member is down, but it already has this address

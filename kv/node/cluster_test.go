@@ -64,7 +64,7 @@ func TestMembershipIsIdempotent(t *testing.T) {
 			name: "an unreachable address",
 			err:  add(3, "127.0.0.1:1"),
 			code: rejected,
-			text: "the node at 127.0.0.1:1 is not responding: dial tcp 127.0.0.1:1: connect: connection refused",
+			text: "the node at 127.0.0.1:1 is unavailable: dial tcp 127.0.0.1:1: connect: connection refused",
 		},
 		{
 			name: "a node of another cluster",

@@ -240,7 +240,7 @@ func TestClusterIDIsAnnouncedOnceDurable(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, created)
 
-		const reason = "node 2 has not yet saved the first entry of its cluster"
+		const reason = "node 2 is still waiting for its disk to save the first entry of its cluster"
 		shortly := func() context.Context { return testutil.ContextWithTimeout(t, 3*time.Second) }
 		_, err = stalled.cluster.Describe(shortly(), &clusterv1.DescribeRequest{})
 		assert.Equal(t, codes.Unavailable, status.Code(err))

@@ -78,7 +78,7 @@ func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
 		var reason string
 		switch {
 		case errs[i] != nil:
-			reason = fmt.Sprintf("%s may have a cluster but is not responding: %s", addresses[i], dial.DescribeError(errs[i]))
+			reason = fmt.Sprintf("%s may have a cluster but is unavailable: %s", addresses[i], dial.DescribeError(errs[i]))
 		case protocolErr != nil:
 			reason = status.Convert(protocolErr).Message()
 		case !slices.Equal(remote.GetJoin(), addresses):
