@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"math"
+	"slices"
 
 	"gonum.org/v1/gonum/stat"
 
@@ -28,6 +29,20 @@ func pooledPercentile(trials []*results.Histogram, quantile float64) stats.Estim
 		leaveOneOut = append(leaveOneOut, float64(all.Without(trial).Quantile(quantile)))
 	}
 	return stats.Jackknife(float64(all.Quantile(quantile)), leaveOneOut, confidence)
+}
+
+// pooledMaximum is like pooledPercentile for the largest of the trials' maximums, ignoring those that are
+// unknown. Unlike the histograms, they include the operations that an interrupt left waiting.
+func pooledMaximum(maximums []float64) stats.Estimate {
+	isUnknown := func(ns float64) bool { return math.IsNaN(ns) || ns == 0 }
+	sorted := slices.DeleteFunc(slices.Sorted(slices.Values(maximums)), isUnknown)
+	n := len(sorted)
+	if n == 0 {
+		return stats.Estimate{}
+	}
+	leaveOneOut := slices.Repeat(sorted[n-1:], n)
+	leaveOneOut[n-1] = sorted[max(0, n-2)]
+	return stats.Jackknife(sorted[n-1], leaveOneOut, confidence)
 }
 
 // tooShort reports whether open-loop trials were too short to estimate a latency percentile.

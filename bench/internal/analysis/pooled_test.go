@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -99,4 +100,21 @@ func TestPooledPercentileWithBurst(t *testing.T) {
 	}
 	assert.InEpsilon(t, float64(time.Millisecond), pooledP99(40), 0.03)
 	assert.InEpsilon(t, float64(100*time.Millisecond), pooledP99(41), 0.03)
+}
+
+// The maximum of an open loop includes a wait that an interrupt cut short, which no histogram has.
+func TestPooledMaximum(t *testing.T) {
+	pooledMax := func(waitNs int64) stats.Estimate {
+		run := runtest.Timeouts([]float64{0, 0, 0, 0})
+		trial := runtest.TrialsOf(run, "v01")[1]
+		latency := trial.Response[results.AllOperations]
+		latency.MaxNs = waitNs
+		trial.Response = runtest.Overall(latency)
+		return analysis.Summarize(run).Variants[0].Metrics["max-latency-ns"]
+	}
+	assert.InDelta(t, 5e9, pooledMax(5e9).Center, 0)
+
+	e := pooledMax(100.5e6) // in the same bucket as the other trials' maximums
+	assert.Less(t, e.Lo, 100e6)
+	assert.Greater(t, e.Hi, 101e6)
 }

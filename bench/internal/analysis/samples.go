@@ -171,6 +171,8 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 	switch trials := s.histograms[m.Operation()]; {
 	case m.Quantile == 0:
 		e = stats.MedianInterval(s.values[metric], confidence)
+	case s.Variant.Rate() > 0 && m.Quantile == 1:
+		e = pooledMaximum(s.values[metric])
 	case s.Variant.Rate() > 0 && len(trials) > 1: // a single trial has recorded more precise percentiles
 		e = pooledPercentile(trials, m.Quantile)
 	default:

@@ -96,12 +96,19 @@ type VariantSummary struct {
 	histograms map[string][]*results.Histogram // of each valid trial, by operation type
 }
 
-// Percentile returns the latency in nanoseconds at any quantile from 0 to 1, for one operation type
-// or for [results.AllOperations]. It combines the trials as Metrics does, but has only the precision of
+// Percentile returns the latency in nanoseconds at any quantile from 0 to 1, for [results.AllOperations]
+// or a key of OperationLatency. It combines the trials as Metrics does, but has only the precision of
 // their histograms. It returns 0 if there are none.
 func (v *VariantSummary) Percentile(op string, quantile float64) float64 {
+	merged := v.OperationLatency[op]
+	if op == results.AllOperations {
+		merged = v.Latency
+	}
+	if merged == nil {
+		return 0
+	}
 	if v.Variant.Rate() > 0 {
-		return float64(results.MergeHistograms(v.histograms[op]...).Quantile(quantile))
+		return float64(merged.Quantile(quantile))
 	}
 	var latencies []float64
 	for _, h := range v.histograms[op] {

@@ -155,6 +155,9 @@ func percentileSeries(v *analysis.VariantSummary, h *results.Histogram, name str
 	// The slowest acknowledged request is at the quantile 1-(Failed+1)/total, rounded up.
 	total := float64(h.Count() + h.Failed)
 	slowest := math.Log10(total / (float64(h.Failed) + 1))
+	if v.Variant.Rate() == 0 && v.Trials > 1 {
+		slowest = math.Inf(1) // only the failures of the median trial count
+	}
 	end := min(maxNines, slowest, math.Log10(total/float64(v.SlowerRequestsNeeded(v.Trials))))
 	line := chart.Series{Name: name}
 	for step := 0.0; ; step++ {
@@ -163,7 +166,7 @@ func percentileSeries(v *analysis.VariantSummary, h *results.Histogram, name str
 		p := chart.Point{X: nines, Y: stats.Estimate{Center: latency}}
 		switch {
 		case nines == slowest || latency >= float64(results.FailedLatencyNs):
-			end = nines // the median trial can reach its failures before the merged ones do
+			end = nines
 			p.Y.Center = float64(h.MaxNs)
 			p.Tooltip = phrase.Join(", ", name, "slowest: "+humanize.Latency(h.MaxNs))
 		case nines > 0 && nines == math.Trunc(nines):

@@ -115,6 +115,15 @@ func TestPercentileChartEndsAtFailures(t *testing.T) {
 	}
 }
 
+// In a closed loop, the failures of one trial out of four affect neither the table nor the line.
+func TestPercentileChartFollowsTheMedianTrialPastFailures(t *testing.T) {
+	run := uniformReport(4 * time.Millisecond).Run
+	setHistogram(&run.Trials[0], uniformHistogram(2250, 9*time.Millisecond, 250))
+	points := percentileChart(newReport(run)).Series[0].Points
+	require.Greater(t, len(points), 2*stepsPerNine)
+	assert.Contains(t, points[2*stepsPerNine].Tooltip, "99%: 3.96 ms")
+}
+
 func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 	r := uniformReport(9 * time.Millisecond)
 	r.Run.Experiment.Metric = "get-p99-latency-ns"

@@ -167,7 +167,8 @@ func histogramOf(l results.Latency) *results.Histogram {
 		{UpperNs: l.P50Ns, Count: l.Count - l.Count/2},
 		{UpperNs: l.P90Ns, Count: l.Count/2 - l.Count/10},
 		{UpperNs: l.P99Ns, Count: l.Count/10 - l.Count/100},
-		{UpperNs: l.MaxNs, Count: l.Count / 100},
+		{UpperNs: l.P999Ns, Count: l.Count/100 - l.Count/1000},
+		{UpperNs: l.MaxNs, Count: l.Count / 1000},
 	}, func(b results.Bucket) bool { return b.Count == 0 })})
 }
 
