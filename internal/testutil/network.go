@@ -282,8 +282,7 @@ func (n *Network) waitForLink(c *connection, route Route) bool {
 }
 
 // Sleep sleeps for d. If ctx is done first, it returns the context's error.
-// Tests in virtual time should use it instead of a select of their own, in which the race detector
-// of Go 1.26 has crashed.
+// Prefer it in virtual time: the race detector of Go 1.26 once crashed in a test that did without it.
 func Sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
