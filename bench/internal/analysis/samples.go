@@ -188,9 +188,8 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 func medianLatency(latencies []float64) stats.Estimate {
 	e := stats.MedianInterval(latencies, confidence)
 	known := slices.DeleteFunc(slices.Clone(latencies), math.IsNaN)
-	slices.Sort(known)
-	if n := len(known); n > 0 && known[n/2] >= float64(results.FailedLatencyNs) {
-		e.Center = known[n/2] // the midpoint between a latency and a failure would be meaningless
+	if failed := float64(results.FailedLatencyNs); len(known) > 0 && stats.UpperMedian(known) >= failed {
+		e.Center = failed // the midpoint between a latency and a failure would be meaningless
 	}
 	return e
 }
