@@ -31,18 +31,15 @@ func pooledPercentile(trials []*results.Histogram, quantile float64) stats.Estim
 	return stats.Jackknife(float64(all.Quantile(quantile)), leaveOneOut, confidence)
 }
 
-// pooledMaximum is like pooledPercentile for the largest of the trials' maximums, ignoring those that are
-// unknown. Unlike the histograms, they include the operations that an interrupt left waiting.
+// pooledMaximum returns the largest of the trials' maximums, ignoring those that are NaN. Unlike the
+// histograms, they include the operations that were still waiting at the end. It has no confidence
+// interval, because no sample bounds a maximum from above.
 func pooledMaximum(maximums []float64) stats.Estimate {
-	isUnknown := func(ns float64) bool { return math.IsNaN(ns) || ns == 0 }
-	sorted := slices.DeleteFunc(slices.Sorted(slices.Values(maximums)), isUnknown)
-	n := len(sorted)
-	if n == 0 {
+	known := slices.DeleteFunc(slices.Clone(maximums), math.IsNaN)
+	if len(known) == 0 {
 		return stats.Estimate{}
 	}
-	leaveOneOut := slices.Repeat(sorted[n-1:], n)
-	leaveOneOut[n-1] = sorted[max(0, n-2)]
-	return stats.Jackknife(sorted[n-1], leaveOneOut, confidence)
+	return stats.Estimate{Center: slices.Max(known), N: len(known)}
 }
 
 // tooShort reports whether open-loop trials were too short to estimate a latency percentile.

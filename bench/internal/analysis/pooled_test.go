@@ -102,19 +102,18 @@ func TestPooledPercentileWithBurst(t *testing.T) {
 	assert.InEpsilon(t, float64(100*time.Millisecond), pooledP99(41), 0.03)
 }
 
-// The maximum of an open loop includes a wait that an interrupt cut short, which no histogram has.
+// In a closed loop as in an open one, the maximum is that of all trials. It includes a wait that was cut
+// short, which no histogram has.
 func TestPooledMaximum(t *testing.T) {
-	pooledMax := func(waitNs int64) stats.Estimate {
+	for _, rate := range []string{"0", "5000"} {
 		run := runtest.Timeouts([]float64{0, 0, 0, 0})
+		run.Variants[0].Config["rate"] = rate
 		trial := runtest.TrialsOf(run, "v01")[1]
 		latency := trial.Response[results.AllOperations]
-		latency.MaxNs = waitNs
+		latency.MaxNs = 5e9
 		trial.Response = runtest.Overall(latency)
-		return analysis.Summarize(run).Variants[0].Metrics["max-latency-ns"]
-	}
-	assert.InDelta(t, 5e9, pooledMax(5e9).Center, 0)
 
-	e := pooledMax(100.5e6) // in the same bucket as the other trials' maximums
-	assert.Less(t, e.Lo, 100e6)
-	assert.Greater(t, e.Hi, 101e6)
+		got := analysis.Summarize(run).Variants[0].Metrics["max-latency-ns"]
+		assert.Equal(t, stats.Estimate{Center: 5e9, N: 4}, got, "rate=%s", rate)
+	}
 }

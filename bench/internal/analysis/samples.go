@@ -159,7 +159,8 @@ func (s *Samples) addCPU(run *results.Run, t *results.Trial) {
 func (s *Samples) Values(metric string) []float64 { return s.values[metric] }
 
 // Estimate returns a metric's median over the repetitions, with its confidence interval. There are
-// two exceptions: open-loop percentiles are pooled over all operations, and stages use the mean.
+// exceptions: the maximum latency and open-loop percentiles are pooled over all operations, and stages
+// use the mean.
 func (s *Samples) Estimate(metric string) stats.Estimate {
 	// Means add up to the whole request; medians do not.
 	if isStageMetric(metric) {
@@ -171,7 +172,7 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 	switch trials := s.histograms[m.Operation()]; {
 	case m.Quantile == 0:
 		e = stats.MedianInterval(s.values[metric], confidence)
-	case s.Variant.Rate() > 0 && m.Quantile == 1:
+	case m.Quantile == 1:
 		e = pooledMaximum(s.values[metric])
 	case s.Variant.Rate() > 0 && len(trials) > 1: // a single trial has recorded more precise percentiles
 		e = pooledPercentile(trials, m.Quantile)

@@ -23,7 +23,7 @@ const (
 	sectionOperations = "By operation type"
 	sectionNodeMeans  = "Measured by the nodes, mean"
 	sectionNodeTails  = "Measured by the nodes, p99"
-	sectionMore       = "More metrics, median over repetitions"
+	sectionMore       = "More metrics"
 	sectionResources  = "Resource usage"
 )
 

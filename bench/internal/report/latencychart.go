@@ -235,7 +235,7 @@ func (l *latencies) describeTails() string {
 		return withCondition(nameOf(highest), fmt.Sprintf("%s of the %s failed, so there is no %s.",
 			humanize.Percent(failed), l.requests, metric.Name))
 	case lowest == highest:
-		return fmt.Sprintf("%s is %s, and the slowest of the %s took %s.",
+		return fmt.Sprintf("%s is %s, and the slowest of the successful %s took %s.",
 			metric.Name, humanize.Latency(tailOf(highest)), l.requests, humanize.Latency(highest.MaxNs))
 	}
 	return fmt.Sprintf("%s ranges from %s with %s to %s with %s.", metric.Name,

@@ -133,7 +133,7 @@ func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 		trial.Response["get"] = percentilesOf(trial.Histograms["get"])
 	}
 	Analyze(r)
-	assert.Equal(t, "p99 is 990 µs, and the slowest of the gets took 1 ms.", percentileChart(r).Takeaway)
+	assert.Equal(t, "p99 is 990 µs, and the slowest of the successful gets took 1 ms.", percentileChart(r).Takeaway)
 }
 
 func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {

@@ -86,7 +86,6 @@ func figures(items ...doc.Property) doc.Properties {
 type measurement struct {
 	*analysis.VariantSummary
 	seconds float64 // the sum of their windows
-	maxNs   int64   // the highest latency in any of them
 }
 
 // newMeasurement summarizes the valid trials of a run. If there is none, it uses the others, because a
@@ -108,7 +107,6 @@ func newMeasurement(r *report.Report) (m measurement, ok bool) {
 	for _, t := range run.TrialsOf("", results.TrialMeasured) {
 		if t.Outcome == results.OutcomeOK {
 			m.seconds += t.WindowS
-			m.maxNs = max(m.maxNs, t.Response[results.AllOperations].MaxNs)
 		}
 	}
 	return m, m.Trials > 0
@@ -175,9 +173,6 @@ func (m measurement) latency() string {
 			continue
 		}
 		e := m.Metrics[metric.Key]
-		if metric.Quantile == 1 {
-			e.Center = float64(m.maxNs)
-		}
 		if e.Center > 0 && m.Supports(metric.Key, e) {
 			parts = append(parts, metric.Name+" "+phrase.Estimate(metric, e))
 		}
@@ -185,7 +180,7 @@ func (m measurement) latency() string {
 			break
 		}
 	}
-	if m.maxNs >= results.FailedLatencyNs && m.Latency != nil {
+	if m.Latency != nil && m.Latency.Failed > 0 {
 		parts = append(parts, "slowest success "+humanize.Latency(m.Latency.MaxNs))
 	}
 	return strings.Join(parts, " · ")
