@@ -19,8 +19,8 @@ import (
 //
 // A metric is named by its column heading, such as "ops/s" or "p99". A selector is a
 // comma-separated list of settings, such as "clients=1, storage=wal", that must match exactly one
-// measured variant. A value that ends with * is a prefix. Methods fail if a metric is unknown, or if
-// a selector matches any other number of variants.
+// measured variant. Methods fail if a metric is unknown, or if a selector matches any other number
+// of variants.
 type excerpt struct{ r *report.Report }
 
 // Command returns the shell command that repeats the run, as plain text.
@@ -114,7 +114,7 @@ func (e excerpt) find(metric, selector string) (*results.Metric, *variantRow, er
 	if err != nil {
 		return nil, nil, err
 	}
-	matches := e.rowsMatching(selector)
+	matches := slices.DeleteFunc(allRows(groupsOf(e.r)), func(row variantRow) bool { return !row.matches(selector) })
 	if len(matches) != 1 {
 		return nil, nil, fmt.Errorf("%q matches %d variants of %s, but must match one",
 			selector, len(matches), e.r.Run.Experiment.Name)
@@ -122,18 +122,10 @@ func (e excerpt) find(metric, selector string) (*results.Metric, *variantRow, er
 	return c, &matches[0], nil
 }
 
-func (e excerpt) rowsMatching(selector string) []variantRow {
-	return slices.DeleteFunc(allRows(groupsOf(e.r)), func(row variantRow) bool { return !row.matches(selector) })
-}
-
 func (row *variantRow) matches(selector string) bool {
 	for setting := range strings.SplitSeq(selector, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(setting), "=")
-		actual := cmp.Or(row.Variant.Params[name], row.Variant.Config[name])
-		if prefix, isPrefix := strings.CutSuffix(value, "*"); isPrefix && strings.HasPrefix(actual, prefix) {
-			continue
-		}
-		if actual != value {
+		if cmp.Or(row.Variant.Params[name], row.Variant.Config[name]) != value {
 			return false
 		}
 	}

@@ -43,7 +43,6 @@ func TestWording(t *testing.T) {
 		"disturbed": {analyze(disturbedRun())},
 		"failover":  {analyze(runtest.Failover())},
 		"quick":     {analyze(runtest.Quick())},
-		"settings":  {analyze(runtest.Settings())},
 		"stores":    {analyze(runtest.Stores())},
 	}))
 	golden.Check(t, filepath.Join("testdata", "excerpts.md"), got.String())
@@ -81,7 +80,7 @@ func TestExcerptSelectsOneVariant(t *testing.T) {
 
 	_, err = e.Value("ops/s", "target=nats")
 	require.ErrorContains(t, err, "matches 3 variants")
-	_, err = e.Value("ops/s", "target=consul")
+	_, err = e.Value("ops/s", "target=unknown")
 	require.ErrorContains(t, err, "matches 0 variants")
 	_, err = e.Value("speed", "target=nats, clients=64")
 	require.ErrorContains(t, err, `no metric "speed"`)

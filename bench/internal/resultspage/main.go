@@ -1,12 +1,12 @@
-// Command resultspage writes docs/results.md, docs/store-comparison.md and their charts from the runs
-// that scripts/results recorded. Run it with `make results-page`.
+// Command resultspage writes docs/results.md and its charts from the runs that scripts/results
+// recorded. Run it with `make results-page`.
 //
-// The prose of each page is in a template with its name, and every figure comes from the runs. Tables
-// that the overview has are selected from its sections by ID. The other tables are the pages' own,
-// because they describe loads in words and have only the metrics that the prose discusses.
+// The prose is in results.md.tmpl, and every figure comes from the runs. The table of throughput is
+// that of the overview. The other tables are the page's own, because they describe loads in words and
+// have only the metrics that the prose discusses.
 //
 // The command fails unless all runs are complete and were measured on the same machine with the same
-// clean commit. It names the runs that were disturbed, but still writes the pages.
+// clean commit. It names the runs that were disturbed, but still writes the page.
 package main
 
 import (
@@ -17,14 +17,14 @@ import (
 
 func main() {
 	runs := flag.String("runs", "profiles/results", "`directory` that holds the runs")
-	out := flag.String("out", "docs", "`directory` in which to write the pages and images/")
+	out := flag.String("out", "docs", "`directory` in which to write the page and images/")
 	flag.Parse()
-	disturbed, err := writePages(*runs, *out, templateFiles)
+	disturbed, err := writePage(*runs, *out, pageTemplate)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "resultspage:", err)
 		os.Exit(1)
 	}
-	fmt.Printf("Wrote results.md, store-comparison.md and their charts to %s\n", *out)
+	fmt.Printf("Wrote results.md and its charts to %s\n", *out)
 	if len(disturbed) > 0 {
 		fmt.Println("These runs were disturbed. To repeat one, remove its directory and run make results again.")
 	}

@@ -73,7 +73,7 @@ func describeControl(r *report.Report) string {
 func isOmitted(r *report.Report, kind results.WarningKind) bool {
 	switch kind {
 	case results.WarnControlDiffers, results.WarnControlInconclusive, results.WarnReadConsistency:
-		return true // the pages describe the A/A control, and the guarantees of each store
+		return true // the page describes the A/A control, and the guarantees of each store
 	case results.WarnErrors, results.WarnShortSliceErrors, results.WarnUnfinished, results.WarnInaccurateLatency,
 		results.WarnFixedWarmup, results.WarnFastGets:
 		// These say only what any fault does, or concern latencies.

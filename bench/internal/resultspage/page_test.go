@@ -2,13 +2,11 @@ package main
 
 import (
 	"encoding/xml"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -17,19 +15,10 @@ import (
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-// templatesWith returns the shared definitions, and the given text as the template of results.md.
-func templatesWith(t *testing.T, text string) fs.FS {
-	t.Helper()
-	return fstest.MapFS{
-		sharedTemplate:    {Data: []byte(readFile(t, sharedTemplate))},
-		"results.md.tmpl": {Data: []byte(text)},
-	}
-}
-
 const pageOfTwoRuns = `{{$first := .Run "first"}}{{$second := .Run "second"}}{{.Provenance.Commit}}
 {{.Bars "first" "A & B" "C"}}
 {{$second.Table "ops/s"}}
-{{template "run" $first}}`
+{{$first.Command}}`
 
 func readFile(t *testing.T, elements ...string) string {
 	t.Helper()
@@ -54,14 +43,14 @@ func writeRuns(t *testing.T, from, to string) string {
 func TestWritePage(t *testing.T) {
 	runs := writeRuns(t, "^$", "")
 	out := t.TempDir()
-	_, err := writePages(runs, out, templatesWith(t, pageOfTwoRuns))
+	_, err := writePage(runs, out, pageOfTwoRuns)
 	require.NoError(t, err)
 
 	run, err := results.ReadRun(filepath.Join(runs, "first"))
 	require.NoError(t, err)
 	page := readFile(t, out, "results.md")
 	assert.True(t, strings.HasPrefix(page, run.Environment.Commit), page)
-	assert.Contains(t, page, "> `bin/raftbench run storage ")
+	assert.Contains(t, page, "\nbin/raftbench run storage ")
 	assert.NotContains(t, page, "--out")
 	assert.Contains(t, page, "![A & B](images/results-first.svg)")
 	assert.Regexp(t, `\n\| memory \| [\d.]+k \| .* \| baseline \|`, page)
@@ -82,7 +71,7 @@ func TestRunsMustBelongTogether(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			out := t.TempDir()
-			_, err := writePages(writeRuns(t, tt.from, tt.to), out, templatesWith(t, pageOfTwoRuns))
+			_, err := writePage(writeRuns(t, tt.from, tt.to), out, pageOfTwoRuns)
 			require.ErrorContains(t, err, tt.want)
 			files, err := os.ReadDir(out)
 			require.NoError(t, err)

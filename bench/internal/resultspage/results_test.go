@@ -43,10 +43,9 @@ func experimentOf(t *testing.T, run string) *experiment.Experiment {
 
 // A change to an experiment must not break the page, which would show only after all measurements.
 func TestResultsPageMatchesExperiments(t *testing.T) {
-	text := readFile(t, "results.md.tmpl")
 	script := readFile(t, "../../../scripts/results")
 	runs, out := t.TempDir(), t.TempDir()
-	for _, match := range regexp.MustCompile(`\.Run "(.+?)"`).FindAllStringSubmatch(text, -1) {
+	for _, match := range regexp.MustCompile(`\.Run "(.+?)"`).FindAllStringSubmatch(pageTemplate, -1) {
 		name := match[1]
 		assert.Regexp(t, " "+name+"[ ;]", script)
 		simulated := studytest.Simulate(t, experimentOf(t, name), 1)
@@ -58,10 +57,12 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 		}
 		runtest.Save(t, filepath.Join(runs, name), run)
 	}
-	_, err := writePages(runs, out, templatesWith(t, text))
+	_, err := writePage(runs, out, pageTemplate)
 	require.NoError(t, err)
 
 	page := readFile(t, out, "results.md")
+	assert.Regexp(t, "^<!-- Generated", page)
+	assert.Contains(t, page, "\n> `raftbench run ")
 	assert.Regexp(t, "\\| raftkv, `calls=unary` \\|.*\\| baseline \\|", page)
 	assert.Contains(t, page, "| raftkv, `calls=batched` |")
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -121,6 +122,18 @@ func formatChange(r *report.Report, c *analysis.Comparison) string {
 		return size + " " + bounds
 	}
 	return phrase.Join(" ", string(c.Verdict), bounds)
+}
+
+// Throughput returns the overview's table for the run of its throughput, without its title, which the
+// text of the page replaces.
+func (e excerpt) Throughput() (string, error) {
+	const id = overview.ThroughputID
+	o := overview.Overview{Runs: map[string]*report.Report{id: e.r}}
+	t, ok := doc.First[doc.Table](doc.Select(o.Sections(), id)...)
+	if !ok || len(t.Rows) == 0 {
+		return "", fmt.Errorf("section %s: %w", id, errNoResults)
+	}
+	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
 }
 
 // maxSubheading is the length of the longest title that fits into the first column of a table.

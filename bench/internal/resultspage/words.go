@@ -135,11 +135,8 @@ func resultTitle(r *report.Report, result *analysis.Result) string {
 // These maps name the values of the settings that variantLabels does not show literally.
 var (
 	storeNames = map[string]string{
-		"consul":      "Consul",
-		"valkey":      "Valkey",
-		"nats":        "NATS",
-		"hashicorp":   "hashicorp/raft",
-		relayedRaftkv: "raftkv behind the relay",
+		"nats":      "NATS",
+		"hashicorp": "hashicorp/raft",
 	}
 	eventNames = map[string]string{
 		"none":                "no event",
