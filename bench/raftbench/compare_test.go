@@ -36,14 +36,10 @@ func TestCompareRejects(t *testing.T) {
 	t.Chdir(t.TempDir())
 	runtest.Save(t, "chunking", runtest.Chunking())
 	runtest.Save(t, "topologies", runtest.Topologies())
-	search := runtest.Quick()
-	search.SLO = &results.SLO{}
-	runtest.Save(t, "slo", search)
 
 	for other, want := range map[string]string{
 		"./chunking": "are the same run",
 		"topologies": "have no variant in common",
-		"slo":        "slo is an SLO search",
 		"missing":    `run "missing" not found`,
 	} {
 		code, stdout, stderr := raftbench(t.Context(), "compare", "chunking", other)

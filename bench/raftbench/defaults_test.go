@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -24,17 +23,6 @@ func firstVariant(t *testing.T, name, flags string) *experiment.Variant {
 	return &m.Variants[0]
 }
 
-// startOfTune returns the configuration from which the tune command starts without flags.
-func startOfTune(t *testing.T) *experiment.Variant {
-	t.Helper()
-	f := &tuneFlags{runFlags: runFlags{targets: experiment.NewRegistry()}}
-	cmd := &cobra.Command{}
-	f.register(cmd.Flags())
-	_, tuning, err := f.plan(cmd)
-	require.NoError(t, err)
-	return &tuning.Space.Matrix.Variants[0]
-}
-
 func TestAllRunsStartFromTheSameDefaults(t *testing.T) {
 	plain := firstVariant(t, experiment.PlainLoad, "")
 	assert.Subset(t, plain.Config, map[string]string{
@@ -46,13 +34,11 @@ func TestAllRunsStartFromTheSameDefaults(t *testing.T) {
 		variant *experiment.Variant
 		except  string // a setting that this kind of run chooses itself
 	}{
-		"a list":        {variant: firstVariant(t, experiment.PlainLoad, "--batching greedy,none")},
-		"a file":        {variant: firstVariant(t, experimentFile(t, "name: x\n"), "")},
-		"quick":         {variant: firstVariant(t, "quick", ""), except: "clients"},
-		"a gate":        {variant: firstVariant(t, experiment.PlainLoad, "--batching greedy,none --max-regression 5%")},
-		"two builds":    {variant: firstVariant(t, experiment.PlainLoad, "--server-bin old,new"), except: "server-bin"},
-		"an SLO search": {variant: firstVariant(t, experiment.PlainLoad, "--slo p99<10ms")},
-		"tune":          {variant: startOfTune(t), except: "log-retention"}, // its clusters run side by side
+		"a list":     {variant: firstVariant(t, experiment.PlainLoad, "--batching greedy,none")},
+		"a file":     {variant: firstVariant(t, experimentFile(t, "name: x\n"), "")},
+		"quick":      {variant: firstVariant(t, "quick", ""), except: "clients"},
+		"a gate":     {variant: firstVariant(t, experiment.PlainLoad, "--batching greedy,none --max-regression 5%")},
+		"two builds": {variant: firstVariant(t, experiment.PlainLoad, "--server-bin old,new"), except: "server-bin"},
 	} {
 		want := maps.Clone(plain.Config)
 		delete(want, tt.except)

@@ -36,10 +36,8 @@ func TestFileIsEquivalentToFlags(t *testing.T) {
 		{file: "fixed: {clients: 64, keys: 99}", flags: "--set clients=64 --set keys=99", both: "--set value-size=1MiB"},
 		{file: "measure: {warmup: 1s}", flags: "--warmup 1s"},
 		{file: "measure: {duration: 3s}", flags: "--duration 3s", both: "--set rate=600"},
-		{file: "measure: {duration: 1s, repetitions: 7}", flags: "--duration 1s --repetitions 7", both: "--slo p99<1s"},
 		{file: "measure: {repetitions: 8}", flags: "--repetitions 8", both: gate},
 		{file: "measure: {repetitions: 2}", flags: "--repetitions 2", both: gate, rejected: "at least 4"},
-		{file: "fixed: {rate: 600}", flags: "--set rate=600", both: "--slo p99<1s", rejected: "rate cannot be set"},
 		{file: "fixed: {read-ratio: 0.1}", flags: "--set read-ratio=0.1", rejected: "read-ratio=0.1 has no effect"},
 	} {
 		t.Run(tt.flags+" "+tt.both, func(t *testing.T) {
@@ -65,9 +63,9 @@ func TestFileIsEquivalentToFlags(t *testing.T) {
 	}
 }
 
-// A fixed rate or an SLO extends the warm-up only if the user did not choose it.
+// A fixed rate extends the warm-up only if the user did not choose it.
 func TestExplicitWarmupIsKept(t *testing.T) {
-	for _, flags := range []string{"--set rate=600", "--slo p99<1s"} {
+	for _, flags := range []string{"--set rate=600"} {
 		e, _, err := expandWith(t, "", flags+" --warmup 10ms")
 		require.NoError(t, err)
 		assert.Equal(t, 10*time.Millisecond, e.Measure.Warmup, flags)

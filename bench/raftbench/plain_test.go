@@ -32,7 +32,6 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 		{args: "--vary lanes=split,shared --set link-delay@3=1ms -d 3s", duration: 3 * time.Second},
 		{args: "--vary link-delay@3=0,1ms", duration: 2 * time.Second},
 		{args: "--server-bin old,new", duration: 2 * time.Second},
-		{args: "--slo p99<10ms --duration 3s", duration: 3 * time.Second},
 	} {
 		f := &runFlags{targets: experiment.NewRegistry()}
 		cmd := f.command()

@@ -87,7 +87,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run quick --sustain 1s", want: "sustain=1s"},
 		{args: "run failover --sustain 50s", want: "sustain=50s cannot be combined with events"},
 
-		// Metrics, SLOs and regression gates.
+		// Metrics and regression gates.
 		{args: "run quick --metric speed", want: `--metric "speed" is not one of auto, ops/s`},
 		{args: "run quick --metric op/s", want: "(did you mean ops/s?)"},
 		{args: "run quick --metric put-p99", want: "put-p99 requires puts in every workload, but one has op=get"},
@@ -96,11 +96,7 @@ func TestUsageErrors(t *testing.T) {
 			args: "run quick --metric large-p99 --set large-value-size=1MiB --set large-value-ratio=0",
 			want: "large-p99 requires large requests in every workload, but one has large-value-ratio=0",
 		},
-		{args: "run quick --set op=put --slo get-p99<1s", want: "get-p99 requires gets in every workload"},
-		{args: "run FILE --slo ops/s>100", want: "throughput is what the search finds"},
-		{args: "run FILE --slo p99<fast", want: "the limit must be a duration"},
-		{args: "run quick --metric p99 --slo p99<1s", want: "--metric p99 cannot be combined with --slo"},
-		{args: "run quick --slo p99<1s --set rate=500", want: "rate cannot be set together with --slo"},
+		{args: "run quick --set op=put --metric get-p99", want: "get-p99 requires gets in every workload"},
 		{args: gate, want: "--max-regression 2% requires --vary SETTING=OLD,NEW"},
 		{args: gate + " --vary codec=proto", want: "nothing to compare; use --vary SETTING=A,B"},
 		{args: gate + " --vary codec=proto,zero-copy --repetitions 3", want: "requires at least 4 repetitions, not 3"},
@@ -112,7 +108,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run --format yaml", want: "is not one of text, html, markdown, json"},
 		{args: "run --profile-kind heap", want: "is not one of cpu, mutex, block, trace"},
 		{args: "run --profile-kind mutex --no-profiles", want: "has no effect with --no-profiles"},
-		{args: "run --profile-kind mutex --slo p99<10ms", want: "has no effect with --no-profiles, --slo"},
+		{args: "run --profile-kind mutex --no-profiles", want: "has no effect with --no-profiles"},
 		{args: "run --profile-kind mutex --batching greedy,none --max-regression 5%", want: "take no profiles"},
 		{args: "run batching-short --profile-kind block", want: "has no effect with profile-duration=0s"},
 		{args: "run --profile-kind trace --endpoints localhost:1", want: "has no effect with --endpoints"},

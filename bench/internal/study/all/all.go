@@ -8,31 +8,20 @@ import (
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/study/plain"
-	"raftlab/bench/internal/study/rank"
 	"raftlab/bench/internal/study/ratecurve"
-	"raftlab/bench/internal/study/slo"
-	"raftlab/bench/internal/study/tune"
 )
 
 // For returns the study of a run. It is the only place that infers the kind of a run.
 func For(run *results.Run) study.Study {
-	var s study.Study = compare.Study{}
-	if run.Experiment.OneAtATime {
-		s = rank.Study{}
-	}
 	switch {
-	case run.Tuning != nil:
-		return tune.Study{}
-	case run.SLO != nil:
-		return slo.Study{}
 	case run.Experiment.MaxRegression > 0:
-		return gate.Study{Study: s}
+		return gate.Study{Study: compare.Study{}}
 	case run.Experiment.RateCurve:
 		return ratecurve.Study{}
 	case run.Experiment.Plain:
 		return plain.Study{}
 	}
-	return s
+	return compare.Study{}
 }
 
 // Summarize analyzes a run as its study does.

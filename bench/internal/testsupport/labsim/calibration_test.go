@@ -3,7 +3,6 @@ package labsim
 import (
 	"math"
 	"os"
-	"regexp"
 	"testing"
 	"time"
 
@@ -43,7 +42,6 @@ func TestNoAdviceRestsOnAFillingBuffer(t *testing.T) {
 		{flags: " --warmup 7s", report: `=> Inconclusive: ` + doubt},
 		{flags: " --sustain 4s", report: `=> Inconclusive: ` + doubt},
 		{flags: " --max-regression 5% --repetitions 4 --sustain 0", report: `=> INCONCLUSIVE: .*` + doubt, code: 4},
-		{flags: " --slo p99<500ms --sustain 0", report: `Inconclusive for the SLO p99<500ms: ` + doubt, code: 4},
 	}) {
 		o := runCommand(t, truth, 1, twoBuilds+c.flags)
 		assert.Regexp(t, c.report, o.report())
@@ -63,22 +61,6 @@ func TestLongerTrialsSettleTheDoubt(t *testing.T) {
 		{flags: " --max-regression 5% --repetitions 4", report: `=> PASSED`},
 	}) {
 		assert.Regexp(t, c.report, runCommand(t, truth, 1, twoBuilds+c.flags).report())
-	}
-}
-
-func TestTuneWithholdsAGainThatIsInDoubt(t *testing.T) {
-	t.Chdir(t.TempDir())
-	truth := groundTruth{
-		Throughput: 50, Deterministic: true, Defers: "build=old", Backlog: 500,
-		Effects: map[string]float64{"cache=large": 0.4},
-	}
-	o := runIn(t, truth, time.Hour, "raftbench tune --seed 1 --budget 3m --sustain 0 --set target=tuned --set clients=4")
-	assert.Equal(t, 4, o.code)
-	assert.Regexp(t, `=> UNCONFIRMED: starting configuration .* may not have outlasted `+
-		`.*check.yaml --warmup 25s --slices off`, o.report())
-	assert.NotContains(t, o.stdout, "Flags of")
-	for _, command := range regexp.MustCompile(`raftbench tune .*`).FindAllString(o.stdout, -1) {
-		assert.Zero(t, runIn(t, truth, time.Hour, command+" --help").code, "tune accepts the suggested flags")
 	}
 }
 
@@ -117,13 +99,6 @@ func TestFailedStartIsReported(t *testing.T) {
 		assert.Regexp(t, "the trial failed: target sim: it broke", o.report())
 		assert.InDelta(t, 0.8, o.results[0].Results[0].Comparisons[0].Ratio.Center, 0.015, o.stdout)
 	}
-}
-
-// A ranking takes its warm-up from the baseline, even if the first pilot of that fails.
-func TestRankingIsCalibratedOnItsBaseline(t *testing.T) {
-	truth := groundTruth{Throughput: 100, Deterministic: true, FailedStart: 1}
-	runCommand(t, truth, 1, "settings --set target=ranked --set clients=4 --repetitions 1")
-	assert.Contains(t, current.trace.text.String(), "{old off 1} does not start, start s0 {old off 1}")
 }
 
 // A store that never starts is not tried with every variant.

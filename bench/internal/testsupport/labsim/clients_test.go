@@ -14,22 +14,6 @@ func (o outcome) report() string { return strings.Join(strings.Fields(o.stdout),
 // distantStore serves 200 ops/s at a round trip of 100 ms, so four clients reach only 38 ops/s.
 var distantStore = groundTruth{Throughput: 200, Deterministic: true, RoundTrip: 100 * time.Millisecond}
 
-func TestSearchAddsClients(t *testing.T) {
-	o := runCommand(t, distantStore, 1, "quick --set op=put --set clients=4 --slo p99<300ms --repetitions 8")
-	found := o.results[0].Results[0].Search
-	assert.InDelta(t, 200, found.ClosedLoopOpsPerS, 5, o.stdout)
-	assert.Greater(t, found.Rate.Center, 150.0, o.stdout)
-	assert.False(t, found.ClientBound)
-	assert.Contains(t, o.report(), "the search raised clients from 4 to 64")
-	assert.Equal(t, "64", o.results[0].Variants[0].Variant.Config["clients"])
-}
-
-func TestSearchKeepsVariedClients(t *testing.T) {
-	o := runCommand(t, distantStore, 1, "quick --set op=put --vary clients=2,4 --slo p99<300ms --repetitions 2")
-	assert.Contains(t, o.report(), "could not go beyond clients=2,")
-	assert.Contains(t, o.report(), "could not go beyond clients=4,")
-}
-
 // If the store can sustain a rate but there are too few clients for it, the report blames the
 // clients.
 func TestRateBeyondTheClients(t *testing.T) {

@@ -4,6 +4,7 @@ package labsim
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"math"
 	"math/rand/v2"
@@ -20,8 +21,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/study/rank"
-	"raftlab/bench/internal/study/slo"
 	"raftlab/bench/raftbench"
 	"raftlab/internal/cli"
 	"raftlab/internal/testutil"
@@ -71,6 +70,26 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 	return o
 }
 
+// runIn runs a command line in the current directory, and interrupts it after the timeout.
+func runIn(t *testing.T, truth groundTruth, timeout time.Duration, line string) (o outcome) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		begin := time.Now()
+		current = &simulation{groundTruth: truth, random: rand.New(rand.NewPCG(1, 0)), begin: begin}
+		ctx, cancel := context.WithCancel(timer.WithFakeTime(t.Context()))
+		defer cancel()
+		defer time.AfterFunc(timeout, cancel).Stop()
+		var stdout, stderr bytes.Buffer
+		o.code = raftbench.Run(ctx, strings.Fields(line), &stdout, &stderr, systems...)
+		o.stdout = stdout.String()
+		o.stderr = stderr.String()
+		o.elapsed = time.Since(begin)
+		assert.Zero(t, current.running, "stores were left running")
+	})
+	t.Logf("%s: exit %d after %v\n%s\n%s", line, o.code, o.elapsed, o.stderr, o.stdout)
+	return o
+}
+
 // someInShortMode returns the rows of a table, but only every fifth with -short.
 func someInShortMode[Row any](rows []Row) []Row {
 	if !testing.Short() {
@@ -115,13 +134,6 @@ func TestLab(t *testing.T) {
 			advice: `Use cache=large: .* \+\d+% vs. cache=off`,
 		},
 		{
-			name:   "a ranking",
-			truth:  groundTruth{Effects: map[string]float64{"cache=large": 0.5, "shards=4": -0.6}, Spread: 0.01},
-			args:   "settings --set clients=4 --vary cache=off,small,large --vary shards=1,4",
-			kind:   rank.ResultKind,
-			advice: "Largest slowdown: shards=4 .* Try cache=large: |Try cache=large: .* Largest slowdown: shards=4 ",
-		},
-		{
 			name:   "a gate above its limit",
 			truth:  groundTruth{Effects: map[string]float64{"build=new": -0.4}},
 			args:   "quick --set op=put --set clients=4 --vary build=old,new --max-regression 5%",
@@ -154,35 +166,6 @@ func TestLab(t *testing.T) {
 			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
 			kind:   analysis.KeepBaseline,
 			advice: "Keep cache=off: no other variant handles this load. ! cache=large failed: target.sim: it broke",
-		},
-		{
-			name:   "an SLO",
-			args:   "quick --set op=put --set clients=64 --slo p99<200ms",
-			kind:   slo.ResultKind,
-			advice: "Throughput at the SLO p99<200ms: (between )?[789][0-9]",
-		},
-		{
-			name:  "an SLO on a disk that stalls",
-			truth: groundTruth{Throughput: 500, PeriodicStall: 250 * time.Millisecond},
-			args:  "quick --set op=put --set clients=16 --slo p99<50ms",
-			code:  3,
-			kind:  slo.ResultKind,
-			advice: `The SLO p99<50ms is missed .*% of operations exceeded the limit \(max 2.. ms\), which ` +
-				"suggests that the disk or the machine stalls. Throughput at the SLO p99<[1-3][0-9]+ms: ",
-		},
-		{
-			name:   "an SLO beyond the reach of its clients",
-			truth:  groundTruth{RoundTrip: 50 * time.Millisecond},
-			args:   "quick --set op=put --set clients=4 --slo p99<400ms",
-			kind:   slo.ResultKind,
-			advice: "SLO p99<400ms: (between )?[89][0-9].* after the search raised clients from 4 to (16|64)",
-		},
-		{
-			name:   "an SLO that is missed",
-			args:   "quick --set op=put --set clients=64 --slo p50<1ns",
-			code:   3,
-			kind:   slo.ResultKind,
-			advice: "The SLO p50<1ns is missed even at the lowest rate of the search: ",
 		},
 		{
 			name:   "a queue near its limit",

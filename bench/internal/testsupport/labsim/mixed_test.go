@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// TestMixedLoad checks that slow puts are detected by a report, a comparison, an SLO search and a
-// gate, even if they are too rare to affect the p99 of all operations.
+// TestMixedLoad checks that slow puts are detected by a report, a comparison and a gate, even if
+// they are too rare to affect the p99 of all operations.
 func TestMixedLoad(t *testing.T) {
 	const mixed = "quick --set op=mixed --set keys=32 --set clients=16 --set read-ratio="
 	const rare = mixed + "0.995 --duration 4s "
@@ -76,29 +76,6 @@ func TestMixedLoad(t *testing.T) {
 			name: "a gate of identical builds",
 			args: mixed + "0.5 " + builds + "--max-regression 20%",
 			want: `=> PASSED: .* put-mean .* get-mean`,
-		},
-		{
-			name:  "an SLO that the puts miss",
-			truth: groundTruth{PutDelay: always},
-			args:  mixed + "0.995 --slo p99<100ms",
-			code:  3,
-			want:  `is missed even at the lowest rate .* 100% of puts exceeded the limit`,
-		},
-		{
-			name: "an SLO that rare puts meet",
-			args: mixed + "0.99 --slo p99<100ms",
-			want: `=> Throughput at the SLO p99<100ms: `,
-		},
-		{
-			name:  "an SLO for gets only",
-			truth: groundTruth{PutDelay: always},
-			args:  mixed + "0.995 --slo get-p99<100ms",
-			want:  `=> Throughput at the SLO get-p99<100ms: (between )?[34]\d\d `,
-		},
-		{
-			name: "an SLO that both types meet", // the true limit is 500 - ln(100)/0.1 = 454 ops/s
-			args: mixed + "0.5 --slo p99<100ms",
-			want: `=> Throughput at the SLO p99<\S+ (between )?4\d\d .* Puts and gets each meet the SLO`,
 		},
 	}) {
 		t.Run(c.name, func(t *testing.T) {

@@ -40,7 +40,7 @@ func TestRandomLab(t *testing.T) {
 		if r.IntN(8) == 0 {
 			s.LosesWrites = pick("build=new", "cache=large")
 		}
-		args := pick("quick --set op=put", "quick --set op=mixed", "settings") +
+		args := pick("quick --set op=put", "quick --set op=mixed") +
 			" --set clients=" + pick("1", "4", "16") + " --vary build=old,new"
 		gate := r.IntN(4) == 0
 		defers := r.IntN(3) == 0

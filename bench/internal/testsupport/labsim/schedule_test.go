@@ -66,16 +66,13 @@ func TestSchedules(t *testing.T) {
 		{name: "failure", truth: groundTruth{FailsToStart: "cache=large"}, args: quick + warmup + " --vary cache=off,large"},
 		{name: "reuse", truth: groundTruth{StartTime: slowStart}, args: quick + warmup + " --vary value-size=16,32"},
 		{name: "gate", args: quick + warmup + " --vary cache=large,off --max-regression 5%"},
-		{name: "rank", args: "run settings --no-profiles --set target=tuned --repetitions 4 --duration 1s" + warmup},
-		{name: "slo", args: quick + warmup + " --slo p50<100ms --repetitions 4"},
-		{name: "tune", args: "tune --set target=tuned --budget 30s" + warmup},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			c.truth.Throughput = 100
 			c.truth.Deterministic = true
 			c.truth.Spread = 0.01
-			c.truth.Effects = map[string]float64{"cache=large": 0.4, "shards=4": 0.2}
+			c.truth.Effects = map[string]float64{"cache=large": 0.4}
 			o := runIn(t, c.truth, time.Hour, "raftbench "+c.args+flags)
 			require.NotEmpty(t, current.stores, o.stderr)
 			got := fmt.Sprintf("%s%s\n\nexit code %d\n", o.stderr, &current.trace.text, o.code)

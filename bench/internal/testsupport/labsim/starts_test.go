@@ -1,7 +1,6 @@
 package labsim
 
 import (
-	"math"
 	"regexp"
 	"testing"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 const slowStart = 12 * time.Second
@@ -25,22 +23,16 @@ func (o outcome) lastEstimate(t *testing.T) time.Duration {
 	return estimate
 }
 
-// A ranking waits for one start per repetition and one for its pilot, however many variants it has,
-// and says how long that will take as soon as it has timed the first.
+// The clusters of a repetition start together, and the run says how long that will take.
 func TestClustersStartTogether(t *testing.T) {
-	const args = "settings --set target=ranked --set clients=4 --repetitions 4 --duration 2s"
-	truth := groundTruth{Throughput: 100, Deterministic: true, Effects: map[string]float64{"shards=4": math.Log(0.5)}}
+	const args = "quick --set op=put --set clients=4 --vary shards=1,2,4 --warmup 100ms"
+	truth := groundTruth{Throughput: 100, Deterministic: true}
 	fast := runCommand(t, truth, 1, args)
 	truth.StartTime = slowStart
 	slow := runCommand(t, truth, 1, args)
 
-	assert.Len(t, current.stores, 1+4*7, "each trial has a fresh cluster")
-	assert.InDelta(t, 5*slowStart.Seconds(), (slow.elapsed - fast.elapsed).Seconds(), 3)
-	assert.Contains(t, slow.report(), "Largest slowdown: shards=4 ")
-	assert.Contains(t, slow.report(), "all variants used the warm-up time that was measured for the default settings")
-
+	assert.Less(t, slow.elapsed-fast.elapsed, 8*slowStart)
 	assert.NotContains(t, fast.stderr, "instead of")
-	assert.Contains(t, slow.stderr, "takes up to 12s to start and 150ms to warm up, so the run will take about ")
 	assert.InEpsilon(t, slow.elapsed.Seconds(), slow.lastEstimate(t).Seconds(), 0.1, slow.stderr)
 }
 
@@ -50,17 +42,6 @@ func TestCrowdedStartIsRepeated(t *testing.T) {
 	o := runCommand(t, truth, 1, twoBuilds)
 	assert.Zero(t, o.code, o.stdout)
 	assert.Equal(t, 4, o.results[0].Results[0].Comparisons[0].Ratio.N, o.stdout)
-}
-
-// A value that the user adds to a ranking is warmed up for as long as it needs itself, although its
-// cluster would be warm by the time that the others have been observed.
-func TestVariedSettingOfARankingIsWarm(t *testing.T) {
-	o := runCommand(t, groundTruth{
-		Throughput: 100, Deterministic: true, StartTime: slowStart,
-		Cold: "build=new", ColdSlowdown: slowFor(5*time.Second, 3),
-	}, 1, "settings --set clients=4 --vary build=old,new")
-	ratio := o.results[0].Results[0].Comparisons[0].Ratio
-	assert.InDelta(t, 1, ratio.Lo, 0.02, o.stdout)
 }
 
 // Loads share a cluster only if it starts slowly and can be emptied, and the keys of one load never
@@ -107,21 +88,6 @@ func TestClusterIsReusedForOtherLoads(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// A ranking of another store takes less than four minutes, because its windows leave time for its
-// starts, and that is enough to find an effect of 15% and to rule out one of 10% for the other values.
-func TestRankingFitsItsTime(t *testing.T) {
-	truth := groundTruth{
-		Throughput: 100, Deterministic: true, Spread: 0.01, StartTime: 2 * slowStart,
-		Effects: map[string]float64{"shards=4": math.Log(0.85)},
-	}
-	o := runCommand(t, truth, 1, "settings --set target=ranked --set clients=4")
-	assert.InDelta(t, 210, o.elapsed.Seconds(), 30, o.stderr)
-	assert.Contains(t, o.report(), "Largest slowdown: shards=4 ")
-	for _, c := range o.results[0].Results[0].Comparisons {
-		assert.NotEqual(t, stats.Inconclusive, c.Verdict, c.Name)
 	}
 }
 

@@ -26,13 +26,6 @@ type storeSettings struct {
 	Shards int    `setting:"shards" min:"1" max:"64" usage:"parts of the store"`
 }
 
-// rankedSettings are those of target=ranked, the same store with values for a ranking to try.
-type rankedSettings struct {
-	Build  string `setting:"build" values:"old,new" usage:"the program"`
-	Cache  string `setting:"cache" values:"off,small,large" try:"small,large" usage:"memory for values"`
-	Shards int    `setting:"shards" min:"1" max:"64" try:"2,4,8" usage:"parts of the store"`
-}
-
 // groundTruth describes the behavior that the lab has to discover. A store serves one operation at
 // a time with exponentially distributed service times (an M/M/1 queue), so its throughput and
 // latency are known exactly.
@@ -123,7 +116,6 @@ var systems []target.System // the simulated targets
 
 func init() {
 	register("sim", &storeSettings{"old", "off", 1})
-	register("ranked", &rankedSettings{"old", "off", 1})
 	register("replicated", &storeSettings{"old", "off", 1})
 	addFollower(&systems[len(systems)-1])
 }

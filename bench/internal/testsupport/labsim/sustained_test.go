@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/results"
 )
 
 // step returns a Wear whose factor changes once, after the given number of operations.
@@ -97,13 +96,6 @@ func TestDeferredWork(t *testing.T) {
 			args:    twoBuilds + " --sustain 50s",
 			outcome: analysis.Contradicted,
 			report:  `=> The sustained check contr.* build=new had 50(\.\d)? ops/s against 100 ops/s with build=old \(-50%`,
-		},
-		{
-			name:    "debt in a ranking",
-			truth:   groundTruth{Wear: debt, Defers: "cache=large", Effects: map[string]float64{"shards=4": 0.3}},
-			args:    "settings --set target=tuned --set clients=4 --set build=old --duration 1s --sustain 50s",
-			outcome: analysis.Contradicted,
-			report:  `=> The sustained check contradicted .* cache=large is inconclusive: the sustained check contradicts`,
 		},
 		{
 			name:    "debt in the only variant",
@@ -197,20 +189,6 @@ func TestDeferredWork(t *testing.T) {
 			outcome: analysis.TooSmallToCheck,
 			report:  `=> Use build=new: .* Sustained check: too small to check`,
 		},
-		{
-			name:    "a stall that short trials never meet",
-			truth:   groundTruth{LateStall: 400 * time.Millisecond},
-			args:    "quick --set op=put --set clients=64 --slo p99<100ms",
-			code:    4,
-			outcome: analysis.Contradicted,
-			report:  `=> No rate was confirmed for the SLO p99<100ms.* --warmup 25s --duration 25s`,
-		},
-		{
-			name:    "a rate that lasts",
-			args:    "quick --set op=put --set clients=64 --slo p99<100ms",
-			outcome: analysis.Held,
-			report:  `=> Throughput at the SLO p99<100ms: .* Sustained check: held for 50 s`,
-		},
 	}) {
 		t.Run(c.name, func(t *testing.T) {
 			c.truth.Throughput = 100
@@ -237,18 +215,6 @@ func TestDeferredWork(t *testing.T) {
 	}
 }
 
-func TestTuneWithdrawsAGainThatDoesNotLast(t *testing.T) {
-	t.Chdir(t.TempDir())
-	truth := groundTruth{Throughput: 100, Deterministic: true, Defers: "cache=large", Wear: debt}
-	o := runIn(t, truth, time.Hour, tuneCommand+"--sustain 50s")
-	assert.Zero(t, o.code)
-	assert.Regexp(t, `=> Keep the starting configuration\. The sustained check contradicted .*\(-50%`, o.report())
-	assert.NotContains(t, o.stdout, "Flags of")
-	run, err := results.ReadRun("run")
-	require.NoError(t, err)
-	assert.Equal(t, results.TuningContradicted, run.Tuning.Verdict)
-}
-
 // The checks start no further cluster where they find nothing, and add less than two minutes where they
 // run by default.
 func TestTimeOfTheChecks(t *testing.T) {
@@ -260,7 +226,7 @@ func TestTimeOfTheChecks(t *testing.T) {
 	assert.Len(t, current.stores, 2+4*3, "a pilot for each build, and the trials of both and of the control")
 	assert.NotContains(t, o.report(), "without interleaving")
 
-	for _, flags := range []string{" --max-regression 20%", " --vary cache=off,large --slo p99<200ms"} {
+	for _, flags := range []string{" --max-regression 20%"} {
 		args := twoBuilds + flags
 		added := runCommand(t, truth, 1, args).elapsed - runCommand(t, truth, 1, args+" --sustain 0").elapsed
 		assert.InDelta(t, 110, added.Seconds(), 10, args)

@@ -1,5 +1,0 @@
-package slo
-
-const MaxUnusableTrials = maxUnusableTrials
-
-var RepresentativeTrial = representativeTrial
