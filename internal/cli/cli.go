@@ -62,7 +62,7 @@ func Run(
 	wrapCommands(root, exitCode)
 	checkHelpTopics(root)
 	addVersionFlag(root)
-	root.SetArgs(args)
+	root.SetArgs(append([]string{}, args...)) // for nil, cobra would read os.Args
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
