@@ -20,5 +20,5 @@ jobs:
           cache-dependency-path: |
             go.sum
             bench/stores/go.sum
-      # The runner has Chrome, and .ci/run downloads etcd. The tests of Valkey and Consul are skipped.
+      # The runner has Chrome.
       - run: .ci/run

@@ -1,8 +1,6 @@
 package raftbench
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,12 +12,14 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/fakestore"
 )
 
 // expandWith expands an experiment file with the given body and flags.
 func expandWith(t *testing.T, body, flags string) (*experiment.Experiment, *experiment.Matrix, error) {
 	t.Helper()
 	f := &runFlags{targets: experiment.NewRegistry()}
+	require.NoError(t, f.targets.AddSystem(fakestore.Stub("etcd", nil)))
 	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(flags)))
 	return f.expand(cmd, experimentFile(t, "name: x\n"+body+"\n"))
@@ -93,6 +93,7 @@ func TestQuestionNamesWhatFlagsCompare(t *testing.T) {
 		"--set target=etcd -c 1,4":    "How do the throughput and latency of etcd depend on clients?",
 	} {
 		f := &runFlags{targets: experiment.NewRegistry()}
+		require.NoError(t, f.targets.AddSystem(fakestore.Stub("etcd", nil)))
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags(strings.Fields(flags)))
 		e, _, err := f.expand(cmd, experiment.PlainLoad)
@@ -192,24 +193,4 @@ func TestMetricsOfProcesses(t *testing.T) {
 	require.ErrorContains(t, err, "use memory, which is the peak RSS")
 	_, _, err = expandWith(t, "metric: RSS/live", "")
 	require.ErrorContains(t, err, "use memory, which is the peak RSS")
-}
-
-func TestLeaderCPURequiresNodesThatReportTheirRole(t *testing.T) {
-	const store = "put: PUT /${key}\nstart: {command: '${port}'}\n"
-	for status, isAccepted := range map[string]bool{
-		"": false,
-		"status: {call: GET /status, applied: index}": false,
-		"status: {call: GET /status, leader: leader}": true,
-	} {
-		path := filepath.Join(t.TempDir(), "store.yaml")
-		require.NoError(t, os.WriteFile(path, []byte(store+status), 0o600))
-		_, _, err := expandWith(t, "", "--metric memory --set target="+path)
-		require.NoError(t, err, status)
-		_, _, err = expandWith(t, "", "--metric leader-cpu --set target="+path)
-		if isAccepted {
-			require.NoError(t, err, status)
-		} else {
-			require.ErrorContains(t, err, "status.leader in a target file, but those of target=store do not", status)
-		}
-	}
 }

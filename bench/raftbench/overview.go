@@ -37,7 +37,7 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 			`This is what "make bench" runs. It prints the result of each part ` +
 			"as soon as the part ends, and writes one HTML report with charts and CPU " +
 			`profiles. Settings apply to all parts, and a part that they make pointless is skipped. ` +
-			`For the exit codes, see "help run".` + "\n\n" + targetFileWarning,
+			`For the exit codes, see "help run".`,
 		Example: `  # Measure this machine.
   raftbench overview
 

@@ -70,7 +70,7 @@ func findServer(
 	}
 
 	// A user's own program that calls Main does not know raftlab's commit.
-	isFromGo := func(d *driver.Driver) bool { return !d.IsRaftkv() && d.File == nil }
+	isFromGo := func(d *driver.Driver) bool { return !d.IsRaftkv() }
 	isUserProgram := slices.ContainsFunc(targets.All(), isFromGo) && self.Commit == "unknown"
 	if serverBin == "" && !isUserProgram && !build.Matches(self) {
 		return "", process.Build{}, cli.Usagef(

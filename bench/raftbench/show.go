@@ -3,13 +3,10 @@ package raftbench
 import (
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/bench/internal/experiment"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
@@ -19,17 +16,13 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 	var showSettings bool
 	cmd := &cobra.Command{
 		Use:   "show NAME|FILE",
-		Short: "Print the YAML of an experiment or a target, or list settings",
-		Long: "Print the YAML of an experiment or of a target, which is a good starting point for writing your own. " +
-			"If you pass a file, show validates it without running any of the shell commands in it.\n\n" +
+		Short: "Print the YAML of an experiment, or list settings",
+		Long: "Print the YAML of an experiment, which is a good starting point for writing your own. " +
+			"If you pass a file, show validates it.\n\n" +
 			"With --fields, list every setting that experiments, --set and --vary can use, " +
-			"along with its type, default value and description. If you name a target, list only its settings.",
+			"along with its type, default value and description. If you name another store, list only its settings.",
 		Example: `  # Print the YAML of the failover experiment.
   raftbench show failover
-
-  # Print the target file of etcd, and list its settings.
-  raftbench show etcd
-  raftbench show etcd --fields
 
   # List all settings.
   raftbench show --fields`,
@@ -42,13 +35,13 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 			case showSettings:
 				return listTargetSettings(out, args[0], targets)
 			case len(args) == 0:
-				return cli.Usagef(`show requires an experiment, a target or --fields; "list" prints the built-in ones`)
+				return cli.Usagef(`show requires an experiment or --fields; "list" prints the built-in experiments`)
 			}
-			source, err := loadSource(args[0], targets)
+			e, err := experiment.Load(args[0], targets)
 			if err != nil {
 				return err
 			}
-			_, err = io.WriteString(out, source)
+			_, err = io.WriteString(out, e.Source)
 			return err
 		},
 	}
@@ -56,35 +49,11 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 	return cmd
 }
 
-// loadSource validates an experiment or a target file, and returns its text.
-func loadSource(name string, targets *driver.Registry) (string, error) {
-	if slices.Contains(targetfile.Names(), name) || targetfile.IsTargetFile(name) {
-		file, err := targetfile.Load(name)
-		if err != nil {
-			return "", err
-		}
-		return file.Source, nil
-	}
-	e, err := experiment.Load(name, targets)
-	if err != nil {
-		return "", err
-	}
-	return e.Source, nil
-}
-
-// listTargetSettings lists the settings of a target file, or of a system that this program has added.
+// listTargetSettings lists the settings of a store that this program has added.
 func listTargetSettings(out io.Writer, name string, targets *driver.Registry) error {
 	system := targets.Lookup(name)
 	if system == nil || system.IsRaftkv() {
-		if !targetfile.IsPath(name) && !slices.Contains(targetfile.Names(), name) {
-			return cli.Usagef(`%q is neither a target file nor one of %s; "show --fields" lists raftkv's settings`,
-				name, strings.Join(targetfile.Names(), ", "))
-		}
-		file, err := targetfile.Load(name)
-		if err != nil {
-			return err
-		}
-		system = driver.FromSystem(file.System())
+		return cli.Usagef(`%q is not another store of this program; "show --fields" lists all settings`, name)
 	}
 	if system.Settings == nil {
 		return nil

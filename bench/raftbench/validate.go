@@ -44,6 +44,17 @@ func (f *runFlags) checkEffect(m *experiment.Matrix) error {
 	return nil
 }
 
+// checkTLS rejects a TLS flag without --endpoints. The error omits the flag's value, which may be a
+// key instead of its path.
+func (f *runFlags) checkTLS(changed func(flag string) bool) error {
+	for _, flag := range []string{"tls-ca", "tls-cert", "tls-key"} {
+		if changed(flag) && len(f.endpoints) == 0 {
+			return cli.Usagef("--%s has no effect without --endpoints; for a cluster that raftbench starts, use --tls on", flag)
+		}
+	}
+	return nil
+}
+
 // checkKubernetes checks that --image is set if and only if all variants run on Kubernetes.
 func (f *runFlags) checkKubernetes(m *experiment.Matrix) error {
 	onKubernetes := 0

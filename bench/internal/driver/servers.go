@@ -11,7 +11,6 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/kube"
-	"raftlab/bench/internal/driver/relay"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 )
@@ -25,9 +24,6 @@ type StartConfig struct {
 	Settings any
 	// Explicit names the settings that the user or the experiment set, even if to their defaults.
 	Explicit []string
-	// Relay carries the traffic between the nodes of a target with NeedsRelay. It may be nil, and the
-	// caller closes it.
-	Relay *relay.Network
 	// Pods runs the servers in the kubernetes topology, and is nil in the others.
 	Pods *kube.Pods
 }
@@ -69,9 +65,6 @@ func (d *Driver) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 			return 0, fmt.Errorf("target %s cannot identify its leader without Servers.Leader or System.Observe: "+
 				"select a node by its number, such as 1", d.Name)
 		}
-	}
-	if cfg.Relay != nil {
-		store.Links = cfg.Relay
 	}
 	s.Cluster = cluster.Adopt(s.Endpoints, s.Processes, store)
 	return s, err

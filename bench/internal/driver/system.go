@@ -22,8 +22,6 @@ func FromSystem(system target.System) *Driver {
 			Topologies:       []string{cluster.Processes, cluster.External},
 			ExternalOnly:     system.Start == nil,
 			SuspendWhenIdle:  system.SuspendWhenIdle,
-			SupportsLinks:    system.SupportsRelay,
-			NeedsRelay:       system.SupportsRelay,
 			SupportsJoins:    system.SupportsJoins,
 			ReportsApplied:   system.Observe != nil,
 			ReportsLeader:    system.Observe != nil,
@@ -61,9 +59,6 @@ func (b systemBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, er
 			Dir:      cfg.Cluster.DataRoot,
 			Settings: cfg.Settings,
 			Explicit: cfg.Explicit,
-		}
-		if cfg.Relay != nil {
-			c.Relay = cfg.Relay.Add
 		}
 		started, err = b.system.Start(ctx, c)
 	}

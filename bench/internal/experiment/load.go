@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 )
@@ -33,8 +32,8 @@ func Names() []string {
 	return slices.Sorted(slices.Values(names))
 }
 
-// Load reads a built-in experiment or, if name contains a dot or a slash, a YAML file. The target
-// files that it names are added to targets. Errors are of type *results.UsageError.
+// Load reads a built-in experiment or, if name contains a dot or a slash, a YAML file. Errors are of
+// type *results.UsageError.
 func Load(name string, targets *driver.Registry) (*Experiment, error) {
 	names := Names()
 	if slices.Contains(names, name) {
@@ -49,7 +48,7 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 		e.Plain = name == PlainLoad
 		return e, nil
 	}
-	if slices.Contains(targetfile.Names(), name) || targetfile.IsTargetFile(name) {
+	if targets.Lookup(name) != nil {
 		return nil, results.Usagef("%s is a target, not an experiment; measure it with --set target=%[1]s", name)
 	}
 	if !strings.ContainsAny(name, "./") {

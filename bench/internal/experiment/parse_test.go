@@ -51,7 +51,7 @@ func TestParse(t *testing.T) {
 func TestParseErrors(t *testing.T) {
 	const (
 		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, each, baseline, group-by, metric, " +
-			"measure, other-stores"
+			"measure"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, sustain, interval, " +
 			"profile-duration, profile-variants, profile-kind"
 		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, leader-cpu, " +

@@ -40,7 +40,6 @@ func TestPerNodeErrors(t *testing.T) {
 		"snapshot-rate@3: 1MB/s, events: join at 1s": "has no effect without an event that changes the leader",
 		"chunk-size: 1MiB, max-message-size@3: 1KiB": "node 3: chunk-size=1MiB exceeds max-message-size=1KiB",
 		"link-delay@3: 1ms, topology: external":      "remove --endpoints",
-		"link-delay@3: 1ms, target: etcd":            "requires target=raftkv",
 		"codec@3: proto, topology: kubernetes":       "only the link-* settings can differ there",
 
 		"chunking: none, value-size: 1MiB, max-message-size@3: 64KiB": "does not fit into max-message-size=64KiB",
@@ -111,8 +110,8 @@ func TestWritePathLeadsToTheNearestQuorum(t *testing.T) {
 }
 
 func TestPerNodeLinksAndDisksAreConditions(t *testing.T) {
-	e, _, err := expandBuiltIn(t, "wan", "link-delay=0", "storage=wal", "link-delay@3=1ms,2ms", "disk-delay@3=0,1ms")
+	m, err := expandWith(t, "wan", "link-delay=0", "storage=wal", "link-delay@3=1ms,2ms", "disk-delay@3=0,1ms")
 	require.NoError(t, err)
-	assert.False(t, e.Baseline.has("link-delay@3"))
-	assert.False(t, e.Baseline.has("disk-delay@3"))
+	assert.False(t, m.experiment.Baseline.has("link-delay@3"))
+	assert.False(t, m.experiment.Baseline.has("disk-delay@3"))
 }

@@ -62,7 +62,7 @@ func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 func TestLostSubject(t *testing.T) {
 	registerSystems(t)
 	for line, want := range map[string]string{
-		"wan target=mystore":      "for target=mystore: link-delay has no effect without a relay between the nodes;",
+		"wan target=mystore":      "for target=mystore: it has no setting link-delay;",
 		"wan nodes=1":             "for target=raftkv: link-delay has no effect without followers;",
 		"tls target=mystore":      "it has no setting tls;",
 		"tls tls=off":             "every variant has tls=off;",

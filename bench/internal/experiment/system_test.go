@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 )
 
@@ -68,16 +69,14 @@ func TestExpandWithSystems(t *testing.T) {
 			wantErr: `read=stale applies only to raftkv; "show --fields" lists the settings of target=mystore`,
 		},
 		{
-			source: mystore,
-			set:    "events=partition 1 at 0s for 1ms",
-			wantErr: "no variant is feasible: target=mystore supports only the events kill, restart and pause; " +
-				"for partition, see " + relayDocs,
+			source:  mystore,
+			set:     "events=partition 1 at 0s for 1ms",
+			wantErr: "no variant is feasible: target=mystore supports only the events kill, restart and pause",
 		},
 		{
-			source: base,
-			set:    "target=other",
-			wantErr: `target="other" is not one of raftkv, mystore, remote, consul, etcd, valkey; ` +
-				"it may also be the path of a target file, as docs/stores.md explains",
+			source:  base,
+			set:     "target=other",
+			wantErr: `target="other" is not one of raftkv, mystore, remote`,
 		},
 		{
 			source: base + "each: {codec: [proto]}",
@@ -219,6 +218,31 @@ func TestSystemsShareSettingNames(t *testing.T) {
 	assert.Equal(t, &settings{Shards: 2}, defaults, "the registered defaults were modified")
 }
 
+// A value of a shared name has to suit only the target that it is used for.
+func TestSettingSharedWithRaftkv(t *testing.T) {
+	type settings struct {
+		Compression string `setting:"compression" values:"lz4,snappy"`
+	}
+	registerSystems(t, fakestore.Stub("store", &settings{Compression: "lz4"}))
+	for _, tt := range []struct{ fixed, want string }{
+		{fixed: "compression: snappy, target: store"},
+		{fixed: "compression: gzip, target: raftkv"},
+		{fixed: "compression: gzip, target: store", want: `target=store: compression="gzip" is not one of lz4, snappy`},
+		{fixed: "compression: snappy, target: raftkv", want: `target=raftkv: compression="snappy" is not one of none`},
+		{fixed: "compression: zip, target: store", want: `compression="zip" is not one of`},
+	} {
+		e, err := Parse([]byte("name: x\nfixed: {"+tt.fixed+"}"), "x.yaml", targets)
+		if err == nil {
+			_, err = Expand(e)
+		}
+		if tt.want == "" {
+			assert.NoError(t, err, tt.fixed)
+		} else {
+			assert.ErrorContains(t, err, tt.want, tt.fixed)
+		}
+	}
+}
+
 func TestRegisterSystemErrors(t *testing.T) {
 	registerSystems(t)
 	for _, tt := range []struct {
@@ -290,8 +314,9 @@ func resetTargetsAfter(t *testing.T) { t.Cleanup(func() { targets = NewRegistry(
 
 // The baseline matches two configurations of raftkv, of which the first remains.
 func TestAllConfigurationsOfStoresShareOneBaseline(t *testing.T) {
+	registerSystems(t)
 	m, err := expandLines(
-		"vary: {target: [raftkv, etcd], codec: [proto, zero-copy], batching: [greedy, none]}\n" +
+		"vary: {target: [raftkv, mystore], codec: [proto, zero-copy], batching: [greedy, none]}\n" +
 			"baseline: {target: raftkv, batching: greedy}")
 	require.NoError(t, err)
 	require.Len(t, m.Measured(), 5)

@@ -8,7 +8,6 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
-	"raftlab/bench/internal/driver/targetfile"
 	"raftlab/kv/setting"
 )
 
@@ -37,13 +36,8 @@ func withTargets(field setting.Setting, targets *driver.Registry) setting.Settin
 		field.Values = append(field.Values, d.Name)
 		descriptions = append(descriptions, d.Name+": "+d.Usage)
 	}
-	for _, name := range targetfile.Names() {
-		if !slices.Contains(field.Values, name) {
-			field.Values = append(field.Values, name)
-		}
-	}
-	field.Usage += ". " + strings.Join(descriptions, "; ") + `. The value can also be the path of a target file. ` +
-		`Use "show NAME --fields" to list the settings of another store`
+	field.Usage += ". " + strings.Join(descriptions, "; ") +
+		`. Use "show NAME --fields" to list the settings of another store`
 	return field
 }
 

@@ -77,7 +77,6 @@ func (l *Lab) startCluster(ctx context.Context, b *Batch, j Job) *launch {
 		Settings:    &j.Variant.Settings,
 		Explicit:    explicitSettings(l.planner.experiment, j.Variant),
 		MemoryLimit: l.planner.nodeMemory(b, &j.Variant.Settings),
-		UseRelay:    l.planner.matrix.NeedsRelay(),
 	})
 	c.timedOut = c.err != nil && ctx.Err() != nil
 	return c

@@ -9,10 +9,14 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/fakestore"
 )
 
 // The warning about the shell's variables advises only flags that the target accepts.
 func TestWithheldVariablesBecomeFlags(t *testing.T) {
+	type etcdSettings struct {
+		GOGC int `setting:"gogc"`
+	}
 	for _, test := range []struct{ target, variables, remedy string }{
 		{
 			target:    "raftkv",
@@ -23,7 +27,7 @@ func TestWithheldVariablesBecomeFlags(t *testing.T) {
 		{target: "etcd", variables: "GOGC=77 GOMEMLIMIT=1GiB", remedy: "; use --set gogc=77"},
 	} {
 		targets := experiment.NewRegistry()
-		require.NoError(t, targets.Use(test.target, ""))
+		require.NoError(t, targets.AddSystem(fakestore.Stub("etcd", &etcdSettings{})))
 		s, err := experiment.DefaultSettings(targets).With(
 			experiment.Field{Key: "target", Value: test.target}, experiment.Field{Key: "topology", Value: "processes"})
 		require.NoError(t, err)

@@ -238,8 +238,4 @@ func (t *slicedTrial) attributeUsage(r *results.Trial, rec *load.Recording) {
 	for name, n := range r.Counters {
 		r.Counters[name] = max(scale(n), min(n, 1)) // zero would say that it never happened
 	}
-	if r.Relay != nil {
-		r.Relay.Bytes = scale(r.Relay.Bytes)
-		r.Relay.BusyS *= measuredFraction
-	}
 }

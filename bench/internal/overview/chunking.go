@@ -120,7 +120,6 @@ var speedWarnings = []results.WarningKind{
 	results.WarnNotInterleaved, results.WarnCatchesUp, results.WarnShortWindow,
 	results.WarnControlFar, results.WarnControlDiffers, results.WarnControlInconclusive,
 	results.WarnFewSamples, results.WarnFewRepetitions, results.WarnCoordinatedOmission,
-	results.WarnRelayThroughput, results.WarnRelayLatency,
 	results.WarnSteal, results.WarnBusyMachine, results.WarnBusyIdleServers,
 }
 

@@ -211,8 +211,6 @@ type Trial struct {
 	Oversized *OversizedAppends `json:"oversized_appends,omitempty"`
 	// Stages holds the histograms of the nodes. It is nil if no node responded.
 	Stages *Stages `json:"stages,omitempty"`
-	// Relay is nil unless the nodes reached each other through a relay.
-	Relay *Relay `json:"relay,omitempty"`
 	// Logs lists the files that hold the end of each server's output, relative to the run directory.
 	// Only a failed or invalid trial has them.
 	Logs []string `json:"logs,omitempty"`

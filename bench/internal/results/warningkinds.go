@@ -17,8 +17,6 @@ const (
 	WarnInvalidTrials       WarningKind = "invalid-trials"
 	WarnLag                 WarningKind = "lag"
 	WarnMisses              WarningKind = "misses"
-	WarnRelayThroughput     WarningKind = "relay-throughput"
-	WarnRelayLatency        WarningKind = "relay-latency"
 	WarnReadBackFailed      WarningKind = "read-back-failed"
 	WarnIndeterminate       WarningKind = "indeterminate"
 	WarnLeaderChanged       WarningKind = "leader-changed"
@@ -40,9 +38,6 @@ const (
 	WarnFollowerStalled    WarningKind = "follower-stalled"
 	WarnFollowerBehind     WarningKind = "follower-behind"
 	WarnRepeatedSnapshots  WarningKind = "repeated-snapshots"
-	WarnUnknownSenders     WarningKind = "unknown-senders"
-	WarnFastPuts           WarningKind = "fast-puts"
-	WarnFastGets           WarningKind = "fast-gets"
 	WarnUncheckedHistories WarningKind = "unchecked-histories"
 	WarnProfileFailed      WarningKind = "profile-failed"
 
@@ -64,7 +59,6 @@ const (
 	WarnWorkloadFields   WarningKind = "workload-fields"
 	WarnWorkloadIgnored  WarningKind = "workload-ignored"
 	WarnWorkloadModified WarningKind = "workload-modified"
-	WarnJoinReplaced     WarningKind = "join-replaced"
 	WarnKeysLowered      WarningKind = "keys-lowered"
 	WarnUncheckedWrites  WarningKind = "unchecked-writes"
 	WarnNoQuorum         WarningKind = "no-quorum"
@@ -172,17 +166,6 @@ var wordings = []wording{
 		remedy: "check whether the target serves stale reads or drops keys",
 	},
 	{
-		kind: WarnRelayThroughput,
-		fact: "the relay was a bottleneck{{with .variants}} with {{.}}{{end}}, because the nodes sent about as " +
-			"much as it can forward",
-		remedy: "set a lower link-bandwidth, so that the link is the limit",
-	},
-	{
-		kind: WarnRelayLatency,
-		fact: "the relay was a bottleneck{{with .variants}} with {{.}}{{end}}: its own delay accounts for up to " +
-			"{{.share}} of the median latency",
-	},
-	{
 		kind: WarnReadBackFailed,
 		fact: "acknowledged keys could not be read back{{with .error}}: {{.}}" +
 			"{{else}}, so any losses are not counted{{end}}",
@@ -261,21 +244,6 @@ var wordings = []wording{
 	{kind: WarnFollowerUnknown, fact: "{{.error}}, so it is unknown whether it replicates"},
 	{kind: WarnFollowerStalled, fact: "{{.error}}, unless it is receiving a snapshot, which may take minutes"},
 	{
-		kind: WarnUnknownSenders,
-		fact: "the relay could not tell which node had opened some connections, so link-bandwidth and faults of " +
-			"the links may have affected the wrong ones",
-	},
-	{
-		kind: WarnFastPuts,
-		fact: "most puts took less than the round trip of {{.rtt}}, so either the store does not wait for a " +
-			"quorum, or some of its traffic bypasses the relay",
-	},
-	{
-		kind: WarnFastGets,
-		fact: "most gets took less than the round trip of {{.rtt}}, so no quorum can have confirmed them after " +
-			"they were sent, as a linearizable read requires without a lease",
-	},
-	{
 		kind: WarnUncheckedHistories,
 		fact: "{{.unchecked}} of {{.total}} histories could not be checked within {{.timeout}}",
 	},
@@ -347,11 +315,6 @@ var wordings = []wording{
 	{kind: WarnWorkloadFields, fact: "{{.property}} has no effect, because a put writes the whole record"},
 	{kind: WarnWorkloadIgnored, fact: "these properties are ignored: {{.properties}}"},
 	{kind: WarnWorkloadModified, fact: "workload={{.workload}} is modified: {{.changes}}"},
-	{
-		kind: WarnJoinReplaced,
-		fact: "target={{.target}} cannot add a node, so a follower is partitioned while the keys are loaded, and " +
-			"reconnects in place of the join",
-	},
 	{
 		kind: WarnKeysLowered,
 		fact: "keys={{.keys}} was lowered to {{.lowered}}, so that loading or deleting the keys at rate={{.rate}} " +

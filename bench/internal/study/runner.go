@@ -60,9 +60,8 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Metric:        e.Metric,
 			Margin:        experiment.Margin,
 		},
-		TargetFiles: m.TargetFiles(),
-		Skipped:     slices.Clone(m.Skipped),
-		Trials:      []results.Trial{},
+		Skipped: slices.Clone(m.Skipped),
+		Trials:  []results.Trial{},
 	}
 }
 

@@ -8,10 +8,8 @@ import (
 	"github.com/prometheus/procfs"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver/relay"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
-	"raftlab/bench/target"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
@@ -21,8 +19,6 @@ type Sample struct {
 	At time.Time
 	// Usage holds the resource usage by process name. The caller may add further processes.
 	Usage map[string]*labv1.UsageResponse
-	// Relay is nil if the nodes connect directly.
-	Relay *relay.Stats
 
 	counters map[*cluster.Node]map[string]uint64 // a restarted node has a different key
 	stages   map[uint64]*nodeStages              // by node ID
@@ -42,15 +38,12 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 		counters: map[*cluster.Node]map[string]uint64{},
 		stages:   map[uint64]*nodeStages{},
 	}
-	if b.relay != nil {
-		s.Relay = new(b.relay.Stats())
-	}
 	if b.Observe != nil {
 		var mu sync.Mutex
 		var wg sync.WaitGroup
 		for _, n := range b.Nodes.Nodes() {
 			wg.Go(func() {
-				status, err := b.observeForSample(ctx, n)
+				status, err := b.Observe(ctx, n)
 				mu.Lock()
 				defer mu.Unlock()
 				if status != nil && status.Usage != nil {
@@ -70,17 +63,6 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 		}
 	}
 	return s
-}
-
-// observeForSample does not wait long for the node that has been partitioned in advance. Its status
-// may depend on its peers, as Consul's does, and the event that reconnects it follows the sample.
-func (b *Testbed) observeForSample(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
-	if n == b.CutOff {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Second)
-		defer cancel()
-	}
-	return b.Observe(ctx, n)
 }
 
 // CPUTimes returns the CPU time that each server has used so far, by process name.

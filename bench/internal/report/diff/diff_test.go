@@ -148,9 +148,9 @@ func TestOptionsAreDifferences(t *testing.T) {
 	assert.Contains(t, text(t, side("a", a), side("b", b)), "are the same")
 
 	b.Experiment.Measure["warmup"] = "0s"
-	b.Command = append(b.Command, "--verify", "--put", "kv.KV/Put")
+	b.Command = append(b.Command, "--verify", "--image", "raftlab:new")
 	got := text(t, side("a", a), side("b", b))
-	assert.Regexp(t, `put +– +kv.KV/Put\s+verify +– +true\s+warmup +30s +0s`, got)
+	assert.Regexp(t, `put +– +raftlab:new\s+verify +– +true\s+warmup +30s +0s`, got)
 	assert.NotContains(t, got, "are the same")
 }
 

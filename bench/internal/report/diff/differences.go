@@ -37,12 +37,6 @@ func (v variant) conditions() []doc.Property {
 		env.ServerBin = ""
 		env.ServerInfo = v.Variant.Server
 	}
-	var targetFile string
-	for _, file := range run.TargetFiles {
-		if file.Target == string(v.Variant.Target()) {
-			targetFile = fmt.Sprintf("SHA-256 %.12s", file.SHA256)
-		}
-	}
 	trials := run.TrialsOf(v.Variant.ID, results.TrialMeasured)
 	isProfiled := slices.ContainsFunc(trials, func(t *results.Trial) bool { return len(t.Profiles) > 0 })
 	duration := run.Experiment.DurationS
@@ -50,7 +44,6 @@ func (v variant) conditions() []doc.Property {
 		duration = trials[0].WindowS
 	}
 	return append([]doc.Property{
-		{Name: "target file", Value: targetFile},
 		{Name: "duration", Value: humanize.Seconds(duration)},
 		{Name: "valid trials", Value: strconv.Itoa(v.Trials)},
 		{Name: "interleaved", Value: strconv.FormatBool(run.Experiment.Interleaved)},

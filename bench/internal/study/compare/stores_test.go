@@ -1,16 +1,16 @@
 package compare_test
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/internal/testsupport/studytest"
 )
 
@@ -40,10 +40,12 @@ func TestStoresTable(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "stores.yaml")
 			source := "name: stores\nbaseline: {target: raftkv}\n" + tt.source
-			require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
-			r := &report.Report{Run: studytest.Simulate(t, studytest.LoadExperiment(t, file), 1)}
+			targets := experiment.NewRegistry()
+			require.NoError(t, targets.AddSystem(fakestore.Stub("etcd", nil)))
+			e, err := experiment.Parse([]byte(source), "stores.yaml", targets)
+			require.NoError(t, err)
+			r := &report.Report{Run: studytest.Simulate(t, e, 1)}
 			all.Analyze(r)
 
 			table := r.Findings.Tables[0]
