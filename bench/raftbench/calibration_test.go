@@ -107,7 +107,7 @@ func TestSlowdownIsFound(t *testing.T) {
 		binary string
 		want   int
 	}{
-		"slow": {binary: build("slow", "-tags", "slowdown"), want: exitMissed},
+		"slow": {binary: build("slow", "-tags", "slowdown"), want: exitRegression},
 		"same": {binary: build("same"), want: exitDone},
 	} {
 		t.Run(name, func(t *testing.T) {

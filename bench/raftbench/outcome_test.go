@@ -97,18 +97,6 @@ func TestExitCodeOfVerify(t *testing.T) {
 	}
 }
 
-func TestExitCodeOfSearch(t *testing.T) {
-	for outcome, want := range map[results.SearchOutcome]int{
-		results.SearchFound:        exitDone,
-		results.SearchMissed:       exitMissed,
-		results.SearchInconclusive: exitInconclusive,
-		results.SearchFailed:       exitFailed,
-	} {
-		run := &results.Run{SLO: &results.SLO{Rates: []results.SearchResult{{Outcome: outcome}}}}
-		assertExitCode(t, want, checkOutcome(run, false), outcome)
-	}
-}
-
 func TestExitCodeOfGate(t *testing.T) {
 	const repetitions = 8
 	for name, tt := range map[string]struct {
@@ -116,7 +104,7 @@ func TestExitCodeOfGate(t *testing.T) {
 		want                 int
 	}{
 		"as fast":            {before: 1000, after: 1000, noise: 0.001, want: exitDone},
-		"half as fast":       {before: 1000, after: 500, noise: 0.001, want: exitMissed},
+		"half as fast":       {before: 1000, after: 500, noise: 0.001, want: exitRegression},
 		"too noisy":          {before: 1000, after: 1000, noise: 0.3, want: exitInconclusive},
 		"the baseline fails": {before: 0, after: 1000, noise: 0.001, want: exitFailed},
 	} {
@@ -147,7 +135,6 @@ func TestViolationFailsTheRun(t *testing.T) {
 	}{
 		"measured":    {trial: results.Trial{Kind: results.TrialMeasured}},
 		"profile":     {trial: results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeInvalid, Operations: 5}},
-		"search":      {trial: results.Trial{Kind: results.TrialSearch}},
 		"interrupted": {trial: results.Trial{Kind: results.TrialMeasured}, interrupted: true},
 	} {
 		t.Run(name, func(t *testing.T) {

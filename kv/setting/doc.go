@@ -30,7 +30,6 @@
 //	needs    what the setting requires to have an effect; see Setting.UnmetRequirement
 //	evidence the counters that show an effect, separated by commas, or "always"; see Setting.Evidence
 //	source   the option of Raft, gRPC or the Go runtime that the setting controls
-//	try      values worth comparing with the default, separated by commas
 //	kind     "identity"; see Setting.IsIdentity
 //	auto     if not empty, zero means that the value is derived automatically
 //

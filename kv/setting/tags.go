@@ -49,7 +49,6 @@ func parseTag(tag reflect.StructTag) Setting {
 		Usage:            tag.Get("usage"),
 		Source:           tag.Get("source"),
 		Values:           splitList(tag.Get("values")),
-		Candidates:       splitList(tag.Get("try")),
 		IsIdentity:       tag.Get("kind") == "identity",
 		AffectsGuarantee: tag.Get("guarantee") == "true",
 		AllowsAuto:       tag.Get("auto") != "",

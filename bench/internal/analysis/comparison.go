@@ -43,6 +43,22 @@ type Comparison struct {
 	MaxLoss *float64 `json:"max_loss,omitempty"`
 }
 
+// GateStatus is the outcome of a regression gate, or of one of its rows.
+type GateStatus string
+
+// Outcomes of a regression gate.
+const (
+	// GatePassed means that a loss above the limit is ruled out under every load.
+	GatePassed GateStatus = "passed"
+	// GateRegression means that a variant is significantly worse than its baseline, or that it
+	// violated consistency.
+	GateRegression GateStatus = "regression"
+	// GateInconclusive means that a loss above the limit is neither shown nor ruled out.
+	GateInconclusive GateStatus = "inconclusive"
+	// GateNotCompared means that no baseline worked, so the run says nothing about the variants.
+	GateNotCompared GateStatus = "not compared"
+)
+
 // Geomean is the Load of the comparison that is the geometric mean over all loads.
 const Geomean = "geomean"
 

@@ -90,14 +90,16 @@ func TestCurveOfSmallRequestsShowsTheCostToLargeOnes(t *testing.T) {
 	assert.InEpsilon(t, 1e8, curves[0].Points[0].Metrics[curves[0].Metrics[1]].Center, 0.01)
 }
 
-// The default value counts as a point of a ranking's curve, but not toward the three that it takes.
-func TestCurveOfRanking(t *testing.T) {
+// A variant that leaves the setting at its default is a point, but not one of the three that a curve takes.
+func TestCurveThroughTheDefault(t *testing.T) {
 	curvesOf := func(names ...string) []analysis.Curve {
 		byID := runtest.Throughputs{"v00": runtest.Quiet}
+		variants := []results.Variant{runtest.Baseline("v00", "")}
 		for _, name := range names {
 			byID[name] = runtest.Quiet
+			variants = append(variants, runtest.Variant(name, name, "v00"))
 		}
-		run := runtest.Ranking(byID, names...)
+		run := runtest.New(variants, byID)
 		for i := range run.Variants {
 			run.Variants[i].Config = map[string]string{"tick": "100ms", "codec": "zero-copy"}
 		}

@@ -116,9 +116,6 @@ func (a *Analyzer) verdictsOf(s *Summary) []Comparison {
 		for _, c := range r.Comparisons {
 			addSignificant(c.ByOperation)
 		}
-		if r.Combined != nil {
-			verdicts = append(verdicts, *r.Combined)
-		}
 		if r.Kind == UseBest && r.Best != r.Baseline { // it also claims to beat all but its contenders
 			for _, c := range r.WithoutFailures() {
 				if c.Variant != r.Best && !slices.Contains(r.Contenders, c.Variant) {

@@ -44,17 +44,8 @@ type Result struct {
 	// Confidence is the level at which all intervals hold simultaneously. It is 0 if there are too
 	// few repetitions for an interval.
 	Confidence float64 `json:"confidence"`
-	// Combined is the joint effect of all settings that a ranking recommends, if it was measured.
-	Combined *Comparison `json:"combined,omitempty"`
 	// Attribution names the stage of a request that explains the difference, if it is known.
 	Attribution *Attribution `json:"attribution,omitempty"`
-
-	// Search is the outcome of the rate search. Only that study sets it and the fields below.
-	Search *results.SearchResult `json:"search,omitempty"`
-	// LimitNs is the latency limit of the SLO.
-	LimitNs int64 `json:"limit_ns,omitempty"`
-	// Diagnosis helps to explain the outcome of the search.
-	Diagnosis *SearchDiagnosis `json:"diagnosis,omitempty"`
 
 	// baselineDoubt says that a follower of Baseline may not keep up. No comparison says so if all other
 	// variants have failed.

@@ -28,7 +28,7 @@ func CheckSlowdown(run *results.Run, id string, check *Sustained) *results.Warni
 		return nil
 	}
 	isEarly := func(t *results.Trial) bool { return t.Operations > 0 && !v.Slowdown.IsOutlastedBy(t.LoadS-t.WindowS) }
-	trials := slices.Concat(run.TrialsOf(id, results.TrialMeasured), run.TrialsOf(id, results.TrialSearch))
+	trials := run.TrialsOf(id, results.TrialMeasured)
 	isSettled := check != nil && check.Outcome == Held && v.Slowdown.IsOutlastedBy(check.DurationS/2)
 	if isSettled || !slices.ContainsFunc(trials, isEarly) {
 		return nil

@@ -21,12 +21,10 @@ type Summary struct {
 	// Loads is set if the run measures one change under many loads, or is a regression gate. It has
 	// one comparison per load, followed by their [Geomean] if there is one.
 	Loads []Comparison `json:"loads,omitempty"`
-	// Curves has the curves of the ordered settings. Regression gates and rate searches have none.
+	// Curves has the curves of the ordered settings. A regression gate has none.
 	Curves []Curve `json:"curves,omitempty"`
 	// Profiles is nil unless the run has taken profiles.
 	Profiles *Profiles `json:"profiles,omitempty"`
-	// TuningEffects is set if a tuning run has measured its best configuration beside the starting one.
-	TuningEffects []TuningEffect `json:"tuning_effects,omitempty"`
 	// Sustained has the result of the sustained check, if the run has begun one. An SLO search has one
 	// entry for each variant that it checks.
 	Sustained []Sustained `json:"sustained,omitempty"`

@@ -146,9 +146,6 @@ func (r *Result) candidate() *Comparison {
 
 // comparisonOf returns the comparison of a variant, which may be the combination, or nil.
 func (r *Result) comparisonOf(id string) *Comparison {
-	if r.Combined != nil && r.Combined.Variant == id {
-		return r.Combined
-	}
 	if i := slices.IndexFunc(r.Comparisons, func(c Comparison) bool { return c.Variant == id }); i >= 0 {
 		return &r.Comparisons[i]
 	}

@@ -39,7 +39,7 @@ func TestBuiltInExperimentsStartFromTheDefaults(t *testing.T) {
 func TestBuiltInSweepsSplitTheirValues(t *testing.T) {
 	for _, name := range Names() {
 		e := mustLoad(t, name)
-		if e.OneAtATime || !slices.Contains(e.axisKeys(), "chunk-size") {
+		if !slices.Contains(e.axisKeys(), "chunk-size") {
 			continue
 		}
 		unsplit := map[string][]string{} // the variants of each curve

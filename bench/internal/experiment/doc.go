@@ -9,7 +9,6 @@
 // control that shows the level of noise. The matrix depends only on the experiment and its
 // overrides.
 //
-// The matrix is a full factorial design or, if the experiment has the key "each", a star. What a
-// target supports follows from its driver.Capabilities, and [Settings.Driver] leads from each variant
+// What a target supports follows from its driver.Capabilities, and [Settings.Driver] leads from each variant
 // to the driver that runs it.
 package experiment

@@ -78,14 +78,6 @@ name: x
 vary: {clients: [1, 16]}
 baseline: {nodes: 3}
 group-by: [clients]`},
-
-		// Each value size has its own baseline. A setting that --set fixes is no longer a change.
-		"each": {set: "lanes=shared", source: `
-name: x
-fixed: {topology: processes, clients: 4}
-vary: {value-size: [256, 4MiB]}
-group-by: [value-size]
-each: {codec: zero-copy, chunk-size: [16KiB, 4MiB], lanes: shared}`},
 	}
 	for _, name := range Names() {
 		cases[name] = testCase{source: mustLoad(t, name).Source}

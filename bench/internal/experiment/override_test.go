@@ -82,7 +82,7 @@ v05 clients=1/server-bin=old/raftkv/arm=aa aa against v01
 	assert.True(t, m.Variants[1].Settings.StartsServer())
 }
 
-// --vary makes its first value the baseline, except for workload settings and in a ranking.
+// --vary makes its first value the baseline, except for workload settings.
 func TestVarySetsBaseline(t *testing.T) {
 	for _, tt := range []struct {
 		experiment, vary    string
@@ -103,15 +103,6 @@ func TestVarySetsBaseline(t *testing.T) {
 		{
 			experiment: "chunk-size", vary: "chunk-size=1KiB,2KiB",
 			baselines: 5, variants: 10, baseline: "[{chunk-size 1KiB}]",
-		},
-		{
-			experiment: "testdata/three-settings.yaml", vary: "grpc-window=8MiB,2MiB server-bin=old,new",
-			baselines: 2, variants: 4, baseline: "[{server-bin old}]",
-		},
-		{
-			experiment: "testdata/three-settings.yaml", vary: "lanes=split,shared",
-			baselines: 1, variants: 5,
-			baseline: "[{peer-transport stream} {batching greedy} {inflight-messages 256} {lanes split}]",
 		},
 	} {
 		t.Run(tt.experiment+" "+tt.vary, func(t *testing.T) {

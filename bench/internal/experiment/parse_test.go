@@ -50,7 +50,7 @@ func TestParse(t *testing.T) {
 
 func TestParseErrors(t *testing.T) {
 	const (
-		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, each, baseline, group-by, metric, " +
+		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, baseline, group-by, metric, " +
 			"measure"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, sustain, interval, " +
 			"profile-duration, profile-variants, profile-kind"
@@ -111,14 +111,14 @@ func TestParseErrors(t *testing.T) {
 		},
 		"list under fixed": {
 			source: "name: x\nfixed:\n  clients: [1, 2]\n",
-			want:   `line 3: clients must have a single value here; lists belong under "vary", "include" or "each"`,
+			want:   `line 3: clients must have a single value here; lists belong under "vary" or "include"`,
 		},
 		"mapping as a value": {
 			source: "name: x\nfixed:\n  clients: {a: 1}\n",
 			want:   "line 3: cannot unmarshal !!map into string",
 		},
 		"mapping in a list": {
-			source: "name: x\neach: {codec: [{}]}\n",
+			source: "name: x\nvary: {codec: [{}]}\n",
 			want:   "line 2: cannot unmarshal !!map into string",
 		},
 		"empty list": {
@@ -136,10 +136,6 @@ func TestParseErrors(t *testing.T) {
 		"only a baseline": {
 			source: "name: x\nbaseline: {clients: 1}\n",
 			want:   `"baseline" has nothing to be compared with; add "vary" or "include"`,
-		},
-		"each with include": {
-			source: "name: x\ninclude: [{clients: 1}]\neach: {codec: proto}\n",
-			want:   `"each" defines its own baseline, so it cannot be combined with "include" or "baseline"`,
 		},
 		"group by a fixed setting": {
 			source: "name: x\nvary: {clients: [1, 2]}\ngroup-by: [value-size]\n",

@@ -70,8 +70,7 @@ func TestPerNodeSettingsAreRecorded(t *testing.T) {
 func TestPerNodeVariants(t *testing.T) {
 	// Each name is followed by the ID of the variant's baseline.
 	for source, want := range map[string]string{
-		"each: {max-message-size@3: [4MiB, 1024]}":            "default, max-message-size@3=1KiB v01",
-		"each: {chunk-size@1: 1KiB}":                          "default, chunk-size@1=1KiB v01",
+		"include: [{}, {max-message-size@3: [4MiB, 1024]}]":   "default, max-message-size@3=1KiB",
 		"vary: {nodes: [3, 5]}; fixed: {link-delay@4+5: 1ms}": "nodes=5",
 
 		"vary: {chunk-size@1: [1KiB, auto]}; baseline: {chunk-size@1: auto}": "chunk-size@1=1KiB v02, chunk-size@1=1MiB",

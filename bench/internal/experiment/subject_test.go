@@ -35,7 +35,6 @@ func expandWith(t *testing.T, name string, args ...string) (*Matrix, error) {
 // be listed here, or to name its subject.
 func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 	registerSystems(t)
-	rankings := []string{"settings"}
 	general := []string{"concurrency", "load", "quick", "throughput", "value-size"}
 	for args, want := range map[string][]string{
 		"target=mystore":           slices.Concat(general, []string{"failover", "memory", "storage"}),
@@ -48,9 +47,6 @@ func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 		}
 		var runnable []string
 		for _, name := range Names() {
-			if slices.Contains(rankings, name) { // they rank the target's own settings
-				continue
-			}
 			if _, err := expandWith(t, name, strings.Fields(args)...); err == nil {
 				runnable = append(runnable, name)
 			}
@@ -83,7 +79,7 @@ func TestConditionsMustReachEveryTarget(t *testing.T) {
 	registerSystems(t)
 	for _, line := range []string{
 		"quick link-delay=25ms", "quick link-bandwidth=10MB/s", "quick link-drop=0.1", "quick tls=on",
-		"quick link-delay=0s,5ms", "settings link-delay=25ms",
+		"quick link-delay=0s,5ms",
 	} {
 		name, condition, _ := strings.Cut(line, " ")
 		_, err := expandWith(t, name, "target=raftkv,mystore", condition)

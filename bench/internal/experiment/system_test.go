@@ -79,12 +79,6 @@ func TestExpandWithSystems(t *testing.T) {
 			wantErr: `target="other" is not one of raftkv, mystore, remote`,
 		},
 		{
-			source: base + "each: {codec: [proto]}",
-			set:    "target=mystore",
-			wantErr: "experiment x compares settings of raftkv, which target=mystore does not have; " +
-				"use --vary to compare its own settings",
-		},
-		{
 			source: base,
 			set:    "target=remote",
 			wantErr: "no variant is feasible: this program cannot start target=remote; " +
@@ -125,54 +119,6 @@ func TestSkippedOmitsRaftkvSettings(t *testing.T) {
 	assert.NotRegexp(t, "election-ticks|attempt-timeout", fmt.Sprint(m.Skipped))
 }
 
-// A ranking changes the settings of a system one at a time, and leaves out those of raftkv. The
-// first values of --vary are the baseline, regardless of the defaults.
-func TestRankingOfSystem(t *testing.T) {
-	registerSystems(t)
-	e := mustLoad(t, "settings")
-	require.NoError(t, e.Set("target", "mystore"))
-	require.NoError(t, vary(e, "shards=8,2,1"))
-	require.NoError(t, vary(e, "color=red,blue"))
-	m := mustExpand(t, e)
-
-	var got []string
-	for _, v := range m.Variants {
-		got = append(got, fmt.Sprintf("%s %v baseline=%s", v.Role, v.Settings.SystemSettings(), v.BaselineID))
-	}
-	assert.Equal(t, []string{
-		"measured &{8 red} baseline=",
-		"measured &{2 red} baseline=v01",
-		"measured &{1 red} baseline=v01",
-		"measured &{8 blue} baseline=v01",
-		"aa &{8 red} baseline=v01",
-	}, got)
-	assert.Empty(t, m.Skipped)
-}
-
-// A ranking tries the candidate values that a system declares, unless --vary replaces them.
-func TestRankingUsesCandidateValues(t *testing.T) {
-	type settings struct {
-		Threads int    `setting:"threads" try:"2,8" usage:"number of server threads"`
-		Sync    string `setting:"fsync" values:"none,each" try:"each" usage:"when to sync the log"`
-		Port    int    `setting:"port" usage:"has no candidate values"`
-	}
-	registerSystems(t, target.System{
-		Name: "tunable", Start: stubStart, Connect: stubConnect, Settings: &settings{Threads: 4, Sync: "none"},
-	})
-
-	for arg, want := range map[string]string{
-		"":          "v02 threads=2 against v01\nv03 threads=8 against v01\nv04 fsync=each against v01\n",
-		"threads=5": "v02 fsync=each against v01\nv03 threads=5 against v01\n",
-	} {
-		e := mustLoad(t, "settings")
-		require.NoError(t, e.Set("target", "tunable"))
-		if arg != "" {
-			require.NoError(t, vary(e, arg))
-		}
-		assert.Contains(t, formatMatrix(mustExpand(t, e)), "v01 default baseline\n"+want+"v0")
-	}
-}
-
 // Each variant has its own copy of the system's settings, and does not record those of raftkv.
 func TestSystemSettings(t *testing.T) {
 	registerSystems(t)
@@ -202,7 +148,7 @@ func TestVaryRejectsMissingProgram(t *testing.T) {
 func TestSystemsShareSettingNames(t *testing.T) {
 	type settings struct {
 		Shards     int `setting:"shards" min:"1" usage:"number of shards"`
-		GOMAXPROCS int `setting:"gomaxprocs" try:"3" usage:"GOMAXPROCS of the servers"`
+		GOMAXPROCS int `setting:"gomaxprocs" usage:"GOMAXPROCS of the servers"`
 	}
 	defaults := &settings{Shards: 2}
 	registerSystems(t, target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: defaults})

@@ -1,13 +1,10 @@
 package experiment
 
 import (
-	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"raftlab/bench/internal/results"
-	"raftlab/kv/setting"
 )
 
 // checkUnusedSettings finds the settings that have no effect on any candidate. It returns a
@@ -82,27 +79,4 @@ func axisValues(candidates []candidate, key string) []string {
 		}
 	}
 	return values
-}
-
-// NoChunkingReason says why changes of the chunking settings have no effect, if the messages are too
-// small to be split both before and after the changes. Otherwise it returns "".
-func NoChunkingReason(changes Fields, before, after *Settings) string {
-	if !slices.ContainsFunc([]string{"chunking", "chunk-size", "max-message-size"}, changes.hasOnAnyNode) {
-		return ""
-	}
-
-	splitAbove := setting.Size(math.MaxInt64)
-	for _, s := range []*Settings{before, after} {
-		cfg := s.WritePath()
-		splitAbove = min(splitAbove, cfg.ChunkSize, cfg.MaxMessageSize)
-	}
-	clients := after.Load.Clients
-	f := after.footprint()
-	_, valueSize := f.largestValue()
-	maxMessageSize := setting.Size(clients) * (valueSize + entryOverhead + f.extraKeySize())
-	if maxMessageSize > splitAbove {
-		return ""
-	}
-	return fmt.Sprintf("no message is split, because %d clients have less than %d KiB in flight",
-		clients, maxMessageSize>>10+1)
 }

@@ -149,3 +149,9 @@ func SuggestedDuration(seconds float64) time.Duration {
 	const step = 100 * time.Millisecond
 	return max(step, time.Duration(seconds*float64(time.Second)).Round(step))
 }
+
+// Round rounds a number to three significant digits.
+func Round(x float64) float64 {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(x, 'g', 3, 64), 64)
+	return rounded
+}

@@ -42,3 +42,9 @@ func TestFormats(t *testing.T) {
 		assert.Equal(t, tt.want, tt.got)
 	}
 }
+
+func TestRound(t *testing.T) {
+	for rate, want := range map[float64]float64{1234.5: 1230, 0.012345: 0.0123, 12.345: 12.3, 99950: 100000, 500: 500} {
+		assert.Equal(t, want, Round(rate))
+	}
+}

@@ -184,7 +184,7 @@ func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
 	}, &hangingTarget{}, nil)
 	require.NoError(t, err)
 	var trial results.Trial
-	evaluateLoad(&trial, rec, nil)
+	evaluateLoad(&trial, rec)
 	assert.EqualValues(t, 1, trial.Operations)
 	assert.EqualValues(t, 2, trial.Unfinished)
 	assert.Equal(t, results.FailedLatencyNs, trial.Response["all"].P50Ns)

@@ -7,7 +7,6 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results"
 )
 
 // Job asks for one trial.
@@ -113,8 +112,6 @@ type Policy struct {
 	KeepsInterrupted bool
 	// BriefReadBack reads back as few keys after a whole window as after interleaved slices.
 	BriefReadBack bool
-	// Limits, if not nil, makes each trial count the operations that exceed these latency limits.
-	Limits *results.SLO
 
 	// ToleratesStalls keeps measuring a variant whose replication stalls or leaves a follower behind,
 	// because a lower load may work.

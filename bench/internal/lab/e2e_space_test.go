@@ -119,8 +119,6 @@ const atEndpoints = "target: mystore, topology: external, value-size: 4KiB"
 // keys, and reports what it leaves behind.
 func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 	const quota, others = 12 << 20, 4 << 20
-	slo, err := results.ParseSLO("p99<1s")
-	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		source string
 		change func(*options)
@@ -134,10 +132,6 @@ func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 		},
 		"variants that fit one by one": {
 			source: "fixed: {%s, op: get}\nvary: {keys: [200, 201, 202, 203]}\nmeasure: {warmup: 0s, duration: 50ms}",
-		},
-		"search": {
-			source: "fixed: {%s, op: put}\nmeasure: {warmup: 0s, duration: 1h}",
-			change: func(o *options) { o.run.SLO = slo },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

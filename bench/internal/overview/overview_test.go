@@ -48,7 +48,6 @@ func simulateBuiltIn(
 		Axes:        m.Axes,
 		Explicit:    set,
 		GroupBy:     e.GroupBy,
-		OneAtATime:  e.OneAtATime,
 		Metric:      e.Metric,
 		Margin:      0.05,
 		Repetitions: 12,

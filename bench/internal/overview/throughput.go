@@ -102,7 +102,7 @@ func throughputTable(r *report.Report) doc.Table {
 	// A column has one unit, and the three digits that a rate has everywhere else.
 	formatRate := func(x float64) string { return humanize.Number(x/1000) + "k" }
 	if slices.ContainsFunc(rates, func(e stats.Estimate) bool { return e.Center < 1000 }) {
-		formatRate = func(x float64) string { return humanize.Number(results.RoundRate(x)) }
+		formatRate = func(x float64) string { return humanize.Number(humanize.Round(x)) }
 	}
 	t := doc.Table{
 		Title: phrase.Join(", ", formatValueSize(first), loop, r.Conditions().Trials),

@@ -15,7 +15,6 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // A load sweep gets a chart, with each marker at the position of its value.
@@ -101,42 +100,6 @@ func TestBestNeedsSignificantLead(t *testing.T) {
 	}
 	Analyze(r)
 	assert.Equal(t, 1, strings.Count(renderHTML(t, r), `<tr class="best">`))
-}
-
-// A search over six variants shows each rate, the latency measured at it, and a chart with the
-// limit.
-func TestSearchOfSixVariants(t *testing.T) {
-	b := runtest.NewBuilder(5, results.ExperimentInfo{
-		Name: "search", Question: "Which rate?", Axes: []string{"clients"},
-		Metric: results.MetricP99, Repetitions: 3, DurationS: 2,
-	})
-	b.Run.SLO = &results.SLO{Metric: results.MetricP99, LimitNs: 10e6}
-	for i := range 6 {
-		v := b.AddMeasured(1000, 1e6, fmt.Sprintf("clients=%d", i+1))
-		b.Run.SLO.Rates = append(b.Run.SLO.Rates, results.SearchResult{
-			Variant:           v.ID,
-			Outcome:           results.SearchFound,
-			Rate:              stats.Estimate{Center: 2500, Lo: 2400, Hi: 2600, N: 3},
-			ClosedLoopOpsPerS: 4e3,
-		})
-	}
-	b.AddTrials()
-	b.Run.Trials = b.Run.Trials[:18] // three per variant
-	for i := range b.Run.Trials {
-		trial := &b.Run.Trials[i]
-		trial.Kind = results.TrialSearch
-		trial.Rate = 1e3 * float64(trial.Repetition)
-		trial.Met = new(trial.Repetition < 3)
-		trial.Response[results.AllOperations] = results.Latency{Count: 1000, P99Ns: int64(trial.Repetition) * 4e6}
-	}
-
-	r := newReport(b.Run)
-	c := r.Findings.Chart
-	require.NotNil(t, c)
-	assert.Len(t, chart.Points(c.Series[:6]), 18)
-	assert.Len(t, c.Legend, 6)
-	assert.Equal(t, chart.Limit, c.Series[6].Style)
-	assert.Contains(t, renderText(t, r), "1         2.5k  2.4k–2.6k  0 ns  8 ms\n")
 }
 
 // An error bar that extends below the lowest median is drawn in full, on linear and log axes.

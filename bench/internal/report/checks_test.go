@@ -57,7 +57,7 @@ func TestPassedChecks(t *testing.T) {
 // No passed consistency check may appear next to a violation and contradict it.
 func TestViolationSuppressesPassedChecks(t *testing.T) {
 	for _, verified := range []int{100, 40} {
-		r := rankingReport()
+		r := settingsReport()
 		trial := &r.Run.Trials[0]
 		trial.AckedKeys = 100
 		trial.VerifiedKeys = verified
@@ -90,7 +90,7 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 	assert.NotContains(t, text, passed)
 	assert.Contains(t, text, "! A/A control is inconclusive")
 
-	assert.Contains(t, renderText(t, withNoise(rankingReport(), "v04")), "Inconclusive: codec=proto")
+	assert.Contains(t, renderText(t, withNoise(settingsReport(), "v04")), "=> Inconclusive: ")
 	assert.Regexp(t, `hashicorp +[\d.k]+ \(\?\)`, renderText(t, withNoise(storesReport(), "v04")))
 	assert.Contains(t, renderHTML(t, withNoise(chunkSizeReport(), "v02")), "</span>inconclusive <small>")
 }

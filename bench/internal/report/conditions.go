@@ -86,7 +86,6 @@ func (c *Conditions) addChosenSettings(r *Report) {
 		}
 		switch {
 		case isListed, setting.Value == "":
-		case name == "rate" && r.Run.SLO != nil: // each trial has its own
 		case slices.Contains(varying, name):
 			c.Defaults = append(c.Defaults, setting)
 		default:
@@ -100,7 +99,6 @@ func (c *Conditions) addChosenSettings(r *Report) {
 // total is the time under load of a trial, or "" to leave it out.
 func describeTrials(run *results.Run, total string) string {
 	var counts, windows []float64
-	noun := "repetition"
 	hasShortSlices := false
 	for _, v := range run.MeasuredVariants() {
 		var own []float64
@@ -112,12 +110,6 @@ func describeTrials(run *results.Run, total string) string {
 				hasShortSlices = true
 			}
 		}
-		for _, t := range run.TrialsOf(v.ID, results.TrialSearch) {
-			if t.Met != nil {
-				own = append(own, t.WindowS)
-				noun = "trial"
-			}
-		}
 		if len(own) > 0 {
 			counts = append(counts, float64(len(own)))
 			windows = append(windows, stats.UpperMedian(own))
@@ -126,6 +118,7 @@ func describeTrials(run *results.Run, total string) string {
 	if len(counts) == 0 {
 		return ""
 	}
+	noun := "repetition"
 	if slices.Max(counts) > 1 {
 		noun += "s"
 	}

@@ -90,7 +90,6 @@ func csvColumns(rows []csvRow) []csvColumn {
 	columns = append(columns,
 		csvTextColumn("status", csvRow.Status),
 		csvColumn{heading: "trials", cell: func(row csvRow) string { return strconv.Itoa(row.Trials) }},
-		csvColumn{heading: "SLO search", cell: csvRow.searchOutcome, isOptional: true},
 	)
 	for i := range results.Metrics {
 		columns = append(columns, csvMetricColumn(&results.Metrics[i]))
@@ -180,14 +179,6 @@ func csvComparisonColumns() []csvColumn {
 		column("change, CI high (%)", true, func(row csvRow) string { return percent(row.Ratio.Hi) }),
 		column("verdict", false, func(row csvRow) string { return string(row.Verdict) }),
 	}
-}
-
-// searchOutcome returns the outcome of the variant's SLO search, or "" if it has none.
-func (row csvRow) searchOutcome() string {
-	if search := resultOf(&row.report.Summary, row.VariantSummary).Search; search != nil {
-		return csvText(string(search.Outcome))
-	}
-	return ""
 }
 
 // censoredMetrics names the metrics whose cells are only bounds, and the percentiles whose cells are

@@ -23,7 +23,7 @@ func failShare(r *Report, share float64, backedOff bool) string {
 }
 
 func TestReportLeadsWithFailures(t *testing.T) {
-	for _, r := range []*Report{throughputReport(), topologyReport(), storesReport(), rankingReport()} {
+	for _, r := range []*Report{throughputReport(), topologyReport(), storesReport(), settingsReport()} {
 		lead := "70% of the operations failed with " + r.Run.MeasuredVariants()[0].Name + "."
 		assert.True(t, strings.HasPrefix(failShare(r, 0.7, false), lead), r.Conclusions()[0].Text)
 		for format, output := range renderBoth(t, r) {

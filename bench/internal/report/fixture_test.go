@@ -112,44 +112,6 @@ func leaderKillReport() *Report {
 	return newReport(b.Run)
 }
 
-var foundRate = stats.Estimate{Center: 12345, Lo: 11900, Hi: 12700, Confidence: 0.95, N: 6}
-
-// sloReport is a search that finds the highest rate for p99<10ms.
-func sloReport() *Report {
-	b := runtest.NewBuilder(6, results.ExperimentInfo{
-		Name: "quick", Question: "What are raftkv's throughput and latency?", Repetitions: 1, DurationS: 1,
-	})
-	v := b.AddMeasured(12e3, 8e5, "op=put", "clients=16")
-	for _, rate := range []float64{4000, 8000, 11000, 12000, 12500, 13000} {
-		t := b.NewTrial(*v, 1)
-		t.Kind = results.TrialSearch
-		t.Rate = rate
-		t.Met = new(rate < 12400)
-		b.Run.Trials = append(b.Run.Trials, t)
-	}
-	b.Run.SLO = &results.SLO{Metric: results.MetricP99, LimitNs: 10e6, MaxTrials: 32, Rates: []results.SearchResult{
-		{Variant: v.ID, Outcome: results.SearchFound, ClosedLoopOpsPerS: 15600, Rate: foundRate},
-	}}
-	return newReport(b.Run)
-}
-
-// missedSLOReport is a search in which no rate meets p99<2ms.
-func missedSLOReport() *Report {
-	run := sloReport().Run
-	for i := range run.Trials {
-		t := &run.Trials[i]
-		t.Met = new(false)
-		t.OverLimit = []uint64{t.Operations / 25}
-	}
-	run.Variants[0].Config["storage"] = "wal"
-	run.SLO.LimitNs = 2e6
-	search := &run.SLO.Rates[0]
-	search.Outcome = results.SearchMissed
-	search.Rate = stats.Estimate{Center: 300, Lo: 200, Hi: 500, Confidence: 0.95, N: 6}
-	search.Relaxed = &results.RelaxedSLO{LimitNs: 10e6, Rate: foundRate}
-	return newReport(run)
-}
-
 func topologyReport() *Report { return newReport(runtest.Topologies()) }
 
 func chunkSizeReport() *Report {
@@ -168,6 +130,6 @@ func failoverReport() *Report { return newReport(runtest.Failover()) }
 
 func throughputReport() *Report { return newReport(runtest.Quick()) }
 
-func rankingReport() *Report { return newReport(runtest.Settings()) }
+func settingsReport() *Report { return newReport(runtest.Settings()) }
 
 func curveReport(others ...string) *Report { return newReport(runtest.ChunkSizes(others...)) }

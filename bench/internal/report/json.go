@@ -32,11 +32,10 @@ type jsonDocument struct {
 	Violations []string            `json:"violations"`
 	Failures   []string            `json:"failures"` // one line per variant that failed
 	analysis.Summary
-	Tuning       *results.Tuning `json:"tuning,omitempty"`
-	Results      []jsonResult    `json:"results"`
-	Curves       []jsonCurve     `json:"curves,omitempty"`
-	Warnings     []jsonWarning   `json:"warnings"`
-	Observations []jsonWarning   `json:"observations,omitempty"`
+	Results      []jsonResult  `json:"results"`
+	Curves       []jsonCurve   `json:"curves,omitempty"`
+	Warnings     []jsonWarning `json:"warnings"`
+	Observations []jsonWarning `json:"observations,omitempty"`
 }
 
 type jsonResult struct {
@@ -91,7 +90,6 @@ func newJSONDocument(r *Report) jsonDocument {
 		Violations: append([]string{}, r.Run.Violations()...),
 		Failures:   append([]string{}, r.Findings.Failures...),
 		Summary:    r.Summary,
-		Tuning:     r.Run.Tuning,
 		Results:    []jsonResult{},
 		Warnings:   []jsonWarning{},
 	}

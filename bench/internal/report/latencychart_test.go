@@ -199,10 +199,6 @@ func TestSaturationChart(t *testing.T) {
 	assert.Contains(t, histogramChart(r).Title, "16 clients", "the histogram is that of the saturated cluster")
 
 	assert.Nil(t, SaturationChart(chunkSizeReport(), results.MetricP99), "the load does not vary")
-	for i := range r.Run.Trials {
-		r.Run.Trials[i].Kind = results.TrialSearch
-	}
-	assert.Nil(t, SaturationChart(r, results.MetricP99), "a search chooses its own rates")
 }
 
 func TestStageChart(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"html"
-	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,7 +18,6 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -47,13 +45,10 @@ func visibleText(page string) string {
 // line is too wide for the terminal.
 func TestGolden(t *testing.T) {
 	reports := map[string]*Report{}
-	for _, r := range []*Report{
-		throughputReport(), chunkSizeReport(), rankingReport(), storesReport(), sloReport(), failoverReport(),
-	} {
+	for _, r := range []*Report{throughputReport(), chunkSizeReport(), storesReport(), failoverReport()} {
 		reports[string(r.Summary.Kind)] = r
 	}
-	require.Len(t, reports, 6, "each kind of experiment needs a fixture")
-	reports["slo-missed"] = missedSLOReport()
+	require.Len(t, reports, 4, "each kind of experiment needs a fixture")
 
 	for name, r := range reports {
 		t.Run(name, func(t *testing.T) {
@@ -127,42 +122,9 @@ func TestEmptyRuns(t *testing.T) {
 	}
 }
 
-// A significant effect comes with its counterpart in other services, and any other with its
-// interval.
-func TestRanking(t *testing.T) {
-	r := rankingReport()
-	text := unwrap(renderText(t, r))
-	for _, want := range []string{
-		"Largest slowdowns: batching=none (-30%), grpc-window=64KiB (-10%). Keep the defaults.",
-		"Baseline: 1k ops/s",
-		"batching=none greedy -30% [-30%, -29%] " + experiment.Counterpart(nil, "raftkv", "batching"),
-		"grpc-window=64KiB -10% [-11%, -9%] grpc.StaticStreamWindowSize",
-		"Equivalent within 2%: codec=proto [-1%, +1%]",
-	} {
-		assert.Contains(t, text, want)
-	}
-
-	page := html.UnescapeString(renderHTML(t, r))
-	counterpart := experiment.Counterpart(nil, "raftkv", "batching")
-	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+counterpart)
-	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
-}
-
-func TestRankingWithoutEffectsHasNoTable(t *testing.T) {
-	r := rankingReport()
-	for i := range r.Run.Trials {
-		r.Run.Trials[i].OpsPerS = 1000 * (1 + 0.01*math.Sin(float64(7*i)))
-	}
-	Analyze(r)
-	text := renderText(t, r)
-	assert.Contains(t, text, "Equivalent within 2%: batching=none [")
-	assert.NotContains(t, text, phrase.CILabel)
-	assert.NotContains(t, renderHTML(t, r), "in your own service")
-}
-
 // The JSON has the same metrics and wording as the other formats, and every lost write.
 func TestJSON(t *testing.T) {
-	r := rankingReport()
+	r := settingsReport()
 	r.Run.Trials[0].Violations = []string{"key 1 is missing"}
 	for _, trial := range r.Run.TrialsOf("v04", results.TrialMeasured) {
 		trial.Downgrade(results.OutcomeFailed, "too large")

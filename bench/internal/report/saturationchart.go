@@ -65,12 +65,8 @@ func loadLines(r *Report, setting string) []loadLine {
 }
 
 // SaturationChart plots a latency percentile against throughput as the offered rate or the number of
-// clients increases. It returns nil unless some variants differ only in one of these. It needs measured
-// trials: those of a search have no throughput of their own, only the rates that were tried.
+// clients increases. It returns nil unless some variants differ only in one of these.
 func SaturationChart(r *Report, percentile string) *chart.Chart {
-	if len(r.Run.TrialsOf("", results.TrialMeasured)) == 0 {
-		return nil
-	}
 	for _, setting := range []string{"rate", "clients"} {
 		if !slices.Contains(r.VaryingAxes(), setting) {
 			continue

@@ -36,7 +36,7 @@ func SustainedOutcome(r *Report) string {
 // was.
 func timeUnderLoad(run *results.Run) float64 {
 	var times []float64
-	for _, t := range slices.Concat(run.TrialsOf("", results.TrialMeasured), run.TrialsOf("", results.TrialSearch)) {
+	for _, t := range run.TrialsOf("", results.TrialMeasured) {
 		if t.Operations > 0 {
 			times = append(times, t.LoadS)
 		}

@@ -86,7 +86,7 @@ func TestFixedRateIsShown(t *testing.T) {
 
 func TestRangeHeading(t *testing.T) {
 	require.Equal(t, "min–max", rangeHeading(throughputReport(), results.MetricThroughput), "four repetitions")
-	require.Equal(t, phrase.CILabel, rangeHeading(rankingReport(), results.MetricThroughput), "eight repetitions")
+	require.Equal(t, phrase.CILabel, rangeHeading(settingsReport(), results.MetricThroughput), "eight repetitions")
 }
 
 func TestMarkdownGolden(t *testing.T) {

@@ -1,5 +1,7 @@
 package results
 
+import "slices"
+
 // MaxConsecutiveFailures is the number of failed trials in a row after which a variant is not tried
 // again. A single failure may be bad luck, such as a port that is already in use.
 const MaxConsecutiveFailures = 2
@@ -26,23 +28,11 @@ func (r *Run) FailedVariants() map[string]string {
 	return failed
 }
 
-// InvalidTrials returns the trials that should have produced metrics but did not. It omits profile
-// trials, which have no metrics, and the trials of FailedVariants. It also omits search trials that
-// failed, because for a search it is a valid result that a rate is too high.
+// InvalidTrials returns the measured trials that produced no metrics, except those of FailedVariants.
 func (r *Run) InvalidTrials() []*Trial {
-	var invalid []*Trial
 	failed := r.FailedVariants()
-	for i := range r.Trials {
-		t := &r.Trials[i]
-		if t.Outcome == OutcomeOK {
-			continue
-		}
+	return slices.DeleteFunc(r.AttemptsOf("", TrialMeasured), func(t *Trial) bool {
 		_, variantFailed := failed[t.Variant]
-		invalidMeasurement := t.Kind == TrialMeasured && !variantFailed
-		invalidSearch := t.Kind == TrialSearch && t.Outcome != OutcomeFailed
-		if invalidMeasurement || invalidSearch {
-			invalid = append(invalid, t)
-		}
-	}
-	return invalid
+		return t.Outcome == OutcomeOK || variantFailed
+	})
 }

@@ -62,18 +62,13 @@ func (l Latency) atQuantile(quantile float64) int64 {
 }
 
 // SetLatencies fills in t.Response and t.Service from a recording, both for all operations and for
-// each operation type that occurred. If slo is not nil, it also counts the operations that exceeded
-// each of its limits.
-func (t *Trial) SetLatencies(rec *load.Recording, slo *SLO) {
+// each operation type that occurred.
+func (t *Trial) SetLatencies(rec *load.Recording) {
 	failed := rec.Errors + rec.Unfinished
 	t.Response = map[string]Latency{AllOperations: NewLatency(rec.ResponseAll(), failed)}
 	t.Service = map[string]Latency{AllOperations: NewLatency(rec.ServiceAll(), failed)}
 	t.Histograms = nil
 	t.setHistogram(AllOperations, rec.ResponseAll(), failed)
-	if slo != nil {
-		t.OverLimit = slo.countOverLimits(rec.ResponseAll(), failed)
-		t.OverLimitByOperation = map[string][]uint64{}
-	}
 
 	for _, op := range operationTypes {
 		if rec.Config.Large.Size == 0 && IsSizeClass(op.name) {
@@ -86,9 +81,6 @@ func (t *Trial) SetLatencies(rec *load.Recording, slo *SLO) {
 		response := rec.Response(op.classes...)
 		if response.TotalCount() == 0 && failed == 0 {
 			continue
-		}
-		if slo != nil {
-			t.OverLimitByOperation[op.name] = slo.countOverLimits(response, failed)
 		}
 		if uint64(response.TotalCount()) < t.Response[AllOperations].Count {
 			t.setHistogram(op.name, response, failed)

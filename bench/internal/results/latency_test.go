@@ -72,12 +72,12 @@ func mixedTrial(t *testing.T, put putFunc) Trial {
 		Variant: "v01", Kind: TrialMeasured, Outcome: OutcomeOK, WindowS: 2,
 		Operations: rec.Operations, OpsPerS: rec.OpsPerSecond(), Errors: rec.Errors, Unfinished: rec.Unfinished,
 	}
-	trial.SetLatencies(&rec, &SLO{LimitNs: 100e6})
+	trial.SetLatencies(&rec)
 	return trial
 }
 
 // Rare puts that are slow, fail or hang are invisible in the p99 of all operations. They must still
-// show in the latency of puts, and violate the SLO.
+// show in the latency of puts.
 func TestLatenciesByOperation(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -115,23 +115,13 @@ func TestLatenciesByOperation(t *testing.T) {
 			assert.InEpsilon(t, 1e6, responseTime(t, &trial, "get-max-latency-ns"), 0.01)
 			assert.InEpsilon(t, tt.wantP99, responseTime(t, &trial, "put-p99-latency-ns"), 0.01)
 
-			puts, failedPuts := trial.Counts("put")
+			_, failedPuts := trial.Counts("put")
 			assert.Equal(t, tt.wantFailed, failedPuts > 0)
 			assert.Equal(t, trial.Failed(), failedPuts)
-			assert.Equal(t, puts+failedPuts, trial.CountOverLimit("put", 0))
-			assert.Zero(t, trial.CountOverLimit("get", 0))
 			for op, latency := range trial.Response { // if no put succeeds, gets have no histogram of their own
 				h := trial.HistogramOf(op)
 				require.NotNil(t, h, op)
 				assert.Equal(t, []uint64{latency.Count, latency.Failed}, []uint64{h.Count(), h.Failed}, op)
-			}
-
-			for text, want := range map[string]bool{"p99<100ms": false, "put-p99<100ms": false, "get-p99<100ms": true} {
-				slo, err := ParseSLO(text)
-				require.NoError(t, err)
-				met, err := slo.Met(&trial)
-				require.NoError(t, err)
-				assert.Equal(t, want, met, text)
 			}
 		})
 	}

@@ -300,16 +300,3 @@ func (t *Trial) Counts(op string) (acknowledged, failed uint64) {
 	}
 	return t.Response[op].Count, t.Response[op].Failed
 }
-
-// CountOverLimit returns the number of operations of one type, or of AllOperations, that exceeded a
-// latency limit, which is given as an index into SLO.Limits. Failed operations exceed every limit.
-func (t *Trial) CountOverLimit(op string, limit int) uint64 {
-	counts := t.OverLimit
-	if op != AllOperations {
-		counts = t.OverLimitByOperation[op]
-	}
-	if limit >= len(counts) { // the trial had no operations of this type
-		return 0
-	}
-	return counts[limit]
-}

@@ -40,7 +40,7 @@ func TestOperationTypes(t *testing.T) {
 	}
 }
 
-// A metric or an SLO that names a type applies to each of the narrower types that it includes.
+// A metric that names a type applies to each of the narrower types that it includes.
 func TestMetricsOfSizeClasses(t *testing.T) {
 	mixed := variantWithSizes("mixed", "4MiB", "0.01")
 	puts := variantWithSizes("put", "4MiB", "0.01")
@@ -48,22 +48,6 @@ func TestMetricsOfSizeClasses(t *testing.T) {
 		mixed.PerOperationMetrics("small-p99-latency-ns"))
 	assert.Equal(t, []string{"small-mean-latency-ns", "large-mean-latency-ns"}, puts.PerOperationMetrics(MetricThroughput))
 	assert.Empty(t, puts.PerOperationMetrics("small-p99-latency-ns"))
-
-	for _, tt := range []struct {
-		variant *Variant
-		slo     string
-		want    []string
-	}{
-		{variant: mixed, slo: "get-p99<1s", want: []string{"small-get", "large-get"}},
-		{variant: puts, slo: "p99<1s", want: []string{"small", "large"}},
-		{variant: puts, slo: "put-p99<1s", want: []string{"small", "large"}},
-		{variant: puts, slo: "small-p99<1s", want: []string{"small"}},
-		{variant: puts, slo: "small-put-p99<1s", want: []string{"small"}},
-	} {
-		slo, err := ParseSLO(tt.slo)
-		require.NoError(t, err)
-		assert.Equal(t, tt.want, slo.Operations(tt.variant), tt.slo)
-	}
 }
 
 // rejectsLargePuts is a target that takes 1ms for small operations and 200ms for large gets.
@@ -98,21 +82,11 @@ func TestLatenciesBySize(t *testing.T) {
 		require.NoError(t, json.Unmarshal(encoded, &rec))
 	})
 	trial := Trial{Outcome: OutcomeOK, WindowS: 2, Operations: rec.Operations, Errors: rec.Errors}
-	trial.SetLatencies(&rec, &SLO{LimitNs: 100e6})
+	trial.SetLatencies(&rec)
 
 	assert.InEpsilon(t, 1e6, responseTime(t, &trial, "p99-latency-ns"), 0.01)
 	assert.InEpsilon(t, 1e6, responseTime(t, &trial, "small-max-latency-ns"), 0.01)
 	assert.InEpsilon(t, 200e6, responseTime(t, &trial, "large-get-p50-latency-ns"), 0.01)
 	assert.EqualValues(t, 3980, trial.Response["small"].Count)
 	assert.Equal(t, rec.Errors, trial.Response["large-put"].Failed)
-	assert.EqualValues(t, 20, trial.CountOverLimit("large", 0))
-	assert.Zero(t, trial.CountOverLimit("small", 0))
-
-	for text, want := range map[string]bool{"p99<100ms": false, "get-p99<100ms": false, "small-p99<100ms": true} {
-		slo, err := ParseSLO(text)
-		require.NoError(t, err)
-		met, err := slo.Met(&trial)
-		require.NoError(t, err)
-		assert.Equal(t, want, met, text)
-	}
 }

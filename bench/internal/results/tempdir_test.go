@@ -41,7 +41,7 @@ func TestNextRunRemovesDataOfKilledRuns(t *testing.T) {
 	require.NoError(t, CreateOverviewDir(filepath.Join(root, "overview")))
 	running := newTempDir(t, filepath.Join(root, "running"))
 	killed := []*TempDir{newTempDir(t, filepath.Join(root, "killed"))}
-	for _, part := range []string{"throughput", "chunk-size", "settings"} {
+	for _, part := range []string{"throughput", "chunk-size", "batching"} {
 		killed = append(killed, newTempDir(t, filepath.Join(root, "overview", part)))
 	}
 	for _, d := range killed {

@@ -12,9 +12,6 @@ const (
 	TrialMeasured = "measured"
 	// TrialProfile is an extra trial that captures pprof profiles. No metric includes it.
 	TrialProfile = "profile"
-	// TrialSearch is one step in the search for the highest rate that meets an SLO. Its metrics
-	// apply only to the rate that it tried.
-	TrialSearch = "search"
 	// TrialSustained is an extra trial that runs alone and without pause for a long time, to check what
 	// the others have shown. Its window is the second half of its load.
 	TrialSustained = "sustained"
@@ -55,7 +52,7 @@ type Trial struct {
 	// Superseded reports that the batch was measured again. No metric includes such a trial, but its
 	// failures count.
 	Superseded bool `json:"superseded,omitempty"`
-	// Kind is TrialMeasured, TrialProfile, TrialSearch, TrialSustained or TrialPilot.
+	// Kind is TrialMeasured, TrialProfile, TrialSustained or TrialPilot.
 	Kind string `json:"kind"`
 	// Started is the wall-clock time at which the trial started.
 	Started time.Time `json:"started"`
@@ -71,14 +68,6 @@ type Trial struct {
 
 	// Rate is the request rate in ops/s if a search has chosen it, and otherwise 0.
 	Rate float64 `json:"rate,omitempty"`
-	// Met reports whether a search trial met the SLO. It is nil if that is unknown.
-	Met *bool `json:"met,omitempty"`
-	// Clients is the number of clients in a search trial. A search adds clients as needed.
-	Clients int `json:"clients,omitempty"`
-	// OverLimit counts, for each of SLO.Limits, the operations that exceeded it or failed.
-	OverLimit []uint64 `json:"over_limit,omitempty"`
-	// OverLimitByOperation holds the same counts for each operation type.
-	OverLimitByOperation map[string][]uint64 `json:"over_limit_by_operation,omitempty"`
 
 	// LoadS is how long the servers had been under the trial's load at the end of the window, in
 	// seconds. It includes the warm-up, but not the time between slices.

@@ -75,7 +75,6 @@ const (
 	WarnFixedWarmup      WarningKind = "fixed-warmup"
 	WarnSharedWarmup     WarningKind = "shared-warmup"
 	WarnClusterReused    WarningKind = "cluster-reused"
-	WarnNotCombined      WarningKind = "not-combined"
 	WarnStopFailed       WarningKind = "stop-failed"
 	WarnOutputNotSaved   WarningKind = "output-not-saved"
 	WarnSteal            WarningKind = "steal"
@@ -380,7 +379,6 @@ var wordings = []wording{
 		fact: "{{.target}} starts slowly, so trials that differ only in their load reused a cluster within each " +
 			"repetition; its keys were deleted in between, and peak memory is from fresh clusters only",
 	},
-	{kind: WarnNotCombined, fact: "{{.error}}"},
 	{kind: WarnStopFailed, fact: "an idle cluster could not be stopped cleanly: {{.error}}"},
 	{kind: WarnOutputNotSaved, fact: "the output of the servers could not be saved: {{.error}}"},
 	{kind: WarnSteal, fact: "other virtual machines took {{.share}} of the CPU time (steal)"},

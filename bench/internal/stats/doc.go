@@ -10,6 +10,5 @@
 // there are no intervals, and therefore no conclusions. The exception is [PooledRatios], which
 // compares trials that were measured in many short slices, and needs only two.
 //
-// [InterimAnalyses] lets a run stop early without raising its false positive rate, and
-// [RateEstimator] finds the highest request rate that meets a latency SLO.
+// [InterimAnalyses] lets a run stop early without raising its false positive rate.
 package stats

@@ -87,13 +87,13 @@ func occasionalSlowStart(random *rand.Rand) float64 {
 func TestPooledRatiosCoverage(t *testing.T) {
 	const runs = 500
 	noise := readNoise(t)
-	ranking := []float64{0.14, 0.6, 0.6, 2.3, 0.85, 1.1, 0.93, 1.04, 0.97, 1}
+	many := []float64{0.14, 0.6, 0.6, 2.3, 0.85, 1.1, 0.93, 1.04, 0.97, 1}
 	sweep := []float64{0.45, 0.72, 0.91, 0.94, 0.99, 0.95}
 	for name, run := range map[string]simulatedRun{
-		"ranking":            {truth: ranking, repetitions: 4, rounds: 45, start: normalStart(0.015)},
+		"many variants":      {truth: many, repetitions: 4, rounds: 45, start: normalStart(0.015)},
 		"no effects":         {truth: slices.Repeat([]float64{1}, 10), repetitions: 4, rounds: 45, start: normalStart(0)},
-		"uneven starts":      {truth: ranking, repetitions: 4, rounds: 45, start: normalStart(0.05)},
-		"slow starts":        {truth: ranking, repetitions: 4, rounds: 45, start: occasionalSlowStart},
+		"uneven starts":      {truth: many, repetitions: 4, rounds: 45, start: normalStart(0.05)},
+		"slow starts":        {truth: many, repetitions: 4, rounds: 45, start: occasionalSlowStart},
 		"sweep":              {truth: sweep, repetitions: 3, rounds: 24, start: normalStart(0.015)},
 		"two repetitions":    {truth: sweep, repetitions: 2, rounds: 36, start: normalStart(0.015)},
 		"single alternative": {truth: []float64{0.95}, repetitions: 3, rounds: 24, start: normalStart(0.015)},

@@ -11,7 +11,7 @@ import (
 // minSignedRankRepetitions is the sample size from which the signed-rank interval replaces the
 // t-interval. In 1,000 simulated regression gates with an outlier in one trial out of 20, the
 // t-interval passed 35% of identical builds and the signed-rank interval passed 91%. With fewer
-// repetitions, and in rankings of many variants, the signed-rank interval is the wider one.
+// repetitions, and in comparisons of many variants, the signed-rank interval is the wider one.
 const minSignedRankRepetitions = 12
 
 // PairedRatio estimates the ratio of a variant to its baseline from the ratios within each

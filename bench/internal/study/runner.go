@@ -54,7 +54,6 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			GroupBy:       slices.Clone(e.GroupBy),
 			GuaranteeAxes: m.GuaranteeAxes(),
 			Evidence:      m.Evidence(),
-			OneAtATime:    e.OneAtATime,
 			Plain:         e.Plain,
 			RateCurve:     e.RateCurve,
 			Metric:        e.Metric,
@@ -174,7 +173,7 @@ func (r *Runner) end(err error) error {
 // DefaultPolicy returns the policy that suits the design of the experiment. Changing one setting at a
 // time gives dozens of variants, and so brief trials.
 func (r *Runner) DefaultPolicy() lab.Policy {
-	return lab.Policy{StableMemory: r.Experiment.OneAtATime, SharedWarmup: r.Experiment.OneAtATime}
+	return lab.Policy{}
 }
 
 // Calibrate calibrates the variants of a batch, and records the pilots that fail. A schedule needs it

@@ -11,7 +11,7 @@ import (
 	"raftlab/internal/cli"
 )
 
-// Study is one kind of run, such as a ranking of settings or a regression gate. A new study embeds
+// Study is one kind of run, such as a curve of rates or a regression gate. A new study embeds
 // compare.Study, and replaces the methods in which it differs.
 //
 // The methods that take a run depend only on what the run has recorded, so a recorded run can
@@ -36,7 +36,7 @@ type Study interface {
 
 // The exit codes of a run that worked, but did not achieve its purpose.
 const (
-	ExitMissed       = 3 // a regression was found, or an SLO was missed
+	ExitRegression   = 3 // a regression was found
 	ExitInconclusive = 4 // the measurements allow no decision
 	ExitInvalid      = 5 // no trial is valid
 )

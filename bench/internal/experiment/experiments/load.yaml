@@ -1,4 +1,4 @@
-# "run" without an experiment sends the default load to one cluster. With --vary, --slo or --max-regression,
+# "run" without an experiment sends the default load to one cluster. With --vary or --max-regression,
 # shorter and repeated trials replace its single one.
 #
 # Its unary RPCs are how etcd's clients call it. Its log in memory stands for no production system.

@@ -77,12 +77,6 @@ func validate(sides [2]Side) error {
 	if errA == nil && errB == nil && os.SameFile(a, b) {
 		return results.Usagef("%s and %s are the same run; name two different ones", sides[0].Dir, sides[1].Dir)
 	}
-	for _, s := range sides {
-		if s.Reports[0].Run.SLO != nil {
-			return results.Usagef("%s is an SLO search, whose trials have no fixed load to compare; "+
-				`use "report" with both runs to see their results`, s.Dir)
-		}
-	}
 	return nil
 }
 

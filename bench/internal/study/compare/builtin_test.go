@@ -71,7 +71,7 @@ func TestResultFitsTheExperiment(t *testing.T) {
 func TestBuildsAreComparedWithEachOther(t *testing.T) {
 	speedOfCalls := map[string]float64{"batched": 4, "unary": 1}
 	speedOfBuild := map[string]float64{"old": 1, "new": 0.8}
-	for _, name := range []string{"quick", "settings", "chunk-size", "concurrency"} {
+	for _, name := range []string{"quick", "chunk-size", "concurrency"} {
 		e := studytest.LoadExperiment(t, name)
 		require.NoError(t, e.SetVary("batching", []string{"greedy", "none"}))
 		require.NoError(t, e.SetVary("server-bin", []string{"old", "new"}))

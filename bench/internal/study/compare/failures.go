@@ -22,29 +22,23 @@ func failures(r *report.Report) []string {
 		if len(r.Summary.Results) > 1 {
 			conditions = phrase.Settings(result.Conditions, r.Run.Experiment.Axes)
 		}
-		ids := result.Variants
-		comparisons := result.Comparisons
-		if result.Combined != nil {
-			ids = append(slices.Clone(ids), result.Combined.Variant)
-			comparisons = append(slices.Clone(comparisons), *result.Combined)
-		}
 
-		for _, id := range ids {
+		for _, id := range result.Variants {
 			v := r.Variant(id)
 			unnamed := "The baseline"
-			if len(ids) == 1 {
+			if len(result.Variants) == 1 {
 				unnamed = "The benchmark"
 			}
 			name := cmp.Or(phrase.Join(" ", conditions, v.Name), unnamed)
-			i := slices.IndexFunc(comparisons, func(c analysis.Comparison) bool { return c.Variant == id })
+			i := slices.IndexFunc(result.Comparisons, func(c analysis.Comparison) bool { return c.Variant == id })
 			switch {
 			case v.Limit.IsAboutFollower(): // only the error has the evidence
 				lines = append(lines, name+" "+phrase.Limit(v.Limit, 1)+": "+v.Error)
 			case v.Limit != nil: // a result, which the conclusion and the table state
 			case v.Failed:
 				lines = append(lines, phrase.Join(": ", name+" failed", v.Error))
-			case i >= 0 && comparisons[i].Fails():
-				lines = append(lines, name+" is excluded: "+phrase.Problem(&comparisons[i]))
+			case i >= 0 && result.Comparisons[i].Fails():
+				lines = append(lines, name+" is excluded: "+phrase.Problem(&result.Comparisons[i]))
 			}
 		}
 	}

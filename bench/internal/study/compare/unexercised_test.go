@@ -20,9 +20,11 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		chunks    = "vary: {chunk-size: [16KiB, 1MiB]}; baseline: {chunk-size: 16KiB}"
 		curve     = "vary: {chunk-size: [512, 16KiB, 1MiB, 4MiB]}; baseline: {chunk-size: 1MiB}"
 		counts    = "vary: {batch-count: [64, 4096]}; baseline: {batch-count: 64}"
-		snapshots = "fixed: {storage: wal}; each: {snapshot-threshold-size: 1GiB}"
-		messages  = "vary: {max-message-size: [64KiB, 4MiB]}; baseline: {max-message-size: 4MiB}"
-		zstd      = "vary: {compression: [none, zstd]}; baseline: {compression: none}"
+		snapshots = "fixed: {storage: wal}; vary: {snapshot-threshold-size: [64MiB, 1GiB]}; " +
+			"baseline: {snapshot-threshold-size: 64MiB}"
+		oneNode  = "vary: {chunk-size@1: [auto, 4KiB]}; baseline: {chunk-size@1: auto}"
+		messages = "vary: {max-message-size: [64KiB, 4MiB]}; baseline: {max-message-size: 4MiB}"
+		zstd     = "vary: {compression: [none, zstd]}; baseline: {compression: none}"
 	)
 	split := counters{"chunk_size_reached": 1}
 	for _, tt := range []struct {
@@ -67,13 +69,16 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			name: "equal chunk sizes", source: messages + "; fixed: {chunk-size: 16KiB}", counters: split,
 			want: "^No advice on max-message-size: ",
 		},
-		{name: "one node", source: "each: {batch-size@1: 1MiB}", want: "^No advice on batch-size@1: .* value-size=8MiB"},
 		{
-			name: "derived on one node", source: "fixed: {chunking: raft}; each: {chunk-size@1: 4KiB}",
+			name: "one node", source: "vary: {batch-size@1: [8MiB, 1MiB]}",
+			want: "^No advice on batch-size@1: .* value-size=8MiB",
+		},
+		{
+			name: "derived on one node", source: oneNode + "; fixed: {chunking: raft}",
 			counters: counters{"append_size_reached": 9}, want: "^Keep",
 		},
 		{
-			name: "not derived on one node", source: "each: {chunk-size@1: 4KiB}",
+			name: "not derived on one node", source: oneNode,
 			counters: counters{"append_size_reached": 9}, want: "^No advice on chunk-size@1: ",
 		},
 		{
@@ -87,16 +92,18 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			name: "no writes", source: counts + "; fixed: {op: get}",
 			counters: counters{results.CounterCommands: 0}, want: "Try op=put",
 		},
-		{name: "no reads", source: "fixed: {op: mixed, read-ratio: 0}; each: {read: lease}", want: "Try op=get"},
+		{name: "no reads", source: "fixed: {op: mixed, read-ratio: 0}; vary: {read: [stale, lease]}", want: "Try op=get"},
 		{name: "no snapshot", source: snapshots, want: "^No advice on snapshot-threshold-size: "},
 		{name: "snapshot", source: snapshots, counters: counters{results.CounterSnapshotsSaved: 1}, want: "^Keep"},
 		{
-			name: "compacted before the window", source: "fixed: {op: get}; each: {log-retention: 1MiB}",
+			name:     "compacted before the window",
+			source:   "fixed: {op: get}; vary: {log-retention: [64MiB, 1MiB]}; baseline: {log-retention: 64MiB}",
 			counters: counters{results.CounterCommands: 0, results.CounterSnapshotsTaken: 1}, want: "^Keep",
 		},
-		{name: "window", source: "each: {grpc-window: 64KiB}", want: "^No advice on grpc-window: .* Try value-size=8MiB"},
+		{name: "window", source: "vary: {grpc-window: [8MiB, 64KiB]}", want: "^No advice on grpc-window: .* value-size=8MiB"},
 		{
-			name: "pipelining", source: "each: {inflight-messages: 2}", want: "^No advice on inflight-messages: .* more clients",
+			name: "pipelining", source: "vary: {inflight-messages: [256, 2]}",
+			want: "^No advice on inflight-messages: .* more clients",
 		},
 		{
 			name: "random values", source: zstd, counters: counters{results.CounterCompressionSaved: 20e3},
@@ -106,9 +113,10 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			name: "compressible values", source: zstd, counters: counters{results.CounterCompressionSaved: 200e3}, want: "^Keep",
 		},
 		{
-			name: "ranking", source: "each: {batching: none, batch-size: 1MiB}", slow: "batching=none",
+			name: "one of two settings", slow: "batching=none",
+			source:   "include: [{batching: [greedy, none]}, {batch-size: 1MiB}]; baseline: {batching: greedy, batch-size: 8MiB}",
 			counters: counters{"proposals_batched": 100},
-			want:     `^Largest slowdown: batching=none .* No advice on batch-size=1MiB: `,
+			want:     `^Keep .* batching=none .* No advice on batch-size=1MiB: `,
 		},
 		{
 			name: "sent snapshots", source: "fixed: {peer-transport: unary}; vary: {chunking: [fragment, none]}",
@@ -122,7 +130,6 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			require.NoError(t, err)
 			run := studytest.Simulate(t, e, 1)
 			run.Complete = true
-			run.Experiment.OneAtATime = e.OneAtATime
 			matrix, err := experiment.Expand(e)
 			require.NoError(t, err)
 			run.Experiment.Evidence = matrix.Evidence()

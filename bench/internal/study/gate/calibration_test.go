@@ -143,7 +143,7 @@ func TestGateErrorRates(t *testing.T) {
 	}
 }
 
-// In rankings of 16 settings that have no effect, resampled from real trials, at most one run in 20
+// In comparisons of 16 variants that are all alike, resampled from real trials, at most one run in 20
 // reports any significant difference.
 func TestFamilyWiseErrorRate(t *testing.T) {
 	testutil.SkipIfShort(t)

@@ -44,7 +44,7 @@ func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
 	case analysis.GatePassed:
 		return nil
 	case analysis.GateRegression:
-		return study.Exitf(study.ExitMissed, "%s", formatVerdict(r, g))
+		return study.Exitf(study.ExitRegression, "%s", formatVerdict(r, g))
 	case analysis.GateInconclusive:
 		return study.Exitf(study.ExitInconclusive, "%s", formatVerdict(r, g))
 	default:

@@ -28,8 +28,6 @@ func TestWording(t *testing.T) {
 		"inconclusive":         against(runtest.OneLoad(runtest.MayGain)),
 		"inconclusive: errors": runtest.Timeouts([]float64{0.03, 0, 0.03, 0}),
 		"not compared":         runtest.FailVariant(against(runtest.OneLoad(runtest.Quiet)), "v01-old", "unknown flag"),
-		"a ranking": runtest.Ranking(
-			runtest.Throughputs{"v00": runtest.Quiet, "a=1": runtest.Scaled(0.5, runtest.Quiet)}, "a=1"),
 	}
 	for _, run := range runs {
 		run.Experiment.MaxRegression = 0.05

@@ -137,18 +137,6 @@ func Comparison(byName Throughputs) *results.Run {
 	return run
 }
 
-// Ranking returns a run with the baseline "v00" and variants that change one setting each. Their
-// names are also their IDs.
-func Ranking(byID Throughputs, names ...string) *results.Run {
-	variants := []results.Variant{Baseline("v00", "")}
-	for _, name := range names {
-		variants = append(variants, Variant(name, name, "v00"))
-	}
-	run := New(variants, byID)
-	run.Experiment.OneAtATime = true
-	return run
-}
-
 // TwoBuilds merges two runs with the same loads into one that compares an old and a new build. It
 // appends "-old" and "-new" to the variant IDs.
 func TwoBuilds(before, after *results.Run) *results.Run {

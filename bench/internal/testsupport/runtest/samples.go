@@ -210,7 +210,6 @@ func Settings() *results.Run {
 		Name:        "settings",
 		Question:    "Which settings matter?",
 		Axes:        []string{"batching", "grpc-window", "codec"},
-		OneAtATime:  true,
 		Interleaved: true,
 		Metric:      "ops/s",
 		Margin:      0.05,
