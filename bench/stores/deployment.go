@@ -1,68 +1,66 @@
 package main
 
 import (
-	"context"
-	"debug/buildinfo"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/subprocess"
+	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
 // deployment holds everything that the command lines of a store's nodes depend on.
 type deployment struct {
+	target.Cluster
 	clientAddrs []string // by node index
 	peerAddrs   []string // by node index
-	// advertisedAddrs are where the peers reach peerAddrs. They differ only with System.SupportsRelay.
-	advertisedAddrs []string
-
-	dir     string
-	durable bool
-
-	settings any      // the variant's values of target.System.Settings
-	defaults any      // the default values of the same settings
-	explicit []string // see target.Cluster.Explicit
-
-	bin     string // path of the server's executable
-	version string
-	options []serverOption
 }
 
-// findServer returns the path of the named server. It prefers a setting such as nats-bin, then PATH,
-// and then the directory of this program.
-func (d *deployment) findServer(name string) (string, error) {
-	settingName := strings.TrimSuffix(name, "-server") + "-bin"
-	if bin, ok := setting.Lookup(d.settings, settingName); ok && bin.String() != "" {
-		return subprocess.CopyProgram(bin.String(), d.dir)
+func newDeployment(c target.Cluster) *deployment {
+	d := &deployment{Cluster: c}
+	for range c.Nodes {
+		d.clientAddrs = append(d.clientAddrs, cluster.FreeAddress())
+		d.peerAddrs = append(d.peerAddrs, cluster.FreeAddress())
 	}
-	if path, err := exec.LookPath(name); err == nil {
-		return path, nil
-	}
-	self, _ := os.Executable()
-	path, err := exec.LookPath(filepath.Join(filepath.Dir(self), name))
-	if err != nil {
-		return "", fmt.Errorf("%s was not found on PATH or next to this program: run `make build-stores`", name)
-	}
-	return path, nil
+	return d
 }
 
-// serverVersion returns the version of a module in the executable's build information. It falls back
-// to the output of --version, and returns "" if that fails too.
-func serverVersion(ctx context.Context, bin, module string) string {
-	if info, err := buildinfo.ReadFile(bin); err == nil {
-		for _, dep := range info.Deps {
-			if dep.Path == module {
-				return dep.Version
-			}
+// nodeName returns the name of the node with index i.
+func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
+
+// nodeDir returns the data directory of the node with index i, which the server creates.
+func (d *deployment) nodeDir(i int) string { return filepath.Join(d.Dir, nodeName(i)) }
+
+// settingFlags returns --name=value for each setting that has a source tag, except for the Go
+// runtime's. Default values are passed too, because they differ between versions of a server.
+func (d *deployment) settingFlags() []string {
+	var flags []string
+	for _, s := range setting.List(d.Settings) {
+		if s.Source == "" || isRuntimeVariable(s) {
+			continue
+		}
+		value := s.String()
+		if s.Type() == "SIZE" {
+			size, _ := setting.ParseSize(value) // cannot fail on a setting's own output
+			value = strconv.FormatInt(int64(size), 10)
+		}
+		flags = append(flags, "--"+s.Name+"="+value)
+	}
+	return flags
+}
+
+// environment returns the settings of the Go runtime as NAME=VALUE. A value of 0 leaves the choice to
+// the server.
+func (d *deployment) environment() []string {
+	var env []string
+	for _, s := range setting.List(d.Settings) {
+		if isRuntimeVariable(s) && s.String() != "0" {
+			env = append(env, s.Source+"="+s.String())
 		}
 	}
-	// The version is the last word of the first line, as in "nats-server: v2.9.10".
-	output, _ := cluster.Command(ctx, bin, "--version").Output()
-	firstLine, _, _ := strings.Cut(string(output), "\n")
-	return firstLine[strings.LastIndexByte(firstLine, ' ')+1:]
+	return env
 }
+
+func isRuntimeVariable(s setting.Setting) bool { return strings.HasPrefix(s.Source, "GO") }

@@ -1,8 +1,7 @@
 package main
 
 import (
-	"cmp"
-	"slices"
+	"fmt"
 	"strings"
 
 	"raftlab/bench/target"
@@ -14,18 +13,15 @@ func exceedsMessageLimit(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "message larger than max")
 }
 
-// suggestedSizeLimit returns a request size limit, rounded up to whole MiB, that leaves room for a
-// value of the given size plus its key and framing.
-func suggestedSizeLimit(valueSize setting.Size) setting.Size {
+// valueTooLarge explains the error of a put that exceeds the limit of the named setting. It suggests a
+// limit in whole MiB that leaves room for the key and the framing.
+func valueTooLarge(err error, value []byte, name string, limit setting.Size) error {
 	const (
 		overhead = 64 << 10
 		step     = 1 << 20
 	)
-	return (valueSize + overhead + step - 1) / step * step
-}
-
-// fullest returns the element with the least free space. The slice must not be empty.
-func fullest(spaces []target.Space) target.Space {
-	free := func(s target.Space) int64 { return cmp.Or(s.Quota, target.DefaultQuota) - s.Used }
-	return slices.MinFunc(spaces, func(a, b target.Space) int { return cmp.Compare(free(a), free(b)) })
+	size := setting.Size(len(value))
+	suggested := (size + overhead + step - 1) / step * step
+	return target.Permanent(fmt.Errorf("a value of %s exceeds %s=%s: use smaller values, or add --set %s=%s (%w)",
+		size, name, limit, name, suggested, err))
 }

@@ -12,157 +12,141 @@ import (
 	"raftlab/internal/timer"
 )
 
-const (
-	// startTimeout limits the startup of all nodes, including the first election.
-	startTimeout = time.Minute
-	// leaderProbeTimeout limits one check of whether a node is the leader.
-	leaderProbeTimeout = 500 * time.Millisecond
-)
+var errNoLeader = errors.New("no node is the leader")
 
-// store is a replicated store whose nodes run as child processes on the loopback interface.
-type store interface {
-	// program returns the name of the server's executable, and the Go module whose version is
-	// reported for it.
-	program() (name, module string)
-	// consistency implements target.System.Consistency.
-	consistency(settings any) string
-	// serverOptions returns the options to pass to the newest version of the server.
-	serverOptions(d deployment) ([]serverOption, error)
-	// unknownOption returns the name of an option in d.options that the server does not recognize,
-	// or "" if it recognizes all of them.
-	unknownOption(ctx context.Context, d deployment) (string, error)
-	// commandLine returns the arguments of the node with index i, which apply d.options.
-	commandLine(d deployment, i int) ([]string, error)
-	// prepare creates whatever the load needs once the nodes are listening. It is retried until it
-	// succeeds.
-	prepare(ctx context.Context, d deployment) error
-	// connect opens a client to the leader, which saves a hop. At --endpoints, it falls back to any
-	// endpoint that serves requests.
-	connect(ctx context.Context, c target.Connection) (target.Client, error)
+// store describes a replicated store whose nodes run as child processes on the loopback interface.
+type store struct {
+	// These are the fields of target.System with the same names.
+	name        string
+	usage       string
+	settings    any
+	consistency func(settings any) string
+
+	program     string // name of the server's executable
+	module      string // the Go module whose version is reported for it
+	servesPprof bool   // on its client port
+
+	// commandLine returns the arguments of the node with index i.
+	commandLine func(d *deployment, i int) ([]string, error)
+	// prepare, if not nil, creates whatever the load needs once the nodes are listening. It is
+	// retried until it succeeds.
+	prepare func(ctx context.Context, d *deployment) error
+	// findLeader returns the index of the leader's endpoint. It is retried until it succeeds.
+	findLeader func(ctx context.Context, endpoints []string) (int, error)
+	// newClient opens a client that sends its requests to the leader, which saves a hop.
+	newClient func(ctx context.Context, c target.Connection, leader int) (target.Client, error)
 }
 
-func newSystem(name, usage string, s store, defaults any) target.System {
+func (s *store) system() target.System {
 	return target.System{
-		Name:     name,
-		Usage:    usage,
-		Settings: defaults,
-		Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
-			return startStore(ctx, s, c, defaults)
-		},
-		Connect:       s.connect,
-		Consistency:   s.consistency,
-		SupportsConns: true,
+		Name:        s.name,
+		Usage:       s.usage,
+		Settings:    s.settings,
+		Consistency: s.consistency,
+		Start:       s.start,
+		Connect:     s.connect,
 	}
 }
 
-// startStore implements target.System.Start.
-func startStore(ctx context.Context, s store, c target.Cluster, defaults any) (*target.Servers, error) {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-
-	d := deployment{dir: c.Dir, durable: c.Durable, settings: c.Settings, defaults: defaults, explicit: c.Explicit}
-	removeData := func() error { return nil } // raftbench removes c.Dir
+// start implements target.System.Start.
+func (s *store) start(ctx context.Context, c target.Cluster) (*target.Servers, error) {
+	d := newDeployment(c)
+	servers := &target.Servers{
+		Endpoints: d.clientAddrs,
+		Leader: func(ctx context.Context) (int, error) {
+			leader, err := s.waitForLeader(ctx, d.clientAddrs)
+			if err != nil {
+				return 0, err
+			}
+			return leader + 1, nil
+		},
+	}
+	if s.servesPprof {
+		servers.PprofAddrs = d.clientAddrs
+	}
+	bin, err := s.findProgram(c)
+	if err != nil {
+		return nil, err
+	}
+	servers.Version = s.version(ctx, bin)
 	if !c.Durable {
 		// Some stores always write files. Keep those in memory too, if there is a tmpfs.
 		if dir, err := results.CreateMemoryDir(); err == nil {
-			d.dir = dir.Path
-			removeData = dir.Remove
+			d.Dir = dir.Path
+			servers.Close = dir.Remove
 		}
-	}
-	name, module := s.program()
-	var err error
-	if d.bin, err = d.findServer(name); err != nil {
-		return nil, errors.Join(err, removeData())
-	}
-	d.version = serverVersion(ctx, d.bin, module)
-	for i := range c.Nodes {
-		d.clientAddrs = append(d.clientAddrs, cluster.FreeAddress())
-		d.peerAddrs = append(d.peerAddrs, cluster.FreeAddress())
-		advertised, err := c.Advertise(i+1, d.peerAddrs[i])
-		if err != nil {
-			return nil, errors.Join(err, removeData())
-		}
-		d.advertisedAddrs = append(d.advertisedAddrs, advertised)
 	}
 
-	servers := &target.Servers{
-		Endpoints: d.clientAddrs,
-		Version:   d.version,
-		Leader:    func(ctx context.Context) (int, error) { return waitForLeader(ctx, s, d) },
-		Close:     removeData,
-	}
-	if d.options, err = s.serverOptions(d); err != nil {
-		return servers, err
-	}
-	if servers.Unsupported, err = d.negotiateOptions(ctx, s); err != nil {
-		return servers, err
-	}
 	for i, addr := range d.clientAddrs {
 		args, err := s.commandLine(d, i)
 		if err != nil {
 			return servers, err
 		}
-		p, err := cluster.StartServerWithEnv(ctx, addr, d.environment(), d.bin, args...)
+		p, err := cluster.StartServerWithEnv(ctx, addr, d.environment(), bin, args...)
 		if err != nil {
 			return servers, err
 		}
 		servers.Processes = append(servers.Processes, p)
 	}
-
-	for {
-		err := checkReady(ctx, s, d)
-		if err == nil {
-			return servers, nil
-		}
-		if timer.Sleep(ctx, 20*time.Millisecond) != nil {
-			return servers, fmt.Errorf("%s did not become ready: %w", name, err)
-		}
+	if err := retry(ctx, func(ctx context.Context) error { return s.checkReady(ctx, d) }); err != nil {
+		return servers, fmt.Errorf("%s did not become ready: %w", s.program, explainByExit(err, servers.Processes))
 	}
+	return servers, nil
 }
 
 // checkReady prepares the store and checks that it accepts a put.
-func checkReady(ctx context.Context, s store, d deployment) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	if err := s.prepare(ctx, d); err != nil {
-		return err
+func (s *store) checkReady(ctx context.Context, d *deployment) error {
+	if s.prepare != nil {
+		if err := s.prepare(ctx, d); err != nil {
+			return err
+		}
 	}
-	client, err := s.connect(ctx, target.Connection{Endpoints: d.clientAddrs, Settings: d.settings})
+	client, err := s.connect(ctx, target.Connection{Endpoints: d.clientAddrs, Settings: d.Settings, Conns: 1})
 	if err != nil {
 		return err
 	}
 	return errors.Join(client.Put(ctx, []byte("first"), []byte("value")), client.Close())
 }
 
-// waitForLeader waits until a node is the leader, and returns its number, counting from 1. It polls
-// the nodes concurrently, because a paused node does not respond.
-func waitForLeader(ctx context.Context, s store, d deployment) (int, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	found := make(chan int, len(d.clientAddrs))
-	for i, address := range d.clientAddrs {
-		go func() {
-			for !isLeader(ctx, s, target.Connection{Endpoints: []string{address}, Settings: d.settings}) {
-				if timer.Sleep(ctx, 10*time.Millisecond) != nil {
-					return
-				}
-			}
-			found <- i + 1
-		}()
+// explainByExit returns the error of a node that has exited, or err if all are running.
+func explainByExit(err error, nodes []*cluster.Process) error {
+	for i, p := range nodes {
+		select {
+		case <-p.Done():
+			return fmt.Errorf("node %d exited: %w", i+1, p.ExitError())
+		default:
+		}
 	}
-	select {
-	case number := <-found:
-		return number, nil
-	case <-ctx.Done():
-		return 0, fmt.Errorf("no node is the leader: %w", ctx.Err())
-	}
+	return err
 }
 
-// isLeader reports whether a node that the run has started is the leader. It relies on connect,
-// which fails for such a node if it is a follower.
-func isLeader(ctx context.Context, s store, node target.Connection) bool {
-	ctx, cancel := context.WithTimeout(ctx, leaderProbeTimeout)
-	defer cancel()
-	client, err := s.connect(ctx, node)
-	return err == nil && client.Close() == nil
+// connect implements target.System.Connect.
+func (s *store) connect(ctx context.Context, c target.Connection) (target.Client, error) {
+	leader, err := s.waitForLeader(ctx, c.Endpoints)
+	if err != nil {
+		return nil, err
+	}
+	return s.newClient(ctx, c, leader)
+}
+
+// waitForLeader returns the index of the leader's endpoint.
+func (s *store) waitForLeader(ctx context.Context, endpoints []string) (leader int, err error) {
+	err = retry(ctx, func(ctx context.Context) (err error) {
+		leader, err = s.findLeader(ctx, endpoints)
+		return err
+	})
+	return leader, err
+}
+
+// retry calls attempt until it succeeds or ctx is done, and returns its last error. Each attempt has
+// a timeout, because a store may drop requests during an election.
+func retry(ctx context.Context, attempt func(context.Context) error) error {
+	for {
+		attemptCtx, cancel := context.WithTimeout(ctx, time.Second)
+		err := attempt(attemptCtx)
+		cancel()
+		if err == nil || timer.Sleep(ctx, 20*time.Millisecond) != nil {
+			return err
+		}
+	}
 }

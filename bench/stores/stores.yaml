@@ -19,4 +19,6 @@ include:
      storage: wal}
 baseline: {target: raftkv, calls: unary}
 group-by: [op, clients, storage]
-measure: {duration: 800ms, repetitions: 4, profile-duration: 0s}
+# Under full load, the warm-up reaches about etcd's first snapshot, and the window holds two more, along
+# with 20 commits of its database.
+measure: {warmup: 1s, duration: 2s, repetitions: 4, profile-duration: 0s}
