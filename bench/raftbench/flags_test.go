@@ -162,8 +162,6 @@ func TestRateCurve(t *testing.T) {
 			assert.Empty(t, runner.Plan().Warnings)
 		})
 	}
-	_, _, err := expandWith(t, "", rates+"--sustain 10s")
-	assert.ErrorContains(t, err, "sustain=10s has no result to check")
 }
 
 func TestRateCurveProfilesEveryPointOnRequest(t *testing.T) {

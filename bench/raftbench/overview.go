@@ -25,7 +25,7 @@ import (
 
 // overviewFlags are the flags of the run command that also apply to an overview.
 var overviewFlags = []string{
-	"set", "duration", "warmup", "repetitions", "sustain", "seed", "out", "no-profiles", "profile-duration",
+	"set", "duration", "warmup", "repetitions", "seed", "out", "no-profiles", "profile-duration",
 }
 
 func newOverviewCommand(targets *driver.Registry) *cobra.Command {

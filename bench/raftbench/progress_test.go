@@ -59,10 +59,10 @@ func TestProgressInLog(t *testing.T) {
 func TestProgressFields(t *testing.T) {
 	variant := &experiment.Variant{Variant: results.Variant{Name: "clients=1"}}
 	p := &study.Progress{Status: study.Status{Done: 2, Planned: 9, Remaining: 61 * time.Second}, Running: 1}
-	p.Job = lab.Job{Variant: variant, Kind: results.TrialProfile, Rate: 500}
+	p.Job = lab.Job{Variant: variant, Kind: results.TrialProfile}
 	p.Interval = load.Interval{Length: 500 * time.Millisecond, Operations: 1000, P50: 123456, P99: 2 * time.Millisecond}
 	assert.Equal(t,
-		"[[trial 3 of 9] [ETA 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0] [profiling clients=1 at 500 ops/s]]",
+		"[[trial 3 of 9] [ETA 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0] [profiling clients=1]]",
 		fmt.Sprint(progressFields(p)))
 	p.Interval.Operations = 999
 	assert.Contains(t, fmt.Sprint(progressFields(p)), "[p50 123 µs] [p99 –]")

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -390,25 +389,4 @@ func TestReproducedFlagsKeepTheirValues(t *testing.T) {
 	original.Flags().Visit(func(flag *pflag.Flag) {
 		assert.Equal(t, flag.Value.String(), pasted.Flag(flag.Name).Value.String(), flag.Name)
 	})
-}
-
-// The timeline of real nodes has all four quantities, in its first half as in the second.
-func TestSustainedRun(t *testing.T) {
-	testutil.SkipIfShort(t)
-	dir := newRunPath(t)
-	stdout, code := runBinary(t, "run", "quick", "--out", dir, "--sustain", "2s", "--no-profiles",
-		"--warmup", "50ms", "--duration", "300ms", "--repetitions", "1",
-		"--set", "storage=wal", "--set", "op=put", "--set", "calls=unary", "--set", "clients=4")
-	require.Equal(t, exitDone, code, stdout)
-	assert.Regexp(t, `until +ops/s +(highest p99 +)?(memory +)?disk\n`, stdout)
-
-	trials := readRun(t, dir).TrialsOf("", results.TrialSustained)
-	require.Len(t, trials, 1)
-	assert.Equal(t, 1.0, trials[0].WindowS)
-	require.Len(t, trials[0].Timeline, 10)
-	for _, p := range trials[0].Timeline {
-		assert.Equal(t, p.OpsPerS > 0, p.P99Ns > 0, "at %v s", p.EndS)
-		assert.Positive(t, p.DiskBytes)
-		assert.Equal(t, runtime.GOOS == "linux", p.MemoryBytes > 0)
-	}
 }

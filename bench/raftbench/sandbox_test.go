@@ -63,8 +63,6 @@ var inRepository = strings.NewReplacer(
 // shorten returns a form of a documented command that measures only briefly.
 func shorten(line string) string {
 	switch {
-	case strings.HasPrefix(line, "bin/raftbench run ") && strings.Contains(line, " --sustain "):
-		return line + " --duration 500ms --repetitions 1 --sustain 2s"
 	case strings.HasPrefix(line, "bin/raftbench run "):
 		return line + " --duration 500ms --repetitions 1"
 	case strings.HasPrefix(line, "go test "):

@@ -83,9 +83,6 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run FILE --out NONEMPTY", want: "is not empty"},
 		{args: "run FILE --out /proc/nothing/here", want: "create run directory"},
 
-		{args: "run quick --sustain 1s", want: "sustain=1s"},
-		{args: "run failover --sustain 50s", want: "sustain=50s cannot be combined with events"},
-
 		// Metrics and regression gates.
 		{args: "run quick --metric speed", want: `--metric "speed" is not one of auto, ops/s`},
 		{args: "run quick --metric op/s", want: "(did you mean ops/s?)"},

@@ -118,12 +118,3 @@ func checkCatchUp(metricKey string, m *experiment.Matrix) error {
 	}
 	return cli.Usagef(`metric catch-up requires a node that joins or returns; use --set events="join at 100ms"`)
 }
-
-// checkSustain rejects a sustained check of an experiment with events.
-func checkSustain(e *experiment.Experiment, m *experiment.Matrix) error {
-	if e.Measure.Sustain == 0 || !m.HasEvents() {
-		return nil
-	}
-	return cli.Usagef("sustain=%v cannot be combined with events, which are timed for the measurement window; "+
-		"to inject them under sustained load, use a longer --warmup", e.Measure.Sustain)
-}

@@ -186,7 +186,6 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 			c.Verdict = c.Ratio.Verdict(Direction(metric))
 			ratios = ratios[1:]
 			a.applyControl(c)
-			a.applySlowdowns(c)
 		}
 	}
 	return comparisons

@@ -60,8 +60,6 @@ const (
 	ProblemFailedTrials ProblemKind = "failed-trials"
 	// ProblemSlowStarts means that the variant has, or may have, more SlowStarts than the baseline.
 	ProblemSlowStarts ProblemKind = "slow-starts"
-	// ProblemContradicted means that the sustained check contradicts Ratio.
-	ProblemContradicted ProblemKind = "contradicted"
 	// ProblemNotComparable means that the comparison has a Warning.
 	ProblemNotComparable ProblemKind = "not-comparable"
 	// ProblemTooFewRepetitions means that there are too few repetitions for a confidence interval.

@@ -146,7 +146,7 @@ func TestLagWarnsOnlyIfItCouldChangeAVerdict(t *testing.T) {
 
 func TestOtherWarningsStayBesideAnyEffect(t *testing.T) {
 	for _, kind := range []results.WarningKind{
-		results.WarnLostWrites, results.WarnErrors, results.WarnElection, results.WarnFixedWarmup,
+		results.WarnLostWrites, results.WarnErrors, results.WarnElection,
 		results.WarnBusyMachine, // without its share
 	} {
 		run := withEffect(10)

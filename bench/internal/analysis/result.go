@@ -178,7 +178,7 @@ func (a *Analyzer) evaluateGroup(group []*results.Variant, judge func(*Result)) 
 
 	a.setBaseline(&r, working[0])
 	switch {
-	case len(group) == 1 && !working[0].tooShort(r.Metric) && !working[0].isContradicted:
+	case len(group) == 1 && !working[0].tooShort(r.Metric):
 		r.Kind = SingleVariant
 	case len(group) == 1, r.Repetitions < r.MinRepetitions:
 		r.Kind = Inconclusive

@@ -37,7 +37,7 @@ func divide(numerators, denominators []float64) []float64 {
 type Samples struct {
 	VariantSummary // without Metrics and Comparison
 
-	// UnusableTrials is the number of trials that failed or are invalid, including pilots.
+	// UnusableTrials is the number of trials that failed or are invalid.
 	UnusableTrials int
 
 	values           sampleTable       // by metric
@@ -46,7 +46,6 @@ type Samples struct {
 	shortSliceTrials []*results.Trial  // the valid trials that were measured in short slices
 	censoredMetrics  []string          // metrics for which some trial has only a bound
 	followerWarnings []results.Warning // one of each valid trial that ended with a follower behind
-	isContradicted   bool              // by the sustained check
 	stagedRequests   map[Path]uint64   // in the trials that have stages for their slowest requests
 }
 
@@ -60,7 +59,6 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	}
 	s.Error, s.Failed = failed[v.ID]
 	s.Limit = run.LimitOf(v.ID)
-	s.UnusableTrials = len(run.TrialsOf(v.ID, results.TrialPilot))
 
 	var metrics []*results.Metric
 	for i := range results.Metrics {

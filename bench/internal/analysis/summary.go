@@ -25,9 +25,6 @@ type Summary struct {
 	Curves []Curve `json:"curves,omitempty"`
 	// Profiles is nil unless the run has taken profiles.
 	Profiles *Profiles `json:"profiles,omitempty"`
-	// Sustained has the result of the sustained check, if the run has begun one. An SLO search has one
-	// entry for each variant that it checks.
-	Sustained []Sustained `json:"sustained,omitempty"`
 	// Gate is the outcome of a regression gate. It is empty for other runs.
 	Gate GateStatus `json:"-"`
 	// Warnings are the reasons to doubt the conclusions, the most serious first.
@@ -43,14 +40,6 @@ func (s *Summary) Variant(id string) *VariantSummary {
 		return &VariantSummary{Variant: results.Variant{ID: id}}
 	}
 	return &s.Variants[i]
-}
-
-// Contradiction returns the first sustained check that contradicts the short trials, or nil.
-func (s *Summary) Contradiction() *Sustained {
-	if i := slices.IndexFunc(s.Sustained, func(c Sustained) bool { return c.Outcome == Contradicted }); i >= 0 {
-		return &s.Sustained[i]
-	}
-	return nil
 }
 
 // VariantSummary holds the metrics of one variant over all repetitions.

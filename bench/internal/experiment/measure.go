@@ -23,17 +23,14 @@ const (
 	ProfileAll      = "all"
 )
 
-// DefaultSustain is [Measure.Sustain] for the studies that have a sustained check by default.
-const DefaultSustain = 50 * time.Second
-
 // maxProfileDuration limits the window of a profile trial, unless the user chooses it.
 const maxProfileDuration = 20 * time.Second
 
 // Measure says how long and how often each variant is measured.
 type Measure struct {
 	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
-	// it is extended for a service whose median latency is still changing.
-	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, it is extended until median latency is steady when measuring other stores or comparing raftkv builds"`
+	// a trial with large values first warms up the heaps of its nodes.
+	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes"`
 	// FixedWarmup reports that the user chose Warmup.
 	FixedWarmup bool
 	// Duration is the length of the measurement window.
@@ -46,10 +43,6 @@ type Measure struct {
 	// Slices is LongSlices to interleave all variants in long time slices, or NoSlices to measure them
 	// one at a time. Otherwise a study uses short slices wherever they are known to give the same ratios.
 	Slices string `setting:"slices" values:"auto,long,off" usage:"length of the time slices in which variants are interleaved. auto: short slices, which give narrower confidence intervals, for throughput comparisons of raftkv with storage=memory; long: always long slices; off: each trial runs alone and without pause"`
-	// Sustain is the length of each trial of the sustained check, or 0 for no check.
-	Sustain time.Duration `setting:"sustain" min:"0|2s" max:"24h" usage:"check the result by running the baseline and the best candidate alone and without pause, each for this long (0: no check; default: 50s for regression gates, SLO searches and tuning, and otherwise 0)"`
-	// FixedSustain reports that the user chose Sustain.
-	FixedSustain bool
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h" usage:"resolution of the time series (default: a tenth of the measurement window, between 50ms and 1s, or longer if that would give more than 600 points)"`
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If

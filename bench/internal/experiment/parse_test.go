@@ -52,7 +52,7 @@ func TestParseErrors(t *testing.T) {
 	const (
 		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, baseline, group-by, metric, " +
 			"measure"
-		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, sustain, interval, " +
+		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, interval, " +
 			"profile-duration, profile-variants, profile-kind"
 		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, leader-cpu, " +
 			"fsyncs/op, memory, or a percentile of one operation type, such as put-p99 or small-p99"

@@ -17,9 +17,6 @@ type Job struct {
 	// Kind and Repetition are recorded in the trial. Each repetition has different keys and values.
 	Kind       string
 	Repetition int
-	// Rate, if not 0, replaces the variant's rate, and is recorded in the trial. It is in operations
-	// per second.
-	Rate float64
 	// Profile, if not nil, makes the trial take profiles. Its window replaces that of the batch.
 	Profile *profile.Options
 	// Failure, if not empty, is a problem that makes the trial pointless. The trial is recorded as
@@ -32,10 +29,6 @@ type Job struct {
 type Batch struct {
 	// Jobs must not be empty. Several jobs require a Slicing other than Whole; see [Planner.Split].
 	Jobs []Job
-	// Upcoming holds the jobs of the batches that will follow, as far as they may share clusters with
-	// this one. The lab may start their clusters ahead, or pass a cluster on to them. If it is empty,
-	// no cluster outlives the batch.
-	Upcoming [][]Job
 
 	// Window is the time for which each trial is measured.
 	Window time.Duration
@@ -66,43 +59,23 @@ const (
 	Whole Slicing = iota
 	// Long interleaves the trials in slices of 20 response times.
 	Long
-	// Medium is like Long with 8 response times, which averages more of the machine's noise out. It
-	// suits variants that all have the same load.
-	Medium
 	// Short spends most of the time in slices of 6 response times, which give the most precise ratios
 	// to the baseline. It requires [SupportsShortSlices] and variants that all have the same load.
 	Short
-	// Racing is like Short for variants without a baseline, of which only the fastest matter. It
-	// spends little time on slow ones.
-	Racing
-	// Sustained runs the jobs one after another, each alone and without pause for the batch's window,
-	// and measures the second half of that time. Its jobs must be of kind results.TrialSustained. A
-	// trial that nears a storage limit is stopped, and is the last of its batch.
-	Sustained
 )
 
-func (s Slicing) isShort() bool { return s == Short || s == Racing }
-
-// Policy holds the choices in which studies differ. The zero value suits a comparison of a few
-// variants.
+// Policy holds the choices in which studies differ. The zero value suits a comparison.
 type Policy struct {
 	// StableMemory limits the memory of each node to what it needs in a steady state, so that garbage
 	// collection is part of even a short trial. Short slices imply it.
 	StableMemory bool
-	// SharedWarmup warms a variant up for as long as its baseline, unless the user asked for one of
-	// the settings in which they differ. Observing a warm-up takes 8 s or more, which is too long for
-	// dozens of variants.
-	SharedWarmup bool
-	// EqualWarmup gives every variant the longest warm-up of any, so that their servers have the same
-	// uptime and a similar amount of data.
-	EqualWarmup bool
 
 	// StrictLag lowers the lag of the load generator from which a trial counts as late to
 	// results.NotableLagFraction. Otherwise such a lag only causes a warning in the report.
 	StrictLag bool
 	// ToleratesLag keeps a trial from counting as late because of its p99 latency. The warning remains.
 	ToleratesLag bool
-	// DropsWarmupBacklog is as in [load.Config]. It does not apply to sustained trials.
+	// DropsWarmupBacklog is as in [load.Config].
 	DropsWarmupBacklog bool
 	// MeasuresOverload makes an open loop that cannot keep up end soon after its window, as a valid trial
 	// that is marked as [results.Trial.Overloaded]. Otherwise such a trial fails.
@@ -112,24 +85,10 @@ type Policy struct {
 	KeepsInterrupted bool
 	// BriefReadBack reads back as few keys after a whole window as after interleaved slices.
 	BriefReadBack bool
-
-	// ToleratesStalls keeps measuring a variant whose replication stalls or leaves a follower behind,
-	// because a lower load may work.
-	ToleratesStalls bool
-	// ToleratesFailedStarts keeps the run going however many clusters in a row fail to start.
-	ToleratesFailedStarts bool
-}
-
-// with returns a batch like b with only the given jobs, whose clusters no other batch shares.
-func (b *Batch) with(jobs ...Job) *Batch {
-	part := *b
-	part.Jobs = jobs
-	part.Upcoming = nil
-	return &part
 }
 
 // usesShortSlices reports whether the batch is measured in short slices.
-func (b *Batch) usesShortSlices() bool { return len(b.Jobs) > 1 && b.Slicing.isShort() }
+func (b *Batch) usesShortSlices() bool { return len(b.Jobs) > 1 && b.Slicing == Short }
 
 // Activity is what a trial is doing.
 type Activity struct {

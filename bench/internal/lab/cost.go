@@ -1,9 +1,7 @@
 package lab
 
 import (
-	"cmp"
 	"math"
-	"slices"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -16,21 +14,13 @@ import (
 // The typical time that a trial spends outside its warm-up and window, on starting the servers,
 // preloading, reading back and shutting down.
 const (
-	ProcessOverhead  = 180 * time.Millisecond  // three raftkv processes on two cores
-	storeOverhead    = 400 * time.Millisecond  // other stores, such as etcd, without the wait for their start
-	externalOverhead = 1500 * time.Millisecond // other stores at --endpoints, whose keys must be deleted
-	podOverhead      = 4 * time.Second         // new pods on machines that have already pulled the image
+	ProcessOverhead = 180 * time.Millisecond  // three raftkv processes on two cores
+	storeOverhead   = 1500 * time.Millisecond // other stores, such as etcd, which wait for their first election
+	podOverhead     = 4 * time.Second         // new pods on machines that have already pulled the image
 )
 
 // startupFsyncs is about how many fsyncs in a row it takes to start three raftkv nodes with a WAL.
 const startupFsyncs = 25
-
-// What is expected of another store, as long as the run has not observed it.
-const (
-	typicalStartTime = 1100 * time.Millisecond
-	storeSlowdown    = 5                     // its latency, relative to that of raftkv
-	storeSwitchTime  = 15 * time.Millisecond // to find its processes before and after a time slice
-)
 
 // The typical speed of three raftkv processes and their load on two cores.
 const (
@@ -44,88 +34,27 @@ const (
 // Cost returns how long the lab is expected to take for a list of batches. It serves only to
 // inform the user.
 func (p *Planner) Cost(plan []Batch) time.Duration {
-	total := p.startCost(plan) + p.pacingCost(plan)
+	total := p.pacingCost(plan)
 	for i := range plan {
 		total += p.batchCost(&plan[i])
 	}
 	return total
 }
 
-// StartTime returns how long jobs are expected to wait for other stores that they start together. The
-// start of a target that is ready at once is part of [Planner.TrialTime].
-func (p *Planner) StartTime(jobs ...Job) time.Duration {
-	var longest time.Duration
-	for _, j := range storeJobs(jobs) {
-		took, timed := p.startTimes[j.Variant.Settings.Target]
-		if !timed {
-			took = typicalStartTime
-		}
-		longest = max(longest, took)
-	}
-	return longest
-}
-
 // TrialTime returns the expected duration of one trial that is measured in one uninterrupted window.
-// It leaves out the [Planner.StartTime].
-func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration, policy Policy) time.Duration {
+func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration) time.Duration {
 	overhead := ProcessOverhead
 	switch {
 	case v.Settings.Cluster.Topology == cluster.Kubernetes:
 		overhead = podOverhead
-	case StartsStore(v):
-		overhead = storeOverhead
 	case !v.Settings.Driver().IsRaftkv():
-		overhead = externalOverhead
+		overhead = storeOverhead
 	}
 	overhead += p.diskDelayCost(&v.Settings)
-	return p.Warmup(v, policy) + window + overhead + p.preloadCost(&v.Settings)
+	return p.experiment.Measure.Warmup + window + overhead + p.preloadCost(&v.Settings)
 }
 
-// CalibrationCost returns the shortest time that [Lab.Calibrate] is expected to take for a batch.
-func (p *Planner) CalibrationCost(b Batch) time.Duration {
-	minIntervals, _ := p.observationLimits()
-	loadTime := time.Duration(minIntervals) * warmupInterval
-	if b.Slicing != Whole {
-		loadTime += minSlices * (1 + restingSlices) * (minSkip + minSliceLength)
-	}
-
-	pilots := map[string]time.Duration{} // by what they calibrate
-	for _, j := range b.Jobs {
-		switch v := j.Variant; {
-		case p.needsObservation(v, &b):
-			pilots[p.calibrationKey(v, b.Policy)] = p.StartTime(j) + loadTime
-		case p.needsPilot(v, &b):
-			pilots[v.Settings.Target] = p.StartTime(j)
-		}
-	}
-	var total time.Duration
-	for _, took := range pilots {
-		total += took
-	}
-	return total
-}
-
-// startCost returns the time that a plan spends waiting for other stores to start.
-func (p *Planner) startCost(plan []Batch) time.Duration {
-	var total time.Duration
-	var spares []Job // the jobs whose clusters have been started, or passed on
-	for i := range plan {
-		b := &plan[i]
-		isProvided := func(j Job) bool { return slices.Contains(spares, j) }
-		if !slices.ContainsFunc(b.Jobs, isProvided) {
-			total += p.StartTime(b.Jobs...)
-			spares = append(spares, p.startedTogether(b, len(spares) > 0)...)
-		}
-
-		spares = slices.DeleteFunc(spares, func(j Job) bool { return slices.Contains(b.Jobs, j) })
-		if len(p.reusableVariants(b)) > 0 {
-			spares = append(spares, b.Upcoming[0]...)
-		}
-	}
-	return total
-}
-
-// batchCost returns the time that the trials of a batch take once their stores have started.
+// batchCost returns the time that the trials of a batch take.
 func (p *Planner) batchCost(b *Batch) time.Duration {
 	var total time.Duration
 	heapWarmups := p.heapWarmupCosts(b.Jobs)
@@ -136,9 +65,9 @@ func (p *Planner) batchCost(b *Batch) time.Duration {
 			}
 			continue
 		}
-		total += p.TrialTime(j.Variant, b.Window, b.Policy)
-		if len(b.Jobs) > 1 && b.Slicing != Sustained {
-			total += p.interleavingCost(b, j.Variant) + heapWarmups[i]
+		total += p.TrialTime(j.Variant, b.Window)
+		if len(b.Jobs) > 1 {
+			total += interleavingCost(b, j.Variant) + heapWarmups[i]
 		}
 	}
 	return total
@@ -203,15 +132,10 @@ func (p *Planner) pacingCost(plan []Batch) time.Duration {
 }
 
 // interleavingCost returns the time that an interleaved trial takes in addition to its TrialTime.
-func (p *Planner) interleavingCost(b *Batch, v *experiment.Variant) time.Duration {
+func interleavingCost(b *Batch, v *experiment.Variant) time.Duration {
 	latency := estimateLatency(&v.Settings)
-	var switchTime time.Duration
-	if StartsStore(v) {
-		latency = cmp.Or(p.steadyLatency(v, b.Policy), storeSlowdown*latency)
-		switchTime = storeSwitchTime
-	}
-	skip, length, rounds := planSlices(b.Slicing, b.Window, latency)
-	if b.Slicing.isShort() { // the short slices keep to their budget
+	skip, length, rounds := planSlices(b.Window, latency)
+	if b.Slicing == Short { // the short slices keep to their budget
 		_, rounds = planLongSlices(b.Window, latency)
 	}
 	// A slice waits for an operation that starts after its skipped part, however long that takes.
@@ -220,7 +144,7 @@ func (p *Planner) interleavingCost(b *Batch, v *experiment.Variant) time.Duratio
 	total := time.Duration(rounds) * length
 	count := time.Duration(math.Ceil(float64(total) / float64(max(length, latency))))
 	// The warm-up also ends by waiting for the operations in flight.
-	return latency + count*(slice+switchTime) - total
+	return latency + count*slice - total
 }
 
 // heapWarmupCosts returns the time by which filling its heaps extends the warm-up of each of the

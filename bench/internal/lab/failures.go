@@ -40,47 +40,6 @@ func (f *failures) checkAll() error {
 	return first
 }
 
-// pilotLog remembers the pilots of a calibration. A variant is given up after as many failures as in its
-// trials, and a whole target if its first maxFailedStarts pilots fail, each of which may wait for a timeout.
-type pilotLog struct {
-	attempts map[string]int          // the number of failed pilots, by variant ID
-	problems map[string]string       // of the last of these, by variant ID
-	targets  map[string]targetPilots // by name
-}
-
-type targetPilots struct {
-	hasWorked bool
-	failures  int    // without permanent ones, which concern only their variants
-	problem   string // of the last failure
-}
-
-// add records a pilot, whose problem is empty if it has worked.
-func (log pilotLog) add(v *experiment.Variant, problem string, isPermanent bool) {
-	target := log.targets[v.Settings.Target]
-	if problem == "" {
-		target.hasWorked = true
-	} else {
-		log.attempts[v.ID]++
-		log.problems[v.ID] = problem
-		target.problem = problem
-		if !isPermanent {
-			target.failures++
-		}
-	}
-	log.targets[v.Settings.Target] = target
-}
-
-func (log pilotLog) mayTry(v *experiment.Variant) bool {
-	target := log.targets[v.Settings.Target]
-	return log.attempts[v.ID] < results.MaxConsecutiveFailures && (target.hasWorked || target.failures < maxFailedStarts)
-}
-
-// problemOf says why a variant has been given up.
-func (log pilotLog) problemOf(v *experiment.Variant) string {
-	notTried := "not started, because other variants failed: " + log.targets[v.Settings.Target].problem
-	return cmp.Or(log.problems[v.ID], notTried)
-}
-
 // limitOf returns the limit that explains the error of a trial, or nil.
 func limitOf(s *experiment.Settings, err error) *results.Limit {
 	if stall, ok := errors.AsType[*testbed.StallError](err); ok {

@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -32,20 +31,11 @@ const (
 	skipLatencies  = 3
 	sliceLatencies = 20
 	minSkip        = 15 * time.Millisecond
-
-	// Medium slices still hold more response times than short ones, and last minSliceLength, because
-	// that is the period of much background work: etcd commits its database, and Valkey runs its
-	// housekeeping, every 100 ms.
-	mediumSkipLatencies  = 2
-	mediumSliceLatencies = 8
 )
 
 // measureInterleaved starts and warms up the clusters of a batch, interleaves the load between them,
 // and evaluates the trials.
 func (l *Lab) measureInterleaved(ctx context.Context, b *Batch) (_ []results.Trial, err error) {
-	if err := l.provideClusters(ctx, b); err != nil {
-		return nil, err
-	}
 	var trials []*slicedTrial
 	for _, j := range b.Jobs {
 		trials = append(trials, newSlicedTrial(l.newTrial(b, j), l.planner.suspendsIdleServers()))
@@ -64,7 +54,7 @@ func (l *Lab) measureInterleaved(ctx context.Context, b *Batch) (_ []results.Tri
 	if b.usesShortSlices() {
 		err = runShortSlices(ctx, b, runnable, order)
 	} else {
-		err = runSlices(ctx, b, runnable, l.sliceLatency(b, runnable), order)
+		err = runSlices(ctx, b, runnable, order)
 	}
 	if err != nil {
 		return nil, err
@@ -126,17 +116,6 @@ func runnableTrials(trials []*slicedTrial) []*slicedTrial {
 	return slices.DeleteFunc(slices.Clone(trials), func(t *slicedTrial) bool { return !t.trial.isRunnable() })
 }
 
-// sliceLatency returns the latency to which the slices of a batch are scaled, or 0 if it is unknown.
-func (l *Lab) sliceLatency(b *Batch, trials []*slicedTrial) time.Duration {
-	latency := medianLatency(trials)
-	if b.Slicing != Medium || len(trials) == 0 {
-		return latency
-	}
-	// The brief warm-up of fresh clusters overstates their latency, which would leave too few slices.
-	steady := l.planner.steadyLatency(&trials[0].trial.variant, b.Policy)
-	return cmp.Or(min(latency, steady), latency)
-}
-
 // medianLatency returns the median of the trials' mean latencies, or 0 if none is known.
 func medianLatency(trials []*slicedTrial) time.Duration {
 	var latencies []time.Duration
@@ -153,8 +132,8 @@ func medianLatency(trials []*slicedTrial) time.Duration {
 
 // runSlices gives each trial one time slice per round, in random order, until each has been
 // measured for the batch's window.
-func runSlices(ctx context.Context, b *Batch, trials []*slicedTrial, latency time.Duration, order *rand.Rand) error {
-	skip, length, rounds := planSlices(b.Slicing, b.Window, latency)
+func runSlices(ctx context.Context, b *Batch, trials []*slicedTrial, order *rand.Rand) error {
+	skip, length, rounds := planSlices(b.Window, medianLatency(trials))
 	for range rounds {
 		order.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
 		for _, t := range trials {
@@ -166,16 +145,12 @@ func runSlices(ctx context.Context, b *Batch, trials []*slicedTrial, latency tim
 	return nil
 }
 
-// planSlices returns the unmeasured and the measured time of each long or medium slice, and the
+// planSlices returns the unmeasured and the measured time of each long slice, and the
 // number of slices that make up a window. All trials of a batch get the same slices, scaled to their
 // typical latency.
-func planSlices(slicing Slicing, window, latency time.Duration) (skip, length time.Duration, rounds int) {
+func planSlices(window, latency time.Duration) (skip, length time.Duration, rounds int) {
 	skip = skipLatencies * latency
 	length = sliceLatencies * latency
-	if slicing == Medium {
-		skip = mediumSkipLatencies * latency
-		length = mediumSliceLatencies * latency
-	}
 	length = min(length, window/minSlices)
 	length = min(max(length, minSliceLength), window)
 	rounds = max(1, int(math.Round(float64(window)/float64(length))))

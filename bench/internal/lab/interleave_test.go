@@ -25,7 +25,7 @@ func TestPlanSlices(t *testing.T) {
 		{50 * time.Millisecond, time.Millisecond, "15ms 50ms x1"},
 		{time.Second, 0, "15ms 100ms x10"}, // the latency is unknown
 	} {
-		skip, length, rounds := planSlices(Long, tt.window, tt.latency)
+		skip, length, rounds := planSlices(tt.window, tt.latency)
 		if got := fmt.Sprintf("%v %v x%d", skip, length, rounds); got != tt.want {
 			t.Errorf("%v with a latency of %v: %s, want %s", tt.window, tt.latency, got, tt.want)
 		}
@@ -64,17 +64,15 @@ func TestShortSliceTimes(t *testing.T) {
 	for _, tt := range []struct {
 		latency      time.Duration
 		isSparse     bool
-		slicing      Slicing
 		skip, length time.Duration
 	}{
 		{latency: 0, skip: 5 * ms, length: 15 * ms},
 		{latency: ms, skip: 5 * ms, length: 15 * ms},
 		{latency: 20 * ms, skip: 40 * ms, length: 120 * ms},
 		{latency: 40 * ms, isSparse: true, skip: 0, length: 60 * ms},
-		{latency: 200 * ms, slicing: Short, skip: 400 * ms, length: 1200 * ms},
-		{latency: 200 * ms, slicing: Racing, skip: 200 * ms, length: 600 * ms},
+		{latency: 200 * ms, skip: 400 * ms, length: 1200 * ms},
 	} {
-		skip, length := shortSliceTimes(tt.slicing, tt.latency, tt.isSparse)
+		skip, length := shortSliceTimes(tt.latency, tt.isSparse)
 		assert.Equal(t, tt.skip, skip, "%+v", tt)
 		assert.Equal(t, tt.length, length, "%+v", tt)
 	}
@@ -121,26 +119,23 @@ func TestSliceShares(t *testing.T) {
 	}
 }
 
-// Over many rounds, each trial gets its share of slices. In a comparison, a large effect gets fewer,
-// and in a race a slow cluster does.
+// Over many rounds, each trial gets its share of slices. A large effect gets fewer.
 func TestScheduleRound(t *testing.T) {
-	for slicing, want := range map[Slicing][]float64{Short: {30, 30, 10}, Racing: {30, 30, 3}} {
-		var trials []*slicedTrial
-		for _, opsPerS := range []float64{100, 90, 5} {
-			measured := []stats.Slice{{Operations: opsPerS, Seconds: 1}}
-			trials = append(trials, &slicedTrial{trial: new(trial), shortSlices: measured})
-		}
-		trials[0].trial.variant.Baseline = true
-
-		counts := make([]float64, len(trials))
-		order := rand.New(rand.NewPCG(1, 1))
-		for range 30 {
-			for _, scheduled := range scheduleRound(trials, adaptiveShares(slicing, trials), order) {
-				counts[slices.Index(trials, scheduled)]++
-			}
-		}
-		assert.InDeltaSlice(t, want, counts, 1)
+	var trials []*slicedTrial
+	for _, opsPerS := range []float64{100, 90, 5} {
+		measured := []stats.Slice{{Operations: opsPerS, Seconds: 1}}
+		trials = append(trials, &slicedTrial{trial: new(trial), shortSlices: measured})
 	}
+	trials[0].trial.variant.Baseline = true
+
+	counts := make([]float64, len(trials))
+	order := rand.New(rand.NewPCG(1, 1))
+	for range 30 {
+		for _, scheduled := range scheduleRound(trials, adaptiveShares(trials), order) {
+			counts[slices.Index(trials, scheduled)]++
+		}
+	}
+	assert.InDeltaSlice(t, []float64{30, 30, 10}, counts, 1)
 }
 
 // The short slices determine the ratio between the trials, and the long ones their level.

@@ -33,8 +33,8 @@ type Config struct {
 	Verify bool
 }
 
-// Lab measures the batches of one run. Call Open and Calibrate before the first batch, and Close after
-// the last. It is not safe for concurrent use.
+// Lab measures the batches of one run. Call Open before the first batch, and Close after the last.
+// It is not safe for concurrent use.
 type Lab struct {
 	config  Config
 	planner *Planner
@@ -42,7 +42,6 @@ type Lab struct {
 
 	notes    notebook
 	failures failures
-	spares   []*launch // clusters that wait for their trials
 	store    *external.Store
 	defaults loweredDefaults
 
@@ -55,7 +54,7 @@ type Lab struct {
 // user needs even if the run never produces a report. Its calls do not overlap those of Batch.Report.
 //
 // The lab records the conditions of the measurements in run: its warnings, server notes, server
-// versions, key prefix and background load, and each variant's environment and warm-up. It does not
+// versions, key prefix and background load, and each variant's environment. It does not
 // add the trials, and does not save the run.
 func New(cfg Config, planner *Planner, run *results.Run, notify func(message string)) *Lab {
 	budget := cmp.Or(cfg.Space, &external.Budget{})
@@ -93,10 +92,9 @@ func (l *Lab) Open(ctx context.Context) error {
 	return nil
 }
 
-// Close stops the remaining clusters, deletes the run's keys from an external store even if ctx is
-// done, and records how busy the machine was.
+// Close deletes the run's keys from an external store even if ctx is done, and records how
+// busy the machine was.
 func (l *Lab) Close(ctx context.Context) {
-	l.closeSpares(anySpare)
 	l.notes.warn(l.store.CleanUp(ctx)...)
 	if l.config.Pods == nil {
 		l.machine.audit(l.notes, len(l.config.Endpoints) > 0)
@@ -108,17 +106,10 @@ func (l *Lab) Close(ctx context.Context) {
 // The failure of a single trial is recorded in that trial. Measure returns an error only if the run
 // cannot continue, for example because every variant has failed permanently, and then also returns
 // the trials that it has completed. If ctx is done, it discards the trials in progress and returns
-// ctx.Err(). The exceptions are a sustained trial, which is returned with its timeline, and
-// Policy.KeepsInterrupted.
+// ctx.Err(). The exception is Policy.KeepsInterrupted.
 func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
-	if len(b.Upcoming) == 0 {
-		defer l.closeSpares(anySpare)
-	}
 	defer configureRuntime(b.Jobs)()
 
-	if b.Slicing == Sustained { // its failures don't take away from the results so far
-		return l.measureSustained(ctx, &b)
-	}
 	measure := l.measureInterleaved
 	if len(b.Jobs) == 1 {
 		measure = l.measureWhole
@@ -137,9 +128,6 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		return nil
 	}
 
-	if t.launch = l.claimSpare(t.job); t.launch != nil {
-		t.result.Started = t.launch.began
-	}
 	t.failsFast = l.failures.starts > 0
 	err := l.start(ctx, t)
 	if err == nil {
@@ -153,7 +141,7 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 	switch fatal := t.fatal(err); {
 	case fatal != nil:
 		return fatal
-	case load.IsPermanent(err), t.batch.Policy.ToleratesFailedStarts: // the other variants may still start
+	case load.IsPermanent(err): // the other variants may still start
 		l.failures.starts = 0
 	default:
 		if l.failures.starts++; l.failures.starts == maxFailedStarts {
@@ -166,13 +154,11 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 	return nil
 }
 
-// start starts a trial's servers, unless it has claimed a spare, and connects its load generator.
+// start starts a trial's servers and connects its load generator.
 func (l *Lab) start(ctx context.Context, t *trial) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout(&t.variant.Settings))
 	defer cancel()
-	if t.launch == nil {
-		t.launch = l.startCluster(ctx, t.batch, t.job)
-	}
+	t.launch = l.startCluster(ctx, t.batch, t.job)
 	if err := t.launch.explain(ctx); err != nil {
 		return err
 	}
@@ -195,9 +181,6 @@ func (l *Lab) provideData(ctx context.Context, t *trial) error {
 // finish closes a trial and completes its result. measureErr is the error that the measurement
 // returned, if any. It returns an error only if the run must stop, and the trial then has no result.
 func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
-	if measureErr == nil {
-		l.passOnCluster(ctx, t)
-	}
 	err := errors.Join(measureErr, t.close(ctx))
 	switch fatal := cmp.Or(ctx.Err(), t.fatal(err)); {
 	case fatal != nil:

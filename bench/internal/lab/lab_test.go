@@ -52,7 +52,7 @@ func newTestLab(t *testing.T, source string, s target.System) *Lab {
 	return New(Config{Site: testbed.Site{Dir: dir}}, NewPlanner(e, m, 0), &results.Run{}, func(string) {})
 }
 
-// After a failed start, the next trial does not wait for servers that reject puts. A pilot does.
+// After a failed start, the next trial does not wait for servers that reject puts.
 func TestWaitingAfterAFailedStart(t *testing.T) {
 	connections := 0 // since the last start
 	l := newTestLab(t, "fixed: {target: mystore, op: put}", target.System{
@@ -68,10 +68,6 @@ func TestWaitingAfterAFailedStart(t *testing.T) {
 	l.failures.starts = 1
 	b := Batch{Jobs: []Job{{Variant: &l.planner.matrix.Variants[0]}}}
 	synctest.Test(t, func(t *testing.T) { // each put is retried for a second
-		failed, err := l.Calibrate(t.Context(), b)
-		require.NoError(t, err)
-		assert.Empty(t, failed)
-
 		trials, err := l.Measure(t.Context(), b)
 		require.NoError(t, err)
 		assert.Contains(t, trials[0].Problem, "target mystore acknowledged no put")
@@ -124,7 +120,7 @@ func (s *delayingStore) Put(context.Context, []byte, []byte) error {
 // few responses that it has to wait for.
 func TestSlowOperationsKeepToTheWindow(t *testing.T) {
 	const window = 2 * time.Second
-	for _, slicing := range []Slicing{Long, Short, Racing} {
+	for _, slicing := range []Slicing{Long, Short} {
 		for _, latency := range []time.Duration{20 * time.Millisecond, 300 * time.Millisecond, 900 * time.Millisecond} {
 			const source = "fixed: {target: mystore, op: put, clients: 8}\nvary: {value-size: [32, 64]}\nmeasure: {warmup: 10ms}"
 			l := newTestLab(t, source, target.System{
@@ -148,7 +144,7 @@ func TestSlowOperationsKeepToTheWindow(t *testing.T) {
 					name := fmt.Sprintf("slicing %d, latency %v", slicing, latency)
 					assert.Less(t, trial.LoadS, (window*5/4 + 5*latency).Seconds(), name)
 					assert.InEpsilon(t, 8/latency.Seconds(), trial.OpsPerS, 0.01, name)
-					assert.Equal(t, slicing.isShort(), trial.ShortSlices != nil, name)
+					assert.Equal(t, slicing == Short, trial.ShortSlices != nil, name)
 				}
 			})
 		}

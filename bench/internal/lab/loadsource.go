@@ -144,14 +144,10 @@ func configureRuntime(jobs []Job) (restore func()) {
 		return cfg.ConfigureRuntime()
 	}
 
-	maxRate := 0.0
-	for _, j := range jobs {
-		maxRate = max(maxRate, j.Rate, j.Variant.Settings.Load.Rate)
-	}
 	cfg.MemoryLimit = 0
 	cfg.GOMAXPROCS = 0
 	cfg.GOGC = 0
-	restoreProcs := generator.RaiseGOMAXPROCS(maxRate)
+	restoreProcs := generator.RaiseGOMAXPROCS(s.Load.Rate) // an open loop is the only job of its batch
 	restoreSettings := cfg.ConfigureRuntime()
 	return func() {
 		restoreSettings()

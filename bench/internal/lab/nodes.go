@@ -43,7 +43,7 @@ const (
 // activity. Like monitorLag, it leaves an external store alone.
 func (t *trial) newActivityRecorder() *activity.Recorder {
 	bed := t.launch.bed
-	isCharted := t.job.Kind == results.TrialMeasured && t.timeline == nil
+	isCharted := t.job.Kind == results.TrialMeasured
 	if !isCharted || !bed.HasStatus || t.variant.Settings.Cluster.Topology == cluster.External {
 		return nil
 	}
@@ -118,11 +118,7 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 			t.result.Warnings.Add(results.WarnFollowerStalled.New("error", err))
 			continue
 		}
-		if t.batch.Policy.ToleratesStalls {
-			t.fail(err)
-		} else {
-			t.fail(load.Permanent(err))
-		}
+		t.fail(load.Permanent(err))
 		t.result.Limit = &results.Limit{Kind: err.Kind}
 		t.result.Warnings = nil // they would ask for a longer window, which cannot help
 		break

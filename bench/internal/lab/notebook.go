@@ -17,21 +17,6 @@ type notebook struct{ run *results.Run }
 
 func (n notebook) warn(warnings ...results.Warning) { n.run.Warnings.Add(warnings...) }
 
-// variant returns the record of a variant, or nil if the run does not list it. The baseline's record
-// also stands for an unlisted variant that has the same settings.
-func (n notebook) variant(v *experiment.Variant) *results.Variant {
-	for i := range n.run.Variants {
-		if listed := &n.run.Variants[i]; listed.ID == v.ID {
-			return listed
-		}
-	}
-	i := slices.IndexFunc(n.run.Variants, func(listed results.Variant) bool { return listed.ID == v.BaselineID })
-	if i < 0 || len(v.Params) > 0 {
-		return nil
-	}
-	return &n.run.Variants[i]
-}
-
 // describeServers records what a trial's servers have turned out to be, and corrects its variant
 // where they differ from it.
 func (n notebook) describeServers(v *experiment.Variant, bed *testbed.Testbed) {
@@ -70,9 +55,7 @@ func (n notebook) recordEnvironment(v *experiment.Variant, variables []string) {
 	if len(variables) == 0 {
 		return
 	}
-	if listed := n.variant(v); listed != nil {
-		listed.ServerEnv = variables
-	}
+	n.run.Variant(v.ID).ServerEnv = variables
 	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
 		n.warn(results.WarnEnvWithheld.New("variables", strings.Join(withheld, " "),
 			"flags", equivalentFlags(&v.Settings, withheld)))

@@ -3,7 +3,6 @@ package lab
 import (
 	"math"
 	"slices"
-	"time"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
@@ -17,30 +16,19 @@ import (
 // before then.
 const maxBatchSize = 24
 
-// Planner knows what the trials of an experiment need: which of them fit into one batch, how their
-// clusters are started and warmed up, and how long all that takes. At first it relies on typical
-// values, which [Lab.Calibrate] replaces with what it observes. It is not safe for concurrent use.
+// Planner knows what the trials of an experiment need: which of them fit into one batch, how much
+// memory their nodes get, and how long they take. All of that follows from the settings.
 type Planner struct {
 	experiment *experiment.Experiment
 	matrix     *experiment.Matrix
 	memory     setting.Size // available to all nodes of a batch
 
-	startTimes         map[string]time.Duration // of the first pilot, by target; only for other stores
-	calibrations       map[string]calibration   // by calibrationKey
-	needsFreshClusters map[string]bool          // the targets whose keys could not be deleted
 }
 
 // NewPlanner returns a planner for an experiment. memoryBytes is the memory of this machine or
 // container, or 0 if it is unknown.
 func NewPlanner(e *experiment.Experiment, m *experiment.Matrix, memoryBytes uint64) *Planner {
-	return &Planner{
-		experiment:         e,
-		matrix:             m,
-		memory:             memoryForNodes(memoryBytes),
-		startTimes:         map[string]time.Duration{},
-		needsFreshClusters: map[string]bool{},
-		calibrations:       map[string]calibration{},
-	}
+	return &Planner{experiment: e, matrix: m, memory: memoryForNodes(memoryBytes)}
 }
 
 // memoryForNodes returns how much of the total memory the nodes may use. Besides the load
@@ -116,22 +104,14 @@ func slicesHideLag(s *experiment.Settings) bool {
 	return len(s.Cluster.PerNode) > 0 && (simulatedLag(s) > 0 || s.ClusterConfig().WorstLink().LinkBandwidth > 0)
 }
 
-// RunsAlone reports whether calibration has shown that time slices may misrepresent a variant.
-func (p *Planner) RunsAlone(v *experiment.Variant, policy Policy) bool {
-	return p.calibrationOf(v, policy).runsAlone
-}
-
-// Split divides a batch into batches of similar size, as few as its slicing, the calibration of its
-// variants and the memory allow. If one variant may not be interleaved, none is, so that all are
-// treated alike.
+// Split divides a batch into batches of similar size, as few as its slicing and the memory allow.
 func (p *Planner) Split(b Batch) []Batch {
-	runsAlone := func(j Job) bool { return p.RunsAlone(j.Variant, b.Policy) }
 	isTooLarge := func(jobs []Job) bool {
 		_, required := requiredResources(jobs...)
 		return len(jobs) > maxBatchSize || required > p.memory
 	}
 	n := 1
-	if b.Slicing == Whole || slices.ContainsFunc(b.Jobs, runsAlone) {
+	if b.Slicing == Whole {
 		n = len(b.Jobs)
 	}
 	for n < len(b.Jobs) && slices.ContainsFunc(divide(b.Jobs, n), isTooLarge) {
@@ -140,7 +120,9 @@ func (p *Planner) Split(b Batch) []Batch {
 
 	var batches []Batch
 	for _, jobs := range divide(b.Jobs, n) {
-		batches = append(batches, *b.with(jobs...))
+		part := b
+		part.Jobs = jobs
+		batches = append(batches, part)
 	}
 	return batches
 }
@@ -167,11 +149,6 @@ func (p *Planner) suspendsIdleServers() bool {
 	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {
 		return !v.Settings.Driver().SuspendWhenIdle
 	})
-}
-
-// measuresDowntime reports whether the experiment's result is the downtime that its events cause.
-func (p *Planner) measuresDowntime() bool {
-	return p.experiment.Metric == results.MetricDowntime && p.matrix.HasEvents()
 }
 
 // maxRate returns the requests per second that no phase of a variant's trials may exceed, or 0 if

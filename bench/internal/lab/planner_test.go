@@ -1,10 +1,7 @@
 package lab
 
 import (
-	"context"
-	"errors"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -99,53 +96,6 @@ func TestSeedPerRepetition(t *testing.T) {
 	seed := func(variant, repetition int) uint64 { return newTestTrial(p, variant, repetition).loadConfig().Seed }
 	assert.Equal(t, seed(0, 1), seed(1, 1))
 	assert.NotEqual(t, seed(1, 1), seed(1, 2))
-}
-
-// The cost of a plan follows the ways in which the lab saves slow starts.
-func TestCostOfSlowStarts(t *testing.T) {
-	targets := experiment.NewRegistry()
-	require.NoError(t, targets.AddSystem(target.System{
-		Name:    "mystore",
-		Start:   func(context.Context, target.Cluster) (*target.Servers, error) { return nil, errors.ErrUnsupported },
-		Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, errors.ErrUnsupported },
-	}))
-	const (
-		loads    = "fixed: {target: mystore, topology: processes}\nvary: {clients: [1, 2, 3]}"
-		failover = "metric: downtime\nfixed: {target: mystore, topology: processes, rate: 100, events: kill 1 at 1s}\n" +
-			"vary: {clients: [1, 2, 3]}"
-	)
-	for name, tt := range map[string]struct {
-		source     string
-		startTime  time.Duration
-		looksAhead bool
-		starts     time.Duration
-	}{
-		"fast starts":      {source: loads, startTime: time.Second, looksAhead: true, starts: 3},
-		"a reused cluster": {source: loads, startTime: time.Minute, looksAhead: true, starts: 1},
-		"nothing upcoming": {source: loads, startTime: time.Minute, starts: 3},
-		"started together": {source: failover, startTime: time.Minute, looksAhead: true, starts: 1},
-	} {
-		e, err := experiment.Parse([]byte("name: x\n"+tt.source), "x.yaml", targets)
-		require.NoError(t, err)
-		e.Measure.FixedWarmup = true
-		m, err := experiment.Expand(e)
-		require.NoError(t, err)
-		p := NewPlanner(e, m, 0)
-		p.startTimes["mystore"] = tt.startTime
-
-		var jobs [][]Job
-		for _, v := range m.Measured() {
-			jobs = append(jobs, []Job{{Variant: v}})
-		}
-		var plan []Batch
-		for i := range jobs {
-			plan = append(plan, Batch{Jobs: jobs[i]})
-			if tt.looksAhead {
-				plan[i].Upcoming = jobs[i+1:]
-			}
-		}
-		assert.Equal(t, tt.starts*tt.startTime, p.startCost(plan), name)
-	}
 }
 
 // A store that is still growing has a live heap that is out of date.

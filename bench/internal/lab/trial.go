@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,13 +54,11 @@ type trial struct {
 	keys      *external.DataSet // nil unless others may be using the store
 	isClosed  bool
 
-	failsFast    bool            // the previous trial failed to start, so this one does not wait for the whole timeout
-	throttle     *load.Throttle  // nil unless the store is external
-	insertedKeys int             // by a pilot's loads so far
-	loadTime     time.Duration   // for which the servers have been under load, not counting the preload
-	timeline     *timeline       // nil unless the trial is a sustained one
-	interrupt    <-chan struct{} // ends the window early; nil without Policy.KeepsInterrupted
-	hasWindow    atomic.Bool     // the measurement window has begun
+	failsFast bool            // the previous trial failed to start, so this one does not wait for the whole timeout
+	throttle  *load.Throttle  // nil unless the store is external
+	loadTime  time.Duration   // for which the servers have been under load, not counting the preload
+	interrupt <-chan struct{} // ends the window early; nil without Policy.KeepsInterrupted
+	hasWindow atomic.Bool     // the measurement window has begun
 }
 
 func (l *Lab) newTrial(b *Batch, j Job) *trial {
@@ -74,7 +71,6 @@ func (l *Lab) newTrial(b *Batch, j Job) *trial {
 			Repetition: j.Repetition,
 			Attempt:    b.Attempt,
 			Kind:       j.Kind,
-			Rate:       j.Rate,
 			Outcome:    results.OutcomeOK,
 		},
 		config:   &l.config,
@@ -86,7 +82,6 @@ func (l *Lab) newTrial(b *Batch, j Job) *trial {
 	if s.Cluster.Topology == cluster.External {
 		t.throttle = l.store.Throttle(l.planner.maxRate(s))
 	}
-	s.Load.Rate = cmp.Or(j.Rate, s.Load.Rate)
 	return t
 }
 
@@ -221,7 +216,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, context.CancelFunc) {
 	alive, cancel := context.WithCancelCause(ctx)
 	bed := t.launch.bed
-	if mayExceedLimit(&t.variant.Settings, bed) && !t.batch.Policy.ToleratesStalls {
+	if mayExceedLimit(&t.variant.Settings, bed) {
 		bed.CancelOnStall(alive, cancel, t.planner.experiment.Metric == results.MetricCatchUp)
 	}
 	if !exitsPlanned {

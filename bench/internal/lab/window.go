@@ -20,9 +20,6 @@ const interruptGrace = 3 * time.Second
 
 // measureWhole measures the only job of a batch in one uninterrupted window.
 func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, error) {
-	if err := l.provideClusters(ctx, b); err != nil {
-		return nil, err
-	}
 	t := l.newTrial(b, b.Jobs[0])
 	if err := l.open(ctx, t); err != nil {
 		return nil, err
@@ -99,9 +96,6 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 				profiler.Start(monitorCtx, t.interrupt)
 			}
 			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &task.Load, followers) })
-		}
-		if t.timeline != nil {
-			t.timeline.add(ctx, iv)
 		}
 		t.report(iv)
 	}

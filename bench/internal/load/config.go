@@ -81,8 +81,6 @@ type Config struct {
 	// DropsWarmupBacklog makes an open loop skip the operations of the warm-up that it has not sent when
 	// the window begins. An overloaded target would otherwise spend the window on uncounted operations.
 	DropsWarmupBacklog bool `json:",omitempty"`
-	// TimesWarmup gives the intervals of the warm-up percentiles too.
-	TimesWarmup bool `json:",omitempty"`
 	// Duration is the length of the measurement window.
 	Duration time.Duration
 	// Interrupt, if it is closed during the window, ends the window at once and without a drain. The

@@ -244,7 +244,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		case e.inWindow(due, end), needsFirstSample && due >= e.windowStart:
 			if e.countsOnly {
 				e.count(&result)
-				shard.recordWarmup(&result, end-due)
+				shard.recordWarmup(&result)
 			} else {
 				shard.record(op, &result, &timing{
 					response: end - due,
@@ -258,7 +258,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			lastEnd = end
 			atomicMax(&e.lastCompletion, uint64(end))
 		case end < e.windowStart || e.countsByDueTime():
-			shard.recordWarmup(&result, end-due)
+			shard.recordWarmup(&result)
 		default:
 			atomicMax(&e.maxOverrun[op.class()], uint64(end-start))
 		}

@@ -139,9 +139,6 @@ func (p *Pool) endInterval(iv Interval) Interval {
 	if iv.Warmup {
 		iv.Operations = c.warmupOperations
 		iv.Errors = c.warmupErrors
-		if c.warmupResponse != nil && iv.Operations > 0 {
-			iv.setPercentiles(c.warmupResponse)
-		}
 		p.recording.counts.warmupOperations += c.warmupOperations
 		// This goroutine wakes up some microseconds after the warm-up has ended, so c may already
 		// hold operations of the window. They stay in c and become part of the first interval.

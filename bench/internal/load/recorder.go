@@ -27,7 +27,6 @@ type counts struct {
 
 	warmupOperations uint64
 	warmupErrors     uint64
-	warmupResponse   *Histogram // nil without Config.TimesWarmup
 }
 
 func newCounts(cfg *Config) *counts {
@@ -48,9 +47,6 @@ func newCounts(cfg *Config) *counts {
 	}
 	if openLoop {
 		c.lag = newTagged(lagTag)
-	}
-	if cfg.TimesWarmup {
-		c.warmupResponse = NewHistogram()
 	}
 	return c
 }
@@ -73,9 +69,6 @@ func (c *counts) add(other *counts) {
 	c.valueBytes += other.valueBytes
 	c.warmupOperations += other.warmupOperations
 	c.warmupErrors += other.warmupErrors
-	if c.warmupResponse != nil {
-		c.warmupResponse.Add(other.warmupResponse)
-	}
 }
 
 // reset zeroes all counts but keeps the memory of the histograms.
@@ -83,17 +76,13 @@ func (c *counts) reset() {
 	for _, h := range c.byTag {
 		h.reset()
 	}
-	c.resetWarmup()
-	*c = counts{response: c.response, service: c.service, lag: c.lag, byTag: c.byTag, warmupResponse: c.warmupResponse}
+	*c = counts{response: c.response, service: c.service, lag: c.lag, byTag: c.byTag}
 }
 
 // resetWarmup zeroes only the counts of the warm-up.
 func (c *counts) resetWarmup() {
 	c.warmupOperations = 0
 	c.warmupErrors = 0
-	if c.warmupResponse != nil {
-		c.warmupResponse.reset()
-	}
 }
 
 func (c *counts) totalErrors() uint64 {
@@ -200,7 +189,7 @@ func (s *shard) recordCompletion(c Completion) {
 }
 
 // recordWarmup counts an operation that belongs to the warm-up.
-func (s *shard) recordWarmup(result *Result, response time.Duration) {
+func (s *shard) recordWarmup(result *Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.active
@@ -209,9 +198,6 @@ func (s *shard) recordWarmup(result *Result, response time.Duration) {
 		return
 	}
 	c.warmupOperations++
-	if c.warmupResponse != nil {
-		c.warmupResponse.Record(response, 1)
-	}
 }
 
 // swap adds everything that was recorded since the previous swap to dst. It holds a shard's lock

@@ -93,7 +93,7 @@ type Interval struct {
 	// Length is the duration of the interval.
 	Length time.Duration
 	// Warmup marks an interval of the warm-up. Such intervals are passed to Run's callback but not
-	// recorded, and have percentiles only with Config.TimesWarmup.
+	// recorded, and have no percentiles.
 	Warmup bool
 	// Drain marks the interval that follows the window of an open loop.
 	Drain bool

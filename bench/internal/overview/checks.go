@@ -49,7 +49,6 @@ func briefChecks(o *Overview) doc.Section {
 	return doc.Section{ID: report.ChecksID, Blocks: []doc.Block{
 		doc.Note{Severity: doc.Warning, Items: missingParts(o)},
 		doc.Note{Severity: doc.Passed, Text: strings.TrimSuffix(readBackCheck(o.Reports()), ".")},
-		doc.Section{Attached: true, Blocks: doc.Paragraphs(sustainedChecks(o)...)},
 		doc.Commands{Items: paths(o)},
 	}}
 }
@@ -67,17 +66,6 @@ func fullChecks(o *Overview) doc.Section {
 	}}
 }
 
-// sustainedChecks has a line for each run that has been checked under sustained load.
-func sustainedChecks(o *Overview) []string {
-	var lines []string
-	for _, r := range o.Reports() {
-		for _, outcome := range r.Findings.Sustained {
-			lines = append(lines, r.Run.Experiment.Name+": "+outcome)
-		}
-	}
-	return lines
-}
-
 // problems lists the runProblems of all runs, and the parts without a run.
 func problems(o *Overview) []string {
 	var problems []string
@@ -89,12 +77,9 @@ func problems(o *Overview) []string {
 	return append(problems, missingParts(o)...)
 }
 
-// runProblems lists the variants that failed, and says whether results are missing or contradicted.
+// runProblems lists the variants that failed, and says whether results are missing.
 func runProblems(r *report.Report) []string {
 	problems := slices.Clone(r.Findings.Failures)
-	if r.Summary.Contradiction() != nil {
-		problems = append(problems, "DON'T RELY ON THESE RESULTS: "+r.Findings.Headline)
-	}
 	if note := r.Findings.Incomplete; note != "" {
 		problems = append(problems, "INCOMPLETE: "+note)
 	}

@@ -30,7 +30,7 @@ func TestWarningsSuitWhatAPartShows(t *testing.T) {
 // Whether a strategy works at the message-size limit does not depend on speed, but a timeout does.
 func TestSpeedDoesNotChangeOutcomesAtTheLimit(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkingID).Runs[ChunkingID]
-	speed := results.Warnings{results.WarnWarmupIncomplete.New(), results.WarnBusyMachine.New()}
+	speed := results.Warnings{results.WarnSpeedup.New(), results.WarnBusyMachine.New()}
 	election := results.WarnElection.New()
 	r.Summary.Warnings = slices.Clone(speed)
 	r.Summary.Warnings.Add(election)

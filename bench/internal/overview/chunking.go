@@ -115,9 +115,7 @@ func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
 
 // speedWarnings are the kinds of warnings that only cast doubt on throughput and latency.
 var speedWarnings = []results.WarningKind{
-	results.WarnWarmupIncomplete, results.WarnFixedWarmup, results.WarnSharedWarmup, results.WarnDrift,
-	results.WarnSlowingDown, results.WarnDeferredWork, results.WarnSpeedup, results.WarnSlowdown,
-	results.WarnNotInterleaved, results.WarnCatchesUp, results.WarnShortWindow,
+	results.WarnDrift, results.WarnSpeedup, results.WarnSlowdown, results.WarnShortWindow,
 	results.WarnControlFar, results.WarnControlDiffers, results.WarnControlInconclusive,
 	results.WarnFewSamples, results.WarnFewRepetitions, results.WarnCoordinatedOmission,
 	results.WarnSteal, results.WarnBusyMachine, results.WarnBusyIdleServers,

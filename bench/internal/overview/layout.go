@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"raftlab/bench/internal/analysis"
@@ -69,7 +68,7 @@ func resultSection(o *Overview) doc.Section {
 		blocks = append(blocks, report.Violations(r.Run))
 	}
 	cpu := report.CPULimit(o.Reports())
-	caveats := report.Caveats(len(warnings(o.Reports())), cpu, strings.Join(sustainedChecks(o), " "))
+	caveats := report.Caveats(len(warnings(o.Reports())), cpu)
 	blocks = append(blocks, leadingStats(o)...)
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}

@@ -48,7 +48,7 @@ func changeStats(r *report.Report, setting string, limit int, condition func(*re
 // single-client latency.
 func loadStats(r *report.Report) doc.Stats {
 	featured := featuredVariant(r)
-	if featured == nil || r.Summary.Contradiction() != nil {
+	if featured == nil {
 		return nil
 	}
 	throughput := report.MetricStat(r, featured, results.MetricThroughput)

@@ -22,13 +22,13 @@ func checksSection(reports []*Report) doc.Section {
 
 // Caveats is the small print below the large numbers of a page. It ends with a link to the
 // warnings, if there are any.
-func Caveats(numWarnings int, notes ...string) doc.Paragraph {
+func Caveats(numWarnings int, note string) doc.Paragraph {
 	p := doc.Paragraph{Tone: doc.Soft}
 	if numWarnings > 0 {
 		p.Link = "#" + ChecksID
 		p.LinkText = fmt.Sprintf("See the warnings about this run (%d).", numWarnings)
 	}
-	p.Text = phrase.Join(" · ", append(notes, p.LinkText)...)
+	p.Text = phrase.Join(" · ", note, p.LinkText)
 	return p
 }
 

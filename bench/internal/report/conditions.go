@@ -29,7 +29,7 @@ type Conditions struct {
 	Trials string
 	// TrialsWithWarmup adds the time under load, if it is known: "4 repetitions × 1 s (1.3 s with warm-up)".
 	TrialsWithWarmup string
-	// TimeUnderLoad includes the warm-up, but no sustained check: "1.3 s under load".
+	// TimeUnderLoad includes the warm-up: "1.3 s under load".
 	TimeUnderLoad string
 }
 
@@ -213,4 +213,19 @@ func formatProperties(settings []doc.Property) string {
 		formatted = append(formatted, phrase.Setting(s.Name, s.Value))
 	}
 	return strings.Join(formatted, " ")
+}
+
+// timeUnderLoad returns the seconds for which the typical cluster of a run was under load, or 0 if none
+// was.
+func timeUnderLoad(run *results.Run) float64 {
+	var times []float64
+	for _, t := range run.TrialsOf("", results.TrialMeasured) {
+		if t.Operations > 0 {
+			times = append(times, t.LoadS)
+		}
+	}
+	if len(times) == 0 {
+		return 0
+	}
+	return stats.UpperMedian(times)
 }

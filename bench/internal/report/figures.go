@@ -16,7 +16,6 @@ func figuresDigest(r *Report) doc.Document {
 	notes := doc.Section{Blocks: []doc.Block{
 		failuresNote(f.Failures),
 		doc.Note{Severity: doc.Warning, Label: "INCOMPLETE:", Text: f.Incomplete},
-		doc.Paragraph{Text: strings.Join(f.Sustained, " ")},
 		briefChecks(reports),
 	}}
 	files := doc.Commands{Items: slices.Concat(viewSteps(reports), profileSteps(reports))}
@@ -25,7 +24,6 @@ func figuresDigest(r *Report) doc.Document {
 		Preface: LoadConditions(r),
 		Sections: slices.Concat(f.Figures, []doc.Section{
 			{Blocks: []doc.Block{operationsTable(r, 1)}},
-			{Attached: true, Blocks: doc.Blocks(sustainedSections(r))},
 			notes,
 			{Blocks: []doc.Block{files}},
 		}),

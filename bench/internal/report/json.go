@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"encoding/json"
 	"io"
 	"strings"
@@ -83,7 +82,7 @@ func newJSONDocument(r *Report) jsonDocument {
 		Experiment: r.Run.Experiment.Name,
 		Question:   r.Run.Experiment.Question,
 		Conclusion: strings.Join(conclusions, "\n"),
-		Reach:      cmp.Or(SustainedOutcome(r), conditions.TimeUnderLoad),
+		Reach:      conditions.TimeUnderLoad,
 		Conditions: strings.Join(conditions.Lines(), "\n"),
 		Complete:   r.Run.Complete,
 		Gate:       r.Summary.Gate,

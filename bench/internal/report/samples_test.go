@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 )
 
@@ -32,11 +31,6 @@ func TestPercentilesNeedSamples(t *testing.T) {
 		assert.Equal(t, tt.columns != nil, histogramChart(r) != nil, tt)
 		charts := timeSeriesCharts(r.Run, "v01")
 		assert.Equal(t, tt.overTime, legendTexts(charts[len(charts)-1].Legend), tt)
-
-		sustained := &results.Trial{Timeline: []results.TimelinePoint{{EndS: 4, OpsPerS: tt.opsPerS, P99Ns: 1e6}}}
-		hasP99 := slices.Contains(tt.columns, "p99")
-		assert.Equal(t, hasP99, slices.Contains(timelineTable(r, sustained).Headings(), "highest p99"), tt)
-		assert.Equal(t, hasP99, len(sustainedCharts(r, []*results.Trial{sustained})) == 2, tt)
 	}
 }
 
@@ -65,14 +59,8 @@ func TestLatencyIsNotDrawnAcrossAnOutage(t *testing.T) {
 	r := newReport(runAt(20e3))
 	series := r.Run.TrialsOf("v01", results.TrialMeasured)[0].Series
 	series[3] = results.Point{OffsetS: series[3].OffsetS}
-	sustained := &results.Trial{Timeline: []results.TimelinePoint{
-		{EndS: 1, OpsPerS: 20e3, P99Ns: 1e6}, {EndS: 2}, {EndS: 3, OpsPerS: 20e3, P99Ns: 1e6},
-	}}
 	const brokenLine = `class="line[^"]*" d="M[^"]*M`
-	for _, charts := range [][]*chart.Chart{
-		timeSeriesCharts(r.Run, "v01"), sustainedCharts(r, []*results.Trial{sustained}),
-	} {
-		assert.NotRegexp(t, brokenLine, string(charts[0].HTML()))
-		assert.Regexp(t, brokenLine, string(charts[1].HTML()))
-	}
+	charts := timeSeriesCharts(r.Run, "v01")
+	assert.NotRegexp(t, brokenLine, string(charts[0].HTML()))
+	assert.Regexp(t, brokenLine, string(charts[1].HTML()))
 }

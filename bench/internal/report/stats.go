@@ -44,7 +44,7 @@ func MetricStat(r *Report, v *analysis.VariantSummary, metric string) doc.Stat {
 	cell := c.cell(v)
 	e := v.Metrics[metric]
 	isUnreliable := !v.Supports(metric, e) || analysis.IsFailedLatency(metric, e.Center)
-	if !v.Worked() || cell.Text == "" || isUnreliable || r.Summary.Contradiction() != nil {
+	if !v.Worked() || cell.Text == "" || isUnreliable {
 		return doc.Stat{}
 	}
 	stat := doc.Stat{Name: phrase.Capitalize(c.Quantity), Value: cell.Text, Subject: r.titleOf(v)}
@@ -76,14 +76,11 @@ func VariantStats(r *Report, v *analysis.VariantSummary, primary string) doc.Sta
 	return all.Shown()
 }
 
-// ChangeStat shows the change of a comparison, provided that it is significant, that no operation
-// type pays for a gain, and that the sustained check has neither contradicted nor revised it.
+// ChangeStat shows the change of a comparison, provided that it is significant and that no operation
+// type pays for a gain.
 func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
-	isRevised := slices.ContainsFunc(r.Summary.Sustained, func(s analysis.Sustained) bool {
-		return s.Outcome == analysis.Contradicted || s.Revises() && (c.Variant == s.Variant || c.Load == analysis.Geomean)
-	})
 	isDecided := c.Verdict == stats.Worse || c.Improves(r.Run.Experiment.Margin)
-	if !isDecided || c.Problem != nil || c.Warning != nil || isRevised {
+	if !isDecided || c.Problem != nil || c.Warning != nil {
 		return doc.Stat{}
 	}
 	subject := c.Name
@@ -124,7 +121,7 @@ func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 
 // PlateauStat shows the values that a curve recommends.
 func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
-	if c.Plateau == nil || r.Summary.Contradiction() != nil {
+	if c.Plateau == nil {
 		return doc.Stat{}
 	}
 	stat := doc.Stat{

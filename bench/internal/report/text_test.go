@@ -20,10 +20,12 @@ func TestWithheldVerdictIsNotRepeated(t *testing.T) {
 		run := runAt(1000)
 		run.Experiment.MaxRegression = maxRegression
 		run.Variants[1].Name = "op=put/codec=b"
-		run.Variants[1].WarmupIncomplete = true
+		for _, trial := range run.TrialsOf("v02", results.TrialMeasured) {
+			trial.Warnings.Add(results.WarnFollowerBehind.New("node", 3, "lag", "1 s"))
+		}
 		run.Trials[1].Warnings.Add(results.WarnElection.New())
 		for format, output := range renderBoth(t, newReport(run)) {
-			assert.Equal(t, 1, strings.Count(output, "was still speeding up"), format)
+			assert.Equal(t, 1, strings.Count(output, "behind the leader"), format)
 			assert.Contains(t, output, "a leader election occurred", format)
 			assert.Contains(t, output, "Run longer trials", format)
 		}
@@ -108,9 +110,7 @@ func TestSoleVariantGoesByItsTarget(t *testing.T) {
 	run := runAt(1000)
 	run.Variants = run.Variants[:1]
 	run.Variants[0].Name = results.Unnamed
-	run.Variants[0].WarmupIncomplete = true
 	run.Trials[0].Warnings.Add(results.WarnElection.New())
 	text := unwrap(renderText(t, newReport(run)))
-	assert.Contains(t, text, "raftkv was still speeding up")
 	assert.Contains(t, text, "raftkv, repetition 1: a leader election")
 }

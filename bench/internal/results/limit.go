@@ -1,7 +1,5 @@
 package results
 
-import "slices"
-
 // This file describes what happens when the load exceeds the limit on messages between nodes.
 
 // Limit says how a variant's replication broke down, usually at the message-size limit. Unlike
@@ -42,9 +40,9 @@ func (l *Limit) IsAboutFollower() bool {
 	return l != nil && (l.Kind == LimitFollowerStalls || l.Kind == LimitFollowerFallsBehind || l.Kind == LimitNoCatchUp)
 }
 
-// LimitOf returns the Limit that a pilot or a measured trial of a variant ran into, or nil.
+// LimitOf returns the Limit that a measured trial of a variant ran into, or nil.
 func (r *Run) LimitOf(variantID string) *Limit {
-	for _, t := range slices.Concat(r.AttemptsOf(variantID, TrialPilot), r.AttemptsOf(variantID, TrialMeasured)) {
+	for _, t := range r.AttemptsOf(variantID, TrialMeasured) {
 		if t.Limit != nil {
 			return t.Limit
 		}

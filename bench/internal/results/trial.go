@@ -12,11 +12,6 @@ const (
 	TrialMeasured = "measured"
 	// TrialProfile is an extra trial that captures pprof profiles. No metric includes it.
 	TrialProfile = "profile"
-	// TrialSustained is an extra trial that runs alone and without pause for a long time, to check what
-	// the others have shown. Its window is the second half of its load.
-	TrialSustained = "sustained"
-	// TrialPilot is an extra trial that calibrates a variant. It is recorded only if it has failed.
-	TrialPilot = "pilot"
 )
 
 // Outcome says whether the results of a trial are valid.
@@ -52,7 +47,7 @@ type Trial struct {
 	// Superseded reports that the batch was measured again. No metric includes such a trial, but its
 	// failures count.
 	Superseded bool `json:"superseded,omitempty"`
-	// Kind is TrialMeasured, TrialProfile, TrialSustained or TrialPilot.
+	// Kind is TrialMeasured or TrialProfile.
 	Kind string `json:"kind"`
 	// Started is the wall-clock time at which the trial started.
 	Started time.Time `json:"started"`
@@ -131,18 +126,8 @@ type Trial struct {
 	// Activity says what the nodes did during the window. Only measured trials of raftkv have it, and
 	// not if they ran in time slices or at --endpoints.
 	Activity []NodeActivity `json:"activity,omitempty"`
-	// Timeline replaces Series in a sustained trial. It covers the whole load, even if the trial was
-	// stopped early.
-	Timeline []TimelinePoint `json:"timeline,omitempty"`
-	// BackgroundCPU is like [Run.BackgroundCPU] for the time of a sustained trial, and
-	// EarlierBackgroundCPU for the part of the run that preceded it. Both are 0 at --endpoints, where
-	// other programs may be the store.
-	BackgroundCPU        float64 `json:"background_cpu,omitempty"`
-	EarlierBackgroundCPU float64 `json:"earlier_background_cpu,omitempty"`
-	// Stopped reports that an interrupt or a lack of storage ended the trial early.
+	// Stopped reports that an interrupt ended the trial early.
 	Stopped bool `json:"stopped,omitempty"`
-	// OutOfStorage reports that it was stopped because its servers neared the limit that Problem names.
-	OutOfStorage bool `json:"out_of_storage,omitempty"`
 
 	// Events lists the injected faults and their consequences.
 	Events []Event `json:"events,omitempty"`
@@ -299,17 +284,6 @@ type Point struct {
 	P50Ns      int64   `json:"p50_ns"`     // median latency
 	P99Ns      int64   `json:"p99_ns"`     // 99th percentile latency
 	MaxNs      int64   `json:"max_ns"`     // maximum latency
-}
-
-// TimelinePoint is one interval of a sustained trial. Memory and disk use are the totals of all servers
-// at the end of the interval. They are 0 unless the servers are processes that the run has started.
-type TimelinePoint struct {
-	EndS        float64 `json:"end_s"`                  // seconds since the load began
-	OpsPerS     float64 `json:"ops_per_s"`              // throughput
-	Errors      uint64  `json:"errors,omitempty"`       // operations that returned an error
-	P99Ns       int64   `json:"p99_ns"`                 // 99th percentile latency
-	MemoryBytes uint64  `json:"memory_bytes,omitempty"` // resident set size
-	DiskBytes   uint64  `json:"disk_bytes,omitempty"`   // allocated to the data directories
 }
 
 // Keys of Trial.Processes for processes other than servers.

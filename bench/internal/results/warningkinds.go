@@ -4,12 +4,8 @@ package results
 const (
 	WarnLostWrites          WarningKind = "lost-writes"
 	WarnTrialFailed         WarningKind = "trial-failed"
-	WarnWarmupIncomplete    WarningKind = "warmup-incomplete"
-	WarnSlowingDown         WarningKind = "slowing-down"
-	WarnDeferredWork        WarningKind = "deferred-work"
 	WarnSpeedup             WarningKind = "speedup"
 	WarnSlowdown            WarningKind = "slowdown"
-	WarnContradicted        WarningKind = "contradicted"
 	WarnControlFar          WarningKind = "control-far"
 	WarnCensored            WarningKind = "censored"
 	WarnCoordinatedOmission WarningKind = "coordinated-omission"
@@ -45,15 +41,11 @@ const (
 	WarnControlInconclusive WarningKind = "control-inconclusive"
 	WarnDrift               WarningKind = "drift"
 
-	WarnKeysLeft           WarningKind = "keys-left"
-	WarnStoreGrown         WarningKind = "store-grown"
-	WarnOldVersions        WarningKind = "old-versions"
-	WarnMaybeOldVersions   WarningKind = "maybe-old-versions"
-	WarnSustainedOmitted   WarningKind = "sustained-omitted"
-	WarnSustainedShortened WarningKind = "sustained-shortened"
-	WarnNotInterleaved     WarningKind = "not-interleaved"
-	WarnCatchesUp          WarningKind = "catches-up"
-	WarnTargetNote         WarningKind = "target-note"
+	WarnKeysLeft         WarningKind = "keys-left"
+	WarnStoreGrown       WarningKind = "store-grown"
+	WarnOldVersions      WarningKind = "old-versions"
+	WarnMaybeOldVersions WarningKind = "maybe-old-versions"
+	WarnTargetNote       WarningKind = "target-note"
 
 	WarnWorkloadLength   WarningKind = "workload-length"
 	WarnWorkloadFields   WarningKind = "workload-fields"
@@ -72,10 +64,6 @@ const (
 	WarnColocated        WarningKind = "colocated"
 	WarnEnvWithheld      WarningKind = "env-withheld"
 	WarnDefaultLowered   WarningKind = "default-lowered"
-	WarnFixedWarmup      WarningKind = "fixed-warmup"
-	WarnSharedWarmup     WarningKind = "shared-warmup"
-	WarnClusterReused    WarningKind = "cluster-reused"
-	WarnStopFailed       WarningKind = "stop-failed"
 	WarnOutputNotSaved   WarningKind = "output-not-saved"
 	WarnSteal            WarningKind = "steal"
 	WarnBusyMachine      WarningKind = "busy-machine"
@@ -106,22 +94,6 @@ var wordings = []wording{
 	},
 	{kind: WarnTrialFailed, fact: "the trial failed: {{.problem}}"},
 	{
-		kind:   WarnWarmupIncomplete,
-		fact:   "{{.variant}} was still speeding up when its warm-up ended",
-		remedy: "use a longer --warmup",
-	},
-	{
-		kind:   WarnSlowingDown,
-		fact:   "{{.variant}} was still slowing down when its warm-up ended",
-		remedy: "use a longer --warmup",
-	},
-	{
-		kind: WarnDeferredWork,
-		fact: "{{.variant}} was up to {{.factor}} as fast in its first {{.after}} of load as later, " +
-			"and the short trials may not have outlasted that",
-		remedy: "use --warmup {{.warmup}}",
-	},
-	{
 		kind:   WarnSpeedup,
 		fact:   "{{.variant}} was not warmed up and sped up {{.factor}} during its trials",
 		remedy: "use a longer --warmup",
@@ -131,7 +103,6 @@ var wordings = []wording{
 		fact:   "{{.variant}} was not in a steady state and slowed down by {{.share}} during its trials",
 		remedy: "use a longer --warmup",
 	},
-	{kind: WarnContradicted, fact: "the sustained check contradicts the short trials of {{.variant}}"},
 	{
 		kind: WarnControlFar,
 		fact: "two identical clusters (the A/A control) differ too much for a verdict (95% CI {{bounds}})",
@@ -292,21 +263,6 @@ var wordings = []wording{
 		fact:   "if the store keeps old versions of deleted keys, they still occupy up to {{.size}}",
 		remedy: "compact the store to free that space",
 	},
-	{kind: WarnSustainedOmitted, fact: "the sustained check was left out, because {{.limit}}"},
-	{
-		kind: WarnSustainedShortened,
-		fact: "the sustained check was shortened from {{.planned}} to {{.actual}}, because {{.limit}}",
-	},
-	{
-		kind: WarnNotInterleaved,
-		fact: "{{.variant}} reached {{.short}} ops/s in time slices but {{.long}} ops/s alone and without pause, " +
-			"so it was measured without interleaving, as was anything compared with it",
-	},
-	{
-		kind: WarnCatchesUp,
-		fact: "{{.variant}} slows down under load and may catch up between time slices, " +
-			"so it was measured without interleaving, as was anything compared with it",
-	},
 	{kind: WarnTargetNote, fact: "{{.note}}"},
 
 	// These are recorded with a run, and describe its conditions.
@@ -364,22 +320,6 @@ var wordings = []wording{
 		fact:   "{{.default}} was lowered to {{.lowered}}, based on the speed at which target {{.target}} was preloaded",
 		remedy: "use --set {{.default}} to keep it",
 	},
-	{
-		kind:   WarnFixedWarmup,
-		fact:   "warmup={{.warmup}} was given, so the servers may not have reached a steady state",
-		remedy: "omit it to warm up each variant until its latency is steady",
-	},
-	{
-		kind:   WarnSharedWarmup,
-		fact:   "all variants used the warm-up time that was measured for the default settings",
-		remedy: "to measure it for each value of a setting, name that setting in --vary",
-	},
-	{
-		kind: WarnClusterReused,
-		fact: "{{.target}} starts slowly, so trials that differ only in their load reused a cluster within each " +
-			"repetition; its keys were deleted in between, and peak memory is from fresh clusters only",
-	},
-	{kind: WarnStopFailed, fact: "an idle cluster could not be stopped cleanly: {{.error}}"},
 	{kind: WarnOutputNotSaved, fact: "the output of the servers could not be saved: {{.error}}"},
 	{kind: WarnSteal, fact: "other virtual machines took {{.share}} of the CPU time (steal)"},
 	{

@@ -117,10 +117,10 @@ func TestNotesNameTheStore(t *testing.T) {
 			run.TrialsOf(v.ID, results.TrialMeasured)[0].Warnings.Add(results.WarnElection.New())
 		}
 	}
-	run.Warnings.Add(results.WarnNotInterleaved.New("variant", nats.Name, "short", "1k", "long", "2k").About(nats.ID))
+	run.Warnings.Add(results.WarnSpeedup.New("variant", nats.Name, "factor", "2.0x").About(nats.ID))
 	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
 	assert.Contains(t, notes, "In 3 trials of NATS, a leader election occurred during the measurement window.")
-	assert.Regexp(t, `The variant “[^”]+, NATS” reached 1k ops/s in time slices but 2k ops/s alone`, notes)
+	assert.Regexp(t, `The variant “[^”]+, NATS” was not warmed up`, notes)
 }
 
 // The rows of the failover experiment that share an event and an election timeout can be told apart.

@@ -74,8 +74,7 @@ func isOmitted(r *report.Report, kind results.WarningKind) bool {
 	switch kind {
 	case results.WarnControlDiffers, results.WarnControlInconclusive, results.WarnReadConsistency:
 		return true // the page describes the A/A control, and the guarantees of each store
-	case results.WarnErrors, results.WarnShortSliceErrors, results.WarnUnfinished, results.WarnInaccurateLatency,
-		results.WarnFixedWarmup:
+	case results.WarnErrors, results.WarnShortSliceErrors, results.WarnUnfinished, results.WarnInaccurateLatency:
 		// These say only what any fault does, or concern latencies.
 		metric := r.Run.Experiment.Metric
 		return metric == results.MetricDowntime || metric == results.MetricCatchUp

@@ -92,14 +92,9 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 		if path.LinkDelay > 0 || path.LinkBandwidth > 0 || path.DiskDelay > 0 || s.Load.Rate > 0 {
 			cores = waitingLeaderCores
 		}
-		total += r.profileCost(v, r.profileWindow(v, cores))
+		total += r.Runner.Planner.TrialTime(v, r.profileWindow(v, cores))
 	}
 	return slices.Repeat([]time.Duration{total / time.Duration(len(variants))}, count)
-}
-
-func (r *Repetitions) profileCost(v *experiment.Variant, window time.Duration) time.Duration {
-	planner := r.Runner.Planner
-	return planner.StartTime(lab.Job{Variant: v}) + planner.TrialTime(v, window, r.Policy)
 }
 
 // profileJobs returns the profile trials that the results so far call for: a baseline and the variant
@@ -160,7 +155,8 @@ func (r *Repetitions) Profile(ctx context.Context) error {
 	jobs := r.profileJobs()
 	runner.clock.profiles = nil
 	for _, j := range jobs {
-		runner.clock.profiles = append(runner.clock.profiles, r.profileCost(j.Variant, j.Profile.HeapWarmup+j.Profile.Window))
+		runner.clock.profiles = append(runner.clock.profiles,
+			runner.Planner.TrialTime(j.Variant, j.Profile.HeapWarmup+j.Profile.Window))
 	}
 	runner.Expect(0)
 

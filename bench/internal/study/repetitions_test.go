@@ -27,7 +27,6 @@ func newRunner(t *testing.T, source string) *study.Runner {
 }
 
 // Variants that are compared share a batch: a baseline, its A/A control and its alternatives.
-// A batch looks ahead only within its repetition.
 func TestComparedVariantsShareABatch(t *testing.T) {
 	s := newRunner(t, "fixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
 		"baseline: {calls: unary}\nmeasure: {repetitions: 2, profile-duration: 0s}\n")
@@ -35,14 +34,13 @@ func TestComparedVariantsShareABatch(t *testing.T) {
 	l.Run(t, s)
 
 	var got []string
-	for i, b := range l.Batches {
+	for _, b := range l.Batches {
 		var members []string
 		for _, j := range b.Jobs {
 			members = append(members, fmt.Sprintf("%s%s", j.Variant.Params["clients"], j.Variant.Role[:1]))
 		}
 		slices.Sort(members)
 		got = append(got, fmt.Sprintf("%d: %s", b.Jobs[0].Repetition, strings.Join(members, " ")))
-		assert.Len(t, b.Upcoming, 1-i%2)
 	}
 	assert.ElementsMatch(t, []string{"1: 1a 1m 1m", "1: 8m 8m", "2: 1a 1m 1m", "2: 8m 8m"}, got)
 	assert.True(t, s.Run.Complete)

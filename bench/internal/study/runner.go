@@ -89,7 +89,7 @@ func (r *Runner) Plan() Plan { return r.schedule.Plan() }
 func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer) error {
 	defer cfg.Dir.Close()
 	r.begin(cfg.Dir, observer)
-	l := lab.New(cfg, r.Planner, r.Run, r.Notify)
+	l := lab.New(cfg, r.Planner, r.Run, r.observer.Notify)
 	if err := r.Save(); err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer)
 	}
 
 	r.Lab = l
-	err := r.run(ctx)
+	err := r.schedule.Run(ctx)
 	l.Close(ctx)
 	return r.end(err)
 }
@@ -108,7 +108,7 @@ func (r *Runner) Simulate(ctx context.Context, l Lab, dir *results.RunDir, obser
 	defer dir.Close()
 	r.begin(dir, observer)
 	r.Lab = l
-	return r.end(r.run(ctx))
+	return r.end(r.schedule.Run(ctx))
 }
 
 // begin completes the record with its variants, its plan, and the warnings that are known before the
@@ -125,7 +125,7 @@ func (r *Runner) begin(dir *results.RunDir, observer Observer) {
 
 	unchecked := verify.UncheckedWrites(r.Matrix)
 	for _, notice := range unchecked.Strings() {
-		r.Notify(notice)
+		r.observer.Notify(notice)
 	}
 	run.Warnings.Add(slices.Concat(r.Matrix.Warnings, unchecked, auditReads(r.Matrix), auditBuild(&run.Environment))...)
 }
@@ -141,22 +141,8 @@ func (r *Runner) adopt(plan Plan) {
 	for _, s := range setting.List(&plan.Options) {
 		info.Measure[s.Name] = s.String()
 	}
-	r.Expect(CountTrials(plan.Batches...))
-}
-
-// run calibrates, plans and measures, in that order.
-func (r *Runner) run(ctx context.Context) error {
-	announced := r.clock.total()
-	if err := r.Calibrate(ctx, r.Plan().Calibration); err != nil {
-		return err
-	}
-
-	r.schedule = r.study.Schedule(r)
-	plan := r.Plan()
-	r.adopt(plan)
 	r.Run.Warnings.Add(plan.Warnings...)
-	r.reviseEstimate(plan, announced)
-	return r.schedule.Run(ctx)
+	r.Expect(CountTrials(plan.Batches...))
 }
 
 // end saves the record of a run whose schedule has returned err.
@@ -168,23 +154,6 @@ func (r *Runner) end(err error) error {
 		return cmp.Or(saveErr, err)
 	}
 	return cmp.Or(err, saveErr)
-}
-
-// DefaultPolicy returns the policy that suits the design of the experiment. Changing one setting at a
-// time gives dozens of variants, and so brief trials.
-func (r *Runner) DefaultPolicy() lab.Policy {
-	return lab.Policy{}
-}
-
-// Calibrate calibrates the variants of a batch, and records the pilots that fail. A schedule needs it
-// only for the variants that it adds during the run.
-func (r *Runner) Calibrate(ctx context.Context, b lab.Batch) error {
-	b.Seed = r.Run.Seed
-	b.Report = r.Reporter(1, r.status)
-	failed, err := r.Lab.Calibrate(ctx, b)
-	r.Run.TrialsPlanned += len(failed)
-	r.record(failed)
-	return err
 }
 
 // Review looks at the trials of a batch before they are recorded, and may annotate them. It returns the
@@ -206,7 +175,7 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, review Review) error 
 		b.Attempt = attempt
 		b.Seed = r.Run.Seed
 		b.Position = len(r.Run.Trials)
-		b.Report = r.Reporter(len(b.Jobs), r.status)
+		b.Report = r.reporter(len(b.Jobs))
 		r.clock.batchStart = time.Now()
 		trials, err := r.Lab.Measure(ctx, b)
 
@@ -248,8 +217,7 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	verbs := map[results.Outcome]string{results.OutcomeFailed: "failed", results.OutcomeInvalid: "is invalid"}
 	verb, ok := verbs[t.Outcome]
 	isAlike := func(other results.Trial) bool { return other.Variant == t.Variant && other.Outcome == t.Outcome }
-	shouldWork := t.Kind == results.TrialMeasured || t.Kind == results.TrialPilot
-	if !ok || !shouldWork || slices.ContainsFunc(r.Run.Trials, isAlike) {
+	if !ok || t.Kind != results.TrialMeasured || slices.ContainsFunc(r.Run.Trials, isAlike) {
 		return
 	}
 	if t.Limit != nil && slices.Contains(r.Experiment.Subject, "chunking") { // it is what the experiment asks
@@ -257,7 +225,7 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	}
 	if r.Experiment.Plain && r.Run.Experiment.Repetitions == 1 { // the result follows at once, with the reason
 		if len(t.Logs) > 0 {
-			r.Notify("the logs of the servers are in " + filepath.Join(r.Dir.Path, filepath.Dir(t.Logs[0])))
+			r.observer.Notify("the logs of the servers are in " + filepath.Join(r.Dir.Path, filepath.Dir(t.Logs[0])))
 		}
 		return
 	}
@@ -265,12 +233,12 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	if len(t.Logs) > 0 {
 		notice += "; see " + filepath.Dir(t.Logs[0]) + "/ in the run directory"
 	}
-	r.Notify(notice)
+	r.observer.Notify(notice)
 }
 
 // Expect records how many more trials the schedule intends to measure, besides the extra ones.
 func (r *Runner) Expect(trials int) {
-	r.Run.TrialsPlanned = len(r.Run.Trials) + trials + len(r.clock.extras())
+	r.Run.TrialsPlanned = len(r.Run.Trials) + trials + len(r.clock.profiles)
 }
 
 // Save writes the run to its directory.

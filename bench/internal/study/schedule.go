@@ -22,15 +22,10 @@ type Schedule interface {
 type Plan struct {
 	// Options are the measurement options of the experiment, as the study has adapted them.
 	Options experiment.Measure
-	// Calibration holds a job for each variant; see [lab.Lab.Calibrate].
-	Calibration lab.Batch
-	// Batches are all batches from the start of the run, without the extra trials below. A schedule
-	// that keeps to a budget of its own has none.
+	// Batches are all batches from the start of the run, without the trials that take profiles.
 	Batches []lab.Batch
 	// Profiles holds the expected duration of each trial that takes profiles.
 	Profiles []time.Duration
-	// Sustained holds the expected duration of each trial of the sustained check.
-	Sustained []time.Duration
 	// Interleaved reports that the variants of a comparison share batches.
 	Interleaved bool
 	// Note, if not empty, tells the user why the run may end before its estimated duration.
@@ -39,12 +34,10 @@ type Plan struct {
 	Warnings results.Warnings
 }
 
-// Lab is what a schedule needs from a [lab.Lab], which documents the methods. Package labtest has one
+// Lab is what a schedule needs from a [lab.Lab], which documents the method. Package labtest has one
 // that runs in virtual time.
 type Lab interface {
 	Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error)
-	Calibrate(ctx context.Context, b lab.Batch) (failed []results.Trial, err error)
-	MaxWindow(b lab.Batch) time.Duration
 }
 
 // CountTrials returns the number of trials in the batches.

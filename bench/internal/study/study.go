@@ -17,9 +17,7 @@ import (
 // The methods that take a run depend only on what the run has recorded, so a recorded run can
 // be evaluated again. They do not modify the run.
 type Study interface {
-	// Schedule returns the schedule of a run, given what the runner's planner knows. It is called
-	// before calibration, to learn what to calibrate and to estimate the duration, and again afterwards.
-	// Only that second schedule is run. It must not modify the experiment.
+	// Schedule returns the schedule of a run. It must not modify the experiment.
 	Schedule(r *Runner) Schedule
 
 	// Summarize analyzes the run of a, which may be incomplete. It may change a.Confidence.

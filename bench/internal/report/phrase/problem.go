@@ -43,8 +43,6 @@ func DescribeProblem(c *analysis.Comparison) (summary, detail string) {
 		return fmt.Sprintf("failed in %d of %s", p.FailedTrials, humanize.Plural(p.Trials, "trial")), p.Error
 	case analysis.ProblemSlowStarts:
 		return "slow starts", SlowStarts(p.SlowStarts)
-	case analysis.ProblemContradicted:
-		return "contradicted under sustained load", ""
 	case analysis.ProblemNotComparable:
 		return "not comparable", c.Warning.String()
 	case analysis.ProblemTooFewRepetitions:

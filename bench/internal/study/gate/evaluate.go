@@ -30,10 +30,6 @@ type Result struct {
 	SlowStarts stats.OutlierCounts
 	// TooFewStarts reports whether some load had too few repetitions to rule out rare slow starts.
 	TooFewStarts bool
-	// Sustained is the result of the sustained check, or nil.
-	Sustained *analysis.Sustained
-	// IsOverruled reports that Status is due to that check, which is contradicted or unfinished.
-	IsOverruled bool
 }
 
 // NeedsRepetitions reports whether the gate is still open and more repetitions could decide it.
@@ -49,14 +45,6 @@ func (g *Result) NeedsRepetitions() bool {
 // Evaluate tests the variants of a run against its MaxRegression. A build passes only if it passes
 // under every load. Evaluate returns nil if no variant has a baseline.
 func Evaluate(run *results.Run) *Result { return newEvaluator(analysis.New(run)).evaluate() }
-
-// evaluateForSchedule is like [Evaluate], but leaves the doubt about slowdowns to the sustained check,
-// which is still to come.
-func evaluateForSchedule(run *results.Run) *Result {
-	a := analysis.New(run)
-	a.IgnoresSlowdowns = true
-	return newEvaluator(a).evaluate()
-}
 
 // evaluator compares variants with the limit of a gate.
 type evaluator struct {
@@ -128,7 +116,6 @@ func (e *evaluator) evaluate() *Result {
 	default:
 		g.Status = analysis.GatePassed
 	}
-	e.applySustained(g)
 	return g
 }
 
@@ -180,7 +167,7 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 	baselinePercentileFailed := baseline.PercentileFailed(metric)
 	if !percentileFailed || !baselinePercentileFailed {
 		e.applyLimit(&row, v.Values(metric), baseline.Values(metric))
-		e.applyWarning(&row, v, baseline)
+		applyWarning(&row, v, baseline)
 	}
 
 	// A small slowdown may be acceptable, but failures that the baseline doesn't have are not. A
@@ -253,13 +240,13 @@ func (e *evaluator) applyLimit(row *analysis.Comparison, values, baseline []floa
 
 // applyWarning withdraws a row's ratio if its two sides are not comparable. The row is then
 // inconclusive, unless even the variant's lower bound is a regression.
-func (e *evaluator) applyWarning(row *analysis.Comparison, v, baseline *analysis.Samples) {
-	row.Warning = cmp.Or(analysis.CheckComparable(row.Metric, v, baseline), e.doubt(row))
+func applyWarning(row *analysis.Comparison, v, baseline *analysis.Samples) {
+	row.Warning = analysis.CheckComparable(row.Metric, v, baseline)
 	if row.Warning == nil {
 		return
 	}
 	onlyVariantCensored := v.IsCensored(row.Metric) && !baseline.IsCensored(row.Metric)
-	boundIsRegression := row.Gate == analysis.GateRegression && onlyVariantCensored && !v.Variant.WarmupIncomplete
+	boundIsRegression := row.Gate == analysis.GateRegression && onlyVariantCensored
 	if !boundIsRegression {
 		row.Gate = analysis.GateInconclusive
 		row.Verdict = stats.Inconclusive

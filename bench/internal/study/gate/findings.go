@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
@@ -30,13 +29,6 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		f = s.Study.Findings(&perLoad)
 		f.Stats = leadingStats(r, g)
 		f.Verdict = formatVerdict(r, g)
-		f.Sustained = nil
-		if g.Sustained != nil && !g.IsOverruled {
-			f.Sustained = []string{report.DescribeSustained(r, g.Sustained)}
-		}
-		if check := r.Summary.Contradiction(); check != nil {
-			f.Steps = compare.StepsAfter(r, check)
-		}
 		f.Failures = nil // the table shows the problem of each row
 		compare.ShowLoads(&f, rowsTable(r, g))
 	}
@@ -102,8 +94,6 @@ func formatVerdict(r *report.Report, g *Result) string {
 	case len(g.Violations) > 0:
 		violations := humanize.Plural(len(g.Violations), "consistency violation")
 		return fmt.Sprintf("REGRESSION: %s; the first: %s.", violations, g.Violations[0])
-	case g.IsOverruled:
-		return strings.ToUpper(string(g.Status)) + ": " + report.DescribeSustained(r, g.Sustained)
 	case g.Status == analysis.GateRegression && row == nil:
 		return "REGRESSION: " + phrase.SlowStarts(g.SlowStarts) + "."
 	case g.Status == analysis.GateRegression:

@@ -26,10 +26,6 @@ func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 		summary.Gate = g.Status
 		summary.Loads = g.Rows
 		summary.Curves = nil
-		summary.Sustained = nil // the gate claims something else than the comparison does
-		if g.Sustained != nil {
-			summary.Sustained = []analysis.Sustained{*g.Sustained}
-		}
 	}
 	return summary
 }

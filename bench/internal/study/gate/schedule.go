@@ -19,11 +19,8 @@ func (Study) Schedule(runner *study.Runner) study.Schedule {
 	r := study.NewRepetitions(runner)
 	r.NoShortSlices = true // a gate has statistics of its own
 	r.KeepsTrying = true   // it must distinguish a flaky start from a regression
-	// Servers with different uptimes and amounts of data may differ by more than the threshold.
-	r.Policy.EqualWarmup = true
 	// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
 	r.Policy.StrictLag = true
-	r.Options.Sustain = runner.SustainByDefault()
 	return schedule{Repetitions: r}
 }
 
@@ -45,10 +42,7 @@ func (s schedule) Run(ctx context.Context) error {
 			break
 		}
 	}
-	if err := s.Profile(ctx); err != nil {
-		return err
-	}
-	return s.Sustain(ctx, toSustain(s.Runner.Run))
+	return s.Profile(ctx)
 }
 
 // isConclusive reports whether a gate can stop after the given number of repetitions. It records the
@@ -64,7 +58,7 @@ func isConclusive(run *results.Run, repetitions, planned int) bool {
 	info := &run.Experiment
 	info.Repetitions = repetitions
 	info.Confidence = analyses[i].Confidence
-	if result := evaluateForSchedule(run); result != nil && !result.NeedsRepetitions() {
+	if result := Evaluate(run); result != nil && !result.NeedsRepetitions() {
 		return true
 	}
 	info.Repetitions = planned

@@ -36,11 +36,10 @@ func TestGateStopsEarly(t *testing.T) {
 		}}
 		l.Run(t, s)
 		assert.Equal(t, want, s.Run.Experiment.Repetitions, "the baseline is %vx as fast", baselineSpeedup)
-		require.Len(t, l.Batches, want+1)
-		assert.Equal(t, lab.Sustained, l.Batches[want].Slicing)
+		require.Len(t, l.Batches, want)
 		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
 		assert.Equal(t, lab.Long, l.Batches[0].Slicing)
-		assert.Equal(t, lab.Policy{EqualWarmup: true, StrictLag: true}, l.Batches[0].Policy)
+		assert.Equal(t, lab.Policy{StrictLag: true}, l.Batches[0].Policy)
 	}
 }
 

@@ -29,11 +29,8 @@ func (Study) Findings(r *report.Report) report.Findings {
 	f.Stats = m.stats(r)
 	f.Repetitions = 0
 	f.Duration = 0
-	if len(r.Run.Sustained) == 0 && !r.Run.Complete {
+	if !r.Run.Complete {
 		f.Incomplete = m.incomplete(&r.Run.Experiment, len(f.Failures) > 0)
-	}
-	for i := range r.Summary.Sustained {
-		f.Sustained = append(f.Sustained, report.DescribeSustained(r, &r.Summary.Sustained[i]))
 	}
 	if len(f.Failures) > 0 { // the variant needs no name
 		subject := "The load failed"

@@ -54,12 +54,12 @@ func (Study) Schedule(runner *study.Runner) study.Schedule {
 	return s
 }
 
-// schedule has only the trials that the user has asked for: no pilots, no retries and no profile trials.
+// schedule has only the trials that the user has asked for: no retries and no profile trials.
 type schedule struct{ *study.Repetitions }
 
 // Plan implements [study.Schedule].
 func (s schedule) Plan() study.Plan {
-	plan := study.Plan{Options: s.Options, Sustained: s.Runner.EstimateSustained(s.Options.Sustain, s.Policy)}
+	plan := study.Plan{Options: s.Options}
 	for n := 1; n <= s.Options.Repetitions; n++ {
 		plan.Batches = append(plan.Batches, s.batch(n))
 	}
@@ -83,9 +83,6 @@ func (s schedule) Run(ctx context.Context) error {
 		if err := s.Runner.Measure(ctx, s.batch(n), nil); err != nil {
 			return err
 		}
-	}
-	if v := &s.Runner.Summarize().Variants[0]; v.Worked() {
-		return s.Sustain(ctx, []string{v.Variant.ID})
 	}
 	return nil
 }

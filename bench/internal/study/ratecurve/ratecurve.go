@@ -40,9 +40,6 @@ type Study struct{ compare.Study }
 // takes profiles only on request, and then of every point. Errors are of type *results.UsageError.
 func Prepare(e *experiment.Experiment, explicitVariants bool) error {
 	m := &e.Measure
-	if m.Sustain > 0 {
-		return results.Usagef("sustain=%v has no result to check on a curve of rates; use a longer --duration", m.Sustain)
-	}
 	e.RateCurve = true
 	e.Baseline = nil
 	m.Extend(minWarmup, 0)

@@ -26,7 +26,7 @@ func runPlain(t *testing.T, timeout time.Duration, flags string) outcome {
 func TestPlainLoad(t *testing.T) {
 	o := runPlain(t, time.Hour, "")
 	assert.Zero(t, o.code)
-	assert.Len(t, current.stores, 1, "no pilot, no control and no extra trial")
+	assert.Len(t, current.stores, 1, "no control and no extra trial")
 	assert.Less(t, o.elapsed, 14*time.Second)
 	assert.Len(t, intervalRow.FindAllString(o.stderr, -1), 10)
 	assert.Regexp(t, `closed loop.* Throughput 100 ops/s, .* \(1,000 requests in 10 s, 0 errors\) `+
@@ -43,7 +43,6 @@ func TestPlainLoadFollowsItsFlags(t *testing.T) {
 	}{
 		{flags: "--duration 500ms", rows: 1, want: `requests in 0.5 s`},
 		{flags: "--duration 2s --repetitions 3", rows: 6, want: `in 6 s.* median of 3`},
-		{flags: "--duration 2s --sustain 4s", rows: 2, want: `Sustained load over time .* Sustained check`},
 		{flags: "--duration 2s --set op=mixed --set keys=10 --verify", rows: 2, want: ` get \d.* are linearizable`},
 		{flags: "--set rate=20", rows: 10, want: `open loop.* in 10 s`},
 		{flags: "--set rate=5000", code: 1, rows: 10, want: `Throughput (99|100).* reached only 2% of rate=5000`},

@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/internal/analysis"
 )
 
-// TestRandomLab runs random commands against random stores, a third of which defer work. RAFTLAB_LAB
+// TestRandomLab runs random commands against random stores. RAFTLAB_LAB
 // raises the number of commands for nightly and release testing. Up to 5% of the confidence intervals
 // may miss the true value, and up to 5% of the gates may be wrong. Everything else must always be right.
 func TestRandomLab(t *testing.T) {
@@ -43,21 +43,12 @@ func TestRandomLab(t *testing.T) {
 		args := pick("quick --set op=put", "quick --set op=mixed") +
 			" --set clients=" + pick("1", "4", "16") + " --vary build=old,new"
 		gate := r.IntN(4) == 0
-		defers := r.IntN(3) == 0
-		switch {
-		case gate:
+		if gate {
 			args += " --max-regression 10%"
-		case defers:
-			args += " --sustain 50s"
-		default:
+		} else {
 			args += pick("", " --vary cache=off,small,large --vary shards=1,4")
 		}
-		sustainedEffect := 0.0
-		if defers {
-			sustainedEffect = deferWork(&s, r)
-		}
 		o := runCommand(t, s, seed, args)
-		s.Effects["build=new"] += sustainedEffect
 		name := fmt.Sprintf("seed %d: %s\n%+v\nexit %d\n%s%s", seed, args, s, o.code, o.stderr, o.stdout)
 		if !assert.Len(t, o.results, 1, name) {
 			continue
@@ -107,18 +98,4 @@ func TestRandomLab(t *testing.T) {
 	for _, n := range [][2]int{{missed, intervals}, {wrong, gates}} {
 		assert.LessOrEqual(t, float64(n[0]), 0.05*float64(n[1])+3*math.Sqrt(0.05*float64(n[1]))+1)
 	}
-}
-
-// deferWork makes the new build of a store look faster at first than it is in the long run. It returns
-// what that adds to the build's effect under sustained load.
-func deferWork(s *groundTruth, r *rand.Rand) (effect float64) {
-	s.Defers = "build=new"
-	throughput := s.Throughput * math.Exp(s.Effects["build=new"])
-	if r.IntN(2) == 0 {
-		s.Backlog = int(throughput * (0.5 + 4*r.Float64()))
-		return math.Log(0.8)
-	}
-	// The debt falls due after 12 to 24 s, when no pilot is looking any more.
-	s.Wear = step(int(2*throughput*(12+12*r.Float64())), 0.5, 2)
-	return math.Log(0.5)
 }

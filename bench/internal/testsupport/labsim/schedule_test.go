@@ -64,7 +64,6 @@ func TestSchedules(t *testing.T) {
 	}{
 		{name: "compare", args: quick + " --vary cache=off,large"},
 		{name: "failure", truth: groundTruth{FailsToStart: "cache=large"}, args: quick + warmup + " --vary cache=off,large"},
-		{name: "reuse", truth: groundTruth{StartTime: slowStart}, args: quick + warmup + " --vary value-size=16,32"},
 		{name: "gate", args: quick + warmup + " --vary cache=large,off --max-regression 5%"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

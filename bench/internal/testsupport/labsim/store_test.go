@@ -2,7 +2,6 @@ package labsim
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"raftlab/bench/target"
-	"raftlab/internal/timer"
 	"raftlab/kv/setting"
 )
 
@@ -39,15 +37,11 @@ type groundTruth struct {
 	SlowStartFraction float64            // fraction of the starts that have half the throughput
 	RoundTrip         time.Duration      // network round-trip time
 	PeriodicStall     time.Duration      // the store stalls for this long every 5 s
-	LateStall         time.Duration      // it stalls for this long at the end of every 15 s
 	DoublingKeys      float64            // number of stored keys at which the service time doubles
 	ErrorRate         float64            // fraction of the operations that fail
 	LosesWrites       string             // condition under which acknowledged writes are lost
 	FailsToStart      string             // condition under which the store does not start
 	FailedStart       int                // number of a single start that fails, counting from 1
-	StartTime         time.Duration      // how long a start takes
-	CannotDelete      bool               // every deletion fails
-	MaxBooting        int                // a start hangs if this many others are in progress; 0 for no limit
 	HealsAfter        time.Duration      // time after which no more writes are lost; 0 for never
 
 	PutDelay map[string]time.Duration // extra latency of a put that delays no other operation, by condition
@@ -62,16 +56,6 @@ type groundTruth struct {
 	SlowFollower string
 	// LeadsFor, if not 0, is the number of operations after which that follower becomes the leader.
 	LeadsFor int
-
-	Defers string // condition under which the store defers work, in the ways of the following fields
-	// Backlog is the number of operations that the store acknowledges in a quarter of the time, before they
-	// wait for a background worker. That worker never rests, and has 80% of the store's throughput.
-	Backlog int
-	// Wear returns the factor on the service time after the given number of operations, or 0 if the
-	// operation fails.
-	Wear func(operations int) float64
-	// Quota, if not 0, is the number of operations that fill such a store. Other stores never grow.
-	Quota int
 }
 
 // matches reports whether the settings meet a condition. No settings meet the empty condition.
@@ -106,7 +90,6 @@ type simulation struct {
 	trace  trace
 
 	starts  int // number of attempts to start a store
-	booting int // number of stores that are starting
 	running int // number of stores that have started and not been stopped
 }
 
@@ -149,10 +132,7 @@ func addFollower(system *target.System) {
 func register(name string, defaults any) {
 	systems = append(systems, target.System{
 		Name: name, Usage: "a simulated store", Settings: defaults,
-		Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
-			if err := current.boot(ctx); err != nil {
-				return nil, err
-			}
+		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
 			return current.start(c)
 		},
 		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
@@ -162,26 +142,6 @@ func register(name string, defaults any) {
 			return current.stores[i], nil
 		},
 	})
-}
-
-// boot waits for as long as a store takes to start.
-func (sim *simulation) boot(ctx context.Context) error {
-	if sim.StartTime == 0 {
-		return nil
-	}
-	sim.mu.Lock()
-	duration := sim.StartTime
-	if sim.MaxBooting > 0 && sim.booting >= sim.MaxBooting {
-		duration = time.Hour
-	}
-	sim.booting++
-	sim.mu.Unlock()
-
-	err := timer.Sleep(ctx, duration)
-	sim.mu.Lock()
-	defer sim.mu.Unlock()
-	sim.booting--
-	return err
 }
 
 func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
@@ -204,7 +164,6 @@ func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 	}
 	s.cold = settings.matches(sim.Cold)
 	s.slowFollower = settings.matches(sim.SlowFollower)
-	s.defers = settings.matches(sim.Defers)
 	if sim.random.Float64() < sim.SlowStartFraction {
 		s.throughput /= 2
 	}
@@ -245,9 +204,7 @@ type store struct {
 	idleAt      time.Time // when it can serve the next operation
 	values      map[string][]byte
 
-	defers     bool
 	operations int
-	caughtUpAt time.Time // when the backlog will have been worked off
 
 	putDelay, getDelay time.Duration
 	putsFail           bool
@@ -267,10 +224,6 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 	if since := s.idleAt.Sub(s.started) % every; since < s.PeriodicStall {
 		s.idleAt = s.idleAt.Add(s.PeriodicStall - since)
 	}
-	const lateEvery = 15 * time.Second
-	if left := lateEvery - s.idleAt.Sub(s.started)%lateEvery; left < s.LateStall {
-		s.idleAt = s.idleAt.Add(left)
-	}
 	took := 1 / s.throughput
 	if !s.Deterministic {
 		took *= s.random.ExpFloat64()
@@ -283,17 +236,6 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 	}
 	failed := s.random.Float64() < s.ErrorRate
 	s.operations++
-	if s.defers && s.Wear != nil {
-		factor := s.Wear(s.operations)
-		failed = failed || factor == 0
-		took *= cmp.Or(factor, 1)
-	}
-	if s.defers && s.Backlog > 0 {
-		each := time.Duration(1.25 / s.throughput * float64(time.Second))
-		s.idleAt = later(s.idleAt, s.caughtUpAt.Add(-time.Duration(s.Backlog)*each))
-		s.caughtUpAt = later(s.caughtUpAt, s.idleAt).Add(each)
-		took /= 4
-	}
 	s.idleAt = s.idleAt.Add(time.Duration(took * float64(time.Second)))
 	wait := time.NewTimer(time.Until(s.idleAt.Add(s.RoundTrip / 2)))
 	s.mu.Unlock()
@@ -310,13 +252,6 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 	}
 	apply()
 	return nil
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 func (s *store) Put(ctx context.Context, key, value []byte) error {
@@ -341,23 +276,6 @@ func (s *store) Get(ctx context.Context, key []byte) (value []byte, found bool, 
 		value, found = s.values[string(key)]
 	})
 	return value, found, err
-}
-
-func (s *store) Delete(ctx context.Context, key []byte) error {
-	if s.CannotDelete {
-		return target.Permanent(errors.New("it cannot delete"))
-	}
-	return s.serve(ctx, func() { delete(s.values, string(key)) })
-}
-
-func (s *store) Space(context.Context) (target.Space, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	space := target.Space{Quota: int64(s.Quota) << 20}
-	if s.defers {
-		space.Used = int64(s.operations) << 20
-	}
-	return space, nil
 }
 
 func (s *store) Close() error { return nil }

@@ -84,7 +84,6 @@ func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
 			Repetition: j.Repetition,
 			Attempt:    b.Attempt,
 			Kind:       j.Kind,
-			Rate:       j.Rate,
 			Outcome:    results.OutcomeOK,
 			WindowS:    b.Window.Seconds(),
 			Operations: 1000,
@@ -99,12 +98,6 @@ func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
 	}
 	return trials, nil
 }
-
-// Calibrate implements study.Lab.
-func (l *Lab) Calibrate(context.Context, lab.Batch) ([]results.Trial, error) { return nil, nil }
-
-// MaxWindow implements study.Lab.
-func (l *Lab) MaxWindow(b lab.Batch) time.Duration { return b.Window }
 
 // Show implements study.Observer.
 func (l *Lab) Show(p *study.Progress) { l.Progress = append(l.Progress, *p) }
