@@ -65,11 +65,9 @@ func TestFileIsEquivalentToFlags(t *testing.T) {
 
 // A fixed rate extends the warm-up only if the user did not choose it.
 func TestExplicitWarmupIsKept(t *testing.T) {
-	for _, flags := range []string{"--set rate=600"} {
-		e, _, err := expandWith(t, "", flags+" --warmup 10ms")
-		require.NoError(t, err)
-		assert.Equal(t, 10*time.Millisecond, e.Measure.Warmup, flags)
-	}
+	e, _, err := expandWith(t, "", "--rate 600 --warmup 10ms")
+	require.NoError(t, err)
+	assert.Equal(t, 10*time.Millisecond, e.Measure.Warmup)
 }
 
 func TestQuestionNamesWhatIsMeasured(t *testing.T) {
@@ -104,7 +102,6 @@ func TestQuestionNamesWhatFlagsCompare(t *testing.T) {
 
 func TestFlagsAreAppliedToExperiment(t *testing.T) {
 	f := runFlags{
-		vary:            []string{`server-bin="a,b",c`},
 		metric:          "p99",
 		duration:        3 * time.Second,
 		repetitions:     9,
@@ -115,6 +112,7 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 	}
 	e, err := experiment.Load("quick", experiment.NewRegistry())
 	require.NoError(t, err)
+	require.NoError(t, f.overrides.vary(`server-bin="a,b",c`))
 	require.NoError(t, f.applyTo(e, func(string) bool { return true }))
 
 	assert.Equal(t, "p99-latency-ns", e.Metric)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,7 +52,7 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 		cmd.Flags().AddFlag(all.Lookup(name))
 	}
 	cmd.Flags().Lookup("out").Usage = "record the runs in `DIR` (default: " + runsRoot + "/DATE-overview-ID)"
-	addSettingFlags(cmd,
+	f.addSettingFlags(cmd,
 		cli.FlagGroup{Title: "Flags", Common: true, Flags: overviewFlags},
 		cli.FlagGroup{Title: "Common settings", Common: true, Flags: []string{"nodes", "storage", "link-delay", "tls"}})
 	return cmd
@@ -138,10 +137,7 @@ func (c *continuation) print(d doc.Document) error {
 	text := d.Text()
 	_, err := io.WriteString(c.out, strings.TrimPrefix(text, c.printed))
 	c.printed = text
-	if errors.Is(err, syscall.EPIPE) {
-		return nil
-	}
-	return err
+	return ignoreClosedPipe(err)
 }
 
 // planOverview prepares the parts of an overview, so that mistakes are found before anything runs. The
@@ -156,7 +152,7 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan [
 		firstErr = cmp.Or(firstErr, err)
 		skipped := ""
 		switch lost, isLost := errors.AsType[*experiment.SubjectError](err); {
-		case err != nil && len(f.set) == 0:
+		case err != nil && len(f.overrides) == 0:
 			return nil, nil, err
 		case isLost:
 			skipped = "for target=" + lost.Target + ", " + lost.Reason

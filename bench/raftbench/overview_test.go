@@ -98,9 +98,11 @@ func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []results.O
 	f := &runFlags{targets: experiment.NewRegistry()}
 	cmd := f.command()
 	cmd.SetContext(t.Context())
-	f.set = strings.Fields(settings)
-	if !slices.Contains(f.set, "topology=in-process") {
-		f.set = append(f.set, "server-bin="+filepath.Join(binDir, "raftkv"))
+	for arg := range strings.FieldsSeq(settings) {
+		require.NoError(t, f.overrides.set(arg))
+	}
+	if !strings.Contains(settings, "topology=in-process") {
+		require.NoError(t, f.overrides.set("server-bin="+filepath.Join(binDir, "raftkv")))
 	}
 	return f.planOverview(cmd)
 }

@@ -279,11 +279,12 @@ measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 func TestReproduceCommand(t *testing.T) {
 	const (
 		args = "my.yaml --set op=get quick --verify --endpoints a:1,b:1 --repetitions=2 --set nodes=1"
-		want = "run quick --endpoints a:1 --endpoints b:1 --repetitions 2 --set op=get --set nodes=1 --verify"
+		want = "run quick --endpoints a:1,b:1 --repetitions 2 --verify --set op=get --set nodes=1"
 	)
-	cmd := newRunCommand(experiment.NewRegistry())
+	f := &runFlags{}
+	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(args)))
-	assert.Equal(t, want, strings.Join(reproduceCommand(cmd, "run", "quick")[1:], " "))
+	assert.Equal(t, want, strings.Join(f.reproduceCommand(cmd, "run", "quick")[1:], " "))
 }
 
 // A run completes and saves its report even if nobody reads its output.
@@ -375,17 +376,19 @@ func TestExternalClusterWithoutQuorum(t *testing.T) {
 
 // Reports offer the recorded command for pasting, so it must parse to the same values.
 func TestReproducedFlagsKeepTheirValues(t *testing.T) {
-	args := []string{"--import-paths", `"a,b",c`, "--set", `a="b,c"`, "-H", "Host: canary.test"}
+	args := []string{"--endpoints", "a:1,b:1", "--set", `a="b,c"`, "--server-bin", `"a,b",c`}
 	newRunCommand(experiment.NewRegistry()).Flags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Value.Type() == "bool" {
 			args = append(args, "--"+flag.Name+"=false")
 		}
 	})
-	original := newRunCommand(experiment.NewRegistry())
+	var f, again runFlags
+	original := f.command()
 	require.NoError(t, original.ParseFlags(args))
-	pasted := newRunCommand(experiment.NewRegistry())
-	require.NoError(t, pasted.ParseFlags(reproduceCommand(original, "run", "quick")[3:]))
+	pasted := again.command()
+	require.NoError(t, pasted.ParseFlags(f.reproduceCommand(original, "run", "quick")[3:]))
 	assert.Empty(t, pasted.Flags().Args())
+	assert.Equal(t, f.overrides, again.overrides)
 	original.Flags().Visit(func(flag *pflag.Flag) {
 		assert.Equal(t, flag.Value.String(), pasted.Flag(flag.Name).Value.String(), flag.Name)
 	})

@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"encoding/csv"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,11 +17,70 @@ import (
 // settingShorthands are the one-letter names that other load generators have established.
 var settingShorthands = map[string]string{"clients": "c"}
 
-// settingFlag is the flag for one setting. It passes a single value on to --set and a list to --vary,
-// so nothing else has to know that a setting can be given in two ways.
+// override is what one flag does to a setting of the experiment.
+type override struct {
+	key    string
+	values []string
+	varies bool     // the values are compared; otherwise there is one, which all variants share
+	words  []string // the flag and its argument, for the recorded command line
+}
+
+func (o override) String() string { return o.key + "=" + strings.Join(o.values, ",") }
+
+// overrides holds the settings of a command line in their order, each at most once.
+type overrides []override
+
+func (list *overrides) add(o override) error {
+	for _, earlier := range *list {
+		if earlier.key == o.key {
+			return fmt.Errorf("%s conflicts with %s; give each setting only once", o, earlier)
+		}
+	}
+	*list = append(*list, o)
+	return nil
+}
+
+func (list *overrides) has(key string) bool {
+	return slices.ContainsFunc(*list, func(o override) bool { return o.key == key })
+}
+
+// varied returns the settings whose values are compared.
+func (list *overrides) varied() []override {
+	return slices.DeleteFunc(slices.Clone(*list), func(o override) bool { return !o.varies })
+}
+
+// set parses an argument of --set.
+func (list *overrides) set(arg string) error {
+	key, value, ok := strings.Cut(arg, "=")
+	if !ok {
+		return fmt.Errorf("--set %q is not of the form SETTING=VALUE", arg)
+	}
+	return list.add(override{key: key, values: []string{value}, words: []string{"--set", arg}})
+}
+
+// vary parses an argument of --vary.
+func (list *overrides) vary(arg string) error {
+	key, text, _ := strings.Cut(arg, "=")
+	values := splitValues(text)
+	if len(values) == 0 {
+		return fmt.Errorf("--vary %q is not of the form SETTING=A,B", arg)
+	}
+	return list.add(override{key: key, values: values, varies: true, words: []string{"--vary", arg}})
+}
+
+// splitValues splits a list of values, which is one line of CSV.
+func splitValues(text string) []string {
+	reader := csv.NewReader(strings.NewReader(text))
+	reader.LazyQuotes = true
+	values, _ := reader.Read() // with lazy quotes, only an empty line is an error
+	return values
+}
+
+// settingFlag is the flag for one setting. A single value acts like --set, and a list like --vary.
 type settingFlag struct {
-	setting setting.Setting
-	cmd     *cobra.Command
+	setting   setting.Setting
+	cmd       *cobra.Command
+	overrides *overrides
 }
 
 // String returns no default, because that depends on the experiment.
@@ -30,37 +90,16 @@ func (f settingFlag) Type() string { return f.setting.Type() }
 
 func (f settingFlag) Set(text string) error {
 	name := f.setting.Name
-	flags := f.cmd.Flags()
-	if text == "" {
-		return fmt.Errorf("--%s requires a value", name)
-	}
-	_, values, err := parseVary(name + "=" + text)
+	values := splitValues(text)
+	isList := len(values) > 1
 	switch {
-	case err != nil:
-		return err
-	case len(values) == 1:
-		return flags.Set("set", name+"="+values[0])
-	case flags.Lookup("vary") == nil:
+	case len(values) == 0:
+		return fmt.Errorf("--%s requires a value", name)
+	case isList && f.cmd.Flags().Lookup("vary") == nil:
 		return fmt.Errorf("%s takes one value for --%s, not %d; to compare them, use: %s run --%[2]s %[5]s",
 			f.cmd.Name(), name, len(values), f.cmd.Root().Name(), cli.ShellQuote(text))
 	}
-	return flags.Set("vary", name+"="+text)
-}
-
-// settingFlagWords reverses [settingFlag.Set]: it returns the arguments with which the user gave a
-// value of the flag "set" or "vary". It returns nil unless that was the setting's own flag.
-func settingFlagWords(flags *pflag.FlagSet, flag, value string) []string {
-	name, text, _ := strings.Cut(value, "=")
-	if flag != "set" && flag != "vary" || !flags.Changed(name) {
-		return nil
-	}
-	if _, ok := flags.Lookup(name).Value.(settingFlag); !ok {
-		return nil
-	}
-	if flag == "set" {
-		text = quoteCSV(text)
-	}
-	return []string{"--" + name, text}
+	return f.overrides.add(override{key: name, values: values, varies: isList, words: []string{"--" + name, text}})
 }
 
 func (f settingFlag) forNodes(key string) pflag.Value {
@@ -93,15 +132,16 @@ func addPerNodeFlags(root *cobra.Command, args []string) {
 	}
 }
 
-// addSettingFlags gives a command that has --set a flag for each setting of raftkv and of the load.
+// addSettingFlags gives a command a flag for each setting of raftkv and of the load.
 // The help lists the flags in the given groups, followed by the settings that these leave out.
-func addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) {
+func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) {
 	others := cli.FlagGroup{
 		Title:   "Other settings",
 		Summary: `every setting is a flag; "show --fields" lists them`,
 	}
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
-		cmd.Flags().VarP(settingFlag{setting: s, cmd: cmd}, s.Name, settingShorthands[s.Name], s.Usage)
+		value := settingFlag{setting: s, cmd: cmd, overrides: &f.overrides}
+		cmd.Flags().VarP(value, s.Name, settingShorthands[s.Name], s.Usage)
 		if !slices.ContainsFunc(groups, func(g cli.FlagGroup) bool { return slices.Contains(g.Flags, s.Name) }) {
 			others.Flags = append(others.Flags, s.Name)
 		}

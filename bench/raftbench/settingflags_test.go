@@ -13,22 +13,28 @@ import (
 
 func TestEverySettingIsAFlag(t *testing.T) {
 	targets := experiment.NewRegistry()
+	f := &runFlags{targets: targets}
+	run := f.command()
+	overview := newOverviewCommand(targets)
 	for _, s := range new(experiment.DefaultSettings(targets)).All() {
-		f := &runFlags{targets: targets}
-		require.NoError(t, f.command().ParseFlags([]string{"--" + s.Name, "a", "--" + s.Name, "b,c"}))
-		assert.Equal(t, []string{s.Name + "=a"}, f.set)
-		assert.Equal(t, []string{s.Name + "=b,c"}, f.vary)
-		assert.NoError(t, newOverviewCommand(targets).ParseFlags([]string{"--" + s.Name, "a"}))
+		for text, values := range map[string][]string{"a": {"a"}, `"a,b"`: {"a,b"}, "b,c": {"b", "c"}} {
+			f.overrides = nil
+			words := []string{"--" + s.Name, text}
+			require.NoError(t, run.ParseFlags(words))
+			assert.Equal(t, overrides{{key: s.Name, values: values, varies: len(values) > 1, words: words}}, f.overrides)
+		}
+		assert.NoError(t, overview.ParseFlags([]string{"--" + s.Name, "a"}))
 	}
 }
 
 // The order of the lists matters, because a gate compares the values of the first.
 func TestSettingFlagsAreRecordedOnceAndInOrder(t *testing.T) {
-	cmd := newRunCommand(experiment.NewRegistry())
+	f := &runFlags{targets: experiment.NewRegistry()}
+	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(
 		`-c64 -d 3s --tls off,on --vary nodes=1,3 --batching greedy,none --server-bin "a,b" --set op=get`)))
-	assert.Equal(t, `--duration 3s --clients 64 --server-bin "a,b" --set op=get `+
-		"--tls off,on --vary nodes=1,3 --batching greedy,none", strings.Join(reproduceCommand(cmd)[1:], " "))
+	assert.Equal(t, "--duration 3s --clients 64 --tls off,on --vary nodes=1,3 --batching greedy,none "+
+		`--server-bin "a,b" --set op=get`, strings.Join(f.reproduceCommand(cmd)[1:], " "))
 }
 
 func TestSettingFlagErrors(t *testing.T) {

@@ -10,19 +10,6 @@ import (
 	"raftlab/internal/cli"
 )
 
-// checkDuplicates rejects a setting that appears in more than one flag.
-func (f *runFlags) checkDuplicates() error {
-	argByKey := map[string]string{}
-	for _, arg := range slices.Concat(f.set, f.vary) {
-		key, _, _ := strings.Cut(arg, "=")
-		if earlier, ok := argByKey[key]; ok {
-			return cli.Usagef("%s conflicts with %s; give each setting only once", arg, earlier)
-		}
-		argByKey[key] = arg
-	}
-	return nil
-}
-
 // checkEffect rejects flags that would have no effect on the run, or that the run needs and lacks.
 func (f *runFlags) checkEffect(m *experiment.Matrix) error {
 	var hasExternal, startsServer, hasComparison bool
