@@ -10,10 +10,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 )
 
@@ -153,17 +155,12 @@ func TestViolationFailsTheRun(t *testing.T) {
 	}
 }
 
-// nullStore is a client of a store that discards all writes and has a quota of 64 MiB.
+// nullStore is a client of a store that discards all writes.
 type nullStore struct{}
 
 func (nullStore) Put(context.Context, []byte, []byte) error         { return nil }
 func (nullStore) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
-func (nullStore) DeletePrefix(context.Context, []byte) error        { return nil }
 func (nullStore) Close() error                                      { return nil }
-func (nullStore) Space(context.Context) (target.Space, error) {
-	return target.Space{Quota: 64 << 20}, nil
-}
-
 func registerNullStore(t *testing.T, start func(context.Context, target.Cluster) (*target.Servers, error)) {
 	t.Helper()
 	registerSystem(t, &target.System{
@@ -192,22 +189,21 @@ measure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}
 	assert.Regexp(t, "nothing was measured: target.discard: out of order", stderr)
 }
 
-// Reaching the space limit stops all remaining experiments, not only the current one.
-func TestSpaceLimitStopsTheCommand(t *testing.T) {
-	registerNullStore(t, nil)
-	// One run of this experiment fits into the quota, but two do not.
-	file := experimentFile(t, `
-name: x
-fixed: {target: discard, op: get, value-size: 4KiB, keys: 3000}
-measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
-`)
-	code, _, stderr := raftbench(t.Context(), "run", file, file, file, "--endpoints", "127.0.0.1:1")
-	assert.Equal(t, exitFailed, code)
-	assert.Equal(t, 1, strings.Count(stderr, "stopped to protect the store"), stderr)
-
-	dirs, err := results.ListRuns(runsRoot)
-	assert.NoError(t, err)
-	assert.Len(t, dirs, 2)
+// If the keys of any variant do not fit, nothing is written, and the remaining experiments do not run.
+func TestKeysThatDoNotFitStopTheCommand(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{Nodes: 1})
+	store := c.Node(1).Local().Store()
+	before := store.State().Revision
+	for source, want := range map[string]string{
+		"fixed: {value-size: 1MiB}\nvary: {keys: [1, 100000000]}":                    "keys=100000000 value-size=1MiB may need",
+		"fixed: {op: insert, value-size: 1MiB}\nmeasure: {warmup: 1h, duration: 1h}": "inserts in 2h0m0s",
+	} {
+		file := experimentFile(t, "name: x\n"+source)
+		code, _, stderr := raftbench(t.Context(), "run", file, file, "--endpoints", c.Endpoints()[0])
+		assert.Equal(t, exitUsage, code)
+		assert.Equal(t, 1, strings.Count(stderr, want), stderr)
+	}
+	assert.Equal(t, before, store.State().Revision)
 }
 
 // A result is printed even if its files cannot be written. A directory in the place of a file stands

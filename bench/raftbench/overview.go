@@ -143,9 +143,6 @@ func (c *continuation) print(d doc.Document) error {
 // planOverview prepares the parts of an overview, so that mistakes are found before anything runs. The
 // plan also lists the parts that don't suit the user's settings. Settings that suit none are an error.
 func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan []results.OverviewPart, err error) {
-	if f.space, err = f.spaceBudget(); err != nil {
-		return nil, nil, err
-	}
 	var firstErr error
 	for _, part := range overview.Parts {
 		p, err := new(*f).prepareNamed(cmd, part.Experiment)

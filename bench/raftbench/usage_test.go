@@ -75,8 +75,6 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run quick --endpoints foo", want: `endpoint="foo" is not host:port`},
 		{args: "run quick --endpoints 127.0.0.1:99999", want: `"127.0.0.1:99999" has a port outside 1 to 65535`},
 		{args: "run FILE --tls-ca x", want: "--tls-ca x has no effect without --endpoints"},
-		{args: "run quick --quota 8GiB", want: "--quota 8GiB has no effect without --endpoints"},
-		{args: "run quick --quota much --endpoints 127.0.0.1:1", want: `--quota "much" is not a positive size`},
 
 		// The run directory.
 		{args: "run quick reads --out x", want: "--out x can hold only one experiment, not 2"},

@@ -2,7 +2,6 @@ package target
 
 import (
 	"context"
-	"time"
 
 	"raftlab/bench/internal/load"
 )
@@ -61,13 +60,6 @@ type Deleter interface {
 	Delete(ctx context.Context, key []byte) error
 }
 
-// PrefixDeleter is a faster alternative to [Deleter] for a store that can delete a range of keys.
-type PrefixDeleter interface {
-	// DeletePrefix deletes all keys that start with prefix, which is never empty. A run splits a
-	// large data set into calls of 10,000 keys each.
-	DeletePrefix(ctx context.Context, prefix []byte) error
-}
-
 // TextClient is an optional interface for a [Client] that may be unable to send arbitrary bytes, for
 // example because it puts values into JSON strings.
 type TextClient interface {
@@ -91,15 +83,3 @@ type NoteReporter interface {
 // Errors with the gRPC codes InvalidArgument, Unauthenticated, PermissionDenied and Unimplemented
 // are always permanent. Permanent(nil) returns nil.
 func Permanent(err error) error { return load.Permanent(err) }
-
-// Overloaded marks an error with which the store has rejected a request, without executing it,
-// because of its load or a rate limit. A run at --endpoints then backs off. If retryAfter is
-// positive, none of its clients sends a request for that long.
-//
-// Errors with the gRPC code ResourceExhausted need no mark. Overloaded(nil, d) returns nil.
-func Overloaded(err error, retryAfter time.Duration) error {
-	if err == nil {
-		return nil
-	}
-	return &load.OverloadError{Err: err, RetryAfter: retryAfter}
-}

@@ -14,7 +14,7 @@
 // store's own metrics.
 //
 // A Client opts in to further features by implementing [StaleGetter], [Scanner], [Deleter],
-// [PrefixDeleter], [SpaceReporter], [TextClient] or [NoteReporter].
+// [TextClient] or [NoteReporter].
 //
 // For a tutorial, see docs/stores.md. The module bench/stores has complete implementations for
 // NATS, hashicorp/raft and dragonboat.

@@ -20,9 +20,6 @@ type Failures struct {
 	Variant string `json:"variant"`
 	// Share is the fraction of the operations in its valid trials that failed or never finished.
 	Share float64 `json:"share"`
-	// BackedOff reports that the store asked the load to slow down. That limits the throughput even if
-	// few operations fail.
-	BackedOff bool `json:"backed_off,omitempty"`
 }
 
 // NotableFailures returns the failures of each measured variant for which they qualify the result.
@@ -39,10 +36,9 @@ func NotableFailures(run *results.Run) []Failures {
 			}
 			failed += t.Failed()
 			total += t.Failed() + t.Operations
-			f.BackedOff = f.BackedOff || t.BackedOff
 		}
 		f.Share = float64(failed) / float64(max(1, total))
-		if f.Share >= minNotableFailureShare || f.BackedOff {
+		if f.Share >= minNotableFailureShare {
 			all = append(all, f)
 		}
 	}

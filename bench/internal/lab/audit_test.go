@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
@@ -250,7 +249,6 @@ func TestValueSizeIsBlamedOnlyWithEvidence(t *testing.T) {
 	assert.Equal(t, cause, blame(errReset), "the server is down")
 	assert.Equal(t, cause, blame(nil, nil), "it has come up")
 	assert.Equal(t, cause, blame(nil, errReset, errReset), "it has gone down again")
-	assert.Equal(t, cause, blame(nil, external.ErrSpaceLimit), "the value was never sent")
 }
 
 // The analysis can weigh a warning about the machine only if it has the share as a number.

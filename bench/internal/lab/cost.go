@@ -7,7 +7,6 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/load"
 	"raftlab/transport"
 )
 
@@ -114,8 +113,7 @@ func (p *Planner) pacingCost(plan []Batch) time.Duration {
 	retainedKeys := 0
 	for _, b := range plan {
 		s := &b.Jobs[0].Variant.Settings // only an external store is paced, and its trials are not interleaved
-		throttle := load.Throttle{Rate: p.maxRate(s)}
-		pass := throttle.TimeFor(s.Load.Keys)
+		pass := p.maxRate(s).TimeFor(s.Load.Keys)
 		if s.Load.Keys == retainedKeys {
 			continue
 		}

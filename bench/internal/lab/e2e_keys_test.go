@@ -3,20 +3,22 @@ package lab_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
@@ -26,9 +28,15 @@ import (
 	"raftlab/kv"
 )
 
+const (
+	atEndpoints = "target: mystore, topology: external, value-size: 4KiB"
+	briefTrial  = "measure: {warmup: 0s, duration: 50ms, repetitions: 1}"
+)
+
 // loggingStore is an in-memory store that records the arrival of each request.
 type loggingStore struct {
-	putErr func(puts int) error // may be nil
+	putErr    func(puts int) error    // may be nil
+	deleteErr func(deletes int) error // may be nil
 
 	mu       sync.Mutex
 	values   map[string][]byte
@@ -75,6 +83,11 @@ func (s *loggingStore) Get(_ context.Context, key []byte) ([]byte, bool, error) 
 
 func (s *loggingStore) Delete(_ context.Context, key []byte) error {
 	defer s.arrive("delete")()
+	if s.deleteErr != nil {
+		if err := s.deleteErr(len(s.arrivals["delete"])); err != nil {
+			return err
+		}
+	}
 	s.deletes[string(key)]++
 	delete(s.values, string(key))
 	return nil
@@ -95,16 +108,15 @@ func TestRateBoundsPreloadAndCleanup(t *testing.T) {
 
 	// A slow machine can only make these times longer.
 	const minTime = (keys - 1) * time.Second / rate
-	gets := slices.DeleteFunc(store.arrivals["get"], store.arrivals["delete"][0].Before) // not those of the cleanup
+	gets := store.arrivals["get"]
 	assert.GreaterOrEqual(t, store.arrivals["put"][keys-1].Sub(start), minTime)
 	assert.GreaterOrEqual(t, store.arrivals["delete"][keys-1].Sub(gets[len(gets)-1]), minTime)
 }
 
 // A key is deleted once if a put of it succeeded, twice if one may still be applied, and else never.
 func TestOnlyWrittenKeysAreDeleted(t *testing.T) {
-	errTimeout := errors.New("timeout")
 	store := addLoggingStore(t, func(puts int) error {
-		return map[int]error{2: errTimeout, 3: target.Overloaded(errors.New("429"), 0)}[puts]
+		return map[int]error{2: errors.New("timeout")}[puts]
 	})
 	_, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: put, rate: 200, arrivals: even, clients: 1}\n"+
 		"measure: {warmup: 0s, duration: 150ms, repetitions: 1}", nil)
@@ -115,45 +127,31 @@ func TestOnlyWrittenKeysAreDeleted(t *testing.T) {
 		for _, err := range outcomes {
 			if err == nil {
 				want[key] = max(want[key], 1)
-			} else if errors.Is(err, errTimeout) {
+			} else {
 				want[key] = 2
 			}
 		}
 	}
-	assert.Len(t, want, len(store.outcomes)-1)
+	assert.Contains(t, slices.Collect(maps.Values(want)), 2)
 	assert.Equal(t, want, store.deletes)
 }
 
-// The deletion of a prefix is retried too, and the trial records that its load backed off.
-func TestOverloadedStoreIsCleanedUp(t *testing.T) {
-	store := &reluctantStore{meteredStore: &meteredStore{onPut: func(puts int) error {
-		if puts == 3 {
-			return target.Overloaded(errors.New("429"), time.Millisecond)
-		}
-		return nil
-	}}}
-	addStore(t, store.meteredStore)
-	mystore.Connect = func(context.Context, target.Connection) (target.Client, error) { return store, nil }
-	setSystem(t, mystore)
-	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: put, rate: 200, arrivals: even, clients: 1, keys: 1}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
+func TestOverloadedClusterIsCleanedUp(t *testing.T) {
+	store := addLoggingStore(t, nil)
+	store.deleteErr = failFirst(2, status.Error(codes.ResourceExhausted, "overloaded"))
+	_, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: get, keys: 1}\n"+briefTrial, nil)
 	require.NoError(t, err)
-	assert.True(t, run.Trials[0].BackedOff)
 	assert.Empty(t, store.values)
 }
 
-// reluctantStore rejects its first two deletions.
-type reluctantStore struct {
-	*meteredStore
-
-	rejections int
-}
-
-func (s *reluctantStore) DeletePrefix(ctx context.Context, prefix []byte) error {
-	if s.rejections++; s.rejections <= 2 {
-		return target.Overloaded(errors.New("429"), 0)
+// failFirst returns a function that fails the first n requests.
+func failFirst(n int, err error) func(requests int) error {
+	return func(requests int) error {
+		if requests <= n {
+			return err
+		}
+		return nil
 	}
-	return s.meteredStore.DeletePrefix(ctx, prefix)
 }
 
 func TestKeysAreLoweredForARate(t *testing.T) {
@@ -183,23 +181,8 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 	}
 }
 
-func TestKeysLeftBehindIncludeTheCheck(t *testing.T) {
-	store := addLoggingStore(t, nil)
-	system := mystore
-	system.KeepsKeys = true
-	system.Check = func(ctx context.Context, _ target.Connection, key []byte) error { return store.Put(ctx, key, nil) }
-	system.Connect = func(context.Context, target.Connection) (target.Client, error) {
-		return struct{ target.Client }{store}, nil // without Delete
-	}
-	setSystem(t, system)
-	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: put, clients: 1}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
-	require.NoError(t, err)
-	assert.Contains(t, run.Warnings.Strings()[0], fmt.Sprintf("(at most %d)", len(store.values)))
-}
-
-// A run against an external cluster deletes its own keys and leaves existing keys untouched, even
-// if it is interrupted.
+// A run against an external cluster deletes its own keys, including those that it inserts, and leaves
+// existing keys untouched, even if it is interrupted.
 func TestKeysAreDeleted(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Nodes: 1})
 	owner, err := c.Client()
@@ -210,60 +193,47 @@ func TestKeysAreDeleted(t *testing.T) {
 		require.NoError(t, err)
 	}
 	store := c.Node(1).Local().Store()
-	before := store.State().Revision
-	for _, interrupted := range []bool{false, true} {
-		ctx, interrupt := context.WithCancel(t.Context())
-		run, _, err := tryExecute(t, "fixed: {topology: external, op: mixed, keys: 100}\n"+
-			"measure: {warmup: 0s, duration: 100ms, interval: 20ms, repetitions: 1}", func(o *options) {
-			o.ctx = ctx
-			o.Endpoints = c.Endpoints()
-			o.show = func(p *study.Progress) {
-				if interrupted && p.Interval.Operations > 0 {
-					interrupt()
+	const source = "fixed: {topology: external, op: mixed, insert-ratio: 0.3, keys: 100, clients: 2}\n" +
+		"measure: {warmup: 0s, duration: 100ms, interval: 20ms, repetitions: 2}"
+	for _, remote := range []string{"", startGenerator(t, "127.0.0.1:0").Addr} {
+		for _, interrupted := range []bool{false, true} {
+			before := store.State().Revision
+			ctx, interrupt := context.WithCancel(t.Context())
+			run, _, err := tryExecute(t, source, func(o *options) {
+				o.ctx = ctx
+				o.Endpoints = c.Endpoints()
+				o.Generator = remote
+				o.GeneratorToken = generatorToken
+				o.show = func(p *study.Progress) {
+					if interrupted && p.Keys == nil && p.Interval.Length > 0 {
+						interrupt()
+					}
 				}
-			}
-		})
-		interrupt()
-		assert.Equal(t, interrupted, err != nil, "%v", err)
-		assert.NotContains(t, run.Warnings.String(), "left in the store")
-		assert.EqualValues(t, 100, store.State().Keys)
+			})
+			interrupt()
+			assert.Equal(t, interrupted, err != nil, "%v", err)
+			assert.False(t, run.Warnings.Has(results.WarnKeysLeft))
+			assert.EqualValues(t, 100, store.State().Keys)
+			assert.GreaterOrEqual(t, store.State().Revision, before+200, "nothing was written")
+		}
 	}
-	assert.Greater(t, store.State().Revision, before+200, "nothing was written")
 	store.View().Scan(nil, nil, func(i kv.Item) bool { return assert.Equal(t, "precious", string(i.Value)) })
 }
 
-// rejectingStore fails a number of deletions before it accepts one, as an overloaded store does.
-type rejectingStore struct {
-	slowStore
-	rejections int
-}
-
-func (s *rejectingStore) DeletePrefix(_ context.Context, prefix []byte) error {
-	s.Lock()
-	defer s.Unlock()
-	if s.rejections > 0 {
-		s.rejections--
-		return errors.New("too slow")
-	}
-	maps.DeleteFunc(s.values, func(key string, _ []byte) bool { return strings.HasPrefix(key, string(prefix)) })
-	return nil
-}
-
-// Keys that a trial cannot delete are deleted at the end of the run. If that fails too, a single
-// warning explains how to delete them.
+// While the keys of a trial cannot be deleted, no others are written, because they might not fit. The run
+// tries again when it ends. If that fails too, a single warning explains how to delete them.
 func TestKeysAreDeletedLater(t *testing.T) {
 	for rejections, left := range map[int]bool{1: false, 2: true} {
-		store := &rejectingStore{slowStore{values: map[string][]byte{"foreign": nil}}, rejections}
-		addSystem(t, target.System{
-			DeleteCommand: "del PREFIX*",
-			Connect:       func(context.Context, target.Connection) (target.Client, error) { return store, nil },
-		})
-		run := execute(t, "name: x\nfixed: {target: mystore, topology: external, keys: 10}\n"+
-			"measure: {warmup: 0s, duration: 50ms, repetitions: 2, profile-duration: 0s}\n",
-			func(o *options) { o.Endpoints = []string{"here"} })
+		store := addLoggingStore(t, nil)
+		store.deleteErr = failFirst(rejections, errDenied)
+		run, notices, err := tryExecute(t,
+			"fixed: {"+atEndpoints+", op: get, keys: 1}\nvary: {key-size: [16, 17]}\n"+briefTrial, nil)
+		require.NoError(t, err)
 		require.Len(t, run.Trials, 2)
-		assert.Contains(t, store.values, "foreign")
-		assert.Equal(t, left, len(store.values) > 1, "%v", store.values)
+		assert.Equal(t, "delete the keys of the previous trial: permission denied", run.Trials[1].Problem)
+		assert.Len(t, store.arrivals["put"], 1)
+		assert.Equal(t, left, len(store.values) > 0)
+
 		isOther := func(w results.Warning) bool { return w.Kind != results.WarnKeysLeft }
 		warnings := slices.DeleteFunc(run.Warnings, isOther).Strings()
 		if !left {
@@ -271,27 +241,127 @@ func TestKeysAreDeletedLater(t *testing.T) {
 			continue
 		}
 		require.Len(t, warnings, 1)
-		command := regexp.MustCompile("`del (.*)\\*`").FindStringSubmatch(warnings[0])
-		require.NotNil(t, command, warnings[0])
-		for key := range store.values {
-			assert.True(t, key == "foreign" || strings.HasPrefix(key, command[1]), "%s: %s", key, warnings[0])
-		}
+		assert.Contains(t, warnings[0], "(at most 1), for example with `raftkv scan "+run.KeyPrefix+" ")
+		assert.Contains(t, notices, warnings[0])
 	}
 }
 
-// hoardingStore acknowledges deletes, but keeps the keys.
-type hoardingStore struct{ *loggingStore }
-
-func (hoardingStore) Delete(context.Context, []byte) error { return nil }
-
-func TestDeletesThatRemoveNothing(t *testing.T) {
-	store := hoardingStore{addLoggingStore(t, nil)}
-	system := mystore
-	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return store, nil }
-	setSystem(t, system)
-	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: get, keys: 20}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
+func TestPrefixIsAnnouncedBeforeTheFirstWrite(t *testing.T) {
+	var notices, announced []string
+	store := addLoggingStore(t, func(puts int) error {
+		if puts == 1 {
+			announced = notices
+		}
+		return nil
+	})
+	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: get, keys: 5}\n"+briefTrial,
+		func(o *options) { o.notify = func(notice string) { notices = append(notices, notice) } })
 	require.NoError(t, err)
-	assert.True(t, run.Warnings.Has(results.WarnKeysLeft))
-	assert.Contains(t, run.Warnings.String(), "the deletes were acknowledged, but 5 of 5 sampled keys still exist")
+	assert.Regexp(t, "if the run is killed, delete them with: raftkv scan "+run.KeyPrefix+" --endpoints here", announced)
+	for key := range store.outcomes {
+		assert.True(t, strings.HasPrefix(key, run.KeyPrefix+"1-"), key)
+	}
+}
+
+func TestLargeValuesAreVerifiedAndDeleted(t *testing.T) {
+	store := addLoggingStore(t, nil)
+	source := "fixed: {" + atEndpoints + ", op: mixed, large-value-size: 1MiB, keys: 100, rate: 2000}\n" + briefTrial
+	run, _, err := tryExecute(t, source, func(o *options) { o.Verify = true })
+	require.NoError(t, err)
+	assert.Empty(t, run.Trials[0].Violations)
+	assert.Contains(t, run.Trials[0].Response, "small")
+	assert.Empty(t, store.values)
+}
+
+// An explicit number of keys is preloaded completely, however long that takes. The preload runs
+// once for all trials, and uses more clients than the measured load.
+func TestLargeDataSet(t *testing.T) {
+	if testing.Short() {
+		t.Skip("loads a large data set")
+	}
+	const keys = 25_000
+	store := addLoggingStore(t, nil)
+	system := mystore
+	system.StartTimeout = 2 * time.Second
+	gated := &gatedStore{loggingStore: store, open: make(chan struct{})}
+	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return gated, nil }
+	setSystem(t, system)
+	var shown []lab.KeyProgress
+	run, _, err := tryExecute(t,
+		"fixed: {target: mystore, topology: external, op: get, clients: 1, keys: 25000}\n"+
+			"measure: {warmup: 0s, duration: 50ms, repetitions: 3}",
+		func(o *options) {
+			o.show = func(p *study.Progress) {
+				if p.Keys == nil || p.Keys.Action != "loading" {
+					return
+				}
+				if shown = append(shown, *p.Keys); len(shown) == 3 { // this takes longer than StartTimeout
+					close(gated.open)
+				}
+			}
+		})
+	require.NoError(t, err)
+	for _, trial := range run.Trials {
+		assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+	}
+	assert.Equal(t, "25000", run.Variants[0].Config["keys"])
+	assert.Len(t, store.arrivals["put"], keys)
+	assert.Equal(t, 25, gated.maxInFlight)
+	assert.Equal(t, keys, shown[2].Total)
+	assert.Positive(t, shown[2].Done)
+	assert.Empty(t, store.values)
+}
+
+// gatedStore takes 100 ms for a put until open is closed.
+type gatedStore struct {
+	*loggingStore
+
+	open                  chan struct{}
+	inFlight, maxInFlight int
+}
+
+func (s *gatedStore) Put(ctx context.Context, key, value []byte) error {
+	count := func(change int) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.inFlight += change
+		s.maxInFlight = max(s.maxInFlight, s.inFlight)
+	}
+	count(1)
+	defer count(-1)
+	select {
+	case <-s.open:
+	case <-time.After(100 * time.Millisecond):
+	}
+	return s.loggingStore.Put(ctx, key, value)
+}
+
+// forbiddingStore rejects the second put while the first is in flight, and rejects all deletions.
+type forbiddingStore struct {
+	loggingStore
+
+	begun atomic.Int64
+}
+
+var errDenied = target.Permanent(errors.New("permission denied"))
+
+func (s *forbiddingStore) Put(ctx context.Context, _, _ []byte) error {
+	if s.begun.Add(1) > 1 {
+		return errDenied
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (*forbiddingStore) Delete(context.Context, []byte) error { return errDenied }
+
+func TestNoKeysAreLeftWithoutPermission(t *testing.T) {
+	store := &forbiddingStore{}
+	addSystem(t, target.System{
+		Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
+	})
+	source := "fixed: {" + atEndpoints + ", op: put, clients: 2}\nmeasure: {warmup: 0s, duration: 1h}"
+	_, notices, err := tryExecute(t, source, nil)
+	require.ErrorContains(t, err, "permission denied")
+	assert.NotContains(t, strings.Join(notices, "\n"), "left in the store")
 }

@@ -42,7 +42,7 @@ func (l *Lab) measureInterleaved(ctx context.Context, b *Batch) (_ []results.Tri
 	}
 	defer func() {
 		for _, t := range trials {
-			err = errors.Join(err, t.trial.close(ctx))
+			err = errors.Join(err, t.trial.close())
 		}
 	}()
 	if err := l.warmUp(ctx, trials); err != nil {

@@ -20,9 +20,6 @@ import (
 type Config struct {
 	// Site says where the servers run. Its Dir also receives histograms, profiles and histories.
 	testbed.Site
-	// Space limits how much the run writes to Endpoints. The runs of one command share it. If it is
-	// nil, the run has a budget of its own.
-	Space *external.Budget
 	// Generator is the address of a `raftbench generator` process. If it is empty, the load comes
 	// from Pods, or else from this process. A remote load cannot be interleaved.
 	Generator string
@@ -33,8 +30,8 @@ type Config struct {
 	Verify bool
 }
 
-// Lab measures the batches of one run. Call Open before the first batch, and Close after the last.
-// It is not safe for concurrent use.
+// Lab measures the batches of one run. Call Close after the last one. It is not safe for concurrent
+// use.
 type Lab struct {
 	config  Config
 	planner *Planner
@@ -57,7 +54,6 @@ type Lab struct {
 // versions, key prefix and background load, and each variant's environment. It does not
 // add the trials, and does not save the run.
 func New(cfg Config, planner *Planner, run *results.Run, notify func(message string)) *Lab {
-	budget := cmp.Or(cfg.Space, &external.Budget{})
 	notes := notebook{run: run}
 	l := &Lab{
 		config:   cfg,
@@ -65,7 +61,7 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 		notify:   notify,
 		notes:    notes,
 		failures: failures{matrix: planner.matrix, permanent: map[string]string{}},
-		store:    external.NewStore(run.ID, cfg.Endpoints, planner.matrix, budget, notify),
+		store:    external.NewStore(run.ID, cfg.Endpoints, notify),
 		defaults: loweredDefaults{notes: notes, reported: map[string]bool{}},
 	}
 	if len(cfg.Endpoints) > 0 {
@@ -79,17 +75,8 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 	if cfg.Pods != nil && cfg.Pods.Colocated() {
 		l.notes.warn(results.WarnColocated.New("hosts", cfg.Pods.NumHosts(), "pods", cfg.Pods.NumPods()))
 	}
-	return l
-}
-
-// Open checks that an external store behaves as its target says, and starts to watch the machine.
-// If it fails, Close must not be called.
-func (l *Lab) Open(ctx context.Context) error {
-	if err := l.store.Check(ctx); err != nil {
-		return err
-	}
 	l.machine.start = readCPUTimes()
-	return nil
+	return l
 }
 
 // Close deletes the run's keys from an external store even if ctx is done, and records how
@@ -137,7 +124,7 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		l.failures.starts = 0
 		return nil
 	}
-	err = errors.Join(err, t.close(ctx))
+	err = errors.Join(err, t.close())
 	switch fatal := t.fatal(err); {
 	case fatal != nil:
 		return fatal
@@ -173,7 +160,10 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 func (l *Lab) provideData(ctx context.Context, t *trial) error {
 	defer runtime.GC() // so that this trial does not pay for the garbage of the previous one
 	if s := &t.variant.Settings; usesExternalStore(s) {
-		t.keys = l.store.Claim(ctx, s, storeClient{trial: t})
+		var err error
+		if t.keys, err = l.store.Claim(ctx, s, t.deleteKeys); err != nil {
+			return err
+		}
 	}
 	return t.unlessServerExits(ctx, func(ctx context.Context) error { return t.preload(ctx, &l.defaults) })
 }
@@ -181,7 +171,7 @@ func (l *Lab) provideData(ctx context.Context, t *trial) error {
 // finish closes a trial and completes its result. measureErr is the error that the measurement
 // returned, if any. It returns an error only if the run must stop, and the trial then has no result.
 func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
-	err := errors.Join(measureErr, t.close(ctx))
+	err := errors.Join(measureErr, t.close())
 	switch fatal := cmp.Or(ctx.Err(), t.fatal(err)); {
 	case fatal != nil:
 		return fatal

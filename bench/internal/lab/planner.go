@@ -7,6 +7,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -153,11 +154,11 @@ func (p *Planner) suspendsIdleServers() bool {
 
 // maxRate returns the requests per second that no phase of a variant's trials may exceed, or 0 if
 // there is no such limit. The default rate of a built-in experiment is not a limit.
-func (p *Planner) maxRate(s *experiment.Settings) float64 {
+func (p *Planner) maxRate(s *experiment.Settings) load.RateLimit {
 	if s.Cluster.Topology != cluster.External || !p.experiment.IsExplicit("rate") {
 		return 0
 	}
-	return s.Load.Rate
+	return load.RateLimit(s.Load.Rate)
 }
 
 // needsPreload reports whether the load reads keys, or the user has asked for a number of them.

@@ -60,7 +60,7 @@ func (t *slicedTrial) failIfError(ctx context.Context, step func(context.Context
 
 // abandon fails the trial and stops its servers, while the others in its batch continue.
 func (t *slicedTrial) abandon(ctx context.Context, err error) {
-	t.trial.fail(errors.Join(err, t.trial.close(ctx)))
+	t.trial.fail(errors.Join(err, t.trial.close()))
 }
 
 // warmUp connects the clients, runs the warm-up, and suspends the cluster.

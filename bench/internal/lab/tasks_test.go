@@ -21,7 +21,7 @@ func TestTasksUseTheRunningNodes(t *testing.T) {
 	bed, err := testbed.Start(t.Context(), &testbed.Site{Dir: dir}, testbed.Spec{Settings: &trial.variant.Settings})
 	require.NoError(t, err)
 	trial.launch = &launch{bed: bed}
-	defer func() { assert.NoError(t, trial.close(t.Context())) }()
+	defer func() { assert.NoError(t, trial.close()) }()
 	require.NoError(t, trial.connect(t.Context()))
 
 	require.NoError(t, bed.Nodes.Node(1).Kill())

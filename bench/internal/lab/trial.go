@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/lab/generator"
@@ -55,14 +54,13 @@ type trial struct {
 	isClosed  bool
 
 	failsFast bool            // the previous trial failed to start, so this one does not wait for the whole timeout
-	throttle  *load.Throttle  // nil unless the store is external
 	loadTime  time.Duration   // for which the servers have been under load, not counting the preload
 	interrupt <-chan struct{} // ends the window early; nil without Policy.KeepsInterrupted
 	hasWindow atomic.Bool     // the measurement window has begun
 }
 
 func (l *Lab) newTrial(b *Batch, j Job) *trial {
-	t := &trial{
+	return &trial{
 		job:     j,
 		batch:   b,
 		variant: *j.Variant,
@@ -78,22 +76,17 @@ func (l *Lab) newTrial(b *Batch, j Job) *trial {
 		notes:    l.notes,
 		failures: &l.failures,
 	}
-	s := &t.variant.Settings
-	if s.Cluster.Topology == cluster.External {
-		t.throttle = l.store.Throttle(l.planner.maxRate(s))
-	}
-	return t
 }
 
-// close releases the trial's keys, its load generator and its servers. Further calls do nothing.
-func (t *trial) close(ctx context.Context) error {
+// close releases the trial's load generator and its servers. Further calls do nothing.
+func (t *trial) close() error {
 	if t.isClosed {
 		return nil
 	}
 	t.isClosed = true
 	var errs []error
-	if t.keys != nil {
-		t.keys.Release(ctx, len(t.result.Violations) == 0)
+	if t.keys != nil && len(t.result.Violations) > 0 {
+		t.keys.IsLoaded = false // the next trial would mistake a lost write for one of its own
 	}
 	if t.generator != nil {
 		errs = append(errs, t.generator.close())
@@ -117,11 +110,8 @@ func (t *trial) fail(err error) {
 // fatal returns the error with which the run must stop after an error of the trial, or nil if it can
 // continue.
 func (t *trial) fatal(err error) error {
-	switch {
-	case errors.As(err, new(*results.UsageError)): // such as an invalid --quota, which the first put reveals
+	if errors.As(err, new(*results.UsageError)) { // such as a remote load generator from another build
 		return fmt.Errorf("%s: %w", t.variant.Label(), err)
-	case errors.Is(err, external.ErrSpaceLimit):
-		return err
 	}
 	return nil
 }

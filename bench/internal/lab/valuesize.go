@@ -1,10 +1,8 @@
 package lab
 
 import (
-	"errors"
 	"fmt"
 
-	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/load"
 	"raftlab/kv/setting"
 )
@@ -26,7 +24,7 @@ func blameValueSize(err error, cfg load.Config, preload func(load.Config) error)
 	if cfg.Large.Keys(cfg.Keys) > 0 {
 		largest = max(largest, cfg.Large.Size)
 	}
-	if largest <= tinySize || load.IsPermanent(err) || errors.Is(err, external.ErrSpaceLimit) {
+	if largest <= tinySize || load.IsPermanent(err) {
 		return err
 	}
 	put := func(size int) error {
@@ -40,7 +38,7 @@ func blameValueSize(err error, cfg load.Config, preload func(load.Config) error)
 		return err
 	}
 	rejection := put(largest)
-	if rejection == nil || errors.Is(rejection, external.ErrSpaceLimit) || put(tinySize) != nil {
+	if rejection == nil || put(tinySize) != nil {
 		return err
 	}
 	return load.Permanent(fmt.Errorf("puts of %d bytes succeeded, but a put of %s failed: %w",

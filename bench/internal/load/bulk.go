@@ -61,8 +61,7 @@ type Reading struct {
 // the readings are offsets from origin.
 //
 // Failed operations are retried; see also Config.StallTimeout. If retrying does not help, ReadBack
-// returns the error together with the readings of all other keys. With cfg.Throttle, an overloaded
-// target is retried until the stall timeout or the end of ctx.
+// returns the error together with the readings of all other keys.
 func ReadBack(
 	ctx context.Context, cfg Config, target Target, keys []int, minKeys int, timeLimit time.Duration, origin time.Time,
 ) ([]Reading, error) {
@@ -102,13 +101,13 @@ func forEachKey(
 	if err != nil {
 		return 0, err
 	}
-	if cfg.Throttle.TimeFor(total) > max(timeLimit, 0) {
+	if cfg.BulkRate.TimeFor(total) > max(timeLimit, 0) {
 		// Each client would claim an index within the time limit, and then wait for its slot beyond it.
-		total = min(total, max(minKeys, 1, int(timeLimit.Seconds()*cfg.Throttle.Rate)))
+		total = min(total, max(minKeys, 1, int(timeLimit.Seconds()*float64(cfg.BulkRate))))
 	}
 	monitor := &progressMonitor{
 		stallTimeout: cfg.StallTimeout,
-		throttle:     cfg.Throttle,
+		limiter:      rateLimiter{interval: cfg.BulkRate.TimeFor(1)},
 		completed:    cmp.Or(cfg.Completed, new(atomic.Int64)),
 	}
 	if monitor.stallTimeout > 0 {
@@ -149,7 +148,7 @@ func forEachKey(
 // progressMonitor detects that WriteKeys or ReadBack has stalled.
 type progressMonitor struct {
 	stallTimeout time.Duration // see Config.StallTimeout
-	throttle     *Throttle
+	limiter      rateLimiter
 	completed    *atomic.Int64
 	lastErr      atomic.Pointer[error]
 }
@@ -164,7 +163,7 @@ func (m *progressMonitor) watch(ctx context.Context, total int) error {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	completed := m.completed.Load()
-	for idleTicks := 0; idleTicks < ticksPerTimeout+int(m.throttle.Allowance()/tick); {
+	for idleTicks := 0; idleTicks < ticksPerTimeout+int(m.limiter.interval/tick); {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -193,27 +192,24 @@ func (m *progressMonitor) watch(ctx context.Context, total int) error {
 func (m *progressMonitor) withRetries(sender Sender) Sender {
 	const retryTimeout = time.Second
 	return func(ctx context.Context, op *Op) Result {
-		var result Result
-		var start time.Time // of the first attempt, which the throttle may delay
-		attempt := func() error {
+		var start time.Time // of the first attempt, which the rate limit may delay
+		for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+			if err := m.limiter.wait(ctx); err != nil {
+				return Result{Err: err}
+			}
 			if start.IsZero() {
 				start = time.Now()
 			}
-			if result = sender(ctx, op); result.Err != nil {
-				m.lastErr.Store(new(result.Err))
-			}
-			return result.Err
-		}
-		for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
-			err := m.throttle.Do(ctx, attempt)
-			if err == nil {
+			result := sender(ctx, op)
+			if result.Err == nil {
 				m.completed.Add(1)
 				return result
 			}
+			m.lastErr.Store(new(result.Err))
 			watched := m.stallTimeout > 0 && m.completed.Load() > 0
 			expired := !watched && time.Since(start) > retryTimeout
-			if expired || IsPermanent(err) || timer.Sleep(ctx, backoff) != nil {
-				return Result{Err: err}
+			if expired || IsPermanent(result.Err) || timer.Sleep(ctx, backoff) != nil {
+				return result
 			}
 		}
 	}

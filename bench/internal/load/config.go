@@ -107,9 +107,8 @@ type Config struct {
 	// DrainTimeout and BacklogTimeout start then. Only Run uses it.
 	RecoveryTimeout time.Duration
 
-	// Throttle, if not nil, protects a store that others are using.
-	Throttle *Throttle `json:",omitempty"`
-
+	// BulkRate limits the requests of WriteKeys and ReadBack, including their retries.
+	BulkRate RateLimit `json:",omitempty"`
 	// Subset, if not empty, restricts WriteKeys to these of the first Keys keys.
 	Subset KeySet `json:",omitempty"`
 	// StallTimeout is how long WriteKeys and ReadBack continue without any acknowledged operation.

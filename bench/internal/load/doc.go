@@ -45,10 +45,7 @@
 //
 // # Backoff
 //
-// After an error, a client of a closed loop waits for up to 100 ms. With a [Throttle], it waits much
-// longer after an [OverloadError], and all clients observe its RetryAfter. An open loop pauses as a
-// whole, also after two such errors in a row, and counts the operations that are due meanwhile as
-// failed.
+// After an error, a client of a closed loop waits for up to 100 ms.
 //
 // # Accounting
 //

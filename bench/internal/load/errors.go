@@ -3,7 +3,6 @@ package load
 import (
 	"errors"
 	"strings"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -44,44 +43,6 @@ func IsPermanent(err error) bool {
 	default:
 		return false
 	}
-}
-
-// OverloadError marks an error with which a store asks its clients to slow down, such as HTTP's
-// status 429. It does not change the message.
-type OverloadError struct {
-	// Err is the store's response.
-	Err error
-	// RetryAfter is how long the store wants no further requests, or 0 if it does not say.
-	RetryAfter time.Duration
-	// MayBeApplied is true if the store may execute the request in spite of the error.
-	MayBeApplied bool
-}
-
-// Error returns the message of e.Err.
-func (e *OverloadError) Error() string { return e.Err.Error() }
-
-// Unwrap returns e.Err.
-func (e *OverloadError) Unwrap() error { return e.Err }
-
-// AsOverload returns the OverloadError that err wraps, or one for the gRPC code ResourceExhausted.
-// It returns nil for other errors, and for those that are permanent.
-func AsOverload(err error) *OverloadError {
-	if err == nil || IsPermanent(err) {
-		return nil
-	}
-	overload, marked := errors.AsType[*OverloadError](err)
-	if !marked && status.Code(err) == codes.ResourceExhausted {
-		return &OverloadError{Err: err}
-	}
-	return overload
-}
-
-// IsRejection reports whether err shows that the store has not executed the request and never will.
-func IsRejection(err error) bool {
-	if overload := AsOverload(err); overload != nil {
-		return !overload.MayBeApplied
-	}
-	return IsPermanent(err)
 }
 
 // errorCode returns the gRPC status code of an error. It also maps context errors to their codes.

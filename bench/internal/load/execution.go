@@ -199,9 +199,6 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
 
 	for !e.stopped.Load() {
-		if e.pacer == nil && e.cfg.Throttle != nil && e.sitOutPause(clock) != nil {
-			return
-		}
 		op, ready, due := e.nextOperation(work)
 		needsFirstSample := e.atLeastOne && lastEnd == 0
 		if due >= e.windowEnd && !needsFirstSample {
@@ -267,35 +264,10 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			backoff = 0
 			continue
 		}
-		if e.pacer == nil && e.backOff(clock, &backoff, result.Err) != nil {
+		// Without a backoff, a closed loop would send a million operations per second to a dead target.
+		backoff = min(max(2*backoff, minBackoff), maxBackoff)
+		if e.pacer == nil && clock.Wait(backoff) != nil {
 			return
-		}
-	}
-}
-
-// backOff makes a client of a closed loop wait after an error, and updates the client's backoff.
-// Without it, the loop would send a million operations per second to a dead target.
-func (e *execution) backOff(clock *timer.Timer, backoff *time.Duration, err error) error {
-	overload := e.cfg.Throttle.overload(err)
-	if overload == nil {
-		*backoff = min(max(*backoff*2, minBackoff), maxBackoff)
-		return clock.Wait(*backoff)
-	}
-	e.backedOff.Store(true)
-	e.cfg.Throttle.pauseFor(overload.RetryAfter, err)
-	*backoff = nextOverloadBackoff(*backoff)
-	return clock.Wait(min(jitter(*backoff), e.windowEnd-e.now()))
-}
-
-// sitOutPause makes a client of a closed loop wait until the throttle's pause or the window ends.
-func (e *execution) sitOutPause(clock *timer.Timer) error {
-	for {
-		wait := min(e.cfg.Throttle.remainingPause(), e.windowEnd-e.now())
-		if wait <= 0 {
-			return nil
-		}
-		if err := clock.Wait(wait); err != nil {
-			return err
 		}
 	}
 }

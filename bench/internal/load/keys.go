@@ -2,7 +2,6 @@ package load
 
 import (
 	"cmp"
-	"iter"
 	"slices"
 )
 
@@ -70,37 +69,3 @@ func indexOfKey(key []byte) int {
 
 // endOfKeys returns a key that sorts after all keys of the load, and before any other key that does.
 func (c *Config) endOfKeys() []byte { return append([]byte(c.KeyPrefix), '9'+1) }
-
-// KeyGroupSize is the number of keys in a group of [Config.KeyGroups].
-const KeyGroupSize = 10_000
-
-// KeyGroups divides the first c.Keys keys into groups that share a prefix, and yields each prefix
-// with the number of its keys. Groups of Ordered keys differ in the last four digits. Groups of
-// Hashed keys have up to about KeyGroupSize keys, and their sizes are estimates that add up to
-// c.Keys. The last prefix is c.KeyPrefix, which covers any keys that remain.
-func (c Config) KeyGroups() iter.Seq2[[]byte, int] {
-	const groupDigits = 4
-	groups := (c.Keys + KeyGroupSize - 1) / KeyGroupSize
-	prefixDigits := c.keySize() - groupDigits
-	keysBefore := func(group int) int { return min(group*KeyGroupSize, c.Keys) }
-	if c.KeyOrder == Hashed {
-		groups = 1
-		for prefixDigits = 0; groups*KeyGroupSize < c.Keys; prefixDigits++ {
-			groups *= 10
-		}
-		keysBefore = func(group int) int { return group * c.Keys / groups }
-	}
-
-	return func(yield func([]byte, int) bool) {
-		for group := range groups {
-			prefix := []byte(c.KeyPrefix)
-			if group < groups-1 {
-				prefix = append(prefix, make([]byte, prefixDigits)...)
-				putDecimal(prefix[len(c.KeyPrefix):], uint64(group))
-			}
-			if !yield(prefix, keysBefore(group+1)-keysBefore(group)) {
-				return
-			}
-		}
-	}
-}

@@ -30,25 +30,3 @@ func TestKeySizeAndOrder(t *testing.T) {
 		assert.Equal(t, tt.order == Ordered, slices.IsSortedFunc(keys, bytes.Compare), "%+v", tt)
 	}
 }
-
-func TestKeyGroupsCoverAllKeys(t *testing.T) {
-	for order, wantGroups := range map[string]int{Ordered: 3, Hashed: 10} {
-		c := Config{Keys: 25_000, KeyPrefix: "p-", KeySize: 20, KeyOrder: order}
-		var keys [][]byte
-		for index := range c.Keys {
-			keys = append(keys, c.AppendKey(nil, index))
-		}
-		var groups, announced int
-		for prefix, size := range c.KeyGroups() {
-			before := len(keys)
-			keys = slices.DeleteFunc(keys, func(key []byte) bool { return bytes.HasPrefix(key, prefix) })
-			assert.InEpsilon(t, size, before-len(keys), 0.1, "%s: prefix %s", order, prefix)
-			assert.True(t, bytes.HasPrefix(prefix, []byte("p-")))
-			groups++
-			announced += size
-		}
-		assert.Empty(t, keys, order)
-		assert.Equal(t, wantGroups, groups, order)
-		assert.Equal(t, c.Keys, announced, order)
-	}
-}

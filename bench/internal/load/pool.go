@@ -25,7 +25,6 @@ type Pool struct {
 	interval  *counts                   // scratch space, reset after each interval
 	due       uint64                    // number of operations that are due in an open loop's window
 	abandoned [numClasses]atomic.Uint64 // operations that were sent but received no response
-	backedOff atomic.Bool               // see Recording.BackedOff
 	recovered atomic.Bool               // the target was serving after the window; see Config.RecoveryTimeout
 
 	// OnSliceEnd, if not nil, is called after the last response of each slice, before the pool
@@ -56,11 +55,6 @@ func NewPool(ctx context.Context, cfg Config, target Target) (*Pool, error) {
 	if p.senders, err = connect(p.ctx, target, cfg.Clients); err != nil {
 		p.cancel(nil)
 		return nil, err
-	}
-	if cfg.isOpenLoop() {
-		for i, sender := range p.senders {
-			p.senders[i] = cfg.Throttle.shedding(sender, &p.backedOff)
-		}
 	}
 	return p, nil
 }
@@ -173,7 +167,6 @@ func (p *Pool) Recording() *Recording {
 		}
 	}
 	r.finish(p.recorder)
-	r.BackedOff = p.backedOff.Load()
 	r.FailedByClass = p.failedByClass()
 	r.InsertedKeys = p.workloads[0].withInserted(p.cfg.Keys) - p.cfg.Keys
 	return r

@@ -46,8 +46,6 @@ type Recording struct {
 	CountSliceErrors uint64
 	// FirstError is the message of the first error.
 	FirstError string
-	// BackedOff reports that the target asked the load to slow down, and that Config.Throttle obeyed.
-	BackedOff bool
 	// Unfinished is the number of operations that had no response when the drain ended. In an open
 	// loop, it includes operations that were due in the window but never sent, other than the Backlog.
 	Unfinished uint64
@@ -162,11 +160,11 @@ func (r *Recording) OpsPerSecond() float64 {
 }
 
 // IsOverloaded reports whether an open loop was more than Config.BacklogTimeout behind its schedule
-// at the end of the window, or was told to slow down. The queue may be in front of the clients or,
-// if there are enough of them, in the target.
+// at the end of the window. The queue may be in front of the clients or, if there are enough of
+// them, in the target.
 func (r *Recording) IsOverloaded() bool {
 	unqueued := time.Duration(r.ResponseAll().ValueAtPercentile(1))
-	return r.Config.isOpenLoop() && (r.Backlog > 0 || r.BackedOff || r.DrainTime-unqueued > r.Config.BacklogTimeout)
+	return r.Config.isOpenLoop() && (r.Backlog > 0 || r.DrainTime-unqueued > r.Config.BacklogTimeout)
 }
 
 // merge returns a new histogram with the sum of the given classes.

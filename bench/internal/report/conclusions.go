@@ -98,18 +98,11 @@ func failedShare(run *results.Run) string {
 	}
 	worst := mostFailures(all)
 	text := humanize.Percent(worst.Share) + " of the operations failed"
-	variant := run.Variant(worst.Variant)
-	if worst.BackedOff && variant.Rate() > 0 { // an open loop drops what is due during a pause
-		text += " or were not sent"
-	}
 	if len(run.MeasuredVariants()) > 1 {
-		text += " with " + variant.Label()
+		text += " with " + run.Variant(worst.Variant).Label()
 	}
 	if len(all) > 1 {
 		text += fmt.Sprintf(" (the most of %d affected variants)", len(all))
-	}
-	if slices.ContainsFunc(all, func(f analysis.Failures) bool { return f.BackedOff }) {
-		text += ", and the load backed off because the store reported overload or a rate limit"
 	}
 	return text + "."
 }

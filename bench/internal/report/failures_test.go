@@ -11,11 +11,10 @@ import (
 
 // failShare makes a share of the operations of the first variant fail, and returns what the report
 // leads with.
-func failShare(r *Report, share float64, backedOff bool) string {
+func failShare(r *Report, share float64) string {
 	for i := range r.Run.Trials {
 		if t := &r.Run.Trials[i]; t.Variant == r.Run.MeasuredVariants()[0].ID {
 			t.Errors = uint64(float64(t.Operations) * share / (1 - share))
-			t.BackedOff = backedOff
 		}
 	}
 	Analyze(r)
@@ -25,23 +24,17 @@ func failShare(r *Report, share float64, backedOff bool) string {
 func TestReportLeadsWithFailures(t *testing.T) {
 	for _, r := range []*Report{throughputReport(), topologyReport(), storesReport(), settingsReport()} {
 		lead := "70% of the operations failed with " + r.Run.MeasuredVariants()[0].Name + "."
-		assert.True(t, strings.HasPrefix(failShare(r, 0.7, false), lead), r.Conclusions()[0].Text)
+		assert.True(t, strings.HasPrefix(failShare(r, 0.7), lead), r.Conclusions()[0].Text)
 		for format, output := range renderBoth(t, r) {
 			assert.Contains(t, unwrap(output), lead, format)
 			assert.NotContains(t, output, "Peak throughput", format)
 		}
 	}
 
-	assert.Regexp(t, "^Peak throughput", failShare(throughputReport(), 0.001, false))
-	assert.Regexp(t, "^0.1% .* the load backed off .* Throughput of the successful operations",
-		failShare(throughputReport(), 0.001, true))
+	assert.Regexp(t, "^Peak throughput", failShare(throughputReport(), 0.001))
+	assert.Contains(t, failShare(throughputReport(), 0.7), "Throughput of the successful operations")
 
-	r := throughputReport()
-	assert.NotContains(t, failShare(r, 0.7, true), "not sent")
-	r.Run.MeasuredVariants()[0].Config["rate"] = "1000"
-	assert.Contains(t, failShare(r, 0.7, true), "70% of the operations failed or were not sent")
-
-	r = leaderKillReport()
+	r := leaderKillReport()
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.Errors = trial.Operations
 	}

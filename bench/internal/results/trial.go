@@ -79,9 +79,6 @@ type Trial struct {
 	// ShortSliceErrors is the number of operations that returned an error in short slices, which are
 	// not part of the window.
 	ShortSliceErrors uint64 `json:"short_slice_errors,omitempty"`
-	// BackedOff reports that a store at --endpoints asked the load to slow down, in the window or its
-	// warm-up. In an open loop, Errors includes the operations that were therefore not sent.
-	BackedOff bool `json:"backed_off,omitempty"`
 	// Unfinished is the number of operations that were still in flight at the end of the drain.
 	// They are acceptable only in a trial that injects faults.
 	Unfinished uint64 `json:"unfinished,omitempty"`

@@ -41,11 +41,8 @@ const (
 	WarnControlInconclusive WarningKind = "control-inconclusive"
 	WarnDrift               WarningKind = "drift"
 
-	WarnKeysLeft         WarningKind = "keys-left"
-	WarnStoreGrown       WarningKind = "store-grown"
-	WarnOldVersions      WarningKind = "old-versions"
-	WarnMaybeOldVersions WarningKind = "maybe-old-versions"
-	WarnTargetNote       WarningKind = "target-note"
+	WarnKeysLeft   WarningKind = "keys-left"
+	WarnTargetNote WarningKind = "target-note"
 
 	WarnWorkloadLength   WarningKind = "workload-length"
 	WarnWorkloadFields   WarningKind = "workload-fields"
@@ -78,9 +75,6 @@ type wording struct {
 	remedy string // what to do about it, if anything
 	brief  string // replaces both where the warning must fit into a line
 }
-
-// freeSpace is the remedy for space that stays in use, for which the store may have its own advice.
-const freeSpace = `to free it, {{or .advice "compact the store"}}`
 
 // wordings has an entry for each kind. The most serious come first, because a terminal shows only
 // the first few warnings.
@@ -242,26 +236,9 @@ var wordings = []wording{
 
 	// These are recorded with a run, and require action or change the meaning of its results.
 	{
-		kind: WarnKeysLeft,
-		fact: "keys of this run are left in the store ({{.error}})",
-		remedy: "delete all keys that begin with {{.prefix}} (at most {{.keys}}){{with .command}}, for example with " +
-			"`{{.}}`{{end}}",
-	},
-	{
-		kind: WarnStoreGrown,
-		fact: "the store has grown by {{.growth}} and now uses {{.used}} of {{.quota}}; deleting keys doesn't " +
-			"free that space",
-		remedy: freeSpace,
-	},
-	{
-		kind:   WarnOldVersions,
-		fact:   "old versions of deleted keys still occupy up to {{.size}} in the store",
-		remedy: freeSpace,
-	},
-	{
-		kind:   WarnMaybeOldVersions,
-		fact:   "if the store keeps old versions of deleted keys, they still occupy up to {{.size}}",
-		remedy: "compact the store to free that space",
+		kind:   WarnKeysLeft,
+		fact:   "keys of this run are left in the store ({{.error}})",
+		remedy: "delete all keys that begin with {{.prefix}} (at most {{.keys}}), for example with `{{.command}}`",
 	},
 	{kind: WarnTargetNote, fact: "{{.note}}"},
 

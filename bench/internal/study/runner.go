@@ -93,9 +93,6 @@ func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer)
 	if err := r.Save(); err != nil {
 		return err
 	}
-	if err := l.Open(ctx); err != nil {
-		return err
-	}
 
 	r.Lab = l
 	err := r.schedule.Run(ctx)
@@ -103,7 +100,7 @@ func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer)
 	return r.end(err)
 }
 
-// Simulate is like Execute with a lab that needs no opening or closing, such as a fake one.
+// Simulate is like Execute with a lab that needs no closing, such as a fake one.
 func (r *Runner) Simulate(ctx context.Context, l Lab, dir *results.RunDir, observer Observer) error {
 	defer dir.Close()
 	r.begin(dir, observer)

@@ -10,7 +10,6 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/process"
 	"raftlab/transport/auth"
 )
@@ -30,12 +29,10 @@ const (
 	Measure Kind = "measure"
 	// Preload writes the keys with load.WriteKeys.
 	Preload Kind = "preload"
-	// Delete deletes the keys with driver.DeleteKeys.
+	// Delete deletes the keys with load.WriteKeys.
 	Delete Kind = "delete"
 	// ReadBack reads keys with load.ReadBack.
 	ReadBack Kind = "read-back"
-	// ReadSpace queries the store's size and quota with driver.ReadSpace.
-	ReadSpace Kind = "space"
 	// Describe returns the Environment of a remote load generator. Task.Run does not support it.
 	Describe Kind = "describe"
 )
@@ -61,12 +58,8 @@ type Task struct {
 	// start of its most recent measurement window instead.
 	Since time.Time `json:"-"`
 
-	// MaxPuts, if not nil, limits the number of puts that Measure and Preload send, whether or not
-	// they succeed. The task fails instead of sending one more.
-	MaxPuts *int64
-	// PutScale determines how many puts one put of a larger value counts as, both for MaxPuts and in
-	// Result.Puts.
-	PutScale PutScale
+	// RecordsKeys makes the task set Result.Written.
+	RecordsKeys bool
 
 	// OnInterval, if not nil, receives the intervals of Measure; see load.Run. Preload and Delete
 	// call it about once per second with the number of keys finished since the previous call.
@@ -86,13 +79,9 @@ type Result struct {
 	Readings []load.Reading
 	// KeysWritten is the result of Preload.
 	KeysWritten int
-	// Puts is set if the task has MaxPuts, even if the task failed. It is missing only if the
+	// Written is set if the task has RecordsKeys, even if the task failed. It is missing only if the
 	// connection to a remote load generator was lost.
-	Puts *PutStats
-	// Space is the result of ReadSpace. It is nil if the store does not report its size.
-	Space *target.Space
-	// SpaceError explains why Space is nil.
-	SpaceError string
+	Written *WrittenKeys
 	// Environment is the result of Describe.
 	Environment results.Environment
 }
@@ -104,10 +93,10 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 	if t.Kind == Preload {
 		tgt = driver.ForPreload(tgt, t.Load.Keys)
 	}
-	if t.MaxPuts != nil {
-		limiter := &putLimiter{Target: tgt, limit: *t.MaxPuts, scale: t.PutScale, load: &t.Load}
-		tgt = limiter
-		result.Puts = &limiter.stats // the load has ended by the time the caller reads them
+	if t.RecordsKeys {
+		recorder := &keyRecorder{target: tgt, load: &t.Load}
+		tgt = recorder
+		result.Written = &recorder.written // the load has ended by the time the caller reads them
 	}
 
 	var err error
@@ -123,20 +112,11 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 	case Delete:
 		cfg, stop := t.reportProgress()
 		defer stop()
-		err = driver.DeleteKeys(ctx, cfg, tgt)
-	case ReadSpace:
-		if _, err = tgt.Open(ctx, 0); err != nil {
-			break
-		}
-		if space, spaceErr := driver.ReadSpace(ctx, tgt); spaceErr != nil {
-			result.SpaceError = spaceErr.Error()
-		} else {
-			result.Space = &space
-		}
+		_, err = load.WriteKeys(ctx, cfg, tgt, load.Delete, 0)
 	case ReadBack:
 		result.Readings, err = load.ReadBack(ctx, t.Load, tgt, t.Keys, t.MinKeys, t.TimeLimit, t.Since)
 	default:
-		err = fmt.Errorf("task %q is not one of %s, %s, %s, %s, %s", t.Kind, Measure, Preload, Delete, ReadBack, ReadSpace)
+		err = fmt.Errorf("task %q is not one of %s, %s, %s, %s", t.Kind, Measure, Preload, Delete, ReadBack)
 	}
 	return &result, err
 }
