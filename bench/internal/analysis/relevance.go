@@ -40,7 +40,7 @@ func (a *Analyzer) distortionOf(w *results.Warning) distortion {
 		}
 	case results.WarnDrift:
 		return ofSpeed(w.Estimate.MaxFactor())
-	case results.WarnSteal, results.WarnBusyMachine, results.WarnBusyIdleServers:
+	case results.WarnSteal, results.WarnBusyMachine:
 		if w.Estimate.Center == 0 { // an older release did not record the share
 			return nil
 		}

@@ -111,7 +111,7 @@ func TestWarningNamesTheControlThatMatters(t *testing.T) {
 
 func TestRecordedNoiseWarnsOnlyIfItCouldChangeAConclusion(t *testing.T) {
 	for _, kind := range []results.WarningKind{
-		results.WarnSteal, results.WarnBusyMachine, results.WarnBusyIdleServers, results.WarnDrift,
+		results.WarnSteal, results.WarnBusyMachine, results.WarnDrift,
 	} {
 		evidence := stats.Estimate{Center: 0.2}
 		if kind == results.WarnDrift {

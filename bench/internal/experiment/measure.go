@@ -40,9 +40,9 @@ type Measure struct {
 	// FixedDuration and FixedRepetitions report that a study must not change Duration and Repetitions,
 	// usually because the user chose them.
 	FixedDuration, FixedRepetitions bool
-	// Slices is LongSlices to interleave all variants in long time slices, or NoSlices to measure them
-	// one at a time. Otherwise a study uses short slices wherever they are known to give the same ratios.
-	Slices string `setting:"slices" values:"auto,long,off" usage:"length of the time slices in which variants are interleaved. auto: short slices, which give narrower confidence intervals, for throughput comparisons of raftkv with storage=memory; long: always long slices; off: each trial runs alone and without pause"`
+	// Slices is LongSlices to rule short time slices out, or NoSlices to measure the variants one at a
+	// time. Otherwise a study uses short slices wherever they are known to give the same ratios.
+	Slices string `setting:"slices" values:"auto,long,off" usage:"length of the time slices in which closed loops on raftkv are interleaved, unless a link or a disk is simulated. auto: short slices, which give narrower confidence intervals, for throughput comparisons with storage=memory; long: always long slices; off: each trial runs alone and without pause"`
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h" usage:"resolution of the time series (default: a tenth of the measurement window, between 50ms and 1s, or longer if that would give more than 600 points)"`
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If
@@ -61,10 +61,11 @@ type Measure struct {
 	FixedProfileKind bool
 }
 
-// Extend raises the measurement window to at least duration. Unless the warm-up is fixed, it also
-// raises that to at least warmup.
+// Extend raises the warm-up and the window to at least the given lengths, each unless it is fixed.
 func (m *Measure) Extend(warmup, duration time.Duration) {
-	m.Duration = max(m.Duration, duration)
+	if !m.FixedDuration {
+		m.Duration = max(m.Duration, duration)
+	}
 	if !m.FixedWarmup {
 		m.Warmup = max(m.Warmup, warmup)
 	}

@@ -57,10 +57,10 @@ type Slicing int
 const (
 	// Whole gives a trial one uninterrupted window.
 	Whole Slicing = iota
-	// Long interleaves the trials in slices of 20 response times.
+	// Long interleaves the trials in slices of typically 20 response times.
 	Long
 	// Short spends most of the time in slices of 6 response times, which give the most precise ratios
-	// to the baseline. It requires [SupportsShortSlices] and variants that all have the same load.
+	// to the baseline. It requires variants that all have the same load.
 	Short
 )
 

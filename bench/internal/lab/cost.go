@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"math"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -49,15 +48,14 @@ func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration) time.Du
 	case !v.Settings.Driver().IsRaftkv():
 		overhead = storeOverhead
 	}
-	overhead += p.diskDelayCost(&v.Settings)
+	overhead += p.diskDelayCost(&v.Settings) + p.heapWarmupCost(&v.Settings)
 	return p.experiment.Measure.Warmup + window + overhead + p.preloadCost(&v.Settings)
 }
 
 // batchCost returns the time that the trials of a batch take.
 func (p *Planner) batchCost(b *Batch) time.Duration {
 	var total time.Duration
-	heapWarmups := p.heapWarmupCosts(b.Jobs)
-	for i, j := range b.Jobs {
+	for _, j := range b.Jobs {
 		if isExpectedToBreak(&j.Variant.Settings) { // it is tried once, and ends early
 			if j.Repetition == 1 {
 				total += ProcessOverhead + 2*testbed.StallPollInterval
@@ -66,7 +64,7 @@ func (p *Planner) batchCost(b *Batch) time.Duration {
 		}
 		total += p.TrialTime(j.Variant, b.Window)
 		if len(b.Jobs) > 1 {
-			total += interleavingCost(b, j.Variant) + heapWarmups[i]
+			total += interleavingCost(b, j.Variant)
 		}
 	}
 	return total
@@ -132,38 +130,23 @@ func (p *Planner) pacingCost(plan []Batch) time.Duration {
 // interleavingCost returns the time that an interleaved trial takes in addition to its TrialTime.
 func interleavingCost(b *Batch, v *experiment.Variant) time.Duration {
 	latency := estimateLatency(&v.Settings)
-	skip, length, rounds := planSlices(b.Window, latency)
-	if b.Slicing == Short { // the short slices keep to their budget
-		_, rounds = planLongSlices(b.Window, latency)
+	planned, count := planSlices(b.Window, latency)
+	var overrun time.Duration // of the short slices
+	if b.Slicing == Short {
+		planned, count = planLongSlices(b.Window, latency)
+		skip, length := shortSliceTimes(latency, isSparseLoad(v.Settings.Load.Clients, latency))
+		budget := b.Window - time.Duration(count)*planned
+		overrun = max(0, minShortRounds*(skip+length+latency/2)-budget)
 	}
-	// A slice waits for an operation that starts after its skipped part, however long that takes.
-	slice := max(skip+length+latency/2, 2*latency)
-	// A trial whose operations take longer than a slice gets fewer slices.
-	total := time.Duration(rounds) * length
-	count := time.Duration(math.Ceil(float64(total) / float64(max(length, latency))))
-	// The warm-up also ends by waiting for the operations in flight.
-	return latency + count*slice - total
+	skip, length := longSliceTimes(planned, latency)
+	// The warm-up and each slice end by waiting for the operations in flight.
+	return latency + time.Duration(count)*(skip+length-planned+latency/2) + overrun
 }
 
-// heapWarmupCosts returns the time by which filling its heaps extends the warm-up of each of the
-// interleaved jobs.
-func (p *Planner) heapWarmupCosts(jobs []Job) []time.Duration {
-	costs := make([]time.Duration, len(jobs))
-	for i, j := range jobs {
-		s := &j.Variant.Settings
-		work := time.Duration(heapWarmupOperations(s)) * estimateLatency(s) / time.Duration(s.Load.Clients)
-		if s.WritePath().LinkBandwidth == 0 { // otherwise the nodes have time to spare for page faults
-			work = work * coldSlowdownPercent / 100
-		}
-		costs[i] = max(0, work-p.experiment.Measure.Warmup)
-	}
-	if !p.warmsUpHeaps(costs) {
-		clear(costs)
-	}
-	for i := range costs {
-		costs[i] = min(costs[i], maxHeapWarmup)
-	}
-	return costs
+// heapWarmupCost returns the time that a trial takes to warm up its heaps.
+func (p *Planner) heapWarmupCost(s *experiment.Settings) time.Duration {
+	work := time.Duration(p.heapWarmupPuts(s)) * estimateLatency(s) / time.Duration(s.Load.Clients)
+	return min(work*coldSlowdownPercent/100, maxHeapWarmup)
 }
 
 // estimateLatency returns a rough estimate of a variant's mean latency in a closed loop, on two cores.

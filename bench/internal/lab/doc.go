@@ -7,16 +7,16 @@
 //
 // # Trials
 //
-// A trial measures one variant once. It starts a fresh cluster, preloads keys, warms up, measures a
-// window, drains the operations in flight, and reads acknowledged keys back. To follow a trial through
-// the code, start at [Lab.Measure].
+// A trial measures one variant once. It starts a fresh cluster, preloads keys, warms up the heaps if
+// the values are large, warms up, measures a window, drains the operations in flight, and reads
+// acknowledged keys back. To follow a trial through the code, start at [Lab.Measure].
 //
 // # Interleaving
 //
 // The speed of a shared machine drifts, so the clusters of a batch are up at once, and the load is
 // interleaved between them in time slices; see interleave.go and shortslices.go. A trial that needs
-// an uninterrupted window, such as one with an open loop or with injected faults, is a batch of its
-// own; see window.go.
+// an uninterrupted window, such as one with an open loop, injected faults or simulated hardware,
+// is a batch of its own; see window.go.
 //
 // # Validity
 //

@@ -21,8 +21,7 @@ import (
 const (
 	// minSliceLength is the minimum length of a time slice, unless the whole window is shorter.
 	minSliceLength = 100 * time.Millisecond
-	// minSlices is the number of slices that a trial gets even if operations are so slow that only
-	// a few of them fit into one.
+	// minSlices is the number of slices that a trial gets, as far as each can hold minSliceLatencies.
 	minSlices = 4
 
 	// The first operations of a slice all start at once and find cold caches. A slice therefore
@@ -31,6 +30,10 @@ const (
 	skipLatencies  = 3
 	sliceLatencies = 20
 	minSkip        = 15 * time.Millisecond
+	// The last operations of a slice are faster, because none follow them. That overstates throughput
+	// by about a sixth in a slice of one latency, so not even a short window cuts a slice below
+	// minSliceLatencies.
+	minSliceLatencies = 6
 )
 
 // measureInterleaved starts and warms up the clusters of a batch, interleaves the load between them,
@@ -38,7 +41,7 @@ const (
 func (l *Lab) measureInterleaved(ctx context.Context, b *Batch) (_ []results.Trial, err error) {
 	var trials []*slicedTrial
 	for _, j := range b.Jobs {
-		trials = append(trials, newSlicedTrial(l.newTrial(b, j), l.planner.suspendsIdleServers()))
+		trials = append(trials, &slicedTrial{trial: l.newTrial(b, j)})
 	}
 	defer func() {
 		for _, t := range trials {
@@ -68,19 +71,13 @@ func (l *Lab) warmUp(ctx context.Context, trials []*slicedTrial) error {
 		if err := l.open(ctx, t.trial); err != nil {
 			return err
 		}
-		t.failIfError(ctx, t.warmUp)
+		if t.trial.isRunnable() {
+			if err := t.warmUp(ctx); err != nil {
+				t.abandon(ctx, err)
+			}
+		}
 		if ctx.Err() != nil {
 			return ctx.Err()
-		}
-	}
-
-	var remaining []time.Duration
-	for _, t := range runnableTrials(trials) {
-		remaining = append(remaining, t.remainingHeapWarmup())
-	}
-	if l.planner.warmsUpHeaps(remaining) {
-		for _, t := range trials {
-			t.failIfError(ctx, t.warmUpHeap)
 		}
 	}
 	return nil
@@ -97,7 +94,6 @@ func (l *Lab) finishInterleaved(ctx context.Context, b *Batch, trials []*slicedT
 				continue
 			}
 			measureErr = t.evaluate(ctx)
-			l.machine.idleServerCPU += t.idleServerCPU
 		}
 		if err := l.finish(ctx, t.trial, measureErr); err != nil {
 			return finished, err
@@ -133,27 +129,43 @@ func medianLatency(trials []*slicedTrial) time.Duration {
 // runSlices gives each trial one time slice per round, in random order, until each has been
 // measured for the batch's window.
 func runSlices(ctx context.Context, b *Batch, trials []*slicedTrial, order *rand.Rand) error {
-	skip, length, rounds := planSlices(b.Window, medianLatency(trials))
+	length, rounds := planSlices(b.Window, medianLatency(trials))
 	for range rounds {
-		order.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
-		for _, t := range trials {
-			if err := t.runLongSlice(ctx, skip, length); err != nil {
-				return err
-			}
+		if err := runLongRound(ctx, trials, order, length); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// planSlices returns the unmeasured and the measured time of each long slice, and the
-// number of slices that make up a window. All trials of a batch get the same slices, scaled to their
-// typical latency.
-func planSlices(window, latency time.Duration) (skip, length time.Duration, rounds int) {
-	skip = skipLatencies * latency
-	length = sliceLatencies * latency
-	length = min(length, window/minSlices)
-	length = min(max(length, minSliceLength), window)
-	rounds = max(1, int(math.Round(float64(window)/float64(length))))
-	length = window / time.Duration(rounds)
-	return max(minSkip, min(skip, length/4)), length, rounds
+// runLongRound gives each element of trials one long slice, in random order.
+func runLongRound(ctx context.Context, trials []*slicedTrial, order *rand.Rand, length time.Duration) error {
+	for _, i := range order.Perm(len(trials)) {
+		if err := trials[i].runLongSlice(ctx, length); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// planSlices returns the length and the number of the long slices that make up a window, given the
+// typical latency of the batch.
+func planSlices(window, latency time.Duration) (length time.Duration, count int) {
+	length = max(min(sliceLatencies*latency, window/minSlices), minSliceLength)
+	return divideTime(window, int(math.Round(float64(window)/float64(length))), latency)
+}
+
+// divideTime divides a time into the wanted number of slices, or into fewer if these would be too short
+// for the latency, which is 0 if it is unknown.
+func divideTime(total time.Duration, wanted int, latency time.Duration) (length time.Duration, count int) {
+	if latency > 0 {
+		wanted = min(wanted, int(total/(minSliceLatencies*latency)))
+	}
+	count = max(1, wanted)
+	return total / time.Duration(count), count
+}
+
+// longSliceTimes returns the unmeasured and the measured time of a long slice with the planned length.
+func longSliceTimes(planned, meanLatency time.Duration) (skip, length time.Duration) {
+	return max(minSkip, skipLatencies*meanLatency), max(planned, minSliceLatencies*meanLatency)
 }

@@ -21,11 +21,14 @@ func TestPlanSlices(t *testing.T) {
 	}{
 		{time.Second, time.Millisecond, "15ms 100ms x10"},
 		{time.Second, 10 * time.Millisecond, "30ms 200ms x5"},
-		{2 * time.Second, 100 * time.Millisecond, "125ms 500ms x4"}, // limited by minSlices
+		{2 * time.Second, 50 * time.Millisecond, "150ms 500ms x4"}, // limited by minSlices
+		{2 * time.Second, 150 * time.Millisecond, "450ms 1s x2"},   // but not below minSliceLatencies
+		{time.Second, 300 * time.Millisecond, "900ms 1.8s x1"},     // even if the window is shorter
 		{50 * time.Millisecond, time.Millisecond, "15ms 50ms x1"},
 		{time.Second, 0, "15ms 100ms x10"}, // the latency is unknown
 	} {
-		skip, length, rounds := planSlices(tt.window, tt.latency)
+		planned, rounds := planSlices(tt.window, tt.latency)
+		skip, length := longSliceTimes(planned, tt.latency)
 		if got := fmt.Sprintf("%v %v x%d", skip, length, rounds); got != tt.want {
 			t.Errorf("%v with a latency of %v: %s, want %s", tt.window, tt.latency, got, tt.want)
 		}
@@ -33,28 +36,23 @@ func TestPlanSlices(t *testing.T) {
 }
 
 // This process generates the load of all interleaved variants. A trial is charged only with the
-// usage during its own slices, minus the proportion of skipped operations. The same applies to a
-// server that keeps running between slices.
+// usage during its own slices, minus the proportion of skipped operations.
 func TestAttributeUsage(t *testing.T) {
 	s := &slicedTrial{
 		warmupOperations: 50,
-		serverCPU:        map[string]float64{"node2": 8},
 		generatorUsage:   results.Process{CPUS: 2, AllocBytes: 2000, AllocCount: 20},
 	}
 	var r results.Trial
 	r.Processes = map[string]results.Process{
 		results.ProcessGenerator: {CPUS: 30, AllocBytes: 30_000, AllocCount: 300},
 		"node1":                  {CPUS: 4, AllocBytes: 4000, AllocCount: 40},
-		"node2":                  {CPUS: 11},
 	}
 	r.Counters = map[string]uint64{"writes": 200}
 	s.attributeUsage(&r, &load.Recording{Operations: 100, WarmupOperations: 150}) // 50 before the first slice, 100 skipped
 	assert.Equal(t, map[string]results.Process{
 		results.ProcessGenerator: {CPUS: 1, AllocBytes: 1000, AllocCount: 10},
 		"node1":                  {CPUS: 2, AllocBytes: 2000, AllocCount: 20},
-		"node2":                  {CPUS: 4},
 	}, r.Processes)
-	assert.InDelta(t, 3, s.idleServerCPU, 0)
 	assert.Equal(t, map[string]uint64{"writes": 100}, r.Counters)
 }
 

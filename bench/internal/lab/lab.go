@@ -42,7 +42,7 @@ type Lab struct {
 	store    *external.Store
 	defaults loweredDefaults
 
-	machine           machineMonitor
+	cpuAtStart        cpuTimes
 	shortSliceBatches int // so far
 }
 
@@ -75,7 +75,7 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 	if cfg.Pods != nil && cfg.Pods.Colocated() {
 		l.notes.warn(results.WarnColocated.New("hosts", cfg.Pods.NumHosts(), "pods", cfg.Pods.NumPods()))
 	}
-	l.machine.start = readCPUTimes()
+	l.cpuAtStart = readCPUTimes()
 	return l
 }
 
@@ -84,7 +84,7 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 func (l *Lab) Close(ctx context.Context) {
 	l.notes.warn(l.store.CleanUp(ctx)...)
 	if l.config.Pods == nil {
-		l.machine.audit(l.notes, len(l.config.Endpoints) > 0)
+		auditMachine(l.notes, l.cpuAtStart, len(l.config.Endpoints) > 0)
 	}
 }
 
@@ -105,8 +105,8 @@ func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	return trials, cmp.Or(err, l.failures.checkAll())
 }
 
-// open starts the servers and the load generator of a trial, and preloads its keys. If that fails, it
-// marks the trial as failed. It returns an error only if the run must stop.
+// open starts the servers and the load generator of a trial, preloads its keys and warms up its heaps.
+// If that fails, it marks the trial as failed. It returns an error only if the run must stop.
 func (l *Lab) open(ctx context.Context, t *trial) error {
 	t.result.Started = time.Now() // the trial may have waited for the others in its batch
 	t.report(load.Interval{})
@@ -119,6 +119,9 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 	err := l.start(ctx, t)
 	if err == nil {
 		err = l.provideData(ctx, t)
+	}
+	if err == nil {
+		err = t.unlessServerExits(ctx, t.warmUpHeaps)
 	}
 	if err == nil {
 		l.failures.starts = 0

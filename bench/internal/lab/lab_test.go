@@ -116,8 +116,8 @@ func (s *delayingStore) Put(context.Context, []byte, []byte) error {
 	return nil
 }
 
-// The window bounds the load of an interleaved trial however slow its operations are, apart from the
-// few responses that it has to wait for.
+// Slow operations get fewer slices rather than shorter ones, so an interleaved trial outlasts its window
+// only by the few slices that it cannot do without.
 func TestSlowOperationsKeepToTheWindow(t *testing.T) {
 	const window = 2 * time.Second
 	for _, slicing := range []Slicing{Long, Short} {
@@ -142,7 +142,9 @@ func TestSlowOperationsKeepToTheWindow(t *testing.T) {
 				require.Len(t, trials, 2)
 				for _, trial := range trials {
 					name := fmt.Sprintf("slicing %d, latency %v", slicing, latency)
-					assert.Less(t, trial.LoadS, (window*5/4 + 5*latency).Seconds(), name)
+					assert.GreaterOrEqual(t, trial.WindowS, 0.99*minSliceLatencies*latency.Seconds(), name)
+					indispensable := map[Slicing]time.Duration{Long: 10 * latency, Short: 26 * latency}[slicing]
+					assert.Less(t, trial.LoadS, (window*5/4 + indispensable).Seconds(), name)
 					assert.InEpsilon(t, 8/latency.Seconds(), trial.OpsPerS, 0.01, name)
 					assert.Equal(t, slicing == Short, trial.ShortSlices != nil, name)
 				}

@@ -14,7 +14,7 @@ import (
 const (
 	// maxStealFraction applies to the time that the hypervisor gave to other virtual machines.
 	maxStealFraction = 0.02
-	// maxBackgroundCPUFraction applies to the time that other programs or idle servers used.
+	// maxBackgroundCPUFraction applies to the time that other programs used.
 	maxBackgroundCPUFraction = 0.1
 )
 
@@ -26,20 +26,11 @@ type cpuTimes struct {
 	own      float64 // used by the processes of this run
 }
 
-// machineMonitor measures how much CPU time was used outside the measurements of a run.
-type machineMonitor struct {
-	start         cpuTimes
-	idleServerCPU float64 // CPU seconds that servers used outside their own time slices
-}
-
-// audit records the background load since the start, and warns if it may have distorted the results.
-func (m *machineMonitor) audit(notes notebook, isExternal bool) {
-	times := readCPUTimes().since(m.start)
+// auditMachine records the background load since start, and warns if it may have distorted the results.
+func auditMachine(notes notebook, start cpuTimes, isExternal bool) {
+	times := readCPUTimes().since(start)
 	notes.warn(times.audit(isExternal)...)
 	notes.run.BackgroundCPU = times.backgroundFraction()
-	if fraction := m.idleServerCPU / times.total; fraction > maxBackgroundCPUFraction {
-		notes.warn(withShare(results.WarnBusyIdleServers.New("share", humanize.Percent(fraction)), fraction))
-	}
 }
 
 // audit returns warnings about background load on the machine. If the cluster is external, other

@@ -84,27 +84,6 @@ func (p *Planner) nodeMemory(b *Batch, s *experiment.Settings) setting.Size {
 	return limit
 }
 
-// CanInterleave reports whether the trials of the experiment can share a batch. They cannot if the
-// user has ruled it out, if each one needs the whole machine, or if this process cannot suspend their
-// nodes.
-func (p *Planner) CanInterleave() bool {
-	e := p.experiment
-	if e.Measure.Slices == experiment.NoSlices || e.Metric == results.MetricPeakMemory || p.matrix.HasEvents() {
-		return false
-	}
-	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {
-		// An open loop measures tail latency, which needs an uninterrupted window: queues take time
-		// to build up, and servers do periodic work.
-		return v.Settings.Cluster.Topology != cluster.Processes || v.Settings.Load.Rate > 0 || slicesHideLag(&v.Settings)
-	})
-}
-
-// slicesHideLag reports whether a follower that is slower than the quorum could recover between time
-// slices. Simulated links and disks keep working while their cluster is suspended.
-func slicesHideLag(s *experiment.Settings) bool {
-	return len(s.Cluster.PerNode) > 0 && (simulatedLag(s) > 0 || s.ClusterConfig().WorstLink().LinkBandwidth > 0)
-}
-
 // Split divides a batch into batches of similar size, as few as its slicing and the memory allow.
 func (p *Planner) Split(b Batch) []Batch {
 	isTooLarge := func(jobs []Job) bool {
@@ -141,15 +120,6 @@ func divide(jobs []Job, n int) [][]Job {
 func (p *Planner) MaxClusters(v *experiment.Variant) int {
 	_, required := requiredResources(Job{Variant: v})
 	return int(min(p.memory/max(1, required), maxBatchSize))
-}
-
-// suspendsIdleServers reports whether servers are suspended between their time slices. Other stores
-// keep running by default. If any target does, all do, because a server that was not suspended is
-// faster at the start of a slice.
-func (p *Planner) suspendsIdleServers() bool {
-	return !slices.ContainsFunc(p.matrix.Variants, func(v experiment.Variant) bool {
-		return !v.Settings.Driver().SuspendWhenIdle
-	})
 }
 
 // maxRate returns the requests per second that no phase of a variant's trials may exceed, or 0 if

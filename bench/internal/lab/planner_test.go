@@ -6,11 +6,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -28,26 +25,6 @@ func newTestPlanner(t *testing.T, source string) *Planner {
 func newTestTrial(p *Planner, variant, repetition int) *trial {
 	j := Job{Variant: &p.matrix.Variants[variant], Repetition: repetition}
 	return (&Lab{planner: p, notes: notebook{run: &results.Run{}}}).newTrial(&Batch{Jobs: []Job{j}, Seed: 5}, j)
-}
-
-// Trials run one at a time if their nodes cannot be suspended or if they need the whole machine.
-func TestCanInterleave(t *testing.T) {
-	for source, want := range map[string]bool{
-		"fixed: {topology: processes}":                                      true,
-		"vary: {topology: [processes, in-process]}":                         false,
-		"fixed: {topology: processes, rate: 100}":                           false,
-		"fixed: {topology: processes, events: kill leader at 1s}":           false,
-		"fixed: {topology: processes}\nmetric: " + results.MetricPeakMemory: false,
-
-		"fixed: {topology: processes, link-delay: 1ms}":                       true,
-		"fixed: {topology: processes, grpc-window@3: 64KiB}":                  true,
-		"fixed: {topology: processes, link-delay: 1ms, grpc-window@3: 64KiB}": false,
-		"fixed: {topology: processes, link-delay@3: 1ms}":                     false,
-		"fixed: {topology: processes, link-bandwidth@3: 1MB/s}":               false,
-		"fixed: {topology: processes, storage: wal, disk-delay@3: 1ms}":       false,
-	} {
-		assert.Equal(t, want, newTestPlanner(t, source).CanInterleave(), source)
-	}
 }
 
 // Every batch fits into the memory, also if that has room for a fraction of another cluster, and if
@@ -74,21 +51,6 @@ func TestSplitKeepsToTheMemory(t *testing.T) {
 	}
 }
 
-// If one target keeps running between its time slices, all targets do.
-func TestKeepsIdleServersRunning(t *testing.T) {
-	targets := driver.NewRegistry(nil, builtin.Raftkv(),
-		driver.FromSystem(target.System{Name: "busy", SuspendWhenIdle: true}),
-		driver.FromSystem(target.System{Name: "store"}))
-	p := &Planner{matrix: &experiment.Matrix{}}
-	for _, name := range []string{"raftkv", "busy", "store"} {
-		assert.True(t, p.suspendsIdleServers(), "before %s", name)
-		s := experiment.DefaultSettings(targets)
-		s.Target = name
-		p.matrix.Variants = append(p.matrix.Variants, experiment.Variant{Settings: s})
-	}
-	assert.False(t, p.suspendsIdleServers())
-}
-
 // All variants of a repetition receive the same operations, and the next repetition has different
 // ones.
 func TestSeedPerRepetition(t *testing.T) {
@@ -106,5 +68,40 @@ func TestMemoryExperimentLoadsAllKeys(t *testing.T) {
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
 		assert.Equal(t, want, NewPlanner(e, m, 0).needsPreload(&m.Variants[0].Settings), name)
+	}
+}
+
+func TestWhichLoadsWarmUpTheHeaps(t *testing.T) {
+	for source, want := range map[string]bool{
+		"fixed: {value-size: 4MiB}":                           true,
+		"fixed: {value-size: 16KiB}":                          true,
+		"fixed: {value-size: 4MiB, link-bandwidth: 1000MB/s}": true,
+		"fixed: {value-size: 4MiB, link-bandwidth: 10MB/s}":   false,
+		"fixed: {value-size: 256}":                            false,
+		"fixed: {value-size: 4MiB, op: get}":                  false,
+		"fixed: {value-size: 4MiB, rate: 10}":                 false,
+		"fixed: {value-size: 4MiB, topology: external}":       false,
+		"fixed: {value-size: 4MiB, events: join at 1s}":       false,
+		"fixed: {value-size: 4MiB}\nmeasure: {warmup: 100ms}": false,
+	} {
+		p := newTestPlanner(t, source)
+		assert.Equal(t, want, p.heapWarmupPuts(&p.matrix.Variants[0].Settings) > 0, source)
+	}
+}
+
+// Nothing adapts a whole trial to its latency, so each experiment must allow for its links and disks.
+func TestBuiltInWindowsSuitTheirLatency(t *testing.T) {
+	for _, name := range experiment.Names() {
+		e, err := experiment.Load(name, experiment.NewRegistry())
+		require.NoError(t, err)
+		m, err := experiment.Expand(e)
+		require.NoError(t, err)
+		for _, v := range m.Measured() {
+			s := &v.Settings
+			if isSimulated := simulatedLag(s) > 0 || s.Node.LinkBandwidth > 0; isSimulated && s.Load.Rate == 0 {
+				assert.GreaterOrEqual(t, e.Measure.Warmup, 2*estimateLatency(s), "%s: %s", name, v.Name)
+				assert.GreaterOrEqual(t, e.Measure.Duration, 10*estimateLatency(s), "%s: %s", name, v.Name)
+			}
+		}
 	}
 }

@@ -19,18 +19,13 @@ import (
 
 // slicedTrial runs the load of a trial in time slices.
 type slicedTrial struct {
-	trial    *trial
-	suspends bool // the servers are suspended between the slices
+	trial *trial
 
 	pool      *load.Pool
 	followers *lag.Monitor
 	before    testbed.Sample // taken after the warm-up
 	// generatorUsage is the resource usage of this process during the trial's slices.
 	generatorUsage results.Process
-	// serverCPU holds the CPU seconds that each server used during the trial's slices, and
-	// idleServerCPU what all of them used in between. Both are empty if the servers are suspended.
-	serverCPU     map[string]float64
-	idleServerCPU float64
 	// warmupOperations is the number of operations before the first slice.
 	warmupOperations uint64
 	// meanLatency is the mean latency during the warm-up or, later, the short slices. It is 0 if it
@@ -42,20 +37,6 @@ type slicedTrial struct {
 	// the trial is entitled to; see scheduleRound.
 	shortSlices []stats.Slice
 	sliceCredit float64
-}
-
-func newSlicedTrial(t *trial, suspends bool) *slicedTrial {
-	return &slicedTrial{trial: t, suspends: suspends, serverCPU: map[string]float64{}}
-}
-
-// failIfError runs a step of a trial that is still runnable. If the step fails, so does the trial.
-func (t *slicedTrial) failIfError(ctx context.Context, step func(context.Context) error) {
-	if !t.trial.isRunnable() {
-		return
-	}
-	if err := step(ctx); err != nil {
-		t.abandon(ctx, err)
-	}
 }
 
 // abandon fails the trial and stops its servers, while the others in its batch continue.
@@ -70,16 +51,12 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 		return err
 	}
 	t.followers = t.trial.monitorLag(ctx, nil) // the nodes' clocks run on between the slices
-	return t.runWarmup(ctx, cfg.Warmup)
-}
 
-// runWarmup runs the load for a time without measuring it, and then suspends the cluster.
-func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) error {
 	alive, cancel := t.trial.watch(ctx, false)
 	defer cancel()
 	t.followers.Resume()
 	start := time.Now()
-	warmup, err := t.pool.RunSlice(alive, duration, 0)
+	warmup, err := t.pool.RunSlice(alive, cfg.Warmup, 0)
 	if err != nil {
 		return cmp.Or(context.Cause(alive), err)
 	}
@@ -88,7 +65,7 @@ func (t *slicedTrial) runWarmup(ctx context.Context, duration time.Duration) err
 	}
 
 	t.trial.loadTime += time.Since(start)
-	t.warmupOperations += warmup.Operations
+	t.warmupOperations = warmup.Operations
 	if warmup.Operations > 0 { // by Little's law
 		clients := t.trial.variant.Settings.Load.Clients
 		t.meanLatency = time.Since(start) * time.Duration(clients) / time.Duration(warmup.Operations)
@@ -109,12 +86,9 @@ func (t *slicedTrial) checkStall(ctx context.Context) error {
 	return errors.New(t.trial.launch.bed.AppendProblem(ctx, problem))
 }
 
-// signal suspends or resumes the trial's servers, unless idle servers keep running. A server that
-// has exited is not an error here: the trial's own checks report it, and the other trials continue.
+// signal suspends or resumes the trial's servers. A server that has exited is not an error here:
+// the trial's own checks report it, and the other trials continue.
 func (t *slicedTrial) signal(sig syscall.Signal) error {
-	if !t.suspends {
-		return nil
-	}
 	return t.trial.launch.bed.Nodes.Signal(sig)
 }
 
@@ -123,13 +97,14 @@ func (t *slicedTrial) canRunSlice() bool {
 	return t.trial.isRunnable() && !t.pool.Stalled && t.trial.failures.checkAll() == nil
 }
 
-// runLongSlice measures one slice of the trial's window. A slice waits for its operations however slow
-// they are, so a trial sits out while it is ahead by a whole slice. That keeps it to its window.
-func (t *slicedTrial) runLongSlice(ctx context.Context, skip, length time.Duration) error {
+// runLongSlice measures one slice of the trial's window. A trial whose operations are too slow for the
+// length gets a longer slice, and then sits out while it is ahead. That keeps it close to its window.
+func (t *slicedTrial) runLongSlice(ctx context.Context, length time.Duration) error {
 	t.timeOwed += length
 	if t.timeOwed <= 0 || !t.canRunSlice() {
 		return nil
 	}
+	skip, length := longSliceTimes(length, t.meanLatency)
 	iv, err := t.runSlice(ctx, t.pool.RunSlice, skip, length)
 	t.timeOwed -= iv.Length
 	return err
@@ -149,7 +124,6 @@ func (t *slicedTrial) runSlice(
 	alive, cancel := t.trial.watch(ctx, false)
 	defer cancel()
 
-	t.accumulateServerCPU(-1)
 	before := process.Usage(nil)
 	var suspendErr error
 	t.followers.Resume()
@@ -161,7 +135,6 @@ func (t *slicedTrial) runSlice(
 		t.generatorUsage.CPUS += used.CPUS
 		t.generatorUsage.AllocBytes += used.AllocBytes
 		t.generatorUsage.AllocCount += used.AllocCount
-		t.accumulateServerCPU(1)
 		t.followers.Pause(alive)
 		suspendErr = t.signal(syscall.SIGSTOP)
 	}
@@ -181,23 +154,12 @@ func (t *slicedTrial) runSlice(
 	return iv, suspendErr
 }
 
-// accumulateServerCPU adds each server's total CPU time, multiplied by sign, to serverCPU. Calling
-// it with -1 before a slice and with 1 after it adds the CPU time of that slice.
-func (t *slicedTrial) accumulateServerCPU(sign float64) {
-	if t.suspends {
-		return
-	}
-	for name, used := range t.trial.launch.bed.CPUTimes() {
-		t.serverCPU[name] += sign * used.Seconds()
-	}
-}
-
 // evaluate resumes the servers after the last slice, and evaluates and verifies the trial.
 func (t *slicedTrial) evaluate(ctx context.Context) error {
 	if err := t.signal(syscall.SIGCONT); err != nil {
 		return err
 	}
-	m := &measurement{load: t.pool.Recording(), before: t.before, followers: t.followers, wasSuspended: t.suspends}
+	m := &measurement{load: t.pool.Recording(), before: t.before, followers: t.followers, wasSuspended: true}
 	m.after = t.trial.sample(ctx)
 	// gRPC may have closed a connection while the node was suspended, and needs a retry to reconnect.
 	for retries := 0; m.after.Nodes() < m.before.Nodes() && retries < 3; retries++ {
@@ -226,10 +188,6 @@ func (t *slicedTrial) attributeUsage(r *results.Trial, rec *load.Recording) {
 	}
 	scale := func(n uint64) uint64 { return uint64(math.Round(measuredFraction * float64(n))) }
 	for name, p := range r.Processes {
-		if cpuInSlices, ok := t.serverCPU[name]; ok && !p.Unavailable {
-			t.idleServerCPU += p.CPUS - cpuInSlices
-			p.CPUS = cpuInSlices
-		}
 		p.CPUS *= measuredFraction
 		p.AllocBytes = scale(p.AllocBytes)
 		p.AllocCount = scale(p.AllocCount)

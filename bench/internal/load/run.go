@@ -57,6 +57,28 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 	return s.Recording(), nil
 }
 
+// WarmUp runs a closed loop without recording it, until the target has acknowledged at least the given
+// number of operations. It ends early after timeLimit, or if the target stops acknowledging them. Its
+// errors are those of [Run].
+func WarmUp(ctx context.Context, cfg Config, target Target, operations uint64, timeLimit time.Duration) error {
+	const step = 50 * time.Millisecond
+	pool, err := NewPool(ctx, cfg, target)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+
+	var acknowledged uint64
+	for start := time.Now(); acknowledged < operations && time.Since(start) < timeLimit; {
+		iv, err := pool.RunSlice(ctx, step, 0)
+		if err != nil || iv.Operations == 0 {
+			return err
+		}
+		acknowledged += iv.Operations
+	}
+	return nil
+}
+
 // recordIntervals records the intervals of the warm-up and the window as they pass, and returns
 // the end of the last one that it recorded. It leaves the last interval of a closed loop to the
 // caller, because the clients may not have recorded their final operations yet.

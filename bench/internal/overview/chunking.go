@@ -118,7 +118,7 @@ var speedWarnings = []results.WarningKind{
 	results.WarnDrift, results.WarnSpeedup, results.WarnSlowdown, results.WarnShortWindow,
 	results.WarnControlFar, results.WarnControlDiffers, results.WarnControlInconclusive,
 	results.WarnFewSamples, results.WarnFewRepetitions, results.WarnCoordinatedOmission,
-	results.WarnSteal, results.WarnBusyMachine, results.WarnBusyIdleServers,
+	results.WarnSteal, results.WarnBusyMachine,
 }
 
 // weighForOutcomes returns the warnings and the observations for a reader of the chunkingTable. No message

@@ -61,9 +61,6 @@ type Trial struct {
 	// Warnings describe anomalies that do not invalidate the trial.
 	Warnings Warnings `json:"warnings,omitempty"`
 
-	// Rate is the request rate in ops/s if a search has chosen it, and otherwise 0.
-	Rate float64 `json:"rate,omitempty"`
-
 	// LoadS is how long the servers had been under the trial's load at the end of the window, in
 	// seconds. It includes the warm-up, but not the time between slices.
 	LoadS float64 `json:"load_s,omitempty"`

@@ -64,7 +64,6 @@ const (
 	WarnOutputNotSaved   WarningKind = "output-not-saved"
 	WarnSteal            WarningKind = "steal"
 	WarnBusyMachine      WarningKind = "busy-machine"
-	WarnBusyIdleServers  WarningKind = "busy-idle-servers"
 )
 
 // wording holds the texts of one kind of warning, as templates over [Warning.Values]. The functions
@@ -302,10 +301,5 @@ var wordings = []wording{
 	{
 		kind: WarnBusyMachine,
 		fact: "the machine was busy: other programs used {{.share}} of the CPU time during the run",
-	},
-	{
-		kind:   WarnBusyIdleServers,
-		fact:   "idle servers used {{.share}} of the CPU time while other variants were measured",
-		remedy: "compare fewer variants in one run",
 	},
 }

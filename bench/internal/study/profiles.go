@@ -125,8 +125,6 @@ func (r *Repetitions) profileJobs() []lab.Job {
 			Kind:     r.Options.ProfileKind,
 			Window:   r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
 			Detailed: true,
-			// Without this warm-up, the profile of large values would be dominated by page faults.
-			HeapWarmup: runner.Planner.HeapWarmup(&v.Settings, measured.Metrics[results.MetricThroughput].Center),
 		}})
 	}
 	return jobs
@@ -155,15 +153,14 @@ func (r *Repetitions) Profile(ctx context.Context) error {
 	jobs := r.profileJobs()
 	runner.clock.profiles = nil
 	for _, j := range jobs {
-		runner.clock.profiles = append(runner.clock.profiles,
-			runner.Planner.TrialTime(j.Variant, j.Profile.HeapWarmup+j.Profile.Window))
+		runner.clock.profiles = append(runner.clock.profiles, runner.Planner.TrialTime(j.Variant, j.Profile.Window))
 	}
-	runner.Expect(0)
+	runner.expect(0)
 
 	for _, j := range jobs {
 		// A profile should show as much garbage collection as the measured trials had.
 		policy := r.Policy
-		policy.StableMemory = policy.StableMemory || r.HasShortSlices(j.Variant)
+		policy.StableMemory = r.slicing(r.comparisons[r.comparisonOf(j.Variant)]) == lab.Short
 		b := lab.Batch{Jobs: []lab.Job{j}, Window: r.Options.Duration, Policy: policy}
 		if err := runner.Measure(ctx, b, nil); err != nil {
 			return err

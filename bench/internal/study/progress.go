@@ -54,7 +54,7 @@ func (c clock) total() time.Duration {
 // a schedule that may end early, both are upper bounds.
 func (r *Runner) Estimate() (trials int, duration time.Duration) {
 	plan := r.Plan()
-	return CountTrials(plan.Batches...) + len(plan.Profiles), r.newClock(plan).total()
+	return plan.countTrials() + len(plan.Profiles), r.newClock(plan).total()
 }
 
 // newClock estimates the duration of a plan.

@@ -23,19 +23,20 @@ import (
 type Runner struct {
 	// Experiment is the experiment to run. Nothing modifies it.
 	Experiment *experiment.Experiment
-	// Matrix holds the variants of the experiment. The schedule may modify them and add to them.
+	// Matrix holds the variants of the experiment.
 	Matrix *experiment.Matrix
 	// Run is the record. The schedule owns its trials and the fields that describe the study, and the
 	// lab those that [lab.New] lists.
 	Run *results.Run
 	// Planner tells what batches will cost.
 	Planner *lab.Planner
-	// Lab measures the batches, and Dir receives the record. Both are nil until the run starts.
-	Lab Lab
-	Dir *results.RunDir
 
 	study    Study
 	schedule Schedule
+
+	// These are set when the run starts.
+	lab      Lab
+	dir      *results.RunDir
 	observer Observer
 	clock    clock
 }
@@ -90,11 +91,11 @@ func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer)
 	defer cfg.Dir.Close()
 	r.begin(cfg.Dir, observer)
 	l := lab.New(cfg, r.Planner, r.Run, r.observer.Notify)
-	if err := r.Save(); err != nil {
+	if err := r.save(); err != nil {
 		return err
 	}
 
-	r.Lab = l
+	r.lab = l
 	err := r.schedule.Run(ctx)
 	l.Close(ctx)
 	return r.end(err)
@@ -104,14 +105,14 @@ func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer)
 func (r *Runner) Simulate(ctx context.Context, l Lab, dir *results.RunDir, observer Observer) error {
 	defer dir.Close()
 	r.begin(dir, observer)
-	r.Lab = l
+	r.lab = l
 	return r.end(r.schedule.Run(ctx))
 }
 
 // begin completes the record with its variants, its plan, and the warnings that are known before the
 // first trial.
 func (r *Runner) begin(dir *results.RunDir, observer Observer) {
-	r.Dir = dir
+	r.dir = dir
 	r.observer = observer
 	run := r.Run
 	run.Started = time.Now()
@@ -131,7 +132,7 @@ func (r *Runner) begin(dir *results.RunDir, observer Observer) {
 func (r *Runner) adopt(plan Plan) {
 	r.clock = r.newClock(plan)
 	info := &r.Run.Experiment
-	info.Interleaved = plan.Interleaved
+	info.Interleaved = slices.ContainsFunc(plan.Batches, func(b lab.Batch) bool { return len(b.Jobs) > 1 })
 	info.Repetitions = plan.Options.Repetitions
 	info.DurationS = plan.Options.Duration.Seconds()
 	info.Measure = map[string]string{}
@@ -139,34 +140,30 @@ func (r *Runner) adopt(plan Plan) {
 		info.Measure[s.Name] = s.String()
 	}
 	r.Run.Warnings.Add(plan.Warnings...)
-	r.Expect(CountTrials(plan.Batches...))
+	r.expect(plan.countTrials())
 }
 
 // end saves the record of a run whose schedule has returned err.
 func (r *Runner) end(err error) error {
 	r.Run.Ended = time.Now()
 	r.Run.Complete = err == nil
-	saveErr := r.Save()
+	saveErr := r.save()
 	if errors.Is(err, context.Canceled) { // the user knows of the interrupt, but not that the record is lost
 		return cmp.Or(saveErr, err)
 	}
 	return cmp.Or(err, saveErr)
 }
 
-// Review looks at the trials of a batch before they are recorded, and may annotate them. It returns the
-// batch that is to supersede them, or nil if they stand.
-type Review func(b lab.Batch, trials []results.Trial) *lab.Batch
-
 // Measure measures a batch with the run's seed, shows its progress and records its trials. The error is
 // that of [lab.Lab.Measure], or that of the run directory if an earlier batch could not be saved.
 //
-// This is the only place where trials are repeated, which happens for as long as review, if it is not
+// This is the only place where trials are repeated, which happens for as long as retry, if it is not
 // nil, asks for it. The earlier trials stay in the record, marked as superseded. A consistency violation
 // is a result, so its batch is never repeated.
-func (r *Runner) Measure(ctx context.Context, b lab.Batch, review Review) error {
+func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch, []results.Trial) bool) error {
 	hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
 	for attempt := 0; ; attempt++ {
-		if err := r.Dir.Err(); err != nil {
+		if err := r.dir.Err(); err != nil {
 			return err
 		}
 		b.Attempt = attempt
@@ -174,13 +171,9 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, review Review) error 
 		b.Position = len(r.Run.Trials)
 		b.Report = r.reporter(len(b.Jobs))
 		r.clock.batchStart = time.Now()
-		trials, err := r.Lab.Measure(ctx, b)
+		trials, err := r.lab.Measure(ctx, b)
 
-		var next *lab.Batch
-		if review != nil {
-			next = review(b, trials)
-		}
-		if err != nil || next == nil || slices.ContainsFunc(trials, hasViolations) {
+		if err != nil || retry == nil || slices.ContainsFunc(trials, hasViolations) || !retry(b, trials) {
 			r.record(trials)
 			return err
 		}
@@ -190,7 +183,6 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, review Review) error 
 		}
 		r.Run.TrialsPlanned += len(trials)
 		r.record(trials)
-		b = *next
 	}
 }
 
@@ -205,7 +197,7 @@ func (r *Runner) record(trials []results.Trial) {
 		r.Run.Trials = append(r.Run.Trials, trials[i])
 	}
 	r.Run.TrialsCompleted = len(r.Run.Trials)
-	_ = r.Save() // r.Dir keeps the error
+	_ = r.save() // r.dir keeps the error
 }
 
 // notifyOfProblem reports the first failed or invalid trial of each variant, so that a user whose
@@ -222,7 +214,7 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	}
 	if r.Experiment.Plain && r.Run.Experiment.Repetitions == 1 { // the result follows at once, with the reason
 		if len(t.Logs) > 0 {
-			r.observer.Notify("the logs of the servers are in " + filepath.Join(r.Dir.Path, filepath.Dir(t.Logs[0])))
+			r.observer.Notify("the logs of the servers are in " + filepath.Join(r.dir.Path, filepath.Dir(t.Logs[0])))
 		}
 		return
 	}
@@ -233,13 +225,13 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	r.observer.Notify(notice)
 }
 
-// Expect records how many more trials the schedule intends to measure, besides the extra ones.
-func (r *Runner) Expect(trials int) {
+// expect records how many more trials the schedule intends to measure, besides the profiles.
+func (r *Runner) expect(trials int) {
 	r.Run.TrialsPlanned = len(r.Run.Trials) + trials + len(r.clock.profiles)
 }
 
-// Save writes the run to its directory.
-func (r *Runner) Save() error { return r.Dir.WriteRun(r.Run) }
+// save writes the run to its directory.
+func (r *Runner) save() error { return r.dir.WriteRun(r.Run) }
 
 // Summarize analyzes the trials so far as the runner's study does.
 func (r *Runner) Summarize() analysis.Summary { return r.study.Summarize(analysis.New(r.Run)) }

@@ -26,24 +26,22 @@ type Plan struct {
 	Batches []lab.Batch
 	// Profiles holds the expected duration of each trial that takes profiles.
 	Profiles []time.Duration
-	// Interleaved reports that the variants of a comparison share batches.
-	Interleaved bool
 	// Note, if not empty, tells the user why the run may end before its estimated duration.
 	Note string
 	// Warnings say what the plan cannot show. They are recorded with the run.
 	Warnings results.Warnings
 }
 
-// Lab is what a schedule needs from a [lab.Lab], which documents the method. Package labtest has one
+// Lab is what a runner needs from a [lab.Lab], which documents the method. Package labtest has one
 // that runs in virtual time.
 type Lab interface {
 	Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error)
 }
 
-// CountTrials returns the number of trials in the batches.
-func CountTrials(batches ...lab.Batch) int {
+// countTrials returns the number of trials in the batches.
+func (p *Plan) countTrials() int {
 	n := 0
-	for _, b := range batches {
+	for _, b := range p.Batches {
 		n += len(b.Jobs)
 	}
 	return n

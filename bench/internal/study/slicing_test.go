@@ -12,32 +12,60 @@ import (
 	"raftlab/bench/internal/study/compare"
 )
 
-// Short slices are used only where they are known to give the same ratios as long ones.
-func TestWhichExperimentsUseShortSlices(t *testing.T) {
-	const chunkSizes = "vary: {chunk-size: [1MiB, 16KiB]}\nbaseline: {chunk-size: 1MiB}\n"
-	for name, tt := range map[string]struct {
-		fixed, rest string
-		want        bool
-	}{
-		"a node setting":   {rest: chunkSizes, want: true},
-		"MB/s":             {rest: chunkSizes + "metric: MB/s\n", want: true},
-		"large values":     {fixed: ", value-size: 1MiB", rest: chunkSizes, want: true},
-		"latency":          {rest: chunkSizes + "metric: p99\n"},
-		"slices=long":      {rest: chunkSizes + "measure: {slices: long}\n"},
-		"a short duration": {rest: chunkSizes + "measure: {duration: 900ms}\n"},
-		"a WAL":            {fixed: ", storage: wal", rest: chunkSizes},
-		"a link delay":     {fixed: ", link-delay: 1ms", rest: chunkSizes},
-		"a distant node":   {fixed: ", link-delay@3: 1ms", rest: chunkSizes},
-		"a slow link":      {fixed: ", link-bandwidth: 10MB/s", rest: chunkSizes},
-		"an open loop":     {fixed: ", rate: 100", rest: chunkSizes},
-		"a mixed load":     {fixed: ", op: mixed", rest: chunkSizes},
-		"two sizes":        {fixed: ", large-value-size: 1MiB", rest: chunkSizes},
-		"different loads":  {rest: "vary: {calls: [unary, batched]}\nbaseline: {calls: unary}\n"},
+// Only closed loops on raftkv without simulated hardware are interleaved, and short slices are used only
+// where they are known to give the same ratios as long ones.
+func TestSlicingRule(t *testing.T) {
+	compared := func(name, baseline, other string) string {
+		return fmt.Sprintf("vary: {%[1]s: [%[2]s, %[3]s]}\nbaseline: {%[1]s: %[2]s}\n", name, baseline, other)
+	}
+	sizes := compared("chunk-size", "1MiB", "16KiB")
+	for source, want := range map[string]lab.Slicing{
+		sizes:                                   lab.Short,
+		sizes + "metric: MB/s":                  lab.Short,
+		sizes + "fixed: {value-size: 1MiB}":     lab.Short,
+		sizes + "fixed: {grpc-window@3: 64KiB}": lab.Short,
+
+		sizes + "metric: p99":                     lab.Long,
+		sizes + "measure: {slices: long}":         lab.Long,
+		sizes + "measure: {duration: 900ms}":      lab.Long,
+		sizes + "fixed: {storage: wal}":           lab.Long,
+		sizes + "fixed: {op: mixed}":              lab.Long,
+		sizes + "fixed: {large-value-size: 1MiB}": lab.Long,
+		compared("calls", "unary", "batched"):     lab.Long,
+
+		sizes + "fixed: {link-delay: 1ms}":                 lab.Whole,
+		sizes + "fixed: {link-delay@3: 1ms}":               lab.Whole,
+		sizes + "fixed: {link-bandwidth: 10MB/s}":          lab.Whole,
+		sizes + "fixed: {link-bandwidth@3: 10MB/s}":        lab.Whole,
+		sizes + "fixed: {link-drop: 0.01}":                 lab.Whole,
+		sizes + "fixed: {storage: wal, disk-delay: 1ms}":   lab.Whole,
+		sizes + "fixed: {storage: wal, disk-delay@3: 1ms}": lab.Whole,
+		sizes + "fixed: {rate: 100}":                       lab.Whole,
+		sizes + "fixed: {events: kill leader at 1s}":       lab.Whole,
+		sizes + "metric: memory":                           lab.Whole,
+		compared("link-delay", "0s", "1ms"):                lab.Whole,
+		compared("topology", "processes", "in-process"):    lab.Whole,
+		"vary: {clients: [1, 2]}":                          lab.Whole,
 	} {
-		s := newRunner(t, "fixed: {topology: processes"+tt.fixed+"}\n"+tt.rest)
-		for _, b := range s.Plan().Batches {
-			assert.Equal(t, tt.want, b.Slicing == lab.Short, name)
+		r := newRunner(t, source)
+		for _, b := range r.Plan().Batches {
+			assert.Equal(t, want, b.Slicing, source)
+			assert.Equal(t, want == lab.Whole, len(b.Jobs) == 1, source)
 		}
+		assert.Equal(t, want == lab.Whole, study.CheckSlices(r.Experiment, r.Matrix) != nil, source)
+	}
+}
+
+// The rule applies to each comparison of a run on its own, unless slices=off overrides it.
+func TestEachComparisonHasItsOwnSlicing(t *testing.T) {
+	const source = "vary: {link-delay: [0s, 1ms], batching: [greedy, none]}\nbaseline: {batching: greedy}\n"
+	for _, option := range []string{"auto", "off"} {
+		r := newRunner(t, source+"measure: {slices: "+option+"}")
+		for _, b := range r.Plan().Batches {
+			hasLink := b.Jobs[0].Variant.Settings.Node.LinkDelay > 0
+			assert.Equal(t, hasLink || option == "off", b.Slicing == lab.Whole)
+		}
+		assert.NoError(t, study.CheckSlices(r.Experiment, r.Matrix))
 	}
 }
 

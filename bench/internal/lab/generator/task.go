@@ -27,6 +27,8 @@ type Kind string
 const (
 	// Measure runs a measured load with load.Run.
 	Measure Kind = "measure"
+	// WarmUp runs an unmeasured load with load.WarmUp.
+	WarmUp Kind = "warm-up"
 	// Preload writes the keys with load.WriteKeys.
 	Preload Kind = "preload"
 	// Delete deletes the keys with load.WriteKeys.
@@ -48,8 +50,10 @@ type Task struct {
 	// Load describes the clients, keys and values.
 	Load load.Config
 
-	// TimeLimit is the time after which Preload and ReadBack start no further keys.
+	// TimeLimit is the time after which WarmUp, Preload and ReadBack start no further operations.
 	TimeLimit time.Duration
+	// Operations is the number of operations after which WarmUp ends.
+	Operations uint64
 	// Keys holds the indexes of the keys that ReadBack reads.
 	Keys []int
 	// MinKeys is the number of keys that ReadBack reads regardless of TimeLimit.
@@ -103,6 +107,8 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 	switch t.Kind {
 	case Measure:
 		result.Recording, err = load.Run(ctx, t.Load, tgt, t.OnInterval)
+	case WarmUp:
+		err = load.WarmUp(ctx, t.Load, tgt, t.Operations, t.TimeLimit)
 	case Preload:
 		cfg, stop := t.reportProgress()
 		defer stop()

@@ -39,8 +39,6 @@ type Options struct {
 	// Detailed restricts the allocation profiles to the window, which must be a whole number of seconds.
 	// Otherwise they cover the lifetime of each process.
 	Detailed bool
-	// HeapWarmup extends the warm-up until the heaps have reached their full size.
-	HeapWarmup time.Duration
 }
 
 // Processes lists the processes of a trial.

@@ -65,15 +65,6 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 	return s
 }
 
-// CPUTimes returns the CPU time that each server has used so far, by process name.
-func (b *Testbed) CPUTimes() map[string]time.Duration {
-	times := map[string]time.Duration{}
-	for _, n := range b.Nodes.Nodes() {
-		times[NodeName(n.ID)] = cpuTime(subprocess.Tree(n.PID))
-	}
-	return times
-}
-
 // Nodes returns the number of nodes that responded.
 func (s Sample) Nodes() int { return len(s.counters) }
 

@@ -35,7 +35,7 @@ func (s schedule) Plan() study.Plan {
 func (s schedule) Run(ctx context.Context) error {
 	planned := s.Options.Repetitions
 	for n := 1; n <= planned; n++ {
-		if err := s.Measure(ctx, s.Repetition(n, nil)); err != nil {
+		if err := s.Measure(ctx, n); err != nil {
 			return err
 		}
 		if isConclusive(s.Runner.Run, n, planned) {

@@ -49,7 +49,6 @@ func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
 // Schedule implements [study.Study].
 func (Study) Schedule(runner *study.Runner) study.Schedule {
 	s := schedule{Repetitions: study.NewRepetitions(runner)}
-	s.Slicing = lab.Whole
 	s.Policy = lab.Policy{KeepsInterrupted: true, ToleratesLag: true, DropsWarmupBacklog: true}
 	return s
 }
@@ -69,7 +68,7 @@ func (s schedule) Plan() study.Plan {
 // batch returns the batch of a repetition. The first one takes the profiles, unless the servers are
 // external and their debug ports therefore unknown.
 func (s schedule) batch(repetition int) lab.Batch {
-	b := s.Repetition(repetition, nil)[0]
+	b := s.Batches(repetition)[0]
 	j := &b.Jobs[0]
 	if repetition == 1 && s.Options.ProfileDuration > 0 && j.Variant.Settings.Cluster.Topology != cluster.External {
 		j.Profile = &profile.Options{Dir: "pprof", Kind: s.Options.ProfileKind, Window: b.Window}

@@ -64,7 +64,6 @@ func Prepare(e *experiment.Experiment, explicitVariants bool) error {
 // Schedule implements [study.Study].
 func (Study) Schedule(runner *study.Runner) study.Schedule {
 	s := schedule{Repetitions: study.NewRepetitions(runner)}
-	s.Slicing = lab.Whole
 	s.Policy = lab.Policy{MeasuresOverload: true, DropsWarmupBacklog: true, ToleratesLag: true, BriefReadBack: true}
 	return s
 }
