@@ -106,14 +106,6 @@ func (c *Comparison) Speedup() float64 {
 	return 1 / c.Ratio.Center
 }
 
-// ClearlyWorseThan reports whether c's whole confidence interval is worse than the other's.
-func (c *Comparison) ClearlyWorseThan(other *Comparison) bool {
-	if Direction(c.Metric) == stats.HigherIsBetter {
-		return c.Ratio.Hi < other.Ratio.Lo
-	}
-	return c.Ratio.Lo > other.Ratio.Hi
-}
-
 // Factor returns the size of the difference regardless of its direction. It is at least 1.
 func (c *Comparison) Factor() float64 { return max(c.Ratio.Center, 1/c.Ratio.Center) }
 

@@ -110,18 +110,3 @@ func (r *Result) OperationDifferences(margin float64) []Comparison {
 	slices.SortStableFunc(differences, orderComparisons)
 	return differences
 }
-
-// SetTrial makes a summary describe a single trial: it sets the counts of its operations and its
-// latency percentiles.
-func (v *VariantSummary) SetTrial(run *results.Run, t *results.Trial) {
-	v.Samples = t.Operations
-	v.Errors = t.Failed()
-	v.countOperations(t)
-	for _, m := range results.Metrics {
-		value, ok := m.Value(t)
-		e := stats.Estimate{Center: value, N: 1}
-		if ok && m.Quantile > 0 && isReported(run, &v.Variant, &m) && v.Supports(m.Key, e) {
-			v.Metrics[m.Key] = e
-		}
-	}
-}

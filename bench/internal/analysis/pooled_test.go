@@ -16,13 +16,29 @@ import (
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
+const queueCapacity = 500 // in ops/s
+
+// simulateQueue returns the latencies of an M/M/1 queue in a measurement window, in seconds. The warm-up
+// before the window starts with an empty queue.
+func simulateQueue(random *rand.Rand, rate float64, warmup, window time.Duration) []float64 {
+	var latencies []float64
+	idleAt := -warmup.Seconds()
+	for arrival := idleAt; arrival < window.Seconds(); arrival += random.ExpFloat64() / rate {
+		idleAt = max(idleAt, arrival) + random.ExpFloat64()/queueCapacity
+		if arrival >= 0 {
+			latencies = append(latencies, idleAt-arrival)
+		}
+	}
+	return latencies
+}
+
 // For an M/M/1 queue, the pooled p99 is within 15% of the true one, or else the trials are reported
-// as too short. Set RAFTLAB_SEARCHES=200 to log how often each happens.
+// as too short. Set RAFTLAB_QUEUES=200 to log how often each happens.
 func TestPooledPercentile(t *testing.T) {
 	const seconds = 25
-	runs := runtest.Simulations("RAFTLAB_SEARCHES", 5)
+	runs := runtest.Simulations("RAFTLAB_QUEUES", 5)
 	for _, utilization := range []float64{0.6, 0.8, 0.9, 0.96} {
-		truth := math.Log(100) / (runtest.DefaultCapacity * (1 - utilization)) * 1e9
+		truth := math.Log(100) / (queueCapacity * (1 - utilization)) * 1e9
 		var covered, accurate, tooShort, wrong int
 		var ratios []float64
 		for seed := range runs {
@@ -30,8 +46,8 @@ func TestPooledPercentile(t *testing.T) {
 			var trials []*results.Histogram
 			var timeSeries [][]results.Point
 			for range 4 {
-				rate := runtest.DefaultCapacity * utilization
-				latencies := new(runtest.Queue).Simulate(random, rate, 2*time.Second, seconds*time.Second)
+				rate := queueCapacity * utilization
+				latencies := simulateQueue(random, rate, 2*time.Second, seconds*time.Second)
 				var points []results.Point
 				for second := range slices.Chunk(latencies, len(latencies)/seconds) {
 					second = slices.Sorted(slices.Values(second))

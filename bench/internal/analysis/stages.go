@@ -285,28 +285,3 @@ func (s *Samples) stageMean(metric string) stats.Estimate {
 	e.Lo = max(e.Lo, 0)
 	return e
 }
-
-// TailStage is the stage in which the slowest 1% of the requests spend the most time.
-type TailStage struct {
-	Stage   Stage   `json:"stage"`    // it also tells whether the requests are writes or gets
-	StageNs float64 `json:"stage_ns"` // the mean time in Stage
-	TotalNs float64 `json:"total_ns"` // the mean latency of these requests
-}
-
-// FindTailStage returns the largest stage of the slowest requests of an operation type in a trial, or
-// nil if it is unknown. If the type has both writes and gets, it describes the slower of the two.
-func FindTailStage(t *results.Trial, op string) *TailStage {
-	var tail *TailStage
-	for _, path := range pathsOf(op) {
-		recorded := path.recorded(t)
-		if recorded == nil || !HasSamplesFor(1-results.SlowestShare, recorded.Requests()) {
-			continue
-		}
-		b := newBreakdown(path.divide(recorded, SlowestRequests))
-		if b != nil && !b.ServerOnly && (tail == nil || b.TotalNs > tail.TotalNs) {
-			largest := b.Largest()
-			tail = &TailStage{Stage: largest.Stage, StageNs: largest.MeanNs, TotalNs: b.TotalNs}
-		}
-	}
-	return tail
-}

@@ -156,23 +156,6 @@ func TestBreakdownAddsUpToTheResponseTime(t *testing.T) {
 	v := analysis.Summarize(run).Variants[0]
 	assert.Equal(t, want, v.Breakdown(analysis.WritePath.Stages(run), analysis.SlowestRequests))
 	assert.Nil(t, v.Breakdown(analysis.GetPath.Stages(run), analysis.AllRequests))
-
-	tail := &analysis.TailStage{Stage: analysis.StageDisk, StageNs: 200e6, TotalNs: 250e6}
-	assert.Equal(t, tail, analysis.FindTailStage(&run.Trials[0], "put"))
-	assert.Nil(t, analysis.FindTailStage(&run.Trials[0], "get"))
-}
-
-func TestTailStageOfAMixDescribesTheSlowerPath(t *testing.T) {
-	for slowestNs, want := range map[float64]analysis.Stage{100e6: analysis.StageDisk, 400e6: analysis.StageConfirm} {
-		client := results.ClientTime{Count: 2000, MeanNs: 1e6, SlowestNs: slowestNs}
-		gets := &results.Breakdown{
-			Count: 2000, Stages: []string{"confirm"}, Mean: []float64{1e6}, Slowest: []float64{slowestNs},
-			Service: client, Response: client,
-		}
-		trial := &results.Trial{Stages: &results.Stages{Writes: stalledWrites(2000), Gets: gets}}
-		assert.Equal(t, want, analysis.FindTailStage(trial, results.AllOperations).Stage)
-		assert.Equal(t, analysis.StageDisk, analysis.FindTailStage(trial, "put").Stage)
-	}
 }
 
 // The slowest 1% need 1,000 writes in all trials and 100 in each, however many gets the load has.

@@ -15,8 +15,6 @@ import (
 func TestDefaultsDifferFromServeOnlyInTheCodec(t *testing.T) {
 	want := node.DefaultConfig()
 	defaults := DefaultSettings(targets)
-	assert.Equal(t, want, defaults.ServerDefaults().Node)
-
 	assert.Equal(t, transport.CodecZeroCopy, want.Codec)
 	want.Codec = transport.CodecProto
 	assert.Equal(t, want, defaults.Node)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
 
@@ -44,7 +45,8 @@ type referenceSection struct {
 func formatReference(t *testing.T) string {
 	t.Helper()
 	defaults := DefaultSettings(targets)
-	server := defaults.ServerDefaults()
+	server := defaults
+	server.Node = node.DefaultConfig()
 	empty, err := parseBuiltIn([]byte("name: empty"), "empty.yaml", targets)
 	require.NoError(t, err)
 	sections := []referenceSection{

@@ -242,16 +242,6 @@ func TestKilledLeaderOfSystemStaysDown(t *testing.T) {
 	assert.Subset(t, adapted, []string{"kill leader at 1s", "kill follower at 1s; restart killed at 3.5s"})
 }
 
-func TestCounterpartOfASettingThatRaftkvAlsoHas(t *testing.T) {
-	type settings struct {
-		Cores int `setting:"gomaxprocs" usage:"number of cores" source:"GOMAXPROCS"`
-	}
-	registerSystems(t, target.System{Name: "gostore", Connect: stubConnect, Settings: &settings{}})
-	assert.Equal(t, "GOMAXPROCS", Counterpart(targets, "gostore", "gomaxprocs"))
-	assert.Equal(t, techniques["gomaxprocs"], Counterpart(targets, "raftkv", "gomaxprocs"))
-	assert.Equal(t, techniques["conns"], Counterpart(targets, "gostore", "conns"))
-}
-
 // targets holds the targets that the experiments of the tests can use.
 var targets = NewRegistry()
 

@@ -126,15 +126,6 @@ func (h *Histogram) Buckets() iter.Seq2[int64, uint64] {
 	}
 }
 
-// CountAbove returns the number of values that exceed limit.
-func (h *Histogram) CountAbove(limit time.Duration) uint64 {
-	var n uint64
-	for i := max(h.low, bucketIndex(int64(limit))+1); i < h.high; i++ {
-		n += uint64(h.counts[i])
-	}
-	return n
-}
-
 // ValueAtPercentile returns a percentile (0 to 100) in nanoseconds, or 0 if the histogram is
 // empty. It uses the nearest-rank method, so the p99 of 60 values is the largest of them.
 func (h *Histogram) ValueAtPercentile(percentile float64) int64 {

@@ -17,9 +17,9 @@ import (
 // minChartPoints is the number of points below which a chart says no more than a table.
 const minChartPoints = 5
 
-// IfReadable returns c, or nil if it has too few markers to say more than a table, or more lines than
+// ifReadable returns c, or nil if it has too few markers to say more than a table, or more lines than
 // there are styles.
-func IfReadable(c *chart.Chart) *chart.Chart {
+func ifReadable(c *chart.Chart) *chart.Chart {
 	markers := slices.DeleteFunc(chart.Points(c.Series), func(p chart.Point) bool { return p.Tooltip == "" })
 	if len(markers) < minChartPoints || len(c.Legend) > chart.MaxSeries {
 		return nil
@@ -27,8 +27,8 @@ func IfReadable(c *chart.Chart) *chart.Chart {
 	return c
 }
 
-// LineChart plots the series that have points, on a y axis that covers all of their error bars.
-func LineChart(
+// lineChart plots the series that have points, on a y axis that covers all of their error bars.
+func lineChart(
 	title string, x chart.Axis, all []chart.Series, yTitle string, formatY func(float64) string,
 ) *chart.Chart {
 	c := &chart.Chart{Title: title, X: x}
@@ -77,7 +77,7 @@ func LoadChart(r *Report) *chart.Chart {
 			load := analysis.LoadValue(v.Variant.Params[loadAxis])
 			loads = append(loads, load)
 			value := phrase.Join(" ", phrase.Estimate(&metric.Metric, e), phrase.Range(e, metric.format))
-			p := chart.Point{X: load, Y: e, Tooltip: r.FullName(v) + ": " + value}
+			p := chart.Point{X: load, Y: e, Tooltip: r.fullName(v) + ": " + value}
 			all = chart.AddPoint(all, name, p)
 		}
 	}
@@ -93,7 +93,7 @@ func LoadChart(r *Report) *chart.Chart {
 	slices.SortFunc(ticks, func(a, b chart.Tick) int { return cmp.Compare(a.Value, b.Value) })
 	x := chart.Exact(slices.Min(loads), slices.Max(loads), true, ticks)
 	x.Title = loadAxis
-	c := LineChart(phrase.Capitalize(metric.Quantity)+" by "+loadAxis, x, all, axisTitle(metric), metric.format)
+	c := lineChart(phrase.Capitalize(metric.Quantity)+" by "+loadAxis, x, all, axisTitle(metric), metric.format)
 
 	describe := func(p chart.Point) string {
 		tick := ticks[slices.IndexFunc(ticks, func(t chart.Tick) bool { return t.Value == p.X })]
@@ -103,7 +103,7 @@ func LoadChart(r *Report) *chart.Chart {
 	c.Takeaway = withCondition(c.Series[0].Name, fmt.Sprintf("%s goes from %s to %s.",
 		metric.Quantity, describe(points[0]), describe(points[len(points)-1])))
 	c.AddCaption(ErrorBarCaption(all))
-	return IfReadable(c)
+	return ifReadable(c)
 }
 
 // axisTitle names a metric on an axis. A rate gets its unit, which the labels of its ticks lack.

@@ -109,7 +109,7 @@ func TestErrorBarsAreNotClipped(t *testing.T) {
 			{X: 0, Y: stats.Estimate{Center: 100, Lo: 20, Hi: 110}},
 			{X: 1, Y: stats.Estimate{Center: highest, Lo: highest - 5, Hi: highest + 5}},
 		}}
-		c := LineChart("", chart.Linear(1), []chart.Series{line}, "y", humanize.Count)
+		c := lineChart("", chart.Linear(1), []chart.Series{line}, "y", humanize.Count)
 		assert.LessOrEqual(t, c.Y.At(0), 20.001)
 		assert.GreaterOrEqual(t, c.Y.At(1), highest+5)
 	}

@@ -179,11 +179,7 @@ func passedChecks(r *Report) []string {
 		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
 	}
 	checks = append(checks, ControlCheck(&r.Summary))
-	checks = slices.DeleteFunc(checks, func(check string) bool { return check == "" })
-	if len(checks) > 0 {
-		checks[0] = phrase.Join(" ", r.Findings.ChecksScope, checks[0])
-	}
-	return checks
+	return slices.DeleteFunc(checks, func(check string) bool { return check == "" })
 }
 
 // readsCheck says how many gets found their key, and how much the scans returned.

@@ -167,9 +167,9 @@ func isSideCurve(summary *analysis.Summary, c *analysis.Curve) bool {
 	return c.Best == "" && slices.ContainsFunc(summary.Results, isUncovered)
 }
 
-// CurveBaseline returns the ID of the variant with which all other points of a curve are compared,
+// curveBaseline returns the ID of the variant with which all other points of a curve are compared,
 // or "" if there is none.
-func CurveBaseline(r *Report, c *analysis.Curve) string {
+func curveBaseline(r *Report, c *analysis.Curve) string {
 	baseline := ""
 	for _, p := range c.Points {
 		id := cmp.Or(r.Variant(p.Variant).Baseline, p.Variant)

@@ -35,7 +35,7 @@ func curveSections(r *Report, side bool) []doc.Section {
 			sections = append(sections, doc.Section{
 				ID:     CurveID(i),
 				Detail: doc.Full,
-				Title:  phrase.Join(" with ", "By "+c.Setting, r.SharedLabel(r.variantsOf(c)...)),
+				Title:  phrase.Join(" with ", "By "+c.Setting, r.sharedLabel(r.variantsOf(c)...)),
 				Blocks: append(doc.Paragraphs(notes...), curveCharts(charts)...),
 			})
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // The page states each setting of the variants in a chart once: in their [Report.Labels] if they
-// differ in it, in their [Report.SharedLabel] if it sets them apart from the rest of the run, and
+// differ in it, in their [Report.sharedLabel] if it sets them apart from the rest of the run, and
 // in [UsualSettings] if most of the run has it.
 
 // alwaysLabeled holds the settings that a label names even if most variants have the same value,
@@ -67,9 +67,9 @@ func inSentence(label string) string {
 	return label
 }
 
-// SharedLabel names what one or more variants have in common, as far as it takes to tell them from
+// sharedLabel names what one or more variants have in common, as far as it takes to tell them from
 // the rest of the run. Of several settings that always change together, it names the first.
-func (r *Report) SharedLabel(variants ...*analysis.VariantSummary) string {
+func (r *Report) sharedLabel(variants ...*analysis.VariantSummary) string {
 	first := &variants[0].Variant
 	var named []string
 	for _, axis := range r.unusualAxes(first, r.VaryingAxes()) {
@@ -83,7 +83,7 @@ func (r *Report) SharedLabel(variants ...*analysis.VariantSummary) string {
 
 // titleOf names a variant that is shown by itself. It returns "" if the run has no other.
 func (r *Report) titleOf(v *analysis.VariantSummary) string {
-	return cmp.Or(r.SharedLabel(v), r.Label(v))
+	return cmp.Or(r.sharedLabel(v), r.Label(v))
 }
 
 // UsualSettings states the settings that labels leave out. It is empty if there are none.

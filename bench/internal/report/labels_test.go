@@ -33,7 +33,7 @@ func TestLabelsNameOnlyWhatDiffers(t *testing.T) {
 	assert.Equal(t, []string{"baseline", "storage=wal", "op=get"}, r.Labels(all[:3]))
 	assert.Equal(t, []string{"storage=memory", "storage=wal"}, r.Labels(all[:2]))
 	assert.Equal(t, []string{""}, r.Labels(all[:1]))
-	assert.Equal(t, "16 clients", r.SharedLabel(all[:3]...))
+	assert.Equal(t, "16 clients", r.sharedLabel(all[:3]...))
 	assert.Contains(t, renderHTML(t, r), "Unless labeled otherwise: op=put storage=memory<")
 }
 
@@ -42,7 +42,7 @@ func TestLabelsNameOnlyWhatDiffers(t *testing.T) {
 func TestLabelsOfSettingsThatChangeTogether(t *testing.T) {
 	r := reportOfVariants("tls value-size", "tls=off value-size=256", "tls=on value-size=1KiB")
 	all := WorkingVariants(r)
-	assert.Equal(t, "tls=on", r.SharedLabel(all[1]))
+	assert.Equal(t, "tls=on", r.sharedLabel(all[1]))
 	assert.Equal(t, []string{"tls=off, 256 B values", "tls=on, 1KiB values"}, r.Labels(all))
 }
 

@@ -21,7 +21,7 @@ func TestRerunCommand(t *testing.T) {
 		{args: []string{"my file.yaml", "--set=a='b'"}, want: `'my file.yaml' '--set=a='\''b'\''' --seed 9`},
 	} {
 		r := &Report{Run: &results.Run{Command: append([]string{"raftbench", "run"}, tt.args...)}}
-		assert.Equal(t, "raftbench run "+tt.want, r.RerunCommand("--seed", "9"))
+		assert.Equal(t, "raftbench run "+tt.want, r.rerunCommand("--seed", "9"))
 	}
 }
 

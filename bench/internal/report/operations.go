@@ -55,7 +55,7 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 
 	for _, v := range mixed {
 		if len(measured) > 1 {
-			t.AddRow(cmp.Or(r.FullName(v), "baseline"))
+			t.AddRow(cmp.Or(r.fullName(v), "baseline"))
 		}
 		for _, op := range v.Variant.OperationTypes() {
 			throughput := columnOf(op + "-" + results.MetricThroughput).cell(v)

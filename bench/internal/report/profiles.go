@@ -112,7 +112,7 @@ func concludeProfiles(r *Report) []string {
 		layers = append(layers, humanize.Percent(layer.Share)+" in "+layerName(layer.Name))
 	}
 	name := profileName(r, first.Variant)
-	if conditions := r.SharedLabel(profiledVariants(r)...); conditions != "" && conditions != name {
+	if conditions := r.sharedLabel(profiledVariants(r)...); conditions != "" && conditions != name {
 		name += " (" + conditions + ")"
 	}
 	usage := fmt.Sprintf("With %s, %s uses %s of CPU time per %s", name, subject, humanize.Latency(first.CPUNs), p.Unit)

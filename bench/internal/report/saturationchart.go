@@ -94,7 +94,7 @@ func plotSaturation(r *Report, setting string, allLines []loadLine, latency *col
 		for _, v := range l.variants {
 			e := v.Metrics[throughput.Key]
 			y := plottedEstimate(v, latency.Key)
-			tooltip := r.FullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(latency.Key, y)
+			tooltip := r.fullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(latency.Key, y)
 			s.Points = append(s.Points, chart.Point{
 				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: y, Tooltip: tooltip, Label: v.Variant.Config[setting],
 				Hollow: v.Overloaded,
@@ -104,7 +104,7 @@ func plotSaturation(r *Report, setting string, allLines []loadLine, latency *col
 	}
 
 	c := &chart.Chart{
-		Title:    phrase.Join(" with ", "Throughput and "+latency.Quantity+" by "+setting, r.SharedLabel(variants...)),
+		Title:    phrase.Join(" with ", "Throughput and "+latency.Quantity+" by "+setting, r.sharedLabel(variants...)),
 		Takeaway: withCondition(all[0].Name, describeSaturation(lines[0], setting, throughput, latency)),
 		X:        saturationAxis(lines, throughput),
 		Y:        saturationAxis(lines, latency),

@@ -83,7 +83,7 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 		s.variants = append(s.variants, v)
 	}
 	s.names = r.Labels(s.variants)
-	s.conditions = r.SharedLabel(s.variants...)
+	s.conditions = r.sharedLabel(s.variants...)
 	if len(chosen) < len(candidates) {
 		s.note = fmt.Sprintf("Of %d variants, these %d differ most in latency or are the baseline or the best.",
 			len(candidates), len(chosen))

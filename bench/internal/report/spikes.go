@@ -27,7 +27,7 @@ func latencyOverTime(trials []*results.Trial, x chart.Axis) *chart.Chart {
 	if len(chart.Points(maxima)) == 0 {
 		return nil
 	}
-	c := LineChart("Latency over time", x, slices.Concat(maxima, tails, medians), "latency", humanize.Latency[float64])
+	c := lineChart("Latency over time", x, slices.Concat(maxima, tails, medians), "latency", humanize.Latency[float64])
 	for i, lines := range [][]chart.Series{medians, tails, maxima} {
 		if len(chart.Points(lines)) > 0 {
 			name := []string{"p50", "p99", "max"}[i]

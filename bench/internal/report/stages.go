@@ -145,12 +145,3 @@ func formatLargestStage(subset analysis.Subset, part analysis.StageTime, totalNs
 	return fmt.Sprintf("%s %s on average, and %s of that is spent %s.", requestsTake(part.Stage.Path(), subset),
 		humanize.Latency(totalNs), humanize.Percent(min(1, part.MeanNs/totalNs)), describeStage(part.Stage).spent)
 }
-
-// FormatTailStage names the largest stage of the slowest requests, or returns "" if tail is nil.
-func FormatTailStage(tail *analysis.TailStage) string {
-	if tail == nil {
-		return ""
-	}
-	part := analysis.StageTime{Stage: tail.Stage, MeanNs: tail.StageNs}
-	return phrase.Capitalize(formatLargestStage(analysis.SlowestRequests, part, tail.TotalNs))
-}

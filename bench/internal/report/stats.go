@@ -86,7 +86,7 @@ func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 	subject := c.Name
 	if c.Variant != "" {
 		pair := []*analysis.VariantSummary{r.Variant(c.Variant), r.Variant(c.Baseline)}
-		subject = phrase.Join(", ", r.Labels(pair)[0], r.SharedLabel(pair...))
+		subject = phrase.Join(", ", r.Labels(pair)[0], r.sharedLabel(pair...))
 	}
 	return doc.Stat{
 		Name:    "Change in " + results.MetricByKey(c.Metric).Quantity,
@@ -127,7 +127,7 @@ func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
 	stat := doc.Stat{
 		Name:    "Recommended " + c.Setting,
 		Value:   listCurveValues(c, c.Plateau.Values, phrase.SettingValue, humanize.Alternatives),
-		Subject: r.SharedLabel(r.variantsOf(c)...),
+		Subject: r.sharedLabel(r.variantsOf(c)...),
 	}
 	if c.Plateau.MaxLoss > 0 {
 		quantity := results.MetricByKey(c.Metrics[0]).Quantity

@@ -219,7 +219,7 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 		return nil
 	}
 
-	throughput := LineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
+	throughput := lineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
 	throughput.Rules = eventRules(trials)
 	throughput.Takeaway = describeSpread("Throughput", throughputs, func(y float64) string {
 		return humanize.Count(y) + " ops/s"

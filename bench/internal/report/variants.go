@@ -89,9 +89,9 @@ func expandableTable(r *Report, list variantList) doc.ExpandableTable {
 			}
 			switch {
 			case v.Variant.Role != results.RoleMeasured:
-				row.Name = r.FullName(v.VariantSummary)
+				row.Name = r.fullName(v.VariantSummary)
 			case group.Title == "":
-				row.Name = cmp.Or(r.Label(v.VariantSummary), r.FullName(v.VariantSummary))
+				row.Name = cmp.Or(r.Label(v.VariantSummary), r.fullName(v.VariantSummary))
 			}
 			if v.Variant.Baseline && (rows.Title != "" || rows.Axis != "") {
 				row.Badge = "baseline"

@@ -38,8 +38,9 @@ func TestHistogramMatchesFullPrecision(t *testing.T) {
 	for _, p := range []float64{1, 50, 90, 99, 99.9} {
 		assert.InEpsilon(t, all.ValueAtPercentile(p), int64(d.Quantile(p/100)), 0.01, "p%v", p)
 	}
-	between := all.CountAbove(time.Millisecond) - all.CountAbove(4*time.Millisecond)
-	assert.InDelta(t, float64(between)/100_000, d.Share(time.Millisecond, 4*time.Millisecond), 0.001)
+	p50 := time.Duration(all.ValueAtPercentile(50))
+	p90 := time.Duration(all.ValueAtPercentile(90))
+	assert.InDelta(t, 0.4, d.Share(p50, p90), 0.001)
 	assert.InDelta(t, 1, d.Share(0, math.MaxInt64), 1e-9)
 }
 

@@ -38,12 +38,6 @@ func NewLatency(h *load.Histogram, failed uint64) Latency {
 	return l
 }
 
-// percentile returns the value in nanoseconds of the latency metric with the given key, or 0 if the
-// metric is not a percentile.
-func (l Latency) percentile(metric string) float64 {
-	return float64(l.atQuantile(MetricByKey(metric).Quantile))
-}
-
 // atQuantile returns the latency at a quantile, or 0 if the summary does not have that quantile.
 func (l Latency) atQuantile(quantile float64) int64 {
 	switch quantile {

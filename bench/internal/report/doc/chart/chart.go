@@ -89,7 +89,6 @@ type Style string
 // The styles with a fixed meaning. See [Color] for the others.
 const (
 	Faint  Style = "c1 faint" // a line that does not count
-	Limit  Style = "rule"     // a line that is a threshold and not data
 	Rest   Style = "rest"     // a segment for whatever the others leave
 	Outage Style = "outage"   // the shade of [Chart.Outages]
 )
