@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 )
@@ -80,7 +81,7 @@ func TestErrorsDuringAFaultAreNoFailure(t *testing.T) {
 					Trials:     []results.Trial{trial},
 				}
 				assertExitCode(t, want, checkOutcome(run, false), config)
-				assertExitCode(t, want, all.For(run).CheckMeasured(run, new(all.Summarize(run))), config)
+				assertExitCode(t, want, compare.CheckMeasured(run, new(all.Summarize(run))), config)
 			}
 		}
 	}

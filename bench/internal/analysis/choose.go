@@ -10,19 +10,17 @@ import (
 // don't choose them by speed alone, so comparing them yields a TradeOff and not a recommendation.
 var guaranteeAxes = []string{"storage", "sync", "read", "tls", "topology", "events"}
 
-// Choose concludes which variant of a result to use. One comparison that has a warning makes the
-// result inconclusive, because its variant may be the best.
-func (a *Analyzer) Choose(r *Result) {
-	if r.Warning() != nil {
+// choose concludes which variant of a result to use.
+func (a *Analyzer) choose(r *Result) {
+	switch {
+	case len(r.Comparisons) == 0:
+		r.Kind = NotExercised
+		return
+	case r.Warning() != nil: // the variant that it concerns may be the best
 		r.Kind = Inconclusive
 		return
 	}
-	a.ChooseAmongValid(r)
-}
 
-// ChooseAmongValid is like [Analyzer.Choose], but a comparison that has a warning does not keep it
-// from recommending another variant.
-func (a *Analyzer) ChooseAmongValid(r *Result) {
 	working := a.withValues(r)
 	r.Kind = a.classify(r, working)
 	switch r.Kind {
@@ -55,7 +53,7 @@ func (a *Analyzer) classify(r *Result, working []*Samples) ResultKind {
 	experiment := &a.Run.Experiment
 	hasTrueBaseline := working[0].Variant.Baseline
 	allOthersFailed := len(working) == 1 && !hasTrueBaseline && r.Unmeasured() == nil
-	variesInGroup := func(axis string) bool { return a.VariesIn(r, axis) }
+	variesInGroup := func(axis string) bool { return a.variesIn(r, axis) }
 	improves := func(c Comparison) bool { return c.Improves(experiment.Margin) }
 	improvesSomeOperation := func(c Comparison) bool {
 		return c.Verdict == stats.Better || c.anyOperationIs(stats.Better, experiment.Margin)

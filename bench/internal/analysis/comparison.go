@@ -130,9 +130,9 @@ func orderComparisons(a, b Comparison) int {
 	return cmp.Or(cmp.Compare(classA, classB), cmp.Compare(sizeA, sizeB))
 }
 
-// Compare compares variants with a baseline by a metric and, under a mixed load, by each operation
+// compare compares variants with a baseline by a metric and, under a mixed load, by each operation
 // type. All intervals hold simultaneously. If ids includes the baseline, it is skipped.
-func (a *Analyzer) Compare(metric string, baseline *Samples, ids ...string) []Comparison {
+func (a *Analyzer) compare(metric string, baseline *Samples, ids ...string) []Comparison {
 	secondary := slices.DeleteFunc(a.OperationMetrics(&baseline.Variant), func(m string) bool { return m == metric })
 	level := stats.PerComparisonConfidence(a.Confidence, 1+len(secondary))
 	comparisons := a.compareBy(metric, level, baseline, ids)
@@ -205,7 +205,7 @@ func (a *Analyzer) applyControl(c *Comparison) {
 	if baseline == nil || c.Verdict == stats.Inconclusive {
 		return
 	}
-	control := a.Companion(baseline.Variant.ID, results.RoleAA)
+	control := a.controlOf(baseline.Variant.ID)
 	if control == nil || control == v || control.IsCensored(c.Metric) {
 		return
 	}
@@ -238,7 +238,7 @@ func (a *Analyzer) pairedRatios(
 		values = append(values, v.values[metric])
 	}
 	reference := baseline.values[metric]
-	control := a.Companion(baseline.Variant.ID, results.RoleAA)
+	control := a.controlOf(baseline.Variant.ID)
 	if control != nil && !slices.Contains(variants, control) && !control.IsCensored(metric) {
 		reference = averageWithControl(reference, control.values[metric])
 	}

@@ -7,8 +7,7 @@
 // An ordered setting with three or more values also gets a [Curve], with its plateau and slopes.
 //
 // The package does not know which kind of run it has. A study that needs other conclusions creates
-// an [Analyzer], and passes it a function that judges each result, or works with its [Samples]
-// directly.
+// an [Analyzer], and works with its [Samples].
 //
 // The only input is the content of run.json, so a recorded run can be analyzed again.
 // Nothing here does I/O. All results are typed values; the studies and package report word them.

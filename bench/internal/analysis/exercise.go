@@ -113,25 +113,18 @@ func (a *Analyzer) isUnreached(axis string, v, neighbor *results.Variant) bool {
 	return true
 }
 
-// IfExercised returns a judge for [Analyzer.Results] that gives no advice on settings that the load
-// did not exercise. It moves their comparisons to Result.Unexercised, and leaves the rest to judge.
-func (a *Analyzer) IfExercised(judge func(*Result)) func(*Result) {
-	return func(r *Result) {
-		var exercised []Comparison
-		for _, c := range r.Comparisons {
-			if u := a.unexercised(&c); u != nil {
-				r.Unexercised = append(r.Unexercised, *u)
-			} else {
-				exercised = append(exercised, c)
-			}
+// setAsideUnexercised moves the comparisons of settings that the load did not exercise to
+// Result.Unexercised, so that no advice rests on them.
+func (a *Analyzer) setAsideUnexercised(r *Result) {
+	var exercised []Comparison
+	for _, c := range r.Comparisons {
+		if u := a.unexercised(&c); u != nil {
+			r.Unexercised = append(r.Unexercised, *u)
+		} else {
+			exercised = append(exercised, c)
 		}
-		r.Comparisons = exercised
-		if len(exercised) == 0 {
-			r.Kind = NotExercised
-			return
-		}
-		judge(r)
 	}
+	r.Comparisons = exercised
 }
 
 // findUnexercised withdraws the plateau of a curve if it includes the highest values, and the load cannot
@@ -144,7 +137,7 @@ func (a *Analyzer) findUnexercised(c *Curve, metric string) {
 	}
 	var found *Unexercised
 	first := len(ids) - 1 // of the values that the load cannot tell apart
-	for _, comparison := range slices.Backward(a.Compare(metric, highest, ids...)) {
+	for _, comparison := range slices.Backward(a.compare(metric, highest, ids...)) {
 		u := a.unexercised(&comparison)
 		if u == nil {
 			break
@@ -159,7 +152,7 @@ func (a *Analyzer) findUnexercised(c *Curve, metric string) {
 	}
 
 	found.Variants = alike
-	found.Smaller = a.Compare(metric, a.samples[alike[0]], ids[:first]...)
+	found.Smaller = a.compare(metric, a.samples[alike[0]], ids[:first]...)
 	c.Unexercised = found
 	c.Plateau = nil
 	if slices.Contains(alike, c.Best) && c.Point(alike[0]).MaxLoss != nil {

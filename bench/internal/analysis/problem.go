@@ -66,8 +66,8 @@ const (
 	ProblemTooFewRepetitions ProblemKind = "too-few-repetitions"
 )
 
-// MaxExtraErrorRate is how far a recommended variant's error rate may exceed its baseline's.
-const MaxExtraErrorRate = 0.01
+// maxExtraErrorRate is how far a recommended variant's error rate may exceed its baseline's.
+const maxExtraErrorRate = 0.01
 
 // findProblem returns the reason why the variant is excluded from a comparison, or nil.
 func (s *Samples) findProblem(metric string, baseline *Samples) *Problem {
@@ -84,7 +84,7 @@ func (s *Samples) findProblem(metric string, baseline *Samples) *Problem {
 		return nil
 	}
 	for _, op := range slices.Concat([]string{results.AllOperations}, s.Variant.OperationTypes()) {
-		if s.errorRate(op) > baseline.errorRate(op)+MaxExtraErrorRate {
+		if s.errorRate(op) > baseline.errorRate(op)+maxExtraErrorRate {
 			return s.ErrorRateProblem(op)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 type distortion func(v *Samples, metric string) float64
 
 // distortionOf returns nil for the kinds that always remain warnings: those about correctness, errors, lost
-// data and the setup of a run, and those whose effect no measurement bounds, such as an incomplete warm-up.
+// data and the setup of a run, and those whose effect no measurement bounds.
 func (a *Analyzer) distortionOf(w *results.Warning) distortion {
 	ofSpeed := func(factor float64) distortion {
 		return func(v *Samples, metric string) float64 {
@@ -41,9 +41,6 @@ func (a *Analyzer) distortionOf(w *results.Warning) distortion {
 	case results.WarnDrift:
 		return ofSpeed(w.Estimate.MaxFactor())
 	case results.WarnSteal, results.WarnBusyMachine:
-		if w.Estimate.Center == 0 { // an older release did not record the share
-			return nil
-		}
 		return ofSpeed(factorOfShare(w.Estimate.Center))
 	case results.WarnLag:
 		return a.lagDistortion

@@ -27,7 +27,7 @@ func assertWeighed(t *testing.T, run *results.Run, kind results.WarningKind, isW
 
 	a := analysis.New(run)
 	a.KeepsWarnings = true
-	unweighed := a.SummarizeBy(a.Choose)
+	unweighed := a.Summarize()
 	assert.True(t, unweighed.Warnings.Has(kind))
 	assert.Equal(t, unweighed.Results, summary.Results)
 }
@@ -147,7 +147,6 @@ func TestLagWarnsOnlyIfItCouldChangeAVerdict(t *testing.T) {
 func TestOtherWarningsStayBesideAnyEffect(t *testing.T) {
 	for _, kind := range []results.WarningKind{
 		results.WarnLostWrites, results.WarnErrors, results.WarnElection,
-		results.WarnBusyMachine, // without its share
 	} {
 		run := withEffect(10)
 		run.Warnings.Add(kind.New())

@@ -141,12 +141,8 @@ func (r *Result) Warning() *results.Warning {
 // other intervals from narrow to wide, and finally comparisons without an interval.
 func (r *Result) SortComparisons() { slices.SortStableFunc(r.Comparisons, orderComparisons) }
 
-// Results returns one Result for each group of variants that ran under the same conditions.
-//
-// It compares the variants of each group with their baseline. If a group has several variants and
-// enough repetitions, judge draws the conclusion: it sets Kind, and may change Best and the order
-// of the comparisons. [Analyzer.Choose] is the usual judge.
-func (a *Analyzer) Results(judge func(*Result)) []Result {
+// evaluateGroups returns one Result for each group of variants that ran under the same conditions.
+func (a *Analyzer) evaluateGroups() []Result {
 	var all []Result
 	for _, v := range a.Run.MeasuredVariants() {
 		group := a.groups.groupOf(v)
@@ -158,12 +154,12 @@ func (a *Analyzer) Results(judge func(*Result)) []Result {
 			baseline := group[i]
 			group = slices.Insert(slices.Delete(group, i, i+1), 0, baseline)
 		}
-		all = append(all, a.evaluateGroup(group, judge))
+		all = append(all, a.evaluateGroup(group))
 	}
 	return all
 }
 
-func (a *Analyzer) evaluateGroup(group []*results.Variant, judge func(*Result)) Result {
+func (a *Analyzer) evaluateGroup(group []*results.Variant) Result {
 	r := Result{Kind: NoData, Conditions: a.groups.conditionsOf(group[0]), Metric: a.primaryMetric(group[0])}
 	for _, v := range group {
 		r.Variants = append(r.Variants, v.ID)
@@ -183,7 +179,8 @@ func (a *Analyzer) evaluateGroup(group []*results.Variant, judge func(*Result)) 
 	case len(group) == 1, r.Repetitions < r.MinRepetitions:
 		r.Kind = Inconclusive
 	default:
-		judge(&r)
+		a.setAsideUnexercised(&r)
+		a.choose(&r)
 		r.Edges = a.edgesOf(&r)
 	}
 	return r
@@ -200,8 +197,8 @@ func (a *Analyzer) withValues(r *Result) []*Samples {
 	return working
 }
 
-// VariesIn reports whether the variants of a result have more than one value for an axis.
-func (a *Analyzer) VariesIn(r *Result, axis string) bool {
+// variesIn reports whether the variants of a result have more than one value for an axis.
+func (a *Analyzer) variesIn(r *Result, axis string) bool {
 	return slices.ContainsFunc(r.Variants, func(id string) bool {
 		return a.samples[id].Variant.Params[axis] != a.samples[r.Variants[0]].Variant.Params[axis]
 	})
@@ -211,7 +208,7 @@ func (a *Analyzer) VariesIn(r *Result, axis string) bool {
 func (a *Analyzer) setBaseline(r *Result, baseline *Samples) {
 	r.Baseline = baseline.Variant.ID
 	r.Best = baseline.Variant.ID
-	r.Comparisons = a.Compare(r.Metric, baseline, r.Variants...)
+	r.Comparisons = a.compare(r.Metric, baseline, r.Variants...)
 	if len(r.Comparisons) > 0 {
 		r.baselineDoubt = checkFollowers(baseline)
 	}

@@ -25,8 +25,6 @@ type Study interface {
 	// Findings puts the analysis into words. Every field of r but Findings is set.
 	Findings(r *report.Report) report.Findings
 
-	// CheckMeasured returns an error if a run, which may be incomplete, has nothing to report.
-	CheckMeasured(run *results.Run, summary *analysis.Summary) error
 	// Outcome returns an error unless a run that has ended normally achieved its purpose. The error
 	// comes from [Exitf] if it calls for an exit code other than that of a failure.
 	Outcome(run *results.Run, summary *analysis.Summary) error

@@ -15,7 +15,7 @@ import (
 func For(run *results.Run) study.Study {
 	switch {
 	case run.Experiment.MaxRegression > 0:
-		return gate.Study{Study: compare.Study{}}
+		return gate.Study{}
 	case run.Experiment.RateCurve:
 		return ratecurve.Study{}
 	case run.Experiment.Plain:

@@ -10,8 +10,8 @@ type Study struct{}
 
 // Summarize implements [study.Study].
 func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
-	summary := a.SummarizeBy(a.IfExercised(a.Choose))
-	summary.Kind = Classify(a.Run, summary.Results)
+	summary := a.Summarize()
+	summary.Kind = classify(a.Run, summary.Results)
 	if summary.Kind == Throughput || summary.Kind == Stores || summary.Kind == Downtime { // see headline
 		summary.WarnAboutValues()
 	}

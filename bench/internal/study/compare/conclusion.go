@@ -16,12 +16,11 @@ import (
 // noAlternative is the evidence for a variant that is the only one that works.
 const noAlternative = "no other variant handles this load"
 
-// Conclude states a result of one of the kinds that package analysis defines: first what to do,
-// then the evidence.
-func Conclude(r *report.Report, result *analysis.Result) string {
+// concludeResult states a result of a comparison: first what to do, then the evidence.
+func concludeResult(r *report.Report, result *analysis.Result) string {
 	switch result.Kind {
 	case analysis.Inconclusive:
-		return ConcludeInconclusive(r, result, result.Comparisons)
+		return concludeInconclusive(r, result)
 	case analysis.NotExercised:
 		return "" // qualify says why
 	case analysis.SingleVariant:
@@ -73,9 +72,9 @@ func concludeNoData(result *analysis.Result) string {
 	return fmt.Sprintf("No variant has a value for %s.", quantity)
 }
 
-// ConcludeInconclusive says why a result is inconclusive. If the reason is that its intervals are
-// too wide, it also states the given comparisons.
-func ConcludeInconclusive(r *report.Report, result *analysis.Result, comparisons []analysis.Comparison) string {
+// concludeInconclusive says why a result is inconclusive. If the reason is that its intervals are
+// too wide, it also states its comparisons.
+func concludeInconclusive(r *report.Report, result *analysis.Result) string {
 	switch {
 	case result.Warning() != nil:
 		return "Inconclusive: " + result.Warning().String() + "."
@@ -93,7 +92,7 @@ func ConcludeInconclusive(r *report.Report, result *analysis.Result, comparisons
 	}
 	text += phrase.Uncertainty(result, r.NameOf(result.Baseline)) + "."
 
-	measured := slices.DeleteFunc(slices.Clone(comparisons), func(c analysis.Comparison) bool {
+	measured := slices.DeleteFunc(slices.Clone(result.Comparisons), func(c analysis.Comparison) bool {
 		return c.Problem != nil
 	})
 	if len(measured) > 0 {

@@ -15,8 +15,8 @@ const (
 	Downtime   analysis.ExperimentKind = "downtime"   // measures the downtime after a fault
 )
 
-// Classify returns the kind of an experiment, given its results.
-func Classify(run *results.Run, all []analysis.Result) analysis.ExperimentKind {
+// classify returns the kind of an experiment, given its results.
+func classify(run *results.Run, all []analysis.Result) analysis.ExperimentKind {
 	switch {
 	case run.Experiment.Metric == results.MetricDowntime:
 		return Downtime

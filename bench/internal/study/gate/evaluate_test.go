@@ -16,7 +16,6 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
-	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -313,6 +312,6 @@ func TestGateKeepsWarningsAboutNoise(t *testing.T) {
 	assert.Empty(t, analysis.Summarize(run).Warnings)
 
 	run.Experiment.MaxRegression = 0.45
-	summary := gate.Study{Study: compare.Study{}}.Summarize(analysis.New(run))
+	summary := gate.Study{}.Summarize(analysis.New(run))
 	assert.True(t, summary.Warnings.Has(results.WarnBusyMachine))
 }

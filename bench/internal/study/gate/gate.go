@@ -9,13 +9,11 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/compare"
 )
 
-// Study is a regression gate.
-type Study struct {
-	// Study is what the experiment would be without the gate. It provides the result of each load.
-	study.Study
-}
+// Study is a regression gate. The comparison that it embeds provides the result of each load.
+type Study struct{ compare.Study }
 
 // Summarize implements [study.Study].
 func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
