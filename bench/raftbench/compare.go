@@ -3,11 +3,10 @@ package raftbench
 import (
 	"github.com/spf13/cobra"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report/diff"
 )
 
-func newCompareCommand(targets *driver.Registry) *cobra.Command {
+func newCompareCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "compare A B",
 		Short: "Show what changed between two recorded runs",
@@ -22,7 +21,7 @@ func newCompareCommand(targets *driver.Registry) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var sides [2]diff.Side
 			for i, name := range args {
-				reports, joint, err := loadReports(name, targets)
+				reports, joint, err := loadReports(name)
 				if err != nil {
 					return err
 				}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
@@ -14,13 +13,11 @@ import (
 
 // finish saves the report of a run, and returns it with the error that determines the exit code.
 // runErr is the reason why the run ended early, if it did. The report is nil if no trial completed.
-func finish(
-	dir string, run *results.Run, targets *driver.Registry, verify bool, runErr error,
-) (*report.Report, error) {
+func finish(dir string, run *results.Run, verify bool, runErr error) (*report.Report, error) {
 	var r *report.Report
 	var saveErr error
 	if run.TrialsCompleted > 0 {
-		r = all.NewReport(dir, run, targets)
+		r = all.NewReport(dir, run)
 		saveErr = r.Save()
 	}
 	err := errors.Join(runErr, saveErr)

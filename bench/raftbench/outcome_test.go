@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
@@ -124,7 +123,7 @@ func TestExitCodeOfGate(t *testing.T) {
 			after := tt.after * (1 + tt.noise*float64(i%4-1))
 			run.Trials = append(run.Trials, fakeTrial("v01", i, tt.before), fakeTrial("v02", i, after))
 		}
-		_, err := finish("", run, experiment.NewRegistry(), false, nil)
+		_, err := finish("", run, false, nil)
 		assertExitCode(t, tt.want, err, name)
 	}
 }
@@ -149,7 +148,7 @@ func TestViolationFailsTheRun(t *testing.T) {
 			tt.trial.Violations = []string{violation}
 			run := &results.Run{Trials: []results.Trial{fakeTrial("v01", 1, 5), tt.trial}}
 
-			_, err := finish("", run, experiment.NewRegistry(), false, ctx.Err())
+			_, err := finish("", run, false, ctx.Err())
 			assert.ErrorContains(t, err, violation)
 			assert.Equal(t, exitFailed, exitCode(ctx, err))
 		})

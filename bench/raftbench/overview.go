@@ -104,7 +104,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 		progress.beginPart(fmt.Sprintf("%d/%d %s", i+1, len(parts), p.id), p.duration, remaining)
 
 		runErr := p.execute(cmd.Context(), progress)
-		r, err := finish(path, p.runner.Run, f.targets, f.verify, runErr)
+		r, err := finish(path, p.runner.Run, f.verify, runErr)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", p.id, err))
 		}

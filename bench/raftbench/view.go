@@ -11,14 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/view"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 	"raftlab/kv/setting"
 )
 
-func newViewCommand(targets *driver.Registry) *cobra.Command {
+func newViewCommand() *cobra.Command {
 	var addr string
 	cmd := &cobra.Command{
 		Use:   "view",
@@ -32,7 +31,7 @@ func newViewCommand(targets *driver.Registry) *cobra.Command {
   raftbench view --addr 127.0.0.1:8080`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return serveReports(cmd.Context(), cmd.OutOrStdout(), addr, targets)
+			return serveReports(cmd.Context(), cmd.OutOrStdout(), addr)
 		},
 	}
 	cmd.Flags().StringVar(&addr, "addr", "127.0.0.1:0", "loopback `HOST:PORT` to listen on; port 0 picks a free port")
@@ -40,7 +39,7 @@ func newViewCommand(targets *driver.Registry) *cobra.Command {
 }
 
 // serveReports prints the URL of the report server to out, and serves until ctx is canceled.
-func serveReports(ctx context.Context, out io.Writer, addr string, targets *driver.Registry) error {
+func serveReports(ctx context.Context, out io.Writer, addr string) error {
 	if err := setting.ValidateLoopback("addr", addr); err != nil {
 		return err
 	}
@@ -53,7 +52,7 @@ func serveReports(ctx context.Context, out io.Writer, addr string, targets *driv
 	_, _ = fmt.Fprintf(out, "runs in %s: http://%s/\n", runsRoot, listener.Addr())
 
 	server := &http.Server{
-		Handler:           process.RejectCrossOrigin(nil, view.NewHandler(runsRoot, targets)),
+		Handler:           process.RejectCrossOrigin(nil, view.NewHandler(runsRoot)),
 		ReadHeaderTimeout: 10 * time.Second,
 	}
 	context.AfterFunc(ctx, func() { _ = server.Close() })

@@ -7,7 +7,6 @@ package overview
 import (
 	"path/filepath"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
@@ -24,15 +23,15 @@ type Overview struct {
 }
 
 // Load reads and analyzes the runs of the overview in dir, which may be incomplete. It returns the
-// first error of [all.Load], to which it passes targets.
-func Load(dir string, targets *driver.Registry) (*Overview, error) {
+// first error of [all.Load].
+func Load(dir string) (*Overview, error) {
 	runs := map[string]*report.Report{}
 	for _, part := range Parts {
 		path := filepath.Join(dir, part.ID)
 		if !results.IsRun(path) {
 			continue
 		}
-		r, err := all.Load(path, targets)
+		r, err := all.Load(path)
 		if err != nil {
 			return nil, err
 		}

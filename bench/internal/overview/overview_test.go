@@ -272,7 +272,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	for _, part := range parts {
 		runtest.Save(t, filepath.Join(dir, part), runs[part]())
 	}
-	o, err := Load(dir, experiment.NewRegistry())
+	o, err := Load(dir)
 	require.NoError(t, err)
 	require.NoError(t, o.Save())
 	return o

@@ -97,8 +97,10 @@ func Legend(r *Report) []doc.Property {
 		}
 	}
 	add("target", func(value string) string {
-		if system := r.Targets.Lookup(value); system != nil && !system.IsRaftkv() {
-			return system.Usage
+		for _, v := range r.Run.Variants {
+			if v.Params["target"] == value {
+				return v.TargetUsage
+			}
 		}
 		return ""
 	})

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -24,7 +23,7 @@ const referenceRun = "../../../profiles/reference"
 // import it in turn, so studies_test.go sets them.
 var (
 	Analyze func(*Report)
-	Load    func(dir string, targets *driver.Registry) (*Report, error)
+	Load    func(dir string) (*Report, error)
 )
 
 func newReport(run *results.Run) *Report {

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/net/html"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
@@ -122,7 +121,7 @@ func TestInjection(t *testing.T) {
 
 // The page is self-contained, has no broken references, and is accessible to screen readers.
 func TestHTML(t *testing.T) {
-	reference, err := Load(referenceRun, experiment.NewRegistry()) // has histograms
+	reference, err := Load(referenceRun) // has histograms
 	require.NoError(t, err)
 	for name, r := range map[string]*Report{
 		"topology": topologyReport(), "chunk-size": chunkSizeReport(), "reference": reference,
@@ -159,7 +158,7 @@ func TestHTML(t *testing.T) {
 // The page of one load has no table of variants and no baseline, and points from its numbers to its
 // warnings.
 func TestPageOfPlainLoad(t *testing.T) {
-	r, err := Load(referenceRun, nil)
+	r, err := Load(referenceRun)
 	require.NoError(t, err)
 	trial := *r.Run.TrialsOf("v01", results.TrialMeasured)[0]
 	trial.LeaderProfile = r.Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile
@@ -269,7 +268,7 @@ func TestChromiumFlameGraph(t *testing.T) {
   found.restored = isToScale();
   found.fits = document.documentElement.scrollWidth <= innerWidth;
 });</script>`
-	r, err := Load(referenceRun, nil)
+	r, err := Load(referenceRun)
 	require.NoError(t, err)
 	page := strings.Replace(renderHTML(t, r), "<body>", "<body>"+probe, 1)
 	body := regexp.MustCompile(`<body[^>]*>`).FindString(openInBrowser(t, page, "500,900"))

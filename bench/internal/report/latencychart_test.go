@@ -290,7 +290,7 @@ func TestChartsFollowTheRules(t *testing.T) {
 // In a closed loop, the merged histogram has other percentiles than the median trial.
 func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 	for _, rate := range []string{"0", "500"} {
-		r, err := Load(referenceRun, nil)
+		r, err := Load(referenceRun)
 		require.NoError(t, err)
 		for i := range r.Run.Variants {
 			r.Run.Variants[i].Config["rate"] = rate

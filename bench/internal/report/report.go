@@ -1,7 +1,7 @@
 // Package report presents one recorded run: as a [doc.Document] for the terminal, Markdown and HTML,
 // or as JSON or CSV.
 //
-//	r, err := all.Load("profiles/2026-01-31-quick-1f0c", targets)
+//	r, err := all.Load("profiles/2026-01-31-quick-1f0c")
 //	...
 //	err = report.Digest(r).WriteText(os.Stdout)
 //	...
@@ -25,7 +25,6 @@ import (
 	"path/filepath"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -47,8 +46,6 @@ type Report struct {
 	Findings Findings
 	// Progress holds name-value pairs that describe a run in progress. It is nil for other runs.
 	Progress [][2]string
-	// Targets describes the run's targets, as far as this program knows them. It may be nil.
-	Targets *driver.Registry
 }
 
 // Save writes report.html and results.json to the run directory, replacing each file atomically.

@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/golden"
@@ -92,7 +91,7 @@ func TestIncompleteRun(t *testing.T) {
 	run.TrialsCompleted = 30
 	dir := filepath.Join(t.TempDir(), "run #1") // needs quoting in a shell
 	runtest.Save(t, dir, run)
-	r, err := Load(dir, experiment.NewRegistry())
+	r, err := Load(dir)
 	require.NoError(t, err)
 
 	pagePath := filepath.Join(dir, HTMLFile)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -37,4 +38,14 @@ func TestStoresTableNamesItsLoads(t *testing.T) {
 		renderText(t, r))
 	assert.Contains(t, renderHTML(t, r), ">clients=4 value-size=1000KiB keys=16</th>")
 	assert.Contains(t, r.Findings.Headline, "With 64 clients, value-size=256B and no client-side batching,")
+}
+
+func TestLegendDescribesOtherStores(t *testing.T) {
+	r := storesReport()
+	for i, v := range r.Run.Variants {
+		if v.Params["target"] == "etcd" {
+			r.Run.Variants[i].TargetUsage = "etcd as it ships"
+		}
+	}
+	assert.Contains(t, Legend(r), doc.Property{Name: "target=etcd", Value: "etcd as it ships"})
 }

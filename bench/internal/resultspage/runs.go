@@ -24,7 +24,7 @@ func (s *runSet) load(name string) (*report.Report, error) {
 	if i := slices.IndexFunc(s.reports, func(r *report.Report) bool { return r.Dir == dir }); i >= 0 {
 		return s.reports[i], nil
 	}
-	r, err := all.Load(dir, nil)
+	r, err := all.Load(dir)
 	if err != nil {
 		return nil, fmt.Errorf("%w; record it with make results", err)
 	}

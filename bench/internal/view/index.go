@@ -39,7 +39,7 @@ func indexPage(root, query string) (doc.Document, error) {
 			older = append(older, doc.Paragraph{Text: e.name, Link: reportURL(e.name), LinkText: e.name})
 			continue
 		}
-		e.report, e.err = all.Load(dir, nil)
+		e.report, e.err = all.Load(dir)
 		if e.matches(query) {
 			sections = append(sections, e.section())
 		}

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"path/filepath"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -28,8 +27,8 @@ const queryParameter = "find"
 //	/runs/NAME/PART/report.html    the same for one of the runs of an overview
 //
 // It reads the runs anew for each request. They may be untrusted, so the pages load no other
-// resources, and no path can escape root. targets may be nil.
-func NewHandler(root string, targets *driver.Registry) http.Handler {
+// resources, and no path can escape root.
+func NewHandler(root string) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, req *http.Request) {
 		page, err := indexPage(root, req.FormValue(queryParameter))
@@ -40,7 +39,7 @@ func NewHandler(root string, targets *driver.Registry) http.Handler {
 		servePage(w, page)
 	})
 	mux.HandleFunc("GET /runs/{run}/"+report.HTMLFile, func(w http.ResponseWriter, req *http.Request) {
-		serveReport(w, root, req.PathValue("run"), targets)
+		serveReport(w, root, req.PathValue("run"))
 	})
 	mux.HandleFunc("GET /runs/{overview}/{run}/"+report.HTMLFile, func(w http.ResponseWriter, req *http.Request) {
 		name := req.PathValue("overview")
@@ -48,7 +47,7 @@ func NewHandler(root string, targets *driver.Registry) http.Handler {
 			notFound(w)
 			return
 		}
-		serveReport(w, filepath.Join(root, name), req.PathValue("run"), targets)
+		serveReport(w, filepath.Join(root, name), req.PathValue("run"))
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		header := w.Header()
@@ -65,22 +64,22 @@ func isPathElement(name string) bool {
 }
 
 // serveReport serves the report of the run or the overview with the given name in parent.
-func serveReport(w http.ResponseWriter, parent, name string, targets *driver.Registry) {
+func serveReport(w http.ResponseWriter, parent, name string) {
 	switch dir := filepath.Join(parent, name); {
 	case !isPathElement(name):
 		notFound(w)
 	case results.IsOverview(dir):
-		serveOverview(w, dir, targets)
+		serveOverview(w, dir)
 	case results.IsRun(dir):
-		serveRun(w, dir, targets)
+		serveRun(w, dir)
 	default:
 		notFound(w)
 	}
 }
 
 // serveOverview serves the report of an overview, with the runs that have results so far.
-func serveOverview(w http.ResponseWriter, dir string, targets *driver.Registry) {
-	o, err := overview.Load(dir, targets)
+func serveOverview(w http.ResponseWriter, dir string) {
+	o, err := overview.Load(dir)
 	if err == nil && len(o.Reports()) == 0 {
 		err = errors.New("the overview has no results yet")
 	}
@@ -92,8 +91,8 @@ func serveOverview(w http.ResponseWriter, dir string, targets *driver.Registry) 
 }
 
 // serveRun serves the report of a run or, while it is in progress, a page that refreshes itself.
-func serveRun(w http.ResponseWriter, dir string, targets *driver.Registry) {
-	r, err := all.Load(dir, targets)
+func serveRun(w http.ResponseWriter, dir string) {
+	r, err := all.Load(dir)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return

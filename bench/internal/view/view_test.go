@@ -30,7 +30,7 @@ func serve(t *testing.T, root, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
 	req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil)
-	NewHandler(root, nil).ServeHTTP(w, req)
+	NewHandler(root).ServeHTTP(w, req)
 	return w
 }
 
@@ -64,7 +64,7 @@ func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.R
 	}
 	require.NoError(t, os.Symlink(filepath.Join(parent, "secret"), filepath.Join(root, "good", "link.txt")))
 
-	server := httptest.NewServer(NewHandler(root, nil))
+	server := httptest.NewServer(NewHandler(root))
 	t.Cleanup(server.Close)
 	return func(path string) (*http.Response, string) {
 		t.Helper()
