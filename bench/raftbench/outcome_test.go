@@ -112,7 +112,7 @@ func TestExitCodeOfGate(t *testing.T) {
 	} {
 		run := &results.Run{
 			Experiment: results.ExperimentInfo{
-				Axes: []string{"codec"}, Metric: "ops/s", Margin: 0.02, Repetitions: repetitions, MaxRegression: 0.05,
+				Axes: []string{"codec"}, Metric: "ops/s", Repetitions: repetitions, MaxRegression: 0.05,
 			},
 			Variants: []results.Variant{
 				{ID: "v01", Role: results.RoleMeasured, Baseline: true, Params: map[string]string{"codec": "old"}},

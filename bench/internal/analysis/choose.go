@@ -41,8 +41,7 @@ func (a *Analyzer) choose(r *Result) {
 	}
 
 	// Both of these kinds claim that nothing is better, which wide intervals cannot support.
-	isUnsupported := r.Kind == LoadSweep && r.mayHideGain() ||
-		r.Kind == KeepBaseline && r.IsUndecided(a.Run.Experiment.Margin)
+	isUnsupported := r.Kind == LoadSweep && r.mayHideGain() || r.Kind == KeepBaseline && r.isUndecided()
 	if isUnsupported || r.baselineDoubt != nil {
 		r.Kind = Inconclusive
 	}
@@ -50,17 +49,16 @@ func (a *Analyzer) choose(r *Result) {
 
 // classify returns the kind of a result whose variants have been compared with working[0].
 func (a *Analyzer) classify(r *Result, working []*Samples) ResultKind {
-	experiment := &a.Run.Experiment
 	hasTrueBaseline := working[0].Variant.Baseline
 	allOthersFailed := len(working) == 1 && !hasTrueBaseline && r.Unmeasured() == nil
 	variesInGroup := func(axis string) bool { return a.variesIn(r, axis) }
-	improves := func(c Comparison) bool { return c.Improves(experiment.Margin) }
+	improves := func(c Comparison) bool { return c.Improves() }
 	improvesSomeOperation := func(c Comparison) bool {
-		return c.Verdict == stats.Better || c.anyOperationIs(stats.Better, experiment.Margin)
+		return c.Verdict == stats.Better || c.anyOperationIs(stats.Better)
 	}
 
 	switch {
-	case hasTrueBaseline && slices.ContainsFunc(slices.Concat(guaranteeAxes, experiment.GuaranteeAxes), variesInGroup):
+	case hasTrueBaseline && slices.ContainsFunc(slices.Concat(guaranteeAxes, a.Run.Experiment.GuaranteeAxes), variesInGroup):
 		return TradeOff
 	case a.groups.loadAxis != "" && len(working) > 1:
 		return LoadSweep
@@ -86,7 +84,7 @@ func (a *Analyzer) findSaturation(r *Result, loads []*Samples) {
 // selectBest recommends the first variant that improves on the baseline, if there is one.
 func (a *Analyzer) selectBest(r *Result) {
 	for _, c := range r.Comparisons {
-		if c.Improves(a.Run.Experiment.Margin) {
+		if c.Improves() {
 			r.Best = c.Variant
 			return
 		}
@@ -101,7 +99,7 @@ func (a *Analyzer) dropUndecidedChanges(r *Result) {
 	isExtra := func(change string) bool { return !slices.Contains(changes, change) }
 	fewest := len(changes)
 	for _, c := range r.Comparisons {
-		if !slices.Contains(contenders, c.Variant) || !c.Improves(a.Run.Experiment.Margin) {
+		if !slices.Contains(contenders, c.Variant) || !c.Improves() {
 			continue
 		}
 		if own := a.changesOf(r, c.Variant); len(own) < fewest && !slices.ContainsFunc(own, isExtra) {

@@ -9,6 +9,9 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
+// Margin is the smallest relative difference between variants that matters in practice.
+const Margin = 0.05
+
 // Comparison relates a variant's metric to that of its baseline. Conclusions, regression gates,
 // tables and results.json all show the same comparisons.
 type Comparison struct {
@@ -66,28 +69,28 @@ const Geomean = "geomean"
 // trial has a Problem too, but does not fail: nothing is known about its settings.
 func (c *Comparison) Fails() bool { return c.Problem != nil && c.Verdict != stats.Inconclusive }
 
-// Exceeds reports whether the difference is significant and at least as large as the margin.
-func (c *Comparison) Exceeds(margin float64) bool {
-	return c.Ratio.Significant() && c.Factor() >= 1+margin
+// Matters reports whether the difference is significant and at least as large as [Margin].
+func (c *Comparison) Matters() bool {
+	return c.Ratio.Significant() && c.Factor() >= 1+Margin
 }
 
 // Improves reports whether the variant is significantly better than its baseline, and no operation
-// type is worse by the margin or more.
-func (c *Comparison) Improves(margin float64) bool {
-	return c.Verdict == stats.Better && !c.anyOperationIs(stats.Worse, margin)
+// type is worse by [Margin] or more.
+func (c *Comparison) Improves() bool {
+	return c.Verdict == stats.Better && !c.anyOperationIs(stats.Worse)
 }
 
 // IsUndecided reports whether the comparison is no reason to prefer either side, because it is
-// inconclusive, or because the variant is ahead and may be better by more than the margin. No advice to
+// inconclusive, or because the variant is ahead and may be better by more than [Margin]. No advice to
 // keep the baseline may rest on such a comparison.
-func (c *Comparison) IsUndecided(margin float64) bool {
+func (c *Comparison) IsUndecided() bool {
 	switch {
 	case c.Fails(), c.Ratio.Significant():
 		return false
 	case !c.Ratio.Equivalent():
 		return true
 	}
-	return c.Speedup() > 1 && maxPossibleGain(c.Metric, c.Ratio) > margin
+	return c.Speedup() > 1 && maxPossibleGain(c.Metric, c.Ratio) > Margin
 }
 
 // maxPossibleGain returns the largest improvement that the interval of a ratio allows, as a fraction.

@@ -68,7 +68,7 @@ func (a *Analyzer) edgeOf(metric string, best *Samples, axis string) *Edge {
 		return nil
 	}
 	step := a.compareBy(metric, a.Confidence, best, []string{neighbor.Variant})[0]
-	isImproving := step.Verdict == stats.Worse && step.Exceeds(a.Run.Experiment.Margin)
+	isImproving := step.Verdict == stats.Worse && step.Matters()
 	mayBeImproving := step.Verdict == stats.Inconclusive && step.Ratio.HasInterval()
 	if !isImproving && !mayBeImproving {
 		return nil

@@ -85,16 +85,16 @@ func (c *Comparison) ComparisonOf(op string) *Comparison {
 	return nil
 }
 
-// anyOperationIs reports whether some operation type has the verdict, by at least the margin.
-func (c *Comparison) anyOperationIs(verdict stats.Verdict, margin float64) bool {
+// anyOperationIs reports whether some operation type has the verdict, by at least [Margin].
+func (c *Comparison) anyOperationIs(verdict stats.Verdict) bool {
 	return slices.ContainsFunc(c.ByOperation, func(op Comparison) bool {
-		return op.Verdict == verdict && op.Exceeds(margin)
+		return op.Verdict == verdict && op.Matters()
 	})
 }
 
-// OperationDifferences returns the differences in single operation types that reach the margin and
+// OperationDifferences returns the differences in single operation types that reach [Margin] and
 // that the primary metric hides or understates. The largest comes first.
-func (r *Result) OperationDifferences(margin float64) []Comparison {
+func (r *Result) OperationDifferences() []Comparison {
 	if r.Kind == LoadSweep { // latency is expected to grow with the load
 		return nil
 	}
@@ -102,7 +102,7 @@ func (r *Result) OperationDifferences(margin float64) []Comparison {
 	for _, overall := range r.Comparisons {
 		for _, op := range overall.ByOperation {
 			expected := op.Verdict == overall.Verdict && op.Factor() < 2*overall.Factor()
-			if op.Exceeds(margin) && !expected {
+			if op.Matters() && !expected {
 				differences = append(differences, op)
 			}
 		}

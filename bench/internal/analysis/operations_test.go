@@ -27,7 +27,7 @@ func TestPrimaryMetricOfSizeClasses(t *testing.T) {
 func TestOperationDifferences(t *testing.T) {
 	result := firstResult(runtest.WithSizes(results.MetricP99))
 	assert.Equal(t, stats.Equivalent, result.Comparisons[0].Verdict)
-	differences := result.OperationDifferences(0.05)
+	differences := result.OperationDifferences()
 	require.Len(t, differences, 1)
 	assert.Equal(t, "small-p99-latency-ns", differences[0].Metric)
 	assert.InEpsilon(t, 2, differences[0].Ratio.Center, 0.01)

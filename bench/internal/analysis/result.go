@@ -97,12 +97,10 @@ func (r *Result) MaxPossibleGain() float64 {
 	return gain
 }
 
-// IsUndecided reports whether a warning or one of the comparisons stands in the way of advice to keep
+// isUndecided reports whether one of the comparisons stands in the way of advice to keep
 // the baseline; see [Comparison.IsUndecided].
-func (r *Result) IsUndecided(margin float64) bool {
-	return r.Warning() != nil || slices.ContainsFunc(r.Comparisons, func(c Comparison) bool {
-		return c.IsUndecided(margin)
-	})
+func (r *Result) isUndecided() bool {
+	return slices.ContainsFunc(r.Comparisons, func(c Comparison) bool { return c.IsUndecided() })
 }
 
 // mayHideGain reports whether a variant without a significant gain could still beat the baseline

@@ -95,7 +95,7 @@ func (a *Analyzer) findSlopes(c *Curve, metric string) {
 	split := slices.Index(ids, c.Best)
 	for _, side := range [][]Comparison{comparisons[:split], comparisons[split:]} {
 		losses := slices.DeleteFunc(slices.Clone(side), func(c Comparison) bool {
-			return c.Verdict != stats.Worse || !c.Exceeds(a.Run.Experiment.Margin)
+			return c.Verdict != stats.Worse || !c.Matters()
 		})
 		if len(losses) > 0 {
 			c.Slopes = append(c.Slopes, a.explainSlope(metric, slices.MinFunc(losses, orderComparisons)))

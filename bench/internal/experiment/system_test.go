@@ -128,7 +128,7 @@ func TestSystemSettings(t *testing.T) {
 		assert.Equal(t, &storeSettings{Shards: shards}, m.Variants[i].Settings.SystemSettings())
 		assert.NotContains(t, m.Variants[i].Config, "batching")
 		assert.Contains(t, m.Variants[i].Config, "nodes")
-		assert.Equal(t, "a store for tests", m.Variants[i].TargetUsage)
+		assert.Equal(t, "a map", m.Variants[i].TargetUsage)
 	}
 }
 

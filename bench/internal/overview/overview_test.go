@@ -49,7 +49,6 @@ func simulateBuiltIn(
 		Explicit:    set,
 		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
-		Margin:      0.05,
 		Repetitions: 12,
 		DurationS:   1,
 	})

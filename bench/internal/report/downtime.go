@@ -3,6 +3,7 @@ package report
 import (
 	"strings"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -17,7 +18,7 @@ func (r *Report) FormatDowntime(v *results.Variant, estimate func(metric string)
 	overall := estimate(metric.Key)
 	var longest, shorter []string
 	for _, op := range v.OperationTypes() {
-		if own := estimate(results.DowntimeMetric(op)); own.Center >= (1-r.Run.Experiment.Margin)*overall.Center {
+		if own := estimate(results.DowntimeMetric(op)); own.Center >= (1-analysis.Margin)*overall.Center {
 			longest = append(longest, results.PluralOperation(op))
 		} else {
 			shorter = append(shorter, phrase.Estimate(metric, own)+" for "+results.PluralOperation(op))

@@ -86,7 +86,6 @@ func leaderKillReport() *Report {
 		Question:    "How long is the downtime when the leader fails?",
 		Axes:        []string{"events"},
 		Metric:      results.MetricDowntime,
-		Margin:      0.05,
 		Repetitions: 4,
 		DurationS:   2,
 	})

@@ -79,7 +79,7 @@ func VariantStats(r *Report, v *analysis.VariantSummary, primary string) doc.Sta
 // ChangeStat shows the change of a comparison, provided that it is significant and that no operation
 // type pays for a gain.
 func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
-	isDecided := c.Verdict == stats.Worse || c.Improves(r.Run.Experiment.Margin)
+	isDecided := c.Verdict == stats.Worse || c.Improves()
 	if !isDecided || c.Problem != nil || c.Warning != nil {
 		return doc.Stat{}
 	}
@@ -109,7 +109,7 @@ func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 	var changes doc.Stats
 	for _, c := range bySize.Comparisons {
 		switch {
-		case !c.Exceeds(r.Run.Experiment.Margin):
+		case !c.Matters():
 		case c.Variant == result.Best:
 			changes = slices.Insert(changes, 0, ChangeStat(r, &c))
 		default:

@@ -17,7 +17,6 @@ func twoTargetsReport(first, second string, repetitions int, ratios ...float64) 
 		Name:        "two",
 		Axes:        []string{"target", "clients", "value-size", "keys"},
 		Metric:      "ops/s",
-		Margin:      0.05,
 		Repetitions: repetitions,
 		DurationS:   1,
 	})

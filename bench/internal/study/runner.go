@@ -58,7 +58,6 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Plain:         e.Plain,
 			RateCurve:     e.RateCurve,
 			Metric:        e.Metric,
-			Margin:        experiment.Margin,
 		},
 		Skipped: slices.Clone(m.Skipped),
 		Trials:  []results.Trial{},

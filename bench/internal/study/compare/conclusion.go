@@ -47,7 +47,7 @@ func qualify(r *report.Report, result *analysis.Result, text string) string {
 	} else {
 		text = phrase.Join(" ", text, report.DescribeEdges(result.Edges...), r.ExplainUnexercised(result))
 	}
-	switch differences := result.OperationDifferences(r.Run.Experiment.Margin); {
+	switch differences := result.OperationDifferences(); {
 	case len(differences) == 0:
 	case result.Kind == analysis.Inconclusive && result.Warning() == nil: // lead with what is significant
 		text = fmt.Sprintf("%s. Inconclusive for %s: %s.", phrase.Comparisons(differences),
@@ -122,7 +122,7 @@ func concludeUseBest(r *report.Report, result *analysis.Result) string {
 		switch {
 		case c.Variant == result.Best:
 			lead = c.Ratio
-		case c.Improves(r.Run.Experiment.Margin):
+		case c.Improves():
 			alsoBetter = append(alsoBetter, phrase.NamedDelta(&c))
 		}
 	}

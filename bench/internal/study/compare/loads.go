@@ -92,7 +92,7 @@ func loadsHeadline(r *report.Report) string {
 	case len(exceptions) > 0, slices.ContainsFunc(r.Summary.Results, isTradeOff):
 	case mean.Verdict == stats.Better:
 		advice = fmt.Sprintf("Use %s instead of %s", phrase.OrBaseline(mean.Name), baseline)
-	case !mean.IsUndecided(r.Run.Experiment.Margin):
+	case !mean.IsUndecided():
 		advice = "Keep " + baseline
 	}
 	text := fmt.Sprintf("%s: on average over %d loads, %s.", advice, len(loads), phrase.Comparison(mean))
@@ -117,7 +117,7 @@ func exceptionsToMean(r *report.Report) []string {
 			exceptions = append(exceptions, phrase.Effect(&c)+" at "+c.Load)
 		}
 		for _, op := range c.ByOperation {
-			if op.Verdict == stats.Worse && op.Exceeds(r.Run.Experiment.Margin) && mean.Verdict != stats.Worse {
+			if op.Verdict == stats.Worse && op.Matters() && mean.Verdict != stats.Worse {
 				exceptions = append(exceptions, phrase.Effect(&op)+" at "+c.Load)
 			}
 		}

@@ -84,7 +84,7 @@ func New(variants []results.Variant, byID Throughputs) *results.Run {
 	run := &results.Run{
 		Schema:     results.Schema,
 		Variants:   variants,
-		Experiment: results.ExperimentInfo{Name: "synthetic", Metric: "ops/s", Margin: 0.02, Repetitions: 5},
+		Experiment: results.ExperimentInfo{Name: "synthetic", Metric: "ops/s", Repetitions: 5},
 	}
 	for _, v := range variants {
 		for _, axis := range slices.Sorted(maps.Keys(v.Params)) {

@@ -158,7 +158,6 @@ func Failover() *results.Run {
 		Axes:        []string{"events", "storage", "election-ticks"},
 		GroupBy:     []string{"events"},
 		Metric:      results.MetricDowntime,
-		Margin:      0.05,
 		Repetitions: 4,
 		DurationS:   2,
 	})
@@ -212,7 +211,6 @@ func Settings() *results.Run {
 		Axes:        []string{"batching", "grpc-window", "codec"},
 		Interleaved: true,
 		Metric:      "ops/s",
-		Margin:      0.05,
 		Repetitions: 8,
 	}}
 	for i, change := range []struct {
@@ -257,7 +255,6 @@ func ChunkSizes(others ...string) *results.Run {
 		Name:        "curve",
 		Axes:        []string{"chunking", "chunk-size"},
 		Metric:      "ops/s",
-		Margin:      0.05,
 		Repetitions: 8,
 		DurationS:   2,
 	})

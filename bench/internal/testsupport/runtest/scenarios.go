@@ -70,7 +70,7 @@ func Timeouts(errorRates []float64) *results.Run {
 	run := &results.Run{
 		Complete:   true,
 		Variants:   variants,
-		Experiment: results.ExperimentInfo{Metric: results.MetricAuto, Margin: 0.05, Axes: []string{"attempt-timeout"}},
+		Experiment: results.ExperimentInfo{Metric: results.MetricAuto, Axes: []string{"attempt-timeout"}},
 	}
 	random := rand.New(rand.NewPCG(21, 22)) //nolint:gosec // reproducible test data
 	const operations = 2000

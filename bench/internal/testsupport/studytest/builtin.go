@@ -34,7 +34,6 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 		Axes:        matrix.Axes,
 		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
-		Margin:      experiment.Margin,
 		Repetitions: e.Measure.Repetitions,
 	}}
 	random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // reproducible test data
