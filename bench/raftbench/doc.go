@@ -1,7 +1,7 @@
 // Package raftbench implements the raftbench command, which measures the throughput and latency of
 // replicated key-value stores.
 //
-// To run the same experiments on another store, write a program that describes the store as a
+// To compare raftkv with another store, write a program that describes the store as a
 // [target.System] and passes it to [Main]:
 //
 //	func main() {

@@ -1,5 +1,4 @@
-// Package shaper computes when bytes arrive over a simulated network link. raftkv's transport and
-// raftbench's relay both use it, so that the link settings mean the same for every store.
+// Package shaper computes when bytes arrive over a simulated network link.
 //
 // A link transmits one packet at a time at its bandwidth, and each packet then propagates for the
 // delay while the next one is being transmitted:
