@@ -16,13 +16,12 @@ import (
 	"raftlab/bench/internal/subprocess"
 )
 
-// An adopted process can be killed, and restarts at the same address. A process that something else
+// An adopted process can be killed, but not restarted. A process that something else
 // started is left alone.
 func TestAdopt(t *testing.T) {
 	var processes []*cluster.Process
-	addr := ""
 	for range 2 {
-		addr = cluster.FreeAddress()
+		addr := cluster.FreeAddress()
 		p, err := cluster.StartServer(t.Context(), addr, serverBin, "serve", "--id", "1", "--addr", addr)
 		require.NoError(t, err)
 		processes = append(processes, p)
@@ -30,7 +29,7 @@ func TestAdopt(t *testing.T) {
 	leaderID := 2
 	processes = append(processes, &cluster.Process{PID: os.Getpid()})
 	findLeader := func(context.Context) (int, error) { return leaderID, nil }
-	c := cluster.Adopt(nil, processes, cluster.Store{FindLeader: findLeader})
+	c := cluster.Adopt(nil, processes, findLeader)
 	defer func() { assert.NoError(t, c.Close()) }()
 	leader, err := c.Leader(t.Context())
 	require.NoError(t, err)
@@ -41,12 +40,8 @@ func TestAdopt(t *testing.T) {
 	defer cancel()
 	_, err = c.Leader(shortCtx)
 	assert.ErrorContains(t, err, "no running node is the leader")
-	restarted, err := c.Restart(t.Context(), leader.ID)
-	require.NoError(t, err)
-	assert.NotEqual(t, leader.PID, restarted.PID)
-	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addr)
-	require.NoError(t, err)
-	require.NoError(t, conn.Close())
+	_, err = c.Restart(t.Context(), leader.ID)
+	assert.ErrorIs(t, err, cluster.ErrUnsupported)
 
 	assert.ErrorIs(t, c.Node(3).Kill(), cluster.ErrUnsupported)
 	leaderID = 4
@@ -64,7 +59,7 @@ func TestDaemonIsKilled(t *testing.T) {
 			serverBin, "serve", "--id", "1", "--addr", addr)
 		if err == nil { // it was listening before the launcher's exit was noticed
 			<-p.Done()
-			err = cluster.Adopt(nil, []*cluster.Process{p}, cluster.Store{}).Node(1).ExitError()
+			err = cluster.Adopt(nil, []*cluster.Process{p}, nil).Node(1).ExitError()
 		}
 		assert.ErrorContains(t, err, "start it so that it stays in the foreground")
 		_, err = new(net.Dialer).DialContext(t.Context(), "tcp", addr)
@@ -88,7 +83,7 @@ func TestServerBehindLauncherScript(t *testing.T) {
 		_, err = start()
 		assert.ErrorContains(t, err, "address "+addr+" is in use by another program")
 
-		n := cluster.Adopt(nil, []*cluster.Process{p}, cluster.Store{}).Node(1)
+		n := cluster.Adopt(nil, []*cluster.Process{p}, nil).Node(1)
 		require.NoError(t, n.Pause())
 		assert.Eventually(t, func() bool {
 			return !slices.ContainsFunc(subprocess.Tree(p.PID), func(s procfs.ProcStat) bool { return s.State != "T" })
@@ -98,4 +93,11 @@ func TestServerBehindLauncherScript(t *testing.T) {
 			return !slices.ContainsFunc(tree, func(s procfs.ProcStat) bool { return len(subprocess.Tree(s.PID)) > 0 })
 		}, time.Minute, time.Millisecond, "some processes survived: %s", launcher)
 	}
+}
+
+func TestFailedStartQuotesTheLog(t *testing.T) {
+	addr := cluster.FreeAddress()
+	_, err := cluster.StartServer(t.Context(), addr, "sh", "-c", "echo unknown flag; echo giving up >&2; exit 3")
+	assert.EqualError(t, err, "sh exited before it listened on "+addr+": giving up (exit status 3); "+
+		"the server's log ends with: unknown flag | giving up")
 }

@@ -50,22 +50,17 @@ func TestServersGetAMinimalEnvironment(t *testing.T) {
 		assert.Equal(t, strings.Join(minimal, "\n")+"\n", string(out))
 	})
 
-	t.Run("another store, also after a restart", func(t *testing.T) {
+	t.Run("another store", func(t *testing.T) {
 		addr := cluster.FreeAddress()
 		extraEnv := []string{"GOGC=400", "PASSWORD=secret"}
 		p, err := cluster.StartServerWithEnv(t.Context(), addr, extraEnv, serverBin, "serve", "--id", "1", "--addr", addr)
 		require.NoError(t, err)
-		c := cluster.Adopt([]string{addr}, []*cluster.Process{p}, cluster.Store{})
+		c := cluster.Adopt([]string{addr}, []*cluster.Process{p}, nil)
 		t.Cleanup(func() { assert.NoError(t, c.Close()) })
 		actual := []string{minimal[0], minimal[1], "GOGC=400", "PASSWORD=secret"}
 		recorded := []string{minimal[0], minimal[1], "GOGC=400", "PASSWORD"}
 		assert.Equal(t, actual, environmentOf(t, p.PID))
 		assert.Equal(t, recorded, p.Environment())
-
-		require.NoError(t, c.Node(1).Kill())
-		restarted, err := c.Restart(t.Context(), 1)
-		require.NoError(t, err)
-		assert.Equal(t, actual, environmentOf(t, restarted.PID))
 	})
 
 	t.Run("a variable without a value", func(t *testing.T) {

@@ -54,8 +54,7 @@ func (c *Cluster) setRemoteFaults(ctx context.Context, n *Node, peers []uint64, 
 
 // SetFaultsAround replaces the faults on all links from and to n, for example to partition it from
 // the rest of the cluster. It skips nodes that have exited. It retries each node for about five
-// seconds, and returns the errors of [Cluster.SetFaults] for those that still fail. For an adopted
-// cluster without [Store.Links], it returns [ErrUnsupported].
+// seconds, and returns the errors of [Cluster.SetFaults] for those that still fail.
 func (c *Cluster) SetFaultsAround(ctx context.Context, n *Node, faults transport.Faults) error {
 	return c.ChangeLinksAround(ctx, n, func(f *transport.Faults) { *f = faults })
 }
@@ -69,16 +68,6 @@ func (c *Cluster) RestoreLinksAround(ctx context.Context, n *Node) error {
 // ChangeLinksAround is like [Cluster.RestoreLinksAround], but first lets change modify the faults of
 // each link, for example to add to its delay.
 func (c *Cluster) ChangeLinksAround(ctx context.Context, n *Node, change func(*transport.Faults)) error {
-	if c.store != nil {
-		if c.store.Links == nil {
-			return ErrUnsupported
-		}
-		faults := c.store.Links.BaseFaults()
-		change(&faults)
-		c.store.Links.SetFaultsAround(int(n.ID), faults)
-		return nil
-	}
-
 	faultsTo := func(peer uint64) transport.Faults {
 		faults := c.cfg.LinkConfig(n.ID, peer).Faults()
 		change(&faults)
@@ -125,7 +114,7 @@ func (c *Cluster) SetDiskFaults(ctx context.Context, n *Node, faults node.DiskFa
 	switch {
 	case n.local != nil:
 		err = n.local.SetDiskFaults(faults)
-	case n.DebugAddr != "" && c.store == nil:
+	case n.DebugAddr != "":
 		err = c.setRemoteDiskFaults(ctx, n, faults)
 	default:
 		err = ErrUnsupported
@@ -156,7 +145,7 @@ func (c *Cluster) Signal(sig syscall.Signal) error {
 			pids = append(pids, n.PID)
 		}
 	}
-	if c.store == nil { // raftkv never forks, so there is no need to scan for descendants
+	if !c.isAdopted { // raftkv never forks, so there is no need to scan for descendants
 		return subprocess.SignalGroups(sig, pids...)
 	}
 	return subprocess.SignalTree(sig, pids...)

@@ -19,7 +19,7 @@ const maxStartAttempts = 5
 // the new Node. It does not wait for the node to catch up. The context bounds only the startup.
 //
 // Restart fails if the node is still running or cannot start. It returns [ErrUnsupported] for an
-// unknown ID and in the [Kubernetes] and [External] topologies.
+// unknown ID, for an adopted cluster, and in the [Kubernetes] and [External] topologies.
 func (c *Cluster) Restart(ctx context.Context, id uint64) (*Node, error) {
 	return c.RestartWith(ctx, id, c.cfg.Node)
 }
@@ -35,13 +35,7 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 		return nil, fmt.Errorf("node %d is still running", id)
 	}
 
-	var n *Node
-	var err error
-	if previous.child != nil && previous.child.server != nil {
-		n, err = c.startAdopted(ctx, id, previous.Addr, previous.child.server)
-	} else {
-		n, err = c.startLateNode(ctx, id, previous, cfg.WithDefaults())
-	}
+	n, err := c.startLateNode(ctx, id, previous, cfg.WithDefaults())
 	if err != nil {
 		return nil, err
 	}
@@ -55,6 +49,9 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 // startLateNode is startNode for a cluster that has already formed. It applies Config.PerNode on top
 // of shared.
 func (c *Cluster) startLateNode(ctx context.Context, id uint64, previous *Node, shared node.Config) (*Node, error) {
+	if c.isAdopted {
+		return nil, ErrUnsupported
+	}
 	cfg := c.cfg
 	cfg.Node = shared
 	n, err := c.startNode(ctx, id, previous, cfg.NodeConfig(id))
@@ -133,7 +130,7 @@ func startLocalNode(cfg node.Config) (*Node, error) {
 func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, error) {
 	cfg.DebugAddr = "127.0.0.1:0"
 	args := slices.Concat([]string{"serve", "--exit-with-stdin"}, serveFlags(cfg, true), c.cfg.ServerArgs)
-	child, err := startProcess(ctx, Server{Bin: c.serverBin, Args: args, logFile: c.LogFile(cfg.ID)})
+	child, err := startProcess(ctx, server{bin: c.serverBin, args: args, logFile: c.LogFile(cfg.ID)})
 	if err != nil {
 		return nil, err
 	}

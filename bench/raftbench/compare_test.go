@@ -51,11 +51,11 @@ func TestCompareRejects(t *testing.T) {
 
 // The warm-up that an experiment file sets is in no command line.
 func TestCompareShowsOptionsOfTheExperiment(t *testing.T) {
-	registerNullStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
+	registerMapStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
 		return &target.Servers{Endpoints: []string{"here"}}, nil
 	})
 	for _, warmup := range []string{"0s", "20ms"} {
-		file := experimentFile(t, "name: x\nfixed: {target: discard, op: put, clients: 1}\n"+
+		file := experimentFile(t, "name: x\nfixed: {target: map, op: put, clients: 1}\n"+
 			"measure: {warmup: "+warmup+", duration: 50ms, repetitions: 1, profile-duration: 0s}\n")
 		code, _, stderr := raftbench(t.Context(), "run", file, "--out", warmup)
 		require.Equal(t, exitDone, code, stderr)

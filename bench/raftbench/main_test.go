@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 	"raftlab/internal/process"
 	"raftlab/internal/testutil"
@@ -43,13 +45,13 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// systems are the additional targets of the command lines; see registerSystem.
-var systems []target.System
+// standIns are the additional targets of the command lines; see registerSystem.
+var standIns []*driver.Driver
 
 // raftbench runs a command line in this process.
 func raftbench(ctx context.Context, args ...string) (code int, stdout, stderr string) {
 	var outBuf, errBuf bytes.Buffer
-	code = Run(ctx, append([]string{"raftbench"}, args...), &outBuf, &errBuf, systems...)
+	code = Run(driver.WithStandIns(ctx, standIns...), append([]string{"raftbench"}, args...), &outBuf, &errBuf)
 	return code, outBuf.String(), errBuf.String()
 }
 
@@ -99,13 +101,13 @@ func experimentFile(t *testing.T, source string) string {
 // newRunPath returns the path for a run directory that does not exist yet.
 func newRunPath(t *testing.T) string { return filepath.Join(t.TempDir(), "run") }
 
-// registerSystem makes system the only registered system for the duration of the test. It also
+// registerSystem makes system stand in for raftkv for the duration of the test. It also
 // changes to an empty directory, in which runs are recorded.
 func registerSystem(t *testing.T, system *target.System) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	t.Cleanup(func() { systems = nil })
-	systems = []target.System{*system}
+	t.Cleanup(func() { standIns = nil })
+	standIns = []*driver.Driver{fakestore.Driver(*system, nil)}
 }
 
 // unwrap undoes line wrapping.

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/clustertest"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 )
 
@@ -155,26 +156,17 @@ func TestViolationFailsTheRun(t *testing.T) {
 	}
 }
 
-// nullStore is a client of a store that discards all writes.
-type nullStore struct{}
-
-func (nullStore) Put(context.Context, []byte, []byte) error         { return nil }
-func (nullStore) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
-func (nullStore) Close() error                                      { return nil }
-func registerNullStore(t *testing.T, start func(context.Context, target.Cluster) (*target.Servers, error)) {
+// registerMapStore registers an in-memory store as target=map.
+func registerMapStore(t *testing.T, start func(context.Context, target.Cluster) (*target.Servers, error)) {
 	t.Helper()
-	registerSystem(t, &target.System{
-		Name:       "discard",
-		StaleReads: true,
-		Start:      start,
-		Connect:    func(context.Context, target.Connection) (target.Client, error) { return nullStore{}, nil },
-	})
+	connect := func(context.Context, target.Connection) (target.Client, error) { return &fakestore.Map{}, nil }
+	registerSystem(t, &target.System{Name: "map", Start: start, Connect: connect})
 }
 
 // A variant that works at first and then fails permanently has no result, so the run must fail.
 func TestRunThatMeasuredNothingFails(t *testing.T) {
 	starts := 0
-	registerNullStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
+	registerMapStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
 		if starts++; starts > 2 {
 			return nil, errors.New("out of order")
 		}
@@ -182,11 +174,11 @@ func TestRunThatMeasuredNothingFails(t *testing.T) {
 	})
 	code, _, stderr := raftbench(t.Context(), "run", experimentFile(t, `
 name: x
-fixed: {target: discard, op: put, clients: 1}
+fixed: {target: map, op: put, clients: 1}
 measure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}
 `))
 	assert.Equal(t, exitFailed, code)
-	assert.Regexp(t, "nothing was measured: target.discard: out of order", stderr)
+	assert.Regexp(t, "nothing was measured: target.map: out of order", stderr)
 }
 
 // If the keys of any variant do not fit, nothing is written, and the remaining experiments do not run.
@@ -214,11 +206,11 @@ func TestResultSurvivesFailedWrites(t *testing.T) {
 		for _, repetitions := range []string{"1", "2"} {
 			t.Run(file+"/"+repetitions, func(t *testing.T) {
 				dir := newRunPath(t)
-				registerNullStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
+				registerMapStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
 					path := filepath.Join(dir, file)
 					return &target.Servers{Endpoints: []string{"here"}}, errors.Join(os.RemoveAll(path), os.MkdirAll(path, 0o700))
 				})
-				code, stdout, stderr := raftbench(t.Context(), "run", "--target", "discard", "-c", "1", "-d", "50ms",
+				code, stdout, stderr := raftbench(t.Context(), "run", "--target", "map", "-c", "1", "-d", "50ms",
 					"--warmup", "0s", "--no-profiles", "--repetitions", repetitions, "--out", dir)
 				assert.Equal(t, exitFailed, code)
 				assert.Contains(t, stdout, "Throughput")
@@ -233,7 +225,7 @@ func TestResultSurvivesFailedWrites(t *testing.T) {
 
 // Further experiments would blame their variants for a disk that is full.
 func TestFailedWriteStopsTheCommand(t *testing.T) {
-	registerNullStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
+	registerMapStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
 		paths, err := filepath.Glob(filepath.Join(runsRoot, "*", results.ResultsFile))
 		for _, path := range paths {
 			err = errors.Join(err, os.RemoveAll(path), os.Mkdir(path, 0o700))
@@ -242,7 +234,7 @@ func TestFailedWriteStopsTheCommand(t *testing.T) {
 	})
 	file := experimentFile(t, `
 name: x
-fixed: {target: discard, op: put, clients: 1}
+fixed: {target: map, op: put, clients: 1}
 measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 `)
 	code, stdout, stderr := raftbench(t.Context(), "run", file, file)

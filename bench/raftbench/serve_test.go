@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/lab/generator"
-	"raftlab/bench/internal/secret"
 	"raftlab/internal/process"
 )
 
@@ -22,7 +22,7 @@ func TestGeneratorCommand(t *testing.T) {
 	stdout, stdoutWriter := io.Pipe()
 	code := make(chan int)
 	go func() {
-		args := []string{"raftbench", "generator", "--addr", "127.0.0.1:0", "--token-sha256", secret.Digest("mine")}
+		args := []string{"raftbench", "generator", "--addr", "127.0.0.1:0", "--token-sha256", kube.TokenDigest("mine")}
 		code <- Run(ctx, args, stdoutWriter, io.Discard)
 	}()
 

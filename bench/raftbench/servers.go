@@ -69,9 +69,7 @@ func findServer(
 		return "", process.Build{}, err
 	}
 
-	// A user's own program that calls Main does not know raftlab's commit.
-	isFromGo := func(d *driver.Driver) bool { return !d.IsRaftkv() }
-	isUserProgram := slices.ContainsFunc(targets.All(), isFromGo) && self.Commit == "unknown"
+	isUserProgram := len(targets.All()) > 1 && self.Commit == "unknown"
 	if serverBin == "" && !isUserProgram && !build.Matches(self) {
 		return "", process.Build{}, cli.Usagef(
 			"%s was built from commit %s (dirty=%s), but raftbench from commit %s (dirty=%s); "+

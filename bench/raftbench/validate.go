@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
+	"raftlab/kv/setting"
 )
 
 // checkEffect rejects flags that would have no effect on the run, or that the run needs and lacks.
@@ -27,6 +28,22 @@ func (f *runFlags) checkEffect(m *experiment.Matrix) error {
 	case f.maxRegression != "" && !hasComparison:
 		return cli.Usagef("--max-regression has nothing to compare; " +
 			"use --vary SETTING=A,B with values that have different effects")
+	}
+	return nil
+}
+
+// checkEndpoints checks that each endpoint is host:port. It rejects endpoints that contain credentials,
+// without quoting them.
+func checkEndpoints(endpoints []string) error {
+	// A comma in a password splits it across two endpoints, so check all of them before quoting any.
+	if strings.ContainsAny(strings.Join(endpoints, ","), "@?#") {
+		return cli.Usagef("--endpoints must not contain a user, password, token or query, " +
+			"since runs record their command line: give host:port")
+	}
+	for _, endpoint := range endpoints {
+		if err := setting.ValidateAddress("endpoint", endpoint, 1); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -1,21 +1,16 @@
 // Package target defines the interface between raftbench and a key-value store that you want to
 // benchmark.
 //
-// Describe the store as a [System] and pass it to raftbench.Main. Every experiment and report then
-// works with --set target=NAME:
+// Describe the store as a [System] and pass it to raftbench.Main. It is then available as
+// --target NAME:
 //
 //	func main() {
-//		raftbench.Main(target.System{Name: "mystore", Connect: connect})
+//		raftbench.Main(target.System{Name: "mystore", Start: start, Connect: connect})
 //	}
 //
-// Only Name and Connect are required. Connect returns a [Client], which is enough to benchmark a
-// store that is already running at --endpoints. With Start, raftbench also launches a fresh cluster
-// for each trial, compares its settings and injects faults. With Observe, the report includes the
-// store's own metrics.
+// raftbench starts a fresh cluster on this machine for each trial, measures its puts and gets, and
+// compares its settings. Simulated links and disks, events and --endpoints are only for raftkv.
 //
-// A Client opts in to further features by implementing [StaleGetter], [Scanner], [Deleter],
-// [TextClient] or [NoteReporter].
-//
-// For a tutorial, see docs/stores.md. The module bench/stores has complete implementations for
-// NATS, hashicorp/raft and dragonboat.
+// docs/stores.md shows how to add a store. The module bench/stores has complete implementations for
+// etcd, NATS, hashicorp/raft and dragonboat.
 package target

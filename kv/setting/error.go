@@ -25,9 +25,3 @@ func (e *Error) Error() string {
 	}
 	return e.Field + "=" + e.Value + " " + e.Problem
 }
-
-type redactedError struct{ error }
-
-// RedactValue wraps an error that an UnmarshalText method is about to return, so that [Setting.Set]
-// leaves the value out of its message. Use it if the value may be a secret. err must not be nil.
-func RedactValue(err error) error { return redactedError{err} }

@@ -2,7 +2,6 @@ package setting
 
 import (
 	"encoding"
-	"errors"
 	"fmt"
 	"math"
 	"reflect"
@@ -20,9 +19,6 @@ func (s Setting) Set(value string) error {
 	problem, err := s.parse(value)
 	if err == nil {
 		return nil
-	}
-	if _, isRedacted := errors.AsType[redactedError](err); isRedacted {
-		return Errorf(s.Name, "", "%s", problem)
 	}
 	return Errorf(s.Name, strconv.Quote(value), "%s", problem)
 }

@@ -60,7 +60,7 @@ func (a *Analyzer) attributeDifference(metric string, faster, slower *Samples) *
 		if !extra.HasInterval() || extra.Lo <= 0 || largest != nil && extra.Center <= largest.ExtraLatency.Center {
 			continue
 		}
-		if stage, ns := largestIncrease(faster, slower, path.Stages(a.Run), subset); ns >= 0.1*extra.Center {
+		if stage, ns := largestIncrease(faster, slower, path.Stages(), subset); ns >= 0.1*extra.Center {
 			largest = &Attribution{
 				Slower:       slower.Variant.ID,
 				Faster:       faster.Variant.ID,

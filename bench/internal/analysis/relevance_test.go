@@ -146,7 +146,7 @@ func TestLagWarnsOnlyIfItCouldChangeAVerdict(t *testing.T) {
 
 func TestOtherWarningsStayBesideAnyEffect(t *testing.T) {
 	for _, kind := range []results.WarningKind{
-		results.WarnLostWrites, results.WarnErrors, results.WarnElection,
+		results.WarnErrors, results.WarnElection,
 	} {
 		run := withEffect(10)
 		run.Warnings.Add(kind.New())

@@ -58,13 +58,10 @@ const (
 	// They are 0 in a closed loop.
 	StageWriteUnsent Stage = "write/" + unsent
 	StageGetUnsent   Stage = "get/" + unsent
-	// StageWriteOutside and StageGetOutside are the rest of a request to raftkv: the client, its
+	// StageWriteOutside and StageGetOutside are the rest of a request: the client, its
 	// network, gRPC and the handler.
 	StageWriteOutside Stage = "write/" + outside
 	StageGetOutside   Stage = "get/" + outside
-	// StageUnaccounted is the rest of a write to another store. Those time only some parts of a
-	// write, so the rest may be spent anywhere, even on their disks.
-	StageUnaccounted Stage = "write/unaccounted"
 )
 
 // Names that all paths have.
@@ -78,7 +75,7 @@ const (
 var knownStages = map[Path][]Stage{
 	WritePath: {
 		StageWriteUnsent, StageQueue, StageDisk, StageNetwork, StageCommit, StageApply, StageRespond,
-		StageWriteOutside, StageUnaccounted,
+		StageWriteOutside,
 	},
 	GetPath: {StageGetUnsent, StageConfirm, StageCatchUp, StageGetOutside},
 }
@@ -96,23 +93,8 @@ func (p Path) recorded(t *results.Trial) *results.Breakdown {
 	return t.Stages.Writes
 }
 
-// Stages returns the stages into which the path can divide in a run, in their order. They include
-// those that only another store has reported.
-func (p Path) Stages(run *results.Run) []Stage {
-	stages := slices.Clone(knownStages[p])
-	for i := range run.Trials {
-		b := p.recorded(&run.Trials[i])
-		if b == nil {
-			continue
-		}
-		for _, name := range b.Stages {
-			if !slices.Contains(stages, p.stage(name)) {
-				stages = slices.Insert(stages, slices.Index(stages, p.stage(outside)), p.stage(name))
-			}
-		}
-	}
-	return stages
-}
+// Stages returns the stages into which the path can divide, in their order.
+func (p Path) Stages() []Stage { return slices.Clone(knownStages[p]) }
 
 // pathsOf returns the paths whose stages describe an operation type. There are none for scans, or
 // for a size class, because the nodes do not tell small requests from large ones.
@@ -134,14 +116,14 @@ func (s Stage) Path() Path {
 	return Path(path)
 }
 
-// Name returns the name under which the store reported the stage.
+// Name returns the name under which the nodes report the stage.
 func (s Stage) Name() string {
 	_, name, _ := strings.Cut(string(s), "/")
 	return name
 }
 
 // IsRemainder reports whether the stage is whatever the others leave.
-func (s Stage) IsRemainder() bool { return s.Name() == outside || s == StageUnaccounted }
+func (s Stage) IsRemainder() bool { return s.Name() == outside }
 
 // Key returns the key in [VariantSummary.Metrics] of the stage's mean over a subset of the requests.
 func (s Stage) Key(subset Subset) string { return string(s) + "/" + string(subset) }
@@ -183,7 +165,7 @@ func (b *Breakdown) Largest() StageTime {
 }
 
 // newBreakdown returns the parts that take any time. totalNs is 0 if it is unknown. It returns nil if
-// they do not add up to it: another store's stages may overlap, and a node may have timed a slow
+// they do not add up to it: a node may have timed a slow
 // request that its client has given up on, or that ended outside the window.
 func newBreakdown(parts []StageTime, totalNs float64) *Breakdown {
 	const tolerance = 0.05
@@ -225,7 +207,7 @@ func (p Path) divide(b *results.Breakdown, subset Subset) (parts []StageTime, to
 		service = b.Service.SlowestNs
 		response = b.Response.SlowestNs
 	}
-	if len(onNodes) != len(b.Stages) { // other stores report only means
+	if len(onNodes) != len(b.Stages) {
 		return nil, 0
 	}
 	for i, name := range b.Stages {
@@ -235,12 +217,8 @@ func (p Path) divide(b *results.Breakdown, subset Subset) (parts []StageTime, to
 		return parts, 0
 	}
 
-	remainder := StageUnaccounted
-	if timesWholeRequests := b.Count > 0; timesWholeRequests {
-		remainder = p.stage(outside)
-	}
 	parts = slices.Insert(parts, 0, StageTime{Stage: p.stage(unsent), MeanNs: response - service})
-	return append(parts, StageTime{Stage: remainder, MeanNs: service - floats.Sum(onNodes)}), response
+	return append(parts, StageTime{Stage: p.stage(outside), MeanNs: service - floats.Sum(onNodes)}), response
 }
 
 // addStages records the stages of a trial.

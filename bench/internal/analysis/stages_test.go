@@ -47,7 +47,7 @@ func TestNoNegativeStage(t *testing.T) {
 	runtest.SetStages(run, "v01", runtest.Breakdown{10e3, 1000e3, 50e3, 5e3, -300e3})
 	v := analysis.Summarize(run).Variants[0]
 	assert.NotContains(t, v.Metrics, analysis.StageWriteOutside.Key(analysis.AllRequests))
-	assert.Nil(t, v.Breakdown(analysis.WritePath.Stages(run), analysis.AllRequests))
+	assert.Nil(t, v.Breakdown(analysis.WritePath.Stages(), analysis.AllRequests))
 }
 
 // A result names the stage that loses the most time, but only if the loss is significant.
@@ -154,8 +154,8 @@ func TestBreakdownAddsUpToTheResponseTime(t *testing.T) {
 		{Stage: analysis.StageWriteOutside, MeanNs: 2e6},
 	}}
 	v := analysis.Summarize(run).Variants[0]
-	assert.Equal(t, want, v.Breakdown(analysis.WritePath.Stages(run), analysis.SlowestRequests))
-	assert.Nil(t, v.Breakdown(analysis.GetPath.Stages(run), analysis.AllRequests))
+	assert.Equal(t, want, v.Breakdown(analysis.WritePath.Stages(), analysis.SlowestRequests))
+	assert.Nil(t, v.Breakdown(analysis.GetPath.Stages(), analysis.AllRequests))
 }
 
 // The slowest 1% need 1,000 writes in all trials and 100 in each, however many gets the load has.
@@ -175,7 +175,7 @@ func TestSlowestStagesNeedSamples(t *testing.T) {
 			trial.Stages = &results.Stages{Writes: stalledWrites(tt.writes)}
 		}
 		v := analysis.Summarize(run).Variants[0]
-		stages := analysis.WritePath.Stages(run)
+		stages := analysis.WritePath.Stages()
 		assert.NotNil(t, v.Breakdown(stages, analysis.AllRequests), "%+v", tt)
 		assert.Equal(t, tt.want, v.Breakdown(stages, analysis.SlowestRequests) != nil, "%+v", tt)
 	}
@@ -195,18 +195,4 @@ func TestAttributionAcrossReleases(t *testing.T) {
 		trial.Stages = &results.Stages{Writes: writes}
 	}
 	assert.Equal(t, analysis.StageWriteOutside, firstResult(run).Attribution.Stage)
-}
-
-// etcd times its fsyncs, but not the writes to its WAL. If those get slow, the time must not be
-// attributed to the client.
-func TestUnaccountedTime(t *testing.T) {
-	run := runtest.Of(runtest.Throughputs{"disk=fast": runtest.Quiet, "disk=slow": runtest.Scaled(0.2, runtest.Quiet)})
-	for _, trial := range runtest.TrialsOf(run, "") {
-		trial.Stages = runtest.MeanOnlyStages(1e9/trial.OpsPerS, []string{"WAL fsync", "apply"}, 500e3, 50e3)
-	}
-	assert.Equal(t, analysis.StageUnaccounted, firstResult(run).Attribution.Stage)
-	v := analysis.Summarize(run).Variants[0]
-	assert.NotContains(t, v.Metrics, analysis.StageWriteOutside.Key(analysis.AllRequests))
-	assert.NotNil(t, v.Breakdown(analysis.WritePath.Stages(run), analysis.AllRequests))
-	assert.Nil(t, v.Breakdown(analysis.WritePath.Stages(run), analysis.SlowestRequests))
 }

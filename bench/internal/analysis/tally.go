@@ -1,8 +1,6 @@
 package analysis
 
 import (
-	"cmp"
-
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
@@ -59,29 +57,6 @@ func TotalReads(run *results.Run, id string) results.Reads {
 		}
 	}
 	return total
-}
-
-// checkLosses warns if a variant lost acknowledged writes without breaking a promise.
-func checkLosses(run *results.Run, v *results.Variant) (results.Warning, bool) {
-	var reason string
-	var lost, verified, nonlinearizable int
-	for _, t := range run.Trials {
-		if t.Variant != v.ID || t.LossExcuse == "" {
-			continue
-		}
-		reason = cmp.Or(reason, t.LossExcuse)
-		lost += t.LostKeys
-		verified += t.VerifiedKeys
-		if t.Histories != nil {
-			nonlinearizable += t.Histories.Nonlinearizable
-		}
-	}
-	w := results.WarnLostWrites.New("lost", lost, "verified", humanize.Plural(verified, "key"), "reason", reason)
-	w.Subject = v.Label()
-	if nonlinearizable > 0 {
-		w.Values["nonlinearizable"] = humanize.Plural(nonlinearizable, "key")
-	}
-	return w, lost > 0 || nonlinearizable > 0
 }
 
 // checkMisses warns if a variant's reads found their key less often than expected.

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -55,13 +56,16 @@ func (r *Registry) Lookup(name string) *Driver {
 	return nil
 }
 
+// Add adds drivers without validating them.
+func (r *Registry) Add(drivers ...*Driver) { r.drivers = append(r.drivers, drivers...) }
+
 // AddSystem adds a store that is described with the public API. It returns an error if the system
 // is incomplete, or if its name or settings are invalid.
 func (r *Registry) AddSystem(system target.System) error {
 	if err := r.validate(&system); err != nil {
 		return fmt.Errorf("target %q: %w", system.Name, err)
 	}
-	r.drivers = append(r.drivers, FromSystem(system))
+	r.Add(FromSystem(system))
 	return nil
 }
 
@@ -71,8 +75,8 @@ func (r *Registry) validate(system *target.System) error {
 		return errors.New("the name must consist of lowercase letters, digits and dashes, and start with a letter")
 	case r.Lookup(system.Name) != nil:
 		return errors.New("a target with this name already exists")
-	case system.Connect == nil:
-		return errors.New("System.Connect must not be nil")
+	case system.Start == nil, system.Connect == nil:
+		return errors.New("System.Start and System.Connect must not be nil")
 	case system.Settings == nil:
 		return nil
 	}
@@ -89,4 +93,18 @@ func (r *Registry) validate(system *target.System) error {
 		return fmt.Errorf("System.Settings: %w", err)
 	}
 	return nil
+}
+
+type standInsKey struct{}
+
+// WithStandIns returns a context that makes the command line add drivers to its registry. It lets a
+// test run whole commands against fake stores, which the public API cannot describe.
+func WithStandIns(ctx context.Context, drivers ...*Driver) context.Context {
+	return context.WithValue(ctx, standInsKey{}, drivers)
+}
+
+// StandIns returns the drivers that [WithStandIns] has attached to ctx, if any.
+func StandIns(ctx context.Context) []*Driver {
+	drivers, _ := ctx.Value(standInsKey{}).([]*Driver)
+	return drivers
 }

@@ -22,15 +22,13 @@ type StartConfig struct {
 	Cluster cluster.Config
 	// Settings holds the variant's values of Driver.Settings.
 	Settings any
-	// Explicit names the settings that the user or the experiment set, even if to their defaults.
-	Explicit []string
 	// Pods runs the servers in the kubernetes topology, and is nil in the others.
 	Pods *kube.Pods
 }
 
 // ObserveFunc samples the state and metrics of a node. It may return a partial observation together
 // with an error.
-type ObserveFunc func(ctx context.Context, n *cluster.Node) (*target.Observation, error)
+type ObserveFunc func(ctx context.Context, n *cluster.Node) (*Observation, error)
 
 // Servers describes the running servers of a target.
 type Servers struct {
@@ -40,6 +38,8 @@ type Servers struct {
 	Cluster *cluster.Cluster
 	// Observe is nil if the nodes expose no metrics.
 	Observe ObserveFunc
+	// HasStatus is true if the nodes respond to Cluster.Status, as those of raftkv do.
+	HasStatus bool
 }
 
 // Start starts the servers of the target or, in the external topology, attaches to those at
@@ -56,17 +56,7 @@ func (d *Driver) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 		err = errors.Join(err, fmt.Errorf("server process %d has no PID, or includes this program", i+1))
 		s.Processes = s.Processes[:i] // the valid ones must still be stopped
 	}
-	store := cluster.Store{FindLeader: s.Leader, PrepareNode: s.PrepareNode}
-	if store.FindLeader == nil {
-		store.FindLeader = func(context.Context) (int, error) {
-			if len(s.Processes) == 1 {
-				return 1, nil
-			}
-			return 0, fmt.Errorf("target %s cannot identify its leader without Servers.Leader or System.Observe: "+
-				"select a node by its number, such as 1", d.Name)
-		}
-	}
-	s.Cluster = cluster.Adopt(s.Endpoints, s.Processes, store)
+	s.Cluster = cluster.Adopt(s.Endpoints, s.Processes, s.Leader)
 	return s, err
 }
 

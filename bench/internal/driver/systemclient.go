@@ -15,7 +15,7 @@ import (
 // connectTimeout limits System.Connect.
 const connectTimeout = 30 * time.Second
 
-// systemClient adapts the target.Client of an added system to the load generator. All load clients
+// systemClient adapts the target.Client of another store to the load generator. All load clients
 // share one target.Client, which the first call to Open connects.
 type systemClient struct {
 	system     *target.System
@@ -27,7 +27,6 @@ type systemClient struct {
 	connectOnce sync.Once
 	client      target.Client
 	connectErr  error
-	needsText   bool // see target.TextClient
 }
 
 func newSystemClient(system *target.System, connection target.Connection, staleReads bool) *systemClient {
@@ -50,19 +49,15 @@ func (c *systemClient) connect(ctx context.Context) (err error) {
 		return err
 	}
 	if c.client == nil {
-		return errors.New("System.Connect returned neither a client nor an error")
+		return target.Permanent(errors.New("System.Connect returned neither a client nor an error"))
 	}
 	if _, ok := c.client.(target.StaleGetter); c.staleReads && !ok {
 		return target.Permanent(errors.New("System.Consistency is stale, but the client has no method GetStale"))
 	}
-	if client, ok := c.client.(target.TextClient); ok {
-		c.needsText = client.NeedsText()
-	}
-	if _, ok := c.client.(target.Scanner); c.system.SupportsScans && !ok {
-		return target.Permanent(errors.New("System.SupportsScans is set, but the client has no method Scan"))
-	}
 	return nil
 }
+
+func (*systemClient) InfersRevisions() bool { return true }
 
 func (c *systemClient) Close() error {
 	if c.client == nil {
@@ -71,14 +66,8 @@ func (c *systemClient) Close() error {
 	return c.client.Close()
 }
 
+// send sends a put or a get. A run asks another store for nothing else.
 func (c *systemClient) send(ctx context.Context, op *load.Op) load.Result {
-	if op.Kind == load.Delete {
-		return load.Result{Err: c.delete(ctx, op.Key)}
-	}
-	if op.Kind == load.Scan {
-		return c.scan(ctx, op)
-	}
-
 	tracker := c.tracker(op.Key)
 	if op.Kind == load.Get {
 		value, found, err := c.get(ctx, op)
@@ -89,23 +78,11 @@ func (c *systemClient) send(ctx context.Context, op *load.Op) load.Result {
 	}
 
 	start := tracker.begin()
-	if err := c.put(ctx, op); err != nil {
+	if err := c.client.Put(ctx, op.Key, op.Value); err != nil {
 		tracker.fail(maphash.Bytes(c.seed, op.Value))
 		return load.Result{Err: err}
 	}
 	return load.Result{ModRevision: tracker.acknowledge(start, maphash.Bytes(c.seed, op.Value))}
-}
-
-// put sends a put. For a client that needs text, it first converts the value in place, so that the
-// read-back and the history see the value that the store received.
-func (c *systemClient) put(ctx context.Context, op *load.Op) error {
-	if c.needsText {
-		const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-		for i, b := range op.Value {
-			op.Value[i] = alphabet[int(b)%len(alphabet)]
-		}
-	}
-	return c.client.Put(ctx, op.Key, op.Value)
 }
 
 func (c *systemClient) get(ctx context.Context, op *load.Op) (value []byte, found bool, err error) {
@@ -113,27 +90,6 @@ func (c *systemClient) get(ctx context.Context, op *load.Op) (value []byte, foun
 		return c.client.(target.StaleGetter).GetStale(ctx, op.Key)
 	}
 	return c.client.Get(ctx, op.Key)
-}
-
-func (c *systemClient) scan(ctx context.Context, op *load.Op) load.Result {
-	scanner, ok := c.client.(target.Scanner)
-	if !ok {
-		return load.Result{Err: target.Permanent(fmt.Errorf("the client of target %s has no method Scan", c.system.Name))}
-	}
-	count, err := scanner.Scan(ctx, op.Key, op.Range.End, op.Range.Limit)
-	if err == nil && count > op.Range.Limit {
-		err = target.Permanent(fmt.Errorf("a scan of target %s returned %d keys, although its limit was %d",
-			c.system.Name, count, op.Range.Limit))
-	}
-	return load.Result{Scanned: count, Err: err}
-}
-
-func (c *systemClient) delete(ctx context.Context, key []byte) error {
-	deleter, ok := c.client.(target.Deleter)
-	if !ok {
-		return target.Permanent(fmt.Errorf("the client of target %s has no method Delete", c.system.Name))
-	}
-	return deleter.Delete(ctx, key)
 }
 
 // tracker returns the putTracker of a key, creating it if necessary.

@@ -9,6 +9,6 @@
 // control that shows the level of noise. The matrix depends only on the experiment and its
 // overrides.
 //
-// What a target supports follows from its driver.Capabilities, and [Settings.Driver] leads from each variant
+// [Settings.Driver] leads from each variant
 // to the driver that runs it.
 package experiment

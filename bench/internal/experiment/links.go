@@ -9,7 +9,7 @@ import (
 
 // waitsForLinks reports whether a put has to wait for a round trip over links that the run simulates.
 func (s *Settings) waitsForLinks() bool {
-	return s.Cluster.Nodes > 1 && s.Uses("link-delay") && !s.Driver().AsyncReplication
+	return s.Cluster.Nodes > 1 && s.Uses("link-delay")
 }
 
 // shortTimeoutReason checks that attempt-timeout leaves a put the time to reach a quorum. Even a load
@@ -25,7 +25,7 @@ func (s *Settings) shortTimeoutReason() string {
 		timeout, roundTrip, path.LinkDelay)
 }
 
-// excessiveDelayReason names an event that would make a link of raftkv slower than it can be, or
+// excessiveDelayReason names an event that would make a link slower than it can be, or
 // returns "".
 func (s *Settings) excessiveDelayReason() string {
 	for _, step := range s.Events {

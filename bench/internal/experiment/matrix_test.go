@@ -67,7 +67,6 @@ vary: {value-size: [1MiB, 8MiB], chunking: [none, fragment], chunk-size: [1MiB, 
 		"targets": {source: `
 name: x
 vary:
-  topology: [in-process, processes]
   target: [raftkv, mystore]
   calls: [unary, batched]
   rate: [auto, 1000]`},
@@ -113,10 +112,6 @@ func TestExpandErrors(t *testing.T) {
 		{
 			source: "vary: {clients: [1, 2]}\nbaseline: {topology: in-process, target: mystore}",
 			want:   "no variant matches the baseline",
-		},
-		{
-			source: "fixed: {topology: in-process, target: mystore}",
-			want:   "no variant is feasible: target=mystore requires topology=processes or --endpoints",
 		},
 	} {
 		_, err := Expand(parse(t, "name: x\n"+tt.source))
@@ -167,9 +162,8 @@ func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 			m, err := Expand(e)
 			switch {
 			case err != nil:
-				const reasons = "^no (variant|event) is feasible: |cannot answer its question|" +
-					"compares settings of raftkv|^metric memory requires"
-				const want = reasons
+				const want = "^no (variant|event) is feasible: |cannot answer its question|" +
+					"^target=mystore does not support|^metric memory requires"
 				assert.Regexp(t, want, err.Error(), "%s with %s", name, override)
 			case isExternal:
 				assert.Empty(t, m.Variants[0].Config["storage"], "%s records the storage of external nodes", name)
@@ -179,19 +173,11 @@ func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 }
 
 func TestOverrideMakesBaselineInfeasible(t *testing.T) {
-	registerSystems(t)
-	e := parse(t, `
-name: x
-include:
-  - {topology: processes, target: mystore}
-  - {topology: processes, target: raftkv}
-baseline: {topology: processes, target: mystore}
-`)
-	require.NoError(t, e.Set("topology", cluster.InProcess))
+	e := parse(t, "name: x\nvary: {chunk-size: [1MiB, 64KiB]}\nbaseline: {chunk-size: 1MiB}")
+	require.NoError(t, e.Set("max-message-size", "512KiB"))
 	got := formatMatrix(mustExpand(t, e))
-	assert.Contains(t, got, "v01 target=raftkv")
-	assert.Contains(t, got,
-		"skipped target=mystore topology=in-process: nothing is compared, because no variant matches the baseline\n")
+	assert.Contains(t, got, "v01 chunk-size=64KiB")
+	assert.Contains(t, got, "skipped chunk-size=1MiB: nothing is compared, because no variant matches the baseline\n")
 }
 
 // randomAxes holds the values from which drawExperiment chooses.

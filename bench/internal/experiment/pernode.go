@@ -145,15 +145,7 @@ func (s *Settings) unsupportedPerNodeReason() string {
 		return ""
 	}
 	key := s.perNodeKeys()[0]
-	if s.isExternal() {
-		return fmt.Sprintf("%s=%s requires %s; remove --endpoints", key, s.Get(key), needsManagedNodes)
-	}
-	reason := fmt.Sprintf("%s=%s requires %s, because raftbench cannot choose which node of target=%s leads",
-		key, s.Get(key), needsRaftkv, s.Target)
-	if setting.NameOf(key) == "link-delay" && s.Driver().SupportsLinks {
-		reason += `; use an event such as "slow follower by 40ms at 0s for 2s"`
-	}
-	return reason
+	return fmt.Sprintf("%s=%s requires %s; remove --endpoints", key, s.Get(key), needsManagedNodes)
 }
 
 // fingerprintOf returns a text that is equal for variants whose settings have the same values, even if

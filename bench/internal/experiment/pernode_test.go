@@ -11,7 +11,7 @@ import (
 
 // expandLines expands an experiment whose lines are separated by semicolons.
 func expandLines(source string) (*Matrix, error) {
-	e, err := Parse([]byte("name: x\n"+strings.ReplaceAll(source, "; ", "\n")), "x.yaml", NewRegistry())
+	e, err := Parse([]byte("name: x\n"+strings.ReplaceAll(source, "; ", "\n")), "x.yaml", targets)
 	if err != nil {
 		return nil, err
 	}

@@ -196,7 +196,7 @@ func referenceRequirements(name, needs string) string {
 	}
 	for _, r := range new(DefaultSettings(targets)).requirements() {
 		// The introduction says once that the settings of nodes don't apply to a running cluster.
-		isGeneral := r.description == needsManagedNodes || r.description == needsManagedServers
+		isGeneral := r.description == needsManagedNodes
 		if slices.Contains(r.settings, name) && !isGeneral {
 			description := strings.Replace(r.description, needsScans, "a workload with scans", 1)
 			all = append(all, markUpCode(description))

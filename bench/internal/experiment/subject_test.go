@@ -4,13 +4,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 // expandWith expands a built-in experiment. An argument with a comma is one of --vary, "endpoints"
@@ -35,12 +33,11 @@ func expandWith(t *testing.T, name string, args ...string) (*Matrix, error) {
 // be listed here, or to name its subject.
 func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 	registerSystems(t)
-	general := []string{"concurrency", "load", "quick", "throughput", "value-size"}
+	general := []string{"concurrency", "load", "quick", "value-size"}
 	for args, want := range map[string][]string{
-		"target=mystore":           slices.Concat(general, []string{"failover", "memory", "storage"}),
-		"target=raftkv,mystore":    slices.Concat(general, []string{"failover", "memory", "storage"}),
-		"target=mystore endpoints": general,
-		"endpoints":                slices.Concat(general, []string{"reads"}),
+		"target=mystore":        slices.Concat(general, []string{"memory", "storage"}),
+		"target=raftkv,mystore": slices.Concat(general, []string{"memory", "storage"}),
+		"endpoints":             slices.Concat(general, []string{"reads", "throughput"}),
 	} {
 		if testing.Short() && args != "target=mystore" {
 			continue
@@ -58,12 +55,11 @@ func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 func TestLostSubject(t *testing.T) {
 	registerSystems(t)
 	for line, want := range map[string]string{
-		"wan target=mystore":      "for target=mystore: it has no setting link-delay;",
-		"wan nodes=1":             "for target=raftkv: link-delay has no effect without followers;",
-		"tls target=mystore":      "it has no setting tls;",
-		"tls tls=off":             "every variant has tls=off;",
-		"reads op=put":            "read has no effect without op=get",
-		"topology target=mystore": "only topology=processes is feasible, because target=mystore requires",
+		"wan nodes=1":                "for target=raftkv: link-delay has no effect without followers;",
+		"tls target=mystore tls=off": "it has no setting tls;",
+		"topology endpoints":         "--endpoints leaves no topology",
+		"tls tls=off":                "every variant has tls=off;",
+		"reads op=put":               "read has no effect without op=get",
 	} {
 		args := strings.Fields(line)
 		_, err := expandWith(t, args[0], args[1:]...)
@@ -71,42 +67,10 @@ func TestLostSubject(t *testing.T) {
 		assert.ErrorContains(t, err, want, line)
 	}
 
-	_, err := Parse([]byte("name: x\nsubject: tsl\nvary: {tls: [on, off]}"), "x.yaml", targets)
+	_, err := expandLines("subject: chunk-size; vary: {chunk-size: [1MiB, 8MiB]}")
+	assert.ErrorContains(t, err, "only chunk-size=1MiB is feasible, because chunk-size=8MiB exceeds")
+	_, err = Parse([]byte("name: x\nsubject: tsl\nvary: {tls: [on, off]}"), "x.yaml", targets)
 	assert.ErrorContains(t, err, `subject "tsl" is not a setting that the experiment fixes or varies`)
-}
-
-func TestConditionsMustReachEveryTarget(t *testing.T) {
-	registerSystems(t)
-	for _, line := range []string{
-		"quick link-delay=25ms", "quick link-bandwidth=10MB/s", "quick link-drop=0.1", "quick tls=on",
-		"quick link-delay=0s,5ms",
-	} {
-		name, condition, _ := strings.Cut(line, " ")
-		_, err := expandWith(t, name, "target=raftkv,mystore", condition)
-		assert.ErrorContains(t, err, "applies to target=raftkv but not to target=mystore", line)
-	}
-	_, err := expandWith(t, "quick", "target=raftkv,mystore", "link-delay=0s")
-	assert.NoError(t, err)
-
-	const partition = "events=partition leader at 0s for 100ms"
-	_, err = expandWith(t, "quick", "target=raftkv,mystore", partition)
-	assert.ErrorContains(t, err, "no variant of target=mystore is feasible: target=mystore supports only the events")
-
-	_, err = Expand(parse(t, "name: x\ninclude: [{target: raftkv, link-delay: 5ms}, {target: mystore}]"))
-	assert.ErrorContains(t, err, "link-delay=5ms applies to target=raftkv but not to target=mystore")
-}
-
-// What counts is whether a target has a setting, not which target it is.
-func TestTargetWithTheSubjectAsItsOwnSetting(t *testing.T) {
-	type settings struct {
-		Delay time.Duration `setting:"link-delay" usage:"delay between nodes"`
-	}
-	registerSystems(t, target.System{Name: "linked", Start: stubStart, Connect: stubConnect, Settings: &settings{}})
-	m, err := expandWith(t, "wan", "target=linked")
-	require.NoError(t, err)
-	assert.Contains(t, formatMatrix(m), "skipped link-drop=0,0.01: no effect without", "a lost condition is named")
-	_, err = expandWith(t, "quick", "target=raftkv,linked", "link-delay=25ms")
-	assert.NoError(t, err)
 }
 
 func TestSettingOfOneTargetIsSkippedForTheOther(t *testing.T) {
@@ -118,21 +82,12 @@ func TestSettingOfOneTargetIsSkippedForTheOther(t *testing.T) {
 }
 
 func TestDiskRequirements(t *testing.T) {
-	registerSystems(t)
-	const stall = "events=stall-disk 1 at 0s for 1ms"
-	for want, args := range map[string][]string{
-		"disk-delay=1ms has no effect without storage=wal": {"disk-delay=1ms"},
-		"has no effect without " + needsSimulatedDisk:      {"target=mystore", "storage=wal", "disk-delay=1ms"},
-		"stall-disk requires " + needsSimulatedDisk:        {"target=mystore", "storage=wal", stall},
-		"so the two cannot be compared":                    {"target=raftkv,mystore", "storage=wal", "disk-delay=1ms"},
-	} {
-		_, err := expandWith(t, "load", args...)
-		assert.ErrorContains(t, err, want)
-	}
+	_, err := expandWith(t, "load", "disk-delay=1ms")
+	require.ErrorContains(t, err, "disk-delay=1ms has no effect without storage=wal")
 
 	e := mustLoad(t, "load")
 	e.Metric = results.MetricFsyncs
-	_, err := Expand(e)
+	_, err = Expand(e)
 	require.ErrorContains(t, err, "metric fsyncs/op requires storage=wal")
 	require.NoError(t, set(e, "storage=wal"))
 	_, err = Expand(e)

@@ -23,14 +23,12 @@ type storeSettings struct {
 func stubConnect(context.Context, target.Connection) (target.Client, error) { return nil, nil }
 func stubStart(context.Context, target.Cluster) (*target.Servers, error)    { return nil, nil }
 
-// registerSystems registers two systems for the duration of the test: mystore, which raftbench can
-// start, and remote, which it cannot. It then registers any additional ones.
+// registerSystems registers mystore and any additional systems for the duration of the test.
 func registerSystems(t *testing.T, additional ...target.System) {
 	t.Helper()
 	resetTargetsAfter(t)
 	systems := []target.System{
 		{Name: "mystore", Usage: "a map", Start: stubStart, Connect: stubConnect, Settings: &storeSettings{Shards: 4}},
-		{Name: "remote", Connect: stubConnect},
 	}
 	for _, system := range append(systems, additional...) {
 		require.NoError(t, targets.AddSystem(system))
@@ -59,7 +57,6 @@ func TestExpandWithSystems(t *testing.T) {
 		{source: base + "vary: {calls: [unary, batched]}", set: "target=mystore", want: "axes calls\nv01 default\n"},
 		// Its client makes unary calls in any case.
 		{source: mystore, set: "calls=unary", want: "axes target\nv01 target=mystore\n"},
-		{source: mystore, set: "events=kill 1 at 0s; restart killed at 1ms", want: "axes target\nv01 target=mystore\n"},
 
 		{source: base, set: "shards=8", wantErr: "shards=8 has no effect without target=mystore"},
 		{source: base, set: "shards=0", wantErr: "shards=0 must be at least 1"},
@@ -69,26 +66,9 @@ func TestExpandWithSystems(t *testing.T) {
 			wantErr: `read=stale applies only to raftkv; "show --fields" lists the settings of target=mystore`,
 		},
 		{
-			source:  mystore,
-			set:     "events=partition 1 at 0s for 1ms",
-			wantErr: "no variant is feasible: target=mystore supports only the events kill, restart and pause",
-		},
-		{
 			source:  base,
 			set:     "target=other",
-			wantErr: `target="other" is not one of raftkv, mystore, remote`,
-		},
-		{
-			source: base,
-			set:    "target=remote",
-			wantErr: "no variant is feasible: this program cannot start target=remote; " +
-				"start it yourself and pass --endpoints",
-		},
-		{
-			source: "fixed: {topology: in-process}",
-			set:    "target=mystore",
-			wantErr: "no variant is feasible: target=mystore requires topology=processes or --endpoints, " +
-				"not topology=in-process",
+			wantErr: `target="other" is not one of raftkv, mystore`,
 		},
 	} {
 		t.Run(tt.set, func(t *testing.T) {
@@ -112,11 +92,12 @@ func TestExpandWithSystems(t *testing.T) {
 // skipped.
 func TestSkippedOmitsRaftkvSettings(t *testing.T) {
 	registerSystems(t)
-	e := mustLoad(t, "failover")
+	e := parse(t, "name: x\nvary: {election-ticks: [10, 20], large-value-size: [1, 1KiB]}")
+	e.InFile = nil // as in a built-in experiment
 	require.NoError(t, e.Set("target", "mystore"))
 	m := mustExpand(t, e)
 	assert.NotEmpty(t, m.Skipped)
-	assert.NotRegexp(t, "election-ticks|attempt-timeout", fmt.Sprint(m.Skipped))
+	assert.NotRegexp(t, "election-ticks", fmt.Sprint(m.Skipped))
 }
 
 // Each variant has its own copy of the system's settings, and does not record those of raftkv.
@@ -137,7 +118,7 @@ func TestVaryRejectsMissingProgram(t *testing.T) {
 	type settings struct {
 		Bin cluster.Program `setting:"other-bin" usage:"path of the server"`
 	}
-	registerSystems(t, target.System{Name: "other", Connect: stubConnect, Settings: &settings{}})
+	registerSystems(t, target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: &settings{}})
 	e := parse(t, "name: x\n")
 	require.NoError(t, e.Set("target", "other"))
 	require.NoError(t, vary(e, "other-bin=/bin/sh"))
@@ -201,46 +182,22 @@ func TestRegisterSystemErrors(t *testing.T) {
 			want:   "the name must consist of lowercase letters, digits and dashes, and start with a letter",
 		},
 		{system: target.System{Name: "mystore"}, want: "a target with this name already exists"},
-		{system: target.System{Name: "other"}, want: "System.Connect must not be nil"},
+		{system: target.System{Name: "other"}, want: "System.Start and System.Connect must not be nil"},
 		{
-			system: target.System{Name: "other", Connect: stubConnect, Settings: storeSettings{}},
+			system: target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: storeSettings{}},
 			want:   "System.Settings must be a pointer to a struct, not experiment.storeSettings",
 		},
 		{
-			system: target.System{Name: "other", Connect: stubConnect, Settings: &load.Config{}},
+			system: target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: &load.Config{}},
 			want:   `the setting name "clients" is reserved by raftbench; choose another`,
 		},
 		{
-			system: target.System{Name: "other", Connect: stubConnect, Settings: &storeSettings{}},
+			system: target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: &storeSettings{}},
 			want:   "System.Settings: shards=0 must be at least 1",
 		},
 	} {
 		assert.EqualError(t, targets.AddSystem(tt.system), fmt.Sprintf("target %q: %s", tt.system.Name, tt.want))
 	}
-}
-
-// The built-in failover experiment doesn't restart the leader of another system, but a user's script does.
-func TestKilledLeaderOfSystemStaysDown(t *testing.T) {
-	registerSystems(t)
-	const withRestart = "kill leader at 1s; restart killed at 3.5s"
-	plans := func(settings ...string) (plans []string) {
-		e := mustLoad(t, "failover")
-		for i := 0; i < len(settings); i += 2 {
-			require.NoError(t, e.Set(settings[i], settings[i+1]))
-		}
-		m, err := Expand(e)
-		require.NoError(t, err)
-		for _, v := range m.Variants {
-			plans = append(plans, v.Settings.Events.String())
-		}
-		return plans
-	}
-	assert.Contains(t, plans(), withRestart)
-	assert.Contains(t, plans("target", "mystore", "events", withRestart), withRestart)
-	assert.Contains(t, plans("target", "mystore", "nodes", "1"), withRestart, "a single node has no successor")
-	adapted := plans("target", "mystore")
-	assert.NotContains(t, adapted, withRestart)
-	assert.Subset(t, adapted, []string{"kill leader at 1s", "kill follower at 1s; restart killed at 3.5s"})
 }
 
 // targets holds the targets that the experiments of the tests can use.

@@ -11,18 +11,18 @@ import (
 	"raftlab/kv/setting"
 )
 
-// clusterSettings are the settings of package cluster and package node that apply to every system.
-var clusterSettings = []string{"nodes", "storage", "topology"}
+// commonSettings are the settings of the cluster, the nodes and the clients that apply to every store.
+var commonSettings = []string{"nodes", "storage", "topology", "conns"}
 
-// NewRegistry returns a registry with the built-in targets, to which others can be added.
+// NewRegistry returns a registry with raftkv, to which other stores can be added.
 func NewRegistry() *driver.Registry {
-	// These settings apply to every target, so that none can declare them.
+	// These settings describe the run, so that no store can declare them.
 	var reserved []string
 	var s Settings
 	for _, field := range slices.Concat(setting.List(&s), setting.List(&s.Load)) {
 		reserved = append(reserved, field.Name)
 	}
-	return driver.NewRegistry(slices.Concat(reserved, clusterSettings), builtin.Raftkv())
+	return driver.NewRegistry(slices.Concat(reserved, commonSettings, conditionSettings), builtin.Raftkv())
 }
 
 // withTargets fills in the allowed values and the help text of the target setting. It returns other

@@ -50,14 +50,12 @@ func TestExplicitSettingsModifyAWorkload(t *testing.T) {
 }
 
 func TestInvalidWorkloads(t *testing.T) {
-	registerSystems(t)
 	tooMany := filepath.Join(t.TempDir(), "properties")
 	require.NoError(t, os.WriteFile(tooMany, []byte("\nrecordcount=2000000000"), 0o600))
 	for fixed, want := range map[string]string{
 		"workload: ycsb-g":                         "workload=ycsb-g: there is no such property file",
 		"workload: " + tooMany:                     "line 2: recordcount=2000000000: keys=2000000000 exceeds the maximum",
 		"workload: ycsb-a, op: put":                "op=put conflicts with workload=ycsb-a",
-		"workload: ycsb-e, target: mystore":        "workload=ycsb-e needs scans, which target=mystore does not support",
 		"workload: ycsb-e, read-ratio: 0.5":        "add up to more than 1",
 		"workload: ycsb-a, key-size: 8":            "key-order=hashed requires at least key-size=16",
 		"workload: ycsb-f, large-value-size: 1MiB": "requires a workload of only puts and gets",

@@ -1,31 +1,25 @@
 package lab
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/load"
 )
 
 // defaultStartTimeout is how long a trial's cluster may take to become ready.
 const defaultStartTimeout = 30 * time.Second
 
-const startTimeoutAdvice = "if it needs more time to start, raise start.timeout in its file, or System.StartTimeout"
-
 // startTimeout returns how long the servers may take to start, and how long the preload may stall.
 func startTimeout(s *experiment.Settings) time.Duration {
-	timeout := defaultStartTimeout
 	if s.Cluster.Topology == cluster.Kubernetes {
-		timeout = kube.StartTimeout
+		return kube.StartTimeout
 	}
-	return cmp.Or(s.Driver().StartTimeout, timeout)
+	return defaultStartTimeout
 }
 
 // launch is the outcome of starting a variant's servers.
@@ -42,9 +36,6 @@ func (c *launch) explain(ctx context.Context) error {
 	}
 	err := c.err
 	d := c.variant.Settings.Driver()
-	if ctx.Err() != nil && !d.IsRaftkv() && !load.IsPermanent(err) {
-		err = fmt.Errorf("%w; %s", err, startTimeoutAdvice)
-	}
 	return fmt.Errorf("target %s: %w", d.Name, err)
 }
 
@@ -60,21 +51,7 @@ func (l *Lab) startCluster(ctx context.Context, b *Batch, j Job) *launch {
 	c := &launch{variant: j.Variant}
 	c.bed, c.err = testbed.Start(ctx, &l.config.Site, testbed.Spec{
 		Settings:    &j.Variant.Settings,
-		Explicit:    explicitSettings(l.planner.experiment, j.Variant),
 		MemoryLimit: l.planner.nodeMemory(b, &j.Variant.Settings),
 	})
 	return c
-}
-
-// explicitSettings returns the names of the variant's settings that the user or the experiment set.
-func explicitSettings(e *experiment.Experiment, v *experiment.Variant) []string {
-	var names []string
-	for name := range v.Config {
-		_, varied := v.Params[name]
-		fixed := slices.ContainsFunc(e.Fixed, func(f experiment.Field) bool { return f.Key == name })
-		if varied || fixed {
-			names = append(names, name)
-		}
-	}
-	return names
 }

@@ -45,7 +45,7 @@ func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration) time.Du
 	switch {
 	case v.Settings.Cluster.Topology == cluster.Kubernetes:
 		overhead = podOverhead
-	case !v.Settings.Driver().IsRaftkv():
+	case v.Settings.Driver().IsOtherStore:
 		overhead = storeOverhead
 	}
 	overhead += p.diskDelayCost(&v.Settings) + p.heapWarmupCost(&v.Settings)
@@ -87,7 +87,7 @@ func isExpectedToBreak(s *experiment.Settings) bool {
 // default number of keys is small enough to be part of a trial's overhead. Other stores are left
 // out, because their speed is unknown and they may keep their keys from one trial to the next.
 func (p *Planner) preloadCost(s *experiment.Settings) time.Duration {
-	if !p.hasExplicitKeys(s) || p.maxRate(s) > 0 || !s.Driver().IsRaftkv() {
+	if !p.hasExplicitKeys(s) || p.maxRate(s) > 0 || s.Driver().IsOtherStore {
 		return 0
 	}
 	keys := float64(s.Load.Keys)

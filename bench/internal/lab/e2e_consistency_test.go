@@ -1,12 +1,8 @@
 package lab_test
 
 import (
-	"bytes"
 	"context"
 	"os"
-	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -16,25 +12,16 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"
 )
 
 // replicatedStore has a replica that never catches up.
 type replicatedStore struct {
-	values    sync.Map
+	fakestore.Map
+
 	staleGets atomic.Int64
-}
-
-func (s *replicatedStore) Put(_ context.Context, key, value []byte) error {
-	s.values.Store(string(key), bytes.Clone(value))
-	return nil
-}
-
-func (s *replicatedStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
-	stored, found := s.values.Load(string(key))
-	value, _ := stored.([]byte)
-	return value, found, nil
 }
 
 func (s *replicatedStore) GetStale(context.Context, []byte) ([]byte, bool, error) {
@@ -42,19 +29,14 @@ func (s *replicatedStore) GetStale(context.Context, []byte) ([]byte, bool, error
 	return nil, false, nil
 }
 
-func (s *replicatedStore) Notes() []string { return []string{"the endpoint is a follower"} }
-
-func (s *replicatedStore) Close() error { return nil }
-
 func staleConsistency(any) string { return "stale" }
 
 // Stale gets are not violations, and acknowledged keys are still read back with consistent gets.
 func TestStaleGets(t *testing.T) {
 	store := &replicatedStore{}
 	var conns int
-	addSystem(t, target.System{
-		Consistency:   staleConsistency,
-		SupportsConns: true,
+	addOtherStore(t, target.System{
+		Consistency: staleConsistency,
 		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
 			conns = c.Conns
 			return store, nil
@@ -66,8 +48,6 @@ func TestStaleGets(t *testing.T) {
 	assert.Positive(t, run.Trials[0].VerifiedKeys+run.Trials[1].VerifiedKeys)
 	assert.Positive(t, store.staleGets.Load())
 	assert.Equal(t, 3, conns)
-	assert.Equal(t, 0, slices.Index(run.Warnings.Strings(), "the endpoint is a follower"))
-	assert.NotContains(t, run.Warnings.Strings()[1:], "the endpoint is a follower")
 }
 
 // forgetfulStore acknowledges every put and stores none.
@@ -77,52 +57,33 @@ func (forgetfulStore) Put(context.Context, []byte, []byte) error         { retur
 func (forgetfulStore) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
 func (forgetfulStore) Close() error                                      { return nil }
 
-// Lost writes are counted after a kill with storage=memory, whether or not they break a promise.
+// Lost writes are counted after a kill with storage=memory.
 func TestLostWritesAreCountedAfterAKill(t *testing.T) {
-	for nodes, isViolation := range map[string]bool{"1": false, "3": true} {
-		addSystem(t, target.System{
-			Connect: func(context.Context, target.Connection) (target.Client, error) { return forgetfulStore{}, nil },
-			Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
-				servers := &target.Servers{Leader: func(context.Context) (int, error) { return c.Nodes, nil }}
-				for range c.Nodes {
-					addr := cluster.FreeAddress()
-					p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
-					if err != nil {
-						return servers, err
-					}
-					servers.Endpoints = append(servers.Endpoints, addr)
-					servers.Processes = append(servers.Processes, p)
-				}
-				return servers, nil
-			},
-		})
-		run := execute(t, "name: x\nfixed: {target: mystore, topology: processes, storage: memory, "+
-			"nodes: "+nodes+", op: put, rate: 200, keys: 2, clients: 1, events: kill 1 at 0s}\n"+
-			"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n",
-			func(o *options) { o.Verify = true })
-		trial := &run.Trials[0]
-		assert.Equal(t, 2, trial.LostKeys, trial.Unverified)
-		require.NotNil(t, trial.Histories)
-		assert.Equal(t, 2, trial.Histories.Nonlinearizable)
-		assert.Equal(t, isViolation, len(trial.Violations) > 0, "%s nodes", nodes)
-	}
-}
-
-func TestUncheckedWritesAreAnnounced(t *testing.T) {
-	var notices, beforeConnect []string
-	var once sync.Once
 	addSystem(t, target.System{
-		StaleReads: true,
-		Connect: func(context.Context, target.Connection) (target.Client, error) {
-			once.Do(func() { beforeConnect = notices })
-			return forgetfulStore{}, nil
+		Connect: func(context.Context, target.Connection) (target.Client, error) { return forgetfulStore{}, nil },
+		Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
+			servers := &target.Servers{Leader: func(context.Context) (int, error) { return c.Nodes, nil }}
+			for range c.Nodes {
+				addr := cluster.FreeAddress()
+				p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
+				if err != nil {
+					return servers, err
+				}
+				servers.Endpoints = append(servers.Endpoints, addr)
+				servers.Processes = append(servers.Processes, p)
+			}
+			return servers, nil
 		},
 	})
-	_, _, err := tryExecute(t, "fixed: {target: mystore, op: put, clients: 1, rate: 100}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}",
-		func(o *options) { o.notify = func(notice string) { notices = append(notices, notice) } })
-	require.NoError(t, err)
-	assert.Contains(t, strings.Join(beforeConnect, "\n"), "its acknowledged writes are not checked")
+	run := execute(t, "name: x\nfixed: {target: mystore, topology: processes, storage: memory, "+
+		"nodes: 3, op: put, rate: 200, keys: 2, clients: 1, events: kill 1 at 0s}\n"+
+		"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n",
+		func(o *options) { o.Verify = true })
+	trial := &run.Trials[0]
+	assert.Equal(t, 2, trial.LostKeys, trial.Unverified)
+	require.NotNil(t, trial.Histories)
+	assert.Equal(t, 2, trial.Histories.Nonlinearizable)
+	assert.NotEmpty(t, trial.Violations)
 }
 
 // Failed trials have acknowledged writes too. These are read back, and their histories are checked.

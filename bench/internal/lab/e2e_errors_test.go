@@ -40,7 +40,6 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 				})
 				run, _, err := tryExecute(t, c.source+"\nmeasure: {warmup: "+warmup+", duration: 1h, repetitions: 5}", nil)
 				require.ErrorContains(t, err, "the disk has no space")
-				assert.NotContains(t, err.Error(), "StartTimeout")
 				assert.Len(t, run.Trials, len(run.Variants))
 				maxPuts := c.accepted + experiment.DefaultSettings(targets).Load.Clients
 				assert.LessOrEqual(t, len(store.arrivals["put"]), maxPuts, "puts were retried")
@@ -59,7 +58,7 @@ func TestPermanentErrorEndsOnlyItsVariant(t *testing.T) {
 		User int `setting:"user" usage:"who logs in"`
 	}
 	connects := map[int]int{}
-	addSystem(t, target.System{
+	addOtherStore(t, target.System{
 		Settings: &settings{},
 		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
 			user := c.Settings.(*settings).User
@@ -108,8 +107,7 @@ func (blindScanner) Scan(context.Context, []byte, []byte, int) (int, error) { re
 func TestEmptyScansAreAViolation(t *testing.T) {
 	store := addLoggingStore(t, nil)
 	addSystem(t, target.System{
-		SupportsScans: true,
-		Connect:       func(context.Context, target.Connection) (target.Client, error) { return blindScanner{store}, nil },
+		Connect: func(context.Context, target.Connection) (target.Client, error) { return blindScanner{store}, nil },
 	})
 	// An open loop counts the operations that are due, however slow the machine is.
 	source := "fixed: {target: mystore, topology: external, op: scan, keys: 10, rate: 200, arrivals: even}\n" +

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -25,6 +26,7 @@ import (
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
+	"raftlab/internal/timer"
 	"raftlab/kv"
 )
 
@@ -279,23 +281,26 @@ func TestLargeDataSet(t *testing.T) {
 	if testing.Short() {
 		t.Skip("loads a large data set")
 	}
+	synctest.Test(t, testLargeDataSet)
+}
+
+func testLargeDataSet(t *testing.T) {
 	const keys = 25_000
 	store := addLoggingStore(t, nil)
-	system := mystore
-	system.StartTimeout = 2 * time.Second
 	gated := &gatedStore{loggingStore: store, open: make(chan struct{})}
-	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return gated, nil }
-	setSystem(t, system)
+	connect := func(context.Context, target.Connection) (target.Client, error) { return gated, nil }
+	addSystem(t, target.System{Connect: connect})
 	var shown []lab.KeyProgress
 	run, _, err := tryExecute(t,
 		"fixed: {target: mystore, topology: external, op: get, clients: 1, keys: 25000}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 3}",
 		func(o *options) {
+			o.ctx = timer.WithFakeTime(o.ctx)
 			o.show = func(p *study.Progress) {
 				if p.Keys == nil || p.Keys.Action != "loading" {
 					return
 				}
-				if shown = append(shown, *p.Keys); len(shown) == 3 { // this takes longer than StartTimeout
+				if shown = append(shown, *p.Keys); len(shown) == 40 { // this takes longer than the start timeout
 					close(gated.open)
 				}
 			}
@@ -318,6 +323,11 @@ type gatedStore struct {
 
 	open                  chan struct{}
 	inFlight, maxInFlight int
+}
+
+func (s *gatedStore) Get(ctx context.Context, key []byte) ([]byte, bool, error) {
+	time.Sleep(time.Millisecond) // fake time passes only while all goroutines wait
+	return s.loggingStore.Get(ctx, key)
 }
 
 func (s *gatedStore) Put(ctx context.Context, key, value []byte) error {

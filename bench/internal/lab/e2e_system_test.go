@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"
 )
@@ -30,6 +30,7 @@ func TestSystemReturnsNothing(t *testing.T) {
 		problem string
 	}{
 		{nil, "target mystore: System.Start returned neither servers nor an error"},
+		{&target.Servers{Processes: make([]*cluster.Process, 2)}, "Servers.Leader must not be nil"},
 		{&target.Servers{Processes: []*cluster.Process{nil}}, invalidProcess},
 		{&target.Servers{Processes: []*cluster.Process{{PID: os.Getpid()}}}, invalidProcess},
 		{
@@ -37,10 +38,9 @@ func TestSystemReturnsNothing(t *testing.T) {
 			"target mystore: System.Connect returned neither a client nor an error",
 		},
 	} {
-		addSystem(t, target.System{
-			StartTimeout: 100 * time.Millisecond,
-			Start:        func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
-			Connect:      func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
+		addOtherStore(t, target.System{
+			Start:   func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
+			Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
 		})
 		run, _, err := tryExecute(t, "fixed: {target: mystore, topology: processes, keys: 10}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 1}\n", nil)
@@ -79,7 +79,7 @@ func TestSlowSystem(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the time limit of a preload")
 	}
-	addSystem(t, target.System{})
+	addOtherStore(t, target.System{})
 	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
 		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n",
 		func(o *options) { o.experiment.InFile = nil }) // its settings count as defaults
@@ -102,17 +102,18 @@ func asBuiltIn(o *options) {
 
 // A rate from the user's experiment file is kept, even if the store cannot sustain it.
 func TestExplicitRateIsKept(t *testing.T) {
-	addSystem(t, target.System{})
+	addOtherStore(t, target.System{})
 	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
 		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	assert.Equal(t, "600", run.Variants[0].Config["rate"])
 }
 
 // flakyStore has the shortcomings of many real services: every hundredth call fails, it limits the
-// number of calls in flight, and gets return the value from before the last put.
+// number of calls in flight, and if isStale is set, gets return the value from before the last put.
 type flakyStore struct {
 	slowStore
 	calls, inFlight atomic.Int64
+	isStale         bool
 }
 
 func (s *flakyStore) call() (func(), error) {
@@ -133,6 +134,9 @@ func (s *flakyStore) Put(_ context.Context, key, value []byte) error {
 		latest := "new " + string(key)
 		s.values[string(key)] = s.values[latest]
 		s.values[latest] = bytes.Clone(value)
+		if !s.isStale {
+			s.values[string(key)] = s.values[latest]
+		}
 	}
 	return err
 }
@@ -145,61 +149,44 @@ func (s *flakyStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 	return s.values[string(key)], s.values[string(key)] != nil, err
 }
 
-// Occasional errors, a concurrency limit and declared stale reads do not invalidate a trial.
-// Undeclared stale reads are violations.
+// Occasional errors and a concurrency limit do not invalidate a trial. Stale reads are violations.
 func TestFlakySystem(t *testing.T) {
-	store := &flakyStore{slowStore: slowStore{values: map[string][]byte{}}}
 	measure := func(stale bool) *results.Trial {
-		addSystem(t, target.System{
-			StaleReads: stale, Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
+		store := &flakyStore{slowStore: slowStore{values: map[string][]byte{}}, isStale: stale}
+		addOtherStore(t, target.System{
+			Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
 		})
 		return &execute(t, "name: x\nfixed: {target: mystore, op: mixed, clients: 4, keys: 200}\n"+
 			"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n", nil).Trials[0]
 	}
-	trial := measure(true)
+	trial := measure(false)
 	assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
-	assert.Zero(t, trial.VerifiedKeys)
-	trial = measure(false)
+	assert.Positive(t, trial.VerifiedKeys)
+	trial = measure(true)
 	assert.Empty(t, trial.Unverified)
 	assert.NotEmpty(t, trial.Violations)
-	assert.Contains(t, trial.Warnings.String(), "set System.StaleReads")
 }
 
-// If a system implements Observe, the results include its counters and stages, and "kill leader"
-// finds its leader.
-func TestObservedSystem(t *testing.T) {
+// The results include the counters and the leader that the nodes report.
+func TestObservedNodes(t *testing.T) {
 	var seen atomic.Uint64
-	servers := &target.Servers{Endpoints: []string{"one", "two"}}
-	addSystem(t, target.System{
-		Start: func(context.Context, target.Cluster) (*target.Servers, error) { return servers, nil },
-		Observe: func(_ context.Context, c target.Connection) (*target.Observation, error) {
-			n := seen.Add(1)
-			return &target.Observation{
-				IsLeader: c.Endpoints[0] == "two", Counters: map[string]uint64{"wal_fsyncs": n},
-				Stages: []target.Stage{{Name: "validate", Total: time.Duration(n) * 500, Count: n}},
-			}, nil
-		},
-	})
-	started, err := targets.Lookup("mystore").Start(t.Context(), driver.StartConfig{})
-	require.NoError(t, err)
-	leader, err := started.Cluster.Leader(t.Context())
-	require.NoError(t, err)
-	assert.EqualValues(t, 2, leader.ID)
-	run := execute(t, "name: x\nfixed: {target: mystore, keys: 10}\n"+
-		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
-	trial := &run.Trials[0]
-	assert.Positive(t, trial.Counters["wal_fsyncs"], "%+v", trial)
-	assert.Contains(t, analysis.WritePath.Stages(run), analysis.Stage("write/validate"))
-	metrics := analysis.Summarize(run).Variants[0].Metrics
-	assert.InDelta(t, 500, metrics["write/validate/mean"].Center, 0)
-	assert.Contains(t, metrics, "write/unaccounted/mean")
+	observe := func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
+		return &driver.Observation{IsLeader: n.Addr == "two", Counters: map[string]uint64{"wal_fsyncs": seen.Add(1)}}, nil
+	}
+	start := func(context.Context, target.Cluster) (*target.Servers, error) {
+		return &target.Servers{Endpoints: []string{"one", "two"}}, nil
+	}
+	setDriver(t, fakestore.Driver(withDefaults(target.System{Start: start}), observe))
+	trial := execute(t, "name: x\nfixed: {target: mystore, keys: 10, clients: 1}\n"+briefMeasure, nil).Trials[0]
+	assert.Positive(t, trial.Counters["wal_fsyncs"])
+	assert.EqualValues(t, 2, trial.Stages.Leader)
 }
 
 // A run records the environment of its servers without secrets, and warns that they do not inherit
 // GOGC from the shell.
 func TestServerEnvironmentIsRecorded(t *testing.T) {
 	t.Setenv("GOGC", "77")
-	addSystem(t, target.System{Start: func(ctx context.Context, _ target.Cluster) (*target.Servers, error) {
+	addOtherStore(t, target.System{Start: func(ctx context.Context, _ target.Cluster) (*target.Servers, error) {
 		addr := cluster.FreeAddress()
 		p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
 		return &target.Servers{Endpoints: []string{addr}, Processes: []*cluster.Process{p}}, err
@@ -220,7 +207,7 @@ func TestSettingsReachTheSystem(t *testing.T) {
 	}
 	started := map[int]bool{}
 	connected := map[int]bool{}
-	addSystem(t, target.System{
+	addOtherStore(t, target.System{
 		Settings: &settings{Shards: 4},
 		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
 			started[c.Settings.(*settings).Shards] = true
@@ -236,64 +223,7 @@ func TestSettingsReachTheSystem(t *testing.T) {
 	assert.Equal(t, started, connected)
 }
 
-// The results omit settings that the servers do not support, and Start learns which settings were
-// set explicitly.
-func TestUnsupportedSettings(t *testing.T) {
-	type settings struct {
-		Shards int `setting:"shards"`
-		Cache  int `setting:"cache"`
-	}
-	var explicit []string
-	addSystem(t, target.System{
-		Settings: &settings{Shards: 1, Cache: 1},
-		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
-			explicit = c.Explicit
-			return &target.Servers{Endpoints: []string{"here"}, Unsupported: []string{"cache"}}, nil
-		},
-	})
-	run := execute(t, "name: x\nfixed: {target: mystore, shards: 1, clients: 1}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
-	assert.Contains(t, explicit, "shards")
-	assert.NotContains(t, explicit, "cache")
-	config := run.Variants[0].Config
-	assert.Equal(t, "1", config["shards"])
-	assert.NotContains(t, config, "cache")
-}
-
 const briefMeasure = "measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n"
-
-// notedStore has a note about its connection.
-type notedStore struct {
-	*slowStore
-
-	puts *atomic.Int64
-}
-
-func (notedStore) Notes() []string { return []string{"two leaders"} }
-
-func (s notedStore) Put(ctx context.Context, key, value []byte) error {
-	s.puts.Add(1)
-	return s.slowStore.Put(ctx, key, value)
-}
-
-func TestConnectionNotesPrecedeTheLoad(t *testing.T) {
-	store := notedStore{slowStore: &slowStore{values: map[string][]byte{}}, puts: new(atomic.Int64)}
-	addSystem(t, target.System{
-		Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
-	})
-	var putsAtNote []int64
-	run := execute(t, "name: x\nfixed: {target: mystore, topology: external, op: put, clients: 1}\n"+
-		briefMeasure, func(o *options) {
-		o.Endpoints = []string{"127.0.0.1:1"}
-		o.notify = func(note string) {
-			if note == "two leaders" {
-				putsAtNote = append(putsAtNote, store.puts.Load())
-			}
-		}
-	})
-	assert.Equal(t, []int64{0}, putsAtNote)
-	assert.Contains(t, run.Warnings.Strings(), "two leaders")
-}
 
 var errReset = errors.New("connection reset by peer")
 
@@ -309,7 +239,7 @@ func (s limitedStore) Put(ctx context.Context, key, value []byte) error {
 
 // A value above the server's limit fails only its own variant, and not as a slow start.
 func TestValueAboveMessageLimit(t *testing.T) {
-	addSystem(t, target.System{Connect: func(context.Context, target.Connection) (target.Client, error) {
+	addOtherStore(t, target.System{Connect: func(context.Context, target.Connection) (target.Client, error) {
 		return limitedStore{&slowStore{values: map[string][]byte{}}}, nil
 	}})
 	run := execute(t, "name: x\nfixed: {target: mystore, op: put, clients: 1}\n"+
@@ -321,7 +251,6 @@ func TestValueAboveMessageLimit(t *testing.T) {
 	problem := run.TrialsOf("v02", results.TrialMeasured)[0].Problem
 	assert.Contains(t, problem, "puts of 8 bytes succeeded, but a put of 2KiB failed")
 	assert.Contains(t, problem, errReset.Error())
-	assert.NotContains(t, problem, "start.timeout")
 }
 
 // coldStore fails all puts for 200 ms after its start, and is slow for the rest of its first
@@ -343,7 +272,7 @@ func (s *coldStore) Put(ctx context.Context, key, value []byte) error {
 func TestColdSystem(t *testing.T) {
 	testutil.SkipIfShort(t)
 	var store *coldStore
-	addSystem(t, target.System{
+	addOtherStore(t, target.System{
 		Start: func(context.Context, target.Cluster) (*target.Servers, error) {
 			store = &coldStore{slowStore: slowStore{values: map[string][]byte{}}, began: time.Now()}
 			return &target.Servers{Endpoints: []string{"here"}}, nil
@@ -364,7 +293,7 @@ func TestColdSystem(t *testing.T) {
 
 // On a rate curve, a rate that the store cannot sustain gives a valid trial.
 func TestOverloadIsMeasured(t *testing.T) {
-	addSystem(t, target.System{})
+	addOtherStore(t, target.System{})
 	run := execute(t, "name: x\nfixed: {target: mystore, rate: 5000, clients: 2, keys: 10}\n"+
 		"measure: {warmup: 50ms, duration: 200ms, repetitions: 1, profile-duration: 0s}\n",
 		func(o *options) { o.run.Experiment.RateCurve = true })

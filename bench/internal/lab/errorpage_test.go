@@ -17,6 +17,15 @@ import (
 )
 
 // A target's client may return grpc-go's errors as they are. Status 404 is permanent, and 502 is not.
+// failingStore fails every put.
+type failingStore struct {
+	electingStore
+
+	err error
+}
+
+func (s *failingStore) Put(context.Context, []byte, []byte) error { return s.err }
+
 func TestProblemOmitsTheErrorPageOfAProxy(t *testing.T) {
 	for _, code := range []int{http.StatusNotFound, http.StatusBadGateway} {
 		conn, err := dial.To(testutil.ErrorPageProxy(t, code))

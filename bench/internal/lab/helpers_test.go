@@ -14,13 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/secret"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 	"raftlab/internal/process"
 )
@@ -99,10 +101,20 @@ func executeSource(t *testing.T, source string, change func(*options)) (*results
 	return o.run, o.notices, err
 }
 
-// addSystem registers s as target=mystore for the duration of the test. By default, the system
-// starts no servers and connects to a slowStore.
+// addSystem makes s stand in for raftkv as target=mystore.
 func addSystem(t *testing.T, s target.System) {
 	t.Helper()
+	setDriver(t, fakestore.Driver(withDefaults(s), nil))
+}
+
+// addOtherStore is like addSystem, but s is another store.
+func addOtherStore(t *testing.T, s target.System) {
+	t.Helper()
+	setDriver(t, driver.FromSystem(withDefaults(s)))
+}
+
+// withDefaults names a system mystore. By default, it starts no servers and connects to a slowStore.
+func withDefaults(s target.System) target.System {
 	s.Name = "mystore"
 	if s.Start == nil {
 		s.Start = func(context.Context, target.Cluster) (*target.Servers, error) {
@@ -114,23 +126,18 @@ func addSystem(t *testing.T, s target.System) {
 			return &slowStore{values: map[string][]byte{}}, nil
 		}
 	}
-	setSystem(t, s)
+	return s
 }
 
-// targets holds the targets that the experiments of the tests can use, and mystore the system that
-// has been added to them.
-var (
-	targets = experiment.NewRegistry()
-	mystore target.System
-)
+// targets holds the targets that the experiments of the tests can use.
+var targets = experiment.NewRegistry()
 
-// setSystem makes s the only system in targets for the duration of the test.
-func setSystem(t *testing.T, s target.System) {
+// setDriver makes d the only target besides raftkv for the duration of the test.
+func setDriver(t *testing.T, d *driver.Driver) {
 	t.Helper()
-	mystore = s
 	targets = experiment.NewRegistry()
 	t.Cleanup(func() { targets = experiment.NewRegistry() })
-	require.NoError(t, targets.AddSystem(s))
+	targets.Add(d)
 }
 
 // generatorEnv is the environment variable that makes this test binary act as a load generator.
@@ -144,7 +151,7 @@ func TestMain(m *testing.M) {
 		lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 		if err == nil {
 			fmt.Printf("{\"event\": \"ready\", \"addr\": %q}\n", lis.Addr())
-			err = generator.Serve(context.Background(), lis, experiment.NewRegistry(), secret.Digest(generatorToken))
+			err = generator.Serve(context.Background(), lis, experiment.NewRegistry(), kube.TokenDigest(generatorToken))
 		}
 		panic(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,8 +14,8 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 )
@@ -71,49 +70,19 @@ func TestWaitingAfterAFailedStart(t *testing.T) {
 		trials, err := l.Measure(t.Context(), b)
 		require.NoError(t, err)
 		assert.Contains(t, trials[0].Problem, "target mystore acknowledged no put")
-		assert.NotContains(t, trials[0].Problem, "start.timeout", "the trial did not wait that long")
 	})
-}
-
-// failingStore fails every put.
-type failingStore struct {
-	electingStore
-
-	err error
-}
-
-func (s *failingStore) Put(context.Context, []byte, []byte) error { return s.err }
-
-func TestAttemptTimeoutIsNotBlamedOnTheStart(t *testing.T) {
-	for cause, mayBeStarting := range map[error]bool{load.ErrAttemptTimeout: false, errors.New("no leader"): true} {
-		l := newTestLab(t, "fixed: {target: mystore, op: put}", target.System{
-			Start: func(context.Context, target.Cluster) (*target.Servers, error) {
-				return &target.Servers{Endpoints: []string{"here"}}, nil
-			},
-			Connect: func(context.Context, target.Connection) (target.Client, error) {
-				return &failingStore{err: cause}, nil
-			},
-		})
-		synctest.Test(t, func(t *testing.T) {
-			trials, err := l.Measure(t.Context(), Batch{Jobs: []Job{{Variant: &l.planner.matrix.Variants[0]}}})
-			require.NoError(t, err)
-			problem := trials[0].Problem
-			assert.Contains(t, problem, cause.Error())
-			assert.Equal(t, mayBeStarting, strings.Contains(problem, "start.timeout"), problem)
-		})
-	}
 }
 
 // delayingStore acknowledges each put after a delay.
 type delayingStore struct {
-	electingStore
+	fakestore.Map
 
 	delay time.Duration
 }
 
-func (s *delayingStore) Put(context.Context, []byte, []byte) error {
+func (s *delayingStore) Put(ctx context.Context, key, value []byte) error {
 	time.Sleep(s.delay)
-	return nil
+	return s.Map.Put(ctx, key, value)
 }
 
 // Slow operations get fewer slices rather than shorter ones, so an interleaved trial outlasts its window
@@ -124,7 +93,6 @@ func TestSlowOperationsKeepToTheWindow(t *testing.T) {
 		for _, latency := range []time.Duration{20 * time.Millisecond, 300 * time.Millisecond, 900 * time.Millisecond} {
 			const source = "fixed: {target: mystore, op: put, clients: 8}\nvary: {value-size: [32, 64]}\nmeasure: {warmup: 10ms}"
 			l := newTestLab(t, source, target.System{
-				StaleReads: true,
 				Start: func(context.Context, target.Cluster) (*target.Servers, error) {
 					return &target.Servers{Endpoints: []string{"here"}}, nil
 				},

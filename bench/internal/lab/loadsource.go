@@ -20,7 +20,6 @@ import (
 // loadSource is the load generator of a trial, which is either this process or a remote one.
 type loadSource struct {
 	driver *driver.Driver
-	notes  notebook
 
 	target driver.Client // the connections of the measured load; nil for a remote generator
 
@@ -62,13 +61,13 @@ func (g *loadSource) openTarget(options driver.Options) (tgt driver.Client, err 
 	// The goroutines of the connections are part of the load generator.
 	asGenerator(context.Background(), func(context.Context) { tgt, err = g.driver.NewClient(options) })
 	if err == nil {
-		g.closers = append(g.closers, func() error {
-			g.notes.warn(driver.Warnings(tgt)...)
-			return tgt.Close()
-		})
+		g.closers = append(g.closers, tgt.Close)
 	}
 	return tgt, err
 }
+
+// infersRevisions is driver.Client.InfersRevisions. A remote generator loads only raftkv.
+func (g *loadSource) infersRevisions() bool { return g.target != nil && g.target.InfersRevisions() }
 
 // Run implements generator.Generator.
 func (g *loadSource) Run(ctx context.Context, task *generator.Task) (result *generator.Result, err error) {
@@ -78,7 +77,7 @@ func (g *loadSource) Run(ctx context.Context, task *generator.Task) (result *gen
 	// Unmeasured tasks get a client of their own, with their own options. A client that infers
 	// revisions must be reused instead, because only it remembers the values that were put.
 	tgt := g.target
-	if task.Kind != generator.Measure && g.driver.ReportsRevisions {
+	if task.Kind != generator.Measure && !g.infersRevisions() {
 		if tgt, err = g.openTarget(task.Options); err != nil {
 			return &generator.Result{}, err
 		}

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/activity"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 // This file watches the nodes for the failures that a trial's clients cannot see or explain.
@@ -32,11 +32,9 @@ const (
 	maxSnapshotTime = time.Minute
 
 	// The applied indexes of raftkv are sampled lagSamples times per window, but at most once per
-	// minLagInterval. The status of another store may be a whole page of metrics, which costs more.
-	lagSamples          = 20
-	minLagInterval      = 200 * time.Millisecond
-	otherLagSamples     = 8
-	minOtherLagInterval = time.Second
+	// minLagInterval.
+	lagSamples     = 20
+	minLagInterval = 200 * time.Millisecond
 )
 
 // newActivityRecorder returns a recorder for an uninterrupted window, or nil if the trial keeps no
@@ -56,15 +54,12 @@ func (t *trial) newActivityRecorder() *activity.Recorder {
 func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder) *lag.Monitor {
 	s := &t.variant.Settings
 	bed := t.launch.bed
-	interval := max(minOtherLagInterval, t.batch.Window/otherLagSamples)
-	if bed.HasStatus {
-		interval = max(minLagInterval, t.batch.Window/lagSamples)
-	}
+	interval := max(minLagInterval, t.batch.Window/lagSamples)
 	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: simulatedLag(s)}
-	if bed.Observe != nil && s.Driver().ReportsApplied && s.Cluster.Topology != cluster.External {
+	if bed.Observe != nil && s.Cluster.Topology != cluster.External {
 		cfg.Observe = bed.ObserveProgress
 		if recorder != nil {
-			cfg.Observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
+			cfg.Observe = func(ctx context.Context, n *cluster.Node) (*driver.Observation, error) {
 				return testbed.Progress(recorder.Status(ctx, n))
 			}
 		}

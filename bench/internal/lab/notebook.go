@@ -1,11 +1,9 @@
 package lab
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
@@ -23,30 +21,13 @@ func (n notebook) describeServers(v *experiment.Variant, bed *testbed.Testbed) {
 	if processes := len(bed.Servers.Processes); processes > 0 { // a store without replication starts only one
 		v.Config["nodes"] = strconv.Itoa(processes)
 	}
-	for _, name := range bed.Servers.Unsupported {
-		delete(v.Config, name)
-	}
 	v.Settings.Cluster.Nodes = len(bed.Nodes.Nodes())
 
 	for _, note := range bed.Nodes.Notes() {
 		n.warn(results.WarnTargetNote.New("note", note))
 	}
-	n.recordServerNotes(v.Settings.Driver(), bed)
 	n.recordEnvironment(v, bed.Environment())
 	n.recordVersion(v.Settings.Target, bed.Servers.Version)
-}
-
-// recordServerNotes records the limits of the store's durability and replication, once per run.
-func (n notebook) recordServerNotes(d *driver.Driver, bed *testbed.Testbed) {
-	notes := bed.Servers.Notes
-	if d.AsyncReplication && len(bed.Nodes.Nodes()) > 1 {
-		notes = append(slices.Clip(notes), d.Name+" replicates asynchronously, so a failover may lose acknowledged writes")
-	}
-	for _, note := range notes {
-		if !slices.Contains(n.run.ServerNotes, note) {
-			n.run.ServerNotes = append(n.run.ServerNotes, note)
-		}
-	}
 }
 
 // recordEnvironment records the environment variables of a variant's server processes. It warns if

@@ -23,7 +23,6 @@ type Planner struct {
 	experiment *experiment.Experiment
 	matrix     *experiment.Matrix
 	memory     setting.Size // available to all nodes of a batch
-
 }
 
 // NewPlanner returns a planner for an experiment. memoryBytes is the memory of this machine or

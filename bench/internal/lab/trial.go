@@ -142,7 +142,7 @@ func (t *trial) keyReporter(action string, total int) func(load.Interval) {
 // connect connects the load generator to servers that have just started.
 func (t *trial) connect(ctx context.Context) error {
 	s := &t.variant.Settings
-	if !s.Driver().IsRaftkv() && !usesExternalStore(s) {
+	if s.Driver().IsOtherStore {
 		if err := t.waitUntilServing(ctx); err != nil {
 			return err
 		}
@@ -155,7 +155,6 @@ func (t *trial) connect(ctx context.Context) error {
 func (t *trial) openGenerator(ctx context.Context) error {
 	g := &loadSource{
 		driver: t.variant.Settings.Driver(),
-		notes:  t.notes,
 		addr:   t.config.Generator,
 		token:  t.config.GeneratorToken,
 	}
@@ -194,11 +193,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 			break
 		}
 	}
-	err := fmt.Errorf("target %s acknowledged no put: %w", t.variant.Settings.Target, lastErr)
-	if t.failsFast || errors.Is(lastErr, load.ErrAttemptTimeout) { // the start timeout has cut nothing short
-		return err
-	}
-	return fmt.Errorf("%w; %s", err, startTimeoutAdvice)
+	return fmt.Errorf("target %s acknowledged no put: %w", t.variant.Settings.Target, lastErr)
 }
 
 // watch returns a context that is canceled when a server exits, with the reason as its cause, unless

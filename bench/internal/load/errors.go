@@ -8,9 +8,6 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ErrAttemptTimeout marks an operation that its own client gave up on. The target may be healthy.
-var ErrAttemptTimeout = errors.New("no response within attempt-timeout")
-
 type permanentError struct{ error }
 
 func (e permanentError) Unwrap() error { return e.error }

@@ -60,7 +60,7 @@ func stagesSection(r *report.Report) doc.Section {
 		}
 	}
 	for _, path := range analysis.Paths {
-		stages := path.Stages(r.Run)
+		stages := path.Stages()
 		var columns []report.StageColumn
 		for _, v := range variants {
 			for _, subset := range analysis.Subsets {

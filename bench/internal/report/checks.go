@@ -174,8 +174,8 @@ func foldedList(title string, items []string) doc.Fold {
 // omits checks that covered nothing. A check that did not pass is a warning or a violation instead.
 func passedChecks(r *Report) []string {
 	var checks []string
-	// Nothing may seem to contradict a violation or a loss.
-	if len(r.Run.Violations()) == 0 && !r.Summary.Warnings.Has(results.WarnLostWrites) {
+	// Nothing may seem to contradict a violation.
+	if len(r.Run.Violations()) == 0 {
 		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
 	}
 	checks = append(checks, ControlCheck(&r.Summary))
@@ -203,16 +203,13 @@ func readsCheck(r *Report) string {
 // any was lost.
 func ReadBackCheck(trials []results.Trial) string {
 	var acknowledged, verified int
-	var exception, caveat string
+	var exception string
 	for _, t := range trials {
 		if t.Limit != nil && t.Limit.Kind == results.LimitStalls && t.VerifiedKeys == 0 {
 			exception = " Stalled clusters were not read back."
 		}
-		if t.LostKeys > 0 { // a warning or a violation has the count
+		if t.LostKeys > 0 { // a violation has the count
 			return ""
-		}
-		if t.LossExcuse != "" {
-			caveat = " A lost write goes unnoticed if its key is written again."
 		}
 		acknowledged += t.AckedKeys
 		if t.Unverified == "" {
@@ -223,10 +220,10 @@ func ReadBackCheck(trials []results.Trial) string {
 	case 0:
 		return ""
 	case acknowledged:
-		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", phrase.Count(verified)) + caveat + exception
+		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", phrase.Count(verified)) + exception
 	}
 	return fmt.Sprintf("Read-back: %s keys sampled (of %s written), 0 lost.",
-		phrase.Count(verified), phrase.Count(acknowledged)) + caveat + exception
+		phrase.Count(verified), phrase.Count(acknowledged)) + exception
 }
 
 func linearizabilityCheck(run *results.Run) string {

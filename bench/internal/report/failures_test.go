@@ -41,26 +41,3 @@ func TestReportLeadsWithFailures(t *testing.T) {
 	Analyze(r)
 	assert.NotContains(t, r.Conclusions()[0].Text, "failed", "failures during a fault are what downtime measures")
 }
-
-func TestExcusedLossesAreReported(t *testing.T) {
-	r := leaderKillReport()
-	for i := range r.Run.Trials {
-		trial := &r.Run.Trials[i]
-		trial.AckedKeys = 100
-		trial.VerifiedKeys = 100
-		trial.LossExcuse = "valkey replicates asynchronously"
-		trial.Histories = &results.HistoryCheck{Keys: 64}
-	}
-	Analyze(r)
-	assert.Contains(t, unwrap(renderText(t, r)), "0 lost. A lost write goes unnoticed if its key is written again.")
-
-	r.Run.Trials[0].LostKeys = 37
-	r.Run.Trials[0].Histories.Nonlinearizable = 2
-	Analyze(r)
-	for format, output := range renderBoth(t, r) {
-		assert.Regexp(t, `37 of the \d+ keys read back had lost an acknowledged write, and the linearizability check `+
-			"failed for 2 keys; this is not a violation, because valkey replicates asynchronously", unwrap(output), format)
-		assert.NotContains(t, unwrap(output), "0 lost", format)
-		assert.NotContains(t, unwrap(output), "histories are linearizable", format)
-	}
-}

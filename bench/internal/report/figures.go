@@ -2,7 +2,6 @@ package report
 
 import (
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -39,8 +38,5 @@ func LoadConditions(r *Report) []doc.Block {
 	}
 	setup := phrase.Join(" · ", loop, describeHardware(r.Run))
 	items := []doc.Property{{Name: "Settings", Value: formatProperties(c.Settings)}, {Name: "Setup", Value: setup}}
-	if notes := serverNotes([]*Report{r}); len(notes) > 0 {
-		items = append(items, doc.Property{Name: "Servers", Value: strings.Join(notes, " ")})
-	}
 	return []doc.Block{doc.Properties{Layout: doc.Aligned, Items: items}}
 }

@@ -28,7 +28,7 @@ func stageCharts(r *Report) []*chart.Chart {
 // selected variant. It returns nil if no variant has stages. An overloaded variant has no bar, because
 // its backlog grows with the window and would dwarf the other bars.
 func stageChart(r *Report, path analysis.Path, subset analysis.Subset) *chart.Chart {
-	stages := path.Stages(r.Run)
+	stages := path.Stages()
 	s := selectVariants(r, func(v *analysis.VariantSummary) bool {
 		b := v.Breakdown(stages, subset)
 		return b != nil && !b.ServerOnly && !v.Overloaded
@@ -88,8 +88,8 @@ var stageColors = map[analysis.Stage]int{
 	analysis.StageGetUnsent:   5,
 }
 
-// stageStyles returns the style of each stage of a chart. There are too few colors to reserve any for
-// the stages of other stores and older releases, so each of those takes the least used one.
+// stageStyles returns the style of each stage of a chart. There are too few colors to reserve one for
+// analysis.StageCommit, which only older releases have, so it takes the least used one.
 func stageStyles(stages []analysis.Stage) map[analysis.Stage]chart.Style {
 	styles := map[analysis.Stage]chart.Style{}
 	uses := make([]int, chart.MaxSeries)

@@ -10,13 +10,12 @@ import (
 )
 
 func TestStagesKeepTheirColors(t *testing.T) {
-	const ofOtherStore = analysis.Stage("write/fsync")
 	all := stageStyles([]analysis.Stage{
 		analysis.StageWriteUnsent, analysis.StageQueue, analysis.StageDisk, analysis.StageNetwork,
 		analysis.StageApply, analysis.StageRespond, analysis.StageWriteOutside,
 	})
 	some := stageStyles([]analysis.Stage{
-		ofOtherStore, analysis.StageQueue, analysis.StageNetwork, analysis.StageCommit, analysis.StageWriteOutside,
+		analysis.StageQueue, analysis.StageNetwork, analysis.StageCommit, analysis.StageWriteOutside,
 	})
 	assert.Equal(t, all[analysis.StageQueue], some[analysis.StageQueue])
 	assert.Equal(t, all[analysis.StageNetwork], some[analysis.StageNetwork])

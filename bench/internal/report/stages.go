@@ -63,11 +63,6 @@ var stageInfos = map[analysis.Stage]stageInfo{
 		spent:       "delivering the response",
 	},
 	analysis.StageWriteOutside: outsideInfo,
-	analysis.StageUnaccounted: {
-		name:        "unaccounted",
-		description: "client latency minus the stages that the store reports",
-		spent:       "outside the stages that the store reports",
-	},
 
 	analysis.StageGetUnsent: unsentInfo,
 	analysis.StageConfirm: {
@@ -83,7 +78,7 @@ var stageInfos = map[analysis.Stage]stageInfo{
 	analysis.StageGetOutside: outsideInfo,
 }
 
-// describeStage returns the wording for a stage. Another store's stage keeps the name it came with.
+// describeStage returns the wording for a stage. One that only another build has keeps its name.
 func describeStage(stage analysis.Stage) stageInfo {
 	if info, ok := stageInfos[stage]; ok {
 		return info
@@ -111,7 +106,7 @@ func requestsTake(path analysis.Path, subset analysis.Subset) string {
 func stageColumns(r *Report) []column {
 	var columns []column
 	for _, path := range analysis.Paths {
-		for _, stage := range path.Stages(r.Run) {
+		for _, stage := range path.Stages() {
 			info := describeStage(stage)
 			for _, subset := range analysis.Subsets {
 				m := results.Metric{Key: stage.Key(subset), Name: info.name, Title: info.description}

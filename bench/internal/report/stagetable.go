@@ -13,7 +13,7 @@ import (
 func StageTables(r *Report, v *analysis.VariantSummary) []doc.Block {
 	var tables []doc.Block
 	for _, path := range analysis.Paths {
-		stages := path.Stages(r.Run)
+		stages := path.Stages()
 		var columns []StageColumn
 		for _, subset := range analysis.Subsets {
 			if b := v.Breakdown(stages, subset); b != nil {

@@ -41,15 +41,13 @@ type Distribution struct {
 // duration of every stage in nanoseconds, so that each adds up to the mean time that its requests
 // spent on the node.
 type Breakdown struct {
-	// Count is the number of requests that the nodes timed. It is 0 for a store that times each stage
-	// separately.
+	// Count is the number of requests that the nodes timed.
 	Count uint64 `json:"count"`
 	// Stages holds the names of the stages.
 	Stages []string `json:"stages"`
 	// Mean covers all requests.
 	Mean []float64 `json:"mean_ns"`
-	// Slowest covers the 1% of the requests that spent the most time on the node. It is nil if
-	// Count is 0.
+	// Slowest covers the 1% of the requests that spent the most time on the node.
 	Slowest []float64 `json:"slowest_ns,omitempty"`
 	// Response and Service are what the clients measured from the scheduled and from the actual start
 	// of these requests. They are zero if all requests were parts of read-modify-writes.

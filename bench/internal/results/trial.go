@@ -158,9 +158,6 @@ type Trial struct {
 	VerifiedKeys int `json:"verified_keys"`
 	// LostKeys is the number of these keys that lacked their last acknowledged write.
 	LostKeys int `json:"lost_keys,omitempty"`
-	// LossExcuse says why the store was allowed to lose acknowledged writes in this trial, so that
-	// LostKeys and nonlinearizable histories are no violations. It is empty if it was not.
-	LossExcuse string `json:"loss_excuse,omitempty"`
 	// Unverified says why other keys could not be read back.
 	Unverified string `json:"unverified,omitempty"`
 	// Histories is the result of the linearizability check (--verify).

@@ -2,7 +2,6 @@ package results
 
 // The kinds of warnings. Their entries in wordings say what they mean, and which values they take.
 const (
-	WarnLostWrites          WarningKind = "lost-writes"
 	WarnTrialFailed         WarningKind = "trial-failed"
 	WarnSpeedup             WarningKind = "speedup"
 	WarnSlowdown            WarningKind = "slowdown"
@@ -17,7 +16,6 @@ const (
 	WarnIndeterminate       WarningKind = "indeterminate"
 	WarnLeaderChanged       WarningKind = "leader-changed"
 
-	WarnMaybeStaleReads    WarningKind = "maybe-stale-reads"
 	WarnNotRecovered       WarningKind = "not-recovered"
 	WarnNotCaughtUp        WarningKind = "not-caught-up"
 	WarnDowntimeUnknown    WarningKind = "downtime-unknown"
@@ -49,7 +47,6 @@ const (
 	WarnWorkloadIgnored  WarningKind = "workload-ignored"
 	WarnWorkloadModified WarningKind = "workload-modified"
 	WarnKeysLowered      WarningKind = "keys-lowered"
-	WarnUncheckedWrites  WarningKind = "unchecked-writes"
 	WarnNoQuorum         WarningKind = "no-quorum"
 	WarnReadConsistency  WarningKind = "read-consistency"
 	WarnOwnBuild         WarningKind = "own-build"
@@ -79,12 +76,6 @@ type wording struct {
 // the first few warnings.
 var wordings = []wording{
 	// The analysis finds these in the trials of a run.
-	{
-		kind: WarnLostWrites,
-		fact: "{{.lost}} of the {{.verified}} read back had lost an acknowledged write{{with .nonlinearizable}}, " +
-			"and the linearizability check failed for {{.}}{{end}}; this is not a violation, because " +
-			"{{.reason}}",
-	},
 	{kind: WarnTrialFailed, fact: "the trial failed: {{.problem}}"},
 	{
 		kind:   WarnSpeedup,
@@ -146,11 +137,6 @@ var wordings = []wording{
 
 	// The lab records these with a trial.
 	{
-		kind:   WarnMaybeStaleReads,
-		fact:   "this target may serve stale reads or may not store values",
-		remedy: "if so, set System.StaleReads, or stale-reads in its file",
-	},
-	{
 		kind: WarnNotRecovered,
 		fact: "the cluster had not recovered {{.timeout}} after the window, so the downtime is a lower bound",
 	},
@@ -167,7 +153,7 @@ var wordings = []wording{
 	{
 		kind:   WarnRepeatedSnapshots,
 		fact:   "node {{.node}} needed repeated snapshots",
-		remedy: "let the leader retain more of its log (log-retention in raftkv)",
+		remedy: "raise log-retention",
 	},
 	{
 		kind:   WarnDowntimeUnknown,
@@ -252,7 +238,6 @@ var wordings = []wording{
 			"takes at most {{.limit}}",
 		remedy: "use --keys {{.keys}} to keep it",
 	},
-	{kind: WarnUncheckedWrites, fact: "{{.reason}}, so its acknowledged writes are not checked"},
 	{
 		kind: WarnNoQuorum,
 		fact: "events={{.events}} leaves no quorum with storage=memory, so acknowledged writes cannot be read " +

@@ -1,8 +1,12 @@
 package study
 
 import (
+	"fmt"
+
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/node"
 )
 
 // auditBuild returns warnings about the build of this program.
@@ -42,5 +46,16 @@ func auditReads(m *experiment.Matrix) results.Warnings {
 // hasKnownConsistency reports whether the read setting describes the gets of a variant's target.
 func hasKnownConsistency(s *experiment.Settings) bool {
 	d := s.Driver()
-	return d.Consistency != nil || d.SelectsConsistency
+	return d.Consistency != nil || !d.IsOtherStore
+}
+
+// auditEvents returns a warning for each script after which acknowledged writes cannot be read back.
+func auditEvents(m *experiment.Matrix) results.Warnings {
+	var warnings results.Warnings
+	for i := range m.Variants {
+		if s := &m.Variants[i].Settings; fault.LosesQuorum(s) && s.Node.Storage != node.StorageWAL {
+			warnings.Add(results.WarnNoQuorum.New("events", fmt.Sprintf("%q", s.Events)))
+		}
+	}
+	return warnings
 }

@@ -48,3 +48,11 @@ func TestGetsOfDifferentConsistency(t *testing.T) {
 		assert.Equal(t, differs, slices.Contains(s.Run.Warnings.Strings(), warning), fixed)
 	}
 }
+
+func TestEventsThatLeaveNoQuorum(t *testing.T) {
+	for storage, warns := range map[string]bool{"memory": true, "wal": false} {
+		s := newRunner(t, "fixed: {storage: "+storage+", events: kill 1 at 0s; kill 2 at 1ms}\n")
+		new(labtest.Lab).Run(t, s)
+		assert.Equal(t, warns, s.Run.Warnings.Has(results.WarnNoQuorum), storage)
+	}
+}

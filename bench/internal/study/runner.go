@@ -12,7 +12,6 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/lab/verify"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -120,7 +119,7 @@ func (r *Runner) begin(dir *results.RunDir, observer Observer) {
 		run.Variants = append(run.Variants, v.Variant)
 	}
 
-	unchecked := verify.UncheckedWrites(r.Matrix)
+	unchecked := auditEvents(r.Matrix)
 	for _, notice := range unchecked.Strings() {
 		r.observer.Notify(notice)
 	}

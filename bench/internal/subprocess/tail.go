@@ -4,8 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-
-	"raftlab/bench/internal/secret"
 )
 
 const maxTailSize = 16 << 10
@@ -17,12 +15,8 @@ var colorPattern = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 // Tail is an io.Writer that retains the last 16 KiB written to it. The zero value is ready to use,
 // and it is safe for concurrent use.
 type Tail struct {
-	// Secrets are removed from the lines that the Tail returns. It may be nil.
-	Secrets *secret.Set
-
-	mu    sync.Mutex
-	buf   []byte
-	isCut bool // whether earlier output has been discarded
+	mu  sync.Mutex
+	buf []byte
 }
 
 // Write implements io.Writer. It never fails.
@@ -32,20 +26,15 @@ func (t *Tail) Write(b []byte) (int, error) {
 	t.buf = append(t.buf, b...)
 	if excess := len(t.buf) - maxTailSize; excess > 0 {
 		t.buf = append(t.buf[:0], t.buf[excess:]...)
-		t.isCut = true
 	}
 	return len(b), nil
 }
 
-// String returns the retained output without secrets and without terminal colors.
+// String returns the retained output without terminal colors.
 func (t *Tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := t.Secrets.Redact(colorPattern.ReplaceAllString(string(t.buf), ""))
-	if t.isCut { // it may start with too little of a secret to recognize
-		text = text[min(len(text), secret.FragmentSize):]
-	}
-	return text
+	return colorPattern.ReplaceAllString(string(t.buf), "")
 }
 
 // LastLine returns the last line that is not blank, or "" if there is none.

@@ -12,7 +12,6 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/dial"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -24,7 +23,7 @@ import (
 // the metrics of its nodes. Their Close function closes the connections to the debug ports, but not
 // the cluster.
 func Monitor(c *cluster.Cluster) *driver.Servers {
-	s := &driver.Servers{Cluster: c}
+	s := &driver.Servers{Cluster: c, HasStatus: true}
 	debugConns := map[uint64]*grpc.ClientConn{} // by node ID
 	for _, n := range c.Nodes() {
 		if n.DebugAddr == "" {
@@ -39,7 +38,7 @@ func Monitor(c *cluster.Cluster) *driver.Servers {
 
 	// Without the leader's counters, the totals over all nodes would be wrong.
 	if !c.LeaderUnreachable() {
-		s.Observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
+		s.Observe = func(ctx context.Context, n *cluster.Node) (*driver.Observation, error) {
 			return observeNode(ctx, c, n, debugConns[n.ID])
 		}
 	}
@@ -57,8 +56,8 @@ func Monitor(c *cluster.Cluster) *driver.Servers {
 // observation has no histograms and no resource usage.
 func observeNode(
 	ctx context.Context, c *cluster.Cluster, n *cluster.Node, debugConn *grpc.ClientConn,
-) (*target.Observation, error) {
-	o := &target.Observation{}
+) (*driver.Observation, error) {
+	o := &driver.Observation{}
 	if local := n.Local(); local != nil {
 		o.Histograms = local.Stages().GetHistograms()
 	} else if debugConn != nil {

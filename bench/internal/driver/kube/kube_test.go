@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"raftlab/bench/internal/secret"
 	"raftlab/kv/node"
 )
 
@@ -167,7 +166,7 @@ func TestGeneratorsRequireTheTokenOfTheRun(t *testing.T) {
 	objects := parseObjects(t, string(text))
 	require.Len(t, objects, 2)
 	for _, o := range objects {
-		assert.Contains(t, o.Spec.Template.Spec.Containers[0].Command, "--token-sha256="+secret.Digest(token), o.Kind)
+		assert.Contains(t, o.Spec.Template.Spec.Containers[0].Command, "--token-sha256="+TokenDigest(token), o.Kind)
 	}
 	assert.NotEqual(t, token, start())
 }

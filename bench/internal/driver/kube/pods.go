@@ -16,7 +16,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/bench/internal/secret"
 	"raftlab/internal/timer"
 )
 
@@ -99,7 +98,7 @@ func Start(ctx context.Context, runID, image string, servers int) (*Pods, error)
 // generatorCommand has only the digest of the token, because others can read the spec of a pod.
 func generatorCommand(port int, token string) []string {
 	return []string{
-		"/raftbench", "generator", fmt.Sprintf("--addr=0.0.0.0:%d", port), "--token-sha256=" + secret.Digest(token),
+		"/raftbench", "generator", fmt.Sprintf("--addr=0.0.0.0:%d", port), "--token-sha256=" + TokenDigest(token),
 	}
 }
 

@@ -31,10 +31,7 @@ type catchUp struct {
 }
 
 // join adds an empty node to the cluster as a learner. The time that its process takes to start is
-// not part of the catch-up time, unless the node joins by starting.
-//
-// Once it has begun, it may outlast the window: some stores respond only when the node has caught
-// up.
+// not part of the catch-up time. Once it has begun, it may outlast the window.
 func (inj *Injector) join() error {
 	ctx := inj.recovery
 	inj.logEvent(experiment.ActionJoin, 0, "an empty node joined")
@@ -43,8 +40,8 @@ func (inj *Injector) join() error {
 		return err
 	}
 	before := inj.trafficTo(ctx, n.ID)
-	start, err := inj.bed.Nodes.Join(ctx, n)
-	if err != nil {
+	start := time.Now()
+	if err := inj.bed.Nodes.Join(ctx, n); err != nil {
 		return err
 	}
 	inj.timeCatchUp(catchUp{node: n, start: start, traffic: before, lacksAllKeys: true})
@@ -77,11 +74,10 @@ func (inj *Injector) reconnect(ctx context.Context) error {
 	return nil
 }
 
-// timeReturn notes the end of a node's fault, and measures its catch-up if it has no other. Some stores
-// have their outage only then, so a window that ends before the node has caught up is too short.
+// timeReturn notes the end of a node's fault, and measures its catch-up if it has no other.
 func (inj *Injector) timeReturn(n *cluster.Node) {
 	inj.faults[n]--
-	if inj.faults[n] == 0 && inj.followers.IsActive() && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
+	if inj.faults[n] == 0 && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
 		inj.timeCatchUp(catchUp{node: n, start: time.Now()})
 	}
 }
@@ -89,10 +85,6 @@ func (inj *Injector) timeReturn(n *cluster.Node) {
 // timeCatchUp waits, in the background, until a node has caught up with the leader.
 func (inj *Injector) timeCatchUp(c catchUp) {
 	id := c.node.ID
-	if !inj.followers.IsActive() {
-		inj.logEvent("", id, "it is unknown whether node %d caught up: the nodes report no applied index", id)
-		return
-	}
 	c.period = inj.followers.Return(c.node, c.start)
 	inj.catchUps = append(inj.catchUps, c)
 	inj.pollers.Go(func() {

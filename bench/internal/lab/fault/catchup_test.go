@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
@@ -55,18 +55,18 @@ func TestCatchUpTraffic(t *testing.T) {
 
 // simulateCatchUps returns an injector that has timed one node for each of some catch-up times. Its load
 // lasts 10 s, and it waits for a minute.
-func simulateCatchUps(t *testing.T, leader target.Observation, areEmpty bool, times ...time.Duration) *Injector {
+func simulateCatchUps(t *testing.T, leader driver.Observation, areEmpty bool, times ...time.Duration) *Injector {
 	start := time.Now()
 	leader.IsLeader = true
-	nodes := cluster.Adopt(make([]string, 1+len(times)), nil, cluster.Store{})
-	observe := func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+	nodes := cluster.Adopt(make([]string, 1+len(times)), nil, nil)
+	observe := func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
 		switch {
 		case n.ID == 1:
 			return &leader, nil
 		case time.Since(start) < times[n.ID-2]:
-			return &target.Observation{}, nil
+			return &driver.Observation{}, nil
 		}
-		return &target.Observation{Applied: leader.Applied}, nil
+		return &driver.Observation{Applied: leader.Applied}, nil
 	}
 	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -88,11 +88,11 @@ func simulateCatchUps(t *testing.T, leader target.Observation, areEmpty bool, ti
 // and all are bounds unless the node caught up under load.
 func TestCatchUpIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		measure := func(leader target.Observation, areEmpty bool, times ...time.Duration) (trial results.Trial) {
+		measure := func(leader driver.Observation, areEmpty bool, times ...time.Duration) (trial results.Trial) {
 			simulateCatchUps(t, leader, areEmpty, times...).Record(&trial)
 			return trial
 		}
-		full := target.Observation{Applied: 10, Keys: 1000}
+		full := driver.Observation{Applied: 10, Keys: 1000}
 		trial := measure(full, true, time.Second, 5*time.Second, time.Second)
 		assert.InEpsilon(t, 5, trial.CatchUpS, 0.02)
 		assert.Equal(t, &results.Join{Keys: 1000, ValueBytes: 256_000, Seconds: trial.CatchUpS}, trial.Join)
@@ -106,7 +106,7 @@ func TestCatchUpIsRecorded(t *testing.T) {
 		}
 
 		assert.Nil(t, measure(full, false, time.Second).Join, "a restarted node")
-		assert.Nil(t, measure(target.Observation{Applied: 10}, true, time.Second).Join, "an empty store")
-		assert.Zero(t, measure(target.Observation{}, true, time.Second).CatchUpS, "no applied index")
+		assert.Nil(t, measure(driver.Observation{Applied: 10}, true, time.Second).Join, "an empty store")
+		assert.Zero(t, measure(driver.Observation{}, true, time.Second).CatchUpS, "no applied index")
 	})
 }

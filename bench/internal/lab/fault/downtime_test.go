@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 // openLoopCompletions returns the completions of an open loop against a server that responds
@@ -202,7 +202,7 @@ func TestInterruptIsNotBlamedOnTheCluster(t *testing.T) {
 	trial := &results.Trial{WindowS: 1, Stopped: true, Outcome: results.OutcomeOK}
 	var injector *Injector
 	synctest.Test(t, func(t *testing.T) {
-		injector = simulateCatchUps(t, target.Observation{Applied: 10}, false, 20*time.Second)
+		injector = simulateCatchUps(t, driver.Observation{Applied: 10}, false, 20*time.Second)
 	})
 	injector.missed = []string{"kill leader at 8s"}
 	injector.Record(trial)

@@ -309,7 +309,7 @@ func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration)
 			defer cancel()
 		}
 		for {
-			leader, err := inj.bed.LeaderDespite(ctx, oldLeader)
+			leader, err := inj.bed.Nodes.Leader(ctx)
 			// If a killed node is the leader, it has been restarted and has won a new election.
 			if err == nil && (leader.ID != oldLeader || faultDuration == 0) {
 				inj.logNewLeader(leader.ID)
@@ -358,7 +358,7 @@ func (inj *Injector) restart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if inj.followers.IsActive() && len(inj.bed.Nodes.Nodes()) > 1 {
+	if len(inj.bed.Nodes.Nodes()) > 1 {
 		inj.timeCatchUp(catchUp{node: n, start: start, traffic: before})
 	} else {
 		inj.logEvent("", id, "node %d accepted connections again", id)

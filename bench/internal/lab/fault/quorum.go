@@ -15,23 +15,17 @@ import (
 // recover from planned events.
 const minRecoveryTimeout = 30 * time.Second
 
-// Kills returns how many nodes a variant's events kill, and how many of them stay down.
-func Kills(s *experiment.Settings) (killed, down int) {
+// LosesQuorum reports whether a variant's events leave fewer nodes running than a quorum needs.
+func LosesQuorum(s *experiment.Settings) bool {
+	down := 0
 	for _, step := range s.Events {
 		switch step.Action {
 		case experiment.ActionKill:
-			killed++
 			down++
 		case experiment.ActionRestart:
 			down--
 		}
 	}
-	return killed, down
-}
-
-// LosesQuorum reports whether a variant's events leave fewer nodes running than a quorum needs.
-func LosesQuorum(s *experiment.Settings) bool {
-	_, down := Kills(s)
 	return down > 0 && !hasQuorum(s.Cluster.Nodes, down)
 }
 
@@ -49,7 +43,7 @@ func RecoveryTimeout(s *experiment.Settings) time.Duration {
 }
 
 // RestoreQuorum restarts the killed nodes if the remaining ones are not a quorum. With
-// storage=memory, that is impossible for a store that rejects nodes that have lost their data.
+// storage=memory, that is impossible, because raftkv rejects nodes that have lost their data.
 func RestoreQuorum(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) error {
 	if s.Cluster.Topology == cluster.External {
 		return nil
@@ -63,7 +57,7 @@ func RestoreQuorum(ctx context.Context, bed *testbed.Testbed, s *experiment.Sett
 	if hasQuorum(s.Cluster.Nodes, len(down)) {
 		return nil
 	}
-	if s.Node.Storage != node.StorageWAL && s.Driver().PreventsAmnesia {
+	if s.Node.Storage != node.StorageWAL {
 		return fmt.Errorf("no quorum: %d of %d nodes are running", s.Cluster.Nodes-len(down), s.Cluster.Nodes)
 	}
 
@@ -71,9 +65,6 @@ func RestoreQuorum(ctx context.Context, bed *testbed.Testbed, s *experiment.Sett
 		if _, err := bed.Nodes.Restart(ctx, id); err != nil {
 			return err
 		}
-	}
-	if bed.Observe == nil { // the store may be unable to report its leader
-		return nil
 	}
 	_, err := bed.Nodes.Leader(ctx)
 	return err

@@ -19,9 +19,9 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/secret"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
@@ -241,13 +241,13 @@ func TestRaiseGOMAXPROCSHonorsEnvironment(t *testing.T) {
 
 // serveBuiltIn runs a load generator for the built-in targets.
 func serveBuiltIn(ctx context.Context, lis net.Listener) error {
-	return Serve(ctx, lis, driver.NewRegistry(nil, builtin.Raftkv()), secret.Digest(testToken))
+	return Serve(ctx, lis, driver.NewRegistry(nil, builtin.Raftkv()), kube.TokenDigest(testToken))
 }
 
 func TestTasksRequireTheToken(t *testing.T) {
 	const rejection = "only from the run that started it"
 	addr := serve(t, serveBuiltIn)
-	for _, token := range []string{"", "token of another run", secret.Digest(testToken)} {
+	for _, token := range []string{"", "token of another run", kube.TokenDigest(testToken)} {
 		_, err := Dial(t.Context(), addr, token)
 		require.ErrorContains(t, err, rejection, token)
 	}

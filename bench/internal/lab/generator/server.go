@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/secret"
 	"raftlab/internal/process"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
@@ -33,7 +33,7 @@ const keepaliveTimeout = 5 * time.Second
 // profiles. A task is canceled when its caller disconnects, and leaves nothing running. Tasks can
 // call the given targets.
 //
-// It takes tasks only from a caller whose token has the given [secret.Digest], and from nobody if that
+// It takes tasks only from a caller whose token has the given [kube.TokenDigest], and from nobody if that
 // is empty.
 func Serve(ctx context.Context, lis net.Listener, targets *driver.Registry, tokenDigest string) error {
 	grpcServer := grpc.NewServer(
@@ -60,7 +60,7 @@ func requireToken(digest string) grpc.StreamServerInterceptor {
 	return func(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 		tokens := metadata.ValueFromIncomingContext(stream.Context(), tokenKey)
 		// The digest is public, so the time that the comparison takes reveals nothing.
-		if len(tokens) != 1 || secret.Digest(tokens[0]) != digest {
+		if len(tokens) != 1 || kube.TokenDigest(tokens[0]) != digest {
 			return status.Error(codes.Unauthenticated, "it takes tasks only from the run that started it")
 		}
 		return handler(srv, stream)

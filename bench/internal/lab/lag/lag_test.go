@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 const (
@@ -26,16 +26,16 @@ const (
 )
 
 // follower returns the state of a node s seconds after the load began, or nil if it does not respond.
-type follower func(s float64) *target.Observation
+type follower func(s float64) *driver.Observation
 
 // asOf returns the state of a node that has what the leader had s seconds after the load began.
-func asOf(s float64) *target.Observation {
-	return &target.Observation{Applied: uint64(1000 + 1000*min(max(s, 0), loadS))}
+func asOf(s float64) *driver.Observation {
+	return &driver.Observation{Applied: uint64(1000 + 1000*min(max(s, 0), loadS))}
 }
 
 // frozen returns a follower that keeps up, except between two times.
 func frozen(from, to float64) follower {
-	return func(s float64) *target.Observation {
+	return func(s float64) *driver.Observation {
 		if from < s && s < to {
 			return asOf(from)
 		}
@@ -45,7 +45,7 @@ func frozen(from, to float64) follower {
 
 // restoring returns a follower that installs a number of snapshots, and then keeps up.
 func restoring(snapshots, secondsEach float64) follower {
-	return func(s float64) *target.Observation {
+	return func(s float64) *driver.Observation {
 		installed := min(math.Floor(s/secondsEach), snapshots)
 		o := asOf((installed - 1) * secondsEach)
 		if installed == snapshots {
@@ -59,7 +59,7 @@ func restoring(snapshots, secondsEach float64) follower {
 // skipping returns a follower that applies entries at a fraction of the leader's rate. At a time, a
 // snapshot brings it level with the leader, and it continues at another fraction.
 func skipping(before, snapshotS, after float64) follower {
-	return func(s float64) *target.Observation {
+	return func(s float64) *driver.Observation {
 		if s < snapshotS {
 			return asOf(before * s)
 		}
@@ -71,9 +71,9 @@ func skipping(before, snapshotS, after float64) follower {
 
 // emptyUntil returns a follower that has nothing until a time.
 func emptyUntil(end float64, then follower) follower {
-	return func(s float64) *target.Observation {
+	return func(s float64) *driver.Observation {
 		if s < end {
-			return &target.Observation{}
+			return &driver.Observation{}
 		}
 		return then(s)
 	}
@@ -81,8 +81,8 @@ func emptyUntil(end float64, then follower) follower {
 
 // newMonitor watches a leader, a follower that keeps up, and a third node.
 func newMonitor(third follower, clock func() float64) (*lag.Monitor, *cluster.Node) {
-	nodes := cluster.Adopt([]string{"a", "b", "c"}, nil, cluster.Store{})
-	observe := func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+	nodes := cluster.Adopt([]string{"a", "b", "c"}, nil, nil)
+	observe := func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
 		o := asOf(clock())
 		o.IsLeader = n.ID == 1
 		if n.ID == 3 {
@@ -133,24 +133,24 @@ func TestJudge(t *testing.T) {
 		want string // a regular expression
 	}{
 		"current":          {node: asOf},
-		"distant":          {node: func(s float64) *target.Observation { return asOf(s - 0.4) }},
+		"distant":          {node: func(s float64) *driver.Observation { return asOf(s - 0.4) }},
 		"pause":            {node: frozen(2, 6)},
 		"pause at the end": {node: frozen(7, 17)},
-		"slow to respond": {node: func(s float64) *target.Observation {
+		"slow to respond": {node: func(s float64) *driver.Observation {
 			time.Sleep(time.Duration(s / 5 * float64(time.Second)))
 			return asOf(s)
 		}},
 		"long pause at the end": {node: frozen(1, 9), want: "warning: node 3 ended more than 500 ms behind .*"},
 		"constant lag": {
-			node: func(s float64) *target.Observation { return asOf(s - 1) },
+			node: func(s float64) *driver.Observation { return asOf(s - 1) },
 			want: "warning: node 3 ended more than 500 ms behind the leader, and may not keep up",
 		},
 		"too slow": {
-			node: func(s float64) *target.Observation { return asOf(0.75 * s) },
+			node: func(s float64) *driver.Observation { return asOf(0.75 * s) },
 			want: "follower-falls-behind: node 3 was 2 s behind the leader .* still growing",
 		},
 		"too slow later": {
-			node: func(s float64) *target.Observation { return asOf(min(s, 2+s/2)) },
+			node: func(s float64) *driver.Observation { return asOf(min(s, 2+s/2)) },
 			want: "follower-falls-behind: .*",
 		},
 		"too slow, with an early snapshot": {
@@ -174,7 +174,7 @@ func TestJudge(t *testing.T) {
 			want: "follower-stalls: node 3 is 4,000 entries behind and not advancing",
 		},
 		"falls silent": {
-			node: func(s float64) *target.Observation {
+			node: func(s float64) *driver.Observation {
 				if s > 1 {
 					return nil
 				}
@@ -183,7 +183,7 @@ func TestJudge(t *testing.T) {
 			want: "follower-stalls: node 3 is running, but has stopped reporting its status",
 		},
 		"silent": {
-			node: func(float64) *target.Observation { return nil },
+			node: func(float64) *driver.Observation { return nil },
 			want: "warning: node 3 does not report its status.*",
 		},
 	} {
@@ -205,15 +205,15 @@ func TestCatchUp(t *testing.T) {
 	}{
 		"short":    {node: emptyUntil(0.08, asOf), seconds: 0.08},
 		"snapshot": {node: emptyUntil(3, restoring(1, 3)), seconds: 3},
-		"distant":  {node: emptyUntil(1, func(s float64) *target.Observation { return asOf(s - 0.3) }), seconds: 1},
+		"distant":  {node: emptyUntil(1, func(s float64) *driver.Observation { return asOf(s - 0.3) }), seconds: 1},
 		"with the leader's current index": {
-			node:    emptyUntil(2, func(s float64) *target.Observation { return asOf(min(s, 2*(s-2))) }),
+			node:    emptyUntil(2, func(s float64) *driver.Observation { return asOf(min(s, 2*(s-2))) }),
 			seconds: 4,
 		},
 		"a later pause": {node: emptyUntil(1, frozen(4, 5)), seconds: 1},
-		"a deposed leader": {seconds: 5, node: func(s float64) *target.Observation {
+		"a deposed leader": {seconds: 5, node: func(s float64) *driver.Observation {
 			if s < 5 {
-				return &target.Observation{IsLeader: true, Applied: 1e6}
+				return &driver.Observation{IsLeader: true, Applied: 1e6}
 			}
 			return asOf(s)
 		}},
@@ -221,7 +221,7 @@ func TestCatchUp(t *testing.T) {
 		"snapshot loop":       {node: emptyUntil(3, restoring(100, 3)), want: "no-catch-up: node 3 needed . snapshots .*"},
 		"quick snapshot loop": {node: emptyUntil(0.15, restoring(56, 0.15)), want: "no-catch-up: .*"},
 		"too slow": {
-			node: emptyUntil(1, func(s float64) *target.Observation { return asOf((s - 1) / 2) }),
+			node: emptyUntil(1, func(s float64) *driver.Observation { return asOf((s - 1) / 2) }),
 			want: "no-catch-up: .* still growing",
 		},
 	} {
@@ -248,7 +248,7 @@ func TestOutageDoesNotChangeTheVerdict(t *testing.T) {
 	for speed, want := range map[float64]string{0.5: "^no-catch-up: .* still growing$", 1.1: "^$", 3: "^$"} {
 		for _, returnS := range []float64{1, 3, 5} {
 			synctest.Test(t, func(t *testing.T) {
-				m, n := newMonitor(func(s float64) *target.Observation { return asOf(min(s, speed*(s-returnS))) }, stopwatch())
+				m, n := newMonitor(func(s float64) *driver.Observation { return asOf(min(s, speed*(s-returnS))) }, stopwatch())
 				m.Excuse(n)
 				runLoad(t, m, func(ctx context.Context) {
 					time.Sleep(time.Duration(returnS * float64(time.Second)))
@@ -275,7 +275,7 @@ func TestFaultIsExcused(t *testing.T) {
 // A lag is harmless if the quorum is about as slow.
 func TestSlowOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, _ := newMonitor(func(s float64) *target.Observation { return asOf(s - 1) }, stopwatch())
+		m, _ := newMonitor(func(s float64) *driver.Observation { return asOf(s - 1) }, stopwatch())
 		runLoad(t, m, func(context.Context) {})
 		_, warnings := m.Judge(t.Context(), patience, time.Second)
 		assert.Empty(t, warnings)
@@ -285,8 +285,8 @@ func TestSlowOperations(t *testing.T) {
 // The time between slices is not part of a lag.
 func TestSlices(t *testing.T) {
 	for want, node := range map[string]follower{
-		"^$": func(s float64) *target.Observation { return asOf(s - 0.3) },
-		"^follower-falls-behind: node 3 was 999 ms": func(s float64) *target.Observation { return asOf(s / 2) },
+		"^$": func(s float64) *driver.Observation { return asOf(s - 0.3) },
+		"^follower-falls-behind: node 3 was 999 ms": func(s float64) *driver.Observation { return asOf(s / 2) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			elapsed := stopwatch()

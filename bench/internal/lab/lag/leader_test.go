@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 // Node 2 replaces node 1 at some time. The warm-up lasts from 0 s to 2.5 s, and the window until 6.5 s.
@@ -34,11 +34,11 @@ func TestLeaderChanges(t *testing.T) {
 				return 1
 			}
 			m := lag.New(lag.Config{
-				Nodes:    cluster.Adopt([]string{"a", "b", "c"}, nil, cluster.Store{}),
+				Nodes:    cluster.Adopt([]string{"a", "b", "c"}, nil, nil),
 				Interval: time.Second,
-				Observe: func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+				Observe: func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
 					// Node 1 never learns that it was deposed.
-					return &target.Observation{IsLeader: n.ID <= leader(), Term: n.ID, Applied: 1}, nil
+					return &driver.Observation{IsLeader: n.ID <= leader(), Term: n.ID, Applied: 1}, nil
 				},
 			})
 			m.NoteLeader(1)

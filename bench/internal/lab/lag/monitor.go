@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/timer"
 )
 
@@ -28,7 +28,7 @@ type Config struct {
 	// Nodes is the cluster.
 	Nodes *cluster.Cluster
 	// Observe reads the state of a node. If it is nil, the monitor samples and finds nothing.
-	Observe func(context.Context, *cluster.Node) (*target.Observation, error)
+	Observe func(context.Context, *cluster.Node) (*driver.Observation, error)
 	// Interval is the time between two regular samples. It must be positive.
 	Interval time.Duration
 	// Delay is the lag that the simulated links and disks can explain.
@@ -56,7 +56,7 @@ type Monitor struct {
 type track struct {
 	node     *cluster.Node
 	readings []reading
-	latest   *target.Observation // nil until the node has responded since it last returned
+	latest   *driver.Observation // nil until the node has responded since it last returned
 	// installed is the node's count of snapshots at its last reading.
 	installed uint64
 	// isFaulted is true while an event keeps the node from following the leader.
@@ -245,7 +245,7 @@ func (m *Monitor) sampleAt(ctx context.Context, now time.Duration, selects func(
 }
 
 // record adds a response to the series, unless that to a later request has overtaken it.
-func (m *Monitor) record(t *track, asked time.Duration, o *target.Observation) {
+func (m *Monitor) record(t *track, asked time.Duration, o *driver.Observation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n := len(t.readings); n > 0 && t.readings[n-1].asked > asked {

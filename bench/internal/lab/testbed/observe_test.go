@@ -2,7 +2,6 @@ package testbed
 
 import (
 	"context"
-	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -13,29 +12,14 @@ import (
 	"raftlab/bench/target"
 )
 
-// scriptedTestbed has three nodes, of which the first claims to lead. A nil observation is an
-// error.
-func scriptedTestbed(observe func(id uint64) *target.Observation) *Testbed {
-	store := cluster.Store{FindLeader: func(context.Context) (int, error) { return 1, nil }}
-	return &Testbed{
-		Nodes: cluster.Adopt([]string{"a", "b", "c"}, nil, store),
-		Observe: func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
-			if o := observe(n.ID); o != nil {
-				return o, nil
-			}
-			return nil, errors.New("no response")
-		},
-	}
-}
-
-func TestDeposedLeaderIsNotBelieved(t *testing.T) {
-	for otherTerm, want := range map[uint64]uint64{1: 1, 2: 3, 3: 3} {
-		leader, err := scriptedTestbed(func(id uint64) *target.Observation {
-			return []*target.Observation{{IsLeader: true, Term: 2}, {}, {IsLeader: true, Term: otherTerm}}[id-1]
-		}).LeaderDespite(t.Context(), 1)
-		require.NoError(t, err)
-		assert.Equal(t, want, leader.ID, "term %d", otherTerm)
-	}
+// Another store names only its leader, which is enough to tell that node's usage from the others'.
+func TestLeaderOfAnotherStore(t *testing.T) {
+	leader := 2
+	b := &Testbed{Servers: target.Servers{Leader: func(context.Context) (int, error) { return leader, nil }}}
+	before := b.Sample(t.Context())
+	assert.EqualValues(t, 2, b.Sample(t.Context()).StagesSince(before, 0).Leader)
+	leader = 3
+	assert.Zero(t, b.Sample(t.Context()).StagesSince(before, 0).Leader, "no node has led throughout")
 }
 
 func TestQuote(t *testing.T) {
@@ -62,7 +46,7 @@ func TestQuoteIgnoresTheShutdown(t *testing.T) {
 		p, err := cluster.StartProcess(t.Context(), "/bin/sh", "-c", script, text)
 		require.NoError(t, err)
 		require.NoError(t, p.Kill())
-		return cluster.Adopt(nil, []*cluster.Process{p}, cluster.Store{})
+		return cluster.Adopt(nil, []*cluster.Process{p}, nil)
 	}
 	run, err := results.CreateRunDir(t.TempDir())
 	require.NoError(t, err)

@@ -33,8 +33,8 @@ func (e *StartError) Error() string { return e.err.Error() }
 // Unwrap returns the cause.
 func (e *StartError) Unwrap() error { return e.err }
 
-// Output returns the end of what each server has printed, by node ID and without the secrets of its
-// target. It omits the servers that have printed nothing, and may be called after Close.
+// Output returns the end of what each server has printed, by node ID. It omits the servers that
+// have printed nothing, and may be called after Close.
 func (b *Testbed) Output() map[uint64]string {
 	output := map[uint64]string{}
 	if b.Nodes == nil {

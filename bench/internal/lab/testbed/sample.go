@@ -13,6 +13,9 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
+// sampleTimeout limits the wait for an external cluster or another store.
+const sampleTimeout = 5 * time.Second
+
 // Sample is a snapshot of the cumulative counters of all processes and nodes of a trial.
 type Sample struct {
 	// At is the time of the snapshot. It is zero if none was taken.
@@ -27,9 +30,8 @@ type Sample struct {
 // Sample queries all servers concurrently. Those that do not respond are missing from the result.
 func (b *Testbed) Sample(ctx context.Context) Sample {
 	if b.isExternal { // one of the endpoints may be frozen
-		const timeout = 5 * time.Second
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
+		ctx, cancel = context.WithTimeout(ctx, sampleTimeout)
 		defer cancel()
 	}
 	s := Sample{
@@ -60,6 +62,13 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 	for name, pid := range b.PIDs() {
 		if usage := processUsage(pid); usage != nil {
 			s.Usage[name] = usage
+		}
+	}
+	if b.Observe == nil && b.Servers.Leader != nil { // another store reports nothing but its leader
+		ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+		defer cancel()
+		if id, err := b.Servers.Leader(ctx); err == nil && id > 0 {
+			s.stages[uint64(id)] = &nodeStages{isLeader: true}
 		}
 	}
 	return s

@@ -1,15 +1,14 @@
 package testbed
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/metric"
 )
 
@@ -26,24 +25,17 @@ type nodeStages struct {
 	term       uint64
 	histograms map[string]metric.Snapshot // by name; those of individual peers are merged
 	parts      map[string][]string        // the stages of each breakdown, by the name of its histogram
-	stageNames []string                   // another store's stages of a write, which have a histogram each
 }
 
 func emptyNodeStages() *nodeStages {
 	return &nodeStages{histograms: map[string]metric.Snapshot{}, parts: map[string][]string{}}
 }
 
-func newNodeStages(o *target.Observation) *nodeStages {
+func newNodeStages(o *driver.Observation) *nodeStages {
 	s := emptyNodeStages()
 	s.isLeader = o.IsLeader
 	s.term = o.Term
 
-	// Other stores report only a count and a total duration for each stage.
-	for _, stage := range o.Stages {
-		s.stageNames = append(s.stageNames, stage.Name)
-		s.histograms[stage.Name] = metric.Snapshot{Sum: uint64(stage.Total), Buckets: []metric.Bucket{{Count: stage.Count}}}
-	}
-	// raftkv reports full histograms.
 	for _, h := range o.Histograms {
 		snapshot := metric.Snapshot{Sum: h.GetSum()}
 		for _, b := range h.GetBuckets() {
@@ -70,7 +62,6 @@ func (s *nodeStages) addDelta(before, after *nodeStages) bool {
 		s.histograms[name] = s.histograms[name].Merge(h.Sub(before.histograms[name]))
 	}
 	maps.Copy(s.parts, after.parts)
-	s.stageNames = after.stageNames
 	return true
 }
 
@@ -109,7 +100,7 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 	}
 	stages.OnLeader = leader.distributions()
 	stages.OnFollowers = followers.distributions()
-	stages.Writes = cmp.Or(leader.stageMeans(), breakdown(writeHistogram, leader))
+	stages.Writes = breakdown(writeHistogram, leader)
 	stages.Gets = breakdown(readHistogram, leader, followers)
 	return stages
 }
@@ -155,22 +146,6 @@ func (s *nodeStages) distributions() map[string]results.Distribution {
 		}
 	}
 	return all
-}
-
-// stageMeans returns the stages of a write to another store, or nil if it reported none. Those time
-// each stage separately, so only the means are known.
-func (s *nodeStages) stageMeans() *results.Breakdown {
-	means := &results.Breakdown{}
-	for _, stage := range s.stageNames {
-		if h := s.histograms[stage]; h.Count() > 0 {
-			means.Stages = append(means.Stages, stage)
-			means.Mean = append(means.Mean, h.Mean())
-		}
-	}
-	if len(means.Stages) == 0 {
-		return nil
-	}
-	return means
 }
 
 // breakdown returns the time that the requests in a histogram of some nodes spent in each stage, or

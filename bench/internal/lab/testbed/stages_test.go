@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/target"
+	"raftlab/bench/internal/driver"
 	"raftlab/internal/metric"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
@@ -48,7 +48,7 @@ func fakeNode(isLeader bool, term uint64, writes, received int) *nodeStages {
 		}
 		resp.Histograms = append(resp.Histograms, m)
 	}
-	return newNodeStages(&target.Observation{IsLeader: isLeader, Term: term, Histograms: resp.GetHistograms()})
+	return newNodeStages(&driver.Observation{IsLeader: isLeader, Term: term, Histograms: resp.GetHistograms()})
 }
 
 // The differences between two snapshots are merged by role. All followers are summed, and a node

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/clustertest"
-	"raftlab/bench/target"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
@@ -87,13 +87,13 @@ func TestSampleSince(t *testing.T) {
 func TestSampleOmitsAFrozenEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := Testbed{isExternal: true}
-		b.Nodes = cluster.Adopt([]string{"healthy", "frozen"}, nil, cluster.Store{})
-		b.Observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
+		b.Nodes = cluster.Adopt([]string{"healthy", "frozen"}, nil, nil)
+		b.Observe = func(ctx context.Context, n *cluster.Node) (*driver.Observation, error) {
 			if n.Addr == "frozen" {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
-			return &target.Observation{}, nil
+			return &driver.Observation{}, nil
 		}
 		assert.Equal(t, 1, b.Sample(t.Context()).Nodes())
 	})

@@ -38,8 +38,7 @@ func KeysToRead(rec *load.Recording) (keys []int, minKeys int) {
 }
 
 // Readings counts the keys that were read back at a lower revision than was acknowledged. Each
-// is a violation, unless the trial has a LossExcuse. It also appends the reads to the histories of
-// their keys.
+// is a violation. It also appends the reads to the histories of their keys.
 func Readings(t *results.Trial, rec *load.Recording, readings []load.Reading) {
 	histories := historiesByKey(rec)
 	var lost []string
@@ -57,7 +56,7 @@ func Readings(t *results.Trial, rec *load.Recording, readings []load.Reading) {
 		}
 	}
 	t.LostKeys = len(lost)
-	if len(lost) > 0 && t.LossExcuse == "" {
+	if len(lost) > 0 {
 		t.Violations = append(t.Violations, lost...)
 		t.Downgrade(results.OutcomeInvalid,
 			fmt.Sprintf("%d acknowledged writes were lost; for example, %s", len(lost), lost[0]))
@@ -84,7 +83,7 @@ func historiesByKey(rec *load.Recording) map[int]*load.History {
 }
 
 // Histories records in the trial whether its histories are linearizable, and saves those that
-// are not in the run directory. These are violations, unless the trial has a LossExcuse. A file
+// are not in the run directory. These are violations. A file
 // that cannot be saved does not change the verdict; see [results.RunDir.Err].
 func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeout time.Duration) {
 	result := history.Check(rec.Histories, timeout)
@@ -112,9 +111,6 @@ func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeo
 		save(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
 		if i < maxVisualizations {
 			save(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
-		}
-		if t.LossExcuse != "" {
-			continue
 		}
 		violation := fmt.Sprintf("key %s: its %d operations are not linearizable (%s.json)",
 			rec.Config.AppendKey(nil, h.Key), len(h.Accesses), name)

@@ -1,12 +1,9 @@
 package diff
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/results"
 )
 
 // stageSections puts the stages of two variants side by side, for each path and each subset of the
@@ -15,12 +12,10 @@ func stageSections(p pair) []doc.Section {
 	if !p.worked() {
 		return nil
 	}
-	// Each run may have a store with stages of its own.
-	both := &results.Run{Trials: slices.Concat(p.variants[0].report.Run.Trials, p.variants[1].report.Run.Trials)}
 
 	var sections []doc.Section
 	for _, path := range analysis.Paths {
-		stages := path.Stages(both)
+		stages := path.Stages()
 		var columns []report.StageColumn
 		for _, subset := range analysis.Subsets {
 			a := p.variants[0].Breakdown(stages, subset)

@@ -110,9 +110,6 @@ func TestWording(t *testing.T) {
 		t.Stages.Writes.Service.SlowestNs += 20e6
 		t.Stages.Writes.Response.SlowestNs += 20e6
 	})
-	runs["stages: another store"] = runtest.EditTrials(pair(runtest.Quiet, half), "", func(t *results.Trial) {
-		t.Stages = runtest.MeanOnlyStages(1e9/t.OpsPerS, []string{"WAL fsync"}, 500e3)
-	})
 
 	// The election counts as part of the downtime only if it fits into it, and a new leader is claimed
 	// only if one was elected.

@@ -53,7 +53,7 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 		if !strings.Contains(args, "target=") {
 			line = slices.Insert(line, 2, "--set", "target=sim")
 		}
-		o.code = raftbench.Run(timer.WithFakeTime(t.Context()), line, &stdout, &stderr, systems...)
+		o.code = raftbench.Run(withSimulatedStores(timer.WithFakeTime(t.Context())), line, &stdout, &stderr)
 		o.stdout = stdout.String()
 		o.stderr = stderr.String()
 		o.elapsed = time.Since(begin)
@@ -80,7 +80,7 @@ func runIn(t *testing.T, truth groundTruth, timeout time.Duration, line string) 
 		defer cancel()
 		defer time.AfterFunc(timeout, cancel).Stop()
 		var stdout, stderr bytes.Buffer
-		o.code = raftbench.Run(ctx, strings.Fields(line), &stdout, &stderr, systems...)
+		o.code = raftbench.Run(withSimulatedStores(ctx), strings.Fields(line), &stdout, &stderr)
 		o.stdout = stdout.String()
 		o.stderr = stderr.String()
 		o.elapsed = time.Since(begin)

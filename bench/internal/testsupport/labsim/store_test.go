@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
@@ -95,16 +97,13 @@ type simulation struct {
 
 var current *simulation // the simulation behind target=sim
 
-var systems []target.System // the simulated targets
-
-func init() {
-	register("sim", &storeSettings{"old", "off", 1})
-	register("replicated", &storeSettings{"old", "off", 1})
-	addFollower(&systems[len(systems)-1])
+// withSimulatedStores makes target=sim and target=replicated stand in for raftkv.
+func withSimulatedStores(ctx context.Context) context.Context {
+	return driver.WithStandIns(ctx, fakestore.Driver(newSystem("sim"), nil), withFollower(newSystem("replicated")))
 }
 
-// addFollower gives a simulated target a second node, and makes both report their applied index.
-func addFollower(system *target.System) {
+// withFollower gives a simulated store a second node, and makes both report their applied index.
+func withFollower(system target.System) *driver.Driver {
 	const suffix = "-follower"
 	start := system.Start
 	system.Start = func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
@@ -114,10 +113,10 @@ func addFollower(system *target.System) {
 		}
 		return servers, err
 	}
-	system.Observe = func(_ context.Context, c target.Connection) (*target.Observation, error) {
+	return fakestore.Driver(system, func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
 		current.mu.Lock()
 		defer current.mu.Unlock()
-		name, isFollower := strings.CutSuffix(c.Endpoints[0], suffix)
+		name, isFollower := strings.CutSuffix(n.Addr, suffix)
 		s := current.stores[slices.IndexFunc(current.stores, func(s *store) bool { return s.name == name })]
 		applied := s.operations
 		if isFollower && s.slowFollower {
@@ -125,13 +124,13 @@ func addFollower(system *target.System) {
 		}
 		hasChanged := current.LeadsFor > 0 && s.operations > current.LeadsFor
 		leads := isFollower == hasChanged
-		return &target.Observation{IsLeader: leads, Applied: uint64(applied), Counters: map[string]uint64{}}, nil
-	}
+		return &driver.Observation{IsLeader: leads, Applied: uint64(applied), Counters: map[string]uint64{}}, nil
+	})
 }
 
-func register(name string, defaults any) {
-	systems = append(systems, target.System{
-		Name: name, Usage: "a simulated store", Settings: defaults,
+func newSystem(name string) target.System {
+	return target.System{
+		Name: name, Usage: "a simulated store", Settings: &storeSettings{"old", "off", 1},
 		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
 			return current.start(c)
 		},
@@ -141,14 +140,13 @@ func register(name string, defaults any) {
 			i := slices.IndexFunc(current.stores, func(s *store) bool { return s.name == c.Endpoints[0] })
 			return current.stores[i], nil
 		},
-	})
+	}
 }
 
 func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 	sim.mu.Lock()
 	defer sim.mu.Unlock()
-	// The settings of all simulated targets differ only in their tags.
-	settings := reflect.ValueOf(c.Settings).Convert(reflect.TypeFor[*storeSettings]()).Interface().(*storeSettings)
+	settings := c.Settings.(*storeSettings)
 	sim.starts++
 	if settings.matches(sim.FailsToStart) || sim.starts == sim.FailedStart {
 		sim.trace.add("%v does not start", *settings)

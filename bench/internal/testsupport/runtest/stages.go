@@ -38,10 +38,3 @@ func SetStages(run *results.Run, id string, breakdowns ...Breakdown) {
 		}
 	}
 }
-
-// MeanOnlyStages returns the stages of a store that reports only their means, in nanoseconds, under a
-// closed loop whose writes take latencyNs on average.
-func MeanOnlyStages(latencyNs float64, stages []string, means ...float64) *results.Stages {
-	client := results.ClientTime{Count: 80000, MeanNs: latencyNs, SlowestNs: 10 * latencyNs}
-	return &results.Stages{Writes: &results.Breakdown{Stages: stages, Mean: means, Response: client, Service: client}}
-}

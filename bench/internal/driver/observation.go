@@ -1,13 +1,9 @@
-package target
+package driver
 
-import (
-	"time"
+import labv1 "raftlab/proto/raftlab/lab/v1"
 
-	labv1 "raftlab/proto/raftlab/lab/v1"
-)
-
-// Observation is a sample of one node's state and metrics, as returned by [System.Observe]. All
-// fields are optional. Counters, stages, histograms and CPU time are cumulative since the node
+// Observation is a sample of one node's state and metrics, as returned by an [ObserveFunc]. All
+// fields are optional. Counters, histograms and CPU time are cumulative since the node
 // started; raftbench reports the difference between two samples.
 type Observation struct {
 	// IsLeader is true if the node believes that it is the leader.
@@ -23,12 +19,9 @@ type Observation struct {
 
 	// Counters are monotonically increasing metrics, by name.
 	Counters map[string]uint64
-	// Stages are the consecutive stages of a write. The report breaks latency down by them.
-	Stages []Stage
-	// Histograms are latency distributions under raftkv's metric names. Other stores use Stages.
+	// Histograms are latency distributions, including the stages of requests.
 	Histograms []*labv1.Histogram
-	// Usage is the node's CPU time and memory. For a node in [Servers.Processes], raftbench reads
-	// them from /proc instead.
+	// Usage is the node's CPU time and memory.
 	Usage *labv1.UsageResponse
 
 	// Problem describes what is wrong with the node or its links to peers, and is empty if the node
@@ -37,14 +30,4 @@ type Observation struct {
 	// Full is true if the node rejects writes because it is out of memory or disk space. Problem
 	// then has the details.
 	Full bool
-}
-
-// Stage is the cumulative time that writes have spent in one stage, such as fsync.
-type Stage struct {
-	// Name labels the stage in the report.
-	Name string
-	// Total is the sum of the durations of all executions.
-	Total time.Duration
-	// Count is the number of executions.
-	Count uint64
 }

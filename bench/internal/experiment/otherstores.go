@@ -1,0 +1,56 @@
+package experiment
+
+import (
+	"slices"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
+)
+
+// checkOtherStores returns a *results.UsageError if a run has another store, and asks for something
+// that only raftkv supports. That also applies to the run's variants of raftkv, which would otherwise
+// be compared with the store under different conditions.
+func (e *Experiment) checkOtherStores(candidates []candidate) error {
+	i := slices.IndexFunc(candidates, func(c candidate) bool { return c.settings.Driver().IsOtherStore })
+	if i < 0 {
+		return nil
+	}
+	for _, c := range candidates {
+		if request := e.raftkvOnlyRequest(c); request != "" {
+			return results.Usagef("target=%s does not support %s: other stores serve only puts and gets, in local "+
+				"processes that raftbench starts, without simulated links, disks or events; omit it, or measure only raftkv",
+				candidates[i].settings.Target, request)
+		}
+	}
+	return nil
+}
+
+// raftkvOnlyRequest returns the first flag or setting of a candidate that only raftkv supports, or "".
+func (e *Experiment) raftkvOnlyRequest(c candidate) string {
+	s := &c.settings
+	assignment := func(key string) string { return key + "=" + cli.ShellQuote(s.Get(key)) }
+	switch condition := slices.IndexFunc(conditionSettings, c.hasCondition); {
+	case s.isExternal():
+		return "--endpoints"
+	case s.Cluster.Topology != cluster.Processes:
+		return assignment("topology")
+	case len(s.Cluster.PerNode) > 0:
+		return assignment(s.perNodeKeys()[0])
+	case condition >= 0:
+		return assignment(conditionSettings[condition])
+
+	case s.hasScans() && s.HasWorkload():
+		return assignment("workload")
+	case s.Op == "scan":
+		return assignment("op")
+	case s.hasScans():
+		return assignment("scan-ratio")
+
+	case e.Measure.ProfileKind != results.ProfileCPU:
+		return results.ProfileKindKey + "=" + e.Measure.ProfileKind
+	case e.Metric == results.MetricFsyncs:
+		return "metric " + results.MetricByKey(e.Metric).FlagValue()
+	}
+	return ""
+}
