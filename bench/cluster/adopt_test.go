@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"net"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"testing"
@@ -68,20 +69,15 @@ func TestDaemonIsKilled(t *testing.T) {
 }
 
 // A server behind a launcher script is measured, paused and killed as a whole, even if it has left
-// the launcher's process group. An address that is in use is rejected.
+// the launcher's process group.
 func TestServerBehindLauncherScript(t *testing.T) {
 	for _, launcher := range []string{`"$0" "$@"; true`, `setsid "$0" "$@" & wait`} {
 		addr := cluster.FreeAddress()
-		start := func() (*cluster.Process, error) {
-			return cluster.StartServer(t.Context(), addr, "sh", "-c", launcher,
-				serverBin, "serve", "--id", "1", "--addr", addr)
-		}
-		p, err := start()
+		p, err := cluster.StartServer(t.Context(), addr, "sh", "-c", launcher,
+			serverBin, "serve", "--id", "1", "--addr", addr)
 		require.NoError(t, err)
 		tree := subprocess.Tree(p.PID)
 		require.Len(t, tree, 2, launcher)
-		_, err = start()
-		assert.ErrorContains(t, err, "address "+addr+" is in use by another program")
 
 		n := cluster.Adopt(nil, []*cluster.Process{p}, nil).Node(1)
 		require.NoError(t, n.Pause())
@@ -93,6 +89,15 @@ func TestServerBehindLauncherScript(t *testing.T) {
 			return !slices.ContainsFunc(tree, func(s procfs.ProcStat) bool { return len(subprocess.Tree(s.PID)) > 0 })
 		}, time.Minute, time.Millisecond, "some processes survived: %s", launcher)
 	}
+}
+
+func TestAddressInUseIsRejected(t *testing.T) {
+	t.Parallel() // the other program is given a second to release the address
+	other := httptest.NewServer(nil)
+	defer other.Close()
+	addr := other.Listener.Addr().String()
+	_, err := cluster.StartServer(t.Context(), addr, serverBin, "serve", "--id", "1", "--addr", addr)
+	assert.ErrorContains(t, err, "address "+addr+" is in use by another program")
 }
 
 func TestFailedStartQuotesTheLog(t *testing.T) {

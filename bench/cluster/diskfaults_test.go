@@ -15,9 +15,11 @@ import (
 )
 
 func TestDiskFaults(t *testing.T) {
+	t.Parallel()
 	const delay = 10 * time.Millisecond
 	for name, cfg := range topologies() {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			cfg.Nodes = 1
 			cfg.DataRoot = t.TempDir()
 			cfg.Node = node.DefaultConfig()

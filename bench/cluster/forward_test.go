@@ -19,9 +19,11 @@ import (
 // A put through a follower takes one round trip to the leader and one to a quorum, and does not
 // succeed while the follower is partitioned. The documentation uses this test as a demonstration.
 func TestPutThroughFollowerCrossesTheLink(t *testing.T) {
+	t.Parallel()
 	const roundTrip = 50 * time.Millisecond
 	for name, cfg := range topologies() {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			cfg.Node = node.DefaultConfig()
 			cfg.Node.ElectionTicks = 600 // node 1 stays the leader even on a slow machine
 			c := clustertest.Start(t, cfg)

@@ -32,6 +32,7 @@ func TestDocumentedLimitsAreTheTestedOnes(t *testing.T) {
 // backlog has both worst cases: more than a message of tiny entries, whose framing weighs the most,
 // and the largest command.
 func TestDocumentedLimitsAreSafe(t *testing.T) {
+	t.Parallel()
 	const minEntrySize = 10 // a command of one byte with its term, index and framing
 
 	storage := raft.NewMemoryStorage()

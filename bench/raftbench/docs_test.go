@@ -299,7 +299,9 @@ func anchors(text string) []string {
 // The relative links in all documents point to files and headings that exist, and every document has
 // a link to it in another one.
 func TestDocumentLinks(t *testing.T) {
+	t.Parallel()
 	isLinked := map[string]bool{"README.md": true}
+	anchorsOf := map[string][]string{}
 	for _, path := range documents(t) {
 		prose := codeBlockPattern.ReplaceAllString(readDocument(t, path), "")
 		for _, link := range findAll(linkPattern, prose) {
@@ -311,7 +313,10 @@ func TestDocumentLinks(t *testing.T) {
 			}
 			_, err := os.Stat(filepath.Join("..", "..", target))
 			if assert.NoError(t, err, "link in %s", path) && hasFragment {
-				assert.Contains(t, anchors(readDocument(t, target)), fragment, "link to %s in %s", link, path)
+				if anchorsOf[target] == nil {
+					anchorsOf[target] = anchors(readDocument(t, target))
+				}
+				assert.Contains(t, anchorsOf[target], fragment, "link to %s in %s", link, path)
 			}
 		}
 	}

@@ -85,15 +85,24 @@ func TestPlainLoadPrintsItsStages(t *testing.T) {
 
 // The chosen kind of profile replaces the CPU profile, and the report names it and its file.
 func TestProfileKind(t *testing.T) {
-	for _, test := range []struct{ kind, args, file string }{
-		{kind: "mutex", args: "-d 300ms", file: "pprof/process/mutex.pb.gz"},
-		{kind: "trace", args: "-d 300ms", file: "pprof/process/trace.out"},
+	const lightLoad = "-d 300ms -c 4 --link-delay 1ms"
+	for _, test := range []struct {
+		kind, args, file string
+		isLong           bool // each variant is profiled for a whole second
+	}{
+		{kind: "mutex", args: lightLoad, file: "pprof/process/mutex.pb.gz"},
+		{kind: "trace", args: lightLoad, file: "pprof/process/trace.out"},
+		{kind: "block", args: lightLoad, file: "pprof/process/block.pb.gz"},
 		{
-			kind: "block",
-			args: "-d 100ms --repetitions 1 --vary link-delay@3=0,1ms --profile-variants all",
-			file: "pprof/v02-link-delay@3=1ms/process/block.pb.gz",
+			kind:   "block",
+			args:   "-d 100ms --repetitions 1 --vary link-delay@3=0,1ms --profile-variants all",
+			file:   "pprof/v02-link-delay@3=1ms/process/block.pb.gz",
+			isLong: true,
 		},
 	} {
+		if test.isLong && testing.Short() {
+			continue
+		}
 		retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
 			out := newRunPath(t)
 			args := strings.Fields("run --topology in-process --warmup 0s --profile-kind " + test.kind + " " + test.args)
