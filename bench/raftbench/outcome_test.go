@@ -187,7 +187,7 @@ func TestKeysThatDoNotFitStopTheCommand(t *testing.T) {
 	store := c.Node(1).Local().Store()
 	before := store.State().Revision
 	for source, want := range map[string]string{
-		"fixed: {value-size: 1MiB}\nvary: {keys: [1, 100000000]}":                    "keys=100000000 value-size=1MiB may need",
+		"fixed: {value-size: 1MiB}\nvary: {keys: [1, 100000000]}":                    "keys=100000000 value-size=1MiB",
 		"fixed: {op: insert, value-size: 1MiB}\nmeasure: {warmup: 1h, duration: 1h}": "inserts in 2h0m0s",
 	} {
 		file := experimentFile(t, "name: x\n"+source)

@@ -83,7 +83,7 @@ func newWorkload(c *Config, client int, shared *sharedState) *workload {
 		scanRange:       Range{End: c.endOfKeys()},
 	}
 	switch {
-	case !c.Writes():
+	case !c.writes():
 	case len(c.ValueSizes) > 0:
 		w.value = make([]byte, min(c.ValueSizes.Max(), maxOwnBufferSize))
 	default:
