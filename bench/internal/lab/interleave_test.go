@@ -67,7 +67,7 @@ func TestShortSliceTimes(t *testing.T) {
 		{latency: 0, skip: 5 * ms, length: 15 * ms},
 		{latency: ms, skip: 5 * ms, length: 15 * ms},
 		{latency: 20 * ms, skip: 40 * ms, length: 120 * ms},
-		{latency: 40 * ms, isSparse: true, skip: 0, length: 60 * ms},
+		{latency: 40 * ms, isSparse: true, skip: 5 * ms, length: 100 * ms},
 		{latency: 200 * ms, skip: 400 * ms, length: 1200 * ms},
 	} {
 		skip, length := shortSliceTimes(tt.latency, tt.isSparse)

@@ -35,7 +35,6 @@ type Config struct {
 type Lab struct {
 	config  Config
 	planner *Planner
-	notify  func(message string)
 
 	notes    notebook
 	failures failures
@@ -58,7 +57,6 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 	l := &Lab{
 		config:   cfg,
 		planner:  planner,
-		notify:   notify,
 		notes:    notes,
 		failures: failures{matrix: planner.matrix, permanent: map[string]string{}},
 		store:    external.NewStore(run.ID, cfg.Endpoints, notify),
@@ -115,7 +113,6 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		return nil
 	}
 
-	t.failsFast = l.failures.starts > 0
 	err := l.start(ctx, t)
 	if err == nil {
 		err = l.provideData(ctx, t)
@@ -148,15 +145,16 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 func (l *Lab) start(ctx context.Context, t *trial) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout(&t.variant.Settings))
 	defer cancel()
-	t.launch = l.startCluster(ctx, t.batch, t.job)
-	if err := t.launch.explain(ctx); err != nil {
-		return err
+	s := &t.job.Variant.Settings
+	spec := testbed.Spec{Settings: s, MemoryLimit: l.planner.nodeMemory(t.batch, s)}
+	if t.bed, t.startErr = testbed.Start(ctx, &l.config.Site, spec); t.startErr != nil {
+		return fmt.Errorf("target %s: %w", s.Target, t.startErr)
 	}
-	l.notes.describeServers(&t.variant, t.launch.bed)
+	l.notes.describeServers(&t.variant, t.bed)
 	if err := t.unlessServerExits(ctx, t.connect); err != nil {
 		return err
 	}
-	return fault.Prepare(ctx, t.launch.bed, &t.variant.Settings)
+	return fault.Prepare(ctx, t.bed, &t.variant.Settings)
 }
 
 // provideData gives a trial that has started the keys that its load expects.

@@ -51,7 +51,7 @@ func newTestLab(t *testing.T, source string, s target.System) *Lab {
 	return New(Config{Site: testbed.Site{Dir: dir}}, NewPlanner(e, m, 0), &results.Run{}, func(string) {})
 }
 
-// After a failed start, the next trial does not wait for servers that reject puts.
+// After a failed start, the next trial still waits for its servers to elect a leader.
 func TestWaitingAfterAFailedStart(t *testing.T) {
 	connections := 0 // since the last start
 	l := newTestLab(t, "fixed: {target: mystore, op: put}", target.System{
@@ -67,9 +67,10 @@ func TestWaitingAfterAFailedStart(t *testing.T) {
 	l.failures.starts = 1
 	b := Batch{Jobs: []Job{{Variant: &l.planner.matrix.Variants[0]}}}
 	synctest.Test(t, func(t *testing.T) { // each put is retried for a second
-		trials, err := l.Measure(t.Context(), b)
-		require.NoError(t, err)
-		assert.Contains(t, trials[0].Problem, "target mystore acknowledged no put")
+		trial := l.newTrial(&b, b.Jobs[0])
+		require.NoError(t, l.open(t.Context(), trial))
+		assert.True(t, trial.isRunnable(), trial.result.Problem)
+		assert.NoError(t, trial.close())
 	})
 }
 

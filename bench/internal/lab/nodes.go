@@ -40,7 +40,7 @@ const (
 // newActivityRecorder returns a recorder for an uninterrupted window, or nil if the trial keeps no
 // activity. Like monitorLag, it leaves an external store alone.
 func (t *trial) newActivityRecorder() *activity.Recorder {
-	bed := t.launch.bed
+	bed := t.bed
 	isCharted := t.job.Kind == results.TrialMeasured
 	if !isCharted || !bed.HasStatus || t.variant.Settings.Cluster.Topology == cluster.External {
 		return nil
@@ -53,7 +53,7 @@ func (t *trial) newActivityRecorder() *activity.Recorder {
 // is not nil, the monitor's requests go through it.
 func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder) *lag.Monitor {
 	s := &t.variant.Settings
-	bed := t.launch.bed
+	bed := t.bed
 	interval := max(minLagInterval, t.batch.Window/lagSamples)
 	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: simulatedLag(s)}
 	if bed.Observe != nil && s.Cluster.Topology != cluster.External {
@@ -91,7 +91,7 @@ func simulatedLag(s *experiment.Settings) time.Duration {
 
 // checkNodes fails the trial if a node has crashed, or if a follower does not keep up.
 func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
-	bed := t.launch.bed
+	bed := t.bed
 	if err := bed.CheckCrashes(); err != nil { // a trial with events does not watch for exits
 		t.fail(err)
 		return nil
@@ -142,13 +142,13 @@ func snapshotTime(s *experiment.Settings) time.Duration {
 func (t *trial) keepOutput() {
 	r := &t.result
 	isBroken := r.Outcome == results.OutcomeFailed || r.Outcome == results.OutcomeInvalid
-	if !isBroken || t.launch == nil || r.Logs != nil {
+	if !isBroken || r.Logs != nil {
 		return
 	}
 	var output map[uint64]string
-	if startErr, ok := errors.AsType[*testbed.StartError](t.launch.err); ok { // it has quoted the output
+	if startErr, ok := errors.AsType[*testbed.StartError](t.startErr); ok { // it has quoted the output
 		output = startErr.Output
-	} else if bed := t.launch.bed; bed != nil {
+	} else if bed := t.bed; bed != nil {
 		output = bed.Output()
 		t.addQuote(bed.QuoteOutput())
 	}

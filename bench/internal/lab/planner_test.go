@@ -89,6 +89,14 @@ func TestWhichLoadsWarmUpTheHeaps(t *testing.T) {
 	}
 }
 
+// The heaps of two builds get the same amount of data, whatever their speed.
+func TestBuildsGetTheSameHeapWarmup(t *testing.T) {
+	p := newTestPlanner(t, "fixed: {value-size: 4MiB}\nvary: {server-bin: [old/raftkv, new/raftkv]}")
+	puts := p.heapWarmupPuts(&p.matrix.Variants[0].Settings)
+	assert.Positive(t, puts)
+	assert.Equal(t, puts, p.heapWarmupPuts(&p.matrix.Variants[1].Settings))
+}
+
 // Nothing adapts a whole trial to its latency, so each experiment must allow for its links and disks.
 func TestBuiltInWindowsSuitTheirLatency(t *testing.T) {
 	for _, name := range experiment.Names() {

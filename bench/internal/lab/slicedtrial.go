@@ -83,13 +83,13 @@ func (t *slicedTrial) checkStall(ctx context.Context) error {
 		return nil
 	}
 	problem := fmt.Sprintf("an operation got no response within %v", drainTimeout)
-	return errors.New(t.trial.launch.bed.AppendProblem(ctx, problem))
+	return errors.New(t.trial.bed.AppendProblem(ctx, problem))
 }
 
 // signal suspends or resumes the trial's servers. A server that has exited is not an error here:
 // the trial's own checks report it, and the other trials continue.
 func (t *slicedTrial) signal(sig syscall.Signal) error {
-	return t.trial.launch.bed.Nodes.Signal(sig)
+	return t.trial.bed.Nodes.Signal(sig)
 }
 
 // canRunSlice reports whether another slice of the trial would measure anything.

@@ -20,7 +20,7 @@ func TestTasksUseTheRunningNodes(t *testing.T) {
 	defer dir.Close()
 	bed, err := testbed.Start(t.Context(), &testbed.Site{Dir: dir}, testbed.Spec{Settings: &trial.variant.Settings})
 	require.NoError(t, err)
-	trial.launch = &launch{bed: bed}
+	trial.bed = bed
 	defer func() { assert.NoError(t, trial.close()) }()
 	require.NoError(t, trial.connect(t.Context()))
 

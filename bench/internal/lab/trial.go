@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/lab/generator"
@@ -22,6 +24,8 @@ import (
 )
 
 const (
+	// defaultStartTimeout is how long a trial's cluster may take to become ready.
+	defaultStartTimeout = 30 * time.Second
 	// drainTimeout is how long a trial waits for operations in flight after its window. It is
 	// generous, because a single response may be very late.
 	drainTimeout = 10 * time.Second
@@ -47,13 +51,12 @@ type trial struct {
 	notes    notebook
 	failures *failures
 
-	// These belong to the trial until it is closed.
-	launch    *launch           // nil until the servers have been started
+	bed       *testbed.Testbed  // nil until the servers have started
 	generator *loadSource       // nil until it has connected
 	keys      *external.DataSet // nil unless others may be using the store
 	isClosed  bool
 
-	failsFast bool            // the previous trial failed to start, so this one does not wait for the whole timeout
+	startErr  error           // why the servers did not start, or nil
 	loadTime  time.Duration   // for which the servers have been under load, not counting the preload
 	interrupt <-chan struct{} // ends the window early; nil without Policy.KeepsInterrupted
 	hasWindow atomic.Bool     // the measurement window has begun
@@ -91,8 +94,8 @@ func (t *trial) close() error {
 	if t.generator != nil {
 		errs = append(errs, t.generator.close())
 	}
-	if t.launch != nil {
-		errs = append(errs, t.launch.close())
+	if t.bed != nil {
+		errs = append(errs, t.bed.Close())
 	}
 	return errors.Join(errs...)
 }
@@ -137,6 +140,14 @@ func (t *trial) keyReporter(action string, total int) func(load.Interval) {
 			t.batch.Report(Activity{Job: t.job, Interval: iv, Keys: keys})
 		}
 	}
+}
+
+// startTimeout returns how long the servers may take to start, and how long the preload may stall.
+func startTimeout(s *experiment.Settings) time.Duration {
+	if s.Cluster.Topology == cluster.Kubernetes {
+		return kube.StartTimeout
+	}
+	return defaultStartTimeout
 }
 
 // connect connects the load generator to servers that have just started.
@@ -189,7 +200,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 		if lastErr == nil || ctx.Err() == nil { // after the deadline, err says only that time is up
 			lastErr = err
 		}
-		if t.failsFast || timer.Sleep(ctx, 100*time.Millisecond) != nil {
+		if timer.Sleep(ctx, 100*time.Millisecond) != nil {
 			break
 		}
 	}
@@ -200,7 +211,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 // exits are planned. The context is also canceled if replication stalls.
 func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, context.CancelFunc) {
 	alive, cancel := context.WithCancelCause(ctx)
-	bed := t.launch.bed
+	bed := t.bed
 	if mayExceedLimit(&t.variant.Settings, bed) {
 		bed.CancelOnStall(alive, cancel, t.planner.experiment.Metric == results.MetricCatchUp)
 	}
@@ -246,7 +257,7 @@ func (t *trial) sample(ctx context.Context) testbed.Sample {
 	ownUsage := process.Usage(nil)
 	generatorUsage := make(chan *labv1.UsageResponse, 1)
 	go func() { generatorUsage <- t.generator.usage(ctx) }()
-	s := t.launch.bed.Sample(ctx)
+	s := t.bed.Sample(ctx)
 	if usage := <-generatorUsage; usage != nil {
 		s.Usage[results.ProcessGenerator] = usage
 	}

@@ -67,7 +67,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task.Load.Interrupt = t.interrupt
 	var profiler *profile.Profiler
 	if options := t.job.Profile; options != nil {
-		processes := profile.Processes{Servers: t.launch.bed, Generator: t.generator.addr, Self: t.selfName()}
+		processes := profile.Processes{Servers: t.bed, Generator: t.generator.addr, Self: t.selfName()}
 		if profiler, err = profile.New(ctx, options, processes, t.config.Dir); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	t.loadTime += task.Load.Warmup + m.load.Window()
 	t.evaluate(&m)
 	if recorder != nil {
-		t.result.Activity = recorder.Finish(ctx, t.launch.bed.Nodes.Nodes(), windowStart, m.load.Window())
+		t.result.Activity = recorder.Finish(ctx, t.bed.Nodes.Nodes(), windowStart, m.load.Window())
 	}
 	if profiler != nil {
 		profiler.Finish(ctx, &t.result)
@@ -142,7 +142,7 @@ func (t *trial) monitorWindow(
 	m := measurement{before: t.sample(ctx), followers: followers}
 
 	if s := &t.variant.Settings; len(s.Events) > 0 {
-		m.events = fault.Start(window, recovery, start, t.launch.bed, followers, s)
+		m.events = fault.Start(window, recovery, start, t.bed, followers, s)
 		defer m.events.Wait()
 	}
 

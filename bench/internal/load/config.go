@@ -54,9 +54,6 @@ type Config struct {
 
 	// Keys is the number of distinct keys, not counting those that are inserted.
 	Keys int `setting:"keys" min:"1" max:"100000000" usage:"number of distinct keys; if set explicitly, all of them are preloaded"`
-	// InsertedKeys is the number of keys that earlier loads have inserted into the same store; see
-	// Recording.InsertedKeys.
-	InsertedKeys int
 	// KeyPrefix starts every key. It is followed by KeySize decimal digits.
 	KeyPrefix string
 	// KeySize is the size of a key without KeyPrefix. The default is DefaultKeySize.

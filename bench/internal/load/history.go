@@ -81,7 +81,7 @@ func newSampler(c *Config) *sampler {
 	}
 	keys := c.Keys
 	if c.InsertRatio > 0 { // half of the sample is for the keys that the load is going to insert
-		keys = 2 * (c.Keys + c.InsertedKeys)
+		keys = 2 * c.Keys
 	}
 	s := &sampler{
 		stride: max(1, keys/c.SampledKeys),

@@ -96,16 +96,15 @@ func (s *growingStore) insert(key int) Result {
 	return Result{ModRevision: 1}
 }
 
-// assertInserted checks that the inserted keys end at the store's first gap, and that this gap is
-// among the last inserts, which may have failed without being tried again.
-func (s *growingStore) assertInserted(t *testing.T, initial, inserted int) {
+// endOfInserts returns the first key that is missing, and checks that most inserts precede it.
+func (s *growingStore) endOfInserts(t *testing.T, initial int) int {
 	t.Helper()
 	firstGap := 0
 	for s.revisions[firstGap] > 0 {
 		firstGap++
 	}
-	assert.Equal(t, firstGap, initial+inserted)
-	assert.Greater(t, inserted, (len(s.revisions)-initial)/2)
+	assert.Greater(t, firstGap-initial, (len(s.revisions)-initial)/2)
+	return firstGap
 }
 
 func allOperationsConfig(distribution string) Config {
@@ -154,8 +153,8 @@ func TestAllOperationTypes(t *testing.T) {
 			assert.Equal(t, 32*(r.Operations+count(ReadModifyWrite)+2*count(RangeScan)), r.ValueBytes)
 			assert.InEpsilon(t, 2e6, r.Service(ReadModifyWrite).Mean(), 0.01, "a get and a put take 1ms each")
 
-			store.assertInserted(t, c.Keys, r.InsertedKeys)
-			for key := c.Keys; key < c.Keys+r.InsertedKeys; key++ {
+			end := store.endOfInserts(t, c.Keys)
+			for key := c.Keys; key < end; key++ {
 				require.Equal(t, store.revisions[key], r.AckedRevisions[key], "key %d", key)
 			}
 			assert.GreaterOrEqual(t, r.Histories[len(r.Histories)-1].Key, c.Keys, "inserted keys are sampled")
@@ -168,8 +167,7 @@ func TestSlicesLeaveNoGapsBetweenInserts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := timer.WithFakeTime(t.Context())
 		c := allOperationsConfig(Latest)
-		c.InsertedKeys = 50
-		store := newGrowingStore(c.Keys + c.InsertedKeys)
+		store := newGrowingStore(c.Keys)
 		s, err := NewPool(ctx, c, store)
 		require.NoError(t, err)
 		defer s.Close()
@@ -179,6 +177,6 @@ func TestSlicesLeaveNoGapsBetweenInserts(t *testing.T) {
 		}
 		assert.Zero(t, store.missing)
 		assert.Zero(t, store.repeated)
-		store.assertInserted(t, c.Keys, s.Recording().InsertedKeys)
+		assert.Equal(t, store.endOfInserts(t, c.Keys), s.workloads[0].withInserted(c.Keys))
 	})
 }

@@ -168,7 +168,6 @@ func (p *Pool) Recording() *Recording {
 	}
 	r.finish(p.recorder)
 	r.FailedByClass = p.failedByClass()
-	r.InsertedKeys = p.workloads[0].withInserted(p.cfg.Keys) - p.cfg.Keys
 	return r
 }
 

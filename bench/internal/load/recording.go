@@ -58,9 +58,6 @@ type Recording struct {
 	// WarmupOperations is the number of acknowledged operations that preceded the window.
 	WarmupOperations uint64
 
-	// InsertedKeys is the number of keys after the first Config.Keys that are known to exist without a
-	// gap, including Config.InsertedKeys.
-	InsertedKeys int
 	// AckedRevisions holds, by key index, the highest mod revision in any response, including those
 	// of the warm-up and the drain, or 0 if there was none. A store that later returns a lower
 	// revision has lost a write. It covers Config.Keys and all inserts that were acknowledged.

@@ -48,7 +48,7 @@ type sharedState struct {
 func newSharedState(c *Config) *sharedState {
 	shared := &sharedState{}
 	if c.InsertRatio > 0 {
-		shared.inserts = newInsertSequence(c.Keys + c.InsertedKeys)
+		shared.inserts = newInsertSequence(c.Keys)
 	}
 	return shared
 }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
@@ -70,24 +72,27 @@ func TestEachComparisonHasItsOwnSlicing(t *testing.T) {
 }
 
 func TestAdaptRepetitions(t *testing.T) {
-	const twoRepetitions = "../experiment/testdata/three-settings.yaml"
+	many := experiment.Measure{Repetitions: 6, Duration: 600 * time.Millisecond}
+	few := experiment.Measure{Repetitions: 2, Duration: 1250 * time.Millisecond}
 	for _, tt := range []struct {
-		experiment string
-		set        string // a setting as name=value
-		explicit   string // a measurement option that the user chose
-		want       string
+		given    experiment.Measure
+		set      string // a setting as name=value
+		explicit string // a measurement option that the user chose
+		want     string
 	}{
-		{experiment: "settings", want: "4 x 1.07s"},
-		{experiment: "settings", set: "storage=wal", want: "6 x 600ms"},
-		{experiment: "settings", explicit: "repetitions", want: "6 x 1s"},
-		{experiment: "settings", set: "storage=wal", explicit: "repetitions", want: "6 x 600ms"},
-		{experiment: "settings", explicit: "duration", want: "6 x 600ms"},
-		{experiment: twoRepetitions, want: "2 x 1.25s"},
-		{experiment: twoRepetitions, set: "link-delay=1ms", want: "4 x 630ms"},
-		{experiment: twoRepetitions, set: "link-delay=1ms", explicit: "duration", want: "4 x 1.25s"},
-		{experiment: twoRepetitions, set: "link-delay=1ms", explicit: "repetitions", want: "2 x 1.25s"},
+		{given: many, want: "4 x 1.07s"},
+		{given: many, set: "storage=wal", want: "6 x 600ms"},
+		{given: many, explicit: "repetitions", want: "6 x 1s"},
+		{given: many, set: "storage=wal", explicit: "repetitions", want: "6 x 600ms"},
+		{given: many, explicit: "duration", want: "6 x 600ms"},
+		{given: few, want: "2 x 1.25s"},
+		{given: few, set: "link-delay=1ms", want: "4 x 630ms"},
+		{given: few, set: "link-delay=1ms", explicit: "duration", want: "4 x 1.25s"},
+		{given: few, set: "link-delay=1ms", explicit: "repetitions", want: "2 x 1.25s"},
 	} {
-		e, m := expandWith(t, tt.experiment, strings.Fields(tt.set)...)
+		e, m := expandWith(t, "chunk-size-short", strings.Fields(tt.set)...)
+		e.Measure.Repetitions = tt.given.Repetitions
+		e.Measure.Duration = tt.given.Duration
 		e.Measure.FixedDuration = tt.explicit == "duration"
 		e.Measure.FixedRepetitions = tt.explicit == "repetitions"
 		given := e.Measure

@@ -18,4 +18,5 @@ include:
   - {value-size: 256KiB, clients: 16, chunking: [reactive, raft, fragment, paced]}
 baseline: {chunking: fragment, append-size: 16MiB}
 group-by: [value-size, clients]
-measure: {warmup: 150ms, duration: 500ms, repetitions: 1, profile-duration: 0s}
+# The warm-up of the heaps already applies the load for about a second.
+measure: {warmup: 50ms, duration: 300ms, repetitions: 1, profile-duration: 0s}

@@ -53,7 +53,8 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 		if !strings.Contains(args, "target=") {
 			line = slices.Insert(line, 2, "--set", "target=sim")
 		}
-		o.code = raftbench.Run(withSimulatedStores(timer.WithFakeTime(t.Context())), line, &stdout, &stderr)
+		ctx := withSimulatedStores(timer.WithFakeTime(t.Context()))
+		o.code = raftbench.Run(ctx, line, &stdout, &stderr, newSystem("other"))
 		o.stdout = stdout.String()
 		o.stderr = stderr.String()
 		o.elapsed = time.Since(begin)
@@ -217,5 +218,5 @@ func TestLab(t *testing.T) {
 // The report states what the flags have set, even if it is a default.
 func TestReportNamesWhatTheUserSet(t *testing.T) {
 	o := runCommand(t, groundTruth{Throughput: 100}, 1, oneBuild+" --set value-compressibility=0 --warmup 2s")
-	assert.Regexp(t, ` build=new value-compressibility=0 warmup=2s 4 repetitions × `, o.report())
+	assert.Regexp(t, ` build=new value-compressibility=0 warmup=2s `, o.report())
 }

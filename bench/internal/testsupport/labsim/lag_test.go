@@ -19,7 +19,7 @@ func TestFollowerFallsBehind(t *testing.T) {
 	}{
 		{args: "quick --vary shards=1,4", want: "Keep shards=1.*" + fallsBehind},
 		{args: "quick --vary shards=1,2,4,8", want: fallsBehind},
-		{args: "settings --vary shards=1,4 --vary cache=off,large", want: fallsBehind},
+		{args: "quick --vary shards=1,4 --vary cache=off,large", want: fallsBehind},
 		{args: "quick --vary shards=1,4 --max-regression 20%", want: "REGRESSION: .*node 2 was .* behind", code: 3},
 		{args: "--set shards=4", want: "Throughput .* has a follower that falls behind", code: 1},
 	}) {

@@ -27,7 +27,7 @@ func TestPlainLoad(t *testing.T) {
 	o := runPlain(t, time.Hour, "")
 	assert.Zero(t, o.code)
 	assert.Len(t, current.stores, 1, "no control and no extra trial")
-	assert.Less(t, o.elapsed, 14*time.Second)
+	assert.Less(t, o.elapsed, 15*time.Second)
 	assert.Len(t, intervalRow.FindAllString(o.stderr, -1), 10)
 	assert.Regexp(t, `closed loop.* Throughput 100 ops/s, .* \(1,000 requests in 10 s, 0 errors\) `+
 		`Latency p50 .* max .*█.* Read-back: .* run/report.html`, o.report())

@@ -52,6 +52,11 @@ type groundTruth struct {
 	Cold     string                   // condition under which the store is slow after each start
 	// ColdSlowdown returns the factor on the service time of such a store at a given uptime.
 	ColdSlowdown func(age time.Duration) float64
+	// ColdOperations is the number of operations for which every store has half its speed after a start.
+	ColdOperations int
+	// ExtraTurns is the number of times that a put is served before the one that completes it. Puts then
+	// share the store, as chunks share a link, and get faster if no others follow them.
+	ExtraTurns int
 
 	// SlowFollower is the condition under which the follower of target=replicated applies only half
 	// of the operations in time.
@@ -229,6 +234,9 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 	if s.cold {
 		took *= s.ColdSlowdown(s.idleAt.Sub(s.started))
 	}
+	if s.operations < s.ColdOperations {
+		took *= 2
+	}
 	if s.DoublingKeys > 0 {
 		took *= 1 + float64(len(s.values))/s.DoublingKeys
 	}
@@ -260,6 +268,11 @@ func (s *store) Put(ctx context.Context, key, value []byte) error {
 		return errors.New("it is read-only")
 	}
 	time.Sleep(s.putDelay)
+	for range s.ExtraTurns {
+		if err := s.serve(ctx, func() {}); err != nil {
+			return err
+		}
+	}
 	return s.serve(ctx, func() {
 		if !s.losesWrites || s.HealsAfter > 0 && time.Since(s.begin) > s.HealsAfter || s.random.Float64() > 0.5 {
 			s.values[string(key)] = bytes.Clone(value)

@@ -59,7 +59,7 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 		{says: `Inconclusive: build=new was not warmed up.* Run longer trials .* --warmup \d`},
 		{flags: " --max-regression 5%", says: "INCONCLUSIVE: not comparable: build=new was not warmed up", code: 4},
 	} {
-		o := runCommand(t, truth, 1, twoBuilds+" --duration 4s"+c.flags)
+		o := runCommand(t, truth, 1, twoBuilds+" --duration 4s --slices long"+c.flags)
 		require.Regexp(t, c.says, o.report())
 		assert.Equal(t, c.code, o.code, o.stdout)
 		assert.NotContains(t, o.stdout, "--repetitions", "more repetitions would not help")
