@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -12,9 +11,9 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
-	"raftlab/bench/target"
 )
 
 // experimentOf returns the experiment of a run of scripts/results. The stores of the module
@@ -24,15 +23,12 @@ func experimentOf(t *testing.T, run string) *experiment.Experiment {
 	switch run {
 	case "stores", "leader-reads", "stale-reads":
 		targets := experiment.NewRegistry()
-		for _, name := range []string{"nats", "hashicorp", "dragonboat"} {
-			require.NoError(t, targets.AddSystem(target.System{
-				Name: name,
-				Settings: &struct {
-					DirectGet bool `setting:"direct-get" usage:"any replica serves a get"`
-				}{},
-				Start:   func(context.Context, target.Cluster) (*target.Servers, error) { return nil, nil },
-				Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
-			}))
+		settings := &struct {
+			DirectGet   bool   `setting:"direct-get" usage:"any replica serves a get"`
+			Consistency string `setting:"consistency" usage:"consistency of gets"`
+		}{}
+		for _, name := range []string{"etcd", "nats", "hashicorp", "dragonboat"} {
+			require.NoError(t, targets.AddSystem(fakestore.Stub(name, settings)))
 		}
 		e, err := experiment.Load("../../stores/"+run+".yaml", targets)
 		require.NoError(t, err)
