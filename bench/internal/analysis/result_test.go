@@ -166,3 +166,41 @@ func TestOnlyOneVariantHasValidTrials(t *testing.T) {
 	assert.Equal(t, analysis.UseBest, firstResult(run).Kind)
 	assert.Equal(t, "v01", firstResult(run).Best)
 }
+
+// Failures come first, then significant gains and losses by size, then the other variants from the
+// narrowest interval to the widest.
+func TestOrderOfComparisons(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{
+		"x=a": runtest.Quiet,
+		"x=b": {1100, 900, 1050, 950, 1000, 1010},
+		"x=c": {1010, 990, 1005, 995, 1000, 1001},
+		"x=d": runtest.Scaled(1.1, runtest.Quiet),
+		"x=e": runtest.Scaled(0.7, runtest.Quiet),
+		"x=f": runtest.Scaled(0.2, runtest.Quiet),
+		"x=g": runtest.Quiet,
+	})
+	result := firstResult(runtest.FailVariant(run, "v07", "too large"))
+
+	var order []string
+	for _, c := range result.Comparisons {
+		order = append(order, c.Name+" "+string(c.Verdict))
+	}
+	assert.Equal(t, []string{"x=g ", "x=f worse", "x=e worse", "x=d better", "x=c equivalent", "x=b inconclusive"}, order)
+	assert.Equal(t, "v04", result.Best)
+}
+
+// A result rests on the smallest number of repetitions that any of its variants has.
+func TestRepetitionsOfResult(t *testing.T) {
+	result := firstResult(runtest.Comparison(runtest.Throughputs{
+		"x=a": runtest.Quiet, "x=b": runtest.Scaled(1.2, runtest.Quiet[:3]), "x=c": runtest.Quiet,
+	}))
+	assert.Equal(t, 3, result.Repetitions)
+	assert.Equal(t, analysis.Inconclusive, result.Kind)
+}
+
+func TestFirstWorkingVariantReplacesAFailedBaseline(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"x=a": runtest.Quiet, "x=b": runtest.Quiet, "x=c": runtest.Quiet})
+	result := firstResult(runtest.FailVariant(run, "v01", "too large"))
+	assert.Equal(t, analysis.KeepBaseline, result.Kind)
+	assert.Equal(t, "v02", result.Best)
+}
