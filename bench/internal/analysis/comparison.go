@@ -71,7 +71,7 @@ func (c *Comparison) Fails() bool { return c.Problem != nil && c.Verdict != stat
 
 // Matters reports whether the difference is significant and at least as large as [Margin].
 func (c *Comparison) Matters() bool {
-	return c.Ratio.Significant() && c.Factor() >= 1+Margin
+	return c.Ratio.Significant() && c.factor() >= 1+Margin
 }
 
 // Improves reports whether the variant is significantly better than its baseline, and no operation
@@ -109,8 +109,8 @@ func (c *Comparison) Speedup() float64 {
 	return 1 / c.Ratio.Center
 }
 
-// Factor returns the size of the difference regardless of its direction. It is at least 1.
-func (c *Comparison) Factor() float64 { return max(c.Ratio.Center, 1/c.Ratio.Center) }
+// factor returns the size of the difference regardless of its direction. It is at least 1.
+func (c *Comparison) factor() float64 { return max(c.Ratio.Center, 1/c.Ratio.Center) }
 
 // isValid reports whether both sides have values that can be compared.
 func (c *Comparison) isValid() bool { return c.Problem == nil && c.Warning == nil }
@@ -122,7 +122,7 @@ func orderComparisons(a, b Comparison) int {
 		case c.Problem != nil:
 			return 0, 0
 		case c.Ratio.Significant():
-			return 1, -c.Factor()
+			return 1, -c.factor()
 		case c.Ratio.HasInterval():
 			return 2, c.Ratio.MaxFactor()
 		}

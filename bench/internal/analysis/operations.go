@@ -101,7 +101,7 @@ func (r *Result) OperationDifferences() []Comparison {
 	var differences []Comparison
 	for _, overall := range r.Comparisons {
 		for _, op := range overall.ByOperation {
-			expected := op.Verdict == overall.Verdict && op.Factor() < 2*overall.Factor()
+			expected := op.Verdict == overall.Verdict && op.factor() < 2*overall.factor()
 			if op.Matters() && !expected {
 				differences = append(differences, op)
 			}

@@ -221,9 +221,7 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 
 	throughput := lineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
 	throughput.Rules = eventRules(trials)
-	throughput.Takeaway = describeSpread("Throughput", throughputs, func(y float64) string {
-		return humanize.Count(y) + " ops/s"
-	})
+	throughput.Takeaway = describeSpread(throughputs)
 	if len(throughputs) > 1 {
 		throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
 	}
@@ -233,14 +231,14 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 	return []*chart.Chart{throughput}
 }
 
-// describeSpread states the lowest and the highest value of time series, which must have points.
-func describeSpread(quantity string, all []chart.Series, format func(float64) string) string {
+// describeSpread states the lowest and the highest throughput of time series, which must have points.
+func describeSpread(all []chart.Series) string {
 	var values []float64
 	for _, p := range chart.Points(all) {
 		values = append(values, p.Y.Center)
 	}
-	return fmt.Sprintf("%s varied between %s and %s from one interval to another.",
-		quantity, format(slices.Min(values)), format(slices.Max(values)))
+	return fmt.Sprintf("Throughput varied between %s ops/s and %s ops/s from one interval to another.",
+		humanize.Count(slices.Min(values)), humanize.Count(slices.Max(values)))
 }
 
 // trialSeries holds the lines of one trial over time.

@@ -81,13 +81,13 @@ func Limit(limit *results.Limit, variants int) string {
 	case results.LimitNoCatchUp:
 		return have + " a node that does not catch up"
 	default:
-		return fmt.Sprintf("reject%s values above %s", ending, MaxSize(limit.Bytes))
+		return fmt.Sprintf("reject%s values above %s", ending, maxSize(limit.Bytes))
 	}
 }
 
-// MaxSize formats an upper limit with three significant digits. It rounds down, because the
+// maxSize formats an upper limit with three significant digits. It rounds down, because the
 // limit is usually just below a round size that does not fit: "3.99 MiB", not "4 MiB".
-func MaxSize(bytes uint64) string {
+func maxSize(bytes uint64) string {
 	size := float64(max(bytes, 1))
 	unit := math.Pow(1024, math.Floor(math.Log2(size)/10))
 	lastDigit := unit * math.Pow(10, math.Floor(math.Log10(size/unit))-2)
