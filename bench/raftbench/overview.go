@@ -145,7 +145,7 @@ func (c *continuation) print(d doc.Document) error {
 func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan []results.OverviewPart, err error) {
 	var firstErr error
 	for _, part := range overview.Parts {
-		p, err := new(*f).prepareNamed(cmd, part.Experiment)
+		p, err := f.prepare(cmd, part.Experiment)
 		firstErr = cmp.Or(firstErr, err)
 		skipped := ""
 		switch lost, isLost := errors.AsType[*experiment.SubjectError](err); {

@@ -82,6 +82,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run FILE --out /proc/nothing/here", want: "create run directory"},
 
 		// Metrics and regression gates.
+		{args: "run --max-regression=", want: `--max-regression "" is not a fraction`},
 		{args: "run quick --metric speed", want: `--metric "speed" is not one of auto, ops/s`},
 		{args: "run quick --metric op/s", want: "(did you mean ops/s?)"},
 		{args: "run quick --metric put-p99", want: "put-p99 requires puts in every workload, but one has op=get"},

@@ -25,7 +25,7 @@ func (f *runFlags) checkEffect(m *experiment.Matrix) error {
 		return cli.Usagef("topology=external requires --endpoints")
 	case slices.Contains(m.Axes, results.ServerBinKey) && !startsServer:
 		return cli.Usagef("server-bin varies, but no variant starts a raftkv binary; use --set topology=processes")
-	case f.maxRegression != "" && !hasComparison:
+	case f.isGate() && !hasComparison:
 		return cli.Usagef("--max-regression has nothing to compare; " +
 			"use --vary SETTING=A,B with values that have different effects")
 	}

@@ -54,6 +54,8 @@ type Measure struct {
 	// ProfileVariants is ProfilePair to profile a baseline and its most different variant,
 	// ProfileBaseline for that baseline alone, or ProfileAll.
 	ProfileVariants string `setting:"profile-variants" values:"baseline,pair,all" usage:"variants to profile. pair: a baseline and the variant that differs most from it; baseline: only that baseline; all: every variant"`
+	// FixedProfileVariants reports that the user chose ProfileVariants.
+	FixedProfileVariants bool
 	// ProfileKind is what the processes record during the window of a trial that takes profiles, such as
 	// [results.ProfileCPU].
 	ProfileKind string `setting:"profile-kind" values:"cpu,mutex,block,trace" usage:"what the nodes record during the whole window of a trial that takes profiles. cpu: CPU time; mutex: who holds the locks that others wait for; block: where goroutines wait; trace: an execution trace"`

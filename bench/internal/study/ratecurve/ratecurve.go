@@ -36,9 +36,9 @@ const rateAxis = "rate"
 type Study struct{ compare.Study }
 
 // Prepare turns an experiment that [experiment.Experiment.SuitsRateCurve] into one. It keeps the options
-// that the user has chosen, and explicitVariants says whether profile-variants is among them. A curve
-// takes profiles only on request, and then of every point. Errors are of type *results.UsageError.
-func Prepare(e *experiment.Experiment, explicitVariants bool) error {
+// that the user has chosen. A curve takes profiles only on request, and then of every point.
+// Errors are of type *results.UsageError.
+func Prepare(e *experiment.Experiment) error {
 	m := &e.Measure
 	e.RateCurve = true
 	e.Baseline = nil
@@ -50,10 +50,10 @@ func Prepare(e *experiment.Experiment, explicitVariants bool) error {
 		m.Repetitions = 1
 	}
 	switch {
-	case explicitVariants && m.ProfileVariants != experiment.ProfileAll && m.ProfileDuration > 0:
+	case m.FixedProfileVariants && m.ProfileVariants != experiment.ProfileAll && m.ProfileDuration > 0:
 		return results.Usagef("profile-variants=%s needs a baseline, which a curve of rates does not have; use %s",
 			m.ProfileVariants, experiment.ProfileAll)
-	case explicitVariants || m.FixedProfileDuration || m.FixedProfileKind:
+	case m.FixedProfileVariants || m.FixedProfileDuration || m.FixedProfileKind:
 		m.ProfileVariants = experiment.ProfileAll
 	default:
 		m.ProfileDuration = 0

@@ -45,8 +45,6 @@ func Expand(t *testing.T, source string, targets *driver.Registry) (*experiment.
 	} else {
 		e, err = experiment.Parse([]byte("name: x\n"+source), "x.yaml", targets)
 		require.NoError(t, err)
-		e.Measure.FixedDuration = e.IsExplicit("duration")
-		e.Measure.FixedRepetitions = e.IsExplicit("repetitions")
 	}
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
