@@ -74,7 +74,6 @@ func TestUsageErrors(t *testing.T) {
 		// External clusters.
 		{args: "run quick --endpoints foo", want: `endpoint="foo" is not host:port`},
 		{args: "run quick --endpoints 127.0.0.1:99999", want: `"127.0.0.1:99999" has a port outside 1 to 65535`},
-		{args: "run FILE --tls-ca x", want: "--tls-ca x has no effect without --endpoints"},
 
 		// The run directory.
 		{args: "run quick reads --out x", want: "--out x can hold only one experiment, not 2"},
@@ -115,7 +114,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run --profile-variants all --no-profiles", want: "has no effect on a run without profiles"},
 
 		// Other commands.
-		{args: "show", want: "show requires an experiment, a target or --fields"},
+		{args: "show", want: "show requires an experiment or --fields"},
 		{args: "show nothing", want: `unknown experiment "nothing"`},
 		{args: "report", want: "usage: raftbench report RUN|latest..."},
 		{args: "report latest", want: "there are no runs in profiles yet"},

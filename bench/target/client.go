@@ -41,8 +41,8 @@ type StaleGetter interface {
 }
 
 // Permanent marks an error that retrying cannot fix, such as a value above the store's size limit
-// or a full store. If [System.Connect] or a method of [Client] returns such an
-// error, the variant fails immediately with its message, which should say what to change.
+// or a full store. If [System.Connect] or a method of [Client] returns such an error, the variant
+// fails immediately with its message, which should say what to change.
 //
 // Errors with the gRPC codes InvalidArgument, Unauthenticated, PermissionDenied and Unimplemented
 // are always permanent. Permanent(nil) returns nil.

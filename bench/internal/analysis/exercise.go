@@ -59,7 +59,7 @@ func (a *Analyzer) mayHaveCounted(counters []string, variants ...*results.Varian
 func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
 	v := &a.samples[c.Variant].Variant
 	baseline := &a.samples[c.Baseline].Variant
-	if c.Problem != nil || !v.Target().IsRaftkv() {
+	if c.Problem != nil || v.Target() != results.TargetRaftkv {
 		return nil
 	}
 
@@ -102,7 +102,7 @@ func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
 // the settings in which v differs from its neighbor on it.
 func (a *Analyzer) isUnreached(axis string, v, neighbor *results.Variant) bool {
 	evidence := a.Run.Experiment.Evidence
-	if len(evidence[axis]) == 0 || !v.Target().IsRaftkv() {
+	if len(evidence[axis]) == 0 || v.Target() != results.TargetRaftkv {
 		return false
 	}
 	for name, counters := range evidence {

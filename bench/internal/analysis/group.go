@@ -40,7 +40,7 @@ func newGrouping(run *results.Run) *grouping {
 
 // ComparesStores reports whether a run measures different stores.
 func ComparesStores(run *results.Run) bool {
-	stores := map[results.RecordedTarget]bool{}
+	stores := map[string]bool{}
 	for _, v := range run.MeasuredVariants() {
 		stores[v.Target()] = true
 	}

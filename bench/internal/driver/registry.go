@@ -17,14 +17,14 @@ var namePattern = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 // Registry holds the targets that one command can use.
 //
 // Methods that add a target are not safe for concurrent use, and must not be called once a run has
-// started. All, Names and Lookup may be called on a nil Registry, which is empty.
+// started. All and Lookup may be called on a nil Registry, which is empty.
 type Registry struct {
 	drivers  []*Driver
-	reserved []string // the settings that apply to every target
+	reserved []string
 }
 
-// NewRegistry returns a registry with the given drivers. reserved lists the settings that apply to
-// every target, so that none can declare them.
+// NewRegistry returns a registry with the given drivers. reserved lists the settings that no
+// store may declare.
 func NewRegistry(reserved []string, drivers ...*Driver) *Registry {
 	return &Registry{drivers: drivers, reserved: reserved}
 }
@@ -35,15 +35,6 @@ func (r *Registry) All() []*Driver {
 		return nil
 	}
 	return r.drivers
-}
-
-// Names returns the names of the targets in the order in which they were added.
-func (r *Registry) Names() []string {
-	var names []string
-	for _, d := range r.All() {
-		names = append(names, d.Name)
-	}
-	return names
 }
 
 // Lookup returns the driver of the named target, or nil if there is no such target.

@@ -52,7 +52,7 @@ func (d *Driver) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 	if s == nil || s.Cluster != nil {
 		return s, err
 	}
-	if i := slices.IndexFunc(s.Processes, isUncontrollable); i >= 0 {
+	if i := slices.IndexFunc(s.Processes, isUnmeasurable); i >= 0 {
 		err = errors.Join(err, fmt.Errorf("server process %d has no PID, or includes this program", i+1))
 		s.Processes = s.Processes[:i] // the valid ones must still be stopped
 	}
@@ -60,9 +60,9 @@ func (d *Driver) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 	return s, err
 }
 
-// isUncontrollable reports whether a process is unknown, or includes this program in its tree, so
-// that suspending it would suspend the run itself.
-func isUncontrollable(p *cluster.Process) bool {
+// isUnmeasurable reports whether a process is unknown, or includes this program in its tree, so
+// that its resource usage would include the load generator's.
+func isUnmeasurable(p *cluster.Process) bool {
 	isSelf := func(member procfs.ProcStat) bool { return member.PID == os.Getpid() }
 	return p == nil || p.PID <= 0 || slices.ContainsFunc(subprocess.Tree(p.PID), isSelf)
 }

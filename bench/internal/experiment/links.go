@@ -3,8 +3,6 @@ package experiment
 import (
 	"fmt"
 	"time"
-
-	"raftlab/kv/node"
 )
 
 // waitsForLinks reports whether a put has to wait for a round trip over links that the run simulates.
@@ -37,9 +35,4 @@ func (s *Settings) excessiveDelayReason() string {
 		}
 	}
 	return ""
-}
-
-// hasSimulatedLinks reports whether the links between the nodes delay, throttle or drop messages.
-func hasSimulatedLinks(cfg *node.Config) bool {
-	return cfg.LinkDelay > 0 || cfg.LinkJitter > 0 || cfg.LinkBandwidth > 0 || cfg.LinkDrop > 0
 }

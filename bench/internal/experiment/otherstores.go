@@ -1,12 +1,28 @@
 package experiment
 
 import (
+	"fmt"
 	"slices"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 )
+
+// UnsupportedError says that a run asks another store for something that only raftkv supports.
+type UnsupportedError struct {
+	// Target is the name of the store.
+	Target string
+	// Request is the flag or the setting, such as link-delay=5ms.
+	Request string
+}
+
+// Error implements error.
+func (e *UnsupportedError) Error() string {
+	return fmt.Sprintf("target=%s does not support %s: other stores serve only puts and gets, in local processes "+
+		"that raftbench starts, without simulated links, disks or events; run without it, or measure only raftkv",
+		e.Target, e.Request)
+}
 
 // checkOtherStores returns a *results.UsageError if a run has another store, and asks for something
 // that only raftkv supports. That also applies to the run's variants of raftkv, which would otherwise
@@ -18,9 +34,7 @@ func (e *Experiment) checkOtherStores(candidates []candidate) error {
 	}
 	for _, c := range candidates {
 		if request := e.raftkvOnlyRequest(c); request != "" {
-			return results.Usagef("target=%s does not support %s: other stores serve only puts and gets, in local "+
-				"processes that raftbench starts, without simulated links, disks or events; omit it, or measure only raftkv",
-				candidates[i].settings.Target, request)
+			return &results.UsageError{Err: &UnsupportedError{Target: candidates[i].settings.Target, Request: request}}
 		}
 	}
 	return nil

@@ -101,3 +101,9 @@ func TestDiskDelayIsACondition(t *testing.T) {
 	require.Len(t, m.Variants, 2)
 	assert.Empty(t, m.Variants[1].BaselineID)
 }
+
+func TestEveryComparedTargetMustBeFeasible(t *testing.T) {
+	registerSystems(t)
+	_, err := expandWith(t, "load", "target=raftkv,mystore", "chunk-size=8MiB")
+	assert.ErrorContains(t, err, "no variant of target=raftkv is feasible: chunk-size=8MiB exceeds")
+}

@@ -15,6 +15,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
@@ -151,7 +152,7 @@ func TestMain(m *testing.M) {
 		lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 		if err == nil {
 			fmt.Printf("{\"event\": \"ready\", \"addr\": %q}\n", lis.Addr())
-			err = generator.Serve(context.Background(), lis, experiment.NewRegistry(), kube.TokenDigest(generatorToken))
+			err = generator.Serve(context.Background(), lis, builtin.Raftkv(), kube.TokenDigest(generatorToken))
 		}
 		panic(err)
 	}

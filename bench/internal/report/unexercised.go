@@ -88,7 +88,7 @@ func (r *Report) ExplainSnapshots(of ...analysis.Result) string {
 	for _, id := range ids {
 		v := &r.Variant(id).Variant
 		trials := r.Run.TrialsOf(id, results.TrialMeasured)
-		if !v.Target().IsRaftkv() || !slices.ContainsFunc(trials, (*results.Trial).SentSnapshot) {
+		if !slices.ContainsFunc(trials, (*results.Trial).SentSnapshot) {
 			continue
 		}
 		if value := v.LeaderSetting("peer-transport"); value == transport.PeerTransportUnary {

@@ -28,7 +28,6 @@ const (
 	WarnUnfinished         WarningKind = "unfinished"
 	WarnShortWindow        WarningKind = "short-window"
 	WarnInaccurateLatency  WarningKind = "inaccurate-latency"
-	WarnFollowerUnknown    WarningKind = "follower-unknown"
 	WarnFollowerStalled    WarningKind = "follower-stalled"
 	WarnFollowerBehind     WarningKind = "follower-behind"
 	WarnRepeatedSnapshots  WarningKind = "repeated-snapshots"
@@ -190,7 +189,6 @@ var wordings = []wording{
 		kind: WarnInaccurateLatency,
 		fact: "the load generator lagged too much for accurate latencies; downtime is checked separately",
 	},
-	{kind: WarnFollowerUnknown, fact: "{{.error}}, so it is unknown whether it replicates"},
 	{kind: WarnFollowerStalled, fact: "{{.error}}, unless it is receiving a snapshot, which may take minutes"},
 	{
 		kind: WarnUncheckedHistories,

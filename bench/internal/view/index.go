@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -152,7 +153,7 @@ func status(r *report.Report) doc.Block {
 func workload(r *report.Report) string {
 	targets := r.ValuesOf("target")
 	for i, target := range targets {
-		targets[i] = string(results.TargetOf(target))
+		targets[i] = cmp.Or(target, results.TargetRaftkv)
 	}
 	var settings []string
 	for _, s := range report.FixedSettings(r) {

@@ -21,7 +21,6 @@ import (
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
@@ -63,7 +62,6 @@ func connect(t *testing.T, addr string) *Client {
 func newTask(t *testing.T, clients int, length time.Duration) *Task {
 	return &Task{
 		Kind:    Measure,
-		Target:  results.TargetRaftkv,
 		Options: driver.Options{Endpoints: clienttest.Start(t, 1).Addresses(), Node: node.DefaultConfig()},
 		Load:    load.Config{Clients: clients, Keys: 10, ValueSize: 8, Duration: length},
 	}
@@ -94,14 +92,14 @@ func TestClientRunsTasks(t *testing.T) {
 	require.NotZero(t, seen, "no intervals were streamed")
 	accesses := rec.Histories[0].Accesses
 	got, err = r.Run(t.Context(), &Task{
-		Kind: ReadBack, Target: results.TargetRaftkv, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
+		Kind: ReadBack, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
 	})
 	require.NoError(t, err)
 	require.Greater(t, got.Readings[0].Call, accesses[len(accesses)-1].Return)
 
-	task.Target = "telnet"
+	task.Options.Endpoints = nil
 	_, err = r.Run(t.Context(), task)
-	require.ErrorContains(t, err, `: target "telnet" is not one of`, "unknown target")
+	require.ErrorContains(t, err, ": target raftkv has no endpoints")
 }
 
 // A private key is sent to a load generator only over loopback.
@@ -239,9 +237,9 @@ func TestRaiseGOMAXPROCSHonorsEnvironment(t *testing.T) {
 	assert.Equal(t, 1, runtime.GOMAXPROCS(0))
 }
 
-// serveBuiltIn runs a load generator for the built-in targets.
+// serveBuiltIn runs a load generator for raftkv.
 func serveBuiltIn(ctx context.Context, lis net.Listener) error {
-	return Serve(ctx, lis, driver.NewRegistry(nil, builtin.Raftkv()), kube.TokenDigest(testToken))
+	return Serve(ctx, lis, builtin.Raftkv(), kube.TokenDigest(testToken))
 }
 
 func TestTasksRequireTheToken(t *testing.T) {

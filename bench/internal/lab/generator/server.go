@@ -4,12 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math"
 	"net"
 	"net/http"
 	"runtime"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -30,16 +28,15 @@ import (
 const keepaliveTimeout = 5 * time.Second
 
 // Serve runs a load generator on lis until ctx is done. It serves tasks, resource usage and pprof
-// profiles. A task is canceled when its caller disconnects, and leaves nothing running. Tasks can
-// call the given targets.
+// profiles. A task is canceled when its caller disconnects, and leaves nothing running.
 //
 // It takes tasks only from a caller whose token has the given [kube.TokenDigest], and from nobody if that
 // is empty.
-func Serve(ctx context.Context, lis net.Listener, targets *driver.Registry, tokenDigest string) error {
+func Serve(ctx context.Context, lis net.Listener, raftkv *driver.Driver, tokenDigest string) error {
 	grpcServer := grpc.NewServer(
 		grpc.MaxRecvMsgSize(math.MaxInt32), grpc.WaitForHandlers(true), grpc.StreamInterceptor(requireToken(tokenDigest)))
 	defer grpcServer.Stop()
-	s := &server{targets: targets, taskLock: make(chan struct{}, 1)}
+	s := &server{raftkv: raftkv, taskLock: make(chan struct{}, 1)}
 	labv1.RegisterGeneratorServer(grpcServer, s)
 	labv1.RegisterLabServer(grpcServer, s)
 
@@ -72,7 +69,7 @@ type server struct {
 	labv1.UnimplementedGeneratorServer
 	labv1.UnimplementedLabServer
 
-	targets *driver.Registry
+	raftkv *driver.Driver
 	// taskLock is held by the running task. It is a channel so that waiting for it can be canceled.
 	taskLock chan struct{}
 	// windowStart is the start of the most recent measurement window. It is guarded by taskLock.
@@ -131,7 +128,7 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 	return stream.Send(&labv1.DriveResponse{Event: &labv1.DriveResponse_Result{Result: data}})
 }
 
-// run connects to the task's target and runs the task. The result is never nil.
+// run connects to the task's endpoints and runs the task. The result is never nil.
 func (s *server) run(ctx context.Context, task *Task) (*Result, error) {
 	if task.Kind == Describe {
 		return &Result{Environment: Environment(process.CurrentBuild())}, nil
@@ -140,11 +137,7 @@ func (s *server) run(ctx context.Context, task *Task) (*Result, error) {
 	if task.Options.Certificate, err = task.Certificate.Load(); err != nil {
 		return &Result{}, err
 	}
-	d := s.targets.Lookup(task.Target)
-	if d == nil {
-		return &Result{}, fmt.Errorf("target %q is not one of %s", task.Target, strings.Join(s.targets.Names(), ", "))
-	}
-	tgt, err := d.NewClient(task.Options)
+	tgt, err := s.raftkv.NewClient(task.Options)
 	if err != nil {
 		return &Result{}, err
 	}

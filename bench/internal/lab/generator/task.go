@@ -43,8 +43,6 @@ const (
 type Task struct {
 	// Kind selects what the task does.
 	Kind Kind
-	// Target is the name of the target, by which a remote load generator finds its driver.
-	Target string
 	// Options describes how to connect to the target.
 	Options driver.Options
 	// Load describes the clients, keys and values.

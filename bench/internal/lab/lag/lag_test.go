@@ -184,7 +184,7 @@ func TestJudge(t *testing.T) {
 		},
 		"silent": {
 			node: func(float64) *driver.Observation { return nil },
-			want: "warning: node 3 does not report its status.*",
+			want: "follower-stalls: node 3 is running, but has stopped reporting its status",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {

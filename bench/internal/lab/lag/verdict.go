@@ -72,10 +72,6 @@ func (m *Monitor) Judge(
 				errs = append(errs, err)
 			}
 			continue
-		case len(t.readings) == 0: // a store may serve its status only at the leader
-			problem := fmt.Sprintf("node %d does not report its status", t.node.ID)
-			warnings.Add(results.WarnFollowerUnknown.New("error", problem))
-			continue
 		case len(t.readings) == marks[t]:
 			stall.evidence = "is running, but has stopped reporting its status"
 		case m.log.applied()-t.latest.Applied == 1:

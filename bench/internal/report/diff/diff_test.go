@@ -150,7 +150,7 @@ func TestOptionsAreDifferences(t *testing.T) {
 	b.Experiment.Measure["warmup"] = "0s"
 	b.Command = append(b.Command, "--verify", "--image", "raftlab:new")
 	got := text(t, side("a", a), side("b", b))
-	assert.Regexp(t, `put +– +raftlab:new\s+verify +– +true\s+warmup +30s +0s`, got)
+	assert.Regexp(t, `image +– +raftlab:new\s+verify +– +true\s+warmup +30s +0s`, got)
 	assert.NotContains(t, got, "are the same")
 }
 
