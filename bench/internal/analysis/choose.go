@@ -51,6 +51,7 @@ func (a *Analyzer) choose(r *Result) {
 func (a *Analyzer) classify(r *Result, working []*Samples) ResultKind {
 	hasTrueBaseline := working[0].Variant.Baseline
 	allOthersFailed := len(working) == 1 && !hasTrueBaseline && r.Unmeasured() == nil
+	guarantees := slices.Concat(guaranteeAxes, a.Run.Experiment.GuaranteeAxes)
 	variesInGroup := func(axis string) bool { return a.variesIn(r, axis) }
 	improves := func(c Comparison) bool { return c.Improves() }
 	improvesSomeOperation := func(c Comparison) bool {
@@ -58,7 +59,7 @@ func (a *Analyzer) classify(r *Result, working []*Samples) ResultKind {
 	}
 
 	switch {
-	case hasTrueBaseline && slices.ContainsFunc(slices.Concat(guaranteeAxes, a.Run.Experiment.GuaranteeAxes), variesInGroup):
+	case hasTrueBaseline && slices.ContainsFunc(guarantees, variesInGroup):
 		return TradeOff
 	case a.groups.loadAxis != "" && len(working) > 1:
 		return LoadSweep

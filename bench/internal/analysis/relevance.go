@@ -77,12 +77,6 @@ func (a *Analyzer) weighWarnings(s *Summary) {
 	if a.KeepsWarnings || len(s.Results) == 0 {
 		return
 	}
-	if !slices.ContainsFunc(s.Results, func(r Result) bool { return len(r.Variants) > 1 }) {
-		// Only the conditions vary, so no verdict is waiting for a confidence interval.
-		s.Warnings = slices.DeleteFunc(s.Warnings, func(w results.Warning) bool {
-			return w.Kind == results.WarnFewRepetitions
-		})
-	}
 	// The control that matters need not be the worst one, which is the only one with a warning so far.
 	isInconclusive := func(w results.Warning) bool { return w.Kind == results.WarnControlInconclusive }
 	all := append(slices.DeleteFunc(s.Warnings, isInconclusive), inconclusiveControls(a.Run, s.Variants)...)

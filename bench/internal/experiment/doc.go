@@ -9,6 +9,5 @@
 // control that shows the level of noise. The matrix depends only on the experiment and its
 // overrides.
 //
-// [Settings.Driver] leads from each variant
-// to the driver that runs it.
+// [Settings.Driver] leads from each variant to the driver that runs it.
 package experiment

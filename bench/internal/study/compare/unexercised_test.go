@@ -114,7 +114,8 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		},
 		{
 			name: "one of two settings", slow: "batching=none",
-			source:   "include: [{batching: [greedy, none]}, {batch-size: 1MiB}]; baseline: {batching: greedy, batch-size: 8MiB}",
+			source: "include: [{batching: [greedy, none]}, {batch-size: 1MiB}]; " +
+				"baseline: {batching: greedy, batch-size: 8MiB}",
 			counters: counters{"proposals_batched": 100},
 			want:     `^Keep .* batching=none .* No advice on batch-size=1MiB: `,
 		},

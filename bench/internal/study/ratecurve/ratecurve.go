@@ -63,20 +63,9 @@ func Prepare(e *experiment.Experiment) error {
 
 // Schedule implements [study.Study].
 func (Study) Schedule(runner *study.Runner) study.Schedule {
-	s := schedule{Repetitions: study.NewRepetitions(runner)}
+	s := study.NewRepetitions(runner)
 	s.Policy = lab.Policy{MeasuresOverload: true, DropsWarmupBacklog: true, ToleratesLag: true, BriefReadBack: true}
 	return s
-}
-
-type schedule struct{ *study.Repetitions }
-
-// Plan implements [study.Schedule]. A curve needs no confidence intervals, so one repetition is enough.
-func (s schedule) Plan() study.Plan {
-	plan := s.Repetitions.Plan()
-	plan.Warnings = slices.DeleteFunc(plan.Warnings, func(w results.Warning) bool {
-		return w.Kind == results.WarnFewRepetitions
-	})
-	return plan
 }
 
 // Summarize implements [study.Study]. It has one result for each curve.
