@@ -53,7 +53,7 @@ func (d *Driver) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 		return s, err
 	}
 	if i := slices.IndexFunc(s.Processes, isUnmeasurable); i >= 0 {
-		err = errors.Join(err, fmt.Errorf("server process %d has no PID, or includes this program", i+1))
+		err = errors.Join(err, target.Permanent(fmt.Errorf("server process %d has no PID, or includes this program", i+1)))
 		s.Processes = s.Processes[:i] // the valid ones must still be stopped
 	}
 	s.Cluster = cluster.Adopt(s.Endpoints, s.Processes, s.Leader)

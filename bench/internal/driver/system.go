@@ -34,7 +34,7 @@ func (b systemBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, er
 	})
 	switch {
 	case started == nil && err == nil:
-		return nil, errors.New("System.Start returned neither servers nor an error")
+		return nil, target.Permanent(errors.New("System.Start returned neither servers nor an error"))
 	case started == nil:
 		return nil, err
 	case len(started.Processes) > 1 && started.Leader == nil && err == nil:

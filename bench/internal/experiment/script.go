@@ -252,12 +252,9 @@ func (sc Script) ChangesLinks() bool {
 	return sc.HasAction(ActionPartition, ActionSlow, ActionReconnect)
 }
 
-// HasBacklog reports whether a node has to catch up on all keys that were loaded before the window.
-func (sc Script) HasBacklog() bool { return sc.HasAction(ActionJoin, ActionReconnect) }
-
 // HasCatchUp reports whether any step ends with a node that has to catch up.
 func (sc Script) HasCatchUp() bool {
-	return sc.HasBacklog() || sc.HasAction(ActionRestart, ActionPause, ActionPartition, ActionStallDisk)
+	return sc.HasAction(ActionJoin, ActionReconnect, ActionRestart, ActionPause, ActionPartition, ActionStallDisk)
 }
 
 // Transition is the start or the end of a step.

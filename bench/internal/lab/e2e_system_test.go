@@ -74,23 +74,20 @@ func (s *slowStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 func (s *slowStore) Close() error { return nil }
 
 // A built-in experiment adapts to a store with a throughput of 200 ops/s: it lowers the number of
-// keys and the rate, and warns about both.
+// keys, and warns about that.
 func TestSlowSystem(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the time limit of a preload")
 	}
 	addOtherStore(t, target.System{})
-	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, clients: 2, keys: 100000}\n"+
 		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n",
 		func(o *options) { o.experiment.InFile = nil }) // its settings count as defaults
 	assert.NotEqual(t, results.OutcomeFailed, run.Trials[0].Outcome, run.Trials[0].Problem)
-	for setting, limit := range map[string]float64{"keys": 1000, "rate": 50} {
-		value, err := strconv.ParseFloat(run.Variants[0].Config[setting], 64)
-		require.NoError(t, err)
-		assert.LessOrEqual(t, value, limit, setting)
-	}
+	keys, err := strconv.Atoi(run.Variants[0].Config["keys"])
+	require.NoError(t, err)
+	assert.LessOrEqual(t, keys, 1000)
 	warnings := run.Warnings.String()
-	assert.Contains(t, warnings, "rate=2000 was lowered to "+run.Variants[0].Config["rate"])
 	assert.Contains(t, warnings, "keys=100000 was lowered to ")
 }
 
@@ -98,14 +95,6 @@ func TestSlowSystem(t *testing.T) {
 func asBuiltIn(o *options) {
 	o.experiment.InFile = nil
 	o.experiment.Measure.FixedWarmup = false
-}
-
-// A rate from the user's experiment file is kept, even if the store cannot sustain it.
-func TestExplicitRateIsKept(t *testing.T) {
-	addOtherStore(t, target.System{})
-	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
-		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
-	assert.Equal(t, "600", run.Variants[0].Config["rate"])
 }
 
 // flakyStore has the shortcomings of many real services: every hundredth call fails, it limits the

@@ -102,11 +102,9 @@ func (inj *Injector) timeCatchUp(c catchUp) {
 func (inj *Injector) recordCatchUps(t *results.Trial) {
 	var timeCensored, joinCensored bool
 	for _, c := range inj.catchUps {
-		result, isKnown := inj.followers.CatchUp(c.period)
+		result := inj.followers.CatchUp(c.period)
 		format := "node %d caught up"
-		if !isKnown {
-			format = "it is unknown whether node %d caught up: the leader reports no applied writes"
-		} else if !result.Done {
+		if !result.Done {
 			format = "node %d still had not caught up"
 		}
 		t.Events = append(t.Events, results.Event{
@@ -114,9 +112,6 @@ func (inj *Injector) recordCatchUps(t *results.Trial) {
 			Description: fmt.Sprintf(format, c.node.ID),
 			Node:        c.node.ID,
 		})
-		if !isKnown {
-			continue
-		}
 
 		seconds := result.Time.Seconds()
 		t.CatchUpS = max(t.CatchUpS, seconds)

@@ -107,6 +107,5 @@ func TestCatchUpIsRecorded(t *testing.T) {
 
 		assert.Nil(t, measure(full, false, time.Second).Join, "a restarted node")
 		assert.Nil(t, measure(driver.Observation{Applied: 10}, true, time.Second).Join, "an empty store")
-		assert.Zero(t, measure(driver.Observation{}, true, time.Second).CatchUpS, "no applied index")
 	})
 }

@@ -65,9 +65,9 @@ func (m *Monitor) Await(ctx context.Context, p *Period) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	lastFar := m.now()
-	for !p.hasEnded() && !p.track.node.Exited() && (!m.isUnreported() || m.now() < m.loadEnd) {
+	for !p.hasEnded() && !p.track.node.Exited() {
 		// The other nodes are left alone for as long as the node works off its initial backlog.
-		asksAll := p.goal >= len(m.log) || m.isUnreported() || len(m.sinceGoal(p)) > 0
+		asksAll := p.goal >= len(m.log) || len(m.sinceGoal(p)) > 0
 		m.sampleAt(ctx, m.now(), func(t *track) bool { return t == p.track || asksAll && isUnfaulted(t) })
 
 		readings := m.sinceGoal(p)
@@ -88,15 +88,12 @@ func (m *Monitor) Await(ctx context.Context, p *Period) bool {
 	return false
 }
 
-// isUnreported reports whether the leader responds, but without an applied index.
-func (m *Monitor) isUnreported() bool { return len(m.log) > 0 && m.log.applied() == 0 }
-
 func (m *Monitor) isFar(r reading) bool { return r.isRival || m.log.lag(r) > m.tolerance() }
 
 // sinceGoal returns the readings of a period from the first in which the node had applied everything
 // that the leader had at the period's start.
 func (m *Monitor) sinceGoal(p *Period) []reading {
-	if p.goal >= len(m.log) || m.isUnreported() {
+	if p.goal >= len(m.log) {
 		return nil
 	}
 	readings := p.readings()
@@ -106,12 +103,11 @@ func (m *Monitor) sinceGoal(p *Period) []reading {
 	return nil
 }
 
-// CatchUp evaluates the series of a returning node. The result is unknown if the leader reports no
-// applied index.
-func (m *Monitor) CatchUp(p *Period) (c CatchUp, isKnown bool) {
+// CatchUp evaluates the series of a returning node.
+func (m *Monitor) CatchUp(p *Period) CatchUp {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.catchUp(p), !m.isUnreported()
+	return m.catchUp(p)
 }
 
 func (m *Monitor) catchUp(p *Period) CatchUp {

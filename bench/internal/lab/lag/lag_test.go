@@ -235,7 +235,7 @@ func TestCatchUp(t *testing.T) {
 				m.Await(ctx, p)
 			})
 			assert.Regexp(t, "^"+tt.want+"$", verdict(t, m), name)
-			c, _ := m.CatchUp(p)
+			c := m.CatchUp(p)
 			if assert.Equal(t, tt.seconds > 0, c.UnderLoad, name) && c.UnderLoad {
 				assert.InEpsilon(t, tt.seconds-returnS, c.Time.Seconds(), 0.03, name)
 			}

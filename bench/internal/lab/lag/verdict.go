@@ -54,7 +54,7 @@ func (m *Monitor) Judge(
 	m.mu.Unlock()
 
 	standsStill := func(t *track) bool {
-		if len(marks) < 2 || t.node.Exited() || m.log.applied() == 0 || m.leader() == nil {
+		if len(marks) < 2 || t.node.Exited() || m.leader() == nil {
 			return false
 		}
 		since := t.readings[marks[t]:]
