@@ -88,11 +88,12 @@ func asCallOfNew(node ast.Node) (name string, args []ast.Expr) {
 }
 
 func TestWarningSeparatesFactFromRemedy(t *testing.T) {
-	w := WarnKeysLeft.New("error", "denied; {{.keys}}", "prefix", "p/", "keys", 3)
-	w.Subject = "etcd"
+	w := WarnKeysLeft.New("error", "denied; {{.keys}}", "prefix", "p/", "keys", 3, "command", "del p/")
+	w.Subject = "op=put"
 	const fact = "keys of this run are left in the store (denied; {{.keys}})"
 	assert.Equal(t, fact, w.Fact())
-	assert.Equal(t, "etcd: "+fact+"; delete all keys that begin with p/ (at most 3)", w.String())
+	const remedy = "delete all keys that begin with p/ (at most 3), for example with `del p/`"
+	assert.Equal(t, "op=put: "+fact+"; "+remedy, w.String())
 }
 
 func TestWarningOfUnknownKindIsShown(t *testing.T) {
