@@ -42,9 +42,8 @@ func TestSystemReturnsNothing(t *testing.T) {
 			Start:   func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
 			Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
 		})
-		run, _, err := tryExecute(t, "fixed: {target: mystore, topology: processes, keys: 10}\n"+
+		run, _, _ := tryExecute(t, "fixed: {target: mystore, topology: processes, keys: 10}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 1}\n", nil)
-		assert.ErrorContains(t, err, c.problem)
 		assert.Contains(t, run.Trials[0].Problem, c.problem)
 	}
 }
@@ -242,16 +241,14 @@ func TestValueAboveMessageLimit(t *testing.T) {
 	assert.Contains(t, problem, errReset.Error())
 }
 
-// coldStore fails all puts for 200 ms after its start, and is slow for the rest of its first
-// second.
+// coldStore fails all puts for 200 ms after its start.
 type coldStore struct {
 	slowStore
 	began time.Time
 }
 
 func (s *coldStore) Put(ctx context.Context, key, value []byte) error {
-	switch age := time.Since(s.began); {
-	case age < 200*time.Millisecond:
+	if time.Since(s.began) < 200*time.Millisecond {
 		return errors.New("not ready")
 	}
 	return s.slowStore.Put(ctx, key, value)

@@ -54,9 +54,9 @@ type groundTruth struct {
 	ColdSlowdown func(age time.Duration) float64
 	// ColdOperations is the number of operations for which every store has half its speed after a start.
 	ColdOperations int
-	// ExtraTurns is the number of times that a put is served before the one that completes it. Puts then
-	// share the store, as chunks share a link, and get faster if no others follow them.
-	ExtraTurns int
+	// MaxExtraTurns makes successive puts queue for 0, 1, and up to this many turns before the one that
+	// completes them. They then share the store, as chunks share a link, and get faster if none follow.
+	MaxExtraTurns int
 
 	// SlowFollower is the condition under which the follower of target=replicated applies only half
 	// of the operations in time.
@@ -212,7 +212,7 @@ type store struct {
 	putDelay, getDelay time.Duration
 	putsFail           bool
 	slowFollower       bool
-	gets               int
+	puts, gets         int
 }
 
 // serve queues an operation, waits until it has been served, and then calls apply.
@@ -263,12 +263,14 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 func (s *store) Put(ctx context.Context, key, value []byte) error {
 	s.mu.Lock()
 	readOnly := s.putsFail && s.gets > 10 // let the preload succeed
+	extraTurns := s.puts % (s.MaxExtraTurns + 1)
+	s.puts++
 	s.mu.Unlock()
 	if readOnly {
 		return errors.New("it is read-only")
 	}
 	time.Sleep(s.putDelay)
-	for range s.ExtraTurns {
+	for range extraTurns {
 		if err := s.serve(ctx, func() {}); err != nil {
 			return err
 		}

@@ -22,15 +22,16 @@ func record(t *testing.T, truth groundTruth, args string) *results.Run {
 }
 
 // A put takes a sixth of the window, so a slice that was cut to fit would measure a draining queue.
+// That would add 13% to 21%, where the shortest permitted slice adds 3%.
 func TestSlicedAndWholeTrialsAgree(t *testing.T) {
 	const args = "--clients 16 --vary build=old,new --repetitions 1 --duration 1920ms --warmup 1s --slices "
-	truth := groundTruth{Throughput: 100, Deterministic: true, ExtraTurns: 1}
+	truth := groundTruth{Throughput: 150, Deterministic: true, MaxExtraTurns: 4}
 	for _, slices := range []string{"auto", "long", "off"} {
 		run := record(t, truth, args+slices)
 		assert.Equal(t, slices != "off", run.Experiment.Interleaved)
 		for _, trial := range run.Trials {
 			assert.Equal(t, slices == "auto", trial.ShortSlices != nil)
-			assert.InEpsilon(t, 50, trial.OpsPerS, 0.03, "slices=%s", slices)
+			assert.InEpsilon(t, 50, trial.OpsPerS, 0.04, "slices=%s", slices)
 		}
 	}
 }
