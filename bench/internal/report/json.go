@@ -14,7 +14,7 @@ import (
 const jsonFile = "results.json"
 
 // jsonSchema is the version of jsonDocument. Adding a field does not change it.
-const jsonSchema = 5
+const jsonSchema = 6
 
 // jsonDocument is the summary of a run together with the report's wording of it. Its Results, Curves,
 // Warnings and Observations take the place of the Summary's. Its own lists are never null.
