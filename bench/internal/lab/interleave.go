@@ -73,7 +73,7 @@ func (l *Lab) warmUp(ctx context.Context, trials []*slicedTrial) error {
 		}
 		if t.trial.isRunnable() {
 			if err := t.warmUp(ctx); err != nil {
-				t.abandon(ctx, err)
+				t.abandon(err)
 			}
 		}
 		if ctx.Err() != nil {

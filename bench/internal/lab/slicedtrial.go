@@ -40,7 +40,7 @@ type slicedTrial struct {
 }
 
 // abandon fails the trial and stops its servers, while the others in its batch continue.
-func (t *slicedTrial) abandon(ctx context.Context, err error) {
+func (t *slicedTrial) abandon(err error) {
 	t.trial.fail(errors.Join(err, t.trial.close()))
 }
 
@@ -142,10 +142,10 @@ func (t *slicedTrial) runSlice(
 
 	switch {
 	case ctx.Err() == nil && alive.Err() != nil: // a server has exited, or replication has stalled
-		t.abandon(ctx, context.Cause(alive))
+		t.abandon(context.Cause(alive))
 		return load.Interval{}, nil
 	case load.IsPermanent(err):
-		t.abandon(ctx, err)
+		t.abandon(err)
 		return load.Interval{}, nil
 	case err != nil:
 		return load.Interval{}, err

@@ -25,7 +25,7 @@ func latencySection(r *Report) doc.Section {
 	}
 	blocks := []doc.Block{figures(append(leadingCharts(r), stageCharts(r)...))}
 	if variants := WorkingVariants(r); len(variants) == 1 {
-		blocks = append(blocks, StageTables(r, variants[0])...)
+		blocks = append(blocks, StageTables(variants[0])...)
 	}
 	return doc.Section{ID: LatencyID, Title: title, Detail: doc.Full, Blocks: blocks}
 }

@@ -10,7 +10,7 @@ import (
 
 // StageTables returns a table for the variant's writes and one for its gets, as far as their stages
 // are known. It has a column for all requests and, if there are enough, one for the slowest 1%.
-func StageTables(r *Report, v *analysis.VariantSummary) []doc.Block {
+func StageTables(v *analysis.VariantSummary) []doc.Block {
 	var tables []doc.Block
 	for _, path := range analysis.Paths {
 		stages := path.Stages()

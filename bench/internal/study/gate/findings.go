@@ -28,7 +28,7 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		perLoad.Summary.Loads = nil // they are the gate's rows
 		f = s.Study.Findings(&perLoad)
 		f.Stats = leadingStats(r, g)
-		f.Verdict = formatVerdict(r, g)
+		f.Verdict = formatVerdict(g)
 		f.Failures = nil // the table shows the problem of each row
 		compare.ShowLoads(&f, rowsTable(r, g))
 	}
@@ -87,7 +87,7 @@ func rowsTable(r *report.Report, g *Result) doc.Table {
 
 // formatVerdict states the outcome of a regression gate. The text begins with PASSED, REGRESSION,
 // INCONCLUSIVE or NOT COMPARED.
-func formatVerdict(r *report.Report, g *Result) string {
+func formatVerdict(g *Result) string {
 	loss := "a loss of more than " + humanize.Percent(g.MaxRegression)
 	row := decisiveRow(g)
 	switch {

@@ -56,7 +56,7 @@ func TestGateProblems(t *testing.T) {
 			{Load: "op=get", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.get},
 			{Load: "op=put", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.put},
 		}}
-		assert.Equal(t, tt.conclusion, formatVerdict(nil, g))
+		assert.Equal(t, tt.conclusion, formatVerdict(g))
 
 		table := rowsTable(&report.Report{Summary: analysis.Summary{Loads: g.Rows}}, g)
 		assert.Equal(t, tt.notes, table.Notes, tt.conclusion)

@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
@@ -33,15 +32,14 @@ func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
 	if err := s.Study.Outcome(run, summary); err != nil || summary.Gate == "" {
 		return err
 	}
-	r := &report.Report{Run: run, Summary: *summary}
 	switch g := Evaluate(run); g.Status {
 	case analysis.GatePassed:
 		return nil
 	case analysis.GateRegression:
-		return study.Exitf(study.ExitRegression, "%s", formatVerdict(r, g))
+		return study.Exitf(study.ExitRegression, "%s", formatVerdict(g))
 	case analysis.GateInconclusive:
-		return study.Exitf(study.ExitInconclusive, "%s", formatVerdict(r, g))
+		return study.Exitf(study.ExitInconclusive, "%s", formatVerdict(g))
 	default:
-		return errors.New(formatVerdict(r, g))
+		return errors.New(formatVerdict(g))
 	}
 }

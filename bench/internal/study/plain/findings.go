@@ -55,7 +55,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 		}},
 		{Blocks: []doc.Block{histogram}},
 	}
-	for _, table := range report.StageTables(r, m.VariantSummary) {
+	for _, table := range report.StageTables(m.VariantSummary) {
 		f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{table}})
 	}
 	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(missingStages(r.Run), m.cpu(r))}})
