@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
@@ -157,7 +158,10 @@ func TestRateCurve(t *testing.T) {
 			trials, duration := runner.Estimate()
 			assert.Equal(t, tt.trials, trials)
 			assert.InEpsilon(t, time.Duration(tt.trials)*(tt.window+time.Second), duration, 0.1)
-			assert.Empty(t, runner.Plan().Warnings)
+			run.Warnings = runner.Plan().Warnings
+			r := &report.Report{Run: run}
+			all.Analyze(r)
+			assert.Empty(t, r.Summary.Warnings, "a curve needs no confidence intervals")
 		})
 	}
 }
