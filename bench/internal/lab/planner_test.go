@@ -87,6 +87,10 @@ func TestWhichLoadsWarmUpTheHeaps(t *testing.T) {
 		p := newTestPlanner(t, source)
 		assert.Equal(t, want, p.heapWarmupPuts(&p.matrix.Variants[0].Settings) > 0, source)
 	}
+
+	p := newTestPlanner(t, "fixed: {value-size: 4MiB}")
+	p.experiment.Measure.Warmup = 0
+	assert.Zero(t, p.heapWarmupPuts(&p.matrix.Variants[0].Settings), "a built-in experiment without a warm-up")
 }
 
 // The heaps of two builds get the same amount of data, whatever their speed.

@@ -18,5 +18,5 @@ include:
   - {value-size: 256KiB, clients: 16, chunking: [reactive, raft, fragment, paced]}
 baseline: {chunking: fragment, append-size: 16MiB}
 group-by: [value-size, clients]
-# The warm-up of the heaps already applies the load for about a second.
-measure: {warmup: 50ms, duration: 300ms, repetitions: 1, profile-duration: 0s}
+# Speed does not matter, so there is no warm-up, not even of the heaps.
+measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}
