@@ -1,6 +1,7 @@
 package analysis_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -74,4 +75,46 @@ func TestOppositeDrifts(t *testing.T) {
 	require.Len(t, warnings, 2)
 	assert.Equal(t, []string{"v02"}, warnings[1].Variants)
 	assert.Less(t, warnings[1].Estimate.Center, 0.9)
+}
+
+// withControl returns a run of a baseline, a variant and an A/A control with the given throughputs.
+func withControl(baseline, variant, control []float64) *results.Run {
+	return runtest.New([]results.Variant{
+		runtest.Baseline("v01", "a=1"),
+		runtest.Variant("v02", "a=2", "v01"),
+		runtest.WithRole(results.RoleAA, runtest.Variant("v03", "a=1", "v01")),
+	}, runtest.Throughputs{"v01": baseline, "v02": variant, "v03": control})
+}
+
+// Two clusters that err in opposite directions have a steady mean, and so a narrow interval.
+func TestControlFarFromEquivalentGivesNoAdvice(t *testing.T) {
+	baseline := []float64{150, 67, 150, 67}
+	control := []float64{67, 150, 67, 150}
+	result := analysis.Summarize(withControl(baseline, []float64{130, 131, 129, 130}, control)).Results[0]
+	assert.Equal(t, analysis.Inconclusive, result.Kind)
+	assert.Equal(t, results.WarnControlFar, result.Warning().Kind)
+	assert.Equal(t, "v01", result.Best)
+
+	result = analysis.Summarize(withControl(baseline, []float64{1300, 1310, 1290, 1300}, control)).Results[0]
+	assert.Equal(t, analysis.UseBest, result.Kind, "the gain exceeds anything that the control allows")
+}
+
+func TestEquivalentControlIsNoWarning(t *testing.T) {
+	baseline := []float64{100, 101, 99, 100}
+	summary := analysis.Summarize(withControl(baseline, baseline, []float64{100.2, 101.21, 99.2, 100.21}))
+	require.True(t, summary.Variant("v03").Ratio.Significant())
+	assert.Empty(t, summary.Warnings)
+}
+
+func TestVariantThatSlowsDownIsNotCompared(t *testing.T) {
+	run := runtest.Drifting(map[string]float64{"v02": -0.5}, "0")
+	for i := range run.Trials {
+		run.Trials[i].Operations = 1000
+		run.Trials[i].OpsPerS = 1000
+	}
+	summary := analysis.Summarize(run)
+	i := slices.IndexFunc(summary.Variants, func(v analysis.VariantSummary) bool { return v.Warning != nil })
+	require.Equal(t, 1, i)
+	assert.Equal(t, results.WarnSlowdown, summary.Variants[i].Warning.Kind)
+	assert.Equal(t, stats.Inconclusive, summary.Variants[i].Verdict)
 }
