@@ -93,6 +93,17 @@ func TestWhichLoadsWarmUpTheHeaps(t *testing.T) {
 	assert.Zero(t, p.heapWarmupPuts(&p.matrix.Variants[0].Settings), "a built-in experiment without a warm-up")
 }
 
+// The heap grows up to an explicit memory-limit, unless the garbage collector stops it earlier.
+func TestHeapWarmupFollowsMemoryLimit(t *testing.T) {
+	puts := func(settings string) uint64 {
+		p := newTestPlanner(t, "fixed: {value-size: 1MiB, keys: 8, clients: 4"+settings+"}")
+		return p.heapWarmupPuts(&p.matrix.Variants[0].Settings)
+	}
+	assert.EqualValues(t, 128, puts(", memory-limit: 128MiB"))
+	assert.EqualValues(t, 320, puts(", memory-limit: 320MiB"))
+	assert.Equal(t, puts("")+256, puts(", memory-limit: 8GiB"))
+}
+
 // The heaps of two builds get the same amount of data, whatever their speed.
 func TestBuildsGetTheSameHeapWarmup(t *testing.T) {
 	p := newTestPlanner(t, "fixed: {value-size: 4MiB}\nvary: {server-bin: [old/raftkv, new/raftkv]}")
