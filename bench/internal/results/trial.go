@@ -90,7 +90,7 @@ type Trial struct {
 	OpsPerS float64 `json:"ops_per_s"`
 	// BytesPerS is the throughput in bytes of acknowledged values per second.
 	BytesPerS float64 `json:"bytes_per_s"`
-	// Reads counts what the gets and scans returned. It is zero for a target that stores nothing.
+	// Reads counts what the gets and scans returned.
 	Reads Reads `json:"reads,omitzero"`
 	// Response holds the response times, which are measured from the scheduled start of each
 	// operation to avoid coordinated omission. The keys are AllOperations and the operation types
