@@ -20,8 +20,8 @@ type UnsupportedError struct {
 // Error implements error.
 func (e *UnsupportedError) Error() string {
 	return fmt.Sprintf("target=%s does not support %s: other stores serve only puts and gets, in local processes "+
-		"that raftbench starts, without simulated links, disks or events; run without it, or measure only raftkv",
-		e.Target, e.Request)
+		"that raftbench starts, without TLS, events or simulated links and disks, and provide no counters and only "+
+		"CPU profiles; run without it, or measure only raftkv", e.Target, e.Request)
 }
 
 // checkOtherStores returns a *results.UsageError if a run has another store, and asks for something
