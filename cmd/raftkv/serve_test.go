@@ -289,11 +289,11 @@ func TestReady(t *testing.T) {
 		return raftkv(t.Context(), "",
 			append([]string{"cluster", "--endpoints", s.ready.Addr, "--timeout", timeout}, words...)...)
 	}
-	for command(waiting, "1m", "ready").code != exitOK {
-		time.Sleep(10 * time.Millisecond) // until it has asked the other node
-	}
-	got := command(waiting, "1m", "status")
-	assert.Contains(t, got.stdout, "127.0.0.1:1 may have a cluster but is unavailable", "%+v", got)
+	// Until then, ready would wait for a leader for its whole timeout.
+	testutil.Eventually(t, "the node has asked the other one", func() bool {
+		return strings.Contains(command(waiting, "1m", "status").stdout, "127.0.0.1:1 may have a cluster but is unavailable")
+	})
+	assert.Equal(t, exitOK, command(waiting, "1m", "ready").code)
 	assert.Equal(t, exitFailure, command(plain, "50ms", "ready").code)
 	require.Equal(t, exitOK, command(plain, "1m", "init").code)
 	assert.Equal(t, exitOK, command(plain, "1m", "ready").code)
