@@ -55,6 +55,8 @@ func TestSlicingRule(t *testing.T) {
 			assert.Equal(t, want == lab.Whole, len(b.Jobs) == 1, source)
 		}
 		assert.Equal(t, want == lab.Whole, study.CheckSlices(r.Experiment, r.Matrix) != nil, source)
+		r.Experiment.Measure.Slices = experiment.NoSlices
+		assert.NoError(t, study.CheckSlices(r.Experiment, r.Matrix), "every run can have whole trials: %s", source)
 	}
 }
 
