@@ -39,7 +39,6 @@ type Lab struct {
 	notes    notebook
 	failures failures
 	store    *external.Store
-	defaults loweredDefaults
 
 	cpuAtStart        cpuTimes
 	shortSliceBatches int // so far
@@ -60,7 +59,6 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 		notes:    notes,
 		failures: failures{matrix: planner.matrix, permanent: map[string]string{}},
 		store:    external.NewStore(run.ID, cfg.Endpoints, notify),
-		defaults: loweredDefaults{notes: notes, reported: map[string]bool{}},
 	}
 	if len(cfg.Endpoints) > 0 {
 		l.notes.warn(results.WarnExternalCluster.New())
@@ -166,7 +164,7 @@ func (l *Lab) provideData(ctx context.Context, t *trial) error {
 			return err
 		}
 	}
-	return t.unlessServerExits(ctx, func(ctx context.Context) error { return t.preload(ctx, &l.defaults) })
+	return t.unlessServerExits(ctx, func(ctx context.Context) error { return t.preload(ctx, l.notes) })
 }
 
 // finish closes a trial and completes its result. measureErr is the error that the measurement
