@@ -22,9 +22,10 @@ const maxPacketsInFlight = 4096
 type linkCredentials struct {
 	credentials.TransportCredentials
 
-	link     *link
-	liveness *dial.Liveness
-	counters *peerCounters
+	link        *link
+	liveness    *dial.Liveness
+	counters    *peerCounters
+	writeBuffer int // in bytes
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
@@ -36,7 +37,7 @@ func (c linkCredentials) ClientHandshake(
 	if err != nil {
 		return nil, nil, err
 	}
-	return newWindowConn(conn, &c.counters.WindowReached), info, nil
+	return newWindowConn(conn, &c.counters.Counters, c.writeBuffer), info, nil
 }
 
 // Clone implements credentials.TransportCredentials.

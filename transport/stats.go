@@ -57,6 +57,8 @@ type Counters struct {
 	AppendsSent atomic.Uint64 `counter:"appends_sent" usage:"Raft messages with log entries sent"`
 	// AppendChunksSent counts the frames that carried AppendsSent.
 	AppendChunksSent atomic.Uint64 `counter:"append_chunks_sent" usage:"gRPC messages that carried log entries; exceeds appends_sent if appends are split"`
+	// BlockingAppends counts the subset of AppendsSent that would hold up a heartbeat in the same lane.
+	BlockingAppends atomic.Uint64 `counter:"appends_blocking_lane" usage:"appends that kept their lane busy for long enough to hold up a heartbeat, if it shared the lane"`
 	// EntryBytesResent is the data of the entries that had been sent before in the same term. An
 	// entry counts as sent once the lane starts to pass its append to gRPC, even if the stream fails
 	// before all of it has crossed the network.
@@ -80,6 +82,8 @@ type Counters struct {
 	// WindowReached counts the writes that left at most a quarter of the peer's flow-control window,
 	// which is when gRPC may have to wait.
 	WindowReached atomic.Uint64 `counter:"grpc_window_reached" usage:"writes to a connection that left at most a quarter of the peer's flow-control window"`
+	// FullWriteBuffers counts the writes that were as large as Config.GRPCWriteBuffer allows.
+	FullWriteBuffers atomic.Uint64 `counter:"full_write_buffers" usage:"writes to a connection that were as large as grpc-write-buffer allows"`
 
 	// DroppedQueueFull counts the messages dropped because of backpressure.
 	DroppedQueueFull atomic.Uint64 `counter:"messages_dropped_queue_full" usage:"messages dropped because the peer's queue was full"`

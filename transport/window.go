@@ -18,8 +18,9 @@ const (
 	windowIncrementSize = 4
 )
 
-// windowConn counts the writes to a peer that reach its flow-control window, which grpc-go does not
-// report. It reads only the headers of HTTP/2 frames, and supports one reader and one writer at a time.
+// windowConn counts the writes to a peer that reach its flow-control window or fill the write buffer,
+// which grpc-go does not report. It reads only the headers of HTTP/2 frames, and supports one reader and
+// one writer at a time.
 //
 // It follows the connection's window, and not those of the streams, which are equally large. grpc-go
 // acknowledges the data of each in quarters of the window, so a stream may already be blocked when a
@@ -27,15 +28,21 @@ const (
 type windowConn struct {
 	net.Conn
 
-	reached   *atomic.Uint64
-	available atomic.Int64 // the bytes that the peer allows this node to send
-	size      atomic.Int64 // the highest value of available so far
-	incoming  http2Scanner
-	outgoing  http2Scanner
+	counters    *Counters
+	writeBuffer int          // in bytes
+	available   atomic.Int64 // the bytes that the peer allows this node to send
+	size        atomic.Int64 // the highest value of available so far
+	incoming    http2Scanner
+	outgoing    http2Scanner
 }
 
-func newWindowConn(conn net.Conn, reached *atomic.Uint64) *windowConn {
-	c := &windowConn{Conn: conn, reached: reached, outgoing: http2Scanner{skip: len(http2.ClientPreface)}}
+func newWindowConn(conn net.Conn, counters *Counters, writeBuffer int) *windowConn {
+	c := &windowConn{
+		Conn:        conn,
+		counters:    counters,
+		writeBuffer: writeBuffer,
+		outgoing:    http2Scanner{skip: len(http2.ClientPreface)},
+	}
 	c.available.Store(initialWindow)
 	c.size.Store(initialWindow)
 	return c
@@ -53,7 +60,10 @@ func (c *windowConn) Read(p []byte) (int, error) {
 // Write implements net.Conn.
 func (c *windowConn) Write(p []byte) (int, error) {
 	if data, _ := c.outgoing.scan(p); data > 0 && c.available.Add(-data) <= c.size.Load()/4 {
-		c.reached.Add(1)
+		c.counters.WindowReached.Add(1)
+	}
+	if len(p) >= c.writeBuffer {
+		c.counters.FullWriteBuffers.Add(1)
 	}
 	return c.Conn.Write(p)
 }

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
+	"raftlab/kv/setting"
 )
 
 // totalCounters returns the counters of a node, with those of its peers added up.
@@ -136,6 +137,61 @@ func TestLimitsAreCountedWhenTheyBind(t *testing.T) {
 			assert.Equal(t, tt.want, strings.Join(reached, " "))
 		})
 	}
+}
+
+// exercisedSettings returns the settings for which the counters hold evidence.
+func exercisedSettings(counters map[string]uint64) []string {
+	var names []string
+	for _, s := range setting.List(&Config{}) {
+		if slices.ContainsFunc(s.Evidence, func(counter string) bool { return counters[counter] > 0 }) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+func TestLightLoadExercisesOnlyWhatEveryWriteUses(t *testing.T) {
+	for _, settings := range []string{"", "lanes shared max-request-size 1MiB link-bandwidth 10MB/s", "storage wal"} {
+		counters := limitLoad{settings: settings, clients: 1, valueSize: 256}.run(t)
+		assert.ElementsMatch(t, []string{"peer-transport", "codec", "storage", "sync"}, exercisedSettings(counters), settings)
+	}
+}
+
+func TestLoadsThatExerciseASetting(t *testing.T) {
+	for _, tt := range []struct {
+		name, settings string
+		valueSize      int
+		want           bool
+	}{
+		{name: "lanes", settings: "lanes shared", valueSize: 256},
+		{name: "lanes", settings: "lanes shared", valueSize: 100 << 10, want: true},
+		{name: "lanes", settings: "chunking paced chunk-size 4KiB", valueSize: 8 << 10, want: true},
+		{name: "lanes", settings: "link-bandwidth 100kB/s", valueSize: 256, want: true},
+		{name: "lanes", settings: "peer-transport unary", valueSize: 256, want: true},
+		{name: "max-request-size", settings: "max-request-size 128KiB", valueSize: 100 << 10},
+		{name: "max-request-size", settings: "max-request-size 1KiB", valueSize: 256, want: true},
+		{name: "grpc-write-buffer", settings: "grpc-write-buffer 4KiB", valueSize: 256},
+		{name: "grpc-write-buffer", settings: "grpc-write-buffer 4KiB", valueSize: 8 << 10, want: true},
+		{name: "stream-workers", settings: "stream-workers 16", valueSize: 256},
+		{name: "stream-workers", settings: "stream-workers 2", valueSize: 256, want: true},
+	} {
+		counters := limitLoad{settings: tt.settings, clients: 4, valueSize: tt.valueSize}.run(t)
+		assert.Equal(t, tt.want, slices.Contains(exercisedSettings(counters), tt.name), "%+v", tt)
+	}
+}
+
+func TestLargeResponsesAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVirtualCluster(t, 1)
+		cl := c.newClient(t, 1, true)
+		key := []byte("k")
+		_, err := cl.Put(t.Context(), key, make([]byte, 100<<10))
+		require.NoError(t, err)
+		require.Zero(t, totalCounters(t, c.members[0])["client_full_write_buffers"])
+		_, err = cl.Get(t.Context(), key, client.ReadLinearizable)
+		require.NoError(t, err)
+		assert.Positive(t, totalCounters(t, c.members[0])["client_full_write_buffers"])
+	})
 }
 
 func TestSharingIsCounted(t *testing.T) {

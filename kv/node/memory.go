@@ -71,6 +71,8 @@ func newLimiter(cfg Config) *inflight.Limiter {
 		Limit:          cfg.memoryLimit() / 8,
 		StreamWindow:   window,
 		MaxRequestSize: int64(cfg.MaxRequestSize),
+		WriteBuffer:    cfg.serverWriteBuffer(),
+		StreamWorkers:  int64(cfg.StreamWorkers),
 	})
 }
 

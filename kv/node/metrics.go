@@ -38,6 +38,7 @@ func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m me
 		metric.Each(n.certificate.Expiry(), visitOwn)
 	}
 	metric.Each(n.kv.Histograms(), visitOwn)
+	metric.Each(n.kv.Counters(), visitOwn)
 	metric.Each(n.forwarder.Counters(), visitOwn)
 
 	for _, peer := range status.Progress {
@@ -60,7 +61,7 @@ func MetricNames() map[string]bool {
 	for _, declared := range []any{
 		&replica.Status{}, &replica.Progress{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
 		&transport.NodeStats{}, &transport.PeerStats{}, &transport.Counters{}, &auth.Expiry{},
-		&forward.Counters{}, &inflight.Stats{}, &memlimit.Stats{}, &kvservice.Histograms{},
+		&forward.Counters{}, &inflight.Stats{}, &memlimit.Stats{}, &kvservice.Histograms{}, &kvservice.Counters{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 
 func TestEverySettingDeclaresItsEvidence(t *testing.T) {
 	isGauge := node.MetricNames()
+	isGauge[results.CounterAttemptTimeouts] = false
 	for _, s := range raftkvSettings() {
 		isDeclared := assert.NotEmpty(t, s.Evidence, `%s needs an evidence tag with counters or "always"`, s.Name)
 		if !isDeclared || slices.Equal(s.Evidence, []string{setting.Always}) {
@@ -26,4 +28,42 @@ func TestEverySettingDeclaresItsEvidence(t *testing.T) {
 		assert.NotEmpty(t, first.Observed, "describe %s in results/evidence.go", s.Evidence[0])
 		assert.NotEmpty(t, first.Load+first.SizeSetting, "name a load for %s in results/evidence.go", s.Evidence[0])
 	}
+}
+
+// A report advises on these settings after almost any load, so each of them needs a reason.
+func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
+	const isCondition = "it is a condition of the measurement, on which no report advises"
+	reasons := map[string]string{
+		"nodes":          isCondition,
+		"disk-delay":     isCondition,
+		"link-delay":     isCondition,
+		"link-jitter":    isCondition,
+		"link-bandwidth": isCondition,
+		"link-drop":      isCondition,
+		"link-seed":      isCondition,
+
+		"topology":      "it decides which processes share a runtime and a machine",
+		"server-bin":    "two builds can differ in anything",
+		"tls":           "every message is encrypted",
+		"calls":         "every operation takes the path that it selects",
+		"conns":         "calls use all connections in turn",
+		"gomaxprocs":    "even one request passes through several goroutines, which wake idle threads",
+		"tick":          "even an idle leader sends heartbeats at this interval",
+		"scan-pin-time": "Expand requires scans of several pages, and each keeps its view for this long",
+
+		"peer-transport": "it carries every append and every confirmation of a read",
+		"codec":          "it encodes every append",
+		"storage":        "it stores every entry",
+		"sync":           "every entry waits for it",
+		"read":           "every read takes the path that it selects",
+	}
+	trivial := []string{setting.Always, results.CounterCommands, "appends_sent", results.CounterReads}
+	var names []string
+	for _, s := range raftkvSettings() {
+		if slices.ContainsFunc(s.Evidence, func(counter string) bool { return slices.Contains(trivial, counter) }) {
+			names = append(names, s.Name)
+			assert.Equal(t, reasons[s.Name] == isCondition, results.IsWorkloadSetting(s.Name), s.Name)
+		}
+	}
+	assert.ElementsMatch(t, slices.Collect(maps.Keys(reasons)), names)
 }

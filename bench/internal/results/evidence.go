@@ -17,6 +17,10 @@ type Evidence struct {
 // [CounterWireBytes].
 const CounterCompressionSaved = "compression_saved_bytes"
 
+// CounterAttemptTimeouts is the key in Trial.Counters of the operations that took longer than
+// attempt-timeout. It is the only counter that comes from the load generator instead of the nodes.
+const CounterAttemptTimeouts = "attempt_timeout_reached"
+
 var evidenceByCounter = map[string]Evidence{
 	CounterCommands:         {Observed: "nothing was written", Load: "op=put"},
 	CounterReads:            {Observed: "nothing was read", Load: "op=get"},
@@ -60,6 +64,15 @@ var evidenceByCounter = map[string]Evidence{
 	CounterSnapshotsSaved: {
 		Observed: "no snapshot was saved", Load: "larger values or a longer --duration", NeedsWrites: true,
 	},
+	"appends_blocking_lane": {
+		Observed: "no append was large enough to hold up a heartbeat", Load: "the mixed-sizes experiment", NeedsWrites: true,
+	},
+	"client_requests_near_limit":  {Observed: "every request was within the limit", Load: "larger values"},
+	"client_calls_beyond_workers": {Observed: "every RPC found an idle worker", Load: "more clients with calls=unary"},
+	"full_write_buffers":          {Observed: "no node filled a write buffer", Load: "larger values"},
+	"gc_cycles":                   {Observed: "no node collected garbage", Load: "a longer --duration"},
+	"gc_cycles_near_limit":        {Observed: "no node collected garbage near the limit", Load: "more keys"},
+	CounterAttemptTimeouts:        {Observed: "no attempt timed out", Load: "the failover experiment"},
 	CounterCompressionSaved: {
 		Observed: "the messages hardly shrank", Load: "value-compressibility=0.5 with a link-bandwidth", NeedsWrites: true,
 	},

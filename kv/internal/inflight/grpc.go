@@ -125,6 +125,9 @@ func (m *meteredConn) onIncoming(part framePart) {
 
 // Write implements net.Conn.
 func (m *meteredConn) Write(p []byte) (int, error) {
+	if m.account != nil && len(p) >= m.account.limiter.cfg.WriteBuffer {
+		m.account.limiter.fullWriteBuffers.Add(1)
+	}
 	n, err := m.Conn.Write(p)
 	m.outgoing.scan(p[:n], m.onOutgoing)
 	return n, err
@@ -230,6 +233,9 @@ func BeginRPC(ctx context.Context, kind RPCKind) (context.Context, error) {
 		m.rejected = true
 		return ctx, err
 	}
+	if l := m.account.limiter; l.used.Load() > l.cfg.StreamWorkers*CallBytes {
+		l.beyondWorkers.Add(1)
+	}
 	m.rpcs[m.lastHeaders.streamID] = r
 	return r, nil
 }
@@ -295,9 +301,7 @@ func Receive(ctx context.Context, receive func() error) (Reservation, error) {
 	}
 
 	size := int64(prefix.size)
-	if size > cfg.StreamWindow {
-		r.conn.limiter.overWindow.Add(1)
-	}
+	r.conn.limiter.countRequest(size)
 	switch {
 	case size > cfg.MaxRequestSize: // grpc-go rejects it without reading it
 		size = 0

@@ -50,6 +50,10 @@ type Config struct {
 	StreamWindow int64
 	// MaxRequestSize is the size above which the gRPC server rejects a request.
 	MaxRequestSize int64
+	// WriteBuffer is the size of the gRPC server's write buffer. Only [Stats] depends on it.
+	WriteBuffer int
+	// StreamWorkers is the number of the gRPC server's stream workers. Only [Stats] depends on it.
+	StreamWorkers int64
 }
 
 // Limiter holds the limit of one node. It is safe for concurrent use. As long as everything fits,
@@ -60,9 +64,14 @@ type Limiter struct {
 	waiters    atomic.Int64
 	rejections atomic.Uint64
 	rejecting  metric.Recent
-	overWindow atomic.Uint64 // requests that exceeded Config.StreamWindow
-	watching   atomic.Bool   // a timer is set to call closeStalled
+	watching   atomic.Bool // a timer is set to call closeStalled
 	overdrafts [directions]overdraftWatch
+
+	// Stats describes these counters.
+	overWindow       atomic.Uint64
+	nearLimit        atomic.Uint64
+	fullWriteBuffers atomic.Uint64
+	beyondWorkers    atomic.Uint64
 
 	mu           sync.Mutex
 	conns        map[*Conn]struct{}
@@ -101,6 +110,13 @@ type Stats struct {
 	Rejecting bool `gauge:"client_rejecting" usage:"whether client_rejections has increased in the last 3 seconds"`
 	// WindowReached is the number of requests that were larger than [Config.StreamWindow].
 	WindowReached uint64 `counter:"client_window_reached" usage:"number of client requests that were larger than the flow-control window of their stream"`
+	// NearLimit is the number of requests on which [Config.MaxRequestSize] may have had an effect.
+	NearLimit uint64 `counter:"client_requests_near_limit" usage:"number of client requests that exceeded max-request-size, or that it may have kept from being a larger batch"`
+	// FullWriteBuffers is the number of writes that were as large as [Config.WriteBuffer].
+	FullWriteBuffers uint64 `counter:"client_full_write_buffers" usage:"number of writes to a client that were as large as grpc-write-buffer allows"`
+	// BeyondWorkers is the number of RPCs that began while Bytes allowed for more calls than
+	// [Config.StreamWorkers]. That is an upper bound, which saves counting the calls in flight.
+	BeyondWorkers uint64 `counter:"client_calls_beyond_workers" usage:"upper bound on the number of RPCs that found all stream-workers busy"`
 }
 
 // Stats returns the current metrics.
@@ -111,7 +127,25 @@ func (l *Limiter) Stats() Stats {
 		Rejections: l.rejections.Load(),
 		Rejecting:  l.rejecting.Occurred(),
 
-		WindowReached: l.overWindow.Load(),
+		WindowReached:    l.overWindow.Load(),
+		NearLimit:        l.nearLimit.Load(),
+		FullWriteBuffers: l.fullWriteBuffers.Load(),
+		BeyondWorkers:    l.beyondWorkers.Load(),
+	}
+}
+
+// countRequest counts the limits that a request of the given size comes up against.
+func (l *Limiter) countRequest(size int64) {
+	if size > l.cfg.StreamWindow {
+		l.overWindow.Add(1)
+	}
+	// The Go client ends a batch at this size, or at half of the limit if that is less. Either that batch
+	// or the next one is then more than half full.
+	const clientBatchSize = 64 << 10
+	allowedBatch := l.cfg.MaxRequestSize / 2
+	mayBeCutShort := allowedBatch < clientBatchSize && size > allowedBatch/2
+	if mayBeCutShort || size > l.cfg.MaxRequestSize {
+		l.nearLimit.Add(1)
 	}
 }
 

@@ -46,10 +46,16 @@ type Config struct {
 	LeaderWait time.Duration
 }
 
-// Histograms holds the metrics of a [Service].
+// Histograms holds the latencies of a [Service].
 type Histograms struct {
 	// Gets covers only successful gets.
 	Gets metric.Histogram `histogram:"get_nanos" usage:"latency of a get, from its arrival at this node until its response"`
+}
+
+// Counters holds the totals of a [Service].
+type Counters struct {
+	// ResponseSizeReached counts the values that exceeded [Config.MaxResponseSize].
+	ResponseSizeReached atomic.Uint64 `counter:"response_size_reached" usage:"values that max-request-size kept out of a response to several operations"`
 }
 
 // Service implements kvv1.KVServer. It is safe for concurrent use.
@@ -67,6 +73,7 @@ type Service struct {
 	maxResponseSize int
 	leaderWait      time.Duration
 	histograms      *Histograms
+	counters        *Counters
 	lastStreamID    *atomic.Uint64
 
 	ctx    context.Context // canceled by Stop
@@ -84,6 +91,7 @@ func New(cfg Config) *Service {
 		maxResponseSize: cfg.MaxResponseSize,
 		leaderWait:      cfg.LeaderWait,
 		histograms:      new(Histograms),
+		counters:        new(Counters),
 		lastStreamID:    new(atomic.Uint64),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -106,8 +114,11 @@ func (s *Service) Stop() {
 	s.pager.Close()
 }
 
-// Histograms returns the service's metrics, which keep changing.
+// Histograms returns the service's latencies, which keep changing.
 func (s *Service) Histograms() *Histograms { return s.histograms }
+
+// Counters returns the service's totals, which keep changing.
+func (s *Service) Counters() *Counters { return s.counters }
 
 // localHandler serves a request on this node and fills in the response.
 type localHandler func(s *Service, ctx context.Context, req, resp proto.Message) error
@@ -269,6 +280,7 @@ func (s *Service) limitValues(results []*kvv1.Result) {
 			continue
 		}
 
+		s.counters.ResponseSizeReached.Add(1)
 		result.Value = nil
 		if result.GetKind() != kvv1.OperationKind_OPERATION_KIND_GET {
 			result.ValueOmitted = true

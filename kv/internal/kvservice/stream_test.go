@@ -173,6 +173,7 @@ func TestResponseSizeIsBounded(t *testing.T) {
 		&kvv1.BatchRequest{Operations: []*kvv1.Operation{get, get, get, op(4, opPut, "other", "v")}})
 	require.NoError(t, err)
 	check("40 40 ResourceExhausted 0 ", resp.GetResults())
+	assert.EqualValues(t, 4, s.Counters().ResponseSizeReached.Load())
 }
 
 func TestStreamRejections(t *testing.T) {

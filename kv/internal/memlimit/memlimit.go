@@ -78,20 +78,34 @@ func defaultLimit() int64 {
 	return int64(limit)
 }
 
-// Stats reports how close the process is to rejecting writes for lack of memory.
+// Stats reports how close the process is to its memory limit.
 type Stats struct {
 	// Live is the size of the live heap in bytes, as of the last garbage collection.
 	Live uint64 `gauge:"memory_live_bytes" usage:"size of the process's live heap after the last garbage collection"`
 	// MaxLive is the value of Live above which the process is under memory pressure.
 	MaxLive uint64 `gauge:"memory_max_live_bytes" usage:"live heap size above which the node releases memory and then rejects writes, derived from memory-limit"`
+	// Cycles counts the garbage collections while [Apply] was in effect.
+	Cycles uint64 `counter:"gc_cycles" usage:"garbage collections of the process"`
+	// CyclesNearLimit counts those of them that the limit may have brought forward.
+	CyclesNearLimit uint64 `counter:"gc_cycles_near_limit" usage:"garbage collections at which the process held more than half of memory-limit"`
 }
 
 // ReadStats returns the current statistics.
 func ReadStats() Stats {
-	return Stats{Live: uint64(liveHeapBytes()), MaxLive: uint64(maxLiveBytes(Current()))}
+	return Stats{
+		Live:            uint64(liveHeapBytes()),
+		MaxLive:         uint64(maxLiveBytes(Current())),
+		Cycles:          cycles.Load(),
+		CyclesNearLimit: cyclesNearLimit.Load(),
+	}
 }
 
 func liveHeapBytes() int64 { return readRuntimeMetric("/gc/heap/live:bytes") }
+
+// heldBytes returns the memory that counts against the runtime's limit.
+func heldBytes() int64 {
+	return readRuntimeMetric("/memory/classes/total:bytes") - readRuntimeMetric("/memory/classes/heap/released:bytes")
+}
 
 func maxLiveBytes(limit int64) int64 { return int64(maxLiveFraction * float64(limit)) }
 

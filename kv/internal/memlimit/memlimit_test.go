@@ -101,3 +101,16 @@ func TestStopClearsFullState(t *testing.T) {
 	running.stop()
 	assert.NoError(t, NewGuard().Check())
 }
+
+func TestCollectionsAreCounted(t *testing.T) {
+	for limit, isNear := range map[int64]bool{1 << 20: true, 1 << 40: false} {
+		before := ReadStats()
+		restore := Apply(limit, 0)
+		testutil.Eventually(t, "a counted collection", func() bool {
+			runtime.GC()
+			return ReadStats().Cycles > before.Cycles
+		})
+		restore()
+		assert.Equal(t, isNear, ReadStats().CyclesNearLimit > before.CyclesNearLimit, "limit of %d bytes", limit)
+	}
+}

@@ -4,7 +4,11 @@ import (
 	"runtime"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 )
+
+// Stats describes these counters.
+var cycles, cyclesNearLimit atomic.Uint64
 
 // tuner adjusts GOGC to the size of the live heap after each garbage collection, and publishes
 // that size.
@@ -19,6 +23,8 @@ type tuner struct {
 // startTuner starts a tuner for the runtime's current memory limit.
 func startTuner(fixedGOGC bool) *tuner {
 	t := &tuner{limit: Current(), fixedGOGC: fixedGOGC}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.tune()
 	return t
 }
@@ -30,14 +36,23 @@ func (t *tuner) stop() {
 	lastUsage.Store(nil)
 }
 
-// tune sets the heap goal for the next collection and arranges to be called again after it.
-func (t *tuner) tune() {
+// afterCollection counts a garbage collection and prepares the next one.
+func (t *tuner) afterCollection() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.stopped {
 		return
 	}
+	cycles.Add(1)
+	if heldBytes() > t.limit/2 {
+		cyclesNearLimit.Add(1)
+	}
+	t.tune()
+}
 
+// tune sets the heap goal for the next collection, and arranges for afterCollection to follow it. The
+// caller must hold t.mu.
+func (t *tuner) tune() {
 	live := liveHeapBytes()
 	if !t.fixedGOGC {
 		debug.SetGCPercent(gcPercent(live, readRuntimeMetric("/gc/scan/total:bytes"), t.limit))
@@ -46,7 +61,7 @@ func (t *tuner) tune() {
 
 	// The sentinel is unreachable, so its cleanup runs after the next collection. It has to be at
 	// least 16 bytes, because the runtime batches smaller objects and may keep them alive longer.
-	runtime.AddCleanup(new([64]byte), (*tuner).tune, t)
+	runtime.AddCleanup(new([64]byte), (*tuner).afterCollection, t)
 }
 
 // The headroom is the garbage that may accumulate between two collections, in addition to a quarter

@@ -24,6 +24,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			"baseline: {snapshot-threshold-size: 64MiB}"
 		oneNode  = "vary: {chunk-size@1: [auto, 4KiB]}; baseline: {chunk-size@1: auto}"
 		messages = "vary: {max-message-size: [64KiB, 4MiB]}; baseline: {max-message-size: 4MiB}"
+		lanes    = "vary: {lanes: [shared, split]}; baseline: {lanes: shared}"
 		zstd     = "vary: {compression: [none, zstd]}; baseline: {compression: none}"
 	)
 	split := counters{"chunk_size_reached": 1}
@@ -85,6 +86,10 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			name: "chunk size of one node", source: strings.ReplaceAll(messages, "size", "size@1"),
 			counters: split, want: "^Keep",
 		},
+		{name: "idle lanes", source: lanes, want: "^No advice on lanes: "},
+		{name: "blocked lane", source: lanes, counters: counters{"appends_blocking_lane": 1}, want: "^Keep"},
+		{name: "small requests", source: "vary: {max-request-size: [1MiB, 64MiB]}", want: "^No advice on max-request-size: "},
+		{name: "no timeout", source: "vary: {attempt-timeout: [0s, 1s]}", want: "^No advice on attempt-timeout: "},
 		{name: "strategies", source: "vary: {chunking: [fragment, raft]}", want: "^No advice on chunking: "},
 		{name: "short batches", source: counts, want: "^No advice on batch-count: .* Try more clients"},
 		{name: "long batches", source: counts, counters: counters{"batch_count_reached": 9}, want: "^Keep"},
