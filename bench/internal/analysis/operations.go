@@ -45,17 +45,24 @@ func (a *Analyzer) OperationMetrics(v *results.Variant) []string {
 // primaryMetric returns the metric by which a variant is judged. For a percentile under a mixed
 // load, it picks the slowest operation type: a p99 over all operations would miss a type that
 // makes up less than 1% of them. It considers only the types that the whole group has.
+//
+// Large values are mixed in to see what they do to the small requests. They are slower by design, and
+// too few for a high percentile, so they decide only if there is nothing else.
 func (a *Analyzer) primaryMetric(v *results.Variant) string {
 	metric := a.RequestedMetric(v)
 	if !results.IsLatency(metric) {
 		return metric
 	}
-	slowest := 0.0
-	for _, candidate := range a.OperationMetrics(v) {
+	candidates := slices.DeleteFunc(a.OperationMetrics(v), func(candidate string) bool {
 		lacksType := func(other *results.Variant) bool { return !other.Reports(results.MetricByKey(candidate)) }
-		if slices.ContainsFunc(a.groups.groupOf(v), lacksType) {
-			continue
-		}
+		return slices.ContainsFunc(a.groups.groupOf(v), lacksType)
+	})
+	if small := slices.DeleteFunc(slices.Clone(candidates), results.IsOfLargeRequests); len(small) > 0 {
+		candidates = small
+	}
+
+	slowest := 0.0
+	for _, candidate := range candidates {
 		// With the maximum, noise would decide between two types that are equally slow in one variant.
 		total := 0.0
 		for _, other := range a.groups.groupOf(v) {

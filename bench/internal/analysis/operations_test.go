@@ -11,11 +11,23 @@ import (
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-// The slowest size class decides, unless one of the variants doesn't have it.
+// The small requests decide, unless the run asks for the large ones or has no others.
 func TestPrimaryMetricOfSizeClasses(t *testing.T) {
-	run := runtest.WithSizes("p99-latency-ns")
-	assert.Equal(t, "large-p99-latency-ns", firstResult(run).Metric)
+	for _, tt := range []struct{ metric, ratio, want string }{
+		{metric: results.MetricAuto, ratio: "0.01", want: "small-p99-latency-ns"},
+		{metric: results.MetricP99, ratio: "0.01", want: "small-p99-latency-ns"},
+		{metric: "large-p99-latency-ns", ratio: "0.01", want: "large-p99-latency-ns"},
+		{metric: results.MetricAuto, ratio: "1", want: "large-p99-latency-ns"},
+	} {
+		run := runtest.WithSizes(tt.metric)
+		for _, v := range run.Variants {
+			v.Config["rate"] = "500"
+			v.Config["large-value-ratio"] = tt.ratio
+		}
+		assert.Equal(t, tt.want, firstResult(run).Metric, "%+v", tt)
+	}
 
+	run := runtest.WithSizes(results.MetricP99)
 	run.Variants[1].Config["large-value-ratio"] = "0"
 	result := firstResult(run)
 	assert.Equal(t, "small-p99-latency-ns", result.Metric)
@@ -25,10 +37,10 @@ func TestPrimaryMetricOfSizeClasses(t *testing.T) {
 
 // A size class can differ significantly although the primary metric does not.
 func TestOperationDifferences(t *testing.T) {
-	result := firstResult(runtest.WithSizes(results.MetricP99))
+	result := firstResult(runtest.WithSizes(results.MetricThroughput))
 	assert.Equal(t, stats.Equivalent, result.Comparisons[0].Verdict)
 	differences := result.OperationDifferences()
 	require.Len(t, differences, 1)
-	assert.Equal(t, "small-p99-latency-ns", differences[0].Metric)
+	assert.Equal(t, "small-mean-latency-ns", differences[0].Metric)
 	assert.InEpsilon(t, 2, differences[0].Ratio.Center, 0.01)
 }

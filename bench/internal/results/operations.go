@@ -283,6 +283,9 @@ func (v *Variant) PerOperationMetrics(metric string) []string {
 	return keys
 }
 
+// IsOfLargeRequests reports whether the metric with the given key covers only large requests.
+func IsOfLargeRequests(metric string) bool { return includes("large", MetricByKey(metric).Operation()) }
+
 // CostToLarge returns the key of the metric that shows what large requests pay for a gain in a metric
 // of small ones, which is their median latency. It returns "" for any other metric.
 func CostToLarge(metric string) string {
