@@ -122,12 +122,11 @@ func TestExpandErrors(t *testing.T) {
 // A node serves 1,024 concurrent calls per connection. With too few connections, clients would wait
 // for each other and the experiment would measure that queue.
 func TestConnsScaleWithClients(t *testing.T) {
-	const tooFew = "conns=1: 2500 clients need 3 connections"
-	for _, tt := range []struct{ source, conns, skipped string }{
+	for _, tt := range []struct{ source, conns string }{
 		{source: "vary: {clients: [1024, 1025, 100000]}", conns: "1 2 98"},
-		{source: "fixed: {clients: 2500}\nvary: {conns: [1, 3, 4]}", conns: "3 4", skipped: tooFew},
+		{source: "fixed: {clients: 2500}\nvary: {conns: [1, 3, 4]}", conns: "3 4"},
 		{source: "fixed: {clients: 2500}\nvary: {calls: [unary, batched]}", conns: "3 1"},
-		{source: "fixed: {clients: 2500, conns: 1}", conns: "3", skipped: tooFew},
+		{source: "fixed: {clients: 2500, conns: 1}", conns: "3"},
 	} {
 		m := mustExpand(t, parse(t, "name: x\n"+tt.source))
 		var conns []string
@@ -135,7 +134,7 @@ func TestConnsScaleWithClients(t *testing.T) {
 			conns = append(conns, v.Config["conns"])
 		}
 		assert.Equal(t, tt.conns, strings.Join(conns, " "), tt.source)
-		assert.Equal(t, "["+tt.skipped+"]", fmt.Sprint(m.Skipped), tt.source)
+		assert.Empty(t, m.Skipped, "the values of a built-in experiment are only defaults")
 	}
 }
 
@@ -240,7 +239,7 @@ func TestExpandProperties(t *testing.T) {
 
 		m, err := Expand(e)
 		if err != nil {
-			require.Regexp(t, "^no variant (of target=\\w+ )?is feasible| has no effect without ", err.Error())
+			require.Regexp(t, "^no variant (of target=\\w+ )?is feasible| has no effect without | is the same as ", err.Error())
 			return
 		}
 		again, err := Expand(e)

@@ -3,6 +3,8 @@ package experiment
 import (
 	"math/rand/v2"
 	"time"
+
+	"raftlab/kv/setting"
 )
 
 // maxSeriesPoints limits the length of a time series with the default interval, so that memory and
@@ -61,6 +63,17 @@ type Measure struct {
 	ProfileKind string `setting:"profile-kind" values:"cpu,mutex,block,trace" usage:"what the nodes record during the whole window of a trial that takes profiles. cpu: CPU time; mutex: who holds the locks that others wait for; block: where goroutines wait; trace: an execution trace"`
 	// FixedProfileKind reports that the user chose ProfileKind.
 	FixedProfileKind bool
+}
+
+// Validate returns a *setting.Error for the first value that a run could not use as it is.
+func (m *Measure) Validate() error {
+	if err := setting.Validate(m); err != nil {
+		return err
+	}
+	if m.ProfileDuration%time.Second != 0 {
+		return setting.Errorf("profile-duration", m.ProfileDuration, "must be a whole number of seconds")
+	}
+	return nil
 }
 
 // Extend raises the warm-up and the window to at least the given lengths, each unless it is fixed.

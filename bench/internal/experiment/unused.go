@@ -10,9 +10,7 @@ import (
 // checkUnusedSettings finds the settings that have no effect on any candidate. It returns a
 // *results.UsageError if the user chose such a setting, and lists it as skipped otherwise.
 func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
-	// Infeasible candidates have already been skipped for a reason of their own.
-	isInfeasible := func(c candidate) bool { return m.infeasibleReason(&c) != "" }
-	candidates = slices.DeleteFunc(slices.Clone(candidates), isInfeasible)
+	candidates = slices.DeleteFunc(slices.Clone(candidates), candidate.isInfeasible)
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -37,7 +35,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	return nil
 }
 
-// checkUsed checks one setting for checkUnusedSettings.
+// checkUsed is checkUnusedSettings for one setting. candidates must not be empty.
 func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 	if slices.ContainsFunc(candidates, func(c candidate) bool { return c.settings.Uses(key) }) {
 		return nil

@@ -57,7 +57,7 @@ func (r *Repetitions) profileCount() int {
 func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.Duration {
 	measure := r.Options
 	if measure.FixedProfileDuration {
-		return measure.ProfileDuration.Truncate(time.Second)
+		return measure.ProfileDuration
 	}
 	seconds := measure.Duration.Seconds()
 	switch {

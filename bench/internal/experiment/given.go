@@ -1,0 +1,80 @@
+package experiment
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/results"
+)
+
+// checkGivenValues holds that each value which the user gave, with a flag or in a file, is measured as
+// it was given or listed as skipped. Otherwise it returns a *results.UsageError.
+func (m *Matrix) checkGivenValues(candidates []candidate) error {
+	for _, axis := range m.experiment.givenValues() {
+		// checkUnusedSettings has dealt with a setting of which no value has an effect.
+		if !slices.ContainsFunc(candidates, func(c candidate) bool { return c.measures(axis.Key) }) {
+			continue
+		}
+		var earlier [][]string // the fingerprints of each value so far
+		for _, value := range axis.Values {
+			fingerprints, err := m.variantsWith(Field{Key: axis.Key, Value: value}, candidates)
+			if err != nil {
+				return err
+			}
+			twin := slices.IndexFunc(earlier, func(other []string) bool { return slices.Equal(other, fingerprints) })
+			if twin >= 0 && len(fingerprints) > 0 {
+				return results.Usagef("%s=%s is the same as %[1]s=%[3]s with these settings; remove one of them",
+					axis.Key, value, axis.Values[twin])
+			}
+			earlier = append(earlier, fingerprints)
+		}
+	}
+	return nil
+}
+
+// givenValues returns the axes that the user chose, and an axis of one value for each such fixed setting.
+func (e *Experiment) givenValues() []Axis {
+	given := slices.Concat(e.Alternatives...)
+	for _, f := range e.Fixed {
+		isReplacedByFlag := slices.Contains(e.Overridden, f.Key) && slices.Contains(e.axisKeys(), f.Key)
+		if !isReplacedByFlag {
+			given = append(given, Axis{Key: f.Key, Values: []string{f.Value}})
+		}
+	}
+	return slices.DeleteFunc(given, func(axis Axis) bool { return !e.IsExplicit(axis.Key) })
+}
+
+// measures reports whether the candidate is feasible, and a setting has an effect on it.
+func (c candidate) measures(key string) bool { return !c.isInfeasible() && c.settings.Uses(key) }
+
+// variantsWith returns the fingerprints of the variants that measure a value as it was given. If there
+// is none, the error says what became of the value, unless Matrix.Skipped does.
+func (m *Matrix) variantsWith(f Field, candidates []candidate) ([]string, error) {
+	hasOtherValue := func(c candidate) bool { return slices.Concat(m.experiment.Fixed, c.fields).Map()[f.Key] != f.Value }
+	candidates = slices.DeleteFunc(slices.Clone(candidates), hasOtherValue)
+	if len(candidates) == 0 {
+		return nil, results.Usagef(`%s=%s is never measured, because "vary" or "include" gives every variant `+
+			"another value; remove it", f.Key, f.Value)
+	}
+
+	var fingerprints []string
+	var limit string
+	for _, c := range candidates {
+		switch reason := c.settings.clampReason(f.Key); {
+		case !c.measures(f.Key):
+		case reason != "":
+			limit = reason
+			m.skip(Fields{f}.Map(), reason)
+		default:
+			fingerprints = append(fingerprints, c.fingerprint)
+		}
+	}
+	switch {
+	case len(fingerprints) > 0:
+		return fingerprints, nil
+	case limit != "":
+		return nil, results.Usagef("%s=%s is out of range, because %s; change one of the two", f.Key, f.Value, limit)
+	case f.isDefault(m.experiment.targets), slices.ContainsFunc(candidates, candidate.isInfeasible):
+		return nil, nil
+	}
+	return nil, m.checkUsed(candidates, f.Key, f.Value)
+}
