@@ -71,7 +71,7 @@ func TestPlainLoadPrintsItsStages(t *testing.T) {
 		if !assert.Equal(try, exitDone, code, stderr) {
 			return
 		}
-		for path, stage := range map[string]string{"write": "network", "get": "confirming leadership"} {
+		for path, stage := range map[string]string{"write": "replication", "get": "confirming leadership"} {
 			table := regexp.MustCompile(`(?s)Where a ` + path + `'s time goes +all ` + path + `s\n.*?` +
 				stage + ` +(\S+) ms\n.*?total +\S+ ms`).FindStringSubmatch(stdout)
 			if assert.NotNil(try, table, stdout) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/replica"
@@ -86,7 +87,8 @@ func TestStages(t *testing.T) {
 					added("stage_append_nanos") >= committed && after["entries_per_message"].GetSum() >= 2*committed &&
 					sampleCount(after["round_trip_nanos"]) > 0
 			})
-			for _, stage := range []string{"queue", "append", "commit", "disk", "network", "apply", "respond"} {
+			parts := []string{"queue", "flow_control", "replication", "disk", "commit", "apply", "respond"}
+			for _, stage := range append([]string{"append"}, parts...) {
 				h := after["stage_"+stage+"_nanos"]
 				n := sampleCount(h) - sampleCount(before[h.GetName()])
 				sum := h.GetSum() - before[h.GetName()].GetSum()
@@ -95,7 +97,9 @@ func TestStages(t *testing.T) {
 				} else {
 					assert.EqualValues(t, commands, n, stage)
 				}
-				assert.Positive(t, sum, stage)
+				if stage != "flow_control" { // this load reaches no limit
+					assert.Positive(t, sum, stage)
+				}
 				assert.LessOrEqual(t, sum, n*uint64(elapsed), stage)
 			}
 			assert.EqualValues(t, commands, after["commands_per_entry"].GetSum())
@@ -105,7 +109,7 @@ func TestStages(t *testing.T) {
 			}
 			assert.Zero(t, sampleCount(after["stage_step_nanos"]), "entries that the leader received")
 			assert.Zero(t, sampleCount(after["stage_durable_nanos"]), "entries that the leader received")
-			checkBreakdown(ctx, t, members[0], "write_nanos", "queue", "disk", "network", "commit", "apply", "respond")
+			checkBreakdown(ctx, t, members[0], "write_nanos", parts...)
 			kvtest.Exchange(t, requests, op(1001, opGet, "k", ""), op(1002, opGet, "k", ""), op(1003, opGet, "k", ""))
 			checkBreakdown(ctx, t, members[0], "read_nanos", "confirm", "catchup")
 			reported := map[string]uint64{}
@@ -122,6 +126,69 @@ func TestStages(t *testing.T) {
 			assert.EqualValues(t, 3, reported["stage_confirm_nanos"], "gets that shared a barrier")
 			assert.Equal(t, committed, reported["commands_per_entry"])
 			assert.Zero(t, reported["stage_step_nanos"])
+		})
+	}
+}
+
+// The stages of a load that a link or a disk limits follow from arithmetic.
+func TestStagesMatchArithmetic(t *testing.T) {
+	type stages = map[string]time.Duration
+	for _, tt := range []struct {
+		name     string
+		settings string
+		load     flow
+		window   time.Duration // of the warm-up, and of the measurement
+		want     stages        // all others are 0
+	}{
+		{
+			// An append holds one value, so a write waits for the fsyncs of all other clients' writes.
+			name:     "a disk keeps inflight-messages full",
+			settings: slowDisk + "inflight-messages=1 append-size=6KiB",
+			load:     flow{op: putOp(4 << 10), clients: 8},
+			window:   250 * time.Millisecond,
+			want:     stages{"flow_control": 7 * diskFsync, "disk": diskFsync},
+		},
+		{
+			name:     "a long link keeps inflight-bytes full",
+			settings: longLink + "inflight-bytes=8KiB append-size=6KiB",
+			load:     flow{op: putOp(4 << 10), clients: 8},
+			window:   250 * time.Millisecond,
+			want:     stages{"flow_control": 3 * linkRoundTrip, "replication": linkRoundTrip},
+		},
+		{
+			// No limit of Raft is reached. A write waits for the link, except while it is with its client.
+			name:     "large values on a fast link",
+			settings: "link-bandwidth=1250MB/s link-delay=50us",
+			load:     flow{op: putOp(1 << 20), clients: 8},
+			window:   15 * time.Millisecond,
+			want:     stages{"replication": (8 << 20) * time.Second / 1250e6},
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			load := virtualLoad{
+				settings: tt.settings,
+				flows:    []flow{tt.load},
+				warmup:   tt.window,
+				duration: tt.window,
+			}
+			var names []string
+			var writes metric.Snapshot
+			load.background = func(c *virtualCluster, _ func() bool) {
+				h := c.members[0].replica.Histograms().Writes
+				time.Sleep(load.warmup)
+				before := h.Snapshot()
+				time.Sleep(load.duration)
+				names = h.Parts
+				writes = h.Snapshot().Sub(before)
+			}
+			load.run(t)
+
+			require.Positive(t, writes.Count())
+			t.Logf("%v: %.0f ns", names, writes.PartMeans(0, 1))
+			for i, mean := range writes.PartMeans(0, 1) {
+				want := float64(tt.want[names[i]])
+				assert.InDelta(t, want, mean, max(arithmeticTolerance*want, float64(time.Millisecond)), names[i])
+			}
 		})
 	}
 }

@@ -74,11 +74,14 @@ func (a *Analyzer) attributeDifference(metric string, faster, slower *Samples) *
 	return largest
 }
 
+// commitParts are the stages that StageCommit stands for.
+var commitParts = []Stage{StageFlowControl, StageReplication, StageDisk}
+
 // largestIncrease returns the stage whose mean increases the most from faster to slower, and that
 // increase in nanoseconds. It considers only increases that are significant after a Bonferroni
 // correction, and returns 0 if there are none.
 func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (largest Stage, ns float64) {
-	// Disk and network can be compared only if both variants have timed them throughout.
+	// The parts of the commit can be compared only if both variants have timed them throughout.
 	commitKey := StageCommit.Key(subset)
 	isUnsplit := faster.Estimate(commitKey).Center > 0 || slower.Estimate(commitKey).Center > 0
 	values := func(s *Samples, stage Stage) []float64 {
@@ -89,7 +92,7 @@ func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (la
 	}
 	stages = slices.DeleteFunc(slices.Clone(stages), func(stage Stage) bool {
 		if isUnsplit {
-			return stage == StageDisk || stage == StageNetwork
+			return slices.Contains(commitParts, stage)
 		}
 		return stage == StageCommit
 	})
@@ -108,7 +111,7 @@ func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (la
 // wholeCommit returns the time from the proposal to the commit in each repetition.
 func (s *Samples) wholeCommit(subset Subset) []float64 {
 	sums := slices.Clone(s.values[StageCommit.Key(subset)])
-	for _, stage := range []Stage{StageDisk, StageNetwork} {
+	for _, stage := range commitParts {
 		parts := s.values[stage.Key(subset)]
 		for i := range min(len(sums), len(parts)) {
 			sums[i] += parts[i]

@@ -41,12 +41,13 @@ type Stage string
 
 // The stages that raftkv's nodes time.
 const (
-	StageQueue   Stage = "write/queue"   // from arrival at the leader until proposed
-	StageDisk    Stage = "write/disk"    // the wait for fsyncs on the node that completed the commit
-	StageNetwork Stage = "write/network" // the rest of the time from proposed until committed
-	StageCommit  Stage = "write/commit"  // disk and network together, where a node of 0.3.0 took part
-	StageApply   Stage = "write/apply"   // from committed until applied on the leader
-	StageRespond Stage = "write/respond" // from applied until the handler has the response
+	StageQueue       Stage = "write/queue"        // from arrival at the leader until proposed
+	StageFlowControl Stage = "write/flow_control" // from then until released to the node that completed the commit
+	StageReplication Stage = "write/replication"  // from then until committed, except for StageDisk
+	StageDisk        Stage = "write/disk"         // the wait for fsyncs on that node
+	StageCommit      Stage = "write/commit"       // those three together, where a node of an older release took part
+	StageApply       Stage = "write/apply"        // from committed until applied on the leader
+	StageRespond     Stage = "write/respond"      // from applied until the handler has the response
 
 	StageConfirm Stage = "get/confirm" // from arrival until the leadership is confirmed
 	StageCatchUp Stage = "get/catchup" // from then until the read index is applied
@@ -58,26 +59,26 @@ const (
 	// They are 0 in a closed loop.
 	StageWriteUnsent Stage = "write/" + unsent
 	StageGetUnsent   Stage = "get/" + unsent
-	// StageWriteOutside and StageGetOutside are the rest of a request: the client, its
+	// StageWriteClient and StageGetClient are the rest of a request: the client, its
 	// network, gRPC and the handler.
-	StageWriteOutside Stage = "write/" + outside
-	StageGetOutside   Stage = "get/" + outside
+	StageWriteClient Stage = "write/" + clientRPC
+	StageGetClient   Stage = "get/" + clientRPC
 )
 
 // Names that all paths have.
 const (
-	unsent  = "unsent"
-	outside = "outside"
-	total   = "total" // the latency that the clients see
+	unsent    = "unsent"
+	clientRPC = "client_rpc"
+	total     = "total" // the latency that the clients see
 )
 
 // knownStages has the stages of each path in their order.
 var knownStages = map[Path][]Stage{
 	WritePath: {
-		StageWriteUnsent, StageQueue, StageDisk, StageNetwork, StageCommit, StageApply, StageRespond,
-		StageWriteOutside,
+		StageWriteUnsent, StageQueue, StageFlowControl, StageReplication, StageDisk, StageCommit, StageApply,
+		StageRespond, StageWriteClient,
 	},
-	GetPath: {StageGetUnsent, StageConfirm, StageCatchUp, StageGetOutside},
+	GetPath: {StageGetUnsent, StageConfirm, StageCatchUp, StageGetClient},
 }
 
 func (p Path) stage(name string) Stage { return Stage(string(p) + "/" + name) }
@@ -123,7 +124,7 @@ func (s Stage) Name() string {
 }
 
 // IsRemainder reports whether the stage is whatever the others leave.
-func (s Stage) IsRemainder() bool { return s.Name() == outside }
+func (s Stage) IsRemainder() bool { return s.Name() == clientRPC }
 
 // Key returns the key in [VariantSummary.Metrics] of the stage's mean over a subset of the requests.
 func (s Stage) Key(subset Subset) string { return string(s) + "/" + string(subset) }
@@ -218,7 +219,7 @@ func (p Path) divide(b *results.Breakdown, subset Subset) (parts []StageTime, to
 	}
 
 	parts = slices.Insert(parts, 0, StageTime{Stage: p.stage(unsent), MeanNs: response - service})
-	return append(parts, StageTime{Stage: p.stage(outside), MeanNs: service - floats.Sum(onNodes)}), response
+	return append(parts, StageTime{Stage: p.stage(clientRPC), MeanNs: service - floats.Sum(onNodes)}), response
 }
 
 // addStages records the stages of a trial.

@@ -24,11 +24,11 @@ func TestStageMetrics(t *testing.T) {
 
 	metrics := analysis.Summarize(run).Variants[0].Metrics
 	for stage, want := range map[analysis.Stage]float64{
-		analysis.StageQueue:        11e3,
-		analysis.StageDisk:         1000e3,
-		analysis.StageApply:        50e3,
-		analysis.StageRespond:      5e3,
-		analysis.StageWriteOutside: 300e3,
+		analysis.StageQueue:       11e3,
+		analysis.StageDisk:        1000e3,
+		analysis.StageApply:       50e3,
+		analysis.StageRespond:     5e3,
+		analysis.StageWriteClient: 300e3,
 	} {
 		assert.InDelta(t, want, metrics[stage.Key(analysis.AllRequests)].Center, 1, stage)
 		assert.Equal(t, 4, metrics[stage.Key(analysis.AllRequests)].N, stage)
@@ -46,7 +46,7 @@ func TestNoNegativeStage(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:1])
 	runtest.SetStages(run, "v01", runtest.Breakdown{10e3, 1000e3, 50e3, 5e3, -300e3})
 	v := analysis.Summarize(run).Variants[0]
-	assert.NotContains(t, v.Metrics, analysis.StageWriteOutside.Key(analysis.AllRequests))
+	assert.NotContains(t, v.Metrics, analysis.StageWriteClient.Key(analysis.AllRequests))
 	assert.Nil(t, v.Breakdown(analysis.WritePath.Stages(), analysis.AllRequests))
 }
 
@@ -95,7 +95,7 @@ func TestAttribution(t *testing.T) {
 		{
 			name: "outside",
 			slow: slower(fast, runtest.Outside, 400e3, 410e3),
-			want: analysis.Attribution{Stage: analysis.StageWriteOutside, Fraction: 1},
+			want: analysis.Attribution{Stage: analysis.StageWriteClient, Fraction: 1},
 		},
 		{name: "noise", slow: slower(fast, runtest.InDisk, 900e3, -900e3, 300e3, -200e3)},
 		{name: "no difference", slow: fast},
@@ -136,7 +136,7 @@ func TestStageIntervalsAreClamped(t *testing.T) {
 func stalledWrites(count uint64) *results.Breakdown {
 	return &results.Breakdown{
 		Count:    count,
-		Stages:   []string{"disk", "network", "commit"},
+		Stages:   []string{"disk", "replication", "commit"},
 		Mean:     []float64{2e6, 3e6, 0},
 		Slowest:  []float64{200e6, 4e6, 0},
 		Service:  results.ClientTime{Count: count, MeanNs: 6e6, SlowestNs: 206e6},
@@ -149,9 +149,9 @@ func TestBreakdownAddsUpToTheResponseTime(t *testing.T) {
 	run.Trials[0].Stages = &results.Stages{Writes: stalledWrites(2000)}
 	want := &analysis.Breakdown{TotalNs: 250e6, Parts: []analysis.StageTime{
 		{Stage: analysis.StageWriteUnsent, MeanNs: 44e6},
+		{Stage: analysis.StageReplication, MeanNs: 4e6},
 		{Stage: analysis.StageDisk, MeanNs: 200e6},
-		{Stage: analysis.StageNetwork, MeanNs: 4e6},
-		{Stage: analysis.StageWriteOutside, MeanNs: 2e6},
+		{Stage: analysis.StageWriteClient, MeanNs: 2e6},
 	}}
 	v := analysis.Summarize(run).Variants[0]
 	assert.Equal(t, want, v.Breakdown(analysis.WritePath.Stages(), analysis.SlowestRequests))
@@ -181,11 +181,13 @@ func TestSlowestStagesNeedSamples(t *testing.T) {
 	}
 }
 
-// A node of 0.3.0 reports disk and network as one stage. That is no reason to blame it.
+// With an older release, the commit is one stage. That is no reason to blame it.
 func TestAttributionAcrossReleases(t *testing.T) {
 	run := runtest.Of(runtest.Throughputs{"build=new": runtest.Quiet, "build=old": runtest.Scaled(0.2, runtest.Quiet)})
 	for _, trial := range runtest.TrialsOf(run, "") {
 		writes := stalledWrites(2000)
+		writes.Stages = []string{"flow_control", "replication", "disk", "commit"}
+		writes.Mean = []float64{3e6, 1e6, 1e6, 0}
 		if run.Variant(trial.Variant).Params["build"] == "old" {
 			writes.Stages = []string{"queue", "commit"}
 			writes.Mean = []float64{0, 5e6}
@@ -194,5 +196,5 @@ func TestAttributionAcrossReleases(t *testing.T) {
 		}
 		trial.Stages = &results.Stages{Writes: writes}
 	}
-	assert.Equal(t, analysis.StageWriteOutside, firstResult(run).Attribution.Stage)
+	assert.Equal(t, analysis.StageWriteClient, firstResult(run).Attribution.Stage)
 }

@@ -68,11 +68,11 @@ func addStages(metrics map[string]stats.Estimate) {
 	typical := metrics[results.MetricP50].Center
 	slow := metrics[results.MetricP99].Center
 	for stage, fraction := range map[analysis.Stage]float64{
-		analysis.StageQueue:        0.1,
-		analysis.StageNetwork:      0.6,
-		analysis.StageApply:        0.05,
-		analysis.StageRespond:      0.01,
-		analysis.StageWriteOutside: 0.24,
+		analysis.StageQueue:       0.1,
+		analysis.StageReplication: 0.6,
+		analysis.StageApply:       0.05,
+		analysis.StageRespond:     0.01,
+		analysis.StageWriteClient: 0.24,
 	} {
 		metrics[stage.Key(analysis.AllRequests)] = stats.Estimate{Center: fraction * typical, N: 4}
 		metrics[stage.Key(analysis.SlowestRequests)] = stats.Estimate{Center: fraction * slow, N: 4}

@@ -230,7 +230,7 @@ func TestStageChart(t *testing.T) {
 	for _, s := range c.Bars[0].Segments {
 		segments = append(segments, fmt.Sprint(s.Name, " ", s.Length/1e6))
 	}
-	assert.Equal(t, []string{"waiting for a batch 0.5", "disk 2.5", "outside Raft 1"}, segments)
+	assert.Equal(t, []string{"waiting for a batch 0.5", "disk 2.5", "client and RPC 1"}, segments)
 	assert.Empty(t, activeContent(t, renderHTML(t, r)))
 
 	r.Variant("v01").Overloaded = true

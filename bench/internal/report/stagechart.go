@@ -54,9 +54,8 @@ func stageChart(r *Report, path analysis.Path, subset analysis.Subset) *chart.Ch
 		X:        chart.Linear(longest).Labeled("mean latency", humanize.Latency[float64]),
 		Caption:  phrase.Join(" ", "Stages are in the order of the legend.", s.note),
 	}
-	styles := stageStyles(stages)
 	for _, stage := range stages {
-		c.Legend = append(c.Legend, chart.Key{Text: describeStage(stage).name, Sample: chart.Solid, Style: styles[stage]})
+		c.Legend = append(c.Legend, chart.Key{Text: describeStage(stage).name, Sample: chart.Solid, Style: stageStyle(stage)})
 	}
 	for i, b := range breakdowns {
 		bar := chart.Bar{Labels: []string{s.label(i)}, Text: humanize.Latency(b.TotalNs)}
@@ -66,7 +65,7 @@ func stageChart(r *Report, path analysis.Path, subset analysis.Subset) *chart.Ch
 			bar.Segments = append(bar.Segments, chart.Segment{
 				Name:    name,
 				Tooltip: fmt.Sprintf("%s: %s (%s)", name, humanize.Latency(part.MeanNs), share),
-				Style:   styles[part.Stage],
+				Style:   stageStyle(part.Stage),
 				Length:  part.MeanNs,
 			})
 		}
@@ -79,35 +78,20 @@ func stageChart(r *Report, path analysis.Path, subset analysis.Subset) *chart.Ch
 var stageColors = map[analysis.Stage]int{
 	analysis.StageQueue:       0,
 	analysis.StageDisk:        1,
-	analysis.StageNetwork:     2,
+	analysis.StageReplication: 2,
 	analysis.StageConfirm:     2,
 	analysis.StageApply:       3,
 	analysis.StageCatchUp:     3,
 	analysis.StageRespond:     4,
 	analysis.StageWriteUnsent: 5,
 	analysis.StageGetUnsent:   5,
+	analysis.StageFlowControl: 6,
+	analysis.StageCommit:      7,
 }
 
-// stageStyles returns the style of each stage of a chart. There are too few colors to reserve one for
-// analysis.StageCommit, which only older releases have, so it takes the least used one.
-func stageStyles(stages []analysis.Stage) map[analysis.Stage]chart.Style {
-	styles := map[analysis.Stage]chart.Style{}
-	uses := make([]int, chart.MaxSeries)
-	for _, stage := range stages {
-		if color, ok := stageColors[stage]; ok {
-			styles[stage] = chart.Color(color)
-			uses[color]++
-		}
+func stageStyle(stage analysis.Stage) chart.Style {
+	if stage.IsRemainder() {
+		return chart.Rest
 	}
-	for _, stage := range stages {
-		switch {
-		case stage.IsRemainder():
-			styles[stage] = chart.Rest
-		case styles[stage] == "":
-			color := slices.Index(uses, slices.Min(uses))
-			styles[stage] = chart.Color(color)
-			uses[color]++
-		}
-	}
-	return styles
+	return chart.Fill(stageColors[stage])
 }

@@ -9,22 +9,14 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 )
 
-func TestStagesKeepTheirColors(t *testing.T) {
-	all := stageStyles([]analysis.Stage{
-		analysis.StageWriteUnsent, analysis.StageQueue, analysis.StageDisk, analysis.StageNetwork,
-		analysis.StageApply, analysis.StageRespond, analysis.StageWriteOutside,
-	})
-	some := stageStyles([]analysis.Stage{
-		analysis.StageQueue, analysis.StageNetwork, analysis.StageCommit, analysis.StageWriteOutside,
-	})
-	assert.Equal(t, all[analysis.StageQueue], some[analysis.StageQueue])
-	assert.Equal(t, all[analysis.StageNetwork], some[analysis.StageNetwork])
-	assert.Equal(t, chart.Rest, some[analysis.StageWriteOutside])
-	for _, styles := range []map[analysis.Stage]chart.Style{all, some} {
-		distinct := map[chart.Style]bool{}
-		for _, style := range styles {
-			distinct[style] = true
+func TestEachStageHasItsOwnColorAndWording(t *testing.T) {
+	for _, path := range analysis.Paths {
+		styles := map[chart.Style]bool{}
+		for _, stage := range path.Stages() {
+			styles[stageStyle(stage)] = true
+			assert.Contains(t, stageInfos, stage)
 		}
-		assert.Len(t, distinct, len(styles))
+		assert.Len(t, styles, len(path.Stages()), path)
 	}
+	assert.Equal(t, chart.Rest, stageStyle(analysis.StageWriteClient))
 }

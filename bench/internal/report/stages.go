@@ -23,10 +23,10 @@ var (
 		description: "from the scheduled start until a client sends the request",
 		spent:       "waiting to be sent",
 	}
-	outsideInfo = stageInfo{
-		name:        "outside Raft",
+	clientInfo = stageInfo{
+		name:        "client and RPC",
 		description: "client latency minus the stages: the client, its network, gRPC and the handler",
-		spent:       "outside Raft (client, network, gRPC and handler)",
+		spent:       "in the client and the RPC",
 	}
 )
 
@@ -37,20 +37,25 @@ var stageInfos = map[analysis.Stage]stageInfo{
 		description: "from arrival at the leader until proposed",
 		spent:       "waiting for a batch",
 	},
+	analysis.StageFlowControl: {
+		name:        "flow control",
+		description: "until Raft, or pacing, releases the entry to the follower that completes the quorum",
+		spent:       "in flow control",
+	},
+	analysis.StageReplication: {
+		name:        "replication",
+		description: "from then until committed, except for the disk: send queues, gRPC, links and the nodes' CPU",
+		spent:       "in replication",
+	},
 	analysis.StageDisk: {
 		name:        "disk",
 		description: "the wait for fsyncs on the node that the commit waited for last",
 		spent:       "waiting for the disk",
 	},
-	analysis.StageNetwork: {
-		name:        "network",
-		description: "the rest of the time until the commit, including flow control, queues and the follower's CPU",
-		spent:       "in the network stage (links, queues and the follower's CPU)",
-	},
 	analysis.StageCommit: {
-		name:        "disk and network",
-		description: "from proposed until committed, where the nodes did not tell the two apart",
-		spent:       "waiting for the disk and the network",
+		name:        "commit",
+		description: "flow control, replication and disk together, where the nodes did not tell them apart",
+		spent:       "waiting for the commit",
 	},
 	analysis.StageApply: {
 		name:        "apply",
@@ -62,7 +67,7 @@ var stageInfos = map[analysis.Stage]stageInfo{
 		description: "from applied until the handler has the response",
 		spent:       "delivering the response",
 	},
-	analysis.StageWriteOutside: outsideInfo,
+	analysis.StageWriteClient: clientInfo,
 
 	analysis.StageGetUnsent: unsentInfo,
 	analysis.StageConfirm: {
@@ -75,7 +80,7 @@ var stageInfos = map[analysis.Stage]stageInfo{
 		description: "from then until the node has applied the read index",
 		spent:       "waiting for the apply",
 	},
-	analysis.StageGetOutside: outsideInfo,
+	analysis.StageGetClient: clientInfo,
 }
 
 // describeStage returns the wording for a stage. One that only another build has keeps its name.

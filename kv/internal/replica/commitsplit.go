@@ -11,13 +11,30 @@ import (
 )
 
 // The leader applies an entry once a quorum has acknowledged it and it is in the leader's own WAL.
-// To tell the disk from the network, each acknowledgment states how long it waited for its sender's
-// WAL, and the leader follows whichever of the two events came last. That node's wait is the disk
-// stage of the entry, and the rest of the time until the commit is the network stage.
+// It divides the time until then by following the node whose acknowledgment came last:
+//
+//   - Flow control lasts until the entry is first released to that node. Pacing can hold it back, and
+//     so can Raft, while it probes the node or has too many messages or bytes in flight to it.
+//   - Disk is the wait for that node's WAL, which each acknowledgment states.
+//   - Replication is the rest.
 //
 // Raft acknowledges each append separately, also if several share an fsync, so every entry gets
 // its own wait. If an acknowledgment is lost, the next one decides for its entries too. Their
-// additional delay then counts as network.
+// additional delay then counts as replication, as does the time until a lost append is retransmitted.
+
+// commitTiming is what the leader knows about the way of an entry to its commit.
+type commitTiming struct {
+	lateReleases []release     // omits the followers to which the entry was released with its proposal
+	decidedBy    uint64        // the node whose acknowledgment came last, of those that were needed
+	diskWait     time.Duration // what that acknowledgment states
+	isLocal      bool          // the leader was the only voter
+}
+
+// release is the first time that Raft sent an entry to a follower.
+type release struct {
+	to uint64
+	at time.Duration // relative to core.startTime
+}
 
 // unknownDiskWait stands for the wait of a node that does not state it, as in release 0.3.0.
 const unknownDiskWait time.Duration = -1
@@ -73,9 +90,17 @@ func (a *ackedIndexes) majority(voters []uint64) uint64 {
 	return indexes[(len(indexes)-1)/2]
 }
 
-// recordDiskWait passes the wait that m states to the entries for which m completes the quorum, and
-// to all that it acknowledges if it is the leader's own. For each entry, the later call prevails.
-func (c *core) recordDiskWait(m *raftpb.Message) {
+// recordRelease records that the entries in (after, last] are being sent to a follower for the first
+// time. Those that were only just proposed have no index yet, so they cost nothing here.
+func (c *core) recordRelease(to, after, last uint64) {
+	for _, p := range c.pendingBetween(after, last) {
+		p.lateReleases = append(p.lateReleases, release{to: to, at: c.now.Sub(c.startTime)})
+	}
+}
+
+// recordAcknowledgment lets m decide for the entries for which it completes the quorum, and for all
+// that it acknowledges if it is the leader's own. For each entry, the later call prevails.
+func (c *core) recordAcknowledgment(m *raftpb.Message) {
 	if c.role != raft.StateLeader || m.GetTerm() != c.term || !isAcknowledgment(m) {
 		return
 	}
@@ -90,39 +115,74 @@ func (c *core) recordDiskWait(m *raftpb.Message) {
 	a.byNode[m.GetFrom()] = m.GetIndex()
 
 	if m.GetFrom() == c.cfg.ID {
-		c.setDiskWait(previous, m.GetIndex(), diskWaitOf(m))
+		c.decide(m, previous, m.GetIndex())
 	}
 	quorum := min(a.majority(c.membership.GetVoters()), a.majority(c.membership.GetVotersOutgoing()))
 	if quorum > a.quorum {
-		c.setDiskWait(a.quorum, quorum, diskWaitOf(m))
+		c.decide(m, a.quorum, quorum)
 		a.quorum = quorum
 	}
 }
 
-// setDiskWait sets the wait of this term's pending entries whose index is in (after, last].
-func (c *core) setDiskWait(after, last uint64, wait time.Duration) {
+// decide makes m the deciding acknowledgment of the entries in (after, last].
+func (c *core) decide(m *raftpb.Message, after, last uint64) {
+	isLocal := m.GetFrom() == c.cfg.ID && !c.needsFollowers()
+	for _, p := range c.pendingBetween(after, last) {
+		p.decidedBy = m.GetFrom()
+		p.diskWait = diskWaitOf(m)
+		p.isLocal = isLocal
+	}
+}
+
+// needsFollowers reports whether a quorum consists of more than the leader.
+func (c *core) needsFollowers() bool {
+	return len(c.membership.GetVoters()) > 1 || isJoint(c.membership)
+}
+
+// pendingBetween returns this term's pending entries whose index is in (after, last].
+func (c *core) pendingBetween(after, last uint64) []*pendingEntry {
 	first := sort.Search(len(c.pending), func(i int) bool {
 		p := c.pending[i]
 		return p.term == c.term && (p.index > after || p.index == 0)
 	})
-	for _, p := range c.pending[first:] {
-		if p.index == 0 || p.index > last {
-			return
-		}
-		p.diskWait = wait
+	end := first
+	for end < len(c.pending) && c.pending[end].index != 0 && c.pending[end].index <= last {
+		end++
 	}
+	return c.pending[first:end]
 }
 
-// splitCommit divides the time from the proposal of p until its commit. All of it is unsplit if the
-// deciding node did not state its wait, and none of it otherwise.
-func (p *pendingEntry) splitCommit(committedAt time.Duration) (disk, network, unsplit time.Duration) {
-	total := committedAt - p.proposedAt
+// commitSplit holds the parts of the commit stage. All of it is unsplit if the deciding node did not
+// state its wait, and none of it otherwise.
+type commitSplit struct{ flowControl, replication, disk, unsplit time.Duration }
+
+func (s commitSplit) total() time.Duration { return s.flowControl + s.replication + s.disk + s.unsplit }
+
+// splitCommit divides the time from the proposal of p until its commit, which Raft reported at
+// reportedAt. The entry of a sole voter is committed earlier than that, as soon as it is stored.
+func (p *pendingEntry) splitCommit(reportedAt time.Duration) commitSplit {
 	if p.diskWait == unknownDiskWait {
-		return 0, 0, total
+		return commitSplit{unsplit: reportedAt - p.proposedAt}
 	}
-	// No node can have waited for longer than the entry has existed, whatever it states. The entry of
-	// a paced write is its last chunk, which is younger than the write.
-	age := committedAt - max(p.proposedAt, p.chunk.proposedAt)
-	disk = min(p.diskWait, age)
-	return disk, total - disk, 0
+	releasedAt := p.releasedAt()
+	s := commitSplit{
+		flowControl: releasedAt - p.proposedAt,
+		// No node can have waited for longer than it has had the entry, whatever it states.
+		disk: min(p.diskWait, reportedAt-releasedAt),
+	}
+	if !p.isLocal {
+		s.replication = reportedAt - releasedAt - s.disk
+	}
+	return s
+}
+
+// releasedAt returns when p was released to the deciding node. The entry of a paced write is its last
+// chunk, which is younger than the write.
+func (p *pendingEntry) releasedAt() time.Duration {
+	for _, r := range p.lateReleases {
+		if r.to == p.decidedBy {
+			return r.at
+		}
+	}
+	return max(p.proposedAt, p.chunk.proposedAt)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,8 @@ type delays struct {
 	config   func(*Config)
 	// tamper may change an acknowledgment on its way, and returns false to drop it.
 	tamper func(*raftpb.Message) bool
+	// isLost reports whether an append with entries is dropped.
+	isLost func(*raftpb.Message) bool
 }
 
 // delayedCluster is a running cluster with delays.
@@ -103,6 +106,9 @@ func delayedLink(t *testing.T, d delays, deliver func([]*raftpb.Message)) func([
 	}()
 	return func(messages []*raftpb.Message) {
 		for _, m := range messages {
+			if d.isLost != nil && len(m.GetEntries()) > 0 && d.isLost(m) {
+				continue
+			}
 			if d.tamper == nil || !isAcknowledgment(m) || d.tamper(m) {
 				packets <- packet{message: m, due: time.Now().Add(d.link)}
 			}
@@ -161,14 +167,16 @@ func stagesOf(h *metric.Histogram, quantile float64) stageTimes {
 	return stages
 }
 
+// stating returns a value for delays.tamper that makes all followers state the given wait.
+func stating(wait *uint64) func(*raftpb.Message) bool {
+	return func(m *raftpb.Message) bool {
+		m.RejectHint = wait
+		return true
+	}
+}
+
 func TestStagesOfSequentialWrites(t *testing.T) {
 	const ms = time.Millisecond
-	stating := func(wait *uint64) func(*raftpb.Message) bool {
-		return func(m *raftpb.Message) bool {
-			m.RejectHint = wait
-			return true
-		}
-	}
 	for name, test := range map[string]struct {
 		delays
 		want stageTimes
@@ -179,15 +187,15 @@ func TestStagesOfSequentialWrites(t *testing.T) {
 		},
 		"slow links": {
 			delays: delays{link: 5 * ms, disks: []int{0, 0, 0}},
-			want:   stageTimes{"network": 10},
+			want:   stageTimes{"replication": 10},
 		},
 		"slow disks and links": {
 			delays: delays{link: 2 * ms, disks: []int{3, 10, 20}},
-			want:   stageTimes{"disk": 10, "network": 4},
+			want:   stageTimes{"disk": 10, "replication": 4},
 		},
 		"a slow disk outside the quorum": {
 			delays: delays{link: 2 * ms, disks: []int{1, 1, 30}},
-			want:   stageTimes{"disk": 1, "network": 4},
+			want:   stageTimes{"disk": 1, "replication": 4},
 		},
 		"the leader's fsync comes last": {
 			delays: delays{link: 2 * ms, disks: []int{30, 1, 1}},
@@ -203,18 +211,18 @@ func TestStagesOfSequentialWrites(t *testing.T) {
 		},
 		"five voters": {
 			delays: delays{link: 2 * ms, disks: []int{1, 20, 3, 7, 30}},
-			want:   stageTimes{"disk": 7, "network": 4},
+			want:   stageTimes{"disk": 7, "replication": 4},
 		},
 		"learners do not decide": {
 			delays: delays{link: 2 * ms, disks: []int{1, 10, 20, 2, 3}, learners: 2},
-			want:   stageTimes{"disk": 10, "network": 4},
+			want:   stageTimes{"disk": 10, "replication": 4},
 		},
 		"linger": {
 			delays: delays{link: ms, disks: []int{0, 0, 0}, config: func(c *Config) {
 				c.Batching.Strategy = BatchLinger
 				c.Batching.Linger = 10 * ms
 			}},
-			want: stageTimes{"queue": 10, "network": 2},
+			want: stageTimes{"queue": 10, "replication": 2},
 		},
 		"followers state no wait": {
 			delays: delays{link: 2 * ms, disks: []int{1, 10, 10}, tamper: stating(nil)},
@@ -236,7 +244,7 @@ func TestStagesOfSequentialWrites(t *testing.T) {
 				h := c.nodes[0].Histograms()
 				assert.Equal(t, test.want, stagesOf(h.Writes, 0))
 				assert.InDelta(t, test.want["disk"]*20e6, h.Disk.Snapshot().Sum, 1)
-				assert.InDelta(t, test.want["network"]*20e6, h.Network.Snapshot().Sum, 1)
+				assert.InDelta(t, test.want["replication"]*20e6, h.Replication.Snapshot().Sum, 1)
 			})
 		})
 	}
@@ -245,13 +253,13 @@ func TestStagesOfSequentialWrites(t *testing.T) {
 // The writes that arrive during a stall wait behind it, although their own fsync is fast.
 func TestStallOfDisksIsInTheSlowestWrites(t *testing.T) {
 	for name, test := range map[string]struct {
-		stalled []uint64
-		disk    float64
-		network float64
+		stalled     []uint64
+		disk        float64
+		replication float64
 	}{
 		"leader":         {stalled: []uint64{1}, disk: 291},
-		"both followers": {stalled: []uint64{2, 3}, disk: 291, network: 4},
-		"one follower":   {stalled: []uint64{2}, disk: 1, network: 4},
+		"both followers": {stalled: []uint64{2, 3}, disk: 291, replication: 4},
+		"one follower":   {stalled: []uint64{2}, disk: 1, replication: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -260,7 +268,7 @@ func TestStallOfDisksIsInTheSlowestWrites(t *testing.T) {
 				c.putAtIntervals(500, 5*time.Millisecond, "v")
 				slowest := stagesOf(c.nodes[0].Histograms().Writes, 0.99)
 				assert.InEpsilon(t, test.disk, slowest["disk"], 0.05)
-				assert.InDelta(t, test.network, slowest["network"], 0.01)
+				assert.InDelta(t, test.replication, slowest["replication"], 0.01)
 			})
 		})
 	}
@@ -273,8 +281,8 @@ func TestEachEntryHasItsOwnDiskWait(t *testing.T) {
 		lostAcks int
 		want     stageTimes
 	}{
-		"both are acknowledged":            {want: stageTimes{"disk": (10 + 16) / 2, "network": 2}},
-		"the first acknowledgment is lost": {lostAcks: 1, want: stageTimes{"disk": 16, "network": (6 + 2) / 2}},
+		"both are acknowledged":            {want: stageTimes{"disk": (10 + 16) / 2, "replication": 2}},
+		"the first acknowledgment is lost": {lostAcks: 1, want: stageTimes{"disk": 16, "replication": (6 + 2) / 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -298,19 +306,128 @@ func TestEachEntryHasItsOwnDiskWait(t *testing.T) {
 	}
 }
 
-func TestPacedWriteHasTheDiskWaitOfItsLastChunk(t *testing.T) {
+func oneAppendInFlight(c *Config) { c.InflightMsgs = 1 }
+
+// Two writes arrive 4 ms apart. The second cannot be sent to a follower until that has acknowledged
+// the first.
+func TestFlowControlStage(t *testing.T) {
+	const ms = time.Millisecond
+	value := strings.Repeat("v", 4<<10)
+	for name, test := range map[string]struct {
+		delays
+		want stageTimes // of the second write
+	}{
+		"inflight-messages and a link": {
+			delays: delays{link: 5 * ms, disks: []int{0, 0, 0}, config: oneAppendInFlight},
+			want:   stageTimes{"flow_control": 6, "replication": 10},
+		},
+		"inflight-bytes and a link": {
+			delays: delays{link: 5 * ms, disks: []int{0, 0, 0}, config: func(c *Config) {
+				c.AppendSize = uint64(len(value))
+				c.InflightBytes = uint64(len(value))
+			}},
+			want: stageTimes{"flow_control": 6, "replication": 10},
+		},
+		"disks without a link": {
+			delays: delays{disks: []int{1, 20, 20}, config: oneAppendInFlight},
+			want:   stageTimes{"flow_control": 16, "disk": 20},
+		},
+		"only a follower outside the quorum is held back": {
+			delays: delays{link: ms, disks: []int{1, 3, 1}, config: oneAppendInFlight},
+			want:   stageTimes{"replication": 2, "disk": 1},
+		},
+		"five voters": {
+			delays: delays{link: ms, disks: []int{1, 12, 5, 10, 14}, config: oneAppendInFlight},
+			want:   stageTimes{"flow_control": 8, "replication": 2, "disk": 10},
+		},
+		"the leader's fsync comes last": {
+			delays: delays{link: 5 * ms, disks: []int{30, 1, 1}, config: oneAppendInFlight},
+			want:   stageTimes{"disk": 26 + 30},
+		},
+		"only a learner is held back": {
+			delays: delays{link: 5 * ms, disks: []int{10, 1}, learners: 1, config: oneAppendInFlight},
+			want:   stageTimes{"disk": 6 + 10},
+		},
+		"followers state an impossible wait": {
+			delays: delays{
+				link:   5 * ms,
+				disks:  []int{0, 0, 0},
+				config: oneAppendInFlight,
+				tamper: stating(new(uint64(time.Hour))),
+			},
+			want: stageTimes{"flow_control": 6, "disk": 10},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startDelayedCluster(t, test.delays)
+				c.putAtIntervals(2, 4*ms, value)
+				h := c.nodes[0].Histograms()
+				assert.Equal(t, test.want, stagesOf(h.Writes, 0.5))
+				assert.InDelta(t, test.want["flow_control"]*1e6, h.FlowControl.Snapshot().Sum, 1)
+			})
+		})
+	}
+}
+
+// The first of three writes, 12 ms apart, is lost. The leader learns of that at 22 ms, when the second
+// is rejected, and retransmits both as a probe. Only the third is held back, from 24 to 32 ms.
+func TestProbingIsFlowControlAndRetransmissionIsNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var losesNext atomic.Bool
+		isLost := func(*raftpb.Message) bool { return losesNext.Swap(false) }
+		c := startDelayedCluster(t, delays{link: 5 * time.Millisecond, disks: []int{0, 0}, isLost: isLost})
+		losesNext.Store(true)
+		c.putAtIntervals(3, 12*time.Millisecond, "v")
+		h := c.nodes[0].Histograms()
+		assert.Equal(t, 8*time.Millisecond, time.Duration(h.FlowControl.Snapshot().Sum))
+		assert.Equal(t, (32+20+10)*time.Millisecond, time.Duration(h.Replication.Snapshot().Sum))
+	})
+}
+
+// Everything before the last chunk is flow control, including the wait for the chunks of other writes.
+func TestPacingIsFlowControl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		chunked := func(c *Config) { c.ChunkSize = 1 << 10 }
 		c := startDelayedCluster(t, delays{link: 10 * time.Millisecond, disks: []int{1, 3, 3}, config: chunked})
-		c.putAtIntervals(1, 0, strings.Repeat("v", 20<<10))
+		c.putAtIntervals(3, 0, strings.Repeat("v", 20<<10))
 		stages := stagesOf(c.nodes[0].Histograms().Writes, 0)
+		assert.Zero(t, stages["queue"])
+		assert.Greater(t, stages["flow_control"], 40.0, "several round trips")
+		assert.InDelta(t, 20, stages["replication"], 0.01, "one round trip")
 		assert.InDelta(t, 4.5, stages["disk"], 1.5, "one fsync, and at most one before it")
-		assert.Greater(t, stages["network"], 40.0, "several round trips")
 	})
+}
 
-	p := &pendingEntry{proposedAt: 100, chunk: sentChunk{proposedAt: 900}, diskWait: time.Hour}
-	disk, network, _ := p.splitCommit(1000)
-	assert.Equal(t, []time.Duration{100, 800}, []time.Duration{disk, network})
+// This test runs in real time, in which Raft takes a while to report a commit.
+func TestSoleVoterHasNoReplicationOrFlowControl(t *testing.T) {
+	_, all := startReplicas(t, 1, func(c *Config) { c.ChunkSize = 1 << 10 })
+	formCluster(t, all)
+	for _, size := range []int{1, 20 << 10} {
+		_, err := put(all[0], "k", strings.Repeat("v", size))
+		require.NoError(t, err)
+	}
+	h := all[0].Histograms()
+	testutil.Eventually(t, "the writes are recorded", func() bool { return h.Writes.Snapshot().Count() == 2 })
+	for _, stage := range []string{"flow_control", "replication", "disk", "commit"} {
+		assert.NotContains(t, stagesOf(h.Writes, 0), stage)
+	}
+	assert.Zero(t, h.Commit.Snapshot().Sum)
+}
+
+// A leader that was elected again releases its earlier entries anew. They have waited for the election.
+func TestReleasesBelongToOneTerm(t *testing.T) {
+	earlier := &pendingEntry{term: 1, index: 7}
+	held := &pendingEntry{term: 3, index: 9}
+	c := &core{raftState: raftState{role: raft.StateLeader, term: 3}}
+	c.now = c.startTime.Add(time.Second)
+	c.pending = []*pendingEntry{earlier, held}
+	assert.Zero(t, testing.AllocsPerRun(100, func() {
+		held.lateReleases = held.lateReleases[:0]
+		c.recordRelease(2, 0, 9)
+	}))
+	assert.Empty(t, earlier.lateReleases)
+	assert.Equal(t, []release{{to: 2, at: time.Second}}, held.lateReleases)
 }
 
 func TestJointConfigurationNeedsBothMajorities(t *testing.T) {
@@ -321,7 +438,7 @@ func TestJointConfigurationNeedsBothMajorities(t *testing.T) {
 	acknowledge := func(from, term uint64) {
 		m := &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &from, Term: &term, Index: new(uint64(9))}
 		c.attachDiskWait(m, time.Duration(from))
-		c.recordDiskWait(m)
+		c.recordAcknowledgment(m)
 	}
 	acknowledge(3, 0) // of an earlier term
 	for _, from := range []uint64{1, 4, 5, 2, 3} {
@@ -335,7 +452,7 @@ func TestJointConfigurationNeedsBothMajorities(t *testing.T) {
 	assert.Zero(t, testing.AllocsPerRun(100, func() {
 		*m.Index++
 		c.attachDiskWait(m, 1)
-		c.recordDiskWait(m)
+		c.recordAcknowledgment(m)
 	}))
 }
 

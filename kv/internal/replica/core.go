@@ -176,7 +176,7 @@ func (c *core) Step(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgAppResp && m.GetTerm() == c.term {
 		c.ackMonitor.recordResponse(m)
 		c.flow.recordResponse(m)
-		c.recordDiskWait(m)
+		c.recordAcknowledgment(m)
 	}
 	if isVoteResponse(m) && m.GetCommit() > c.committed {
 		c.commitHint = m
@@ -274,7 +274,7 @@ func (c *core) Appended(m *raftpb.Message, diskWait time.Duration) (messages []*
 			messages = append(messages, response)
 			continue
 		}
-		c.recordDiskWait(response)
+		c.recordAcknowledgment(response)
 		if err := c.rn.Step(response); err != nil {
 			c.counters.MessagesRejected++
 		}

@@ -13,9 +13,10 @@ import (
 //
 // On the leader, the queue, commit, apply and respond stages record one sample per command and add
 // up to the total latency. The append stage is the part of commit spent on the leader's own log.
-// The disk and network stages divide the commit stage, unless the deciding acknowledgment does not
-// say how; see splitCommit. On a follower, the step and durable stages record one sample per entry.
-// For a paced write, the commit stage begins with its first chunk.
+// The flow control, replication and disk stages divide the commit stage, unless the deciding
+// acknowledgment does not say how; see splitCommit. For a paced write, the commit stage begins with
+// its arrival, unless the leader is the only voter. On a follower, the step and durable stages record
+// one sample per entry.
 //
 // In Writes, the part named commit is only the time that could not be divided.
 type Histograms struct {
@@ -24,17 +25,18 @@ type Histograms struct {
 	EntriesPerMessage   metric.Histogram `histogram:"entries_per_message" usage:"number of entries in a MsgApp, excluding messages without entries"`
 	ApplyLag            metric.Histogram `histogram:"apply_lag_entries" usage:"number of committed entries not yet applied, sampled whenever more are handed to the store"`
 
-	Queue   metric.Histogram `histogram:"stage_queue_nanos" usage:"leader: time from the arrival of a command until its entry is proposed"`
-	Append  metric.Histogram `histogram:"stage_append_nanos" usage:"leader: time from proposing an entry until it is in the local log (durably, with storage=wal)"`
-	Commit  metric.Histogram `histogram:"stage_commit_nanos" usage:"leader: time from proposing a command's entry until it is committed"`
-	Disk    metric.Histogram `histogram:"stage_disk_nanos" usage:"leader: the part of the commit stage in which the node that was needed last waited for its WAL"`
-	Network metric.Histogram `histogram:"stage_network_nanos" usage:"leader: the rest of the commit stage, which includes flow control, queues and the follower's CPU"`
-	Apply   metric.Histogram `histogram:"stage_apply_nanos" usage:"leader: time from committing a command's entry until the store has applied it"`
-	Respond metric.Histogram `histogram:"stage_respond_nanos" usage:"leader: time from applying a command until its response"`
-	Step    metric.Histogram `histogram:"stage_step_nanos" usage:"follower: time from the arrival of an entry until Raft has processed it"`
-	Durable metric.Histogram `histogram:"stage_durable_nanos" usage:"follower: time from Raft processing an entry until it is in the local log (durably, with storage=wal) and acknowledged"`
-	Confirm metric.Histogram `histogram:"stage_confirm_nanos" usage:"time from the arrival of a linearizable or lease get until leadership is confirmed"`
-	Catchup metric.Histogram `histogram:"stage_catchup_nanos" usage:"time from confirming leadership for a get until the store has applied its read index"`
+	Queue       metric.Histogram `histogram:"stage_queue_nanos" usage:"leader: time from the arrival of a command until its entry is proposed"`
+	Append      metric.Histogram `histogram:"stage_append_nanos" usage:"leader: time from proposing an entry until it is in the local log (durably, with storage=wal)"`
+	Commit      metric.Histogram `histogram:"stage_commit_nanos" usage:"leader: time from proposing a command's entry until it is committed"`
+	FlowControl metric.Histogram `histogram:"stage_flow_control_nanos" usage:"leader: the part of the commit stage until Raft, or pacing, released the entry to the node that was needed last"`
+	Replication metric.Histogram `histogram:"stage_replication_nanos" usage:"leader: the part of the commit stage that is neither flow control nor disk: the transport's queues, gRPC, the links and the nodes' CPU"`
+	Disk        metric.Histogram `histogram:"stage_disk_nanos" usage:"leader: the part of the commit stage in which the node that was needed last waited for its WAL"`
+	Apply       metric.Histogram `histogram:"stage_apply_nanos" usage:"leader: time from committing a command's entry until the store has applied it"`
+	Respond     metric.Histogram `histogram:"stage_respond_nanos" usage:"leader: time from applying a command until its response"`
+	Step        metric.Histogram `histogram:"stage_step_nanos" usage:"follower: time from the arrival of an entry until Raft has processed it"`
+	Durable     metric.Histogram `histogram:"stage_durable_nanos" usage:"follower: time from Raft processing an entry until it is in the local log (durably, with storage=wal) and acknowledged"`
+	Confirm     metric.Histogram `histogram:"stage_confirm_nanos" usage:"time from the arrival of a linearizable or lease get until leadership is confirmed"`
+	Catchup     metric.Histogram `histogram:"stage_catchup_nanos" usage:"time from confirming leadership for a get until the store has applied its read index"`
 
 	Writes *metric.Histogram `histogram:"write_nanos" usage:"leader: write latency from the arrival of a command until its response; the sum of its stages"`
 	Reads  *metric.Histogram `histogram:"read_nanos" usage:"time from the arrival of a linearizable or lease get until the store may be read; the sum of its stages"`
@@ -42,7 +44,7 @@ type Histograms struct {
 
 func newHistograms() *Histograms {
 	return &Histograms{
-		Writes: metric.NewBreakdown("queue", "disk", "network", "commit", "apply", "respond"),
+		Writes: metric.NewBreakdown("queue", "flow_control", "replication", "disk", "commit", "apply", "respond"),
 		Reads:  metric.NewBreakdown("confirm", "catchup"),
 	}
 }
@@ -50,14 +52,18 @@ func newHistograms() *Histograms {
 // Histograms returns the replica's histograms, which it keeps updating.
 func (r *Replica) Histograms() *Histograms { return r.core.histograms }
 
-// recordSend records the size and last index of an outgoing append. It ignores other messages.
+// recordSend records the size of an outgoing append and what it releases. It ignores other messages.
 func (c *core) recordSend(m *raftpb.Message) {
 	n := len(m.GetEntries())
 	if m.GetType() != raftpb.MsgApp || n == 0 {
 		return
 	}
 	c.histograms.EntriesPerMessage.Record(int64(n))
-	c.lastSentIndex[m.GetTo()] = max(c.lastSentIndex[m.GetTo()], m.GetEntries()[n-1].GetIndex())
+	previous := c.lastSentIndex[m.GetTo()]
+	if last := m.GetEntries()[n-1].GetIndex(); last > previous {
+		c.recordRelease(m.GetTo(), previous, last)
+		c.lastSentIndex[m.GetTo()] = last
+	}
 }
 
 // appendTiming holds the timestamps of an append that has not reached the local log yet. They are
@@ -82,19 +88,21 @@ func (h *Histograms) recordAppend(timing appendTiming, finishedAt time.Duration,
 // recordWrites records the latency of an entry's writes after their waiters have been called. The
 // timestamps are relative to core.startTime.
 func (h *Histograms) recordWrites(p *pendingEntry, committedAt, appliedAt, respondedAt time.Duration) {
-	disk, network, unsplit := p.splitCommit(committedAt)
-	apply := int64(appliedAt - committedAt)
+	split := p.splitCommit(committedAt)
+	apply := int64(appliedAt - p.proposedAt - split.total())
 	respond := int64(respondedAt - appliedAt)
 
 	if p.diskWait != unknownDiskWait {
-		h.Disk.RecordN(int64(disk), uint64(len(p.refs)))
-		h.Network.RecordN(int64(network), uint64(len(p.refs)))
+		h.FlowControl.RecordN(int64(split.flowControl), uint64(len(p.refs)))
+		h.Replication.RecordN(int64(split.replication), uint64(len(p.refs)))
+		h.Disk.RecordN(int64(split.disk), uint64(len(p.refs)))
 	}
 	h.Apply.RecordN(apply, uint64(len(p.refs)))
 	h.Respond.RecordN(respond, uint64(len(p.refs)))
 	for _, a := range p.arrivals {
 		queue := int64(p.proposedAt - a.at)
-		h.Writes.RecordParts(a.writes, queue, int64(disk), int64(network), int64(unsplit), apply, respond)
+		h.Writes.RecordParts(a.writes, queue, int64(split.flowControl), int64(split.replication), int64(split.disk),
+			int64(split.unsplit), apply, respond)
 	}
 }
 

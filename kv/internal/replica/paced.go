@@ -28,11 +28,10 @@ type pacer struct {
 // pacedWrite is a write whose last chunk has not been proposed.
 type pacedWrite struct {
 	Write
-	id        uint64
-	offset    int           // the bytes of the encoded command that have been proposed
-	startedAt time.Duration // when the first chunk was proposed, relative to core.startTime
-	after     uint64        // it may start once pacer.batched has reached this number
-	behind    []Write       // the later writes of its stream, which must not overtake it
+	id     uint64
+	offset int     // the bytes of the encoded command that have been proposed
+	after  uint64  // it may start once pacer.batched has reached this number
+	behind []Write // the later writes of its stream, which must not overtake it
 }
 
 func (w *pacedWrite) remaining() int { return w.size - w.offset }
@@ -143,11 +142,10 @@ func (c *core) proposeChunk(w *pacedWrite) bool {
 	c.pacer.turn++
 	c.counters.ChunkEntries++
 
-	if w.offset == 0 {
-		w.startedAt = p.proposedAt
-	}
 	if w.offset += size; w.remaining() == 0 {
-		p.proposedAt = w.startedAt // the earlier chunks count as replication, not as time in the queue
+		if c.needsFollowers() {
+			p.proposedAt = w.arrivedAt // its wait for the window counts as flow control, not as time in the queue
+		}
 		p.add(&w.Write)
 		c.histograms.CommandsPerProposal.Record(1)
 		c.recordProposed(p)

@@ -154,15 +154,6 @@ func TestOutcomeIsUnknownOnlyAfterTheLastChunk(t *testing.T) {
 	assert.Equal(t, map[string]error{"proposed": ErrUnknownOutcome, "unfinished": ErrStopped}, c.errs)
 }
 
-func TestAllChunksCountAsReplication(t *testing.T) {
-	c := newPacedCluster(t)
-	c.put("large", 100, 0)
-	c.finish()
-	stages := c.first.core.histograms.Writes.Snapshot().PartMeans(0, 1)
-	assert.Zero(t, stages[0], "queue")
-	assert.Greater(t, stages[2], float64(50*time.Millisecond), "network")
-}
-
 // A large write has to wait for a lingering write of its stream, but other large writes don't.
 func TestLingeringStreamDoesNotHoldUpOtherChunks(t *testing.T) {
 	for _, waitingStreams := range []uint64{1, maxSharingWrites + 1} {

@@ -37,13 +37,14 @@ type proposalState struct {
 
 // pendingEntry is a proposed entry together with the waiters of its writes.
 type pendingEntry struct {
+	commitTiming
+
 	index      uint64 // 0 until assignIndexes has seen the entry
 	term       uint64
 	refs       []waiterRef   // one for each write, in order
 	arrivals   []arrival     // the arrival times of those writes, run-length encoded
 	bytes      int           // size of the commands, as counted by admission control
 	proposedAt time.Duration // relative to core.startTime
-	diskWait   time.Duration // see recordDiskWait
 	chunk      sentChunk     // zero unless the entry is a chunk; only a write's last chunk has its waiter
 }
 
@@ -75,7 +76,11 @@ func (p *pendingEntry) add(w *Write) {
 // free returns p to the pool. It must not be used afterward.
 func (p *pendingEntry) free() {
 	clear(p.refs)
-	*p = pendingEntry{refs: p.refs[:0], arrivals: p.arrivals[:0]}
+	*p = pendingEntry{
+		commitTiming: commitTiming{lateReleases: p.lateReleases[:0]},
+		refs:         p.refs[:0],
+		arrivals:     p.arrivals[:0],
+	}
 	pendingEntryPool.Put(p)
 }
 

@@ -176,10 +176,9 @@ func (c *core) handleCommitted(m *raftpb.Message, eff *effects) {
 			task.pending = make([]*pendingEntry, len(task.entries))
 		}
 		task.pending[i] = p
-		latency := task.committedAt - p.proposedAt
-		c.histograms.Commit.RecordN(int64(latency), uint64(len(p.refs)))
-		diskWait, _, _ := p.splitCommit(task.committedAt)
-		entry := committedEntry{writes: len(p.refs), latency: latency, diskWait: diskWait}
+		split := p.splitCommit(task.committedAt)
+		c.histograms.Commit.RecordN(int64(split.total()), uint64(len(p.refs)))
+		entry := committedEntry{writes: len(p.refs), latency: task.committedAt - p.proposedAt, diskWait: split.disk}
 		c.batcher.committed(c.batchState(c.queue), entry)
 	}
 	eff.applyTasks = append(eff.applyTasks, task)

@@ -40,7 +40,7 @@ func TestStageTable(t *testing.T) {
 	run, trial := newLoad()
 	writes := &results.Breakdown{
 		Count:    2000,
-		Stages:   []string{"disk", "network", "commit"},
+		Stages:   []string{"disk", "replication", "commit"},
 		Mean:     []float64{2e6, 3e6, 0},
 		Slowest:  []float64{200e6, 4e6, 0},
 		Service:  results.ClientTime{Count: 2000, MeanNs: 6e6, SlowestNs: 206e6},
@@ -49,10 +49,10 @@ func TestStageTable(t *testing.T) {
 	trial.Stages = &results.Stages{Leader: 1, Writes: writes}
 	const (
 		heading = "Where a write's time goes all writes slowest 1% "
-		inRaft  = "disk 2.00 ms 200.00 ms network 3.00 ms 4.00 ms "
+		inRaft  = "replication 3.00 ms 4.00 ms disk 2.00 ms 200.00 ms "
 	)
 	assert.Contains(t, digest(t, run), heading+"waiting to be sent 0.50 ms 44.00 ms "+inRaft+
-		"outside Raft 1.00 ms 2.00 ms total 6.50 ms 250.00 ms")
+		"client and RPC 1.00 ms 2.00 ms total 6.50 ms 250.00 ms")
 
 	// The clients do not time the parts of a read-modify-write.
 	writes.Service = results.ClientTime{}

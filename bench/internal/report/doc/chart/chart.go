@@ -103,6 +103,12 @@ const MaxSeries = 6
 // markers too, so that readers need not tell their colors apart.
 func Color(i int) Style { return Style(fmt.Sprint("c", i%MaxSeries+1)) }
 
+// maxFills is the number of styles that [Fill] returns before it repeats them.
+const maxFills = 8
+
+// Fill is like [Color] for the segments of a bar. They need no dashes or markers, and have more colors.
+func Fill(i int) Style { return Style(fmt.Sprint("c", i%maxFills+1)) }
+
 // markerShapes are paths relative to a data point.
 var markerShapes = map[Style]string{
 	Color(0): "m-3.5 0a3.5 3.5 0 1 0 7 0a3.5 3.5 0 1 0-7 0z", // circle
