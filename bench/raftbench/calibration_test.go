@@ -70,7 +70,7 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 		require.Equal(t, results.RoleAA, control.Variant.Role)
 		require.Equal(t, 0.95, ratio.Confidence)
 		verdicts[control.Verdict]++
-		if ratio.Significant() {
+		if ratio.ExcludesOne() {
 			falsePositives++
 		}
 
@@ -79,7 +79,7 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 			throughputs = append(throughputs, fmt.Sprintf("%s %.0f", trial.Variant, trial.OpsPerS))
 		}
 		t.Logf("%2d: ratio %.4f [%.4f, %.4f], significant: %v; %s",
-			i+1, ratio.Center, ratio.Lo, ratio.Hi, ratio.Significant(), strings.Join(throughputs, ", "))
+			i+1, ratio.Center, ratio.Lo, ratio.Hi, ratio.ExcludesOne(), strings.Join(throughputs, ", "))
 	}
 	t.Logf("%d of %d comparisons were significant; verdicts: %v", falsePositives, runs, verdicts)
 	assert.LessOrEqual(t, falsePositives, max(1, 3*runs/20))

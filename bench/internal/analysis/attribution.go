@@ -16,7 +16,8 @@ type Attribution struct {
 	Faster string `json:"faster"`
 	// Subset says which requests of the stage's path are compared.
 	Subset Subset `json:"subset"`
-	// ExtraLatency is how much longer they take with Slower on average, in nanoseconds.
+	// ExtraLatency is how much longer they take with Slower on average, in nanoseconds. It has
+	// an interval only for AllRequests.
 	ExtraLatency stats.Estimate `json:"extra_latency_ns"`
 	// Stage is the stage with the largest significant increase.
 	Stage Stage `json:"stage"`
@@ -55,9 +56,8 @@ func (a *Analyzer) attributeDifference(metric string, faster, slower *Samples) *
 
 	var largest *Attribution
 	for _, path := range pathsOf(m.Operation()) {
-		key := path.stage(total).Key(subset)
-		extra := stats.PairedDifference(slower.values[key], faster.values[key], confidence)
-		if !extra.HasInterval() || extra.Lo <= 0 || largest != nil && extra.Center <= largest.ExtraLatency.Center {
+		extra := increaseOf(faster, slower, subset, confidence, path.stage(total))
+		if extra.Center <= 0 || largest != nil && extra.Center <= largest.ExtraLatency.Center {
 			continue
 		}
 		if stage, ns := largestIncrease(faster, slower, path.Stages(), subset); ns >= 0.1*extra.Center {
@@ -84,12 +84,6 @@ func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (la
 	// The parts of the commit can be compared only if both variants have timed them throughout.
 	commitKey := StageCommit.Key(subset)
 	isUnsplit := faster.Estimate(commitKey).Center > 0 || slower.Estimate(commitKey).Center > 0
-	values := func(s *Samples, stage Stage) []float64 {
-		if stage == StageCommit {
-			return s.wholeCommit(subset)
-		}
-		return s.values[stage.Key(subset)]
-	}
 	stages = slices.DeleteFunc(slices.Clone(stages), func(stage Stage) bool {
 		if isUnsplit {
 			return slices.Contains(commitParts, stage)
@@ -99,8 +93,11 @@ func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (la
 
 	level := 1 - (1-confidence)/float64(len(stages))
 	for _, stage := range stages {
-		increase := stats.PairedDifference(values(slower, stage), values(faster, stage), level)
-		if increase.HasInterval() && increase.Lo > 0 && increase.Center > ns {
+		parts := []Stage{stage}
+		if stage == StageCommit {
+			parts = append(parts, commitParts...)
+		}
+		if increase := increaseOf(faster, slower, subset, level, parts...); increase.Center > ns {
 			largest = stage
 			ns = increase.Center
 		}
@@ -108,14 +105,32 @@ func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (la
 	return largest, ns
 }
 
-// wholeCommit returns the time from the proposal to the commit in each repetition.
-func (s *Samples) wholeCommit(subset Subset) []float64 {
-	sums := slices.Clone(s.values[StageCommit.Key(subset)])
-	for _, stage := range commitParts {
+// increaseOf returns the difference between the times that two variants report for some stages together.
+// It is zero unless the slower one's trials take significantly longer there.
+func increaseOf(faster, slower *Samples, subset Subset, level float64, stages ...Stage) stats.Estimate {
+	from, fromTrials := faster.timeIn(stages, subset)
+	to, toTrials := slower.timeIn(stages, subset)
+	paired := stats.PairedDifference(toTrials, fromTrials, level)
+	switch {
+	case from.N == 0 || to.N == 0 || !paired.HasInterval() || paired.Lo <= 0:
+		return stats.Estimate{}
+	case subset == SlowestRequests: // the interval is about the slowest requests of each trial, not of all
+		return stats.Estimate{Center: to.Center - from.Center, N: paired.N}
+	}
+	return paired.WithCenter(to.Center - from.Center)
+}
+
+// timeIn returns the time in some stages together, over all repetitions and in each.
+func (s *Samples) timeIn(stages []Stage, subset Subset) (sum stats.Estimate, sums []float64) {
+	first := s.Estimate(stages[0].Key(subset))
+	sum = stats.Estimate{Center: first.Center, N: first.N}
+	sums = slices.Clone(s.values[stages[0].Key(subset)])
+	for _, stage := range stages[1:] {
+		sum.Center += s.Estimate(stage.Key(subset)).Center
 		parts := s.values[stage.Key(subset)]
 		for i := range min(len(sums), len(parts)) {
 			sums[i] += parts[i]
 		}
 	}
-	return sums
+	return sum, sums
 }

@@ -10,65 +10,95 @@ import (
 // don't choose them by speed alone, so comparing them yields a TradeOff and not a recommendation.
 var guaranteeAxes = []string{"storage", "sync", "read", "tls", "topology", "events"}
 
-// choose concludes which variant of a result to use.
-func (a *Analyzer) choose(r *Result) {
-	switch {
-	case len(r.Comparisons) == 0:
-		r.Kind = NotExercised
-		return
-	case r.Warning() != nil: // the variant that it concerns may be the best
-		r.Kind = Inconclusive
-		return
-	}
+// evidence is everything on which the kind of a result depends.
+type evidence struct {
+	// Result has the comparisons, with their failures and warnings, but no conclusion yet.
+	*Result
 
-	working := a.withValues(r)
-	r.Kind = a.classify(r, working)
-	switch r.Kind {
-	case LoadSweep:
-		a.findSaturation(r, working)
-	case UseBest:
-		r.SortComparisons()
-		a.selectBest(r)
-		a.dropUndecidedChanges(r)
-		r.Contenders = a.contenders(r)
-		r.Attribution = a.attribute(r)
-	case TradeOff:
-		a.selectBest(r)
-		r.Attribution = a.attribute(r)
-	default: // KeepBaseline
-		r.SortComparisons()
-		r.Attribution = a.attribute(r)
-	}
-
-	// Both of these kinds claim that nothing is better, which wide intervals cannot support.
-	isUnsupported := r.Kind == LoadSweep && r.mayHideGain() || r.Kind == KeepBaseline && r.isUndecided()
-	if isUnsupported || r.baselineDoubt != nil {
-		r.Kind = Inconclusive
-	}
+	tooShort         bool // the trials of the only variant were too short for its metric
+	tradesGuarantees bool // the variants differ in what they guarantee
+	sweepsLoad       bool // the variants differ only in their load
+	isOnlySurvivor   bool // only one variant works, and it is not the experiment's baseline
 }
 
-// classify returns the kind of a result whose variants have been compared with working[0].
-func (a *Analyzer) classify(r *Result, working []*Samples) ResultKind {
-	hasTrueBaseline := working[0].Variant.Baseline
-	allOthersFailed := len(working) == 1 && !hasTrueBaseline && r.Unmeasured() == nil
-	guarantees := slices.Concat(guaranteeAxes, a.Run.Experiment.GuaranteeAxes)
-	variesInGroup := func(axis string) bool { return a.variesIn(r, axis) }
+// choose concludes what the evidence supports. The first case that applies decides, and nothing changes
+// the conclusion afterward.
+func choose(e evidence) ResultKind {
 	improves := func(c Comparison) bool { return c.Improves() }
 	improvesSomeOperation := func(c Comparison) bool {
 		return c.Verdict == stats.Better || c.anyOperationIs(stats.Better)
 	}
 
 	switch {
-	case hasTrueBaseline && slices.ContainsFunc(guarantees, variesInGroup):
+	case e.tooShort:
+		return Inconclusive
+	case len(e.Variants) == 1:
+		return SingleVariant
+	case e.Repetitions < e.MinRepetitions:
+		return Inconclusive
+	case len(e.Comparisons) == 0:
+		return NotExercised
+	case e.Warning() != nil: // the variant that it concerns may be the best
+		return Inconclusive
+	case e.tradesGuarantees:
 		return TradeOff
-	case a.groups.loadAxis != "" && len(working) > 1:
+	case e.Unmeasured() != nil, e.sweepsLoad && e.mayHideGain():
+		return Inconclusive
+	case e.sweepsLoad:
 		return LoadSweep
-	case allOthersFailed, slices.ContainsFunc(r.Comparisons, improves):
+	case e.isOnlySurvivor, slices.ContainsFunc(e.Comparisons, improves):
 		return UseBest
-	case slices.ContainsFunc(r.Comparisons, improvesSomeOperation):
+	case slices.ContainsFunc(e.Comparisons, improvesSomeOperation):
 		return TradeOff
+	case e.isUndecided():
+		return Inconclusive
 	}
 	return KeepBaseline
+}
+
+// gatherEvidence compares the variants of a result. working are those that have values.
+func (a *Analyzer) gatherEvidence(r *Result, working []*Samples) evidence {
+	hasTrueBaseline := working[0].Variant.Baseline
+	guarantees := slices.Concat(guaranteeAxes, a.Run.Experiment.GuaranteeAxes)
+	variesInGroup := func(axis string) bool { return a.variesIn(r, axis) }
+	e := evidence{
+		Result:           r,
+		tooShort:         len(r.Variants) == 1 && working[0].tooShort(r.Metric),
+		tradesGuarantees: hasTrueBaseline && slices.ContainsFunc(guarantees, variesInGroup),
+		sweepsLoad:       a.groups.loadAxis != "" && len(working) > 1,
+		isOnlySurvivor:   len(working) == 1 && !hasTrueBaseline,
+	}
+
+	a.setBaseline(r, working[0])
+	if r.Repetitions < r.MinRepetitions {
+		return e
+	}
+	if e.sweepsLoad && r.Warning() == nil {
+		a.findSaturation(r, working)
+	}
+	a.setAsideUnexercised(r)
+	return e
+}
+
+// describeChoice names the best variant of a result whose kind is known, and explains its lead.
+func (a *Analyzer) describeChoice(r *Result) {
+	if r.Repetitions < r.MinRepetitions || r.Warning() != nil {
+		return
+	}
+	if r.Kind != TradeOff {
+		r.SortComparisons()
+	}
+	if r.Kind == UseBest || r.Kind == TradeOff {
+		r.Best = firstImprovement(r)
+	}
+	if r.Kind == UseBest {
+		r.Best = a.withFewestChanges(r, r.Best)
+		r.Contenders = a.contenders(r, r.Best)
+	}
+	if a.groups.loadAxis == "" { // latency is expected to grow with the load
+		r.Attribution = a.attribute(r)
+	}
+	r.Edges = a.edgesOf(r)
 }
 
 // findSaturation advances the baseline to the first load that no other load significantly beats.
@@ -79,24 +109,23 @@ func (a *Analyzer) findSaturation(r *Result, loads []*Samples) {
 			a.setBaseline(r, next)
 		}
 	}
-	r.SortComparisons()
 }
 
-// selectBest recommends the first variant that improves on the baseline, if there is one.
-func (a *Analyzer) selectBest(r *Result) {
+// firstImprovement returns the first variant that improves on the baseline, or else the baseline.
+func firstImprovement(r *Result) string {
 	for _, c := range r.Comparisons {
 		if c.Improves() {
-			r.Best = c.Variant
-			return
+			return c.Variant
 		}
 	}
+	return r.Baseline
 }
 
-// dropUndecidedChanges keeps a result from recommending a change that is not known to help. It prefers
+// withFewestChanges keeps a result from recommending a change that is not known to help. It prefers
 // a contender that improves on the baseline with only some of the best variant's changes.
-func (a *Analyzer) dropUndecidedChanges(r *Result) {
-	contenders := a.contenders(r)
-	changes := a.changesOf(r, r.Best)
+func (a *Analyzer) withFewestChanges(r *Result, best string) string {
+	contenders := a.contenders(r, best)
+	changes := a.changesOf(r, best)
 	isExtra := func(change string) bool { return !slices.Contains(changes, change) }
 	fewest := len(changes)
 	for _, c := range r.Comparisons {
@@ -104,10 +133,11 @@ func (a *Analyzer) dropUndecidedChanges(r *Result) {
 			continue
 		}
 		if own := a.changesOf(r, c.Variant); len(own) < fewest && !slices.ContainsFunc(own, isExtra) {
-			r.Best = c.Variant
+			best = c.Variant
 			fewest = len(own)
 		}
 	}
+	return best
 }
 
 // changesOf returns the settings in which a variant differs from the baseline of a result, each as
@@ -126,18 +156,13 @@ func (a *Analyzer) changesOf(r *Result, id string) []string {
 // contenders returns the variants that the best one is not significantly better than. The best has
 // to beat every one of them, so the tests need no correction for multiple comparisons (an
 // intersection-union test).
-func (a *Analyzer) contenders(r *Result) []string {
-	best := a.samples[r.Best]
+func (a *Analyzer) contenders(r *Result, best string) []string {
 	var ids []string
 	for _, c := range r.Comparisons {
-		if c.Variant == r.Best || c.Fails() {
+		if c.Variant == best || c.Fails() {
 			continue
 		}
-		other := a.samples[c.Variant]
-		lead := stats.PairedRatio(best.values[r.Metric], other.values[r.Metric], a.Confidence)
-		if isPooled(r.Metric, other) {
-			lead = a.pooledRatios(r.Metric, a.Confidence, other, []*Samples{best})[0]
-		}
+		lead := a.ratios(r.Metric, a.Confidence, a.samples[c.Variant], []*Samples{a.samples[best]})[0]
 		if lead.Verdict(Direction(r.Metric)) != stats.Better {
 			ids = append(ids, c.Variant)
 		}

@@ -26,7 +26,7 @@ type Comparison struct {
 	Load string `json:"load,omitempty"`
 	// Metric is the key of the compared metric.
 	Metric string `json:"metric"`
-	// Ratio is the variant's value divided by the baseline's, paired by repetition.
+	// Ratio is the variant's value divided by the baseline's. Its interval is paired by repetition.
 	Ratio stats.Estimate `json:"ratio,omitzero"`
 	// Verdict classifies Ratio. It is empty for a variant that fails.
 	Verdict stats.Verdict `json:"verdict"`
@@ -177,87 +177,48 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 	ratios := a.ratios(metric, level, baseline, valid)
 	for i := range comparisons {
 		if c := &comparisons[i]; c.isValid() {
-			c.Ratio = ratios[0]
+			if c.Warning = a.checkControl(metric, a.samples[c.Variant], ratios[0]); c.Warning == nil {
+				c.Ratio = ratios[0]
+			}
 			c.Verdict = c.Ratio.Verdict(Direction(metric))
 			ratios = ratios[1:]
-			a.applyControl(c)
 		}
 	}
 	return comparisons
-}
-
-// ratios compares variants with a baseline by the method that suits their slices. The intervals hold
-// simultaneously at the given confidence level.
-func (a *Analyzer) ratios(metric string, level float64, baseline *Samples, variants []*Samples) []stats.Estimate {
-	if isPooled(metric, baseline) {
-		return a.pooledRatios(metric, level, baseline, variants)
-	}
-	return a.pairedRatios(metric, level, baseline, variants)
 }
 
 // maxControlFactor is the difference between identical clusters from which an A/A control that cannot
 // rule it out is far from equivalent.
 const maxControlFactor = 1.5
 
-// applyControl withdraws a verdict if the A/A control is far from equivalent. Whatever sets identical
-// clusters apart may have caused the result, and their mean hides that from its interval. Only a
+// checkControl rejects a ratio if the A/A control is far from equivalent. Whatever sets identical
+// clusters apart may have caused the result, however narrow its interval is. Only a
 // difference that exceeds anything that the control allows still stands.
-func (a *Analyzer) applyControl(c *Comparison) {
-	v := a.samples[c.Variant]
+func (a *Analyzer) checkControl(metric string, v *Samples, ratio stats.Estimate) *results.Warning {
 	baseline := a.samples[cmp.Or(v.Variant.BaselineID, v.Variant.ID)]
-	if baseline == nil || c.Verdict == stats.Inconclusive {
-		return
+	if baseline == nil || ratio.Verdict(Direction(metric)) == stats.Inconclusive {
+		return nil
 	}
 	control := a.controlOf(baseline.Variant.ID)
-	if control == nil || control == v || control.IsCensored(c.Metric) {
-		return
+	if control == nil || control == v || control.IsCensored(metric) {
+		return nil
 	}
-	key := [2]string{control.Variant.ID, c.Metric}
+	key := [2]string{control.Variant.ID, metric}
 	noise, isKnown := a.controlRatios[key]
 	if !isKnown {
-		noise = a.ratios(c.Metric, confidence, baseline, []*Samples{control})[0]
+		noise = a.ratios(metric, confidence, baseline, []*Samples{control})[0]
 		a.controlRatios[key] = noise
 	}
 	if !noise.HasInterval() {
-		return
+		return nil
 	}
 
 	differs := max(noise.Lo, 1/noise.Hi) > 1+stats.EquivalenceMargin
 	isFar := differs || noise.MaxFactor() > maxControlFactor
-	if isFar && max(c.Ratio.Lo, 1/c.Ratio.Hi) <= noise.MaxFactor() {
-		c.Warning = new(withEstimate(results.WarnControlFar.New().About(control.Variant.ID), noise))
-		c.Ratio = stats.Estimate{}
-		c.Verdict = stats.Inconclusive
+	if isFar && max(ratio.Lo, 1/ratio.Hi) <= noise.MaxFactor() {
+		return new(withEstimate(results.WarnControlFar.New().About(control.Variant.ID), noise))
 	}
-}
-
-// pairedRatios compares variants with a baseline within each repetition. The intervals hold
-// simultaneously at the given confidence level.
-func (a *Analyzer) pairedRatios(
-	metric string, level float64, baseline *Samples, variants []*Samples,
-) []stats.Estimate {
-	var values [][]float64
-	for _, v := range variants {
-		values = append(values, v.values[metric])
-	}
-	reference := baseline.values[metric]
-	control := a.controlOf(baseline.Variant.ID)
-	if control != nil && !slices.Contains(variants, control) && !control.IsCensored(metric) {
-		reference = averageWithControl(reference, control.values[metric])
-	}
-	return stats.PairedRatios(values, reference, level)
-}
-
-// averageWithControl returns the geometric mean of a baseline and its A/A control for each
-// repetition. Every comparison inherits the baseline's noise, and the mean of two has less of it.
-func averageWithControl(baseline, control []float64) []float64 {
-	means := slices.Clone(baseline)
-	for i := range min(len(means), len(control)) {
-		if control[i] > 0 {
-			means[i] = math.Sqrt(means[i] * control[i])
-		}
-	}
-	return means
+	return nil
 }
 
 // compareAcrossLoads returns the comparisons of one change, such as a new build, under each load,
@@ -277,8 +238,8 @@ func (a *Analyzer) compareAcrossLoads(groups []Result) []Comparison {
 }
 
 // Geomean combines the comparisons of one change under several loads. It takes the geometric mean
-// of their ratios within each repetition, which is more precise than any single load, and also
-// returns these means. The comparison is nil unless there are at least two rows, all valid and all
+// of their ratios, which is more precise than any single load, and also returns that mean for each
+// repetition. The comparison is nil unless there are at least two rows, all valid and all
 // of the same change and metric.
 func (a *Analyzer) Geomean(rows []Comparison) (mean *Comparison, means []float64) {
 	incompatible := func(c Comparison) bool {
@@ -288,20 +249,20 @@ func (a *Analyzer) Geomean(rows []Comparison) (mean *Comparison, means []float64
 		return nil, nil
 	}
 
-	means = slices.Repeat([]float64{1}, a.Run.Experiment.Repetitions)
+	var ratios []stats.Statistic
+	center := 1.0 // with short slices, the ratio of a row is not exactly that of its statistics
 	for _, row := range rows {
-		ratios := divide(a.samples[row.Variant].values[row.Metric], a.samples[row.Baseline].values[row.Metric])
-		means = means[:min(len(means), len(ratios))]
-		for i := range means {
-			means[i] *= math.Pow(ratios[i], 1/float64(len(rows)))
-		}
+		baseline := a.samples[row.Baseline].statistic(row.Metric)
+		ratios = append(ratios, a.samples[row.Variant].statistic(row.Metric).Over(baseline))
+		center *= math.Pow(row.Ratio.Center, 1/float64(len(rows)))
 	}
-	if len(means) == 0 {
+	if center == 0 { // some row has no repetition in common with its baseline
 		return nil, nil
 	}
 
+	combined := stats.GeometricMean(ratios)
 	mean = &Comparison{Load: Geomean, Name: rows[0].Name, Metric: rows[0].Metric}
-	mean.Ratio = stats.PairedRatio(means, slices.Repeat([]float64{1}, len(means)), a.Confidence)
+	mean.Ratio = combined.Interval(a.Confidence).WithCenter(center)
 	mean.Verdict = mean.Ratio.Verdict(Direction(mean.Metric))
-	return mean, means
+	return mean, combined.Trials
 }

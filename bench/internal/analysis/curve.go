@@ -260,10 +260,8 @@ func (c *Curve) setMetric(metric string, variants []*Samples) {
 		}
 		c.Point(v.Variant.ID).Metrics[metric] = e
 
-		// A pooled percentile has an interval of its own, and failures and bounds have no mean.
-		isOpenLoopLatency := results.IsLatency(metric) && v.Variant.Rate() > 0
-		hasFailure := slices.ContainsFunc(v.values[metric], func(x float64) bool { return IsFailedLatency(metric, x) })
-		if !isOpenLoopLatency && !hasFailure && !e.Censored {
+		// A percentile has an interval of its own, and bounds have no mean.
+		if !results.IsLatency(metric) && !e.Censored {
 			banded = append(banded, v)
 			values = append(values, v.values[metric])
 		}
@@ -272,13 +270,9 @@ func (c *Curve) setMetric(metric string, variants []*Samples) {
 		if e.Hi <= e.Lo { // without any noise there is no band, and rounding errors must not make one
 			continue
 		}
-		// A variant has the same value everywhere in a report. The band surrounds the geometric mean, and
-		// keeps its coverage if it is widened to include the median.
+		// A variant has the same value everywhere in a report, even if the band lacks some of its trials.
 		metrics := c.Point(banded[i].Variant.ID).Metrics
-		e.Center = metrics[metric].Center
-		e.Lo = min(e.Lo, e.Center)
-		e.Hi = max(e.Hi, e.Center)
-		metrics[metric] = e
+		metrics[metric] = e.WithCenter(metrics[metric].Center)
 	}
 }
 

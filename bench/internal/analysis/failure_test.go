@@ -44,7 +44,7 @@ func TestOneFailedTrial(t *testing.T) {
 	assert.False(t, v.Failed)
 	assert.Equal(t, len(runtest.Quiet)-1, v.Trials)
 	assert.Equal(t, len(runtest.Quiet)-1, v.Metrics["ops/s"].N)
-	assert.Equal(t, 1000.0, v.Metrics["ops/s"].Center)
+	assert.InDelta(t, 1000.4, v.Metrics["ops/s"].Center, 0.01)
 	assert.Equal(t, []*results.Trial{bad}, run.InvalidTrials())
 	assert.Equal(t, []results.WarningKind{results.WarnTrialFailed}, warningKinds(run))
 

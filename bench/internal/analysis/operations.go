@@ -66,9 +66,7 @@ func (a *Analyzer) primaryMetric(v *results.Variant) string {
 		// With the maximum, noise would decide between two types that are equally slow in one variant.
 		total := 0.0
 		for _, other := range a.groups.groupOf(v) {
-			if median := stats.MedianInterval(a.samples[other.ID].values[candidate], confidence).Center; median > 0 {
-				total += median
-			}
+			total += a.samples[other.ID].statistic(candidate).Value
 		}
 		if total > slowest {
 			slowest = total

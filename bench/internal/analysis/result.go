@@ -106,7 +106,7 @@ func (r *Result) isUndecided() bool {
 // mayHideGain reports whether a variant without a significant gain could still beat the baseline
 // by more than the equivalence margin.
 func (r *Result) mayHideGain() bool {
-	return r.MaxPossibleGain() > stats.EquivalenceMargin || r.Warning() != nil || r.Unmeasured() != nil
+	return r.MaxPossibleGain() > stats.EquivalenceMargin
 }
 
 // Unmeasured returns the comparisons of the variants that did not fail but have no valid trial.
@@ -170,17 +170,10 @@ func (a *Analyzer) evaluateGroup(group []*results.Variant) Result {
 		return r
 	}
 
-	a.setBaseline(&r, working[0])
-	switch {
-	case len(group) == 1 && !working[0].tooShort(r.Metric):
-		r.Kind = SingleVariant
-	case len(group) == 1, r.Repetitions < r.MinRepetitions:
-		r.Kind = Inconclusive
-	default:
-		a.setAsideUnexercised(&r)
-		a.choose(&r)
-		r.Edges = a.edgesOf(&r)
-	}
+	a.anchorThroughputs(working[0], working[1:])
+	found := a.gatherEvidence(&r, working)
+	r.Kind = choose(found)
+	a.describeChoice(&r)
 	return r
 }
 

@@ -132,7 +132,11 @@ func TestNoAdviceFromWideIntervals(t *testing.T) {
 
 // A variant that an interrupted run never measured has neither failed nor lost.
 func TestUnmeasuredVariantIsNotJudged(t *testing.T) {
-	for _, byName := range []runtest.Throughputs{{"b=0": runtest.Quiet, "b=1": nil}, {"b=1": nil, "b=2": runtest.Quiet}} {
+	for _, byName := range []runtest.Throughputs{
+		{"b=0": runtest.Quiet, "b=1": nil},
+		{"b=1": nil, "b=2": runtest.Quiet},
+		{"b=0": runtest.Quiet, "b=1": nil, "b=2": runtest.Scaled(2, runtest.Quiet)},
+	} {
 		result := firstResult(runtest.Comparison(byName))
 		assert.Equal(t, analysis.Inconclusive, result.Kind)
 		assert.Len(t, result.Unmeasured(), 1)
@@ -203,4 +207,11 @@ func TestFirstWorkingVariantReplacesAFailedBaseline(t *testing.T) {
 	result := firstResult(runtest.FailVariant(run, "v01", "too large"))
 	assert.Equal(t, analysis.KeepBaseline, result.Kind)
 	assert.Equal(t, "v02", result.Best)
+}
+
+func TestNegligibleGainIsNotAdvised(t *testing.T) {
+	for gain, want := range map[float64]analysis.ResultKind{1.01: analysis.KeepBaseline, 1.03: analysis.UseBest} {
+		run := runtest.Comparison(runtest.Throughputs{"x=a": runtest.Quiet, "x=b": runtest.Scaled(gain, runtest.Quiet)})
+		assert.Equal(t, want, firstResult(run).Kind, gain)
+	}
 }

@@ -41,17 +41,7 @@ func (v *VariantSummary) sampleCount(metric string, e stats.Estimate) (actual, n
 	if counts, ok := v.Operations[m.Operation()]; ok {
 		actual = counts.Samples + counts.Errors
 	}
-	return actual, samplesFor(quantile) * v.SlowerRequestsNeeded(e.N) / MinSamples
-}
-
-// SlowerRequestsNeeded returns how many requests must be slower than a percentile that is estimated
-// from so many trials. In a closed loop, the estimate is the median of the trials' percentiles. Unless
-// each trial has a slower request, that is the median of their maximums.
-func (v *VariantSummary) SlowerRequestsNeeded(trials int) uint64 {
-	if v.Variant.Rate() > 0 {
-		return MinSamples
-	}
-	return uint64(max(MinSamples, trials))
+	return actual, samplesFor(quantile)
 }
 
 // Supports reports whether the variant has enough samples for an estimate of a metric.

@@ -46,16 +46,24 @@ type Samples struct {
 	shortSliceTrials []*results.Trial  // the valid trials that were measured in short slices
 	censoredMetrics  []string          // metrics for which some trial has only a bound
 	followerWarnings []results.Warning // one of each valid trial that ended with a follower behind
-	stagedRequests   map[Path]uint64   // in the trials that have stages for their slowest requests
+
+	trials        []*results.Trial              // the valid ones
+	histograms    map[string]*results.Histogram // merged over the trials, by operation type
+	statistics    map[string]stats.Statistic    // by metric; filled on demand
+	anchored      map[string]float64            // by metric; see anchorThroughputs
+	slowestStages map[string]stats.Estimate     // by the key of the stage
 }
 
 // newSamples collects a variant's measured trials. failed is run.FailedVariants().
 func newSamples(run *results.Run, v *results.Variant, failed map[string]string) *Samples {
 	s := &Samples{
-		VariantSummary: VariantSummary{Variant: *v, histograms: map[string][]*results.Histogram{}},
+		VariantSummary: VariantSummary{Variant: *v},
 		values:         sampleTable{},
 		halves:         sampleTable{},
-		stagedRequests: map[Path]uint64{},
+		histograms:     map[string]*results.Histogram{},
+		statistics:     map[string]stats.Statistic{},
+		anchored:       map[string]float64{},
+		slowestStages:  map[string]stats.Estimate{},
 	}
 	s.Error, s.Failed = failed[v.ID]
 	s.Limit = run.LimitOf(v.ID)
@@ -79,27 +87,35 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 			s.addTrial(run, t, metrics)
 		}
 	}
-	s.dropSparseStages()
 	s.mergeHistograms()
+	for _, path := range Paths {
+		s.estimateSlowest(path)
+	}
 	return s
 }
 
 // mergeHistograms sets Latency and OperationLatency. It leaves out a histogram that some trial
 // lacks, because that would not describe the same operations as the other metrics.
 func (s *Samples) mergeHistograms() {
-	for op, parts := range s.histograms {
-		switch {
-		case slices.Contains(parts, nil):
-			delete(s.histograms, op)
-		case op == results.AllOperations:
-			s.Latency = results.MergeHistograms(parts...)
-		case slices.Contains(s.Variant.ReportedOperations(), op):
+	byOperation := map[string][]*results.Histogram{}
+	for _, t := range s.trials {
+		for op := range t.Response {
+			byOperation[op] = append(byOperation[op], t.HistogramOf(op))
+		}
+	}
+	for op, parts := range byOperation {
+		if slices.Contains(parts, nil) {
+			continue
+		}
+		s.histograms[op] = results.MergeHistograms(parts...)
+		if slices.Contains(s.Variant.ReportedOperations(), op) {
 			if s.OperationLatency == nil {
 				s.OperationLatency = map[string]*results.Histogram{}
 			}
-			s.OperationLatency[op] = results.MergeHistograms(parts...)
+			s.OperationLatency[op] = s.histograms[op]
 		}
 	}
+	s.Latency = s.histograms[results.AllOperations]
 }
 
 // addTrial records a valid trial.
@@ -115,9 +131,7 @@ func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*result
 	if t.ShortSlices != nil {
 		s.shortSliceTrials = append(s.shortSliceTrials, t)
 	}
-	for op := range t.Response {
-		s.histograms[op] = append(s.histograms[op], t.HistogramOf(op))
-	}
+	s.trials = append(s.trials, t)
 	for _, m := range metrics {
 		if value, ok := m.Value(t); ok {
 			s.values.set(m.Key, t.Repetition, value)
@@ -155,43 +169,6 @@ func (s *Samples) addCPU(run *results.Run, t *results.Trial) {
 // Values returns the value of a metric in each repetition, with NaN for those that have none. The
 // caller must not modify it.
 func (s *Samples) Values(metric string) []float64 { return s.values[metric] }
-
-// Estimate returns a metric's median over the repetitions, with its confidence interval. There are
-// exceptions: the maximum latency and open-loop percentiles are pooled over all operations, and stages
-// use the mean.
-func (s *Samples) Estimate(metric string) stats.Estimate {
-	// Means add up to the whole request; medians do not.
-	if isStageMetric(metric) {
-		return s.stageMean(metric)
-	}
-
-	var e stats.Estimate
-	m := results.MetricByKey(metric)
-	switch trials := s.histograms[m.Operation()]; {
-	case m.Quantile == 0:
-		e = stats.MedianInterval(s.values[metric], confidence)
-	case m.Quantile == 1:
-		e = pooledMaximum(s.values[metric])
-	case s.Variant.Rate() > 0 && len(trials) > 1: // a single trial has recorded more precise percentiles
-		e = pooledPercentile(trials, m.Quantile)
-	default:
-		e = medianLatency(s.values[metric])
-	}
-	if s.IsCensored(metric) && !IsFailedLatency(metric, e.Center) {
-		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
-	}
-	return e
-}
-
-// medianLatency returns the median of the trials' values of a percentile, ignoring those that are NaN.
-func medianLatency(latencies []float64) stats.Estimate {
-	e := stats.MedianInterval(latencies, confidence)
-	known := slices.DeleteFunc(slices.Clone(latencies), math.IsNaN)
-	if failed := float64(results.FailedLatencyNs); len(known) > 0 && stats.UpperMedian(known) >= failed {
-		e.Center = failed // the midpoint between a latency and a failure would be meaningless
-	}
-	return e
-}
 
 // IsCensored reports whether any repetition has only a bound for a metric.
 func (s *Samples) IsCensored(metric string) bool {

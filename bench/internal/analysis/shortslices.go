@@ -1,6 +1,8 @@
 package analysis
 
 import (
+	"slices"
+
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -8,8 +10,7 @@ import (
 // isPooled reports whether comparisons with a baseline use the pooled regression, which requires
 // throughput that was measured in short slices.
 func isPooled(metric string, baseline *Samples) bool {
-	isThroughput := metric == results.MetricThroughput || metric == results.MetricBytesPerSecond
-	return isThroughput && len(baseline.shortSliceTrials) > 0
+	return slices.Contains(throughputMetrics, metric) && len(baseline.shortSliceTrials) > 0
 }
 
 // minRepetitions returns the number of repetitions from which comparisons with a baseline can have a
@@ -70,7 +71,7 @@ func (a *Analyzer) pooledRatios(
 
 	// If memory splits a repetition into several groups, the regression may be unable to link a variant
 	// to its baseline. The two can still be paired by repetition.
-	for i, paired := range a.pairedRatios(metric, level, baseline, variants) {
+	for i, paired := range pairedRatios(metric, level, baseline, variants) {
 		if !estimates[i].HasInterval() && paired.N > estimates[i].N {
 			estimates[i] = paired
 		}

@@ -230,11 +230,8 @@ func (s *Samples) addStages(t *results.Trial) {
 			continue
 		}
 		for _, subset := range Subsets {
-			if subset == SlowestRequests {
-				if float64(b.Requests())*results.SlowestShare < 1 {
-					continue
-				}
-				s.stagedRequests[path] += b.Requests()
+			if subset == SlowestRequests && !hasSlowest(b) {
+				continue
 			}
 			parts, totalNs := path.divide(b, subset)
 			for _, part := range parts {
@@ -247,19 +244,12 @@ func (s *Samples) addStages(t *results.Trial) {
 	}
 }
 
-// dropSparseStages removes the stages of the slowest requests of each path that has too few of them.
-func (s *Samples) dropSparseStages() {
-	for metric := range s.values {
-		isSlowest := isStageMetric(metric) && strings.HasSuffix(metric, "/"+string(SlowestRequests))
-		if isSlowest && !HasSamplesFor(1-results.SlowestShare, s.stagedRequests[Stage(metric).Path()]) {
-			delete(s.values, metric)
-		}
-	}
-}
-
-// stageMean estimates the mean of a stage. Its interval is clamped at 0, which does not reduce its
-// coverage.
+// stageMean estimates the arithmetic mean of a stage, so that the stages add up. Its interval is clamped
+// at 0, which does not reduce its coverage. The stages of the slowest requests have no interval.
 func (s *Samples) stageMean(metric string) stats.Estimate {
+	if strings.HasSuffix(metric, "/"+string(SlowestRequests)) {
+		return s.slowestStages[metric]
+	}
 	e := stats.Mean(s.values[metric], confidence)
 	e.Lo = max(e.Lo, 0)
 	return e

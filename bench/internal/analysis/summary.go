@@ -59,7 +59,7 @@ type VariantSummary struct {
 	Limit *results.Limit `json:"limit,omitempty"`
 	// Error is the reason for the failure, or else the first problem that any trial recorded.
 	Error string `json:"error,omitempty"`
-	// Metrics holds the estimates, most of which are medians over the repetitions. The keys are those
+	// Metrics holds the estimates over all repetitions; see [Samples.Estimate]. The keys are those
 	// of [results.Metrics] and of each [Stage] and [NodeHistogram], plus [MetricGeneratorCPU] and
 	// [MetricTotalCPU]. It omits the percentiles that have too few samples, except for the primary
 	// metric.
@@ -72,36 +72,12 @@ type VariantSummary struct {
 	// Metrics also has entries for each type, such as put-p99-latency-ns.
 	Operations map[string]OperationCounts `json:"operations,omitempty"`
 	// Latency is the histogram of the response times of all valid trials together. It is nil if any
-	// of them has none. In a closed loop, its percentiles differ from those in Metrics, which are
-	// medians over the repetitions.
+	// of them has none.
 	Latency *results.Histogram `json:"latency,omitempty"`
 	// OperationLatency splits Latency by operation type. It is set only for a mixed load.
 	OperationLatency map[string]*results.Histogram `json:"operation_latency,omitempty"`
 	// Comparison compares the variant with its baseline. It is zero if there is no baseline.
 	Comparison
-
-	histograms map[string][]*results.Histogram // of each valid trial, by operation type
-}
-
-// Percentile returns the latency in nanoseconds at any quantile from 0 to 1, for [results.AllOperations]
-// or a key of OperationLatency. It combines the trials as Metrics does, but has only the precision of
-// their histograms. It returns 0 if there are none.
-func (v *VariantSummary) Percentile(op string, quantile float64) float64 {
-	merged := v.OperationLatency[op]
-	if op == results.AllOperations {
-		merged = v.Latency
-	}
-	if merged == nil {
-		return 0
-	}
-	if v.Variant.Rate() > 0 {
-		return float64(merged.Quantile(quantile))
-	}
-	var latencies []float64
-	for _, h := range v.histograms[op] {
-		latencies = append(latencies, float64(h.Quantile(quantile)))
-	}
-	return medianLatency(latencies).Center
 }
 
 // Worked reports whether the variant has at least one valid trial and was not given up on.

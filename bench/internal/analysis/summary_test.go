@@ -35,7 +35,7 @@ func TestSummarize(t *testing.T) {
 	variants := analysis.Summarize(run).Variants
 	baseline := variants[0]
 	throughput := baseline.Metrics["ops/s"]
-	assert.Equal(t, []float64{99, 100, 101}, []float64{throughput.Lo, throughput.Center, throughput.Hi})
+	assert.InDeltaSlice(t, []float64{99, 100, 101}, []float64{throughput.Lo, throughput.Center, throughput.Hi}, 0.01)
 	assert.Equal(t, 5, baseline.Trials)
 	assert.Empty(t, baseline.Verdict)
 

@@ -86,9 +86,9 @@ func withControl(baseline, variant, control []float64) *results.Run {
 	}, runtest.Throughputs{"v01": baseline, "v02": variant, "v03": control})
 }
 
-// Two clusters that err in opposite directions have a steady mean, and so a narrow interval.
+// A narrow interval counts for little if two identical clusters are far apart.
 func TestControlFarFromEquivalentGivesNoAdvice(t *testing.T) {
-	baseline := []float64{150, 67, 150, 67}
+	baseline := []float64{100, 100, 100, 100}
 	control := []float64{67, 150, 67, 150}
 	result := analysis.Summarize(withControl(baseline, []float64{130, 131, 129, 130}, control)).Results[0]
 	assert.Equal(t, analysis.Inconclusive, result.Kind)
@@ -101,7 +101,7 @@ func TestControlFarFromEquivalentGivesNoAdvice(t *testing.T) {
 
 func TestEquivalentControlIsNoWarning(t *testing.T) {
 	baseline := []float64{100, 101, 99, 100}
-	summary := analysis.Summarize(withControl(baseline, baseline, []float64{100.2, 101.21, 99.2, 100.21}))
+	summary := analysis.Summarize(withControl(baseline, baseline, []float64{103.2, 104.21, 102.2, 103.21}))
 	require.True(t, summary.Variant("v03").Ratio.Significant())
 	assert.Empty(t, summary.Warnings)
 }

@@ -110,7 +110,8 @@ func PercentDown(fraction float64) string {
 }
 
 // minFactor is the smallest ratio that is shown as a factor (2.3x) and not as a change (+130%).
-const minFactor = 2
+// It includes those that would be rounded to +100%.
+const minFactor = 1.995
 
 // Delta formats a ratio: "-86%" or "2.3x".
 func Delta(ratio float64) string {

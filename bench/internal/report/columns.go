@@ -205,7 +205,7 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 			out.Range = phrase.Range(e, c.format)
 		}
 	}
-	if c.Key == results.MetricFailedOps { // the total is more useful than the median
+	if c.Key == results.MetricFailedOps { // the total is more useful than the mean
 		out.Text = phrase.Count(v.Errors)
 		if v.Errors > 0 {
 			out.Tone = doc.Bad

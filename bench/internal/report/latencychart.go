@@ -128,7 +128,7 @@ func percentileChart(r *Report) *chart.Chart {
 	}
 	c.AddSeries(all...)
 
-	c.AddCaption(describeRepetitions("repetitions combined as in the tables", l.variants...))
+	c.AddCaption(describeRepetitions(l.variants...))
 	if hasFailures {
 		c.AddCaption("A line ends where its samples run out or its failed requests begin.")
 	} else {
@@ -138,12 +138,11 @@ func percentileChart(r *Report) *chart.Chart {
 	return c
 }
 
-// describeRepetitions says how the latencies of some variants were measured. combined says what a chart
-// does with their repetitions, if there are several.
-func describeRepetitions(combined string, variants ...*analysis.VariantSummary) string {
+// describeRepetitions says how the latencies of some variants were measured.
+func describeRepetitions(variants ...*analysis.VariantSummary) string {
 	text := phrase.Capitalize(describeLoop(variants...))
 	if slices.ContainsFunc(variants, func(v *analysis.VariantSummary) bool { return v.Trials > 1 }) {
-		text += ", " + combined
+		text += ", all repetitions merged"
 	}
 	return text + "."
 }
@@ -155,10 +154,7 @@ func percentileSeries(v *analysis.VariantSummary, h *results.Histogram, name str
 	// The slowest acknowledged request is at the quantile 1-(Failed+1)/total, rounded up.
 	total := float64(h.Count() + h.Failed)
 	slowest := math.Log10(total / (float64(h.Failed) + 1))
-	if v.Variant.Rate() == 0 && v.Trials > 1 {
-		slowest = math.Inf(1) // only the failures of the median trial count
-	}
-	end := min(maxNines, slowest, math.Log10(total/float64(v.SlowerRequestsNeeded(v.Trials))))
+	end := min(maxNines, slowest, math.Log10(total/analysis.MinSamples))
 	line := chart.Series{Name: name}
 	for step := 0.0; ; step++ {
 		nines := min(end, step/stepsPerNine)
@@ -190,8 +186,7 @@ func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
 }
 
 // statedPercentile returns a percentile of the requests in h, which is one of the variant's histograms.
-// It is the value in the tables, so that a report has only one. A percentile that no table has combines
-// the trials in the same way.
+// If the tables have that percentile, it is their value, which can be more precise than a bucket of h.
 func statedPercentile(v *analysis.VariantSummary, h *results.Histogram, quantile float64) float64 {
 	op := results.AllOperations
 	for name, ofType := range v.OperationLatency {
@@ -207,7 +202,7 @@ func statedPercentile(v *analysis.VariantSummary, h *results.Histogram, quantile
 			return value
 		}
 	}
-	return v.Percentile(op, quantile)
+	return float64(h.Quantile(quantile))
 }
 
 // describeTails compares the variants at p99, or at p90 if some variant has too few
@@ -297,7 +292,7 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s to %s, and the slowest took %s.",
 		humanize.Count(float64(h.Count())), requests,
 		humanize.Latency(quantile(0.1)), humanize.Latency(p90), humanize.Latency(h.MaxNs))
-	c.AddCaption(describeRepetitions("all repetitions merged; the stated percentiles are those of the tables", v))
+	c.AddCaption(describeRepetitions(v))
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
 		c.AddCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",
 			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
@@ -98,10 +97,11 @@ func TestPercentileChart(t *testing.T) {
 func TestPercentileChartEndsAtFailures(t *testing.T) {
 	for name, tt := range map[string]struct {
 		failingTrials int
+		nines         float64
 		takeaway      string
 	}{
-		"all trials":         {4, "With codec=c1, 10% of the requests failed, so there is no p99."},
-		"half of the trials": {2, "With codec=c1, 5% of the requests failed, so there is no p99."},
+		"all trials":         {4, 1, "With codec=c1, 10% of the requests failed, so there is no p99."},
+		"half of the trials": {2, 1.3, "With codec=c1, 5% of the requests failed, so there is no p99."},
 	} {
 		run := uniformReport(4*time.Millisecond, 9*time.Millisecond).Run
 		for _, trial := range run.TrialsOf("v02", results.TrialMeasured)[:tt.failingTrials] {
@@ -110,18 +110,9 @@ func TestPercentileChartEndsAtFailures(t *testing.T) {
 		c := percentileChart(newReport(run))
 		end := c.Series[1].Points[len(c.Series[1].Points)-1]
 		assert.Equal(t, "codec=c1, slowest: 9 ms", end.Tooltip, name)
-		assert.InDelta(t, 1, end.X, 0.05, "%s: it ends at 90%%", name)
+		assert.InDelta(t, tt.nines, end.X, 0.05, name)
 		assert.Equal(t, tt.takeaway, c.Takeaway, name)
 	}
-}
-
-// In a closed loop, the failures of one trial out of four affect neither the table nor the line.
-func TestPercentileChartFollowsTheMedianTrialPastFailures(t *testing.T) {
-	run := uniformReport(4 * time.Millisecond).Run
-	setHistogram(&run.Trials[0], uniformHistogram(2250, 9*time.Millisecond, 250))
-	points := percentileChart(newReport(run)).Series[0].Points
-	require.Greater(t, len(points), 2*stepsPerNine)
-	assert.Contains(t, points[2*stepsPerNine].Tooltip, "99%: 3.96 ms")
 }
 
 func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
@@ -287,7 +278,6 @@ func TestChartsFollowTheRules(t *testing.T) {
 	}
 }
 
-// In a closed loop, the merged histogram has other percentiles than the median trial.
 func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 	for _, rate := range []string{"0", "500"} {
 		r, err := Load(referenceRun)
@@ -298,7 +288,6 @@ func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 		Analyze(r)
 		v := r.Variant("v01")
 		cell := func(metric string) string { return MetricCell(v, metric).Text }
-		require.Equal(t, rate != "0", cell(results.MetricP99) == humanize.Latency(v.Latency.Quantile(0.99)))
 
 		histogram := histogramChart(r)
 		assert.Equal(t, "p50 "+cell(results.MetricP50), histogram.Callouts[0].Label)
@@ -316,15 +305,15 @@ func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 }
 
 // The whole line follows the tables, and not only its markers: one slow trial out of four decides the
-// tail of an open loop, but does not move the median trial of a closed loop.
+// tail, in a closed loop as in an open one.
 func TestPercentileChartCombinesTrialsLikeTheTables(t *testing.T) {
-	for rate, want := range map[string]float64{"0": 3.87e6, "500": 34.9e6} {
+	for _, rate := range []string{"0", "500"} {
 		run := uniformReport(4 * time.Millisecond).Run
 		run.Variants[0].Config["rate"] = rate
 		setHistogram(&run.Trials[0], uniformHistogram(2500, 40*time.Millisecond, 0))
 
 		points := percentileChart(newReport(run)).Series[0].Points
-		assert.InEpsilon(t, want, points[stepsPerNine*3/2].Y.Center, 0.01, "p96.8 with rate=%s", rate)
+		assert.InEpsilon(t, 34.9e6, points[stepsPerNine*3/2].Y.Center, 0.01, "p96.8 with rate=%s", rate)
 		assert.True(t, slices.IsSortedFunc(points, func(a, b chart.Point) int { return cmp.Compare(a.Y.Center, b.Y.Center) }))
 	}
 }

@@ -156,11 +156,11 @@ func TestJSONIsReproducible(t *testing.T) {
 func TestDowntime(t *testing.T) {
 	outputs := renderBoth(t, leaderKillReport())
 	for format, output := range outputs {
-		for _, want := range []string{"downtime", "errors", "250 ms"} {
+		for _, want := range []string{"downtime", "errors", "221 ms"} {
 			assert.Contains(t, output, want, format)
 		}
 	}
-	assert.Contains(t, outputs["text"], `events="kill leader at 500ms" 250 ms`)
+	assert.Contains(t, outputs["text"], `events="kill leader at 500ms" 221 ms`)
 	assert.Contains(t, outputs["HTML"], "repetition 3: node 2, the leader, was killed at 0.51 s")
 	assert.Contains(t, outputs["HTML"], `class="rule"`)
 	assert.Contains(t, outputs["HTML"], "1–4 per repetition")
@@ -183,8 +183,8 @@ func TestCensoredDowntime(t *testing.T) {
 	}
 	Analyze(r)
 	for format, output := range renderBoth(t, r) {
-		assert.Contains(t, output, "at least 250 ms", format)
-		assert.NotContains(t, strings.ReplaceAll(output, "at least 250 ms", ""), "250 ms", format)
+		assert.Contains(t, output, "at least 221 ms", format)
+		assert.NotContains(t, strings.ReplaceAll(output, "at least 221 ms", ""), "221 ms", format)
 	}
 	assert.Contains(t, renderJSON(t, r), `"censored": true`)
 }

@@ -133,10 +133,13 @@ func formatAttribution(r *Report, a *analysis.Attribution) string {
 	if a.Fraction <= 0.5 {
 		fraction = humanize.Percent(a.Fraction)
 	}
-	return fmt.Sprintf("%s %s longer with %s than with %s (%s [%s, %s]). %s of that is spent %s.",
+	interval := ""
+	if extra.HasInterval() {
+		interval = fmt.Sprintf(" (%s [%s, %s])", phrase.CILabel, humanize.Latency(extra.Lo), humanize.Latency(extra.Hi))
+	}
+	return fmt.Sprintf("%s %s longer with %s than with %s%s. %s of that is spent %s.",
 		phrase.Capitalize(requestsTake(a.Stage.Path(), a.Subset)), humanize.Latency(extra.Center),
-		r.NameOf(a.Slower), r.NameOf(a.Faster), phrase.CILabel, humanize.Latency(extra.Lo), humanize.Latency(extra.Hi),
-		fraction, describeStage(a.Stage).spent)
+		r.NameOf(a.Slower), r.NameOf(a.Faster), interval, fraction, describeStage(a.Stage).spent)
 }
 
 // formatLargestStage says how long a subset of the requests takes, and how much of it is one stage. It

@@ -213,7 +213,7 @@ func (g *variantGroup) addDotPlot(c *column) {
 		valueA := a.Plotted.Center
 		valueB := b.Plotted.Center
 		switch {
-		// The recommendation rests on paired ratios, which may order two close medians differently.
+		// The recommended variant need not have the best value, for example if it changes fewer settings.
 		case a.Recommended && !b.Recommended:
 			return -1
 		case b.Recommended && !a.Recommended:

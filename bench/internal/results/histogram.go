@@ -17,6 +17,9 @@ import (
 // power of two thus has 32 buckets, and a bucket is at most 3.1% wide.
 const histogramPrecision = 6
 
+// MaxBucketWidth is the largest width of a [Bucket], as a fraction of the latencies in it.
+const MaxBucketWidth = 1.0 / (1 << (histogramPrecision - 1))
+
 // Histogram is a latency histogram that is small enough for run.json. It has coarser buckets than
 // the HdrHistogram logs, and its methods interpolate linearly within a bucket.
 type Histogram struct {
@@ -163,6 +166,24 @@ func (h *Histogram) Share(from, to time.Duration) float64 {
 		}
 	}
 	return within / max(1, float64(h.Count()))
+}
+
+// Tail returns the number of acknowledged operations that took at least from, and their mean latency in
+// nanoseconds. Both are 0 if there are none.
+func (h *Histogram) Tail(from time.Duration) (count, meanNs float64) {
+	var sumNs float64
+	for _, bucket := range h.Buckets {
+		lower, upper := h.span(bucket)
+		if start := max(lower, float64(from)); start < upper {
+			n := float64(bucket.Count) * (upper - start) / (upper - lower)
+			count += n
+			sumNs += n * (start + upper) / 2
+		}
+	}
+	if count == 0 {
+		return 0, 0
+	}
+	return count, sumNs / count
 }
 
 // span returns the half-open range in nanoseconds over which the operations of a bucket are spread.

@@ -73,7 +73,7 @@ func TestExcerptSelectsOneVariant(t *testing.T) {
 	e := excerpt{analyze(runtest.Stores())}
 	value, err := e.Value("ops/s", "calls=unary, clients=64")
 	require.NoError(t, err)
-	assert.Equal(t, "23.8k ops/s", value)
+	assert.Equal(t, "23.9k ops/s", value)
 	change, err := e.Change("ops/s", "target=nats, clients=64")
 	require.NoError(t, err)
 	assert.Equal(t, "0.76x [0.70x, 0.82x]", change)

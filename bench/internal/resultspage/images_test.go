@@ -96,7 +96,7 @@ func TestCurvesImage(t *testing.T) {
 
 func TestBarsImage(t *testing.T) {
 	f := parseFigure(t, barsImage, runtest.Stores())
-	assert.Subset(t, f.Texts, []string{"Puts, 1 client", "Gets, 256 clients", "hashicorp/raft", "23.8k"})
+	assert.Subset(t, f.Texts, []string{"Puts, 1 client", "Gets, 256 clients", "hashicorp/raft", "23.9k"})
 
 	var lengths []float64
 	var classes []string

@@ -13,7 +13,7 @@ import (
 // Drift moves all points of a repetition alike, so it changes the level of a curve but not its
 // shape. Band therefore divides each repetition by its own mean before it estimates the variances
 // (within-subject intervals: Cousineau, 2005, with the correction of Morey, 2008), and moderates
-// them like [PairedRatios]. Each interval holds on its own, and says nothing about the level on
+// them like [Intervals]. Each interval holds on its own, and says nothing about the level on
 // another day.
 //
 // Only repetitions in which every point has a positive, finite value count. Band returns nil if

@@ -4,9 +4,9 @@
 // so that drift in the machine's speed affects all variants alike. The values of a variant are a
 // slice with one element per repetition, in order. NaN marks a repetition without a valid trial.
 //
-// [MedianInterval] summarizes one variant as benchstat does. [PairedRatios] compares variants with
-// a baseline within each repetition, and a difference is significant if the confidence interval of
-// its ratio excludes 1; see [Estimate.Significant]. With fewer than [MinRepetitions] repetitions
+// A [Statistic] summarizes one variant, and [Statistic.Over] compares it with a baseline. [Intervals]
+// adds the confidence intervals, and [Estimate.Verdict] classifies them. Regression gates use
+// [PairedRatio] instead, which ignores outliers. With fewer than [MinRepetitions] repetitions
 // there are no intervals, and therefore no conclusions. The exception is [PooledRatios], which
 // compares trials that were measured in many short slices, and needs only two.
 //

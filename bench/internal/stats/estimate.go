@@ -9,6 +9,10 @@ const (
 
 	// EquivalenceMargin is the largest relative difference that counts as equivalent: 0.1 is 10%.
 	EquivalenceMargin = 0.1
+
+	// negligibleMargin is the relative difference up to which even a certain one counts as equivalent.
+	// Simulated hardware has so little noise that almost any difference is certain.
+	negligibleMargin = 0.02
 )
 
 // Estimate is a point estimate with a confidence interval.
@@ -31,9 +35,24 @@ type Estimate struct {
 // HasInterval reports whether the estimate has a confidence interval.
 func (e Estimate) HasInterval() bool { return e.Confidence > 0 }
 
-// Significant reports whether the confidence interval of a ratio excludes 1. Every comparison in
-// raftbench uses this test.
-func (e Estimate) Significant() bool { return e.HasInterval() && (e.Lo > 1 || e.Hi < 1) }
+// WithCenter returns the estimate with another point estimate of the same quantity. If necessary, it
+// widens the interval to include that, which cannot reduce its coverage.
+func (e Estimate) WithCenter(center float64) Estimate {
+	e.Center = center
+	if e.HasInterval() {
+		e.Lo = min(e.Lo, center)
+		e.Hi = max(e.Hi, center)
+	}
+	return e
+}
+
+// ExcludesOne reports whether the confidence interval of a ratio shows a difference, however small.
+func (e Estimate) ExcludesOne() bool { return e.HasInterval() && (e.Lo > 1 || e.Hi < 1) }
+
+// Significant reports whether the confidence interval of a ratio excludes 1 and extends beyond ±2%.
+func (e Estimate) Significant() bool {
+	return e.ExcludesOne() && (e.Lo < 1-negligibleMargin || e.Hi > 1+negligibleMargin)
+}
 
 // Equivalent reports whether the whole confidence interval of a ratio lies within
 // EquivalenceMargin of 1. A wider interval that includes 1 is inconclusive: it shows neither a

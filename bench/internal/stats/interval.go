@@ -5,47 +5,13 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"golang.org/x/perf/benchmath"
 	"gonum.org/v1/gonum/stat"
 	"gonum.org/v1/gonum/stat/distuv"
 )
 
-// MedianInterval returns the median of values with benchstat's distribution-free confidence
-// interval, which is based on order statistics. Values that are not finite are ignored.
-//
-// If benchstat can compute an interval, its confidence level is at least the requested one. At 95%
-// that requires 6 values. With fewer, the interval is the range of the sample, which has a
-// confidence level of 93.75% for 5 values and 87.5% for 4.
-func MedianInterval(values []float64, confidence float64) Estimate {
-	values = finiteValues(values)
-	n := len(values)
-	if n == 0 {
-		return Estimate{}
-	}
-
-	thresholds := benchmath.DefaultThresholds
-	sample := benchmath.NewSample(values, &thresholds)
-	summary := benchmath.AssumeNothing.Summary(sample, confidence)
-
-	e := Estimate{Center: summary.Center, N: n}
-	switch {
-	case !math.IsInf(summary.Lo, 0) && !math.IsInf(summary.Hi, 0):
-		e.Lo = summary.Lo
-		e.Hi = summary.Hi
-		e.Confidence = summary.Confidence
-	case n >= MinRepetitions:
-		// The range misses the true median only if all values fall on the same side of it, which
-		// has probability 2 * 0.5^n.
-		e.Lo = sample.Values[0]
-		e.Hi = sample.Values[n-1]
-		e.Confidence = 1 - math.Pow(0.5, float64(n-1))
-	}
-	return e
-}
-
 // Mean returns the arithmetic mean of values with Student's t confidence interval. Values that are
-// not finite are ignored. Use it to break a metric down into components: means add up, whereas
-// medians do not.
+// not finite are ignored. Use it to break a metric down into components: arithmetic means add
+// up, whereas geometric means do not.
 func Mean(values []float64, confidence float64) Estimate {
 	values = finiteValues(values)
 	n := len(values)
@@ -60,25 +26,6 @@ func Mean(values []float64, confidence float64) Estimate {
 	halfWidth := tCriticalValue(float64(n-1), confidence) * standardError(values)
 	e.Lo = e.Center - halfWidth
 	e.Hi = e.Center + halfWidth
-	e.Confidence = confidence
-	return e
-}
-
-// Jackknife returns a positive statistic with its jackknife confidence interval (Tukey, 1958),
-// computed on the log scale. statistic is the value over all repetitions, and leaveOneOut[i] is the
-// value without repetition i.
-func Jackknife(statistic float64, leaveOneOut []float64, confidence float64) Estimate {
-	e := Estimate{Center: statistic, N: len(leaveOneOut)}
-	if e.N < MinRepetitions {
-		return e
-	}
-
-	// The jackknife standard error is n-1 times the standard error of the leave-one-out values.
-	df := float64(e.N - 1)
-	deviations := logRatios(leaveOneOut, slices.Repeat([]float64{statistic}, e.N))
-	factor := math.Exp(tCriticalValue(df, confidence) * df * standardError(deviations))
-	e.Lo = statistic / factor
-	e.Hi = statistic * factor
 	e.Confidence = confidence
 	return e
 }

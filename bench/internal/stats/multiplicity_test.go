@@ -40,8 +40,8 @@ func TestEarlyStoppingFalsePositiveRate(t *testing.T) {
 				a = append(a, machineSpeed*math.Exp(0.03*r.NormFloat64()))
 				b = append(b, machineSpeed*math.Exp(0.03*r.NormFloat64()))
 			}
-			significant = significant || PairedRatio(a, b, analysis.Confidence).Significant()
-			naivelySignificant = naivelySignificant || PairedRatio(a, b, Confidence).Significant()
+			significant = significant || PairedRatio(a, b, analysis.Confidence).ExcludesOne()
+			naivelySignificant = naivelySignificant || PairedRatio(a, b, Confidence).ExcludesOne()
 		}
 		if significant {
 			corrected++

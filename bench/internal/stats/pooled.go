@@ -93,8 +93,8 @@ type Observation struct {
 //
 // Large effects are left out of the regression for the small ones, because one erratic loser would
 // widen every interval. Given [MinRepetitions] blocks, the interval of a large effect is widened to
-// include that of [PairedRatios], which allows each variant a variance of its own. If fresh
-// clusters differ by more than 5%, the small effects get the intervals of PairedRatios instead.
+// include that of [Intervals], which allows each variant a variance of its own. If fresh
+// clusters differ by more than 5%, the small effects get those intervals instead.
 func PooledRatios(observations []Observation, compared []int, confidence float64) []Estimate {
 	estimates := pairedByBlock(observations, compared, confidence)
 	all := fitPooled(observations)
@@ -128,7 +128,7 @@ func PooledRatios(observations []Observation, compared []int, confidence float64
 	return estimates
 }
 
-// pairedByBlock applies PairedRatios to observations, with blocks in the role of repetitions.
+// pairedByBlock compares each variant with the baseline within the blocks that have both.
 func pairedByBlock(observations []Observation, compared []int, confidence float64) []Estimate {
 	blocks := distinct(observations, func(o Observation) int { return o.Block })
 	valuesOf := func(variant int) []float64 {
@@ -146,11 +146,13 @@ func pairedByBlock(observations []Observation, compared []int, confidence float6
 		return values
 	}
 
-	var variants [][]float64
+	baseline := Average(valuesOf(0))
+	var ratios []Statistic
 	for _, variant := range compared {
-		variants = append(variants, valuesOf(variant))
+		withinBlocks := Average(valuesOf(variant)).Over(baseline).Trials
+		ratios = append(ratios, Average(withinBlocks))
 	}
-	return PairedRatios(variants, valuesOf(0), confidence)
+	return Intervals(ratios, confidence)
 }
 
 // countBlocks returns the number of blocks in which a variant was observed.

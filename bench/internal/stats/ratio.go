@@ -4,65 +4,25 @@ import (
 	"math"
 	"slices"
 
-	"gonum.org/v1/gonum/stat"
 	"gonum.org/v1/gonum/stat/distuv"
 )
 
 // minSignedRankRepetitions is the sample size from which the signed-rank interval replaces the
 // t-interval. In 1,000 simulated regression gates with an outlier in one trial out of 20, the
 // t-interval passed 35% of identical builds and the signed-rank interval passed 91%. With fewer
-// repetitions, and in comparisons of many variants, the signed-rank interval is the wider one.
+// repetitions, the signed-rank interval is the wider one.
 const minSignedRankRepetitions = 12
 
-// PairedRatio estimates the ratio of a variant to its baseline from the ratios within each
-// repetition. Repetitions in which either value is missing or not positive are ignored.
+// PairedRatio estimates the typical ratio of a variant to its baseline within a repetition. Given
+// enough repetitions, it is the Hodges-Lehmann estimate with its signed-rank interval, which ignores
+// outliers. Otherwise it is the geometric mean with a t-interval. Repetitions in which either value is
+// missing or not positive are ignored.
 func PairedRatio(variant, baseline []float64, confidence float64) Estimate {
-	return PairedRatios([][]float64{variant}, baseline, confidence)[0]
-}
-
-// PairedRatios estimates the ratio of each variant to a common baseline, with simultaneous
-// confidence intervals (Šidák correction). The analysis is done on the log ratios within each
-// repetition.
-//
-// Eight repetitions say little about the variance of one variant, but a lot about the typical
-// variance of many. The intervals therefore use the moderated t-statistic (Smyth, 2004), which
-// shrinks each variance toward a prior that is estimated from all variants. The more the variances
-// differ, the less weight the prior gets.
-//
-// One or two variants are too few to estimate a prior. They get an ordinary t-interval or, given
-// enough repetitions, the Hodges-Lehmann estimate with its signed-rank interval.
-func PairedRatios(variants [][]float64, baseline []float64, confidence float64) []Estimate {
-	logs := make([][]float64, len(variants))
-	var variances []varianceEstimate
-	for i, variant := range variants {
-		logs[i] = logRatios(variant, baseline)
-		if len(logs[i]) >= MinRepetitions {
-			variances = append(variances, sampleVariance(logs[i]))
-		}
+	logs := logRatios(variant, baseline)
+	if len(logs) >= minSignedRankRepetitions {
+		return hodgesLehmann(logs, confidence).exp()
 	}
-	prior := priorVariance(variances)
-	confidence = PerComparisonConfidence(confidence, len(variants))
-
-	estimates := make([]Estimate, len(variants))
-	for i := range logs {
-		estimates[i] = estimateLogRatio(logs[i], prior, confidence).exp()
-	}
-	return estimates
-}
-
-// estimateLogRatio estimates the center of one variant's log ratios.
-func estimateLogRatio(logs []float64, prior varianceEstimate, confidence float64) Estimate {
-	n := len(logs)
-	switch {
-	case n < MinRepetitions:
-		return Mean(logs, confidence)
-	case n >= minSignedRankRepetitions && prior.df == 0:
-		return hodgesLehmann(logs, confidence)
-	}
-	center := stat.Mean(logs, nil)
-	posterior := prior.pool(sampleVariance(logs))
-	halfWidth := tCriticalValue(posterior.df, confidence) * math.Sqrt(posterior.variance/float64(n))
-	return Estimate{Center: center, Lo: center - halfWidth, Hi: center + halfWidth, Confidence: confidence, N: n}
+	return Mean(logs, confidence).exp()
 }
 
 // exp transforms an estimate back from the log scale.

@@ -23,7 +23,7 @@ func Comparison(c *analysis.Comparison) string {
 		return c.Warning.String()
 	case !c.Ratio.HasInterval():
 		return name + " needs more repetitions for a verdict"
-	case c.Ratio.Significant():
+	case c.Ratio.Significant(), c.Verdict == stats.Worse: // a gate can fail on a smaller loss
 		verb := "raises"
 		if c.Ratio.Center < 1 {
 			verb = "lowers"

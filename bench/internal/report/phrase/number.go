@@ -96,8 +96,8 @@ func CI(ratio stats.Estimate) string { return CILabel + " " + DeltaBounds(ratio)
 // Count formats a number of things: "12.3k".
 func Count[T int | uint64](n T) string { return humanize.Count(float64(n)) }
 
-// IntervalHeading labels intervals as what they are. A median of fewer than six repetitions has no
-// 95% confidence interval, so its interval is the range of the observed values.
+// IntervalHeading labels intervals as what they are. With fewer than six repetitions, the interval
+// of most values is the range of the observed values.
 func IntervalHeading(estimates []stats.Estimate) string {
 	var hasCI, hasMinMax bool
 	for _, e := range estimates {

@@ -160,12 +160,16 @@ func TestFamilyWiseErrorRate(t *testing.T) {
 			values := make([][]float64, settings)
 			var baseline []float64
 			for range repetitions {
-				baseline = append(baseline, math.Sqrt(drawTrial()*drawTrial())) // averaged with the A/A control
+				baseline = append(baseline, drawTrial())
 				for i := range values {
 					values[i] = append(values[i], drawTrial())
 				}
 			}
-			if slices.ContainsFunc(stats.PairedRatios(values, baseline, stats.Confidence), stats.Estimate.Significant) {
+			var ratios []stats.Statistic
+			for _, trials := range values {
+				ratios = append(ratios, stats.Average(trials).Over(stats.Average(baseline)))
+			}
+			if slices.ContainsFunc(stats.Intervals(ratios, stats.Confidence), stats.Estimate.Significant) {
 				falsePositives++
 			}
 		}

@@ -60,6 +60,7 @@ func newEvaluator(a *analysis.Analyzer) *evaluator {
 	info := &a.Run.Experiment
 	e := &evaluator{analyzer: a, limit: info.MaxRegression, uncorrected: cmp.Or(info.Confidence, stats.Confidence)}
 	a.Confidence = stats.PerComparisonConfidence(e.uncorrected, e.countRows())
+	a.IgnoresOutliers = true
 	return e
 }
 
@@ -233,7 +234,8 @@ func (e *evaluator) applyLimit(row *analysis.Comparison, values, baseline []floa
 	switch {
 	case maxLoss <= e.limit:
 		row.Gate = analysis.GatePassed
-	case row.Verdict == stats.Worse && loss > e.limit:
+	case row.Ratio.ExcludesOne() && loss > e.limit:
+		row.Verdict = stats.Worse // the limit can be below what other comparisons call equivalent
 		row.Gate = analysis.GateRegression
 	}
 }

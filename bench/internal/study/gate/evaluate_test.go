@@ -315,3 +315,24 @@ func TestGateKeepsWarningsAboutNoise(t *testing.T) {
 	summary := gate.Study{}.Summarize(analysis.New(run))
 	assert.True(t, summary.Warnings.Has(results.WarnBusyMachine))
 }
+
+// A loss that other comparisons call equivalent fails a gate with a lower limit. An outlier moves neither
+// the change nor the throughput beside it.
+func TestGateKeepsItsStatistics(t *testing.T) {
+	var before []float64
+	for range 3 {
+		before = append(before, runtest.Quiet...)
+	}
+	after := runtest.Scaled(0.985, before)
+	after[0] *= 2
+	run := runtest.TwoBuilds(runtest.OneLoad(before), runtest.OneLoad(after))
+	run.Experiment.MaxRegression = 0.01
+
+	summary := all.Summarize(run)
+	row := summary.Loads[0]
+	value := func(id string) float64 { return summary.Variant(id).Metrics[row.Metric].Center }
+	assert.Equal(t, analysis.GateRegression, summary.Gate)
+	assert.Equal(t, stats.Worse, row.Verdict)
+	assert.InDelta(t, 0.985, row.Ratio.Center, 1e-9)
+	assert.InDelta(t, 0.985, value(row.Variant)/value(row.Baseline), 1e-9)
+}

@@ -154,7 +154,7 @@ func (m measurement) spread() string {
 	if m.Trials < 2 {
 		return ""
 	}
-	text := fmt.Sprintf("median of %d", m.Trials)
+	text := fmt.Sprintf("geometric mean of %d", m.Trials)
 	if e := m.Metrics[results.MetricThroughput]; e.Hi > e.Lo {
 		text += fmt.Sprintf(", %s %s ops/s", phrase.IntervalHeading([]stats.Estimate{e}), phrase.Range(e, humanize.Count))
 	}

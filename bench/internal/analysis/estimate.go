@@ -1,0 +1,163 @@
+package analysis
+
+import (
+	"math"
+	"slices"
+
+	"gonum.org/v1/gonum/stat"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+const (
+	// maxIntervalRatio is the largest ratio of a percentile's upper to its lower confidence bound at
+	// which the estimate is still informative.
+	maxIntervalRatio = 2
+	// maxQueuePersistence is the largest queuePersistence at which trials see enough queueing
+	// episodes to estimate a percentile.
+	maxQueuePersistence = 0.05
+)
+
+// statistic combines the trials' values of a metric. The value that a report prints and every change
+// in it derive from this. A latency percentile is that of the operations of all trials together,
+// because slow operations come in bursts that most trials miss. Anything else is an average.
+func (s *Samples) statistic(metric string) stats.Statistic {
+	statistic, isKnown := s.statistics[metric]
+	if isKnown {
+		return statistic
+	}
+	switch m := results.MetricByKey(metric); {
+	case m.Quantile == 1: // unlike the histograms, it includes the operations that were waiting at the end
+		statistic = stats.Maximum(s.values[metric])
+	case m.Quantile > 0 && s.histograms[m.Operation()] != nil:
+		statistic = s.mergedPercentile(m)
+	default:
+		statistic = stats.Average(s.values[metric])
+	}
+	s.statistics[metric] = statistic
+	return statistic
+}
+
+// mergedPercentile reads a percentile from the merged histograms of the trials.
+func (s *Samples) mergedPercentile(m *results.Metric) stats.Statistic {
+	parts := map[int]*results.Histogram{}
+	for _, t := range s.trials {
+		parts[t.Repetition-1] = t.HistogramOf(m.Operation())
+	}
+	return stats.NewStatistic(s.values[m.Key], func(without int) float64 {
+		h := s.histograms[m.Operation()]
+		if part := parts[without]; part != nil {
+			h = h.Without(part)
+		}
+		return float64(h.Quantile(m.Quantile))
+	})
+}
+
+// Estimate returns the value of a metric over all repetitions, with its confidence interval or range.
+func (s *Samples) Estimate(metric string) stats.Estimate {
+	if isStageMetric(metric) {
+		return s.stageMean(metric)
+	}
+
+	e := s.statistic(metric).Summary(confidence)
+	if e.HasInterval() && results.IsLatency(metric) && s.Variant.Rate() > 0 {
+		e = s.statistic(metric).Interval(confidence) // tooShort needs more than a range
+	}
+	if value, ok := s.anchored[metric]; ok {
+		e = e.WithCenter(value)
+	}
+	if s.IsCensored(metric) && !IsFailedLatency(metric, e.Center) {
+		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
+	}
+	return e
+}
+
+// ratios divides the variants' values of a metric by the baseline's. The intervals hold simultaneously
+// at the given confidence level.
+func (a *Analyzer) ratios(metric string, level float64, baseline *Samples, variants []*Samples) []stats.Estimate {
+	ratios := a.estimateRatios(metric, level, baseline, variants)
+	for i, v := range variants {
+		// The values are anchored to one baseline, and a fit to another weighs the trials a little differently.
+		if ratios[i].N > 0 && slices.Contains(throughputMetrics, metric) {
+			ratios[i] = ratios[i].WithCenter(v.Estimate(metric).Center / baseline.Estimate(metric).Center)
+		}
+	}
+	return ratios
+}
+
+// estimateRatios compares variants with a baseline by the method that suits their trials.
+func (a *Analyzer) estimateRatios(
+	metric string, level float64, baseline *Samples, variants []*Samples,
+) []stats.Estimate {
+	switch {
+	case a.IgnoresOutliers:
+		level = stats.PerComparisonConfidence(level, len(variants))
+		var ratios []stats.Estimate
+		for _, v := range variants {
+			ratios = append(ratios, stats.PairedRatio(v.values[metric], baseline.values[metric], level))
+		}
+		return ratios
+	case isPooled(metric, baseline):
+		return a.pooledRatios(metric, level, baseline, variants)
+	}
+	return pairedRatios(metric, level, baseline, variants)
+}
+
+// pairedRatios divides the statistics of variants by that of a baseline.
+func pairedRatios(metric string, level float64, baseline *Samples, variants []*Samples) []stats.Estimate {
+	var ratios []stats.Statistic
+	for _, v := range variants {
+		ratios = append(ratios, v.statistic(metric).Over(baseline.statistic(metric)))
+	}
+	return stats.Intervals(ratios, level)
+}
+
+// throughputMetrics are the metrics that short slices measure.
+var throughputMetrics = []string{results.MetricThroughput, results.MetricBytesPerSecond}
+
+// anchorThroughputs serves the methods that estimate only ratios, which are those of short slices and
+// of gates. It sets the throughput of each variant of a group to the baseline's times its ratio.
+func (a *Analyzer) anchorThroughputs(baseline *Samples, others []*Samples) {
+	if !a.IgnoresOutliers && !isPooled(results.MetricThroughput, baseline) {
+		return
+	}
+	anchor := func(variants ...*Samples) {
+		for _, metric := range throughputMetrics {
+			for i, ratio := range a.estimateRatios(metric, confidence, baseline, variants) {
+				if ratio.N > 0 {
+					variants[i].anchored[metric] = baseline.Estimate(metric).Center * ratio.Center
+				}
+			}
+		}
+	}
+	anchor(others...)
+	if control := a.controlOf(baseline.Variant.ID); control != nil {
+		anchor(control)
+	}
+}
+
+// tooShort reports whether open-loop trials were too short to estimate a latency percentile.
+func (s *Samples) tooShort(metric string) bool {
+	if s.Variant.Rate() <= 0 || !results.IsLatency(metric) {
+		return false
+	}
+	e := s.Estimate(metric)
+	return e.Hi > maxIntervalRatio*e.Lo || queuePersistence(s.timeSeries) > maxQueuePersistence
+}
+
+// queuePersistence returns the lag-1 autocovariance of the logarithm of the median latency. It is
+// large if queues persist for seconds. A trial then sees few queueing episodes, and is biased by
+// having started with an empty queue.
+func queuePersistence(trials [][]results.Point) float64 {
+	var current, next []float64
+	for _, points := range trials {
+		for i := 1; i < len(points); i++ {
+			if points[i-1].P50Ns > 0 && points[i].P50Ns > 0 {
+				current = append(current, math.Log(float64(points[i-1].P50Ns)))
+				next = append(next, math.Log(float64(points[i].P50Ns)))
+			}
+		}
+	}
+	return stat.Covariance(current, next, nil)
+}

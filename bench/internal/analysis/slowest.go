@@ -1,0 +1,118 @@
+package analysis
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// The p99 is that of the requests of all trials together, and so are the slowest 1%: if one trial has
+// stalled, they may all be its requests. A trial records the stages of only its own slowest 1%, so the
+// time that it contributes is divided among the stages in their proportions.
+
+// slowestQuantile is the quantile at which the slowest requests begin.
+const slowestQuantile = 1 - results.SlowestShare
+
+// estimateSlowest estimates the stages of the slowest requests of a path. It withholds them if there are
+// too few, or if those requests belong to a trial that has no stages.
+func (s *Samples) estimateSlowest(path Path) {
+	var trials []*results.Trial
+	var requests uint64
+	for _, t := range s.trials {
+		if b := path.recorded(t); b != nil && hasSlowest(b) {
+			trials = append(trials, t)
+			requests += b.Requests()
+		}
+	}
+	if !HasSamplesFor(slowestQuantile, requests) {
+		return
+	}
+
+	ops := path.operationsOf(&s.Variant)
+	weights := tailWeights(trials, ops)
+	means := map[Stage]float64{}
+	for i, t := range trials {
+		b := path.recorded(t)
+		parts, totalNs := path.divide(b, SlowestRequests)
+		weight := float64(b.Requests()) / float64(requests)
+		if weights != nil && totalNs > 0 {
+			weight = weights[i]
+		}
+		for _, part := range append(parts, StageTime{Stage: path.stage(total), MeanNs: totalNs}) {
+			means[part.Stage] += weight * part.MeanNs
+		}
+	}
+
+	// The total and the p99 can each be off by a bucket, which must not reverse their order.
+	const maxRounding = 1 + 2*results.MaxBucketWidth
+	rounding := 1.0
+	if totalNs := means[path.stage(total)]; weights != nil && totalNs > 0 {
+		rounding = max(1, s.lowestP99(ops)/totalNs)
+	}
+	if rounding > maxRounding {
+		return
+	}
+	for stage, ns := range means {
+		s.slowestStages[stage.Key(SlowestRequests)] = stats.Estimate{Center: rounding * ns, N: len(trials)}
+	}
+}
+
+// hasSlowest reports whether the slowest 1% of a trial are at least one request.
+func hasSlowest(b *results.Breakdown) bool { return float64(b.Requests())*results.SlowestShare >= 1 }
+
+// operationsOf returns the operation types under which a variant reports the latency of the path.
+func (p Path) operationsOf(v *results.Variant) []string {
+	ops := slices.DeleteFunc(v.ReportedOperations(), func(op string) bool { return !slices.Equal(pathsOf(op), []Path{p}) })
+	if len(ops) == 0 {
+		return []string{results.AllOperations}
+	}
+	return ops
+}
+
+// lowestP99 returns a lower bound for the p99 of some operation types together, in nanoseconds.
+func (s *Samples) lowestP99(ops []string) float64 {
+	lowest := math.Inf(1)
+	for i := range results.Metrics {
+		if m := &results.Metrics[i]; m.Quantile == slowestQuantile && slices.Contains(ops, m.Operation()) {
+			lowest = min(lowest, s.statistic(m.Key).Value)
+		}
+	}
+	return lowest
+}
+
+// tailWeights returns the weights with which the means of the trials' own slowest 1% add up to the mean
+// of the requests above their common p99. It returns nil if that is unknown or falls on a failure.
+func tailWeights(trials []*results.Trial, ops []string) []float64 {
+	var histograms []*results.Histogram
+	for _, t := range trials {
+		var parts []*results.Histogram
+		for _, op := range ops {
+			if h := t.HistogramOf(op); h != nil {
+				parts = append(parts, h)
+			}
+		}
+		histograms = append(histograms, results.MergeHistograms(parts...))
+	}
+	p99 := results.MergeHistograms(histograms...).Quantile(slowestQuantile)
+	if p99 == 0 || p99 >= time.Duration(results.FailedLatencyNs) {
+		return nil
+	}
+
+	var slowest float64
+	for _, h := range histograms {
+		count, _ := h.Tail(p99)
+		slowest += count
+	}
+	weights := make([]float64, len(trials))
+	for i, h := range histograms {
+		if count, meanNs := h.Tail(p99); count > 0 {
+			acknowledged := results.Histogram{MaxNs: h.MaxNs, Buckets: h.Buckets}
+			_, ownMeanNs := h.Tail(acknowledged.Quantile(slowestQuantile))
+			weights[i] = count / slowest * (meanNs / ownMeanNs)
+		}
+	}
+	return weights
+}
