@@ -18,6 +18,11 @@ import (
 func TestReportComparesEachSizeClass(t *testing.T) {
 	var text strings.Builder
 	r := &report.Report{Run: runtest.WithSizes(results.MetricP99)}
+	for _, trial := range r.Run.Trials {
+		large := trial.Response["large"]
+		large.Count = 200 // enough for a p99
+		trial.Response["large"] = large
+	}
 	all.Analyze(r)
 	require.NoError(t, report.Digest(r).WriteText(&text))
 	assert.Contains(t, text.String(), "p99 vs baseline")
