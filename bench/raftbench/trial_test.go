@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/google/pprof/profile"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -140,6 +141,30 @@ func checkProfiles(try *attempt, dir string, trial *results.Trial, v *results.Va
 			assertNonEmptyFile(try, filepath.Join(dir, filepath.Dir(cpu.Dir), process, kind+".pb.gz"))
 		}
 	}
+	checkAllocations(try, dir, trial)
+}
+
+// checkAllocations compares the allocation profiles with the counters of the same processes. The
+// profiles are samples, and also cover the warm-up.
+func checkAllocations(try *attempt, dir string, trial *results.Trial) {
+	var counted, profiled int64
+	for _, process := range trial.Processes {
+		counted += int64(process.AllocBytes)
+	}
+	for _, file := range trial.Profiles {
+		if filepath.Base(file) != results.ProfileFile("allocs") {
+			continue
+		}
+		data, err := os.ReadFile(filepath.Join(dir, file))
+		assert.NoError(try, err)
+		if allocs, err := profile.ParseData(data); assert.NoError(try, err, file) {
+			const allocSpace = 1 // the index of that sample type
+			for _, sample := range allocs.Sample {
+				profiled += sample.Value[allocSpace]
+			}
+		}
+	}
+	assert.Greater(try, profiled, counted/2, "bytes in the allocation profiles")
 }
 
 // countInHlog returns the number of puts and gets in an HdrHistogram log.

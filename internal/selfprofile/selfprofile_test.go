@@ -6,7 +6,9 @@ import (
 	_ "net/http/pprof"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -62,6 +64,32 @@ func TestKinds(t *testing.T) {
 		p, err := profile.ParseData(data)
 		require.NoError(t, err, kind)
 		assert.Equal(t, sampleType, p.SampleType[1].Type, kind)
+	}
+}
+
+var planted []byte
+
+func plantAllocation() { planted = make([]byte, 1<<20) }
+
+// The runtime publishes samples only at a garbage collection, which a short run may never need.
+func TestMemoryProfileHasTheLastAllocation(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	flags := Flags{Kind: "mem", Dir: t.TempDir()}
+	recording, err := flags.Start()
+	require.NoError(t, err)
+	plantAllocation()
+	require.NoError(t, recording.Stop())
+
+	data, err := os.ReadFile(recording.Path)
+	require.NoError(t, err)
+	p, err := profile.ParseData(data)
+	require.NoError(t, err)
+	p.FilterSamplesByName(regexp.MustCompile("plantAllocation"), nil, nil, nil)
+	require.Len(t, p.Sample, 1)
+	for _, sampleType := range []string{"alloc_space", "inuse_space"} {
+		index, err := p.SampleIndexByName(sampleType)
+		require.NoError(t, err)
+		assert.GreaterOrEqual(t, p.Sample[0].Value[index], int64(len(planted)), sampleType)
 	}
 }
 

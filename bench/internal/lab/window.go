@@ -72,6 +72,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 			return err
 		}
 		defer func() { err = errors.Join(err, profiler.Close()) }()
+		profiler.Prepare(ctx)
 	}
 
 	recorder := t.newActivityRecorder()

@@ -121,10 +121,9 @@ func (r *Repetitions) profileJobs() []lab.Job {
 		measured := summary.Variant(id)
 		v := runner.Matrix.Variant(id)
 		jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialProfile, Profile: &profile.Options{
-			Dir:      profileDir(measured),
-			Kind:     r.Options.ProfileKind,
-			Window:   r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
-			Detailed: true,
+			Dir:    profileDir(measured),
+			Kind:   r.Options.ProfileKind,
+			Window: r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
 		}})
 	}
 	return jobs

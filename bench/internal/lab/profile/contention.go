@@ -1,13 +1,10 @@
 package profile
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"time"
-
-	pprof "github.com/google/pprof/profile"
 
 	"raftlab/bench/internal/results"
 )
@@ -42,30 +39,5 @@ func (p *Profiler) recordContention(ctx context.Context, name string, interrupt 
 	if err := cmp.Or(err, stopErr); err != nil {
 		return nil, err
 	}
-	return subtract(last, first)
-}
-
-// subtract returns the samples that a cumulative profile has gained between two snapshots.
-func subtract(last, first []byte) ([]byte, error) {
-	before, err := pprof.ParseData(first)
-	if err != nil {
-		return nil, err
-	}
-	after, err := pprof.ParseData(last)
-	if err != nil {
-		return nil, err
-	}
-	before.Scale(-1)
-	// The first profile's mappings prevail. Those of an empty one are not marked as symbolized, so pprof
-	// would look for the binary, which may be gone.
-	delta, err := pprof.Merge([]*pprof.Profile{after, before})
-	if err != nil {
-		return nil, err
-	}
-	delta.TimeNanos = before.TimeNanos
-	delta.DurationNanos = after.TimeNanos - before.TimeNanos
-
-	var data bytes.Buffer
-	err = delta.Write(&data)
-	return data.Bytes(), err
+	return subtract(last, first, "delay")
 }

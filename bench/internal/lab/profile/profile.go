@@ -36,9 +36,6 @@ type Options struct {
 	Kind string
 	// Window is the time that this profile covers.
 	Window time.Duration
-	// Detailed restricts the allocation profiles to the window, which must be a whole number of seconds.
-	// Otherwise they cover the lifetime of each process.
-	Detailed bool
 }
 
 // Processes lists the processes of a trial.
@@ -57,8 +54,8 @@ const leaderTimeout = 2 * time.Second
 // errOwnCPUProfile takes the place of the CPU profile of this process, which can run only one.
 var errOwnCPUProfile = errors.New("--profile cpu is profiling the same process; see --profile-dir")
 
-// Profiler collects the profiles of one trial. Call Start when the window begins, Finish after it,
-// and Close in any case.
+// Profiler collects the profiles of one trial. Call Prepare before the load begins, Start when the
+// window begins, Finish after the load, and Close in any case.
 type Profiler struct {
 	options     *Options
 	dir         *results.RunDir
@@ -69,7 +66,8 @@ type Profiler struct {
 	firstLeader string       // the leader before the window; set only if the nodes don't report their state
 	stopServing func() error // nil unless this process serves pprof
 
-	dirs map[string]string // by process name; set by Finish
+	firstHeaps map[string]capture // by process name; set by Prepare
+	dirs       map[string]string  // by process name; set by Finish
 
 	wg       sync.WaitGroup
 	mu       sync.Mutex                    // guards captures
@@ -163,9 +161,6 @@ func (p *Profiler) Close() error {
 func (p *Profiler) Start(ctx context.Context, interrupt <-chan struct{}) {
 	for name := range p.baseURLs {
 		p.wg.Go(func() { p.keep(name, p.options.Kind, p.recordWindow(ctx, name, interrupt)) })
-		if p.options.Detailed {
-			p.wg.Go(func() { p.fetch(ctx, name, "allocs", fmt.Sprintf("allocs?seconds=%.0f", p.options.Window.Seconds())) })
-		}
 	}
 }
 
@@ -215,10 +210,10 @@ func (p *Profiler) stream(ctx context.Context, name, page string, interrupt <-ch
 	return p.download(httptrace.WithClientTrace(ctx, trace), name, query, w)
 }
 
-// fetch fetches one profile of a process and keeps the outcome.
-func (p *Profiler) fetch(ctx context.Context, name, kind, query string) {
+// fetch fetches one profile of a process.
+func (p *Profiler) fetch(ctx context.Context, name, query string) capture {
 	data, err := p.get(ctx, name, query)
-	p.keep(name, kind, capture{data: data, err: err})
+	return capture{data: data, err: err}
 }
 
 // keep holds a capture until it is saved.
@@ -257,17 +252,16 @@ func (p *Profiler) download(ctx context.Context, name, query string, w io.Writer
 	return err
 }
 
-// Finish waits for the profiles of the window and adds heap and goroutine snapshots. It saves all of
-// them, and records them in the trial, which must have been evaluated. A profile that is missing
-// only causes a warning.
+// Finish waits for the profiles of the window and adds those of the allocations, the heap and the
+// goroutines. It saves all of them, and records them in the trial, which must have been evaluated. A
+// profile that is missing only causes a warning.
 func (p *Profiler) Finish(ctx context.Context, t *results.Trial) {
 	p.wg.Wait()
 	for name := range p.baseURLs {
-		for _, kind := range []string{"allocs", "heap", "goroutine"} {
-			if _, coversWindow := p.captures[name][kind]; !coversWindow {
-				p.fetch(ctx, name, kind, kind)
-			}
-		}
+		heap := p.fetchHeap(ctx, name)
+		p.keep(name, "heap", heap)
+		p.keep(name, "allocs", allocationsBetween(p.firstHeaps[name], heap))
+		p.keep(name, "goroutine", p.fetch(ctx, name, "goroutine"))
 	}
 
 	leader := p.steadyLeader(ctx, t)

@@ -174,6 +174,8 @@ func TestContentionCoversTheWindow(t *testing.T) {
 			served <- struct{}{}
 		})
 		interrupt := make(chan struct{})
+		p.Prepare(t.Context())
+		<-served
 		p.Start(t.Context(), interrupt)
 		<-served
 		contend(holdInWindow)
@@ -198,6 +200,7 @@ func TestLostProcessGetsOneWarning(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
 	trial := &results.Trial{}
+	p.Prepare(t.Context())
 	p.Start(t.Context(), nil)
 	p.Finish(t.Context(), trial)
 	require.Len(t, trial.Warnings, 1)
@@ -210,9 +213,12 @@ func TestInterruptEndsTheTrace(t *testing.T) {
 		if strings.HasSuffix(r.URL.Path, "/trace") {
 			close(interrupt)
 			pprof.Trace(w, r)
+		} else {
+			pprof.Index(w, r)
 		}
 	})
 	trial := &results.Trial{}
+	p.Prepare(t.Context())
 	p.Start(t.Context(), interrupt)
 	p.Finish(t.Context(), trial)
 	assert.Empty(t, trial.Warnings)
@@ -230,11 +236,14 @@ func TestInterruptEndsTheCPUProfile(t *testing.T) {
 		if strings.HasSuffix(r.URL.Path, "/profile") {
 			close(interrupt)
 			pprof.Profile(w, r)
+		} else {
+			pprof.Index(w, r)
 		}
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	trial := &results.Trial{}
+	p.Prepare(ctx)
 	p.Start(ctx, interrupt)
 	p.Finish(ctx, trial)
 	assert.Empty(t, trial.Warnings)

@@ -23,7 +23,7 @@ func TestDifferenceFromEmptyProfileNeedsNoBinary(t *testing.T) {
 		require.NoError(t, p.Write(&data))
 		return data.Bytes()
 	}
-	data, err := subtract(snapshot(&profile.Sample{Value: []int64{1}}), snapshot())
+	data, err := subtract(snapshot(&profile.Sample{Value: []int64{1}}), snapshot(), "delay")
 	require.NoError(t, err)
 	delta, err := profile.ParseData(data)
 	require.NoError(t, err)
