@@ -45,7 +45,7 @@ func (c *etcdClient) Put(ctx context.Context, key, value []byte) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, rpctypes.ErrRequestTooLarge), exceedsMessageLimit(err):
-		return valueTooLarge(err, value, "max-request-bytes", c.maxRequestBytes)
+		return valueTooLarge[etcdSettings](err, value, "max-request-bytes", c.maxRequestBytes)
 	case errors.Is(err, rpctypes.ErrNoSpace):
 		return target.Permanent(fmt.Errorf("etcd keeps every revision and has reached its quota of %s: "+
 			"lower --duration, value-size or rate (%w)", etcdQuota, err))

@@ -68,7 +68,7 @@ func (c *natsClient) Put(ctx context.Context, key, value []byte) error {
 	b := c.buckets.next()
 	_, err := b.kv.Put(ctx, string(key), value)
 	if errors.Is(err, natsgo.ErrMaxPayload) {
-		return valueTooLarge(err, value, "max-payload", setting.Size(b.conn.MaxPayload()))
+		return valueTooLarge[natsSettings](err, value, "max-payload", setting.Size(b.conn.MaxPayload()))
 	}
 	if apiErr, ok := errors.AsType[*jetstream.APIError](err); ok && slices.Contains(natsFullCodes, apiErr.ErrorCode) {
 		return target.Permanent(fmt.Errorf("the server's storage is full: lower keys, value-size or history (%w)", err))

@@ -164,6 +164,19 @@ func (c *Client) reroute(m method, n *node, dest destination, e *Error) (redirec
 	return false
 }
 
+// tooLargeError returns the error for a request of size bytes that exceeds the cluster's limit.
+func tooLargeError(m method, size, limit int) *Error {
+	remedy := "or raise that limit, whose maximum is"
+	if size > kvv1.MaxRequestSize {
+		remedy = "because the maximum of that limit is"
+	}
+	e := notSentError(m, codes.ResourceExhausted,
+		"request of %d bytes exceeds the cluster's max-request-size=%d; send less data, %s %dMiB",
+		size, limit, remedy, kvv1.MaxRequestSize>>20)
+	e.TooLarge = true
+	return e
+}
+
 // attempt sends a request to n once. It is limited by ctx and, if timeout is positive, by timeout.
 func (c *Client) attempt(
 	ctx context.Context, m method, n *node, timeout time.Duration, req, resp proto.Message,
@@ -179,11 +192,7 @@ func (c *Client) attempt(
 	if err == nil {
 		size := proto.Size(req)
 		if cluster := c.cluster.Load(); cluster != nil && size > cluster.maxRequestSize {
-			e := notSentError(m, codes.ResourceExhausted,
-				"request of %d bytes exceeds the cluster's max-request-size=%d; send less data or raise the limit",
-				size, cluster.maxRequestSize)
-			e.TooLarge = true
-			return e
+			return tooLargeError(m, size, cluster.maxRequestSize)
 		}
 		if call := c.newBatchedCall(m, req, resp); call != nil {
 			delivered, err = c.sendBatched(attemptCtx, n, call)

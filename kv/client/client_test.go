@@ -428,6 +428,9 @@ func TestSizeLimits(t *testing.T) {
 		_, err = c.Put(t.Context(), []byte("k"), make([]byte, fits+1))
 		requireFailure(t, err, codes.ResourceExhausted, appliedNo)
 		require.Contains(t, err.Error(), "request of 1001 bytes exceeds the cluster's max-request-size=1000")
+		require.ErrorContains(t, err, "send less data, or raise that limit, whose maximum is 64MiB")
+		_, err = c.Put(t.Context(), []byte("k"), make([]byte, kvv1.MaxRequestSize))
+		require.ErrorContains(t, err, "send less data, because the maximum of that limit is 64MiB")
 		require.Equal(t, 1, cluster.Node(1).CallCount(clienttest.Put))
 	})
 	t.Run("rejected by the server", func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"raftlab/kv/setting"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
 func validConfig() Config {
@@ -275,4 +276,13 @@ func TestHelpNamesRaftConfigFields(t *testing.T) {
 		}
 		assert.Equal(t, named, moved, "the help of %s must name the fields that it changes", k.Name)
 	}
+}
+
+// Errors name kvv1.MaxRequestSize as the maximum of the setting, whose tag cannot refer to it.
+func TestMaximumOfMaxRequestSize(t *testing.T) {
+	c := validConfig().Effective()
+	c.MaxRequestSize = kvv1.MaxRequestSize
+	require.NoError(t, c.Validate())
+	c.MaxRequestSize++
+	require.ErrorContains(t, c.Validate(), "exceeds the maximum")
 }

@@ -242,7 +242,7 @@ func TestHTTP(t *testing.T) {
 			path:   "/raftlab.kv.v1.KV/Put",
 			body:   `{"key":"` + strings.Repeat("A", 4096) + `"}`,
 			status: 400,
-			want:   []string{"exceeds max-request-size (4096 bytes)"},
+			want:   []string{"exceeds max-request-size (4096 bytes), whose maximum is 64MiB"},
 		},
 		{
 			to:     leader,

@@ -28,6 +28,23 @@ func TestInvalidMixOfSizes(t *testing.T) {
 	}
 }
 
+// The error must not point at a setting, such as max-message-size, that would not help.
+func TestValuesAboveTheMaximumRequestSize(t *testing.T) {
+	for _, fixed := range []string{
+		"value-size: 64MiB",
+		"value-size: 100MB",
+		"value-size: 300MB",
+		"value-size: 100MB, chunking: none",
+		"value-size: 100MB, op: get",
+		"large-value-size: 100MB",
+	} {
+		_, err := expandFixed(t, fixed)
+		assert.ErrorContains(t, err, "exceeds 64MiB, the maximum of max-request-size; use smaller values", fixed)
+	}
+	_, err := expandFixed(t, "value-size: 63MiB")
+	assert.NoError(t, err)
+}
+
 func TestSizingWithLargeValues(t *testing.T) {
 	settingsOf := func(fixed string) *Settings {
 		m, err := expandFixed(t, fixed)

@@ -13,6 +13,7 @@ import (
 	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/rpcerror"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
 // WithBufferedBody returns a handler that counts each request as a call in flight, and reads its
@@ -89,7 +90,8 @@ func (w *httpResponse) receive(r *http.Request, body *bytes.Buffer, maxSize int6
 
 	w.request.Resize(inflight.UnlessSmall(int64(body.Len())))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return rpcerror.Invalidf("the request exceeds max-request-size (%d bytes)", maxSize)
+		return rpcerror.Invalidf("the request exceeds max-request-size (%d bytes), whose maximum is %dMiB: send less data",
+			maxSize, kvv1.MaxRequestSize>>20)
 	}
 	return err
 }
