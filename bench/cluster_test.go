@@ -23,9 +23,10 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
-	"raftlab/kv/client"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 	"raftlab/transport"
@@ -62,6 +63,8 @@ var variants = []variant{
 	{settings: "batching=greedy", workload: smallValues},
 	{settings: "chunk-size=1KiB", workload: largeValues},
 	{settings: "chunk-size=4KiB", workload: largeValues},
+	// grpc-go's buffer pool has no size between 32KiB and 1MiB, so throughput drops after this one.
+	{settings: "chunk-size=32KiB", workload: largeValues},
 	{settings: "chunk-size=64KiB", workload: largeValues},
 	{settings: "chunk-size=1MiB", workload: largeValues},
 	// A limit below 1MiB lowers the default chunk size, and a unary RPC costs a round trip per chunk.
@@ -87,7 +90,8 @@ func allVariants() []variant {
 }
 
 // BenchmarkCluster measures puts through the Go client on three nodes, which replicate over gRPC
-// on the loopback interface and keep their logs in memory. An operation is one committed put.
+// on the loopback interface and keep their logs in memory. The nodes and the client have raftbench's
+// defaults, such as codec=proto and calls=unary. An operation is one committed put.
 //
 //   - ns/op is the inverse of the throughput of all clients, and MB/s counts each value once.
 //   - p50-latency-ns and p99-latency-ns are percentiles of a put's latency in a closed loop. With
@@ -98,7 +102,7 @@ func allVariants() []variant {
 // -cpuprofile and -memprofile cover the nodes only with topology=in-process. -short skips the
 // warm-up, to check quickly that the benchmark works.
 func BenchmarkCluster(b *testing.B) {
-	defaults := node.DefaultConfig()
+	defaults := experiment.DefaultSettings(nil).Node
 	defer defaults.ConfigureRuntime()() // as raftkv does
 
 	serverBin := filepath.Join(b.TempDir(), "raftkv")
@@ -113,13 +117,14 @@ func BenchmarkCluster(b *testing.B) {
 			name := fmt.Sprintf("%s/topology=%s/value-size=%s", v.settings, topology, v.workload.valueSize)
 			b.Run(name, func(b *testing.B) {
 				if bed == nil {
-					cfg := cluster.Config{Topology: topology, Nodes: 3, Node: nodeConfig(b, v.settings)}
+					s := labSettings(b, v.settings)
+					s.Cluster.Topology = topology
 					if topology == cluster.Processes {
 						out, err := buildServer()
 						require.NoError(b, err, "build raftkv: %s", out)
-						cfg.ServerBin = serverBin
+						s.Cluster.ServerBin = serverBin
 					}
-					bed = startTestbed(b, cfg, v.workload)
+					bed = startTestbed(b, s, v.workload)
 					if !testing.Short() {
 						require.NoError(b, bed.warmUp(b.Context()))
 					}
@@ -140,7 +145,7 @@ func TestVariantsHaveAnEffect(t *testing.T) {
 	previousChunks := map[string]float64{} // by the name of the setting
 	for _, v := range variants {
 		t.Run(v.settings, func(t *testing.T) {
-			bed := startTestbed(t, cluster.Config{Nodes: 3, Node: nodeConfig(t, v.settings)}, v.workload)
+			bed := startTestbed(t, labSettings(t, v.settings), v.workload)
 			defer func() { assert.NoError(t, bed.close()) }()
 			puts := v.workload.warmupPuts / 32
 			latencies := newLatencyHistogram()
@@ -158,16 +163,30 @@ func TestVariantsHaveAnEffect(t *testing.T) {
 	}
 }
 
-// nodeConfig returns the configuration for settings such as "a=1/b=2".
-func nodeConfig(tb testing.TB, settings string) node.Config {
-	cfg := node.DefaultConfig()
-	cfg.ElectionTicks = 300     // a busy machine must not depose the leader
-	cfg.LogRetention = 32 << 20 // a short log shortens the warm-up
+// BenchmarkCluster can reproduce a result of raftbench only if it has the same settings.
+func TestBenchmarkHasTheDefaultsOfTheLab(t *testing.T) {
+	cliff := variant{settings: "chunk-size=32KiB", workload: largeValues}
+	require.Contains(t, variants, cliff)
+	got := labSettings(t, cliff.settings)
+
+	want := experiment.DefaultSettings(nil)
+	want.Cluster.Topology = cluster.InProcess
+	want.Node.ChunkSize = 32 << 10
+	want.Node.ElectionTicks = got.Node.ElectionTicks
+	assert.Equal(t, want.ClusterConfig(), got.ClusterConfig())
+	assert.Equal(t, want.Client, got.Client)
+}
+
+// labSettings returns raftbench's defaults with topology=in-process and node settings such as "a=1/b=2".
+func labSettings(tb testing.TB, settings string) *experiment.Settings {
+	s := experiment.DefaultSettings(nil)
+	s.Cluster.Topology = cluster.InProcess
+	s.Node.ElectionTicks = 300 // a busy machine must not depose the leader
 	for pair := range strings.SplitSeq(settings, "/") {
 		name, value, _ := strings.Cut(pair, "=")
-		require.NoError(tb, cfg.Set(name, value))
+		require.NoError(tb, s.Node.Set(name, value))
 	}
-	return cfg
+	return &s
 }
 
 // testbed is a running cluster with its client and workload.
@@ -175,21 +194,33 @@ type testbed struct {
 	workload
 	cluster *cluster.Cluster
 	monitor *driver.Servers
-	client  *client.Client
+	client  driver.Client
+	senders []load.Sender // one for each client of the workload
 	value   []byte
 }
 
 // startTestbed starts a cluster, which the caller must close.
-func startTestbed(tb testing.TB, cfg cluster.Config, w workload) *testbed {
-	c, err := cluster.Start(tb.Context(), cfg)
+func startTestbed(tb testing.TB, s *experiment.Settings, w workload) *testbed {
+	c, err := cluster.Start(tb.Context(), *s.ClusterConfig())
 	require.NoError(tb, err)
-	kv, err := c.Client()
+	options := s.Client
+	options.Endpoints = c.Endpoints()
+	options.Node = s.Node
+	client, err := builtin.Raftkv().NewClient(options)
 	if err != nil {
 		tb.Fatal(errors.Join(err, c.Close()))
 	}
 	value := make([]byte, w.valueSize)
 	_, _ = rand.Read(value) // it never fails
-	return &testbed{workload: w, cluster: c, monitor: builtin.Monitor(c), client: kv, value: value}
+	bed := &testbed{workload: w, cluster: c, monitor: builtin.Monitor(c), client: client, value: value}
+	for i := range w.clients {
+		send, err := client.Open(tb.Context(), i)
+		if err != nil {
+			tb.Fatal(errors.Join(err, bed.close()))
+		}
+		bed.senders = append(bed.senders, send)
+	}
+	return bed
 }
 
 // warmUp makes warmupPuts puts, but stops after about a second. In a cluster that is slower than
@@ -246,12 +277,12 @@ func (t *testbed) put(ctx context.Context, n int, latencies *hdrhistogram.Histog
 		clients sync.WaitGroup
 	)
 	errs := make([]error, t.clients)
-	for i := range t.clients {
+	for i, send := range t.senders {
 		clients.Go(func() {
-			key := fmt.Appendf(nil, "key-%d", i)
+			op := &load.Op{Kind: load.Put, Key: fmt.Appendf(nil, "key-%d", i), Value: t.value}
 			for errs[i] == nil && started.Add(1) <= int64(n) {
 				start := time.Now()
-				_, err := t.client.Put(ctx, key, t.value)
+				err := send(ctx, op).Err
 				latency := time.Since(start)
 				mu.Lock()
 				errs[i] = errors.Join(err, latencies.RecordValue(latency.Nanoseconds()))
