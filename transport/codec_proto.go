@@ -77,12 +77,11 @@ func fromProtoFrame(m *transportv1.Frame) frame {
 	return f
 }
 
-// joinParts concatenates the parts of a fragment. Only the first fragment of an entry has to be copied,
-// because all others lie within the entry's data.
+// joinParts returns the data of a fragment as the one slice that generated code needs. Only the first
+// fragment of an entry has several parts, and appendFragments keeps it as short as it can.
 func joinParts(parts [][]byte) []byte {
-	size := totalLen(parts)
-	if i := slices.IndexFunc(parts, func(part []byte) bool { return len(part) == size }); i >= 0 {
-		return parts[i]
+	if len(parts) == 1 {
+		return parts[0]
 	}
 	return slices.Concat(parts...)
 }

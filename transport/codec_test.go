@@ -92,6 +92,38 @@ func TestProtoFrameSharesData(t *testing.T) {
 	assert.Same(t, &m.Entries[1].Data[5000-1], &last[len(last)-1])
 }
 
+// codec=proto copies only the bytes of an entry that the later fragments have no room for, and needs no
+// additional frame to achieve that.
+func TestProtoFrameCopiesOnlyTheRemainder(t *testing.T) {
+	copiedBytes := func(size, limit int) (copied, frameCount int) {
+		m := appendMessage(5, size)
+		frames, err := split(ChunkingFragment, nil, m, limit)
+		require.NoError(t, err)
+		e := m.Entries[0]
+		require.Len(t, frames, fragmentCount(entrySize(e), limit))
+		copied = size
+		for i := range frames {
+			require.LessOrEqual(t, frames[i].encodedSize(), limit)
+			f := toProtoFrame(&frames[i]).GetFragment()
+			if start := int(f.GetOffset()) - entryPrefixSize(e); start >= 0 && &f.GetData()[0] == &e.Data[start] {
+				copied -= len(f.GetData())
+			}
+		}
+		return copied, len(frames)
+	}
+
+	for _, limit := range []int{1 << 20, 4 << 20} {
+		copied, _ := copiedBytes(4<<20, limit)
+		assert.Less(t, copied, 1<<10, "limit %d", limit)
+	}
+	const limit = MinReceiveLimit
+	for size := limit; size < 3*limit; size++ {
+		copied, frameCount := copiedBytes(size, limit)
+		room := (frameCount - 1) * maxFragmentData(limit, false)
+		require.Equal(t, max(0, size-room), copied, "size %d", size)
+	}
+}
+
 // No input makes a decoder panic, the result does not depend on how the input is divided into buffers,
 // and codec=proto accepts no frame that breaks the rules of checkLayout.
 func FuzzDecode(f *testing.F) {

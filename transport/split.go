@@ -124,27 +124,27 @@ func newFrame(m *pb.Message, start, end int) frame {
 
 // appendFragments splits the encoding of m.Entries[i] into frames and appends them to dst. The
 // encoding is the entry's prefix followed by its data, which is not copied.
+//
+// The first fragment is the short one, because codec=proto has to copy its data to join it with the
+// prefix. A frame for the prefix alone would cost peer-transport=unary another round trip. Receivers
+// accept fragments of any size.
 func appendFragments(dst []frame, m *pb.Message, i, limit int) []frame {
 	e := m.Entries[i]
 	prefix := appendEntryPrefix(make([]byte, 0, entryPrefixSize(e)), e)
 	total := len(prefix) + len(e.Data)
 
-	for offset := 0; offset < total; {
-		isFirst := offset == 0
-		end := min(offset+maxFragmentData(limit, isFirst), total)
-		prefixPart := prefix[min(offset, len(prefix)):min(end, len(prefix))]
-		dataPart := e.Data[max(0, offset-len(prefix)):max(0, end-len(prefix))]
+	fullSize := maxFragmentData(limit, false)
+	laterFragments := (total - maxFragmentData(limit, true) + fullSize - 1) / fullSize
+	firstDataSize := max(0, len(e.Data)-laterFragments*fullSize)
+	dst = append(dst, frame{
+		Header:   encodeHeader(m, i),
+		Fragment: fragment{Total: uint64(total), Data: [][]byte{prefix, e.Data[:firstDataSize]}},
+	})
 
-		f := frame{Fragment: fragment{
-			Offset: uint64(offset),
-			Total:  uint64(total),
-			Data:   [][]byte{prefixPart, dataPart},
-		}}
-		if isFirst {
-			f.Header = encodeHeader(m, i)
-		}
-		dst = append(dst, f)
-		offset = end
+	offset := len(prefix) + firstDataSize
+	for data := range slices.Chunk(e.Data[firstDataSize:], fullSize) {
+		dst = append(dst, frame{Fragment: fragment{Offset: uint64(offset), Total: uint64(total), Data: [][]byte{data}}})
+		offset += len(data)
 	}
 	return dst
 }
