@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"raftlab/internal/metric"
 	"raftlab/internal/shaper"
 	"raftlab/internal/timer"
 )
@@ -17,7 +18,10 @@ import (
 // flow-control windows fill up as they do on a real network. All connections to the peer share the
 // link. The acknowledgments from its peer port are delayed too, but they are small, so their
 // bandwidth is not limited.
-type link struct{ state atomic.Pointer[linkState] }
+type link struct {
+	state atomic.Pointer[linkState]
+	busy  metric.BusyTime // under all states so far
+}
 
 // linkState is the state of a link under one fixed set of faults. setFaults replaces it.
 type linkState struct {
@@ -44,7 +48,7 @@ func (l *link) setFaults(from, to uint64, f Faults) {
 	pair := from*goldenRatio + bits.RotateLeft64(to*goldenRatio, 32)
 	previous := l.state.Swap(&linkState{
 		Faults: f,
-		Shaper: shaper.New(f.Delay, f.Jitter, f.Bandwidth),
+		Shaper: shaper.New(f.Delay, f.Jitter, f.Bandwidth, &l.busy),
 		rand:   rand.New(rand.NewPCG(f.Seed, pair)), //nolint:gosec // must be reproducible, not secret
 	})
 	if previous != nil {

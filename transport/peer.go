@@ -90,6 +90,7 @@ func (p *peer) stats() PeerStats {
 		Address:   p.Address,
 		Connected: true,
 		LinkDelay: faults.Delay,
+		LinkBusy:  p.link.busy.Total(),
 		Counters:  &p.counters.Counters,
 	}
 

@@ -36,6 +36,8 @@ type PeerStats struct {
 	Rejected bool `gauge:"rejected" usage:"1 if the peer is reachable but rejects this node"`
 	// LinkDelay is the current Faults.Delay.
 	LinkDelay time.Duration `gauge:"link_delay_nanos" usage:"simulated one-way delay of the link to the peer"`
+	// LinkBusy is the total time for which the link has been transmitting at its Faults.Bandwidth.
+	LinkBusy time.Duration `counter:"link_busy_nanos" usage:"time for which the simulated link to the peer was transmitting; 0 if its bandwidth is unlimited"`
 	// QueueBytes is the size of the messages that are queued or being sent, in all lanes.
 	QueueBytes uint64 `gauge:"queue_bytes" usage:"bytes of messages that are queued for the peer or being sent"`
 

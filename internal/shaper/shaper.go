@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/internal/metric"
 	"raftlab/internal/timer"
 )
 
@@ -37,6 +38,7 @@ const (
 type Shaper struct {
 	delay, jitter time.Duration
 	bandwidth     float64
+	busy          *metric.BusyTime
 
 	// transmitter is a semaphore with one slot. Unlike a mutex, a channel serves its waiters in FIFO
 	// order, which gives round robin. It guards idleAt.
@@ -47,9 +49,16 @@ type Shaper struct {
 }
 
 // New returns a Shaper with a one-way delay that varies uniformly by up to jitter in both
-// directions. bandwidth is in bytes per second, and 0 means unlimited.
-func New(delay, jitter time.Duration, bandwidth int64) *Shaper {
-	return &Shaper{delay: delay, jitter: jitter, bandwidth: float64(bandwidth), transmitter: make(chan struct{}, 1)}
+// directions. bandwidth is in bytes per second, and 0 means unlimited. The Shaper adds the time for
+// which it transmits to busy.
+func New(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime) *Shaper {
+	return &Shaper{
+		delay:       delay,
+		jitter:      jitter,
+		bandwidth:   float64(bandwidth),
+		busy:        busy,
+		transmitter: make(chan struct{}, 1),
+	}
 }
 
 // Retire ends all waits for the Shaper, so that its packets arrive at once. Call it when the link's
@@ -94,7 +103,9 @@ func (s *Shaper) Transmit(ctx context.Context, size int) (int, time.Time, error)
 	}
 	if s.bandwidth > 0 {
 		size = min(size, max(minPacketSize, int(s.bandwidth*Quantum.Seconds())))
-		s.idleAt = s.idleAt.Add(time.Duration(float64(size) / s.bandwidth * float64(time.Second)))
+		transmission := time.Duration(float64(size) / s.bandwidth * float64(time.Second))
+		s.idleAt = s.idleAt.Add(transmission)
+		s.busy.Schedule(transmission)
 	}
 	return size, s.ArrivalTime(s.idleAt), nil
 }

@@ -22,7 +22,7 @@ import (
 // totalCounters returns the counters of a node, with those of its peers added up.
 func totalCounters(t *testing.T, n *testNode) map[string]uint64 {
 	t.Helper()
-	status, err := n.status(t.Context())
+	status, err := n.status(n.ctx)
 	require.NoError(t, err)
 	counters := maps.Clone(status.GetCounters())
 	for _, peer := range status.GetTransport() {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/internal/metric"
 	"raftlab/internal/timer"
 )
 
@@ -22,12 +23,13 @@ type Faults struct {
 // concurrent use.
 func (d *Disk) SetFaults(faults Faults) { d.faultyFS.set(faults) }
 
-// faultyFS injects Faults into another FS.
+// faultyFS injects Faults into another FS, and measures the time that its fsyncs take with them.
 type faultyFS struct {
 	FS
 
 	ctx   context.Context // ends all faults for good when it is canceled
 	state atomic.Pointer[faultState]
+	busy  metric.BusyTime
 }
 
 // faultState is the period in which one set of faults applies.
@@ -50,6 +52,14 @@ func (f *faultyFS) set(faults Faults) {
 	if previous := f.state.Swap(state); previous != nil {
 		previous.end()
 	}
+}
+
+// sync calls fsync under the current faults.
+func (f *faultyFS) sync(fsync func() error) error {
+	f.busy.Begin()
+	defer f.busy.End()
+	f.wait()
+	return fsync()
 }
 
 // wait holds up an fsync. It comes before the real one, so that a power failure in the meantime can
@@ -89,8 +99,7 @@ func (f *faultyFS) wrap(file File, err error) (File, error) {
 }
 
 func (f *faultyFS) SyncDir(dir string) error {
-	f.wait()
-	return f.FS.SyncDir(dir)
+	return f.sync(func() error { return f.FS.SyncDir(dir) })
 }
 
 type faultyFile struct {
@@ -99,12 +108,6 @@ type faultyFile struct {
 	fs *faultyFS
 }
 
-func (f faultyFile) Sync() error {
-	f.fs.wait()
-	return f.File.Sync()
-}
+func (f faultyFile) Sync() error { return f.fs.sync(f.File.Sync) }
 
-func (f faultyFile) WriteBack() error {
-	f.fs.wait()
-	return f.File.WriteBack()
-}
+func (f faultyFile) WriteBack() error { return f.fs.sync(f.File.WriteBack) }
