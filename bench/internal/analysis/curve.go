@@ -45,8 +45,6 @@ type Curve struct {
 	Unexercised *Unexercised `json:"unexercised,omitempty"`
 	// Slopes describe the sides of Best on which the primary metric gets significantly worse.
 	Slopes []Slope `json:"slopes,omitempty"`
-	// LinkUtilization is the fraction of link-bandwidth that Best uses, if it saturates the link.
-	LinkUtilization float64 `json:"link_utilization,omitempty"`
 }
 
 // CurvePoint is one variant on a [Curve].

@@ -155,7 +155,7 @@ func TestMaxLossCoverage(t *testing.T) {
 }
 
 // writes describes the writes of a variant. Durations are in nanoseconds.
-type writes struct{ messages, batchCount, queue, leaderCPU, extraBytes float64 }
+type writes struct{ messages, batchCount, queue, leaderCPU, extraBytes, linkBusy float64 }
 
 func (w writes) record(t *results.Trial) {
 	const count = 1000
@@ -163,6 +163,7 @@ func (w writes) record(t *results.Trial) {
 	client := results.ClientTime{Count: count, MeanNs: latency}
 	t.Processes = map[string]results.Process{"node1": {CPUS: w.leaderCPU * float64(t.Operations) / 1e9}}
 	t.Counters = map[string]uint64{results.CounterWireBytes: 2 * uint64(1000+w.extraBytes) * t.Operations}
+	t.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceLink}, Busy: w.linkBusy}}
 	t.Stages = &results.Stages{
 		Leader: 1,
 		OnLeader: map[string]results.Distribution{
@@ -187,9 +188,8 @@ func TestCausesOfSlopes(t *testing.T) {
 		want   analysis.Cause
 	}{
 		"saturated link": {
-			config: map[string]string{"link-bandwidth": "1MB/s"},
-			worst:  writes{messages: 8, leaderCPU: 2e6, extraBytes: 3000},
-			want:   analysis.CauseWireBytes,
+			worst: writes{messages: 8, leaderCPU: 2e6, extraBytes: 3000, linkBusy: 1},
+			want:  analysis.CauseWireBytes,
 		},
 		"unary":                  {config: unary, worst: writes{messages: 8}, want: analysis.CauseRoundTrips},
 		"unary, slower messages": {config: unary, worst: writes{messages: 3}, want: analysis.CauseStage},
@@ -217,12 +217,6 @@ func TestCausesOfSlopes(t *testing.T) {
 		require.Len(t, c.Slopes, 1, name)
 		assert.Equal(t, tt.want, c.Slopes[0].Cause, name)
 		assert.InDelta(t, best.messages, c.Slopes[0].Best.Messages, 1e-9, name)
-
-		// Each follower receives 1 MB/s.
-		run.Variants[0].Config["link-bandwidth"] = "1100KB/s"
-		assert.InDelta(t, 0.93, onlyCurve(t, run).LinkUtilization, 0.03, name)
-		run.Variants[0].Config["link-bandwidth"] = "2MB/s"
-		assert.Zero(t, onlyCurve(t, run).LinkUtilization, name)
 	}
 }
 

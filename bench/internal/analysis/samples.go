@@ -2,7 +2,6 @@ package analysis
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 
@@ -84,10 +83,12 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 			s.UnusableTrials++
 		}
 		if t.Outcome == results.OutcomeOK && t.Operations > 0 && !t.Superseded {
-			s.addTrial(run, t, metrics)
+			s.addTrial(t, metrics)
 		}
 	}
 	s.mergeHistograms()
+	s.Utilization = medianUtilization(s.trials)
+	s.LimitsHit = limitsHit(s.trials)
 	for _, path := range Paths {
 		s.estimateSlowest(path)
 	}
@@ -119,7 +120,7 @@ func (s *Samples) mergeHistograms() {
 }
 
 // addTrial records a valid trial.
-func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*results.Metric) {
+func (s *Samples) addTrial(t *results.Trial, metrics []*results.Metric) {
 	s.Trials++
 	s.Samples += t.Operations
 	s.countOperations(t)
@@ -141,29 +142,8 @@ func (s *Samples) addTrial(run *results.Run, t *results.Trial, metrics []*result
 		}
 	}
 	s.addHalves(t)
-	s.addCPU(run, t)
 	s.addStages(t)
 	s.addNodeHistograms(t)
-}
-
-// addCPU records the CPU utilization of the load generator and of the whole machine.
-func (s *Samples) addCPU(run *results.Run, t *results.Trial) {
-	cores := float64(run.Environment.Cores)
-	total := run.BackgroundCPU * cores * t.WindowS
-	generator := 0.0
-	// A fixed order keeps the rounding of the sums, and so the output, reproducible.
-	for _, name := range slices.Sorted(maps.Keys(t.Processes)) {
-		cpu := t.Processes[name].CPUS
-		total += cpu
-		if name == results.ProcessGenerator {
-			generator += cpu
-		}
-	}
-	if run.Environment.Machines > 0 { // the generator has a machine to itself
-		total = generator
-	}
-	s.values.set(MetricGeneratorCPU, t.Repetition, generator/t.WindowS/cores)
-	s.values.set(MetricTotalCPU, t.Repetition, total/t.WindowS/cores)
 }
 
 // Values returns the value of a metric in each repetition, with NaN for those that have none. The

@@ -86,10 +86,6 @@ func (a *Analyzer) findSlopes(c *Curve, metric string) {
 		return
 	}
 	best := a.samples[c.Best]
-	if utilization := best.linkUtilization(); utilization >= minSaturation {
-		c.LinkUtilization = utilization
-	}
-
 	ids := c.variantIDs()
 	comparisons := a.compareBy(metric, a.Confidence, best, ids)
 	split := slices.Index(ids, c.Best)
@@ -121,7 +117,8 @@ func (a *Analyzer) explainSlope(metric string, loss Comparison) Slope {
 		slower.setting("linger") > faster.setting("linger") &&
 		worst.QueueNs-best.QueueNs > max(0, worst.latencyNs-best.latencyNs)/2
 	// A saturated link sets the pace whatever the CPU time is, and so does an open loop.
-	isLinkBound := slower.linkUtilization() >= minSaturation
+	links := slower.Utilization.Of(results.ResourceLink)
+	isLinkBound := len(links) > 0 && links[0].Busy >= minSaturation
 	fillsLink := isLinkBound && best.WireBytes > 0 &&
 		worst.WireBytes/best.WireBytes-1 > max(0, worst.intervalNs/best.intervalNs-1)/2
 	costsCPU := !isLinkBound && slower.Variant.Rate() == 0 && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
@@ -169,14 +166,4 @@ func (s *Samples) writeProfile() WriteProfile {
 		p.MessageIntervalNs = p.intervalNs / p.Messages
 	}
 	return p
-}
-
-// linkUtilization returns the fraction of link-bandwidth that the leader sends to each follower, or
-// 0 if the bandwidth is unlimited or differs between links. What the followers send is negligible.
-func (s *Samples) linkUtilization() float64 {
-	capacity := s.setting("link-bandwidth") * (s.setting("nodes") - 1)
-	if capacity <= 0 || len(s.Variant.PerNodeKeys("link-bandwidth")) > 0 {
-		return 0
-	}
-	return s.Estimate(results.MetricWireBytes).Center * s.Estimate(results.MetricThroughput).Center / capacity
 }

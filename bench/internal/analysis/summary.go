@@ -60,9 +60,8 @@ type VariantSummary struct {
 	// Error is the reason for the failure, or else the first problem that any trial recorded.
 	Error string `json:"error,omitempty"`
 	// Metrics holds the estimates over all repetitions; see [Samples.Estimate]. The keys are those
-	// of [results.Metrics] and of each [Stage] and [NodeHistogram], plus [MetricGeneratorCPU] and
-	// [MetricTotalCPU]. It omits the percentiles that have too few samples, except for the primary
-	// metric.
+	// of [results.Metrics] and of each [Stage] and [NodeHistogram]. It omits the percentiles that have too
+	// few samples, except for the primary metric.
 	Metrics map[string]stats.Estimate `json:"metrics"`
 	// Samples counts the acknowledged operations of all repetitions.
 	Samples uint64 `json:"samples"`
@@ -76,6 +75,10 @@ type VariantSummary struct {
 	Latency *results.Histogram `json:"latency,omitempty"`
 	// OperationLatency splits Latency by operation type. It is set only for a mixed load.
 	OperationLatency map[string]*results.Histogram `json:"operation_latency,omitempty"`
+	// Utilization has the busiest resource of each kind, from the trial with the median utilization.
+	Utilization results.Utilizations `json:"utilization,omitempty"`
+	// LimitsHit counts how often the nodes reached each limit in all valid trials, by the name of its setting.
+	LimitsHit map[string]uint64 `json:"limits_hit,omitempty"`
 	// Comparison compares the variant with its baseline. It is zero if there is no baseline.
 	Comparison
 }
@@ -99,16 +102,6 @@ func (v *VariantSummary) Status() string {
 	}
 	return StatusOK
 }
-
-// Keys of the CPU utilization in [VariantSummary.Metrics], as a fraction of all cores.
-const (
-	MetricGeneratorCPU = "generator-cpu" // used by the load generator
-	MetricTotalCPU     = "total-cpu"     // used by all processes, including unrelated ones
-)
-
-// MinCPUBoundShare is the part of all cores that the measured processes must use themselves to count as
-// CPU-bound. On a busy machine, more CPU time would not help a store that mostly waits.
-const MinCPUBoundShare = 0.25
 
 // Direction says whether higher or lower values of a metric are better.
 func Direction(metric string) stats.Direction {

@@ -105,8 +105,6 @@ func TestSummarizeOpenLoop(t *testing.T) {
 // CPU time is attributed to the leader although a different node leads in each trial.
 func TestCPUMetrics(t *testing.T) {
 	run := runtest.Of(runtest.Throughputs{"n=1": {1e6, 1e6, 1e6}})
-	run.Environment = results.Environment{Cores: 8}
-	run.BackgroundCPU = 0.25
 	for i, trial := range runtest.TrialsOf(run, "") {
 		trial.WindowS = 1
 		trial.Stages = &results.Stages{Leader: uint64(i + 1)}
@@ -119,6 +117,18 @@ func TestCPUMetrics(t *testing.T) {
 
 	metrics := analysis.Summarize(run).Variants[0].Metrics
 	assert.InDelta(t, 2000, metrics[results.MetricLeaderCPU].Center, 1e-9)
-	assert.InDelta(t, 0.125, metrics[analysis.MetricGeneratorCPU].Center, 1e-9)
-	assert.InDelta(t, 0.875, metrics[analysis.MetricTotalCPU].Center, 1e-9)
+}
+
+func TestResourcesOfValidTrials(t *testing.T) {
+	run := runtest.Of(runtest.Throughputs{"n=1": {1e6, 1e6, 1e6, 1e6}})
+	for i, busy := range []float64{0.9, 0.2, 0.5, 0.1} {
+		disk := results.Resource{Kind: results.ResourceDisk, Node: uint64(i) + 1}
+		run.Trials[i].Utilization = results.Utilizations{{Resource: disk, Busy: busy}}
+		run.Trials[i].Counters = map[string]uint64{"append_size_reached": 10, "merged_append_size_reached": 1}
+	}
+	run.Trials[3].Outcome = results.OutcomeInvalid
+
+	v := analysis.Summarize(run).Variants[0]
+	assert.Equal(t, run.Trials[2].Utilization, v.Utilization)
+	assert.Equal(t, map[string]uint64{"append-size": 33}, v.LimitsHit)
 }

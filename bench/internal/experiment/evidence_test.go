@@ -3,6 +3,7 @@ package experiment
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -66,4 +67,14 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 		}
 	}
 	assert.ElementsMatch(t, slices.Collect(maps.Keys(reasons)), names)
+}
+
+// A report can name the setting behind each limit that the nodes count.
+func TestEvidenceOfLimits(t *testing.T) {
+	evidence := new(Matrix).Evidence()
+	for counter := range node.MetricNames() {
+		if strings.HasSuffix(counter, "_reached") && counter != "log_retention_reached" {
+			assert.Contains(t, evidence[results.LimitCountedBy(counter)], counter, "add it to limitByCounter in results")
+		}
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/process"
+	"raftlab/kv/node"
 )
 
 // slicedTrial runs the load of a trial in time slices.
@@ -26,6 +27,10 @@ type slicedTrial struct {
 	before    testbed.Sample // taken after the warm-up
 	// generatorUsage is the resource usage of this process during the trial's slices.
 	generatorUsage results.Process
+	// runningTime is the time for which the servers have been resumed since the warm-up.
+	runningTime time.Duration
+	// busy holds the busy times of the disks during the slices.
+	busy testbed.BusyPeriods
 	// warmupOperations is the number of operations before the first slice.
 	warmupOperations uint64
 	// meanLatency is the mean latency during the warm-up or, later, the short slices. It is 0 if it
@@ -124,6 +129,8 @@ func (t *slicedTrial) runSlice(
 	alive, cancel := t.trial.watch(ctx, false)
 	defer cancel()
 
+	resumed := time.Now()
+	busyBefore := t.busyTimes(alive)
 	before := process.Usage(nil)
 	var suspendErr error
 	t.followers.Resume()
@@ -135,7 +142,9 @@ func (t *slicedTrial) runSlice(
 		t.generatorUsage.CPUS += used.CPUS
 		t.generatorUsage.AllocBytes += used.AllocBytes
 		t.generatorUsage.AllocCount += used.AllocCount
+		t.busy.Add(busyBefore, t.busyTimes(alive))
 		t.followers.Pause(alive)
+		t.runningTime += time.Since(resumed)
 		suspendErr = t.signal(syscall.SIGSTOP)
 	}
 	iv, err := run(alive, skip, length)
@@ -154,6 +163,18 @@ func (t *slicedTrial) runSlice(
 	return iv, suspendErr
 }
 
+// busyTimes reads the busy times at one end of a slice. Readings around the whole window would not do,
+// because an fsync that is in progress when its node is suspended lasts until the next slice. Slices have
+// no simulated links, so nodes without a WAL are spared the requests.
+func (t *slicedTrial) busyTimes(ctx context.Context) testbed.BusyTimes {
+	if t.trial.variant.Settings.Node.Storage != node.StorageWAL {
+		return testbed.BusyTimes{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	return t.trial.bed.BusyTimes(ctx)
+}
+
 // evaluate resumes the servers after the last slice, and evaluates and verifies the trial.
 func (t *slicedTrial) evaluate(ctx context.Context) error {
 	if err := t.signal(syscall.SIGCONT); err != nil {
@@ -167,20 +188,24 @@ func (t *slicedTrial) evaluate(ctx context.Context) error {
 	}
 	t.followers.EndSlices()
 	t.trial.evaluate(m)
+	t.setGeneratorUsage(&t.trial.result)
+	t.trial.recordUtilization(t.runningTime, &t.busy)
 	t.attributeUsage(&t.trial.result, m.load)
 	return t.trial.decideOutcome(ctx, m)
 }
 
-// attributeUsage reduces the trial's resource usage and counters to the part that its measured
-// operations caused. It removes what was used during the slices of other trials, and then the
-// proportion of the operations that were skipped at the start of each slice.
-func (t *slicedTrial) attributeUsage(r *results.Trial, rec *load.Recording) {
+// setGeneratorUsage removes what this process has used during the slices of other trials.
+func (t *slicedTrial) setGeneratorUsage(r *results.Trial) {
 	self := r.Processes[results.ProcessGenerator]
 	self.CPUS = t.generatorUsage.CPUS
 	self.AllocBytes = t.generatorUsage.AllocBytes
 	self.AllocCount = t.generatorUsage.AllocCount
 	r.Processes[results.ProcessGenerator] = self
+}
 
+// attributeUsage reduces the trial's resource usage and counters to the part that its measured
+// operations caused, without those that were skipped at the start of each slice.
+func (t *slicedTrial) attributeUsage(r *results.Trial, rec *load.Recording) {
 	measuredFraction := 1.0
 	if rec.Operations > 0 {
 		skipped := rec.WarmupOperations - t.warmupOperations

@@ -121,6 +121,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	m.load = result.Recording
 	t.loadTime += task.Load.Warmup + m.load.Window()
 	t.evaluate(&m)
+	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)
 	if recorder != nil {
 		t.result.Activity = recorder.Finish(ctx, t.bed.Nodes.Nodes(), windowStart, m.load.Window())
 	}
@@ -141,6 +142,7 @@ func (t *trial) monitorWindow(
 	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(cfg.RecoveryTimeout))
 	defer cancelRecovery()
 	m := measurement{before: t.sample(ctx), followers: followers}
+	busyBefore := t.bed.BusyTimes(ctx)
 
 	if s := &t.variant.Settings; len(s.Events) > 0 {
 		m.events = fault.Start(window, recovery, start, t.bed, followers, s)
@@ -156,6 +158,7 @@ func (t *trial) monitorWindow(
 	if ctx.Err() == nil {
 		var last sync.WaitGroup
 		last.Go(func() { followers.EndLoad(ctx) })
+		last.Go(func() { m.busy.Add(busyBefore, t.bed.BusyTimes(ctx)) })
 		m.after = t.sample(ctx)
 		last.Wait()
 	}

@@ -67,8 +67,7 @@ func resultSection(o *Overview) doc.Section {
 	for _, r := range o.Reports() {
 		blocks = append(blocks, report.Violations(r.Run))
 	}
-	cpu := report.CPULimit(o.Reports())
-	caveats := report.Caveats(len(warnings(o.Reports())), cpu)
+	caveats := report.Caveats(len(warnings(o.Reports())))
 	blocks = append(blocks, leadingStats(o)...)
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}

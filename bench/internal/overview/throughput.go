@@ -28,6 +28,7 @@ func throughputSection(r *report.Report) doc.Section {
 	return doc.Section{ID: ThroughputID, Title: "Throughput and latency", Blocks: []doc.Block{
 		doc.InFull(report.UsualSettings(r), charts),
 		throughputTable(r),
+		report.Resources(report.WorkingVariants(r)...),
 		doc.InFull(doc.Properties{Layout: doc.Legend, Items: report.Legend(r)}, detailsLink(r)),
 	}}
 }

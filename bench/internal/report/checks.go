@@ -20,16 +20,13 @@ func checksSection(reports []*Report) doc.Section {
 	return doc.Section{ID: ChecksID, Title: "Checks", Blocks: []doc.Block{briefChecks(reports), fullChecks(reports[0])}}
 }
 
-// Caveats is the small print below the large numbers of a page. It ends with a link to the
-// warnings, if there are any.
-func Caveats(numWarnings int, note string) doc.Paragraph {
-	p := doc.Paragraph{Tone: doc.Soft}
-	if numWarnings > 0 {
-		p.Link = "#" + ChecksID
-		p.LinkText = fmt.Sprintf("See the warnings about this run (%d).", numWarnings)
+// Caveats is the small print below the large numbers of a page: a link to the warnings, if there are any.
+func Caveats(numWarnings int) doc.Paragraph {
+	if numWarnings == 0 {
+		return doc.Paragraph{}
 	}
-	p.Text = phrase.Join(" · ", note, p.LinkText)
-	return p
+	text := fmt.Sprintf("See the warnings about this run (%d).", numWarnings)
+	return doc.Paragraph{Text: text, Tone: doc.Soft, Link: "#" + ChecksID, LinkText: text}
 }
 
 // briefChecks lists the violations, warnings and passed checks of all runs. A warning that several

@@ -102,7 +102,7 @@ func listCurveValues(
 	return list(append([]string{formatFirst(c.Setting, values[0])}, values[1:]...))
 }
 
-// explainCurve returns one sentence for each slope of a curve, and one for a saturated link.
+// explainCurve returns one sentence for each slope of a curve.
 func explainCurve(r *Report, c *analysis.Curve) []string {
 	var sentences []string
 	for i := range c.Slopes {
@@ -111,10 +111,6 @@ func explainCurve(r *Report, c *analysis.Curve) []string {
 		sentences = append(sentences, fmt.Sprintf("%s (%s vs. %s): %s",
 			phrase.Setting(c.Setting, c.Point(loss.Variant).Value), phrase.Delta(loss.Ratio), c.Point(c.Best).Value,
 			formatCause(r, c, slope)))
-	}
-	if c.LinkUtilization > 0 {
-		sentences = append(sentences, fmt.Sprintf("The link is saturated: %s uses %s of its bandwidth.",
-			phrase.Setting(c.Setting, c.Point(c.Best).Value), humanize.Percent(min(1, c.LinkUtilization))))
 	}
 	return sentences
 }

@@ -30,33 +30,3 @@ func TestFormatBuild(t *testing.T) {
 		assert.Equal(t, want, FormatBuild(env))
 	}
 }
-
-// The first line says whether the CPU limited throughput.
-func TestCPULimit(t *testing.T) {
-	r := topologyReport()
-	assert.Empty(t, CPULimit([]*Report{r}))
-
-	r.Run.BackgroundCPU = 0.15
-	Analyze(r)
-	assert.Contains(t, renderText(t, r), "2 cores · CPU-bound (generator 28%) · 2m11s\n")
-
-	r.Run.BackgroundCPU = 0.9
-	Analyze(r)
-	assert.Equal(t, "CPU-bound (other programs 90%)", CPULimit([]*Report{r}))
-
-	sleeping := topologyReport()
-	sleeping.Run.BackgroundCPU = 0.9
-	for _, trial := range sleeping.Run.Trials {
-		for name, process := range trial.Processes {
-			process.CPUS /= 20
-			trial.Processes[name] = process
-		}
-	}
-	Analyze(sleeping)
-	assert.Empty(t, CPULimit([]*Report{sleeping}), "a store that mostly waits is not CPU-bound")
-
-	for _, v := range r.Run.MeasuredVariants() {
-		v.Config["rate"] = "500"
-	}
-	assert.Empty(t, CPULimit([]*Report{r}), "in an open loop, the rate sets the throughput")
-}

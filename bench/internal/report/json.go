@@ -46,7 +46,7 @@ type jsonResult struct {
 type jsonCurve struct {
 	analysis.Curve
 	Conclusion   string   `json:"conclusion,omitempty"`
-	Explanations []string `json:"explanations,omitempty"` // the Slopes and LinkUtilization in words
+	Explanations []string `json:"explanations,omitempty"` // the Slopes in words
 }
 
 type jsonWarning struct {

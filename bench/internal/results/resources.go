@@ -39,12 +39,18 @@ func leaderCPUPerMB(t *Trial) (float64, bool) {
 
 // cpuPerOp returns the CPU time of all processes per operation in nanoseconds.
 func cpuPerOp(t *Trial) (float64, bool) {
+	seconds, ok := t.CPUSeconds()
+	return seconds * 1e9 / float64(max(t.Operations, 1)), ok
+}
+
+// CPUSeconds returns the CPU time of the servers and the load generator, and whether all of it is known.
+func (t *Trial) CPUSeconds() (float64, bool) {
 	// Sum in a fixed order, because floating-point rounding depends on it.
 	seconds := 0.0
 	for _, name := range slices.Sorted(maps.Keys(t.Processes)) {
 		seconds += t.Processes[name].CPUS
 	}
-	return seconds * 1e9 / float64(max(t.Operations, 1)), seconds > 0 && t.hasCompleteUsage()
+	return seconds, seconds > 0 && t.hasCompleteUsage()
 }
 
 // usagePerOp returns a function that sums a resource over all processes and divides it by the

@@ -171,6 +171,8 @@ type Trial struct {
 	Processes map[string]Process `json:"processes,omitempty"`
 	// Counters holds the increase of each counter, summed over all nodes.
 	Counters map[string]uint64 `json:"counters,omitempty"`
+	// Utilization has the busiest resource of each kind, as far as that is known.
+	Utilization Utilizations `json:"utilization,omitempty"`
 	// Oversized is nil with a strategy that cuts entries in advance, and for servers that
 	// the run did not start.
 	Oversized *OversizedAppends `json:"oversized_appends,omitempty"`

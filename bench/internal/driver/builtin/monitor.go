@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -13,6 +14,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/dial"
+	"raftlab/internal/metric"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -113,11 +115,11 @@ var isEvidence = sync.OnceValue(func() map[string]bool {
 
 // nodeCounters returns a node's counters, plus the totals over all peers of the bytes and messages that
 // it has sent, and of the limits that they reached. It omits gauges, because the difference between two
-// samples of a gauge is meaningless.
+// samples of a gauge is meaningless, and busy times, which may run on while the node is suspended.
 func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 	counters := maps.Clone(st.GetCounters())
 	for name, isGauge := range node.MetricNames() {
-		if isGauge {
+		if isGauge || strings.HasSuffix(name, metric.BusySuffix) {
 			delete(counters, name)
 		}
 	}

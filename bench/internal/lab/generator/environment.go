@@ -16,7 +16,14 @@ import (
 
 // availableCores is the number of cores that this process may use. Unlike runtime.NumCPU, the
 // initial GOMAXPROCS takes a container's CPU quota into account.
-var availableCores = runtime.GOMAXPROCS(0)
+var availableCores = countCores()
+
+func countCores() int {
+	if os.Getenv("GOMAXPROCS") != "" { // it limits each process, but not all of them together
+		return runtime.NumCPU()
+	}
+	return runtime.GOMAXPROCS(0)
+}
 
 // Environment describes the machine that this process runs on, and the given build.
 func Environment(build process.Build) results.Environment {

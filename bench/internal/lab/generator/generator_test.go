@@ -235,6 +235,7 @@ func TestRaiseGOMAXPROCSHonorsEnvironment(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	defer RaiseGOMAXPROCS(100)()
 	assert.Equal(t, 1, runtime.GOMAXPROCS(0))
+	assert.Equal(t, runtime.NumCPU(), countCores(), "the nodes can still use the other cores")
 }
 
 // serveBuiltIn runs a load generator for raftkv.

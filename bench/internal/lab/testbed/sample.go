@@ -18,6 +18,8 @@ const sampleTimeout = 5 * time.Second
 
 // Sample is a snapshot of the cumulative counters of all processes and nodes of a trial.
 type Sample struct {
+	// At is the time of the snapshot. It is zero if none was taken.
+	At time.Time
 	// Usage holds the resource usage by process name. The caller may add further processes.
 	Usage map[string]*labv1.UsageResponse
 
@@ -33,6 +35,7 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 		defer cancel()
 	}
 	s := Sample{
+		At:       time.Now(),
 		Usage:    map[string]*labv1.UsageResponse{},
 		counters: map[*cluster.Node]map[string]uint64{},
 		stages:   map[uint64]*nodeStages{},

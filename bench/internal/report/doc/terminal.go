@@ -22,7 +22,7 @@ const (
 	// minCompactLabelWidth keeps the commands of a compact document in the same column.
 	minCompactLabelWidth = 7
 	// alignedNameWidth keeps the values of all Aligned properties in the same column.
-	alignedNameWidth = 10
+	alignedNameWidth = 11
 )
 
 // conclusionMark and terminalMarks precede the text of conclusions and notes.

@@ -58,7 +58,10 @@ func (Study) Findings(r *report.Report) report.Findings {
 	for _, table := range report.StageTables(m.VariantSummary) {
 		f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{table}})
 	}
-	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(missingStages(r.Run), m.cpu(r))}})
+	belowStages := []doc.Property{missingStages(r.Run)}
+	belowStages = append(belowStages, report.Resources(m.VariantSummary).Items...)
+	belowStages = append(belowStages, m.cpu(r))
+	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(belowStages...)}})
 	return f
 }
 

@@ -105,3 +105,19 @@ func TestRunThatEndedEarly(t *testing.T) {
 		})
 	}
 }
+
+func TestResources(t *testing.T) {
+	run, trial := newLoad()
+	trial.Counters = map[string]uint64{"batch_count_reached": 0, "log_retention_reached": 3}
+	assert.NotRegexp(t, "Utilization|Limits hit", digest(t, run))
+
+	trial.Utilization = results.Utilizations{
+		{Resource: results.Resource{Kind: results.ResourceCPU}, Busy: 0.97},
+		{Resource: results.Resource{Kind: results.ResourceLink, Node: 1, Peer: 2}, Busy: 0.09},
+		{Resource: results.Resource{Kind: results.ResourceDisk, Node: 3}, Busy: 0.41},
+	}
+	trial.Counters["inflight_messages_reached"] = 286
+	trial.Counters["client_window_reached"] = 1
+	assert.Contains(t, digest(t, run), "Utilization CPU 97%, link 1→2 9%, disk of node 3 41% "+
+		"Limits hit grpc-window (once), inflight-messages (286 times)")
+}

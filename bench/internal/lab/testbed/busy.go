@@ -1,0 +1,118 @@
+package testbed
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/metric"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+)
+
+// BusyTimes is a reading of the cumulative busy times of the nodes' links and disks. The zero value
+// means that they are unknown.
+type BusyTimes struct {
+	requested time.Time
+	nodes     map[*cluster.Node]nodeBusyTimes // a restarted node has a different key
+}
+
+type nodeBusyTimes struct {
+	received time.Time
+	nanos    map[results.Resource]uint64
+}
+
+// BusyTimes queries all nodes concurrently. The result is unknown if one of them fails to respond, for
+// other stores, and for an external cluster, whose endpoints need not be single nodes.
+func (b *Testbed) BusyTimes(ctx context.Context) BusyTimes {
+	if !b.HasStatus || b.isExternal {
+		return BusyTimes{}
+	}
+	return readBusyTimes(b.Nodes.Nodes(), func(n *cluster.Node) (*clusterv1.StatusResponse, error) {
+		return b.Nodes.Status(ctx, n)
+	})
+}
+
+func readBusyTimes(nodes []*cluster.Node, status func(*cluster.Node) (*clusterv1.StatusResponse, error)) BusyTimes {
+	times := BusyTimes{requested: time.Now(), nodes: map[*cluster.Node]nodeBusyTimes{}}
+	var errs error
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		wg.Go(func() {
+			st, err := status(n)
+			mu.Lock()
+			defer mu.Unlock()
+			errs = errors.Join(errs, err)
+			times.nodes[n] = nodeBusyTimes{received: time.Now(), nanos: busyNanos(n.ID, st)}
+		})
+	}
+	wg.Wait()
+	if errs != nil {
+		return BusyTimes{}
+	}
+	return times
+}
+
+// busyNanos returns the busy times in a node's status. It omits the resources that have never been
+// busy, such as a link of unlimited bandwidth.
+func busyNanos(id uint64, st *clusterv1.StatusResponse) map[results.Resource]uint64 {
+	nanos := map[results.Resource]uint64{}
+	add := func(peer uint64, counters map[string]uint64) {
+		for name, value := range counters {
+			if kind, ok := strings.CutSuffix(name, metric.BusySuffix); ok && value > 0 {
+				nanos[results.Resource{Kind: results.ResourceKind(kind), Node: id, Peer: peer}] = value
+			}
+		}
+	}
+	add(0, st.GetCounters())
+	for _, peer := range st.GetTransport() {
+		add(peer.GetId(), peer.GetCounters())
+	}
+	return nanos
+}
+
+// BusyPeriods adds up the busy times during a window, or during its time slices. The zero value is
+// ready to use. It is not safe for concurrent use.
+type BusyPeriods struct {
+	busy, elapsed map[results.Resource]time.Duration
+}
+
+// Add adds the period between two readings. It ignores one in which a node has exited, because that
+// node's resources may have been the busiest. Those of a node that has joined start at zero.
+func (p *BusyPeriods) Add(before, after BusyTimes) {
+	if len(before.nodes) == 0 {
+		return
+	}
+	for n := range before.nodes {
+		if _, ok := after.nodes[n]; !ok {
+			return
+		}
+	}
+	if p.busy == nil {
+		p.busy = map[results.Resource]time.Duration{}
+		p.elapsed = map[results.Resource]time.Duration{}
+	}
+	for n, end := range after.nodes {
+		for resource, nanos := range end.nanos {
+			p.busy[resource] += time.Duration(CounterDelta(nanos, before.nodes[n].nanos[resource]))
+			// The node took both readings within this time, so it cannot have been busy for longer.
+			p.elapsed[resource] += end.received.Sub(before.requested)
+		}
+	}
+}
+
+// Busiest returns the utilization of the busiest resource of each kind.
+func (p *BusyPeriods) Busiest() results.Utilizations {
+	var all, busiest results.Utilizations
+	for resource, busy := range p.busy {
+		all = append(all, results.Utilization{Resource: resource, Busy: float64(busy) / float64(p.elapsed[resource])})
+	}
+	for _, ofKind := range all.ByKind() {
+		busiest = append(busiest, ofKind[0])
+	}
+	return busiest
+}

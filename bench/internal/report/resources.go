@@ -1,0 +1,158 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/results"
+)
+
+const (
+	// minUtilizationSpread is the difference in utilization from which variants get a row each.
+	minUtilizationSpread = 0.1
+	// maxResourceRows limits these rows in the brief report, over all runs.
+	maxResourceRows = 10
+)
+
+// resourcesSection shows on the page how busy the resources were, and which limits were hit.
+func resourcesSection(r *Report) doc.Section {
+	blocks := []doc.Block{compareResources(r, len(r.Run.Variants))}
+	return doc.Section{ID: "resources", Title: "Resources", Detail: doc.Full, Blocks: blocks}
+}
+
+// briefResourcesSection is the resourcesSection of one of numRuns runs in the brief report.
+func briefResourcesSection(r *Report, numRuns int) doc.Section {
+	return doc.Section{Detail: doc.Brief, Blocks: []doc.Block{compareResources(r, maxResourceRows/numRuns)}}
+}
+
+// compareResources returns a table if the variants differ and fit into maxRows, and otherwise a summary.
+func compareResources(r *Report, maxRows int) doc.Block {
+	variants := WorkingVariants(r)
+	if len(variants) > maxRows || !differInResources(variants) {
+		return Resources(variants...)
+	}
+
+	kinds := utilizationByKind(variants)
+	t := doc.Table{Columns: doc.TextColumns("Utilization")}
+	for _, ofKind := range kinds {
+		t.Columns = append(t.Columns, doc.NumberColumns(resourceName(ofKind))...)
+	}
+	t.Columns = append(t.Columns, doc.TextColumns("limits hit")...)
+	for i, label := range r.Labels(variants) {
+		row := []string{label}
+		for _, ofKind := range kinds {
+			row = append(row, formatBusy(variants[i].Utilization.Of(ofKind[0].Kind)))
+		}
+		t.AddRow(append(row, cmp.Or(formatLimitsHit(variants[i]), doc.Missing))...)
+	}
+	t.Fit(len(t.Columns))
+	return t
+}
+
+// differInResources reports whether one summary would hide a difference between variants.
+func differInResources(variants []*analysis.VariantSummary) bool {
+	for _, ofKind := range utilizationByKind(variants) {
+		if len(ofKind) < len(variants) || ofKind[0].Busy-ofKind[len(ofKind)-1].Busy >= minUtilizationSpread {
+			return true
+		}
+	}
+	for _, n := range countVariantsByLimit(variants) {
+		if n < len(variants) {
+			return true
+		}
+	}
+	return false
+}
+
+// Resources summarizes some variants in up to two lines: the utilization of their resources, and the
+// limits that they hit.
+func Resources(variants ...*analysis.VariantSummary) doc.Properties {
+	var parts []string
+	for _, ofKind := range utilizationByKind(variants) {
+		parts = append(parts, resourceName(ofKind)+" "+formatBusy(ofKind)+inSomeVariants(len(ofKind), len(variants)))
+	}
+	items := []doc.Property{
+		{Name: "Utilization", Value: strings.Join(parts, ", ")},
+		{Name: "Limits hit", Value: formatLimitsHit(variants...)},
+	}
+	items = slices.DeleteFunc(items, func(p doc.Property) bool { return p.Value == "" })
+	return doc.Properties{Layout: doc.Aligned, Items: items}
+}
+
+func utilizationByKind(variants []*analysis.VariantSummary) []results.Utilizations {
+	var all results.Utilizations
+	for _, v := range variants {
+		all = append(all, v.Utilization...)
+	}
+	return all.ByKind()
+}
+
+// resourceName names what one or more utilizations of the same kind are about.
+func resourceName(ofKind results.Utilizations) string {
+	first := ofKind[0].Resource
+	switch {
+	case first.Kind == results.ResourceCPU:
+		return "CPU"
+	case first.Kind == results.ResourceGeneratorCPU:
+		return "load generator's CPU"
+	case slices.ContainsFunc(ofKind, func(u results.Utilization) bool { return u.Resource != first }):
+		return "busiest " + string(first.Kind)
+	case first.Peer != 0:
+		return fmt.Sprintf("%s %d→%d", first.Kind, first.Node, first.Peer)
+	}
+	return fmt.Sprintf("%s of node %d", first.Kind, first.Node)
+}
+
+// formatBusy formats the range of some utilizations, of which the first is the highest.
+func formatBusy(ofKind results.Utilizations) string {
+	if len(ofKind) == 0 {
+		return doc.Missing
+	}
+	highest := fmt.Sprintf("%.0f", 100*ofKind[0].Busy)
+	lowest := fmt.Sprintf("%.0f", 100*ofKind[len(ofKind)-1].Busy)
+	if lowest == highest {
+		return highest + "%"
+	}
+	return lowest + "–" + highest + "%"
+}
+
+// formatLimitsHit lists the limits that any of the variants hit. For a single one, it says how often.
+func formatLimitsHit(variants ...*analysis.VariantSummary) string {
+	counts := countVariantsByLimit(variants)
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		switch times := variants[0].LimitsHit[name]; {
+		case len(variants) > 1:
+			parts = append(parts, name+inSomeVariants(counts[name], len(variants)))
+		case times == 1:
+			parts = append(parts, name+" (once)")
+		default:
+			parts = append(parts, fmt.Sprintf("%s (%s times)", name, humanize.Integer(times)))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func countVariantsByLimit(variants []*analysis.VariantSummary) map[string]int {
+	counts := map[string]int{}
+	for _, v := range variants {
+		for name := range v.LimitsHit {
+			counts[name]++
+		}
+	}
+	return counts
+}
+
+// inSomeVariants qualifies a figure that only n of all variants have.
+func inSomeVariants(n, all int) string {
+	if n == all {
+		return ""
+	}
+	return fmt.Sprintf(" (%d of %d variants)", n, all)
+}
