@@ -48,7 +48,7 @@ func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
 	for _, of := range []any{
 		replica.Status{},
 		replica.Counters{},
-		&replica.Histograms{}, &kvservice.Histograms{},
+		&replica.Histograms{}, &kvservice.Histograms{}, &kvservice.Counters{},
 		forward.Counters{},
 		inflight.Stats{},
 		memlimit.Stats{},
