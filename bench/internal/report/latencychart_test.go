@@ -239,7 +239,7 @@ func TestTimelineChart(t *testing.T) {
 	charts := timelineCharts(r)
 	require.Len(t, charts, 1, "the variant without events has no timeline")
 	c := charts[0]
-	assert.Equal(t, "After node 2, the leader, was killed, the longest gap between responses was 300 ms, "+
+	assert.Equal(t, "After node 2, the leader, was killed, the downtime was 300 ms, "+
 		"and 3 requests failed.", c.Takeaway)
 	assert.Equal(t, []string{"downtime: 300 ms", "0.51 s: node 2, the leader, was killed"}, legendTexts(c.Legend))
 	assert.Contains(t, c.Caption, "peaks at 10k ops/s, off the scale")

@@ -194,7 +194,7 @@ func describeEffect(t *results.Trial, metric *results.Metric, downtime string) s
 	case trialEstimate(t, metric).Center <= 0:
 		effect = "throughput averaged " + humanize.Count(t.OpsPerS) + " ops/s over the whole trial"
 	case metric.Key == results.MetricDowntime:
-		effect = "the longest gap between responses was " + downtime
+		effect = "the downtime was " + downtime
 	default:
 		effect = "the " + metric.Quantity + " was " + formatTrialValue(t, metric)
 	}

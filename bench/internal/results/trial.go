@@ -133,15 +133,15 @@ type Trial struct {
 	// Join describes the catch-up of a node that joined a store with data, or of the slowest one if
 	// there were several. It is nil if there was none.
 	Join *Join `json:"join,omitempty"`
-	// DowntimeNs is the longest gap between responses after the first event, or in the whole window
-	// if the trial has no events. Under a mixed load, it is at least as long as each entry of
-	// DowntimeByOperation. It is recorded only in experiments that have events.
+	// DowntimeNs is the longest time in which operations were waiting or failing and none succeeded,
+	// after the first event or, without events, in the whole window. Under a mixed load, it is at least
+	// as long as each entry of DowntimeByOperation. It is recorded only in experiments that have events.
 	DowntimeNs int64 `json:"downtime_ns,omitempty"`
-	// DowntimeStartS is when that gap began, in seconds since the start of the window.
+	// DowntimeStartS is when that time began, in seconds since the start of the window.
 	DowntimeStartS float64 `json:"downtime_start_s,omitempty"`
 	// DowntimeByOperation holds, for each operation type of a mixed load, the longest time from
 	// sending such an operation until any of them succeeded, in nanoseconds. It is at least the
-	// longest gap between any two responses.
+	// downtime of all types together.
 	DowntimeByOperation map[string]int64 `json:"downtime_by_operation_ns,omitempty"`
 	// LeaderlessNs is the longest time from the loss of a leader until another node became leader.
 	// It is 0 if no leader was lost.

@@ -9,9 +9,8 @@ import (
 )
 
 // MeasureDowntime records the longest outage since the first planned event, for each operation type
-// of a mixed load and for the trial. A variant without events gets the longest gap of its whole
-// window, for comparison. In an open loop, operations are due all the time, so a gap between
-// responses means that no client was served.
+// of a mixed load and for the trial. A variant without events gets the longest one of its whole
+// window, for comparison.
 //
 // Downtime that outlasts the window ends with the first response after it. If there was no such
 // response, the recorded downtime is a lower bound.
@@ -59,7 +58,7 @@ func MeasureDowntime(t *results.Trial, rec *load.Recording, operationTypes []str
 	t.DowntimeStartS = longest.start.Seconds()
 }
 
-// outage is the longest time without an acknowledged operation.
+// outage is a time in which operations were waiting or failing, and none was acknowledged.
 type outage struct {
 	start, length time.Duration
 	// isOngoing is set if operations were still failing when the load stopped. A longer outage may
@@ -67,37 +66,51 @@ type outage struct {
 	isOngoing bool
 }
 
-// findOutage returns the longest gap between two acknowledged operations of a type that ends after
-// from. It stops at the first one that is acknowledged after until.
+// findOutage returns the longest outage of an operation type that ends after from. It stops at the
+// first operation that is acknowledged after until.
 //
-// For a single type, a gap counts only from when one of its operations was sent. Otherwise a rare
-// type would seem to be down between its operations.
+// A time without any operation in flight says nothing about the target, so it counts only between two
+// failures. Otherwise a low rate or a rare type would look like downtime.
 func findOutage(completions []load.Completion, op string, from, until time.Duration) outage {
 	classes := results.ClassesOf(op)
+	completions = slices.DeleteFunc(slices.Clone(completions), func(c load.Completion) bool {
+		return !slices.Contains(classes, c.Class)
+	})
+	sent := earliestSent(completions)
+
 	var longest outage
-	var acknowledged time.Duration // the end of the last operation that was
-	var start time.Duration        // of the current gap
-	for _, c := range completions {
-		if !slices.Contains(classes, c.Class) {
-			continue
+	var start time.Duration // of the current outage
+	var previousEnd time.Duration
+	for i, c := range completions {
+		waitingSince := max(previousEnd, sent[i])
+		var idle time.Duration
+		switch {
+		case !longest.isOngoing:
+			start = waitingSince
+		case !c.Failed:
+			idle = waitingSince - previousEnd
 		}
-		switch sent := max(acknowledged, c.Sent()); {
-		case op == results.AllOperations:
-			start = acknowledged
-		case !longest.isOngoing, sent < start:
-			start = sent
-		}
-		if c.End > from && c.End-start > longest.length {
+		if length := c.End - start - idle; c.End > from && length > longest.length {
 			longest.start = start
-			longest.length = c.End - start
+			longest.length = length
 		}
 		longest.isOngoing = c.Failed
-		if c.Failed {
-			continue
-		}
-		if acknowledged = c.End; acknowledged >= until {
+		previousEnd = c.End
+		if !c.Failed && c.End >= until {
 			break
 		}
 	}
 	return longest
+}
+
+// earliestSent returns, for each completion, when the oldest operation that was then in flight had been
+// sent. That need not be its own: after a failover, a new operation can overtake those that are retrying.
+func earliestSent(completions []load.Completion) []time.Duration {
+	sent := make([]time.Duration, len(completions))
+	earliest := load.Never
+	for i, c := range slices.Backward(completions) {
+		earliest = min(earliest, c.Sent())
+		sent[i] = earliest
+	}
+	return sent
 }

@@ -94,12 +94,39 @@ func TestMeasureDowntime(t *testing.T) {
 		rec := newRecording(openLoopCompletions(5*time.Second+ms, c.stalls...))
 		MeasureDowntime(&trial, rec, nil)
 		assert.Empty(t, trial.CensoredMetrics, name)
-		assert.InDelta(t, c.downtime+ms, trial.DowntimeNs, float64(ms), name)
+		assert.InDelta(t, c.downtime, trial.DowntimeNs, float64(ms), name)
 		if c.downtime > ms {
 			start := time.Duration(trial.DowntimeStartS * float64(time.Second))
 			startsNear := func(stall [2]time.Duration) bool { return (stall[0] - start).Abs() <= 2*ms }
 			assert.True(t, slices.ContainsFunc(c.stalls, startsNear), "%s: starts at %v", name, start)
 		}
+	}
+}
+
+// At a low rate, most of the time between two responses has no request in flight.
+func TestIdleTimeIsNotDowntime(t *testing.T) {
+	put := func(sentMs, endMs int) load.Completion {
+		return completion(load.SmallPut, time.Duration(sentMs)*ms, time.Duration(endMs)*ms)
+	}
+	failed := func(sentMs, endMs int) load.Completion {
+		c := put(sentMs, endMs)
+		c.Failed = true
+		return c
+	}
+	for name, c := range map[string]struct {
+		completions []load.Completion
+		want        time.Duration
+	}{
+		"healthy":              {completions: []load.Completion{put(500, 516)}, want: 16 * ms},
+		"overtaken":            {completions: []load.Completion{put(500, 950), put(899, 900)}, want: 400 * ms},
+		"one failure":          {completions: []load.Completion{failed(500, 505)}, want: 6 * ms},
+		"failures in a row":    {completions: []load.Completion{failed(500, 505), failed(795, 800)}, want: 301 * ms},
+		"a failure and a wait": {completions: []load.Completion{failed(500, 600), put(700, 900)}, want: 300 * ms},
+	} {
+		trial := results.Trial{WindowS: 2}
+		MeasureDowntime(&trial, newRecording(append(c.completions, put(100, 101), put(2000, 2001))), nil)
+		assert.Equal(t, c.want, time.Duration(trial.DowntimeNs), name)
+		assert.InDelta(t, 0.5, trial.DowntimeStartS, 1e-9, name)
 	}
 }
 
