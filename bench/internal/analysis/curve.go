@@ -285,7 +285,7 @@ func (a *Analyzer) findPlateau(c *Curve, metric string) {
 		failsAgainst := func(other CurvePoint) bool {
 			return a.samples[other.Variant].Worked() && v.findProblem(metric, a.samples[other.Variant]) != nil
 		}
-		if !ok || checkFollowers(v) != nil || slices.ContainsFunc(c.Points, failsAgainst) {
+		if !ok || checkReliable(v) != nil || slices.ContainsFunc(c.Points, failsAgainst) {
 			continue
 		}
 		p.MaxLoss = a.maxLoss(metric, v, c.variantIDs())

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"gonum.org/v1/gonum/stat"
@@ -32,17 +33,13 @@ func Drift(run *results.Run) stats.Estimate { return variantDrift(run, "", confi
 
 // variantDrift returns the Drift of one variant, or of all variants if id is empty.
 func variantDrift(run *results.Run, id string, level float64) stats.Estimate {
-	openLoop := map[string]bool{} // by variant ID
-	for i := range run.Variants {
-		openLoop[run.Variants[i].ID] = run.Variants[i].Rate() > 0
-	}
 	var first, second []float64
 	var repetitions []int
 	for _, t := range run.TrialsOf(id, results.TrialMeasured) {
 		if t.Outcome != results.OutcomeOK || !shouldBeSteady(t) {
 			continue
 		}
-		early, late := speedByHalf(t, openLoop[t.Variant])
+		early, late := speedByHalf(t, run.Variant(t.Variant))
 		repetitions = append(repetitions, t.Repetition)
 		first = append(first, early)
 		second = append(second, late)
@@ -80,7 +77,7 @@ func shouldBeSteady(t *results.Trial) bool { return len(t.Events) == 0 && !t.Ove
 // addHalves records the speed in each half of a trial that should be steady.
 func (s *Samples) addHalves(t *results.Trial) {
 	if shouldBeSteady(t) {
-		first, second := speedByHalf(t, s.Variant.Rate() > 0)
+		first, second := speedByHalf(t, &s.Variant)
 		s.halves.set(firstHalf, t.Repetition, first)
 		s.halves.set(secondHalf, t.Repetition, second)
 	}
@@ -106,10 +103,19 @@ func Window(t *results.Trial) []results.Point {
 }
 
 // speedByHalf returns the speed in each half of a trial's measurement window.
-func speedByHalf(t *results.Trial, openLoop bool) (first, second float64) {
+func speedByHalf(t *results.Trial, v *results.Variant) (first, second float64) {
 	points := Window(t)
 	half := len(points) / 2
-	return speed(points[:half], openLoop), speed(points[len(points)-half:], openLoop)
+	openLoop := v.Rate() > 0
+	first = speed(points[:half], openLoop)
+	second = speed(points[len(points)-half:], openLoop)
+
+	// Even at a constant speed, each client may complete one more operation in one of the halves.
+	clients, _ := strconv.ParseFloat(v.Setting("clients"), 64)
+	if !openLoop && math.Abs(second-first) <= clients {
+		return first, first
+	}
+	return first, second
 }
 
 // speed returns the number of operations in some intervals or, in an open loop, the inverse of the
@@ -160,5 +166,5 @@ func DriftRemedy(run *results.Run, drift stats.Estimate) (flag string, length ti
 	if drift.Center > 1 {
 		flag = "--warmup"
 	}
-	return flag, humanize.SuggestedDuration(2 * run.Experiment.DurationS)
+	return flag, humanize.SuggestedDuration(2 * run.LongestWindowS())
 }

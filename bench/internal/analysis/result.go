@@ -201,7 +201,7 @@ func (a *Analyzer) setBaseline(r *Result, baseline *Samples) {
 	r.Best = baseline.Variant.ID
 	r.Comparisons = a.compare(r.Metric, baseline, r.Variants...)
 	if len(r.Comparisons) > 0 {
-		r.baselineDoubt = checkFollowers(baseline)
+		r.baselineDoubt = checkReliable(baseline)
 	}
 
 	r.Repetitions = len(baseline.values[r.Metric])

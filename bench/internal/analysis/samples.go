@@ -44,6 +44,7 @@ type Samples struct {
 	timeSeries       [][]results.Point // of each valid trial
 	shortSliceTrials []*results.Trial  // the valid trials that were measured in short slices
 	censoredMetrics  []string          // metrics for which some trial has only a bound
+	shortWindows     []results.Warning // one of each trial whose window was too short
 	followerWarnings []results.Warning // one of each valid trial that ended with a follower behind
 
 	trials        []*results.Trial              // the valid ones
@@ -79,6 +80,11 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 			s.Error = t.Problem
 		}
 		s.Errors += t.Failed()
+		for _, w := range t.Warnings {
+			if w.Kind == results.WarnShortWindow && !t.Superseded {
+				s.shortWindows = append(s.shortWindows, w)
+			}
+		}
 		if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
 			s.UnusableTrials++
 		}
@@ -198,7 +204,7 @@ func ErrorRates(run *results.Run, variantID, op string, countUnusable bool) []fl
 			acknowledged, failed := t.Counts(op)
 			rate = float64(failed) / max(1, float64(failed+acknowledged))
 		case t.Superseded && t.Outcome == results.OutcomeInvalid:
-		case countUnusable && t.Outcome != results.OutcomeLate:
+		case countUnusable && t.Outcome != results.OutcomeLate && t.Outcome != results.OutcomeEmpty:
 			rate = 1
 		}
 		if earlier := rates[op]; t.Attempt == 0 || len(earlier) < t.Repetition || cmp.Less(earlier[t.Repetition-1], rate) {

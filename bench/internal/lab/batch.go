@@ -30,7 +30,7 @@ type Batch struct {
 	// Jobs must not be empty. Several jobs require a Slicing other than Whole; see [Planner.Split].
 	Jobs []Job
 
-	// Window is the time for which each trial is measured.
+	// Window is the time for which each trial is measured, unless slow operations extend it.
 	Window time.Duration
 	// Slicing says how the windows are divided. A batch with a single job is measured in one piece.
 	Slicing Slicing
@@ -69,6 +69,9 @@ type Policy struct {
 	// StableMemory limits the memory of each node to what it needs in a steady state, so that garbage
 	// collection is part of even a short trial. Short slices imply it.
 	StableMemory bool
+	// EqualLengths gives a baseline and its variants the same warm-up and window in each repetition:
+	// those that the first of them needs. Otherwise slow operations extend each trial on its own.
+	EqualLengths bool
 
 	// StrictLag lowers the lag of the load generator from which a trial counts as late to
 	// results.NotableLagFraction. Otherwise such a lag only causes a warning in the report.

@@ -39,7 +39,8 @@ func (p *Planner) Cost(plan []Batch) time.Duration {
 	return total
 }
 
-// TrialTime returns the expected duration of one trial that is measured in one uninterrupted window.
+// TrialTime returns the expected duration of one trial that is measured in one uninterrupted window,
+// if nothing is extended.
 func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration) time.Duration {
 	overhead := ProcessOverhead
 	switch {
@@ -64,7 +65,9 @@ func (p *Planner) batchCost(b *Batch) time.Duration {
 		}
 		total += p.TrialTime(j.Variant, b.Window)
 		if len(b.Jobs) > 1 {
-			total += interleavingCost(b, j.Variant)
+			total += p.interleavingCost(b, j)
+		} else {
+			total += p.extensionCost(b, j)
 		}
 	}
 	return total
@@ -127,11 +130,25 @@ func (p *Planner) pacingCost(plan []Batch) time.Duration {
 	return total
 }
 
+// extensionCost returns the time that slow operations add to the TrialTime of a whole trial.
+func (p *Planner) extensionCost(b *Batch, j Job) time.Duration {
+	s := &j.Variant.Settings
+	if s.Load.Rate > 0 {
+		return 0
+	}
+	cfg := p.planLoad(s, j.Kind, b.Window)
+	latency := estimateLatency(s)
+	drain := min(latency, drainTimeout)
+	return cfg.WarmupFor(latency) - cfg.Warmup + cfg.WindowFor(latency) - cfg.Duration + drain
+}
+
 // interleavingCost returns the time that an interleaved trial takes in addition to its TrialTime.
-func interleavingCost(b *Batch, v *experiment.Variant) time.Duration {
+func (p *Planner) interleavingCost(b *Batch, j Job) time.Duration {
+	v := j.Variant
+	cfg := p.planLoad(&v.Settings, j.Kind, b.Window)
 	latency := estimateLatency(&v.Settings)
-	planned, count := planSlices(b.Window, latency)
-	var overrun time.Duration // of the short slices
+	planned, count := planSlices(cfg.WindowFor(latency), latency)
+	overrun := cfg.WindowFor(latency) - b.Window
 	if b.Slicing == Short {
 		planned, count = planLongSlices(b.Window, latency)
 		skip, length := shortSliceTimes(latency, isSparseLoad(v.Settings.Load.Clients, latency))
@@ -155,13 +172,15 @@ func estimateLatency(s *experiment.Settings) time.Duration {
 	clients := float64(s.Load.Clients)
 	bytesInFlight := clients * float64(s.MeanValueSize())
 	seconds := max(clients/typicalOpsPerSecond, bytesInFlight/typicalBytesPerSecond)
+	cfg := s.LoadConfig()
+	replicatedBytes := bytesInFlight * (1 - cfg.ReadRatio - cfg.ScanRatio)
 	if bandwidth := float64(path.LinkBandwidth); bandwidth > 0 {
-		seconds = max(seconds, bytesInFlight/bandwidth)
+		seconds = max(seconds, replicatedBytes/bandwidth)
 	}
 
 	roundTrips := 1.0
 	if path.PeerTransport == transport.PeerTransportUnary && path.ChunkSize > 0 { // each chunk waits for its response
-		roundTrips = max(1, bytesInFlight/float64(path.ChunkSize))
+		roundTrips = max(1, replicatedBytes/float64(path.ChunkSize))
 	}
 	roundTrip := 2*path.LinkDelay + typicalRoundTrip
 	fsyncs := min(clients, 2) // a put waits for the fsync in progress, and then for its own

@@ -40,6 +40,7 @@ type Lab struct {
 	failures failures
 	store    *external.Store
 
+	pairedLengths     map[pairing]lengths // see Policy.EqualLengths
 	cpuAtStart        cpuTimes
 	shortSliceBatches int // so far
 }
@@ -59,6 +60,8 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 		notes:    notes,
 		failures: failures{matrix: planner.matrix, permanent: map[string]string{}},
 		store:    external.NewStore(run.ID, cfg.Endpoints, notify),
+
+		pairedLengths: map[pairing]lengths{},
 	}
 	if len(cfg.Endpoints) > 0 {
 		l.notes.warn(results.WarnExternalCluster.New())

@@ -112,19 +112,25 @@ func TestBuildsGetTheSameHeapWarmup(t *testing.T) {
 	assert.Equal(t, puts, p.heapWarmupPuts(&p.matrix.Variants[1].Settings))
 }
 
-// Nothing adapts a whole trial to its latency, so each experiment must allow for its links and disks.
-func TestBuiltInWindowsSuitTheirLatency(t *testing.T) {
-	for _, name := range experiment.Names() {
-		e, err := experiment.Load(name, experiment.NewRegistry())
-		require.NoError(t, err)
-		m, err := experiment.Expand(e)
-		require.NoError(t, err)
-		for _, v := range m.Measured() {
-			s := &v.Settings
-			if isSimulated := simulatedLag(s) > 0 || s.Node.LinkBandwidth > 0; isSimulated && s.Load.Rate == 0 {
-				assert.GreaterOrEqual(t, e.Measure.Warmup, 2*estimateLatency(s), "%s: %s", name, v.Name)
-				assert.GreaterOrEqual(t, e.Measure.Duration, 10*estimateLatency(s), "%s: %s", name, v.Name)
-			}
-		}
+func TestWhichLengthsAreExtended(t *testing.T) {
+	for source, want := range map[string]struct{ warmup, window bool }{
+		"fixed: {clients: 4}":                {warmup: true, window: true},
+		"measure: {warmup: 1s}":              {window: true},
+		"measure: {duration: 1s}":            {warmup: true},
+		"fixed: {rate: 10}":                  {},
+		"vary: {events: [none, join at 1s]}": {},
+	} {
+		cfg := newTestTrial(newTestPlanner(t, source), 0, 1).loadConfig()
+		assert.Equal(t, want.warmup, cfg.ExtendsWarmup, source)
+		assert.Equal(t, want.window, cfg.ExtendsWindow, source)
+	}
+}
+
+// A put takes a second on this link, which the value of a get does not cross.
+func TestCostIncludesExtensions(t *testing.T) {
+	for op, want := range map[string]float64{"put": 3 + 10 + 1, "get": 0.5 + 2} {
+		p := newTestPlanner(t, "fixed: {clients: 1, value-size: 100000, link-bandwidth: 100kB/s, op: "+op+"}")
+		b := Batch{Jobs: []Job{{Variant: &p.matrix.Variants[0]}}, Window: p.experiment.Measure.Duration}
+		assert.InDelta(t, want, p.Cost([]Batch{b}).Seconds(), 0.5, op)
 	}
 }

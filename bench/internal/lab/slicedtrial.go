@@ -36,6 +36,8 @@ type slicedTrial struct {
 	// meanLatency is the mean latency during the warm-up or, later, the short slices. It is 0 if it
 	// is unknown.
 	meanLatency time.Duration
+	// extension is the fraction by which slow operations extend the window, and so each long slice.
+	extension float64
 	// timeOwed is the length of the long slices so far, less the time that they have measured.
 	timeOwed time.Duration
 	// shortSlices holds the short slices so far, and sliceCredit the fraction of another one that
@@ -75,6 +77,13 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 		clients := t.trial.variant.Settings.Load.Clients
 		t.meanLatency = time.Since(start) * time.Duration(clients) / time.Duration(warmup.Operations)
 	}
+	// The time that each slice skips makes up for a short warm-up. Short slices need no extension
+	// either: with the long ones, even the fewest of them exceed load.WindowLatencies.
+	if !t.trial.batch.usesShortSlices() {
+		window := cfg.WindowFor(t.meanLatency)
+		t.extension = float64(window)/float64(t.trial.batch.Window) - 1
+		t.trial.recordLengths(lengths{warmup: cfg.Warmup, window: window})
+	}
 	t.followers.Pause(ctx)
 	t.followers.BeginWindow()
 	t.before = t.trial.sample(ctx)
@@ -105,6 +114,7 @@ func (t *slicedTrial) canRunSlice() bool {
 // runLongSlice measures one slice of the trial's window. A trial whose operations are too slow for the
 // length gets a longer slice, and then sits out while it is ahead. That keeps it close to its window.
 func (t *slicedTrial) runLongSlice(ctx context.Context, length time.Duration) error {
+	length += time.Duration(t.extension * float64(length))
 	t.timeOwed += length
 	if t.timeOwed <= 0 || !t.canRunSlice() {
 		return nil

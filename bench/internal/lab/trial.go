@@ -46,10 +46,11 @@ type trial struct {
 	result  results.Trial
 
 	// These belong to the lab, and are shared by all trials.
-	config   *Config
-	planner  *Planner
-	notes    notebook
-	failures *failures
+	config        *Config
+	planner       *Planner
+	notes         notebook
+	failures      *failures
+	pairedLengths map[pairing]lengths
 
 	bed       *testbed.Testbed  // nil until the servers have started
 	generator *loadSource       // nil until it has connected
@@ -74,10 +75,11 @@ func (l *Lab) newTrial(b *Batch, j Job) *trial {
 			Kind:       j.Kind,
 			Outcome:    results.OutcomeOK,
 		},
-		config:   &l.config,
-		planner:  l.planner,
-		notes:    l.notes,
-		failures: &l.failures,
+		config:        &l.config,
+		planner:       l.planner,
+		notes:         l.notes,
+		failures:      &l.failures,
+		pairedLengths: l.pairedLengths,
 	}
 }
 

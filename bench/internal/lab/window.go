@@ -91,12 +91,15 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			windowStart = time.Now()
+			cfg := task.Load
+			cfg.Duration = iv.Window
 			followers.BeginWindow()
 			t.hasWindow.Store(true)
 			if profiler != nil {
+				profiler.SetWindow(iv.Window)
 				profiler.Start(monitorCtx, t.interrupt)
 			}
-			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &task.Load, followers) })
+			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &cfg, followers) })
 		}
 		t.report(iv)
 	}
@@ -119,7 +122,8 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	}
 
 	m.load = result.Recording
-	t.loadTime += task.Load.Warmup + m.load.Window()
+	t.recordLengths(lengths{warmup: m.load.Config.Warmup, window: m.load.Config.Duration})
+	t.loadTime += m.load.Config.Warmup + m.load.Window()
 	t.evaluate(&m)
 	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)
 	if recorder != nil {

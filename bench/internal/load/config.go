@@ -80,6 +80,9 @@ type Config struct {
 	DropsWarmupBacklog bool `json:",omitempty"`
 	// Duration is the length of the measurement window.
 	Duration time.Duration
+	// ExtendsWarmup and ExtendsWindow let Run extend Warmup and Duration for slow operations. They
+	// require a closed loop.
+	ExtendsWarmup, ExtendsWindow bool
 	// Interrupt, if it is closed during the window, ends the window at once and without a drain. The
 	// operations in flight then count neither as acknowledged nor as failed. Only Run uses it.
 	Interrupt <-chan struct{} `json:"-"`
@@ -124,3 +127,5 @@ func (c Config) withDefaults() Config {
 }
 
 func (c *Config) isOpenLoop() bool { return c.Rate > 0 }
+
+func (c *Config) isExtensible() bool { return c.ExtendsWarmup || c.ExtendsWindow }

@@ -47,12 +47,19 @@
 //
 // After an error, a client of a closed loop waits for up to 100 ms.
 //
+// # Slow operations
+//
+// With Config.ExtendsWarmup, the warm-up of a closed loop continues until it has lasted 3 times its
+// mean latency, up to 10 s. With Config.ExtendsWindow, the window lasts at least 10 times that
+// latency, up to 20 s. Neither interrupts the load.
+//
 // # Accounting
 //
-// A closed loop counts the operations that complete in the window. The same number of operations
-// is in flight at both ends of the window, so the throughput is unbiased. An open loop counts the
-// operations that are due in the window. That includes its backlog, because those operations have
-// waited the longest.
+// A closed loop counts the operations that complete in the window. If they complete in batches, that
+// count depends on where the edges of the window fall, by up to one operation per client. The
+// throughput therefore prorates an operation that crosses an edge, by the share of its latency that
+// lies in the window. An open loop counts the operations that are due in the window. That includes its
+// backlog, because those operations have waited the longest.
 //
 // After the window, both wait up to Config.DrainTimeout for operations in flight, but an open loop
 // that is behind its schedule waits only up to Config.BacklogTimeout. The operations that remain

@@ -22,10 +22,11 @@ const (
 type execution struct {
 	*Pool
 
-	base        time.Time // when the execution started
-	windowStart time.Duration
-	windowEnd   time.Duration
-	// origin is the start of the recording. It equals windowStart, except in a pool's later slices.
+	base time.Time // when the execution started
+	// window starts and ends at Never until setWindow has closed hasWindow.
+	window    atomic.Pointer[window]
+	hasWindow chan struct{}
+	// origin is the time from which the histories count: the planned start of the pool's first window.
 	origin time.Duration
 	// isSlice is set if the window is one of several time slices. A slice counts the operations
 	// that start in it.
@@ -45,11 +46,23 @@ type execution struct {
 	// busyTime sums, over all clients, the time from the start of a client's first counted
 	// operation to the end of its last.
 	busyTime atomic.Int64
+	edges    edges
 
 	maxOverrun [numClasses]atomic.Uint64 // see Recording.MaxOverrun
 	probing    atomic.Bool               // one of the clients is running probe
 	recovery   *recovery
 }
+
+// newExecution returns an execution whose window is planned to start after the warm-up, but not yet set.
+func (p *Pool) newExecution(warmup time.Duration) *execution {
+	e := &execution{Pool: p, origin: warmup, hasWindow: make(chan struct{})}
+	e.window.Store(&window{start: Never, end: Never})
+	return e
+}
+
+func (e *execution) windowStart() time.Duration { return e.window.Load().start }
+
+func (e *execution) windowEnd() time.Duration { return e.window.Load().end }
 
 func (e *execution) now() time.Duration { return time.Since(e.base) }
 
@@ -57,7 +70,7 @@ func (e *execution) now() time.Duration { return time.Since(e.base) }
 // It calls monitor while they run, and stops them if monitor fails.
 func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	if e.pacer != nil {
-		e.due = e.cfg.countDue(e.windowStart, e.windowEnd)
+		e.due = e.cfg.countDue(e.windowStart(), e.windowEnd())
 		// With the default scheduler slices, a client whose operation is due would wait for the
 		// nodes that share its cores. A closed loop has no schedule to keep, so there short slices
 		// would only preempt the nodes more often.
@@ -73,7 +86,7 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 
 	e.base = time.Now()
 	if e.recording.Start.IsZero() {
-		e.recording.Start = e.base.Add(e.windowStart)
+		e.recording.Start = e.base.Add(e.origin)
 		e.recording.End = e.recording.Start
 	}
 	e.origin = e.recording.Start.Sub(e.base)
@@ -105,7 +118,7 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 		e.recording.MaxOverrun[class] = time.Duration(e.maxOverrun[class].Load())
 	}
 	if e.pacer != nil {
-		e.recording.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd)
+		e.recording.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd())
 	} else {
 		e.recording.Unfinished += uint64(e.unfinished.Load())
 	}
@@ -115,9 +128,14 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 // waitForDrainTimeout blocks until it is time to abandon the operations that are still in flight
 // after the window. It returns false if ctx is done first.
 func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
-	drainStart := e.windowEnd
+	select {
+	case <-e.hasWindow:
+	case <-ctx.Done():
+		return false
+	}
+	drainStart := e.windowEnd()
 	if e.awaitsRecovery() {
-		if e.sleepUntil(ctx, e.windowEnd+e.cfg.RecoveryTimeout, e.recovery.done) {
+		if e.sleepUntil(ctx, e.windowEnd()+e.cfg.RecoveryTimeout, e.recovery.done) {
 			return true
 		}
 		drainStart = e.now()
@@ -125,7 +143,7 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 	}
 	if e.pacer != nil && !e.cfg.DropsBacklog {
 		backlogDeadline := drainStart + min(e.cfg.BacklogTimeout, e.cfg.DrainTimeout)
-		if e.sleepUntil(ctx, backlogDeadline, nil) && e.pacer.isBehind(e.windowEnd) {
+		if e.sleepUntil(ctx, backlogDeadline, nil) && e.pacer.isBehind(e.windowEnd()) {
 			return true
 		}
 	}
@@ -198,13 +216,13 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	var firstStart, lastEnd time.Duration // of this client's counted operations
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
 
-	for !e.stopped.Load() {
+	for isFirst := true; !e.stopped.Load(); isFirst = false {
 		op, ready, due := e.nextOperation(work)
 		needsFirstSample := e.atLeastOne && lastEnd == 0
-		if due >= e.windowEnd && !needsFirstSample {
+		if due >= e.windowEnd() && !needsFirstSample {
 			return
 		}
-		if e.cfg.DropsBacklog && ready >= e.windowEnd+e.cfg.BacklogTimeout {
+		if e.cfg.DropsBacklog && ready >= e.windowEnd()+e.cfg.BacklogTimeout {
 			return
 		}
 		start := ready
@@ -224,21 +242,25 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		}
 		e.complete(client, op.class(), start, end, result.Err)
 		if result.Err != nil {
-			if e.pacer != nil && start >= e.windowEnd && e.stopped.Load() && e.recovered.Load() {
+			if e.pacer != nil && start >= e.windowEnd() && e.stopped.Load() && e.recovered.Load() {
 				return // the operation is part of Recording.Backlog
 			}
 			if !e.handleError(ctx, op.class(), due, result.Err) {
 				return
 			}
-			if !e.countsByDueTime() && end >= e.windowEnd && !needsFirstSample {
+			if !e.countsByDueTime() && end >= e.windowEnd() && !needsFirstSample {
 				// The sender retried the operation until after the window, so the window cannot count it.
 				e.abandon(op.class(), due)
 				return
 			}
 		}
 
+		w := e.window.Load()
+		if result.Err == nil && !e.countsByDueTime() {
+			e.edges.add(w, start, end, isFirst)
+		}
 		switch {
-		case e.inWindow(due, end), needsFirstSample && due >= e.windowStart:
+		case e.inWindow(w, due, end), needsFirstSample && due >= w.start:
 			if e.countsOnly {
 				e.count(&result)
 				shard.recordWarmup(&result)
@@ -254,7 +276,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			}
 			lastEnd = end
 			atomicMax(&e.lastCompletion, uint64(end))
-		case end < e.windowStart || e.countsByDueTime():
+		case end < w.start || e.countsByDueTime():
 			shard.recordWarmup(&result)
 		default:
 			atomicMax(&e.maxOverrun[op.class()], uint64(end-start))
@@ -290,7 +312,7 @@ func (e *execution) nextOperation(work *workload) (op *Op, ready, due time.Durat
 		return op, ready, ready
 	}
 	due, large := e.pacer.claim()
-	for e.cfg.DropsWarmupBacklog && due < e.windowStart && e.now() >= e.windowStart {
+	for e.cfg.DropsWarmupBacklog && due < e.windowStart() && e.now() >= e.windowStart() {
 		due, large = e.pacer.claim()
 	}
 	op = work.nextOfSize(large)
@@ -321,7 +343,7 @@ func (e *execution) abandon(class Class, due time.Duration) {
 	if at := time.Duration(e.interruptedAt.Load()); at > due { // the interrupt must not hide a stall
 		atomicMax(&e.maxOverrun[class], uint64(at-due))
 	}
-	if e.pacer == nil || due >= e.windowStart { // an open loop ignores operations that were due in the warm-up
+	if e.pacer == nil || due >= e.windowStart() { // an open loop ignores operations that were due in the warm-up
 		e.abandoned[class].Add(1)
 	}
 }
@@ -331,12 +353,12 @@ func (e *execution) abandon(class Class, due time.Duration) {
 func (e *execution) countsByDueTime() bool { return e.pacer != nil || e.isSlice }
 
 // inWindow reports whether an operation belongs to the window.
-func (e *execution) inWindow(due, end time.Duration) bool {
+func (e *execution) inWindow(w *window, due, end time.Duration) bool {
 	at := end
 	if e.countsByDueTime() {
 		at = due
 	}
-	return at >= e.windowStart && at < e.windowEnd
+	return at >= w.start && at < w.end
 }
 
 // atomicMax raises a to v if it is lower.

@@ -49,6 +49,20 @@ type History struct {
 	TruncatedAt time.Duration
 }
 
+// moveOrigin makes the times of a history count from a moment that is later by delay.
+func (h *History) moveOrigin(delay time.Duration) {
+	move := func(at *time.Duration) {
+		if *at != Never {
+			*at -= delay
+		}
+	}
+	move(&h.TruncatedAt)
+	for i := range h.Accesses {
+		move(&h.Accesses[i].Call)
+		move(&h.Accesses[i].Return)
+	}
+}
+
 // HashValue returns the 64-bit FNV-1a hash of a value. It never returns 0.
 func HashValue(value []byte) uint64 {
 	const (

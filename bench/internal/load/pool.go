@@ -98,13 +98,11 @@ func (p *Pool) CountSlice(ctx context.Context, skip, length time.Duration) (Inte
 }
 
 func (p *Pool) newSlice(skip, length time.Duration) *execution {
-	return &execution{
-		Pool:        p,
-		windowStart: skip,
-		windowEnd:   skip + length,
-		isSlice:     true,
-		atLeastOne:  p.pacer == nil && length > 0,
-	}
+	e := p.newExecution(skip)
+	e.setWindow(skip, length)
+	e.isSlice = true
+	e.atLeastOne = p.pacer == nil && length > 0
+	return e
 }
 
 // runSlice runs the clients through a slice, and returns its interval without any counts.
@@ -117,7 +115,7 @@ func (p *Pool) runSlice(ctx context.Context, e *execution) (Interval, error) {
 	}
 	p.Stalled = p.Stalled || e.stopped.Load()
 
-	length := e.windowEnd - e.windowStart
+	length := e.window.Load().length()
 	iv := Interval{Offset: p.recording.Window(), Length: length, Warmup: length == 0}
 	if e.atLeastOne {
 		iv.Length = time.Duration(e.busyTime.Load()) / time.Duration(len(p.senders))

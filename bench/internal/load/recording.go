@@ -10,7 +10,8 @@ import (
 // Recording is the result of a measured load. "Accounting" in the package comment explains which
 // operations it counts.
 type Recording struct {
-	// Config is the configuration of the load, with defaults applied.
+	// Config is the configuration of the load, with defaults applied and with its lengths as Run has
+	// extended them.
 	Config Config
 	// Start and End delimit the measurement window.
 	Start, End time.Time
@@ -26,6 +27,9 @@ type Recording struct {
 
 	// Operations is the number of counted operations that were acknowledged.
 	Operations uint64
+	// EdgeOperations is what prorating the operations that cross an edge of the window adds to
+	// Operations. It may be negative, and is 0 unless Run has completed a closed loop.
+	EdgeOperations float64
 	// Gets is the number of gets among them, including those of read-modify-writes.
 	Gets uint64
 	// NotFound is the number of these gets that did not find their key.
@@ -83,13 +87,15 @@ type Recording struct {
 // Interval is one point of the time series.
 type Interval struct {
 	// Offset is the start of the interval relative to the start of the window. It is negative
-	// during the warm-up.
+	// during the warm-up, and then refers to the earliest time at which the window may start.
 	Offset time.Duration
 	// Length is the duration of the interval.
 	Length time.Duration
 	// Warmup marks an interval of the warm-up. Such intervals are passed to Run's callback but not
 	// recorded, and have no percentiles.
 	Warmup bool
+	// Window is the length of the measurement window, if that begins at the end of this interval.
+	Window time.Duration
 	// Drain marks the interval that follows the window of an open loop.
 	Drain bool
 
@@ -153,7 +159,7 @@ func (r *Recording) Window() time.Duration { return r.End.Sub(r.Start) }
 // OpsPerSecond returns the throughput of acknowledged operations over the window and the drain. An
 // overloaded open loop therefore reports the throughput of the target, not the offered load.
 func (r *Recording) OpsPerSecond() float64 {
-	return float64(r.Operations) / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
+	return (float64(r.Operations) + r.EdgeOperations) / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
 }
 
 // IsOverloaded reports whether an open loop was more than Config.BacklogTimeout behind its schedule

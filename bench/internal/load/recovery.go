@@ -66,11 +66,11 @@ func (e *execution) awaitsRecovery() bool { return e.cfg.RecoveryTimeout > 0 && 
 // complete records what is needed to find outages, for any operation whether it is counted or not.
 func (e *execution) complete(client int, class Class, start, end time.Duration, err error) {
 	if e.awaitsRecovery() {
-		e.recovery.add(class, err == nil && end >= e.windowEnd)
+		e.recovery.add(class, err == nil && end >= e.windowEnd())
 	}
-	if e.cfg.MaxCompletions > 0 && end >= e.windowStart {
+	if e.cfg.MaxCompletions > 0 && end >= e.windowStart() {
 		e.recorder.shard(client).recordCompletion(Completion{
-			End:       end - e.windowStart,
+			End:       end - e.windowStart(),
 			ServiceUs: uint32(min((end - start).Microseconds(), math.MaxUint32)),
 			Class:     class,
 			Failed:    err != nil,
@@ -82,7 +82,7 @@ func (e *execution) complete(client int, class Class, start, end time.Duration, 
 // A target that fails operations immediately leaves nothing in flight, so without a probe its
 // recovery would go unnoticed.
 func (e *execution) probe(ctx context.Context, client int, sender Sender, work *workload) {
-	if timer.Sleep(ctx, e.windowEnd-e.now()) != nil {
+	if timer.Sleep(ctx, e.windowEnd()-e.now()) != nil {
 		return
 	}
 	for ctx.Err() == nil && e.recovery.pending() != 0 {

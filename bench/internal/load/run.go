@@ -29,32 +29,46 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 		onInterval = func(Interval) {}
 	}
 
-	e := &execution{Pool: s, windowStart: cfg.Warmup, windowEnd: cfg.Warmup + cfg.Duration}
+	e := s.newExecution(cfg.Warmup)
+	if !cfg.isExtensible() {
+		e.setWindow(cfg.Warmup, cfg.Duration)
+	}
 	var recordedUntil time.Duration
 	err = e.drive(ctx, func() (err error) {
+		if err := e.warmUp(s.ctx, onInterval); err != nil {
+			return err
+		}
 		recordedUntil, err = e.recordIntervals(s.ctx, onInterval)
 		return err
 	})
-	if errors.Is(err, errInterrupted) {
-		e.windowEnd = min(e.windowEnd, time.Duration(e.interruptedAt.Load()))
+	w := *e.window.Load()
+	switch {
+	case errors.Is(err, errInterrupted):
+		w.end = min(w.end, time.Duration(e.interruptedAt.Load()))
 		s.recording.Interrupted = true
 		s.recording.Unfinished = 0
 		s.due = 0
-	} else if err != nil {
+	case err != nil:
 		return nil, err
+	default:
+		s.recording.EdgeOperations = e.edges.operations()
 	}
-	s.recording.End = s.recording.Start.Add(e.windowEnd - e.windowStart)
+	s.recording.End = s.recording.Start.Add(w.length())
 
 	// What remains is the last interval of a closed loop, or the drain of an open loop.
-	last := Interval{Offset: recordedUntil - e.windowStart, Length: e.windowEnd - recordedUntil}
-	if recordedUntil == e.windowEnd {
+	last := Interval{Offset: recordedUntil - w.start, Length: w.end - recordedUntil}
+	if recordedUntil == w.end {
 		last.Length = e.now() - recordedUntil
 		last.Drain = true
 	}
 	if last = s.endInterval(last); !last.isEmptyDrain() {
 		onInterval(last)
 	}
-	return s.Recording(), nil
+	r := s.Recording()
+	for i := range r.Histories {
+		r.Histories[i].moveOrigin(w.start - e.origin)
+	}
+	return r, nil
 }
 
 // WarmUp runs a closed loop without recording it, until the target has acknowledged at least the given
@@ -79,30 +93,23 @@ func WarmUp(ctx context.Context, cfg Config, target Target, operations uint64, t
 	return nil
 }
 
-// recordIntervals records the intervals of the warm-up and the window as they pass, and returns
-// the end of the last one that it recorded. It leaves the last interval of a closed loop to the
-// caller, because the clients may not have recorded their final operations yet.
+// recordIntervals records the intervals of the window as they pass, and returns the end of the last
+// one that it recorded. It leaves the last interval of a closed loop to the caller, because the
+// clients may not have recorded their final operations yet.
 func (e *execution) recordIntervals(ctx context.Context, onInterval func(Interval)) (time.Duration, error) {
-	if e.windowStart == 0 {
-		onInterval(Interval{Warmup: true})
-	}
-	var start time.Duration
-	for start < e.windowEnd {
-		end := min(start+e.cfg.Interval, e.windowEnd)
-		interrupt := e.cfg.Interrupt
-		if start < e.windowStart { // no interval spans the start of the window
-			end = min(end, e.windowStart)
-			interrupt = nil
-		}
-		if !e.sleepUntil(ctx, end, interrupt) {
+	w := e.window.Load()
+	e.recording.Start = e.base.Add(w.start)
+	start := w.start
+	for start < w.end {
+		end := min(start+e.cfg.Interval, w.end)
+		if !e.sleepUntil(ctx, end, e.cfg.Interrupt) {
 			e.interruptedAt.Store(int64(e.now()))
 			return start, cmp.Or(ctx.Err(), errInterrupted)
 		}
-		if end == e.windowEnd && e.pacer == nil {
+		if end == w.end && e.pacer == nil {
 			break
 		}
-		iv := Interval{Offset: start - e.windowStart, Length: end - start, Warmup: end <= e.windowStart}
-		onInterval(e.endInterval(iv))
+		onInterval(e.endInterval(Interval{Offset: start - w.start, Length: end - start}))
 		start = end
 	}
 	return start, nil

@@ -207,18 +207,20 @@ func describeEffect(t *results.Trial, metric *results.Metric, downtime string) s
 // timeSeriesCharts plots a variant's throughput and latency over the measurement window, with one
 // line per repetition. It returns nil if the trials have no time series.
 func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
-	x := chart.Linear(run.Experiment.DurationS).Labeled(timeAxisTitle, humanize.Seconds)
 	trials := slices.DeleteFunc(run.TrialsOf(variant, results.TrialMeasured), func(t *results.Trial) bool {
 		return len(analysis.Window(t)) < minChartPoints
 	})
 	var throughputs []chart.Series
+	window := run.Experiment.DurationS
 	for _, t := range trials {
+		window = max(window, t.ExtendedWindowS)
 		throughputs = append(throughputs, newTrialSeries(t).throughput)
 	}
 	if len(throughputs) == 0 {
 		return nil
 	}
 
+	x := chart.Linear(window).Labeled(timeAxisTitle, humanize.Seconds)
 	throughput := lineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
 	throughput.Rules = eventRules(trials)
 	throughput.Takeaway = describeSpread(throughputs)

@@ -24,6 +24,9 @@ const (
 	// OutcomeLate means that the load generator fell too far behind its schedule, usually so far
 	// that its lag accounts for most of the p99 latency. This can only inflate the response times.
 	OutcomeLate Outcome = "late"
+	// OutcomeEmpty means that the target was serving, but the window was too short for any operation
+	// to complete in it.
+	OutcomeEmpty Outcome = "empty"
 	// OutcomeInvalid means that the results cannot be trusted.
 	OutcomeInvalid Outcome = "invalid"
 	// OutcomeFailed means that the variant could not handle the workload, as with chunking=none and
@@ -67,6 +70,8 @@ type Trial struct {
 
 	// WindowS is the length of the measurement window in seconds.
 	WindowS float64 `json:"window_s"`
+	// ExtendedWindowS is the length to which slow operations have extended the planned window, or 0.
+	ExtendedWindowS float64 `json:"extended_window_s,omitempty"`
 	// Operations is the number of acknowledged operations.
 	Operations uint64 `json:"operations"`
 	// Errors is the number of operations that returned an error.
@@ -85,8 +90,8 @@ type Trial struct {
 	// Overloaded reports that a trial of a rate curve did not keep up with its rate. Its latencies are
 	// lower bounds, because they would have kept growing.
 	Overloaded bool `json:"overloaded,omitempty"`
-	// OpsPerS is the throughput in acknowledged operations per second. It equals Operations divided
-	// by WindowS, unless the trial has ShortSlices.
+	// OpsPerS is the throughput in acknowledged operations per second. It is about Operations
+	// divided by WindowS, unless the trial has ShortSlices; see "Accounting" in package load.
 	OpsPerS float64 `json:"ops_per_s"`
 	// BytesPerS is the throughput in bytes of acknowledged values per second.
 	BytesPerS float64 `json:"bytes_per_s"`
@@ -214,7 +219,7 @@ func (t *Trial) Censored(metric string) bool {
 
 // Downgrade appends a problem to t.Problem and sets the outcome, unless it is already worse.
 func (t *Trial) Downgrade(outcome Outcome, problem string) {
-	bySeverity := []Outcome{OutcomeOK, OutcomeLate, OutcomeInvalid, OutcomeFailed}
+	bySeverity := []Outcome{OutcomeOK, OutcomeLate, OutcomeEmpty, OutcomeInvalid, OutcomeFailed}
 	if slices.Index(bySeverity, outcome) > slices.Index(bySeverity, t.Outcome) {
 		t.Outcome = outcome
 	}

@@ -28,7 +28,8 @@ type Warning struct {
 	Values map[string]string `json:"values,omitempty"`
 	// Estimate is the evidence for a warning, if it has any: the ratio of an A/A control
 	// to its baseline, or of the second half of the trials to the first; the fraction or the bound that
-	// the text states; or, for WarnCoordinatedOmission, the lowest throughput of any trial.
+	// the text states; for WarnCoordinatedOmission, the lowest throughput of any trial; or, for
+	// WarnShortWindow, the seconds that the window should last.
 	Estimate stats.Estimate `json:"estimate,omitzero"`
 }
 

@@ -136,6 +136,11 @@ var wordings = []wording{
 
 	// The lab records these with a trial.
 	{
+		kind:   WarnShortWindow,
+		fact:   "the window is shorter than {{.latencies}} times the latency",
+		remedy: "use a longer --duration",
+	},
+	{
 		kind: WarnNotRecovered,
 		fact: "the cluster had not recovered {{.timeout}} after the window, so the downtime is a lower bound",
 	},
@@ -179,12 +184,6 @@ var wordings = []wording{
 		fact: "operations failed in short slices, which the error count does not cover: {{.example}}",
 	},
 	{kind: WarnUnfinished, fact: "{{.operations}} still had no response {{.timeout}} after the window"},
-	{
-		kind: WarnShortWindow,
-		fact: "only {{.measured}} of {{.planned}} were measured, because some operations took longer than a time " +
-			"slice",
-		remedy: "use a longer --duration",
-	},
 	{
 		kind: WarnInaccurateLatency,
 		fact: "the load generator lagged too much for accurate latencies; downtime is checked separately",

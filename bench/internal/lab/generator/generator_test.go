@@ -102,6 +102,20 @@ func TestClientRunsTasks(t *testing.T) {
 	require.ErrorContains(t, err, ": target raftkv has no endpoints")
 }
 
+// The lab times its samples and profiles by the window that the load generator announces.
+func TestClientAnnouncesAnExtendedWindow(t *testing.T) {
+	task := newTask(t, 1, time.Nanosecond)
+	task.Load.Warmup = time.Nanosecond
+	task.Load.ExtendsWarmup = true
+	task.Load.ExtendsWindow = true
+	var announced time.Duration
+	task.OnInterval = func(iv load.Interval) { announced += iv.Window }
+	got, err := connect(t, serve(t, serveBuiltIn)).Run(t.Context(), task)
+	require.NoError(t, err)
+	assert.Greater(t, announced, task.Load.Duration)
+	assert.Equal(t, announced, got.Recording.Config.Duration)
+}
+
 // A private key is sent to a load generator only over loopback.
 func TestPrivateKeyRequiresLoopback(t *testing.T) {
 	ca, err := auth.OpenCA(t.TempDir())

@@ -164,6 +164,13 @@ func (p *Profiler) Start(ctx context.Context, interrupt <-chan struct{}) {
 	}
 }
 
+// SetWindow replaces Options.Window, for a window that has been extended. Call it before Start.
+func (p *Profiler) SetWindow(window time.Duration) {
+	options := *p.options
+	options.Window = window
+	p.options = &options
+}
+
 // recordWindow records the profile of a process that covers the window.
 func (p *Profiler) recordWindow(ctx context.Context, name string, interrupt <-chan struct{}) capture {
 	var c capture

@@ -21,6 +21,7 @@ func (Study) Schedule(runner *study.Runner) study.Schedule {
 	r.KeepsTrying = true   // it must distinguish a flaky start from a regression
 	// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
 	r.Policy.StrictLag = true
+	r.Policy.EqualLengths = true // a build that is slow after its start must not get more time for it
 	return schedule{Repetitions: r}
 }
 

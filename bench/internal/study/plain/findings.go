@@ -30,7 +30,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	f.Repetitions = 0
 	f.Duration = 0
 	if !r.Run.Complete {
-		f.Incomplete = m.incomplete(&r.Run.Experiment, len(f.Failures) > 0)
+		f.Incomplete = m.incomplete(r.Run, len(f.Failures) > 0)
 	}
 	if len(f.Failures) > 0 { // the variant needs no name
 		subject := "The load failed"
@@ -114,8 +114,8 @@ func newMeasurement(r *report.Report) (m measurement, ok bool) {
 
 // incomplete says what is missing from a run that has ended early. It returns "" if the load has
 // failed after all its windows, because the failure is then the whole story.
-func (m measurement) incomplete(e *results.ExperimentInfo, hasFailed bool) string {
-	planned := e.DurationS * float64(e.Repetitions)
+func (m measurement) incomplete(run *results.Run, hasFailed bool) string {
+	planned := run.LongestWindowS() * float64(run.Experiment.Repetitions)
 	switch covered := humanize.Seconds(m.seconds); {
 	case m.seconds < planned && covered != humanize.Seconds(planned):
 		return fmt.Sprintf("The results cover %s of the planned %s.", covered, humanize.Seconds(planned))

@@ -1,0 +1,85 @@
+package lab
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// minWindowLatencies is the number of mean latencies below which a window is too short for a verdict.
+const minWindowLatencies = 4
+
+// planLoad returns a variant's load with its planned lengths, and says which of them slow operations
+// may extend.
+func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Duration) load.Config {
+	measure := &p.experiment.Measure
+	// An open loop counts its operations however late they complete, and under overload its latency
+	// grows with the window. Events are timed for the planned lengths.
+	isExtensible := s.Load.Rate == 0 && !p.matrix.HasEvents()
+
+	cfg := s.LoadConfig()
+	cfg.Warmup = measure.Warmup
+	cfg.Duration = window
+	cfg.ExtendsWarmup = isExtensible && !measure.FixedWarmup
+	cfg.ExtendsWindow = isExtensible && !measure.FixedDuration && kind != results.TrialProfile
+	return cfg
+}
+
+// lengths holds the warm-up and the window that a trial has got.
+type lengths struct{ warmup, window time.Duration }
+
+// pairing identifies the trials that are compared with each other.
+type pairing struct {
+	baseline   string
+	repetition int
+}
+
+func (t *trial) pairing() pairing {
+	if t.variant.Baseline {
+		return pairing{baseline: t.variant.ID, repetition: t.job.Repetition}
+	}
+	return pairing{baseline: t.variant.BaselineID, repetition: t.job.Repetition}
+}
+
+// recordLengths records the lengths that the trial has got, also for Policy.EqualLengths.
+func (t *trial) recordLengths(l lengths) {
+	if t.job.Kind != results.TrialMeasured {
+		return
+	}
+	if l.window > t.batch.Window {
+		t.result.ExtendedWindowS = l.window.Seconds()
+	}
+	if t.batch.Policy.EqualLengths {
+		t.pairedLengths[t.pairing()] = l
+	}
+}
+
+// adoptLengths fixes the lengths of a load, if the trial must have those of an earlier one.
+func (t *trial) adoptLengths(cfg *load.Config) {
+	if l, ok := t.pairedLengths[t.pairing()]; ok {
+		cfg.Warmup = l.warmup
+		cfg.Duration = l.window
+		cfg.ExtendsWarmup = false
+		cfg.ExtendsWindow = false
+	}
+}
+
+// checkWindow warns if the window of a healthy closed loop was too short for its operations. A time
+// slice never is, and neither is the window of a target that was fast in its warm-up and then stalled.
+func (t *trial) checkWindow(rec *load.Recording) (w results.Warning, applies bool) {
+	cfg := &rec.Config
+	isWhole := len(t.batch.Jobs) == 1 && !rec.Interrupted
+	isHealthy := rec.Errors+rec.Unfinished == 0 && len(t.variant.Settings.Events) == 0
+	needed := float64(minWindowLatencies * cfg.Clients) // each client completes one operation per latency
+	wasFast := float64(rec.WarmupOperations)*cfg.Duration.Seconds() > needed*cfg.Warmup.Seconds()
+	if cfg.Rate > 0 || !isWhole || !isHealthy || wasFast || float64(rec.Operations) >= needed {
+		return results.Warning{}, false
+	}
+	latency := max(time.Duration(rec.ResponseAll().ValueAtPercentile(50)), slices.Max(rec.MaxOverrun[:]))
+	w = results.WarnShortWindow.New("latencies", minWindowLatencies)
+	w.Estimate.Center = (load.WindowLatencies * latency).Seconds()
+	return w, true
+}

@@ -1,0 +1,95 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/timer"
+)
+
+// burstyLink returns a handler that carries 100 ops/s in order, and acknowledges them in batches whose
+// sizes repeat.
+func burstyLink(batches ...int) handler {
+	var mu sync.Mutex
+	var received, batched, next int
+	return func(ctx context.Context, since time.Duration, _ *Op) Result {
+		mu.Lock()
+		if received++; received > batched {
+			batched += batches[next%len(batches)]
+			next++
+		}
+		end := time.Duration(batched) * 10 * time.Millisecond
+		mu.Unlock()
+		return sleep(ctx, end-since)
+	}
+}
+
+// runInFakeTime returns the recording of a load, after checking that it is consistent.
+func runInFakeTime(t *testing.T, c Config, handle handler) (r *Recording) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeTarget(handle)
+		var announced []time.Duration
+		var err error
+		r, err = Run(timer.WithFakeTime(t.Context()), c, f, func(iv Interval) {
+			if iv.BeginsWindow() {
+				announced = append(announced, time.Since(f.base), iv.Window)
+			}
+		})
+		require.NoError(t, err)
+		checkRecording(t, r, f)
+		assert.Equal(t, []time.Duration{r.Config.Warmup, r.Window()}, announced)
+		assert.InDelta(t, r.Config.Warmup, r.Start.Sub(f.base), 1)
+	})
+	return r
+}
+
+// A plain count of the responses would be off by up to 12%.
+func TestBurstsDoNotDistortThroughput(t *testing.T) {
+	c := testConfig()
+	c.Clients = 16
+	for _, batches := range [][]int{{1}, {16}, {1, 15}, {3, 5, 8}} {
+		for c.Warmup = 500 * time.Millisecond; c.Warmup < 700*time.Millisecond; c.Warmup += 35 * time.Millisecond {
+			r := runInFakeTime(t, c, burstyLink(batches...))
+			assert.InEpsilon(t, 100, r.OpsPerSecond(), 0.005, "batches of %v after %v", batches, c.Warmup)
+		}
+		c.Warmup = 0
+		assert.LessOrEqual(t, runInFakeTime(t, c, burstyLink(batches...)).OpsPerSecond(), 100.0, batches)
+	}
+}
+
+func TestSlowOperationsExtendTheLengths(t *testing.T) {
+	const ms = time.Millisecond
+	failing := func(context.Context, time.Duration, *Op) Result { return Result{Err: errors.New("no")} }
+	for name, tt := range map[string]struct {
+		handle                   handler
+		fixedWarmup, fixedWindow bool
+		warmup, window           time.Duration
+	}{
+		"fast":          {handle: fixedLatency(7 * ms), warmup: 300 * ms, window: time.Second},
+		"slow":          {handle: fixedLatency(290 * ms), warmup: 900 * ms, window: 3 * time.Second},
+		"at the caps":   {handle: fixedLatency(4100 * ms), warmup: 10 * time.Second, window: 20 * time.Second},
+		"fixed warm-up": {handle: fixedLatency(290 * ms), fixedWarmup: true, warmup: 300 * ms, window: 3 * time.Second},
+		"fixed window":  {handle: fixedLatency(290 * ms), fixedWindow: true, warmup: 900 * ms, window: time.Second},
+		"failing":       {handle: failing, warmup: 300 * ms, window: time.Second},
+		"stalled":       {handle: fixedLatency(time.Hour), warmup: 10 * time.Second, window: time.Second},
+	} {
+		c := testConfig()
+		c.Keys = 1
+		c.SampledKeys = 1
+		c.Warmup = 300 * ms
+		c.ExtendsWarmup = !tt.fixedWarmup
+		c.ExtendsWindow = !tt.fixedWindow
+		r := runInFakeTime(t, c, tt.handle)
+		assert.Equal(t, tt.warmup, r.Config.Warmup, name)
+		assert.Equal(t, tt.window, r.Window(), name)
+		assert.InDelta(t, -tt.warmup, r.Histories[0].Accesses[0].Call, 1, "%s: times count from the window", name)
+	}
+}

@@ -1,0 +1,92 @@
+package labsim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+)
+
+// slowPuts returns a store whose puts take the given time with each build, and complete in bursts.
+func slowPuts(oldBuild, newBuild time.Duration) groundTruth {
+	delays := map[string]time.Duration{"build=old": oldBuild, "build=new": newBuild}
+	return groundTruth{Throughput: 1e5, Deterministic: true, PutDelay: delays}
+}
+
+func TestSlowVariantIsMeasured(t *testing.T) {
+	for _, args := range []string{
+		"--set build=new",
+		"--vary build=old,new",
+		"--vary build=old,new --slices long",
+		"--vary build=old,new --slices off",
+		"--set build=new --vary target=sim,other",
+	} {
+		run := record(t, slowPuts(70*time.Millisecond, 2600*time.Millisecond), "--clients 2 "+args)
+		assert.Len(t, current.stores, len(run.Trials), args)
+		for _, trial := range run.Trials {
+			assert.Equal(t, results.OutcomeOK, trial.Outcome, args)
+			assert.False(t, trial.Warnings.Has(results.WarnShortWindow), args)
+			if run.Variant(trial.Variant).Setting("build") == "old" {
+				assert.Zero(t, trial.ExtendedWindowS, args)
+				continue
+			}
+			assert.InEpsilon(t, 2/2.6, trial.OpsPerS, 0.001, args)
+			if trial.ShortSlices == nil {
+				assert.GreaterOrEqual(t, trial.WindowS, 20.0, args)
+			}
+		}
+	}
+}
+
+// The window of 1 s holds no response, and that of 6 s two for each client.
+func TestShortWindowGivesNoVerdict(t *testing.T) {
+	truth := slowPuts(70*time.Millisecond, 2600*time.Millisecond)
+	for _, flags := range []string{"old,new -d 1s", "new,old -d 1s", "old,new -d 6s", "new,old -d 6s"} {
+		args := "--clients 2 --slices off --repetitions 4 --vary build=" + flags
+		o := runCommand(t, truth, 1, args)
+		assert.Equal(t, analysis.Inconclusive, o.results[0].Results[0].Kind, o.stdout)
+		assert.Regexp(t, `shorter than 4 times the latency.* Run longer trials .* --duration 27s`, o.report())
+		assert.NotRegexp(t, `failed|(Use|Keep) build`, o.report())
+
+		o = runCommand(t, truth, 1, args+" --max-regression 5%")
+		assert.Equal(t, analysis.GateInconclusive, o.results[0].Gate, o.stdout)
+	}
+}
+
+// The store stalls from its start, or only for the length of the window.
+func TestStallIsNotAShortWindow(t *testing.T) {
+	for flags, truth := range map[string]groundTruth{
+		"":                      {Throughput: 0.001, Deterministic: true},
+		"--warmup 5100ms -d 1s": {Throughput: 100, Deterministic: true, PeriodicStall: 2 * time.Second},
+	} {
+		o := runCommand(t, truth, 1, "--clients 2 "+flags)
+		assert.Equal(t, 1, o.code)
+		assert.Contains(t, o.stderr, "no operation was acknowledged")
+	}
+}
+
+func TestSlowBuildsOfAGateGetTheSameDurations(t *testing.T) {
+	for _, slices := range []string{"off", "long"} {
+		truth := slowPuts(410*time.Millisecond, 290*time.Millisecond)
+		run := record(t, truth, twoBuilds+" --max-regression 5% --repetitions 4 --slices "+slices)
+		for _, trial := range run.Trials {
+			first := run.Trials[2*(trial.Repetition-1)]
+			assert.Greater(t, trial.ExtendedWindowS, 2.9)
+			assert.InDelta(t, first.ExtendedWindowS, trial.ExtendedWindowS, 1e-9)
+			if slices == "off" {
+				assert.InDelta(t, first.LoadS, trial.LoadS, 1e-9)
+			}
+		}
+	}
+}
+
+// Each window of the new build has three bursts in one half, and four in the other.
+func TestBurstsAreNotDrift(t *testing.T) {
+	truth := slowPuts(290*time.Millisecond, 2600*time.Millisecond)
+	o := runCommand(t, truth, 1, twoBuilds+" --slices off")
+	assert.Equal(t, analysis.KeepBaseline, o.results[0].Results[0].Kind, o.stdout)
+	assert.False(t, o.results[0].Warnings.Has(results.WarnDrift), o.stdout)
+}
