@@ -34,7 +34,7 @@ func (*electingStore) Get(context.Context, []byte) ([]byte, bool, error) { retur
 
 func (*electingStore) Close() error { return nil }
 
-// newTestLab returns a lab for an experiment with a fixed warm-up, in which s is target=mystore.
+// newTestLab returns a lab for an experiment with fixed lengths, in which s is target=mystore.
 func newTestLab(t *testing.T, source string, s target.System) *Lab {
 	t.Helper()
 	s.Name = "mystore"
@@ -43,6 +43,7 @@ func newTestLab(t *testing.T, source string, s target.System) *Lab {
 	e, err := experiment.Parse([]byte("name: x\n"+source), "x.yaml", targets)
 	require.NoError(t, err)
 	e.Measure.FixedWarmup = true
+	e.Measure.FixedDuration = true
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
