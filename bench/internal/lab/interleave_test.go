@@ -48,6 +48,7 @@ func TestAttributeUsage(t *testing.T) {
 		"node1":                  {CPUS: 4, AllocBytes: 4000, AllocCount: 40},
 	}
 	r.Counters = map[string]uint64{"writes": 200}
+	s.setGeneratorUsage(&r)
 	s.attributeUsage(&r, &load.Recording{Operations: 100, WarmupOperations: 150}) // 50 before the first slice, 100 skipped
 	assert.Equal(t, map[string]results.Process{
 		results.ProcessGenerator: {CPUS: 1, AllocBytes: 1000, AllocCount: 10},
