@@ -130,6 +130,20 @@ func TestNoAdviceFromWideIntervals(t *testing.T) {
 	}
 }
 
+func TestSweepOfValueSizesSaturatesInBytes(t *testing.T) {
+	run := runtest.Of(runtest.Throughputs{
+		"value-size=1KiB": runtest.Quiet,
+		"value-size=4KiB": runtest.Scaled(0.5, runtest.Quiet),
+		"value-size=8KiB": runtest.Scaled(0.25, runtest.Quiet),
+	})
+	runtest.EditTrials(run, "", func(trial *results.Trial) {
+		trial.BytesPerS = trial.OpsPerS * analysis.LoadValue(run.Variant(trial.Variant).Params["value-size"])
+	})
+	result := firstResult(runtest.WithMetric(results.MetricAuto, run))
+	assert.Equal(t, analysis.LoadSweep, result.Kind)
+	assert.Equal(t, "value-size=4KiB", run.Variant(result.Best).Name)
+}
+
 // A variant that an interrupted run never measured has neither failed nor lost.
 func TestUnmeasuredVariantIsNotJudged(t *testing.T) {
 	for _, byName := range []runtest.Throughputs{
