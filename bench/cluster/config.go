@@ -17,6 +17,7 @@ import (
 const (
 	InProcess  = "in-process" // the nodes run in this process
 	Processes  = "processes"  // each node runs in a child process
+	Simulated  = "simulated"  // the nodes run in this process, in the virtual time of testing/synctest
 	Kubernetes = "kubernetes" // each node runs in a pod
 	External   = "external"   // the cluster already exists, and is neither started nor stopped
 )
@@ -33,7 +34,7 @@ const maxBasePort = 64_500
 // Config describes a cluster. The zero value describes three nodes in this process.
 type Config struct {
 	// Topology determines where the nodes run. The default is [InProcess].
-	Topology string `setting:"topology" values:"in-process,processes,kubernetes,external" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; processes: in child processes; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
+	Topology string `setting:"topology" values:"in-process,processes,simulated,kubernetes,external" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; processes: in child processes; simulated: in virtual time, in which computing takes no time; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
 	// Nodes is the number of nodes. The default is 3.
 	Nodes int `setting:"nodes" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
 	// Node has the settings that all nodes share. Unset fields take the defaults of raftkv serve.
@@ -47,6 +48,9 @@ type Config struct {
 	// once the cluster has formed. Between two such groups, the worse value applies. The [Kubernetes]
 	// topology supports only these settings, and the [External] topology none.
 	PerNode map[string]string
+	// Seed seeds the random delays of the network in the [Simulated] topology. It does not make a run
+	// reproducible, because goroutine scheduling and election timeouts remain random.
+	Seed uint64
 	// ServerBin is the raftkv executable for the [Processes] topology. If it is empty, [FindServer]
 	// searches for one.
 	ServerBin string `setting:"server-bin" evidence:"always" usage:"path to the raftkv executable for topology=processes (default: the raftkv next to raftbench, or else the one on PATH)"`
