@@ -12,13 +12,13 @@ import (
 const minComparableDifference = 0.8
 
 // MostDifferent returns the IDs of a baseline and of the variant that differs most from it in the
-// primary metric. It considers only the variants that worked, and only pairs that the run compares
-// with each other. Among pairs with comparable differences, it prefers the one whose leaders are
-// busiest, because their profiles take the least time.
+// primary metric. It considers only the variants that worked in real time, and only pairs that the run
+// compares with each other. Among pairs with comparable differences, it prefers the one whose leaders
+// are busiest, because their profiles take the least time.
 //
 // If there is no such pair, it returns one variant that worked, or else nil.
 func MostDifferent(run *results.Run, summary *Summary) []string {
-	return mostDifferent(run, summary, func(string) bool { return true })
+	return mostDifferent(run, summary, func(id string) bool { return !run.Variant(id).IsSimulated() })
 }
 
 // mostDifferent is like MostDifferent, for the variants that are eligible.

@@ -94,18 +94,19 @@ func (m *Matrix) isComparable(v, baseline *Variant) bool {
 }
 
 // addAAControls duplicates one baseline in each group of the experiment's group-by axes. If the
-// experiment compares anything, only baselines that take part in a comparison are eligible.
+// experiment compares anything, only baselines that take part in a comparison are eligible. A control
+// shows the noise of the machine, so a simulated variant neither gets one nor calls for one.
 func (m *Matrix) addAAControls() {
 	isCompared := map[string]bool{}
 	for _, v := range m.Variants {
 		if v.BaselineID != "" && !v.Settings.HasOversizedValues() { // a rejection needs no control
-			isCompared[v.BaselineID] = true
+			isCompared[v.BaselineID] = isCompared[v.BaselineID] || !v.IsSimulated()
 		}
 	}
 
 	hasControl := map[string]bool{}
 	for _, v := range slices.Clone(m.Variants) {
-		eligible := v.Baseline && (len(isCompared) == 0 || isCompared[v.ID])
+		eligible := v.Baseline && !v.IsSimulated() && (len(isCompared) == 0 || isCompared[v.ID])
 		group := m.groupOf(&v)
 		if !eligible || hasControl[group] {
 			continue

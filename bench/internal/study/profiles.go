@@ -36,7 +36,7 @@ func (r *Repetitions) profileCount() int {
 	if measure.ProfileDuration == 0 {
 		return 0
 	}
-	variants := len(r.Runner.Matrix.Measured())
+	variants := len(r.Runner.Matrix.InRealTime())
 	if measure.ProfileVariants == experiment.ProfileAll {
 		return variants
 	}
@@ -69,7 +69,7 @@ func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.D
 		seconds = min(seconds, measure.ProfileDuration.Seconds())
 	default:
 		// A short run stays short: a pair of profiles takes no longer than all measurements.
-		measuring := seconds * float64(measure.Repetitions*len(r.Runner.Matrix.Measured()))
+		measuring := seconds * float64(measure.Repetitions*len(r.Runner.Matrix.InRealTime()))
 		needed := sampleMargin * results.MinProfileSamples / samplesPerCPUSecond / cores
 		seconds = min(needed, math.Floor(measuring/2), measure.ProfileDuration.Seconds())
 	}
@@ -83,7 +83,7 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 	if count == 0 {
 		return nil
 	}
-	variants := r.Runner.Matrix.Measured()
+	variants := r.Runner.Matrix.InRealTime()
 	var total time.Duration
 	for _, v := range variants {
 		s := &v.Settings
@@ -109,9 +109,9 @@ func (r *Repetitions) profileJobs() []lab.Job {
 	ids = ids[:min(len(ids), r.profileCount())]
 	if r.Options.ProfileVariants == experiment.ProfileAll {
 		ids = nil
-		for _, v := range summary.Variants {
-			if v.Variant.Role == results.RoleMeasured && v.Worked() {
-				ids = append(ids, v.Variant.ID)
+		for _, v := range runner.Matrix.InRealTime() {
+			if summary.Variant(v.ID).Worked() {
+				ids = append(ids, v.ID)
 			}
 		}
 	}

@@ -66,11 +66,12 @@ func (s schedule) Plan() study.Plan {
 }
 
 // batch returns the batch of a repetition. The first one takes the profiles, unless the servers are
-// external and their debug ports therefore unknown.
+// simulated, or external and their debug ports therefore unknown.
 func (s schedule) batch(repetition int) lab.Batch {
 	b := s.Batches(repetition)[0]
 	j := &b.Jobs[0]
-	if repetition == 1 && s.Options.ProfileDuration > 0 && j.Variant.Settings.Cluster.Topology != cluster.External {
+	canProfile := !j.Variant.IsSimulated() && j.Variant.Settings.Cluster.Topology != cluster.External
+	if repetition == 1 && s.Options.ProfileDuration > 0 && canProfile {
 		j.Profile = &profile.Options{Dir: "pprof", Kind: s.Options.ProfileKind, Window: b.Window}
 	}
 	return b
