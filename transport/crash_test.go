@@ -8,29 +8,29 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/simnet"
 )
 
 // A peer is suspected only if its streams have ended and it also refuses a new connection.
 func TestCrashDetector(t *testing.T) {
-	out, in := testutil.Route{From: "a", To: "b"}, testutil.Route{From: "b", To: "a"}
+	out, in := simnet.Route{From: "a", To: "b"}, simnet.Route{From: "b", To: "a"}
 	for name, tt := range map[string]struct {
-		fault func(*testutil.Network)
+		fault func(*simnet.Network)
 		want  int
 	}{
-		"exit":          {want: 1, fault: func(n *testutil.Network) { n.Disconnect("b", false) }},
-		"power failure": {fault: func(n *testutil.Network) { n.Disconnect("b", true) }},
-		"reset":         {fault: func(n *testutil.Network) { n.Reset(in); n.Reset(out) }},
-		"refused while its streams are open": {fault: func(n *testutil.Network) {
-			n.SetLinks(testutil.Link{Refusing: true}, out)
+		"exit":          {want: 1, fault: func(n *simnet.Network) { n.Disconnect("b", false) }},
+		"power failure": {fault: func(n *simnet.Network) { n.Disconnect("b", true) }},
+		"reset":         {fault: func(n *simnet.Network) { n.Reset(in); n.Reset(out) }},
+		"refused while its streams are open": {fault: func(n *simnet.Network) {
+			n.SetLinks(simnet.Link{Refusing: true}, out)
 			n.Reset(out)
 		}},
-		"streams end while it accepts connections": {fault: func(n *testutil.Network) {
-			n.SetLinks(testutil.Link{Refusing: true}, in)
+		"streams end while it accepts connections": {fault: func(n *simnet.Network) {
+			n.SetLinks(simnet.Link{Refusing: true}, in)
 			n.Reset(in)
 		}},
-		"listener closes last": {want: 1, fault: func(n *testutil.Network) {
-			n.SetLinks(testutil.Link{Refusing: true}, in)
+		"listener closes last": {want: 1, fault: func(n *simnet.Network) {
+			n.SetLinks(simnet.Link{Refusing: true}, in)
 			n.Reset(in)
 			time.Sleep(10 * time.Millisecond)
 			n.Disconnect("b", false)
@@ -96,9 +96,9 @@ func TestCrashIsReportedAgainAfterALateMessage(t *testing.T) {
 }
 
 // startWatchingPair connects node 1 on host a with node 2 on host b, and returns the former.
-func startWatchingPair(t *testing.T) (*testutil.Network, *testServer) {
+func startWatchingPair(t *testing.T) (*simnet.Network, *testServer) {
 	t.Helper()
-	network := testutil.NewNetwork()
+	network := simnet.New(1)
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what the nodes sent last
 	start := func(id uint64, host string) *testServer {
 		cfg := Config{DetectCrashes: true, Dial: network.Dialer(host)}

@@ -14,7 +14,12 @@ import (
 // restarted nor added. Only processes that this package has started can be killed and paused, and
 // Close kills only those.
 func Adopt(endpoints []string, processes []*Process, findLeader func(ctx context.Context) (int, error)) *Cluster {
-	c := &Cluster{cfg: Config{Topology: Processes, Endpoints: endpoints}, isAdopted: true, findAdoptedLeader: findLeader}
+	c := &Cluster{
+		cfg:               Config{Topology: Processes, Endpoints: endpoints},
+		isAdopted:         true,
+		findAdoptedLeader: findLeader,
+		adding:            make(chan struct{}, 1),
+	}
 	for i := range cmp.Or(len(processes), len(endpoints)) {
 		n := &Node{ID: uint64(i) + 1}
 		if i < len(endpoints) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/internal/simnet"
 	"raftlab/internal/timer"
 	"raftlab/kv/node"
 	"raftlab/transport/auth"
@@ -23,6 +24,9 @@ func (c *Cluster) bootstrap(ctx context.Context) (err error) {
 		if c.serverBin, err = FindServer(c.cfg.ServerBin); err != nil {
 			return err
 		}
+	}
+	if c.cfg.Topology == Simulated {
+		c.network = simnet.New(c.cfg.Seed)
 	}
 	if c.cfg.TLS != TLSOff {
 		if err := c.createCA(); err != nil {

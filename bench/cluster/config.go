@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 
+	"raftlab/internal/timer"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 	"raftlab/transport/auth"
@@ -111,6 +112,10 @@ func (c *Config) validate() error {
 		return errors.New("topology=kubernetes requires Config.Launcher")
 	case c.Topology == External && len(c.Endpoints) == 0:
 		return errors.New("topology=external requires endpoints")
+	case c.Topology == Simulated && !timer.IsVirtual():
+		return setting.Errorf("topology", c.Topology, "requires virtual time: call Start inside synctest.Test")
+	case c.Topology == Simulated && c.BasePort != 0:
+		return setting.Errorf("base-port", c.BasePort, "has no effect with topology=simulated, which opens no ports")
 	case c.BasePort < 0 || c.BasePort > maxBasePort:
 		return setting.Errorf("base-port", c.BasePort, "must be between 0 and %d", maxBasePort)
 	case c.Topology != Processes && (c.LogDir != "" || len(c.ServerArgs) > 0):

@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
@@ -57,7 +58,7 @@ func killAllRepeatedly(t *testing.T, batching string, rounds int) {
 	ctx := testutil.ContextWithTimeout(t, 10*time.Minute)
 	for range rounds {
 		w := startWriters(ctx, t, c)
-		_ = testutil.Sleep(ctx, 200*time.Millisecond)
+		_ = timer.Sleep(ctx, 200*time.Millisecond)
 		nodes := c.Nodes()
 		var killing sync.WaitGroup
 		for _, n := range nodes {

@@ -31,6 +31,7 @@ import (
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 	"raftlab/kv/client"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 	"raftlab/transport"
@@ -100,7 +101,7 @@ func testHandshakeFlood(t *testing.T, tls string) {
 	if tls == cluster.TLSOff {
 		impostor.Go(func() { impersonate(attackCtx, t, c, leader) })
 	}
-	_ = testutil.Sleep(ctx, time.Duration(numAttackers)*connectInterval) // until all have connected
+	_ = timer.Sleep(ctx, time.Duration(numAttackers)*connectInterval) // until all have connected
 	attacked, attackedConnect := measure()
 	files := countOpenFiles(t, leader)
 	heapDuring := liveHeap(ctx, t, c, leader)
@@ -114,7 +115,7 @@ func testHandshakeFlood(t *testing.T, tls string) {
 	after := liveHeap(ctx, t, c, leader)
 	deadline := time.Now().Add(20 * time.Second)
 	for after > maxHeap && time.Now().Before(deadline) {
-		_ = testutil.Sleep(ctx, 100*time.Millisecond)
+		_ = timer.Sleep(ctx, 100*time.Millisecond)
 		after = liveHeap(ctx, t, c, leader)
 	}
 	assert.LessOrEqual(t, after, maxHeap, "the live heap is %d KiB, before it was %d", after>>10, before>>10)
@@ -169,14 +170,14 @@ func runAttackers(withTLS, count string, ports []string) int {
 	var attempts, closed atomic.Int64
 	for i := range numAttackers {
 		all.Go(func() {
-			_ = testutil.Sleep(ctx, time.Duration(i)*connectInterval)
+			_ = timer.Sleep(ctx, time.Duration(i)*connectInterval)
 			for ctx.Err() == nil {
 				next := time.Now().Add(handshakeTimeout)
 				attempts.Add(1)
 				if holdHandshake(ctx, ports[i%len(ports)], preambles[i/len(ports)%len(preambles)]) {
 					closed.Add(1)
 				}
-				_ = testutil.Sleep(ctx, time.Until(next))
+				_ = timer.Sleep(ctx, time.Until(next))
 			}
 		})
 	}
@@ -260,7 +261,7 @@ func impersonate(ctx context.Context, t *testing.T, c *cluster.Cluster, victim *
 	for send(99, nil, codes.PermissionDenied) &&
 		send(other.GetId(), &transportv1.Fragment{Total: 1 << 40, Data: data}, codes.ResourceExhausted) &&
 		send(other.GetId(), &transportv1.Fragment{Total: 1 << 16, Data: data}, codes.OK) {
-		_ = testutil.Sleep(ctx, 10*time.Millisecond)
+		_ = timer.Sleep(ctx, 10*time.Millisecond)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -111,7 +112,7 @@ func TestPausedFollowerKeepsMemoryBounded(t *testing.T) {
 			t.Fatalf("%d puts succeeded and %d were rejected; want some of each", written.Load(), rejected.Load())
 		}
 		peakHeap = max(peakHeap, liveHeap(ctx, t, c, leader))
-		_ = testutil.Sleep(ctx, 200*time.Millisecond)
+		_ = timer.Sleep(ctx, 200*time.Millisecond)
 	}
 	stop()
 	clients.Wait()

@@ -210,7 +210,7 @@ func (c *Config) validateKey(key string, others []string) error {
 	case c.Topology == Kubernetes && !isLinkSetting(key):
 		return setting.Errorf(key, value, "is not supported with topology=kubernetes, "+
 			"whose pods share one command line; only the link-* settings can differ there")
-	case c.Topology == InProcess && slices.Contains(processSettings, name):
+	case c.Topology != Processes && slices.Contains(processSettings, name):
 		return setting.Errorf(key, value, "requires topology=processes, because it applies to a whole process")
 	}
 	for _, other := range others {

@@ -87,13 +87,26 @@ func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg 
 
 	var n *Node
 	var err error
+	if c.network != nil {
+		n, err = startSimulatedNode(c.network, cfg)
+	} else {
+		n, err = c.startOnLoopback(ctx, previous, cfg)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("node %d: %w", id, err)
+	}
+	return n, nil
+}
+
+// startOnLoopback chooses the ports of a node, and starts it in this process or as a child.
+func (c *Cluster) startOnLoopback(ctx context.Context, previous *Node, cfg node.Config) (n *Node, err error) {
 	for range maxStartAttempts {
 		switch {
 		case previous != nil:
 			cfg.Addr = previous.Addr
 			cfg.PeerAddr = previous.PeerAddr
 		case c.cfg.BasePort != 0:
-			cfg.Addr = loopbackAddress(c.cfg.BasePort + int(id) - 1)
+			cfg.Addr = loopbackAddress(c.cfg.BasePort + int(cfg.ID) - 1)
 			cfg.PeerAddr = ""
 		default:
 			cfg.Addr = FreeAddress()
@@ -102,7 +115,7 @@ func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg 
 		if c.cfg.Topology == Processes {
 			n, err = c.startChildNode(ctx, cfg)
 		} else {
-			n, err = startLocalNode(cfg)
+			n, err = startLocalNode(node.Options{Config: cfg})
 		}
 		if err == nil {
 			return n, nil
@@ -113,18 +126,18 @@ func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg 
 			break
 		}
 	}
-	return nil, fmt.Errorf("node %d: %w", id, err)
+	return nil, err
 }
 
-func startLocalNode(cfg node.Config) (*Node, error) {
-	n, err := node.New(node.Options{Config: cfg})
+func startLocalNode(opts node.Options) (*Node, error) {
+	n, err := node.New(opts)
 	if err != nil {
 		return nil, err
 	}
 	if err := n.Start(); err != nil {
 		return nil, err
 	}
-	return &Node{ID: cfg.ID, Addr: n.Addr(), PeerAddr: n.PeerAddr(), HTTPAddr: n.HTTPAddr(), local: n}, nil
+	return &Node{ID: n.ID(), Addr: n.Addr(), PeerAddr: n.PeerAddr(), HTTPAddr: n.HTTPAddr(), local: n}, nil
 }
 
 func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, error) {

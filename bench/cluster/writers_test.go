@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 	"raftlab/kv/client"
 )
 
@@ -36,7 +37,7 @@ func startWriters(ctx context.Context, t *testing.T, c *cluster.Cluster) *writer
 				w.attempted[i].Store(value)
 				key := fmt.Append(nil, "writer", i)
 				if _, err := cl.Put(load, key, fmt.Append(nil, value)); err != nil {
-					_ = testutil.Sleep(load, 5*time.Millisecond) // there is no leader
+					_ = timer.Sleep(load, 5*time.Millisecond) // there is no leader
 					continue
 				}
 				w.acknowledged[i].Store(value)

@@ -25,19 +25,17 @@ type Timer struct {
 	runtimeTimer *time.Timer // the fallback
 }
 
-// New returns a Timer, which the caller must close. It uses Go's runtime timers, which
-// testing/synctest can control, if precise is false, if ctx comes from [WithFakeTime], or if the
-// kernel offers nothing better.
+// New returns a Timer, which the caller must close. It uses Go's runtime timers if precise is false,
+// if the kernel offers nothing better, or in virtual time, which does not drive the kernel's timers.
 func New(ctx context.Context, precise bool) *Timer {
-	return &Timer{ctx: ctx, precise: precise && ctx.Value(fakeTimeKey{}) == nil}
+	return &Timer{ctx: ctx, precise: precise && !IsVirtual()}
 }
 
-type fakeTimeKey struct{}
-
-// WithFakeTime returns a context whose Timers always use Go's runtime timers. Use it in a
-// testing/synctest bubble, whose fake clock does not drive kernel timers.
-func WithFakeTime(ctx context.Context) context.Context {
-	return context.WithValue(ctx, fakeTimeKey{}, true)
+// IsVirtual reports whether the calling goroutine runs in a bubble of testing/synctest.
+func IsVirtual() bool {
+	// Go has no API for this, but only a bubble's clock lacks the monotonic reading that Round strips.
+	now := time.Now()
+	return now == now.Round(0) //nolint:staticcheck // Equal would not see the difference
 }
 
 // Wait blocks for d. If the timer's context is canceled first, Wait returns the context's error.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -92,7 +92,7 @@ func TestProbeOutlastsAttemptTimeout(t *testing.T) {
 			if !isLeader || needsQuorum {
 				latency = far
 			}
-			return status.FromContextError(testutil.Sleep(ctx, latency)).Err()
+			return status.FromContextError(timer.Sleep(ctx, latency)).Err()
 		}
 		c, err := New(Config{
 			Endpoints:       []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"},

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -96,7 +97,7 @@ func TestClientAvoidsPartitionedFollower(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startVirtualCluster(t, 3)
 				cl := c.newRoutingClient(t, client.Config{Unary: tt.unary})
-				c.SetLinks(testutil.Link{Partitioned: true}, testutil.Route{From: hostOf(3), To: hostOf(1)})
+				c.SetLinks(simnet.Link{Partitioned: true}, simnet.Route{From: hostOf(3), To: hostOf(1)})
 				n, total := tt.call.stalls(t, cl, tt.deadline)
 				assert.Equal(t, 1, n)
 				assert.LessOrEqual(t, total, 3*time.Second+10*time.Millisecond) // includes the retry
@@ -130,7 +131,7 @@ func TestClientAvoidsUnreachableLeader(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startVirtualCluster(t, 3)
 				cl := c.newRoutingClient(t, client.Config{AttemptTimeout: tt.attemptTimeout})
-				c.SetLinks(testutil.Link{Partitioned: true}, testutil.Route{From: routingClientHost, To: hostOf(1)})
+				c.SetLinks(simnet.Link{Partitioned: true}, simnet.Route{From: routingClientHost, To: hostOf(1)})
 				n, _ := tt.call.stalls(t, cl, deadline)
 				assert.Equal(t, tt.want, n)
 
@@ -148,7 +149,7 @@ func TestClientStaysWithSlowLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startVirtualCluster(t, 3)
 		cl := c.newRoutingClient(t, client.Config{RefreshInterval: -1})
-		c.SetLinks(testutil.Link{Bandwidth: 256 << 10}, testutil.Route{From: routingClientHost, To: hostOf(1)})
+		c.SetLinks(simnet.Link{Bandwidth: 256 << 10}, simnet.Route{From: routingClientHost, To: hostOf(1)})
 		time.AfterFunc(100*time.Millisecond, func() {
 			assert.ErrorIs(t, clientPut(testutil.ContextWithTimeout(t, time.Millisecond), cl), context.DeadlineExceeded)
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	"raftlab/kv/internal/storage/storagetest"
@@ -21,7 +22,7 @@ import (
 // virtualCluster is a cluster on an in-memory network, for tests in virtual time. Node 1 leads, and
 // the election timeout is one second.
 type virtualCluster struct {
-	*testutil.Network
+	*simnet.Network
 
 	members []*testNode
 	disks   map[uint64]*storagetest.FS // by node ID, with storage=wal
@@ -42,7 +43,7 @@ func startVirtualCluster(t *testing.T, nodes int, settings ...string) *virtualCl
 // newVirtualCluster returns a cluster that has no nodes yet.
 func newVirtualCluster(t *testing.T) *virtualCluster {
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what the stopped nodes sent last
-	return &virtualCluster{Network: testutil.NewNetwork(), disks: map[uint64]*storagetest.FS{}}
+	return &virtualCluster{Network: simnet.New(1), disks: map[uint64]*storagetest.FS{}}
 }
 
 // withSettings returns an option that puts a node on the network of c, and applies the settings.
@@ -70,8 +71,8 @@ func (c *virtualCluster) withSettings(t *testing.T, settings ...string) func(*Op
 // resetAndRefuse makes the leader look crashed to the given followers until Heal is called.
 func (c *virtualCluster) resetAndRefuse(followers ...uint64) {
 	for _, id := range followers {
-		routes := []testutil.Route{{From: hostOf(1), To: hostOf(id)}, {From: hostOf(id), To: hostOf(1)}}
-		c.SetLinks(testutil.Link{Refusing: true}, routes...)
+		routes := []simnet.Route{{From: hostOf(1), To: hostOf(id)}, {From: hostOf(id), To: hostOf(1)}}
+		c.SetLinks(simnet.Link{Refusing: true}, routes...)
 		for _, route := range routes {
 			c.Reset(route)
 		}
@@ -143,8 +144,8 @@ func TestWritesWaitForTheElection(t *testing.T) {
 			cl := c.newClient(t, 2, unary) // node 2 wins, so the write takes one more round trip
 			_, err := cl.Get(t.Context(), []byte("key"), client.ReadStale)
 			require.NoError(t, err)
-			c.SetLinks(testutil.Link{Delay: delay},
-				testutil.Route{From: hostOf(2), To: hostOf(3)}, testutil.Route{From: hostOf(3), To: hostOf(2)})
+			c.SetLinks(simnet.Link{Delay: delay},
+				simnet.Route{From: hostOf(2), To: hostOf(3)}, simnet.Route{From: hostOf(3), To: hostOf(2)})
 
 			c.Disconnect(hostOf(1), false)
 			time.Sleep(delay)
@@ -224,7 +225,7 @@ func TestReadLatencyInRoundTrips(t *testing.T) {
 			c := startVirtualCluster(t, tt.nodes, "inflight-read-rounds", tt.rounds)
 			for _, from := range c.members {
 				for _, to := range c.members {
-					c.SetLinks(testutil.Link{Delay: roundTrip / 2}, testutil.Route{From: hostOf(from.ID()), To: hostOf(to.ID())})
+					c.SetLinks(simnet.Link{Delay: roundTrip / 2}, simnet.Route{From: hostOf(from.ID()), To: hostOf(to.ID())})
 				}
 			}
 			latencies := make([]time.Duration, 500)

@@ -9,13 +9,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/simnet"
+	"raftlab/internal/timer"
 )
 
 // setLeaderLinks replaces the links from node 1 to the given nodes.
-func (c *virtualCluster) setLeaderLinks(link testutil.Link, to ...uint64) {
+func (c *virtualCluster) setLeaderLinks(link simnet.Link, to ...uint64) {
 	for _, id := range to {
-		c.SetLinks(link, testutil.Route{From: hostOf(1), To: hostOf(id)})
+		c.SetLinks(link, simnet.Route{From: hostOf(1), To: hostOf(id)})
 	}
 }
 
@@ -46,13 +47,13 @@ func TestLeaderLosesLargePackets(t *testing.T) {
 				if tt.thirdIsDown {
 					c.Disconnect(hostOf(3), false)
 				}
-				c.setLeaderLinks(testutil.Link{MTU: 1400}, tt.lostTo...)
+				c.setLeaderLinks(simnet.Link{MTU: 1400}, tt.lostTo...)
 
 				cl := c.newClient(t, 2, true)
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()
 				written := false
-				for !written && testutil.Sleep(ctx, 100*time.Millisecond) == nil {
+				for !written && timer.Sleep(ctx, 100*time.Millisecond) == nil {
 					written = errorOf(cl.Put(ctx, []byte("key"), make([]byte, 2000))) == nil
 				}
 				<-ctx.Done()
@@ -78,7 +79,7 @@ func TestLeaderChoosesTheNearSuccessor(t *testing.T) {
 				c := startVirtualCluster(t, 3, "storage", StorageWAL)
 				c.disks[2].SetCapacity(8 << 30)
 				c.disks[3].SetCapacity(4 << 30)
-				c.setLeaderLinks(testutil.Link{Delay: 30 * time.Millisecond}, 2)
+				c.setLeaderLinks(simnet.Link{Delay: 30 * time.Millisecond}, 2)
 				cl := c.newClient(t, 1, true)
 				for range 2 {
 					require.NoError(t, clientPut(t.Context(), cl))
@@ -99,9 +100,9 @@ func TestLeaderStaysWhileLargeValueIsMoving(t *testing.T) {
 		t.Run(chunking, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startVirtualCluster(t, 3, "chunking", chunking)
-				c.setLeaderLinks(testutil.Link{Bandwidth: 100_000}, 2, 3)
+				c.setLeaderLinks(simnet.Link{Bandwidth: 100_000}, 2, 3)
 				for _, id := range []uint64{2, 3} {
-					c.Reset(testutil.Route{From: hostOf(1), To: hostOf(id)})
+					c.Reset(simnet.Route{From: hostOf(1), To: hostOf(id)})
 				}
 				time.Sleep(time.Second)
 

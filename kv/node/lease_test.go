@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/storage/storagetest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -30,7 +31,7 @@ func testLeasePromise(t *testing.T, restarts int) {
 		longTick  = time.Second
 		shortTick = 100 * time.Millisecond
 	)
-	network := testutil.NewNetwork()
+	network := simnet.New(1)
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what the stopped nodes sent last
 	disks := []*storagetest.FS{storagetest.New(), storagetest.New(), storagetest.New()}
 	withTick := func(tick time.Duration) func(*Options) {
@@ -65,8 +66,8 @@ func testLeasePromise(t *testing.T, restarts int) {
 
 	const leaderHost = "127.0.1.1"
 	for _, host := range []string{"127.0.1.2", "127.0.1.3"} {
-		network.SetLinks(testutil.Link{Partitioned: true}, testutil.Route{From: leaderHost, To: host},
-			testutil.Route{From: host, To: leaderHost})
+		network.SetLinks(simnet.Link{Partitioned: true}, simnet.Route{From: leaderHost, To: host},
+			simnet.Route{From: host, To: leaderHost})
 	}
 	defer network.Heal()
 	partitioned := time.Now()

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/simnet"
 	"raftlab/kv/client"
 	"raftlab/kv/setting"
 )
@@ -47,8 +47,8 @@ func (l limitLoad) run(t *testing.T) (counters map[string]uint64) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startVirtualCluster(t, 3, strings.Fields(l.settings)...)
 		for id, delay := range map[uint64]time.Duration{2: 5 * time.Millisecond, 3: 25 * time.Millisecond} {
-			c.SetLinks(testutil.Link{Delay: delay},
-				testutil.Route{From: hostOf(1), To: hostOf(id)}, testutil.Route{From: hostOf(id), To: hostOf(1)})
+			c.SetLinks(simnet.Link{Delay: delay},
+				simnet.Route{From: hostOf(1), To: hostOf(id)}, simnet.Route{From: hostOf(id), To: hostOf(1)})
 		}
 		cl := c.newClient(t, 1, true)
 		before := totalCounters(t, c.members[0])

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/simnet"
 )
 
 // With an uneven disk or link, chunking=paced keeps most of the throughput of chunking=fragment, and
@@ -47,8 +47,8 @@ func TestPacingToleratesJitter(t *testing.T) {
 			name: "delay of 1 to 19 ms",
 			background: every(5*ms, func(c *virtualCluster, id uint64, rng *rand.Rand) {
 				if leader, follower := hostOf(1), hostOf(id); follower != leader {
-					c.SetLinks(testutil.Link{Delay: ms + time.Duration(rng.Int64N(int64(18*ms)))},
-						testutil.Route{From: leader, To: follower}, testutil.Route{From: follower, To: leader})
+					c.SetLinks(simnet.Link{Delay: ms + time.Duration(rng.Int64N(int64(18*ms)))},
+						simnet.Route{From: leader, To: follower}, simnet.Route{From: follower, To: leader})
 				}
 			}),
 		},

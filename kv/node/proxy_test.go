@@ -15,13 +15,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
 )
 
 // startBodyLimitProxy starts a proxy that limits the body of a request, as nginx does. If a request
 // exceeds the limit, the proxy responds with an error page, or resets the stream if it is too late
 // for that.
-func startBodyLimitProxy(t *testing.T, network *testutil.Network, address, backend string, limit int64) {
+func startBodyLimitProxy(t *testing.T, network *simnet.Network, address, backend string, limit int64) {
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
 	upstream := &http.Transport{
@@ -57,7 +58,7 @@ func TestStatusBehindABodyLimit(t *testing.T) {
 	for peerTransport, wantError := range map[string]string{"stream": page + "|" + reset, "unary": page} {
 		t.Run(peerTransport, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := &virtualCluster{Network: testutil.NewNetwork()}
+				c := &virtualCluster{Network: simnet.New(1)}
 				t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what was sent last
 				c.members = startCluster(t, 3, func(o *Options) {
 					host := hostOf(o.Config.ID)

@@ -17,7 +17,6 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
-	"raftlab/internal/timer"
 )
 
 // assertWarning asserts that the warnings contain want, or that there are none if want is empty.
@@ -195,7 +194,7 @@ func TestMaxStageDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const latency = 261 * time.Millisecond
 		cfg := load.Config{Clients: 1, Keys: 1, Duration: time.Second}
-		rec, err := load.Run(timer.WithFakeTime(t.Context()), cfg, fixedLatencyTarget(latency), nil)
+		rec, err := load.Run(t.Context(), cfg, fixedLatencyTarget(latency), nil)
 		require.NoError(t, err)
 		assert.Zero(t, (&measurement{load: rec}).maxStageDuration())
 		assert.InEpsilon(t, latency, (&measurement{load: rec, wasSuspended: true}).maxStageDuration(), 0.01)
@@ -210,7 +209,7 @@ func TestClientTimesOfAGrowingBacklog(t *testing.T) {
 			Clients: 1, Keys: 1, Rate: 200, Arrivals: load.Even, Duration: time.Second,
 			DrainTimeout: time.Minute, BacklogTimeout: time.Minute,
 		}
-		rec, err := load.Run(timer.WithFakeTime(t.Context()), cfg, fixedLatencyTarget(10*time.Millisecond), nil)
+		rec, err := load.Run(t.Context(), cfg, fixedLatencyTarget(10*time.Millisecond), nil)
 		require.NoError(t, err)
 		stages := results.Stages{Writes: &results.Breakdown{}, Gets: &results.Breakdown{}}
 		stages.SetClientTimes(rec)

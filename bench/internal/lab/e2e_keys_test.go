@@ -26,7 +26,6 @@ import (
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
-	"raftlab/internal/timer"
 	"raftlab/kv"
 )
 
@@ -295,7 +294,6 @@ func testLargeDataSet(t *testing.T) {
 		"fixed: {target: mystore, topology: external, op: get, clients: 1, keys: 25000}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 3}",
 		func(o *options) {
-			o.ctx = timer.WithFakeTime(o.ctx)
 			o.show = func(p *study.Progress) {
 				if p.Keys == nil || p.Keys.Action != "loading" {
 					return

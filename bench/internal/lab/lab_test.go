@@ -17,7 +17,6 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
-	"raftlab/internal/timer"
 )
 
 // electingStore rejects puts until it has a leader.
@@ -107,7 +106,7 @@ func TestSlowOperationsKeepToTheWindow(t *testing.T) {
 				b.Jobs = append(b.Jobs, Job{Variant: v, Kind: results.TrialMeasured, Repetition: 1})
 			}
 			synctest.Test(t, func(t *testing.T) {
-				trials, err := l.Measure(timer.WithFakeTime(t.Context()), b)
+				trials, err := l.Measure(t.Context(), b)
 				require.NoError(t, err)
 				require.Len(t, trials, 2)
 				for _, trial := range trials {

@@ -82,7 +82,7 @@ func TestPermanentErrorStopsImmediately(t *testing.T) {
 			t.Run(fmt.Sprint(name, " from ", from), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					begin := time.Now()
-					_, err := work(timer.WithFakeTime(t.Context()), failsBetween(from, time.Hour, rejected))
+					_, err := work(t.Context(), failsBetween(from, time.Hour, rejected))
 					require.ErrorIs(t, err, rejected)
 					assert.Less(t, time.Since(begin), from+50*time.Millisecond)
 				})

@@ -10,8 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 // TestCompletions checks that there is one completion time for each operation of the window, and
@@ -32,7 +30,7 @@ func TestCompletions(t *testing.T) {
 		c.Warmup = 2 * time.Second
 		c.Duration = 3 * time.Second
 		c.MaxCompletions = 1 << 20
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		var gap, last time.Duration
 		for _, done := range r.Completions {
@@ -49,7 +47,7 @@ func TestCompletions(t *testing.T) {
 		require.LessOrEqual(t, gap, want+10*time.Millisecond, "the longest gap is %v", gap)
 		// If the completions exceed the capacity, none are kept, because a subset would show false gaps.
 		c.MaxCompletions = 100
-		r, err = Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(time.Millisecond)), nil)
+		r, err = Run(t.Context(), c, newFakeTarget(fixedLatency(time.Millisecond)), nil)
 		require.NoError(t, err)
 		assert.Empty(t, r.Completions)
 	})

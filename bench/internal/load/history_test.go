@@ -10,8 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 // TestHistories checks that a history contains every operation on its key, with its call time,
@@ -40,7 +38,7 @@ func TestHistories(t *testing.T) {
 		c.SampledKeys = 4
 		c.Warmup = 500 * time.Millisecond
 		c.Duration = 2 * time.Second
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		if len(r.Histories) != 4 {
 			t.Fatalf("%d histories", len(r.Histories))

@@ -14,8 +14,6 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 // TestHlogRoundTrip reads the output of WriteHlog with the library's own reader.
@@ -28,7 +26,7 @@ func TestHlogRoundTrip(t *testing.T) {
 		c.ReadRatio = 0.5
 		c.Warmup = 250 * time.Millisecond
 		c.Duration = 2500 * time.Millisecond
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		var b bytes.Buffer
 		require.NoError(t, r.WriteHlog(&b))
@@ -79,7 +77,7 @@ func TestHlogKeepsEmptyIntervals(t *testing.T) {
 			return sleep(ctx, time.Millisecond)
 		})
 		cfg := Config{Clients: 1, Keys: 1, Rate: 10, Duration: 4 * time.Second}
-		local, err := Run(timer.WithFakeTime(t.Context()), cfg, target, nil)
+		local, err := Run(t.Context(), cfg, target, nil)
 		require.NoError(t, err)
 		data, err := json.Marshal(local)
 		require.NoError(t, err)

@@ -11,8 +11,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 func TestInsertSequence(t *testing.T) {
@@ -129,7 +127,7 @@ func TestAllOperationTypes(t *testing.T) {
 			c := allOperationsConfig(tt.distribution)
 			c.Rate = tt.rate
 			store := newGrowingStore(c.Keys)
-			local, err := Run(timer.WithFakeTime(t.Context()), c, store, nil)
+			local, err := Run(t.Context(), c, store, nil)
 			require.NoError(t, err)
 			assert.Zero(t, store.missing, "%+v", tt)
 			assert.Zero(t, store.repeated, "%+v", tt)
@@ -165,7 +163,7 @@ func TestAllOperationTypes(t *testing.T) {
 // Each slice ends with an operation per client that is generated but never sent.
 func TestSlicesLeaveNoGapsBetweenInserts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx := timer.WithFakeTime(t.Context())
+		ctx := t.Context()
 		c := allOperationsConfig(Latest)
 		store := newGrowingStore(c.Keys)
 		s, err := NewPool(ctx, c, store)

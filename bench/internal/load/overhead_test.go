@@ -9,8 +9,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 func TestRecordDoesNotAllocate(t *testing.T) {
@@ -70,7 +68,7 @@ func TestMemoryIsBounded(t *testing.T) {
 				collectGarbage()
 				runtime.ReadMemStats(&before)
 				n := 0
-				r, err := Run(timer.WithFakeTime(t.Context()), c, sleepingTarget(100*time.Millisecond), func(Interval) {
+				r, err := Run(t.Context(), c, sleepingTarget(100*time.Millisecond), func(Interval) {
 					if n++; n == intervals-1 { // at the last interval, the clients have already stopped
 						collectGarbage()
 						runtime.ReadMemStats(&now)

@@ -11,8 +11,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 // runFiveSlices runs five slices with a pause after each, as if other targets were interleaved.
@@ -44,7 +42,7 @@ func TestPoolRecordsSlowOperations(t *testing.T) {
 			}
 			return sleep(ctx, 7*time.Millisecond)
 		})
-		s, err := NewPool(timer.WithFakeTime(t.Context()), testConfig(), f)
+		s, err := NewPool(t.Context(), testConfig(), f)
 		require.NoError(t, err)
 		rec := runFiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() { start = time.Now() })
 		checkRecording(t, rec, f)
@@ -82,7 +80,7 @@ func TestPoolThroughputIsIndependentOfSliceLength(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := testConfig()
 			cfg.Clients = 2
-			s, err := NewPool(timer.WithFakeTime(t.Context()), cfg, newFakeTarget(fixedLatency(70*time.Millisecond)))
+			s, err := NewPool(t.Context(), cfg, newFakeTarget(fixedLatency(70*time.Millisecond)))
 			require.NoError(t, err)
 			rec := runFiveSlices(t, s, 15*time.Millisecond, length*time.Millisecond, func() {})
 			if rate := rec.OpsPerSecond(); math.Abs(rate-2/0.07) > 1e-6 {
@@ -97,7 +95,7 @@ func TestPoolDrainTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.DrainTimeout = time.Second
-		s, err := NewPool(timer.WithFakeTime(t.Context()), cfg, newFakeTarget(fixedLatency(time.Hour)))
+		s, err := NewPool(t.Context(), cfg, newFakeTarget(fixedLatency(time.Hour)))
 		require.NoError(t, err)
 		defer s.Close()
 		_, err = s.RunSlice(t.Context(), 0, 100*time.Millisecond)
@@ -119,7 +117,7 @@ func TestPoolCountSlice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Clients = 2
-		ctx := timer.WithFakeTime(t.Context())
+		ctx := t.Context()
 		s, err := NewPool(ctx, cfg, newFakeTarget(fixedLatency(10*time.Millisecond)))
 		require.NoError(t, err)
 		defer s.Close()
@@ -151,7 +149,7 @@ func TestCountSliceKeepsErrorRate(t *testing.T) {
 			}
 			return sleep(ctx, 10*time.Millisecond-minBackoff)
 		}
-		ctx := timer.WithFakeTime(t.Context())
+		ctx := t.Context()
 		s, err := NewPool(ctx, cfg, newFakeTarget(failEveryOther))
 		require.NoError(t, err)
 		defer s.Close()

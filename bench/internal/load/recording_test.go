@@ -10,8 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 // A recording survives the JSON encoding between processes, including every histogram bucket.
@@ -26,7 +24,7 @@ func TestRecordingJSONRoundTrip(t *testing.T) {
 			c.Warmup = 50 * time.Millisecond
 			c.Duration = 200 * time.Millisecond
 			c.Interval = 100 * time.Millisecond
-			want, err := Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(3*time.Millisecond)), nil)
+			want, err := Run(t.Context(), c, newFakeTarget(fixedLatency(3*time.Millisecond)), nil)
 			require.NoError(t, err)
 			data, err := json.Marshal(want)
 			require.NoError(t, err)

@@ -10,8 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 // downUntil returns a target that is down from 1 s until back. During that time, its operations
@@ -60,7 +58,7 @@ func TestRecoveryOfEachClass(t *testing.T) {
 				}
 				return sleep(ctx, time.Millisecond)
 			})
-			r, err := Run(timer.WithFakeTime(t.Context()), c, readOnly, nil)
+			r, err := Run(t.Context(), c, readOnly, nil)
 			require.NoError(t, err)
 			assert.InDelta(t, back, resumedAt(r, class), float64(2*probeInterval), "class %d", class)
 			assert.InDelta(t, c.Duration, resumedAt(r, SmallGet), float64(10*probeInterval), "class %d", class)
@@ -79,7 +77,7 @@ func TestRecovery(t *testing.T) {
 						Duration: 4 * time.Second, DrainTimeout: 2 * time.Second, RecoveryTimeout: 30 * time.Second,
 						MaxCompletions: 1 << 17,
 					}
-					r, err := Run(timer.WithFakeTime(t.Context()), c, downUntil(back, blocks), nil)
+					r, err := Run(t.Context(), c, downUntil(back, blocks), nil)
 					require.NoError(t, err)
 					assert.InDelta(t, back, resumedAt(r, SmallPut), float64(2*probeInterval))
 					if blocks {
@@ -92,7 +90,7 @@ func TestRecovery(t *testing.T) {
 					}
 
 					begin := time.Now()
-					r, err = Run(timer.WithFakeTime(t.Context()), c, downUntil(time.Hour, blocks), nil)
+					r, err = Run(t.Context(), c, downUntil(time.Hour, blocks), nil)
 					require.NoError(t, err)
 					assert.Zero(t, resumedAt(r, SmallPut))
 					assert.Equal(t, c.Duration+c.RecoveryTimeout, time.Since(begin))
@@ -119,7 +117,7 @@ func TestBacklogIsNotAFailure(t *testing.T) {
 				}
 				return sleep(ctx, 300*time.Millisecond)
 			})
-			r, err := Run(timer.WithFakeTime(t.Context()), Config{
+			r, err := Run(t.Context(), Config{
 				Clients: 2, Keys: 1, Rate: 100,
 				Duration: time.Second, DrainTimeout: time.Second, RecoveryTimeout: time.Second,
 			}, target, nil)

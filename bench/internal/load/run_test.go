@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"raftlab/internal/testutil"
 	"raftlab/internal/timer"
 )
 
@@ -87,7 +86,7 @@ func fixedLatency(d time.Duration) handler {
 }
 
 func sleep(ctx context.Context, d time.Duration) Result {
-	return Result{Err: testutil.Sleep(ctx, d)}
+	return Result{Err: timer.Sleep(ctx, d)}
 }
 
 // isNear reports whether a histogram value equals want to three significant digits.
@@ -174,7 +173,7 @@ func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 		c.Rate = 100
 		c.Warmup = 2 * time.Second
 		c.Duration = 10 * time.Second
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
 		assert.EqualValues(t, 1000, r.Operations)
@@ -220,7 +219,7 @@ func TestClosedLoopHidesStall(t *testing.T) {
 		c := testConfig()
 		c.Clients = 1
 		c.Duration = 10 * time.Second
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
 		// There are 500 operations before the stall, one during it and 399 after it. The operation that
@@ -254,7 +253,7 @@ func TestWindowAccounting(t *testing.T) {
 				c.Duration = 2500 * time.Millisecond
 				tt.change(&c)
 				var reported []Interval
-				r, err := Run(timer.WithFakeTime(t.Context()), c, f, func(iv Interval) { reported = append(reported, iv) })
+				r, err := Run(t.Context(), c, f, func(iv Interval) { reported = append(reported, iv) })
 				require.NoError(t, err)
 				checkRecording(t, r, f)
 				// The target is not overloaded, so each operation starts exactly when it is due.
@@ -299,7 +298,7 @@ func TestIntervalPercentilesCoverAllKinds(t *testing.T) {
 		c := testConfig()
 		c.ReadRatio = 0.9
 		c.Interval = c.Duration
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		if len(r.Intervals) != 1 {
 			t.Fatalf("%d intervals", len(r.Intervals))
@@ -319,7 +318,7 @@ func TestOverloadIsDrained(t *testing.T) {
 		c.Clients = 1
 		c.Rate = 1000
 		c.Duration = 2 * time.Second
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
 		if r.Operations != 2000 || r.Unfinished != 0 || r.DrainTime != 2*time.Second {
@@ -346,7 +345,7 @@ func TestBacklogTimeout(t *testing.T) {
 			c.BacklogTimeout = time.Second
 			c.DrainTimeout = 10 * time.Second
 			start := time.Now()
-			r, err := Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(5*time.Second)), nil)
+			r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(5*time.Second)), nil)
 			require.NoError(t, err)
 			assert.InDelta(t, (c.Duration + want).Seconds(), time.Since(start).Seconds(), 0.2, "%d clients", clients)
 			assert.Equal(t, clients == 1, r.Unfinished > 0, "%d clients: %d unfinished", clients, r.Unfinished)
@@ -360,7 +359,7 @@ func TestDrainTimeout(t *testing.T) {
 		c := testConfig()
 		c.DrainTimeout = 3 * time.Second
 		start := time.Now()
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
 		took := time.Since(start)
@@ -371,7 +370,7 @@ func TestDrainTimeout(t *testing.T) {
 
 		c.Rate = 10
 		f = newFakeTarget(fixedLatency(time.Hour))
-		if r, err = Run(timer.WithFakeTime(t.Context()), c, f, nil); err != nil {
+		if r, err = Run(t.Context(), c, f, nil); err != nil {
 			t.Fatal(err)
 		}
 		if r.Operations != 0 || r.Unfinished != 10 {
@@ -391,7 +390,7 @@ func TestRunStopsOnCancellation(t *testing.T) {
 				c.Duration = 10 * time.Second
 				c.Rate = rate
 				start := time.Now()
-				_, err := Run(timer.WithFakeTime(ctx), c, newFakeTarget(fixedLatency(10*time.Millisecond)), nil)
+				_, err := Run(ctx, c, newFakeTarget(fixedLatency(10*time.Millisecond)), nil)
 				require.ErrorIs(t, err, context.DeadlineExceeded)
 				assert.Equal(t, at, time.Since(start), "rate %v", rate)
 			})
@@ -411,7 +410,7 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 		})
 		c := testConfig()
 		c.Rate = 1000
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
 		// Each error lasts for 100 ms, or 100 operations, and occurs twice.
@@ -431,7 +430,7 @@ func TestClosedLoopBacksOff(t *testing.T) {
 		c := testConfig()
 		c.Clients = 1
 		c.Duration = 10 * time.Second
-		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
+		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
 		if r.Errors < 90 || r.Errors > 120 {
@@ -654,7 +653,7 @@ func TestDropsBacklog(t *testing.T) {
 				c.BacklogTimeout = 100 * time.Millisecond
 				server := make(chan struct{}, 1)
 				start := time.Now()
-				ctx := timer.WithFakeTime(t.Context())
+				ctx := t.Context()
 				r, err := Run(ctx, c, newFakeTarget(func(ctx context.Context, _ time.Duration, _ *Op) Result {
 					server <- struct{}{}
 					time.Sleep(time.Millisecond)

@@ -11,8 +11,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 const testLargeSize = 4096
@@ -112,7 +110,7 @@ func TestScheduleOfLargeOperations(t *testing.T) {
 					mu.Unlock()
 					return sleep(ctx, latency)
 				})
-				_, err := Run(timer.WithFakeTime(t.Context()), c, target, nil)
+				_, err := Run(t.Context(), c, target, nil)
 				require.NoError(t, err)
 			})
 			return starts
@@ -132,7 +130,7 @@ func TestClassesAreRecordedSeparately(t *testing.T) {
 		target := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
 			return sleep(ctx, latency(classOf(op.Kind, c.ValueSizeOf(c.KeyIndex(op.Key)) == testLargeSize)))
 		})
-		r, err := Run(timer.WithFakeTime(t.Context()), c, target, nil)
+		r, err := Run(t.Context(), c, target, nil)
 		require.NoError(t, err)
 
 		var hlog bytes.Buffer

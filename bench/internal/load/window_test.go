@@ -10,8 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/timer"
 )
 
 // burstyLink returns a handler that carries 100 ops/s in order, and acknowledges them in batches whose
@@ -38,7 +36,7 @@ func runInFakeTime(t *testing.T, c Config, handle handler) (r *Recording) {
 		f := newFakeTarget(handle)
 		var announced []time.Duration
 		var err error
-		r, err = Run(timer.WithFakeTime(t.Context()), c, f, func(iv Interval) {
+		r, err = Run(t.Context(), c, f, func(iv Interval) {
 			if iv.BeginsWindow() {
 				announced = append(announced, time.Since(f.base), iv.Window)
 			}

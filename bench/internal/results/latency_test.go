@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/load"
-	"raftlab/internal/timer"
 )
 
 // Each latency metric reads its own percentile from the summary.
@@ -60,7 +59,7 @@ func mixedTrial(t *testing.T, put putFunc) Trial {
 		cfg := load.Config{
 			Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.995, Duration: 2 * time.Second, Seed: 1,
 		}
-		rec, err := load.Run(timer.WithFakeTime(t.Context()), cfg, put, nil)
+		rec, err := load.Run(t.Context(), cfg, put, nil)
 		require.NoError(t, err)
 		encoded, err = json.Marshal(rec)
 		require.NoError(t, err)

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/load"
-	"raftlab/internal/timer"
 )
 
 func variantWithSizes(op, size, ratio string) *Variant {
@@ -75,7 +74,7 @@ func TestLatenciesBySize(t *testing.T) {
 			Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.5, Duration: 2 * time.Second, Seed: 1,
 			Large: load.LargeValues{Size: 100, Ratio: 0.005},
 		}
-		local, err := load.Run(timer.WithFakeTime(t.Context()), cfg, rejectsLargePuts{}, nil)
+		local, err := load.Run(t.Context(), cfg, rejectsLargePuts{}, nil)
 		require.NoError(t, err)
 		encoded, err := json.Marshal(local)
 		require.NoError(t, err)

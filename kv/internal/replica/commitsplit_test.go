@@ -18,6 +18,7 @@ import (
 
 	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -95,7 +96,7 @@ func delayedLink(t *testing.T, d delays, deliver func([]*raftpb.Message)) func([
 		for {
 			select {
 			case p := <-packets:
-				if testutil.Sleep(t.Context(), time.Until(p.due)) != nil {
+				if timer.Sleep(t.Context(), time.Until(p.due)) != nil {
 					return
 				}
 				deliver([]*raftpb.Message{p.message})

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 	"raftlab/kv/client"
 )
 
@@ -34,7 +34,7 @@ func (a *administrator) run(ctx context.Context) {
 	if s.joinCount == 0 {
 		a.bootstrap()
 	}
-	for testutil.Sleep(ctx, time.Duration(rng.Int64N(int64(5*time.Second)))) == nil {
+	for timer.Sleep(ctx, time.Duration(rng.Int64N(int64(5*time.Second)))) == nil {
 		machines, voters := s.members()
 		m := machines[rng.IntN(len(machines))]
 		switch p := rng.IntN(10); {
@@ -87,7 +87,7 @@ func (a *administrator) retry(what string, change func(context.Context, *client.
 		if err == nil {
 			return
 		}
-		_ = testutil.Sleep(a.ctx, time.Second)
+		_ = timer.Sleep(a.ctx, time.Second)
 	}
 }
 
@@ -105,7 +105,7 @@ func (a *administrator) bootstrap() {
 				return nil
 			})
 		})
-		_ = testutil.Sleep(a.ctx, time.Duration(a.rng.IntN(2))*time.Second)
+		_ = timer.Sleep(a.ctx, time.Duration(a.rng.IntN(2))*time.Second)
 	}
 	calls.Wait()
 	for _, m := range a.s.allMachines() {
@@ -189,7 +189,7 @@ func (a *administrator) replace(m *machine) {
 		defer m.lostData.Store(false)
 		m.wipe(old)
 		m.start()
-		_ = testutil.Sleep(a.ctx, 3*time.Second)
+		_ = timer.Sleep(a.ctx, 3*time.Second)
 	}
 	if a.s.joinCount == 0 {
 		m.wipe(a.nextID())

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -94,7 +94,7 @@ func (u *user) run(ctx context.Context) {
 			u.runOperation(attemptCtx, fmt.Sprintf("%s.%d", u.name, count), mode)
 		}
 		cancel()
-		_ = testutil.Sleep(ctx, time.Duration(u.rng.Int64N(int64(u.s.maxThinkTime))))
+		_ = timer.Sleep(ctx, time.Duration(u.rng.Int64N(int64(u.s.maxThinkTime))))
 	}
 }
 
@@ -159,7 +159,7 @@ func (s *simulation) repeatAt(ctx context.Context, m *machine, kind string) {
 		panic(err)
 	}
 	defer c.Close() //nolint:errcheck // always nil
-	for count := 0; testutil.Sleep(ctx, 50*time.Millisecond) == nil; count++ {
+	for count := 0; timer.Sleep(ctx, 50*time.Millisecond) == nil; count++ {
 		o := operation{client: u.name + "/" + kind, kind: kind, key: "k0", value: absent, got: absent, call: s.now()}
 		var r interface{ GetRevision() uint64 }
 		if kind == put {

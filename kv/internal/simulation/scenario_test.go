@@ -9,7 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/testutil"
+	"raftlab/internal/simnet"
+	"raftlab/internal/timer"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
 )
@@ -144,7 +145,7 @@ func (s *simulation) waitHolding() {
 
 // run runs the whole scenario.
 func (s *simulation) run() {
-	s.net = testutil.NewNetwork()
+	s.net = simnet.New(uint64(s.seed))
 
 	// Start the nodes at random times, along with the users and the administrator.
 	var machines, users sync.WaitGroup
@@ -324,7 +325,7 @@ func (s *simulation) rollingRestart() {
 // injectFaults injects and heals random faults until ctx is done.
 func (s *simulation) injectFaults(ctx context.Context) {
 	maxPauseMillis := int64(100 + s.rng.IntN(3000))
-	for testutil.Sleep(ctx, time.Duration(s.rng.Int64N(maxPauseMillis))*time.Millisecond) == nil {
+	for timer.Sleep(ctx, time.Duration(s.rng.Int64N(maxPauseMillis))*time.Millisecond) == nil {
 		machines := s.allMachines()
 		switch s.rng.IntN(15) {
 		case 0, 1, 2, 3:
@@ -364,8 +365,8 @@ func (s *simulation) resetAndRefuse(m *machine) {
 			continue
 		}
 		s.logf("connections between %s and %s are reset and refused", m.host, other.host)
-		routes := []testutil.Route{{From: m.host, To: other.host}, {From: other.host, To: m.host}}
-		s.net.SetLinks(testutil.Link{Refusing: true}, routes...)
+		routes := []simnet.Route{{From: m.host, To: other.host}, {From: other.host, To: m.host}}
+		s.net.SetLinks(simnet.Link{Refusing: true}, routes...)
 		for _, route := range routes {
 			s.net.Reset(route)
 		}
@@ -375,32 +376,32 @@ func (s *simulation) resetAndRefuse(m *machine) {
 // injectFault injects a random fault into a machine and returns its description. The fault lasts
 // until heal is called.
 func (s *simulation) injectFault(m *machine) (fault string) {
-	var in, out []testutil.Route
+	var in, out []simnet.Route
 	for _, other := range s.allMachines() {
 		if other != m {
-			in = append(in, testutil.Route{From: other.host, To: m.host})
-			out = append(out, testutil.Route{From: m.host, To: other.host})
+			in = append(in, simnet.Route{From: other.host, To: m.host})
+			out = append(out, simnet.Route{From: m.host, To: other.host})
 		}
 	}
 	oneInbound := in[s.rng.IntN(len(in))]
 	switch s.rng.IntN(13) {
 	case 0:
 		fault = "is partitioned"
-		s.net.SetLinks(testutil.Link{Partitioned: true}, append(in, out...)...)
+		s.net.SetLinks(simnet.Link{Partitioned: true}, append(in, out...)...)
 	case 1:
 		fault = "cannot receive from any peer"
-		s.net.SetLinks(testutil.Link{Partitioned: true}, in...)
+		s.net.SetLinks(simnet.Link{Partitioned: true}, in...)
 	case 2:
 		fault = "cannot send to any peer"
-		s.net.SetLinks(testutil.Link{Partitioned: true}, out...)
+		s.net.SetLinks(simnet.Link{Partitioned: true}, out...)
 	case 3, 4:
 		fault = "cannot receive from " + oneInbound.From
-		s.net.SetLinks(testutil.Link{Partitioned: true}, oneInbound)
+		s.net.SetLinks(simnet.Link{Partitioned: true}, oneInbound)
 	case 5:
 		fault = "loses its connections to " + oneInbound.From
 		s.net.Reset(oneInbound)
 	case 6:
-		slow := testutil.Link{
+		slow := simnet.Link{
 			Delay:     time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))),
 			Bandwidth: int64(10_000 + s.rng.IntN(1_000_000)),
 		}
@@ -421,7 +422,7 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 		m.failSync.Store(true)
 	case 10:
 		fault = "loses its large packets"
-		s.net.SetLinks(testutil.Link{MTU: 200 + s.rng.IntN(1200)}, out...)
+		s.net.SetLinks(simnet.Link{MTU: 200 + s.rng.IntN(1200)}, out...)
 	default:
 		fault = []string{stopped, killed, powerOff}[s.rng.IntN(3)]
 		m.stop(fault)

@@ -26,6 +26,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
 )
 
@@ -77,7 +78,7 @@ type simulation struct {
 	seed      uint64
 	rng       *rand.Rand // only used by the goroutine that calls run
 	startTime time.Time
-	net       *testutil.Network
+	net       *simnet.Network
 	users     []*user
 
 	settings       map[string]string // shared by all nodes

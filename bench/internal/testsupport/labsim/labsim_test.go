@@ -24,7 +24,6 @@ import (
 	"raftlab/bench/raftbench"
 	"raftlab/internal/cli"
 	"raftlab/internal/testutil"
-	"raftlab/internal/timer"
 )
 
 // outcome holds the output of a command, both for people and for programs.
@@ -53,7 +52,7 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 		if !strings.Contains(args, "target=") {
 			line = slices.Insert(line, 2, "--set", "target=sim")
 		}
-		ctx := withSimulatedStores(timer.WithFakeTime(t.Context()))
+		ctx := withSimulatedStores(t.Context())
 		o.code = raftbench.Run(ctx, line, &stdout, &stderr, newSystem("other"))
 		o.stdout = stdout.String()
 		o.stderr = stderr.String()
@@ -77,7 +76,7 @@ func runIn(t *testing.T, truth groundTruth, timeout time.Duration, line string) 
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		current = &simulation{groundTruth: truth, random: rand.New(rand.NewPCG(1, 0)), begin: begin}
-		ctx, cancel := context.WithCancel(timer.WithFakeTime(t.Context()))
+		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		defer time.AfterFunc(timeout, cancel).Stop()
 		var stdout, stderr bytes.Buffer

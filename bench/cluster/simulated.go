@@ -1,0 +1,47 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+
+	"raftlab/internal/simnet"
+	"raftlab/kv/node"
+)
+
+const (
+	// simulatedClientHost is the host from which [Cluster.Dial] connects.
+	simulatedClientHost = "127.0.0.1"
+	// simulatedMemoryLimit is the default of memory-limit in bytes. A node derives its flow-control
+	// windows from that limit, so it must not be that of the machine under the simulation.
+	simulatedMemoryLimit = 16 << 30
+)
+
+// startSimulatedNode starts a node on a host of its own. The host's name is an IP address, because
+// clients and nodes would ask the real DNS about any other.
+func startSimulatedNode(network *simnet.Network, cfg node.Config) (*Node, error) {
+	host := fmt.Sprintf("127.1.%d.%d", cfg.ID/256, cfg.ID%256)
+	cfg.Addr = host + ":1"
+	cfg.PeerAddr = host + ":2"
+	cfg.MemoryLimit = cmp.Or(cfg.MemoryLimit, simulatedMemoryLimit)
+	opts := node.Options{
+		Config:         cfg,
+		ClientListener: network.Listen(cfg.Addr),
+		PeerListener:   network.Listen(cfg.PeerAddr),
+		ClientDial:     network.Dialer(host),
+		PeerDial:       network.Dialer(host),
+		UnsafeNoFsync:  true,
+	}
+	if cfg.HTTPAddr != "" {
+		opts.Config.HTTPAddr = host + ":3"
+		opts.HTTPListener = network.Listen(opts.Config.HTTPAddr)
+	}
+
+	disconnect := func() { network.Disconnect(host, false) }
+	n, err := startLocalNode(opts)
+	if err != nil {
+		disconnect()
+		return nil, err
+	}
+	n.disconnect = disconnect
+	return n, nil
+}
