@@ -32,6 +32,35 @@ func (f *runFlags) checkEffect(m *experiment.Matrix) error {
 	return nil
 }
 
+// checkSimulated rejects a gate between real and virtual time, and profiles of a run without real time.
+func (f *runFlags) checkSimulated(measure *experiment.Measure, m *experiment.Matrix) error {
+	for _, v := range m.Measured() {
+		if baseline := m.Variant(v.BaselineID); baseline != nil && baseline.IsSimulated() != v.IsSimulated() {
+			return cli.Usagef("--max-regression cannot compare topology=simulated with another topology, " +
+				"because it leaves out CPU time; vary another setting first")
+		}
+	}
+
+	var request string
+	switch {
+	case len(m.InRealTime()) > 0:
+	case f.profile.Kind != "":
+		request = "--profile " + f.profile.Kind
+	case measure.ProfileDuration == 0:
+	case measure.FixedProfileKind:
+		request = "profile-kind=" + measure.ProfileKind
+	case measure.FixedProfileDuration:
+		request = "profile-duration=" + measure.ProfileDuration.String()
+	case measure.FixedProfileVariants:
+		request = "profile-variants=" + measure.ProfileVariants
+	}
+	if request == "" {
+		return nil
+	}
+	return cli.Usagef("%s has no effect with topology=simulated, in which computing takes no time; "+
+		"take profiles with topology=processes", request)
+}
+
 // checkEndpoints checks that each endpoint is host:port. It rejects endpoints that contain credentials,
 // without quoting them.
 func checkEndpoints(endpoints []string) error {

@@ -95,12 +95,12 @@ func (m *Matrix) isComparable(v, baseline *Variant) bool {
 
 // addAAControls duplicates one baseline in each group of the experiment's group-by axes. If the
 // experiment compares anything, only baselines that take part in a comparison are eligible. A control
-// shows the noise of the machine, so a simulated variant neither gets one nor calls for one.
+// shows the noise of the machine, so a simulated variant gets none.
 func (m *Matrix) addAAControls() {
 	isCompared := map[string]bool{}
 	for _, v := range m.Variants {
 		if v.BaselineID != "" && !v.Settings.HasOversizedValues() { // a rejection needs no control
-			isCompared[v.BaselineID] = isCompared[v.BaselineID] || !v.IsSimulated()
+			isCompared[v.BaselineID] = true
 		}
 	}
 

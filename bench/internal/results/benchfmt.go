@@ -46,6 +46,9 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 	if env.CPU != Unavailable {
 		fmt.Fprintf(b, "cpu: %s\n", env.CPU)
 	}
+	if note := SimulationNote(run); note != "" {
+		fmt.Fprintf(b, "note: %s\n", note)
+	}
 	writeBenchfmtSettings(b, run)
 
 	b.WriteString("Unit ops/s better=higher\n")

@@ -246,7 +246,7 @@ var wordings = []wording{
 		fact: "the compared targets differ in read consistency: {{.target}} uses the equivalent of " +
 			"read={{.read}}, {{.baseline}} of read={{.baseline_read}}",
 	},
-	{kind: WarnOwnBuild, fact: "topology=in-process measures the raftkv that is built into raftbench, not server-bin"},
+	{kind: WarnOwnBuild, fact: "topology={{.topology}} measures the raftkv that is built into raftbench, not server-bin"},
 	{kind: WarnDirtyBuild, fact: "built with uncommitted changes: the recorded commit is not the measured code"},
 	{kind: WarnRaceBuild, fact: "built with the race detector: performance is far below that of a normal build"},
 	{

@@ -1,0 +1,130 @@
+package experiment
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
+	"raftlab/kv/node"
+)
+
+// With topology=simulated, computing takes no time. This file rejects what would then measure nothing.
+
+// groupBySimulation makes the topology a condition if only some variants are simulated. A simulation would
+// win every comparison with a real cluster, but nobody can deploy it.
+func (e *Experiment) groupBySimulation() {
+	isSimulated := map[bool]bool{}
+	for _, fields := range e.combinations() {
+		isSimulated[slices.Concat(e.Fixed, fields).Map()["topology"] == cluster.Simulated] = true
+	}
+	if len(isSimulated) > 1 {
+		e.groupByTopology()
+	}
+}
+
+// groupByTopology repeats the experiment's comparison in each topology.
+func (e *Experiment) groupByTopology() {
+	e.Baseline = slices.DeleteFunc(e.Baseline, hasKey("topology"))
+	if !slices.Contains(e.GroupBy, "topology") {
+		e.GroupBy = append(e.GroupBy, "topology")
+	}
+}
+
+// checkSimulation returns a *results.UsageError if the user has asked for a simulation, and all of its
+// variants have been skipped.
+func (m *Matrix) checkSimulation(candidates []candidate) error {
+	i := slices.IndexFunc(candidates, func(c candidate) bool { return c.settings.IsSimulated() })
+	if i < 0 || !m.IsExplicit("topology") || slices.ContainsFunc(m.Measured(), (*Variant).IsSimulated) {
+		return nil
+	}
+	return results.Usagef("no variant can run with topology=simulated: %s", m.infeasibleReason(&candidates[i]))
+}
+
+// unsimulatedReason says why a simulation with these settings cannot measure a metric. It returns "" if it
+// can, or if the variant runs in real time.
+func (s *Settings) unsimulatedReason(metric string) string {
+	const unlimited = " has no limit if computing takes no time; add "
+	switch {
+	case !s.IsSimulated():
+		return ""
+	case isProcessMetric(metric):
+		return fmt.Sprintf("metric %s requires topology=processes", results.MetricByKey(metric).FlagValue())
+	case metric == results.MetricCatchUp && !s.limitsCatchUp():
+		return "the speed of a catch-up" + unlimited + "link-bandwidth or link-delay"
+	case s.Load.Rate > 0:
+		return ""
+	}
+
+	// Every client draws from the same mix, so one type of operation that waits holds up the whole loop.
+	cfg := s.LoadConfig()
+	hasWrites := cfg.PutRatio()+cfg.InsertRatio+cfg.RMWRatio > 0
+	readsAskQuorum := s.Cluster.Nodes > 1 && (s.Client.Read == "linearizable" || s.Client.Read == "follower")
+	switch {
+	case hasWrites && s.writesWait(), !hasWrites && readsAskQuorum && s.quorumWaits(s.hasDelayTo):
+		return ""
+	case !hasWrites && !readsAskQuorum:
+		return "a closed loop of reads that one node serves alone" + unlimited + "a rate"
+	case !hasWrites:
+		return "a closed loop of reads" + unlimited + "a rate, or link-delay" + s.onEveryQuorum()
+	case s.Cluster.Nodes == 1:
+		return "a closed loop on one node" + unlimited + "a rate, or " + s.slowDiskHint()
+	}
+	return "a closed loop" + unlimited + "a rate, link-delay, link-bandwidth, or " + s.slowDiskHint() + s.onEveryQuorum()
+}
+
+// slowDiskHint names the settings that would make a write wait for a disk.
+func (s *Settings) slowDiskHint() string {
+	switch {
+	case s.Node.Storage != node.StorageWAL:
+		return "disk-delay with storage=wal"
+	case s.Node.Sync == "never":
+		return "disk-delay with sync=batched"
+	}
+	return "disk-delay"
+}
+
+// onEveryQuorum completes a hint for a cluster that may already have some slow nodes.
+func (s *Settings) onEveryQuorum() string {
+	if len(s.Cluster.PerNode) == 0 {
+		return ""
+	}
+	return ", on enough nodes that no quorum avoids it"
+}
+
+// writesWait reports whether simulated hardware delays every write to the first leader.
+func (s *Settings) writesWait() bool {
+	c := s.ClusterConfig()
+	return hasSlowDisk(c.NodeConfig(cluster.FirstLeader)) || s.quorumWaits(func(id uint64) bool {
+		return hasSlowLink(c.LinkConfig(cluster.FirstLeader, id)) || hasSlowDisk(c.NodeConfig(id))
+	})
+}
+
+// limitsCatchUp reports whether anything other than the CPU may limit a node that catches up.
+func (s *Settings) limitsCatchUp() bool {
+	isSlow := func(cfg node.Config) bool { return hasSlowDisk(cfg) || cfg.SnapshotRate > 0 }
+	return hasSlowLink(s.ClusterConfig().WorstLink()) || slices.ContainsFunc(s.NodeConfigs(), isSlow)
+}
+
+// quorumWaits reports whether the first leader has no quorum without a slow follower.
+func (s *Settings) quorumWaits(isSlow func(follower uint64) bool) bool {
+	fast := 1
+	for id := uint64(cluster.FirstLeader + 1); id <= uint64(s.Cluster.Nodes); id++ {
+		if !isSlow(id) {
+			fast++
+		}
+	}
+	return fast <= s.Cluster.Nodes/2
+}
+
+// hasDelayTo reports whether the link from the first leader to a follower delays reads. Its bandwidth does
+// not, because any number of them share one heartbeat.
+func (s *Settings) hasDelayTo(follower uint64) bool {
+	return s.ClusterConfig().LinkConfig(cluster.FirstLeader, follower).LinkDelay > 0
+}
+
+func hasSlowLink(cfg node.Config) bool { return cfg.LinkDelay > 0 || cfg.LinkBandwidth > 0 }
+
+func hasSlowDisk(cfg node.Config) bool {
+	return cfg.Storage == node.StorageWAL && cfg.Sync != "never" && cfg.DiskDelay > 0
+}

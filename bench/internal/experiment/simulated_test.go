@@ -1,0 +1,108 @@
+package experiment
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
+	for settings, wantHint := range map[string]string{
+		"":                       "link-bandwidth, or disk-delay with storage=wal",
+		"rate=100":               "",
+		"link-delay=1ms":         "",
+		"link-bandwidth=10MB/s":  "",
+		"link-drop=0.1":          "link-delay",
+		"nodes=1 link-delay=1ms": "on one node",
+
+		"storage=wal":                           "or disk-delay",
+		"storage=wal disk-delay=1ms nodes=1":    "",
+		"storage=wal disk-delay=1ms sync=never": "disk-delay with sync=batched",
+		"disk-delay=1ms":                        "disk-delay with storage=wal",
+
+		"op=get link-delay=1ms":                           "",
+		"op=get link-delay=1ms read=follower":             "",
+		"op=get link-delay=1ms read=lease":                "one node serves alone",
+		"op=scan link-delay=1ms read=stale":               "one node serves alone",
+		"op=get link-bandwidth=10MB/s":                    "or link-delay",
+		"op=get storage=wal disk-delay=1ms":               "or link-delay",
+		"op=rmw link-delay=1ms read=lease":                "",
+		"op=mixed link-delay=1ms read=lease":              "",
+		"op=mixed link-delay=1ms read=lease read-ratio=1": "one node serves alone",
+		"workload=ycsb-c link-delay=1ms read=lease":       "one node serves alone",
+
+		"link-delay@1=1ms":                              "",
+		"link-delay@3=1ms":                              "no quorum avoids it",
+		"link-delay@3=1ms op=get":                       "no quorum avoids it",
+		"link-delay@3+4=1ms nodes=4":                    "",
+		"link-delay@3+4=1ms nodes=5":                    "no quorum avoids it",
+		"storage=wal disk-delay@1=1ms":                  "",
+		"storage=wal disk-delay@2=1ms":                  "no quorum avoids it",
+		"storage=wal disk-delay@2=1ms link-delay@3=1ms": "",
+	} {
+		_, err := expandWith(t, "load", strings.Fields("topology=simulated "+settings)...)
+		if wantHint == "" {
+			assert.NoError(t, err, settings)
+			continue
+		}
+		assert.ErrorContains(t, err, "has no limit if computing takes no time; add a rate", settings)
+		assert.ErrorContains(t, err, wantHint, settings)
+		assert.ErrorAs(t, err, new(*results.UsageError), settings)
+	}
+}
+
+func TestSimulationIsComparedOnlyWithItself(t *testing.T) {
+	const topologies = "topology=processes,simulated"
+	expand := func(args ...string) *Matrix {
+		m, err := expandWith(t, "load", append(args, "link-delay=1ms")...)
+		require.NoError(t, err)
+		return m
+	}
+	for name, m := range map[string]*Matrix{
+		"first list":  expand(topologies, "batching=greedy,none"),
+		"second list": expand("batching=greedy,none", topologies),
+		"file": mustExpand(t, parse(t, `
+name: x
+fixed: {link-delay: 1ms}
+vary: {topology: [processes, simulated], batching: [greedy, none]}
+baseline: {topology: processes, batching: greedy}`)),
+	} {
+		var pairs []string
+		for _, v := range m.Variants {
+			if baseline := m.Variant(v.BaselineID); baseline != nil {
+				pairs = append(pairs, v.Role+" "+v.Config["topology"]+" with "+baseline.Config["topology"])
+			}
+		}
+		assert.ElementsMatch(t, []string{
+			"measured processes with processes", "aa processes with processes", "measured simulated with simulated",
+		}, pairs, name)
+	}
+}
+
+// Each built-in experiment either runs in a simulation and says what it skips, or says why it cannot.
+func TestBuiltInExperimentsInSimulation(t *testing.T) {
+	const unlimited = "has no limit if computing takes no time"
+	rejections := map[string]string{"memory": "metric memory requires topology=processes"}
+	for _, name := range []string{
+		"chunk-size-short", "chunking", "chunking-short", "concurrency", "load", "quick", "storage", "throughput",
+		"tls", "topology", "value-size",
+	} {
+		rejections[name] = unlimited
+	}
+	for _, name := range Names() {
+		m, err := expandWith(t, name, "topology=simulated")
+		if want := rejections[name]; want != "" {
+			assert.ErrorContains(t, err, want, name)
+			continue
+		}
+		require.NoError(t, err, name)
+		assert.Len(t, m.Measured(), len(m.Variants), "%s has an A/A control", name)
+		for _, skipped := range m.Skipped {
+			assert.Regexp(t, unlimited+"|^pausing a node|^no effect", skipped.Reason, name)
+		}
+	}
+}
