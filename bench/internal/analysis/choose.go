@@ -19,6 +19,8 @@ type evidence struct {
 	tradesGuarantees bool // the variants differ in what they guarantee
 	sweepsLoad       bool // the variants differ only in their load
 	isOnlySurvivor   bool // only one variant works, and it is not the experiment's baseline
+
+	tied []string // see tiedForBest
 }
 
 // choose concludes what the evidence supports. The first case that applies decides, and nothing changes
@@ -46,6 +48,8 @@ func choose(e evidence) ResultKind {
 		return Inconclusive
 	case e.sweepsLoad:
 		return LoadSweep
+	case e.tied != nil:
+		return Tie
 	case e.isOnlySurvivor, slices.ContainsFunc(e.Comparisons, improves):
 		return UseBest
 	case slices.ContainsFunc(e.Comparisons, improvesSomeOperation):
@@ -77,6 +81,7 @@ func (a *Analyzer) gatherEvidence(r *Result, working []*Samples) evidence {
 		a.findSaturation(r, working)
 	}
 	a.setAsideUnexercised(r)
+	e.tied = a.tiedForBest(r)
 	return e
 }
 

@@ -224,6 +224,9 @@ func (a *Analyzer) checkControl(metric string, v *Samples, ratio stats.Estimate)
 // compareAcrossLoads returns the comparisons of one change, such as a new build, under each load,
 // followed by their geometric mean. It returns nil unless there are more than MaxDetailedResults.
 func (a *Analyzer) compareAcrossLoads(groups []Result) []Comparison {
+	if results.SimulationNote(a.Run) != "" { // an average would turn ties into advice
+		return nil
+	}
 	var rows []Comparison
 	for _, r := range groups {
 		if r.Kind != SingleVariant {

@@ -28,6 +28,8 @@ type Curve struct {
 	Setting string `json:"setting"`
 	// Conditions are the values of the experiment's other axes.
 	Conditions map[string]string `json:"conditions"`
+	// Simulated reports that the variants ran in virtual time.
+	Simulated bool `json:"simulated,omitempty"`
 	// Metrics are the keys of the metrics that the points have. The primary metric comes first.
 	Metrics []string `json:"metrics"`
 	// Points are in ascending order of the setting.
@@ -202,7 +204,9 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
 	}
 	delete(c.Conditions, axis)
 
-	primary := a.primaryMetric(&a.samples[points[0].Variant].Variant)
+	first := &a.samples[points[0].Variant].Variant
+	c.Simulated = first.IsSimulated()
+	primary := a.primaryMetric(first)
 	c.Metrics = curveMetrics(primary, working)
 	for _, metric := range c.Metrics {
 		c.setMetric(metric, working)
@@ -212,7 +216,7 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
 		a.findSlopes(&c, primary)
 		a.findUnexercised(&c, primary)
 	}
-	if c.Plateau != nil {
+	if c.Plateau != nil && !c.IsTie() {
 		c.Edge = a.edgeOf(primary, a.samples[c.Best], axis)
 	}
 	return c

@@ -18,7 +18,7 @@ type Edge struct {
 
 // edgesOf returns the edges at which a result's advice lies.
 func (a *Analyzer) edgesOf(r *Result) []Edge {
-	recommendsChange := r.Best != r.Baseline && r.Conclusive() && r.Kind != TradeOff
+	recommendsChange := r.Best != r.Baseline && r.Conclusive() && r.Kind != TradeOff && r.Kind != Tie
 	if !recommendsChange && r.Kind != KeepBaseline {
 		return nil
 	}

@@ -73,6 +73,11 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 	return e
 }
 
+// IsExact reports whether an estimate of a metric is a positive value, and neither a bound nor a failure.
+func IsExact(metric string, e stats.Estimate) bool {
+	return e.Center > 0 && !e.Censored && !IsFailedLatency(metric, e.Center)
+}
+
 // ratios divides the variants' values of a metric by the baseline's. The intervals hold simultaneously
 // at the given confidence level.
 func (a *Analyzer) ratios(metric string, level float64, baseline *Samples, variants []*Samples) []stats.Estimate {

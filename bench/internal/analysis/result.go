@@ -25,11 +25,13 @@ type Result struct {
 	MinRepetitions int `json:"min_repetitions"`
 	// Best is the ID of the recommended variant. That is the baseline, unless another variant is
 	// significantly better. It is empty if no variant has a value for the metric. In an inconclusive
-	// result it is only the variant to examine further, and results.json omits it.
+	// result or a tie, it is only the variant to examine further, and results.json omits it.
 	Best string `json:"best"`
 	// Contenders are the IDs of the variants that Best is not significantly better than: beating the
 	// baseline does not imply beating the runner-up. It is set only if Kind is UseBest.
 	Contenders []string `json:"contenders,omitempty"`
+	// Tied are the IDs of Best and of the variants that tie with it. It is set only if Kind is Tie.
+	Tied []string `json:"tied,omitempty"`
 	// Edges are the settings in which a recommended Best has the largest or smallest value tried.
 	Edges []Edge `json:"-"`
 	// Baseline is the ID of the variant that the others are compared with: the experiment's baseline
@@ -64,6 +66,7 @@ const (
 	UseBest       ResultKind = "use"          // Best beats the baseline, or nothing else works
 	KeepBaseline  ResultKind = "keep"         // every other variant is worse, is equivalent, or fails
 	TradeOff      ResultKind = "trade-off"    // variants differ in guarantees, or favor different operation types
+	Tie           ResultKind = "tie"          // the best variants of a simulation may differ only in CPU time
 	LoadSweep     ResultKind = "load-sweep"   // only the load differs, and throughput saturates at Best
 )
 
@@ -77,7 +80,8 @@ func (r *Result) Conclusive() bool { return r.Kind != Inconclusive }
 // SeeksBest reports whether a result says no more than which variant is the best, so that a [Curve]
 // through the same variants can take its place.
 func (r *Result) SeeksBest() bool {
-	return slices.Contains([]ResultKind{NoData, Inconclusive, SingleVariant, UseBest, KeepBaseline, LoadSweep}, r.Kind)
+	kinds := []ResultKind{NoData, Inconclusive, SingleVariant, UseBest, KeepBaseline, Tie, LoadSweep}
+	return slices.Contains(kinds, r.Kind)
 }
 
 // SignificantlyBest reports whether Best is significantly better than every other working variant.
@@ -173,6 +177,10 @@ func (a *Analyzer) evaluateGroup(group []*results.Variant) Result {
 	a.anchorThroughputs(working[0], working[1:])
 	found := a.gatherEvidence(&r, working)
 	r.Kind = choose(found)
+	if r.Kind == Tie {
+		r.Best = found.tied[0]
+		r.Tied = found.tied
+	}
 	a.describeChoice(&r)
 	return r
 }

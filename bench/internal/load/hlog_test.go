@@ -29,7 +29,7 @@ func TestHlogRoundTrip(t *testing.T) {
 		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
 		var b bytes.Buffer
-		require.NoError(t, r.WriteHlog(&b))
+		require.NoError(t, r.WriteHlog(&b, ""))
 		text := b.String()
 		for _, want := range []string{
 			"#[Histogram log format version 1.3]\n",
@@ -86,7 +86,7 @@ func TestHlogKeepsEmptyIntervals(t *testing.T) {
 		assert.Equal(t, local.ResponseAll(), remote.ResponseAll())
 
 		var b bytes.Buffer
-		require.NoError(t, remote.WriteHlog(&b))
+		require.NoError(t, remote.WriteHlog(&b, ""))
 		counts := map[string][]int64{}
 		log := hdrhistogram.NewHistogramLogReader(&b)
 		for {

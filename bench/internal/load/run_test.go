@@ -100,7 +100,7 @@ func isNear(got int64, want time.Duration) bool {
 func checkRecording(t *testing.T, r *Recording, f *fakeTarget) {
 	t.Helper()
 	var hlog bytes.Buffer
-	require.NoError(t, r.WriteHlog(&hlog))
+	require.NoError(t, r.WriteHlog(&hlog, ""))
 	tags := readHlog(t, &hlog)
 	var logged, series, errs, byCode uint64
 	for k := range numKinds {

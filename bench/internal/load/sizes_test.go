@@ -134,7 +134,7 @@ func TestClassesAreRecordedSeparately(t *testing.T) {
 		require.NoError(t, err)
 
 		var hlog bytes.Buffer
-		require.NoError(t, r.WriteHlog(&hlog))
+		require.NoError(t, r.WriteHlog(&hlog, ""))
 		logged := readHlog(t, &hlog)
 		for class, tag := range map[Class]string{
 			SmallPut: "small-put", SmallGet: "small-get", LargePut: "large-put", LargeGet: "large-get",

@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 )
 
 // Sections lists the sections of the overview that precede its checks, in the order of every
@@ -43,7 +44,8 @@ func (o *Overview) Page() doc.Document {
 // checks that cover all parts, and the paths of the report and the profile.
 func (o *Overview) Digest() doc.Document {
 	d := o.Progress()
-	d.Sections = append(d.Sections, briefChecks(o))
+	simulation := doc.Section{Blocks: []doc.Block{report.SimulationBanner(o.Reports()...)}}
+	d.Sections = append(d.Sections, simulation, briefChecks(o))
 	return d
 }
 
@@ -63,7 +65,7 @@ func (o *Overview) Progress() doc.Document {
 
 // resultSection leads the page with large numbers, and with whatever limits them.
 func resultSection(o *Overview) doc.Section {
-	var blocks []doc.Block
+	blocks := []doc.Block{report.SimulationBanner(o.Reports()...)}
 	for _, r := range o.Reports() {
 		blocks = append(blocks, report.Violations(r.Run))
 	}
@@ -126,7 +128,7 @@ func header(first *report.Report) []string {
 		topology := describeTopology(variants[0])
 		setup = phrase.Join(", ", humanize.Plural(nodes, "node"), topology, describeStorage(variants[0]))
 	}
-	hardware := humanize.Plural(run.Environment.Cores, "core")
+	hardware := cmp.Or(results.SimulationNote(run), humanize.Plural(run.Environment.Cores, "core"))
 	lines := []string{phrase.Join(" · ", report.FormatBuild(run.Environment), setup, hardware)}
 	if explicit := run.Experiment.Explicit; len(explicit) > 0 {
 		lines = append(lines, "All parts with "+phrase.Settings(explicit, slices.Sorted(maps.Keys(explicit))))

@@ -139,10 +139,17 @@ func ErrorBarCaption(all []chart.Series) string {
 	return "Error bars: " + phrase.IntervalHeading(estimates) + "."
 }
 
-func figures(charts []*chart.Chart) doc.Charts {
+// figures returns some charts of a run as a block. Each of them repeats that the run is simulated, because
+// charts get copied without their page.
+func figures(run *results.Run, charts []*chart.Chart) doc.Charts {
+	note := results.SimulationNote(run)
 	var list doc.Charts
 	for _, c := range charts {
-		list = append(list, c)
+		labeled := *c
+		if note != "" {
+			labeled.AddCaption("(" + note + ")")
+		}
+		list = append(list, &labeled)
 	}
 	return list
 }

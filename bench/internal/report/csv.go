@@ -97,6 +97,7 @@ func csvColumns(rows []csvRow) []csvColumn {
 	return slices.Concat(columns, csvComparisonColumns(), []csvColumn{
 		csvTextColumn("censored", csvRow.censoredMetrics),
 		csvTextColumn("problem", func(row csvRow) string { return row.Error }),
+		{heading: "note", isOptional: true, cell: func(row csvRow) string { return csvText(row.Variant.Note) }},
 	})
 }
 

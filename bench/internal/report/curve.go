@@ -33,14 +33,18 @@ func curveTitle(run *results.Run, c *analysis.Curve) string {
 
 // ConcludeCurve states the plateau of a curve. It returns "" if users do not tune the setting, or if
 // no value has a bound.
-func ConcludeCurve(c *analysis.Curve) string { return withEdge(concludePlateau(c), c) }
+func ConcludeCurve(c *analysis.Curve) string { return qualifyCurve(concludePlateau(c), c) }
 
-// withEdge adds to the conclusion of a curve that its best value is the largest or smallest one tried.
-func withEdge(conclusion string, c *analysis.Curve) string {
-	if c.Plateau == nil || c.Edge == nil {
-		return conclusion
+// qualifyCurve adds to the conclusion of a curve that its best value is the largest or smallest one tried,
+// and what a simulation leaves out.
+func qualifyCurve(conclusion string, c *analysis.Curve) string {
+	if c.Plateau != nil && c.Edge != nil {
+		conclusion = phrase.Join(" ", conclusion, DescribeEdges(*c.Edge))
 	}
-	return phrase.Join(" ", conclusion, DescribeEdges(*c.Edge))
+	if c.Simulated && conclusion != "" {
+		conclusion += " " + CPUCaveat(c.IsTie())
+	}
+	return conclusion
 }
 
 func concludePlateau(c *analysis.Curve) string {
@@ -58,6 +62,8 @@ func concludePlateau(c *analysis.Curve) string {
 	case c.Plateau == nil:
 		return fmt.Sprintf("Inconclusive: %s measured best (%s), but could be up to %s worse than another value.",
 			name, value, formatBound(*best.MaxLoss))
+	case c.IsTie():
+		return ConcludeTie(formatPlateau(c), c.Metrics[0], value)
 	case c.Plateau.MaxLoss == 0:
 		return fmt.Sprintf("%s has the best %s (%s).", formatPlateau(c), quantity, value)
 	case slices.Equal(c.Plateau.Values, []string{best.Value}):
@@ -187,7 +193,7 @@ func PlottedValue(p *analysis.CurvePoint, metric string) float64 {
 
 // ConcludeCurveBriefly is like ConcludeCurve, but leaves room for a prefix on the same line.
 func ConcludeCurveBriefly(r *Report, c *analysis.Curve) string {
-	return withEdge(concludePlateauBriefly(r, c), c)
+	return qualifyCurve(concludePlateauBriefly(r, c), c)
 }
 
 func concludePlateauBriefly(r *Report, c *analysis.Curve) string {
@@ -213,6 +219,8 @@ func concludePlateauBriefly(r *Report, c *analysis.Curve) string {
 	case c.Plateau == nil:
 		return fmt.Sprintf("inconclusive; %s measured best, but another size could be %s better.",
 			best.Value, formatBound(1/(1-*best.MaxLoss)-1))
+	case c.IsTie():
+		return "no advice, because " + formatPlateau(c) + " tie."
 	case slices.ContainsFunc(c.Slopes, func(s analysis.Slope) bool { return s.Cause == analysis.CauseRoundTrips }):
 		return fmt.Sprintf("each chunk costs a round trip, so use %s.", formatChoice(c))
 	case c.Plateau.MaxLoss == 0:

@@ -36,7 +36,7 @@ func curveSections(r *Report, side bool) []doc.Section {
 				ID:     CurveID(i),
 				Detail: doc.Full,
 				Title:  phrase.Join(" with ", "By "+c.Setting, r.sharedLabel(r.variantsOf(c)...)),
-				Blocks: append(doc.Paragraphs(notes...), curveCharts(charts)...),
+				Blocks: append(doc.Paragraphs(notes...), curveCharts(r.Run, charts)...),
 			})
 		}
 	}
@@ -44,7 +44,7 @@ func curveSections(r *Report, side bool) []doc.Section {
 }
 
 // curveCharts shows the charts of a curve's most important metrics, and the others on demand.
-func curveCharts(charts []*chart.Chart) []doc.Block {
+func curveCharts(run *results.Run, charts []*chart.Chart) []doc.Block {
 	const numMainCharts = 2
 	main := charts[:min(len(charts), numMainCharts)]
 	more := charts[len(main):]
@@ -53,8 +53,8 @@ func curveCharts(charts []*chart.Chart) []doc.Block {
 		titles = append(titles, c.Title)
 	}
 	return []doc.Block{
-		figures(main),
-		doc.Fold{Title: "More charts: " + strings.Join(titles, "; "), Blocks: []doc.Block{figures(more)}},
+		figures(run, main),
+		doc.Fold{Title: "More charts: " + strings.Join(titles, "; "), Blocks: []doc.Block{figures(run, more)}},
 	}
 }
 

@@ -36,7 +36,7 @@ func LoadConditions(r *Report) []doc.Block {
 	if r.Run.Variants[0].Rate() > 0 {
 		loop = "open loop"
 	}
-	setup := phrase.Join(" · ", loop, describeHardware(r.Run))
+	setup := phrase.Join(" · ", loop, describeHardware(r))
 	items := []doc.Property{{Name: "Settings", Value: formatProperties(c.Settings)}, {Name: "Setup", Value: setup}}
 	return []doc.Block{doc.Properties{Layout: doc.Aligned, Items: items}}
 }

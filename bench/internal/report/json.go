@@ -23,6 +23,7 @@ type jsonDocument struct {
 	Run        string              `json:"run"`
 	Experiment string              `json:"experiment"`
 	Question   string              `json:"question"`
+	Note       string              `json:"note,omitempty"`  // see results.SimulationNote
 	Conclusion string              `json:"conclusion"`      // as in the report, one line per set of conditions
 	Reach      string              `json:"reach,omitempty"` // the time under load that it covers, in words
 	Conditions string              `json:"conditions"`      // as in the report
@@ -81,6 +82,7 @@ func newJSONDocument(r *Report) jsonDocument {
 		Run:        r.Run.ID,
 		Experiment: r.Run.Experiment.Name,
 		Question:   r.Run.Experiment.Question,
+		Note:       results.SimulationNote(r.Run),
 		Conclusion: strings.Join(conclusions, "\n"),
 		Reach:      conditions.TimeUnderLoad,
 		Conditions: strings.Join(conditions.Lines(), "\n"),
@@ -94,7 +96,7 @@ func newJSONDocument(r *Report) jsonDocument {
 	}
 	for i, result := range r.Summary.Results {
 		entry := jsonResult{Result: result, Conclusion: r.Findings.conclusion(i)}
-		if result.Kind == analysis.Inconclusive || result.Kind == analysis.NotExercised {
+		if result.Kind == analysis.Inconclusive || result.Kind == analysis.NotExercised || result.Kind == analysis.Tie {
 			entry.Best = "" // a script would take it for advice
 		}
 		if result.Attribution != nil {
@@ -103,7 +105,11 @@ func newJSONDocument(r *Report) jsonDocument {
 		out.Results = append(out.Results, entry)
 	}
 	for _, c := range r.Summary.Curves {
-		out.Curves = append(out.Curves, jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: explainCurve(r, &c)})
+		entry := jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: explainCurve(r, &c)}
+		if c.IsTie() {
+			entry.Best = ""
+		}
+		out.Curves = append(out.Curves, entry)
 	}
 	for _, w := range r.Summary.Warnings {
 		out.Warnings = append(out.Warnings, jsonWarning{Warning: w, Text: w.String()})

@@ -23,7 +23,7 @@ func latencySection(r *Report) doc.Section {
 	if r.Findings.Chart != nil {
 		title = "Load and latency"
 	}
-	blocks := []doc.Block{figures(append(leadingCharts(r), stageCharts(r)...))}
+	blocks := []doc.Block{figures(r.Run, append(leadingCharts(r), stageCharts(r)...))}
 	if variants := WorkingVariants(r); len(variants) == 1 {
 		blocks = append(blocks, StageTables(variants[0])...)
 	}

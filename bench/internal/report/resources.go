@@ -28,7 +28,11 @@ func resourcesSection(r *Report) doc.Section {
 
 // briefResourcesSection is the resourcesSection of one of numRuns runs in the brief report.
 func briefResourcesSection(r *Report, numRuns int) doc.Section {
-	return doc.Section{Detail: doc.Brief, Blocks: []doc.Block{compareResources(r, maxResourceRows/numRuns)}}
+	blocks := []doc.Block{compareResources(r, maxResourceRows/numRuns)}
+	if cpu := SimulationCPU(WorkingVariants(r)...); cpu.Value != "" {
+		blocks = append(blocks, doc.Paragraph{Text: cpu.Name + ": " + cpu.Value})
+	}
+	return doc.Section{Detail: doc.Brief, Blocks: blocks}
 }
 
 // compareResources returns a table if the variants differ and fit into maxRows, and otherwise a summary.

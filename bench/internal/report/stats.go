@@ -109,7 +109,7 @@ func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 	var changes doc.Stats
 	for _, c := range bySize.Comparisons {
 		switch {
-		case !c.Matters():
+		case !c.Matters(), result.Kind == analysis.Tie && c.Ratio.Equivalent():
 		case c.Variant == result.Best:
 			changes = slices.Insert(changes, 0, ChangeStat(r, &c))
 		default:
@@ -121,7 +121,7 @@ func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 
 // PlateauStat shows the values that a curve recommends.
 func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
-	if c.Plateau == nil {
+	if c.Plateau == nil || c.IsTie() {
 		return doc.Stat{}
 	}
 	stat := doc.Stat{

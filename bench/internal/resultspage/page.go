@@ -12,6 +12,8 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 )
 
 //go:embed results.md.tmpl
@@ -87,7 +89,7 @@ func (p *page) drawRun(name, title, subtitle string, draw func(*report.Report) (
 		return "", fmt.Errorf("draw %s: %w", name, err)
 	}
 	img.Title = title
-	img.Subtitle = subtitle
+	img.Subtitle = phrase.Join(" · ", subtitle, results.SimulationNote(r.Run))
 	var svg bytes.Buffer
 	if err := img.WriteSVG(&svg); err != nil {
 		return "", err

@@ -30,6 +30,7 @@ var conditionPhrases = map[string]string{
 	"key-distribution=sequential": "sequential keys",
 	"large-value-ratio=0":         "no large values",
 	"value-compressibility=0":     "random values",
+	"topology=simulated":          results.SimulatedLabel,
 	"storage=memory":              "",
 	"storage=wal":                 "log on disk",
 }

@@ -126,6 +126,7 @@ func (e *entry) section() doc.Section {
 		Link:     reportURL(e.name),
 		Blocks: []doc.Block{
 			doc.Paragraph{Text: run.Experiment.Question},
+			report.SimulationBanner(e.report),
 			status(e.report),
 			doc.Properties{Layout: doc.Inline, Items: properties},
 		},

@@ -131,7 +131,7 @@ func (p pair) change(metric string) string {
 	var values [2]float64
 	for i, v := range p.variants {
 		e := v.Metrics[metric]
-		if !v.Worked() || e.Center <= 0 || e.Censored || analysis.IsFailedLatency(metric, e.Center) {
+		if !v.Worked() || !analysis.IsExact(metric, e) {
 			return doc.Missing
 		}
 		values[i] = e.Center

@@ -55,6 +55,7 @@ func Digest(a, b Side) (doc.Document, error) {
 	d := doc.Document{Compact: true}
 	for i, s := range sides {
 		text := fmt.Sprintf("%s  %s · %s", labels[i], s.Dir, phrase.Time(s.Reports[0].Run.Started))
+		text = phrase.Join(" · ", text, results.SimulationNote(s.Reports[0].Run))
 		d.Preface = append(d.Preface, doc.Paragraph{Text: text})
 	}
 	d.Sections = append(d.Sections, differencesSection(pairs))
@@ -64,11 +65,18 @@ func Digest(a, b Side) (doc.Document, error) {
 			d.Sections = append(d.Sections, stageSections(part[0])...)
 		}
 	}
-	d.Sections = append(d.Sections,
-		doc.Section{Blocks: slices.Concat(caveats(a, 0, pairs), caveats(b, 1, pairs), doc.Paragraphs(driftNote))},
-		profilesSection(pairs),
-	)
+	notes := slices.Concat(caveats(a, 0, pairs), caveats(b, 1, pairs))
+	if !slices.ContainsFunc(pairs, pair.isInRealTime) { // the machine's drift and profiles do not apply
+		d.Sections = append(d.Sections, doc.Section{Blocks: notes})
+		return d, nil
+	}
+	notes = append(notes, doc.Paragraph{Text: driftNote})
+	d.Sections = append(d.Sections, doc.Section{Blocks: notes}, profilesSection(pairs))
 	return d, nil
+}
+
+func (p pair) isInRealTime() bool {
+	return !p.variants[0].Variant.IsSimulated() && !p.variants[1].Variant.IsSimulated()
 }
 
 func validate(sides [2]Side) error {

@@ -29,6 +29,8 @@ func concludeResult(r *report.Report, result *analysis.Result) string {
 		return concludeUseBest(r, result)
 	case analysis.KeepBaseline:
 		return concludeKeepBaseline(r, result)
+	case analysis.Tie:
+		return concludeTie(r, result)
 	case analysis.TradeOff:
 		return concludeTradeOff(r, result)
 	case analysis.LoadSweep:
@@ -42,9 +44,11 @@ func concludeResult(r *report.Report, result *analysis.Result) string {
 // variants that stall or reject the values, but not other failures, which a report lists
 // separately.
 func qualify(r *report.Report, result *analysis.Result, text string) string {
+	var caveat string // the conclusion of a curve has its own
 	if curve := r.CurveOf(result); curve != nil {
 		text = report.ConcludeCurve(curve)
 	} else {
+		caveat = r.Caveat(result)
 		text = phrase.Join(" ", text, report.DescribeEdges(result.Edges...), r.ExplainUnexercised(result))
 	}
 	switch differences := result.OperationDifferences(); {
@@ -52,13 +56,14 @@ func qualify(r *report.Report, result *analysis.Result, text string) string {
 	case result.Kind == analysis.Inconclusive && result.Warning() == nil: // lead with what is significant
 		text = fmt.Sprintf("%s. Inconclusive for %s: %s.", phrase.Comparisons(differences),
 			results.MetricByKey(result.Metric).Quantity, phrase.Uncertainty(result, r.NameOf(result.Baseline)))
+		caveat = r.Caveat(result)
 	default:
 		text += " By operation type: " + phrase.Comparisons(differences) + "."
 	}
 	if result.Kind == analysis.Inconclusive { // lead with what is certain
-		return phrase.Join(" ", concludeLimits(r, result), text)
+		return phrase.Join(" ", concludeLimits(r, result), text, caveat)
 	}
-	return phrase.Join(" ", text, concludeLimits(r, result))
+	return phrase.Join(" ", text, concludeLimits(r, result), caveat)
 }
 
 func concludeNoData(result *analysis.Result) string {
@@ -107,6 +112,9 @@ func concludeSingleVariant(r *report.Report, result *analysis.Result) string {
 	if phrase.IsRate(m) {
 		value += " " + m.Name
 	}
+	if r.Variant(result.Best).Variant.IsSimulated() {
+		return fmt.Sprintf("Simulated %s: %s.", m.Quantity, value)
+	}
 	return fmt.Sprintf("Measured %s: %s.", m.Quantity, value)
 }
 
@@ -151,6 +159,24 @@ func concludeKeepBaseline(r *report.Report, result *analysis.Result) string {
 		evidence = phrase.Comparisons(working)
 	}
 	return fmt.Sprintf("%s %s: %s.", verb, r.NameOf(result.Baseline), evidence)
+}
+
+// concludeTie names the variants that tie, and then the differences that are too large for a tie.
+func concludeTie(r *report.Report, result *analysis.Result) string {
+	var names []string
+	for _, id := range result.Variants {
+		if slices.Contains(result.Tied, id) {
+			names = append(names, r.NameOf(id))
+		}
+	}
+	text := report.ConcludeTie(
+		humanize.ShortList(names, phrase.MaxNamed), result.Metric, r.PrimaryValue(result, result.Best))
+
+	isEquivalent := func(c analysis.Comparison) bool { return c.Ratio.Equivalent() }
+	if others := slices.DeleteFunc(result.WithoutFailures(), isEquivalent); len(others) > 0 {
+		text += fmt.Sprintf(" Compared with %s, %s.", r.NameOf(result.Baseline), phrase.Comparisons(others))
+	}
+	return text
 }
 
 // concludeTradeOff gives the value of each variant and leaves the choice to the reader.

@@ -25,6 +25,8 @@ type Result struct {
 	Violations []string
 	// Incomplete reports whether the run was interrupted or is still in progress.
 	Incomplete bool
+	// Simulated reports whether any variant ran in virtual time.
+	Simulated bool
 	// SlowStarts counts, over all loads, the freshly started clusters that were outliers. Like the
 	// geometric mean, it can fail a build but not pass it.
 	SlowStarts stats.OutlierCounts
@@ -71,7 +73,7 @@ func (e *evaluator) evaluate() *Result {
 		return nil
 	}
 
-	g := &Result{MaxRegression: e.limit, Incomplete: !run.Complete}
+	g := &Result{MaxRegression: e.limit, Incomplete: !run.Complete, Simulated: results.SimulationNote(run) != ""}
 	statuses := map[analysis.GateStatus]bool{}
 	var loads []analysis.Comparison // the rows, without those of single operation types
 	for _, variant := range variants {

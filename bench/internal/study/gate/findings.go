@@ -88,6 +88,13 @@ func rowsTable(r *report.Report, g *Result) doc.Table {
 // formatVerdict states the outcome of a regression gate. The text begins with PASSED, REGRESSION,
 // INCONCLUSIVE or NOT COMPARED.
 func formatVerdict(g *Result) string {
+	if g.Simulated {
+		return formatStatus(g) + " A simulation leaves out CPU time, which a gate with topology=processes covers."
+	}
+	return formatStatus(g)
+}
+
+func formatStatus(g *Result) string {
 	loss := "a loss of more than " + humanize.Percent(g.MaxRegression)
 	row := decisiveRow(g)
 	switch {
@@ -113,8 +120,11 @@ func formatVerdict(g *Result) string {
 		subject := phrase.Join(" at ", results.MetricByKey(widest.Metric).Quantity, widest.Load)
 		text += fmt.Sprintf("The %s may be up to %s worse. ", subject, formatMaxLoss(widest))
 	}
-	if g.Incomplete {
+	switch {
+	case g.Incomplete:
 		return text + "Let the run finish."
+	case g.Simulated:
+		return text + "Raise --repetitions."
 	}
 	return text + "Raise --repetitions or use a quieter machine."
 }

@@ -1,0 +1,70 @@
+package compare_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// simulated returns a comparison in which every repetition of a variant has exactly the same throughput.
+func simulated(opsPerS map[string]float64) *results.Run {
+	throughputs := runtest.Throughputs{}
+	for name, x := range opsPerS {
+		throughputs[name] = []float64{x, x, x, x}
+	}
+	run := runtest.Comparison(throughputs)
+	for i := range run.Variants {
+		run.Variants[i].Config = map[string]string{"topology": "simulated"}
+	}
+	return run
+}
+
+func TestSimulatedVerdicts(t *testing.T) {
+	for _, tt := range []struct {
+		opsPerS map[string]float64
+		want    string
+		isTie   bool
+	}{
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 2000}, want: "Use a=y"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 500}, want: "Keep a=x"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000, "a=z": 2000}, want: "Use a=z"},
+		{opsPerS: map[string]float64{"a=1": 1000, "a=2": 2000, "a=3": 1000}, want: "a=2 has the best"},
+		{opsPerS: map[string]float64{"clients=1": 1000, "clients=2": 1000}, want: "Throughput saturates"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000}, want: "No advice: a=x and a=y tie", isTie: true},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1060}, want: "No advice: a=x and a=y tie", isTie: true},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 970}, want: "No advice: a=x and a=y tie", isTie: true},
+		{opsPerS: map[string]float64{"tls=off": 1000, "tls=on": 1000}, want: "Trade-off", isTie: true},
+		{
+			opsPerS: map[string]float64{"a=w": 1000, "a=x": 1000, "a=y": 2000, "a=z": 2001},
+			want:    "No advice: a=y and a=z tie",
+			isTie:   true,
+		},
+		{
+			opsPerS: map[string]float64{"a=1": 500, "a=2": 1000, "a=3": 1000, "a=4": 1000},
+			want:    "No advice: a=2 to 4 tie",
+			isTie:   true,
+		},
+	} {
+		r := all.NewReport("", simulated(tt.opsPerS))
+		conclusion := r.Conclusions()[0].Text
+		assert.Regexp(t, "^"+tt.want, conclusion)
+		assert.Equal(t, 1, strings.Count(conclusion, "leaves out CPU time"), conclusion)
+		assert.Equal(t, tt.isTie, strings.Contains(conclusion, "topology=processes"), conclusion)
+		assert.Zero(t, r.Findings.Repetitions, conclusion)
+
+		var output strings.Builder
+		require.NoError(t, report.WriteJSON(&output, []*report.Report{r}), conclusion)
+		require.NoError(t, report.Page(r).WriteHTML(&output), conclusion)
+		assert.NotRegexp(t, `NaN|Inf\b`, output.String(), conclusion)
+		if strings.HasPrefix(tt.want, "No advice") {
+			assert.NotRegexp(t, `"best": "v|>[Rr]ecommended`, output.String(), conclusion)
+		}
+	}
+}
