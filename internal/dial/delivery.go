@@ -29,9 +29,12 @@ func AtMostOnce() []grpc.DialOption {
 		grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0)),
 		grpc.WithChainUnaryInterceptor(repeatUnprocessed),
-		grpc.WithChainStreamInterceptor(commitStream),
+		NoStreamRetries(),
 	}
 }
+
+// NoStreamRetries returns the option that turns off transparent retries of a client's open streams.
+func NoStreamRetries() grpc.DialOption { return grpc.WithChainStreamInterceptor(commitStream) }
 
 // Unprocessed reports whether the RPC that ended with err and trailers is one that the other end
 // has excluded when it closed the connection with GOAWAY. None of its messages was processed. Unlike
@@ -77,7 +80,7 @@ func repeatUnprocessed(
 	return invoke(ctx, method, req, resp, conn, options...)
 }
 
-// commitStream is the stream interceptor of AtMostOnce. grpc-go checks the size of its retry buffer
+// commitStream is the interceptor of NoStreamRetries. grpc-go checks the size of its retry buffer
 // only after it has written a message. In between, a concurrent RecvMsg could still start a retry,
 // and SendMsg would then write the message again.
 func commitStream(

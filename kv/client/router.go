@@ -220,8 +220,9 @@ func (r *router) roundRobin(minHealth health) *node {
 
 func (r *router) close() {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.closed = true
+	r.mu.Unlock()
+	// Close waits for the network, so it must not hold the mutex. r.nodes no longer changes.
 	for _, n := range r.nodes {
 		for _, conn := range n.conns {
 			_ = conn.Close() // fails only if the connection is already closed

@@ -3,10 +3,14 @@ package client
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 
+	"raftlab/internal/simnet"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -89,4 +93,33 @@ func TestRouterAvoidsFailedNodes(t *testing.T) {
 		r.failOver(r.endpoints[0])
 		assert.Same(t, r.endpoints[tt.next], r.target.Load(), name)
 	}
+}
+
+// Closing a connection waits for a slow link. If that kept others waiting for a mutex, virtual time
+// would stop, and this test would hang.
+func TestRouterIsNotLockedWhileItCloses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := simnet.New(1)
+		server := grpc.NewServer()
+		go server.Serve(network.Listen("127.0.0.1:1")) //nolint:errcheck // ends with Stop
+		defer server.Stop()
+		c, err := New(Config{
+			Endpoints:   []string{"127.0.0.1:1"},
+			DialOptions: []grpc.DialOption{grpc.WithContextDialer(network.Dialer("client"))},
+		})
+		require.NoError(t, err)
+		c.router.target.Load().conns[0].Connect()
+		time.Sleep(time.Second)
+
+		network.SetLinks(simnet.Link{Bandwidth: 1}, simnet.Route{From: "client", To: "127.0.0.1"})
+		go c.Status(t.Context(), "127.0.0.1:1", false) //nolint:errcheck // only occupies the link
+		time.Sleep(time.Millisecond)
+		lookup := make(chan error)
+		time.AfterFunc(time.Millisecond, func() {
+			_, err := c.router.nodeAt("127.0.0.1:2")
+			lookup <- err
+		})
+		require.NoError(t, c.Close())
+		assert.ErrorIs(t, <-lookup, errClosed)
+	})
 }

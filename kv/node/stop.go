@@ -20,8 +20,10 @@ const fatalShutdownTimeout = 5 * time.Second
 func (n *Node) Stop(ctx context.Context) error {
 	n.stopOnce.Do(func() {
 		if neverStarted := n.started.CompareAndSwap(false, true); neverStarted {
-			n.shutdown(ctx, false)
-			close(n.done)
+			go func() { // a concurrent call must wait for n.done, because the Once would stop virtual time
+				n.shutdown(ctx, false)
+				close(n.done)
+			}()
 			return
 		}
 		n.stopCtx <- ctx
