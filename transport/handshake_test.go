@@ -12,8 +12,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/grpc/test/bufconn"
 
+	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
@@ -347,7 +347,7 @@ func TestNewNodeTalksToOneClusterAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := newFakeNode(2)
 		node.identity.ClusterID = 0
-		s := startServerOn(t, node, Config{}, bufconn.Listen(1<<16))
+		s := startServerOn(t, node, Config{}, simnet.New(1).Listen("node:1"))
 		// The cluster ID doubles as the incarnation and the epoch of that cluster's leader.
 		hello := func(clusterID uint64) error {
 			_, err := service{Transport: s.transport}.Hello(t.Context(), &transportv1.HelloRequest{

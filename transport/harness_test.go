@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -19,9 +20,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/stats"
-	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
@@ -395,27 +396,25 @@ func startPair(t testing.TB, cfg Config) (a, b *testServer) {
 // detects a missing report without waiting for a timeout.
 func startPairInMemory(t *testing.T, cfg Config) (a, b *testServer) {
 	t.Helper()
-	var listeners sync.Map // by address
-	dialing := make(chan struct{}, 1)
-	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-		l, _ := listeners.Load(address)
-		dialing <- struct{}{} // concurrent dials fire timers together, which can crash Go 1.26's race detector
-		defer func() { <-dialing }()
-		return l.(*bufconn.Listener).DialContext(ctx)
-	}
+	network := simnet.New(1)
 	var start func(node *fakeNode) *testServer
 	start = func(node *fakeNode) *testServer {
-		l := bufconn.Listen(1 << 16)
-		s := startServerOn(t, node, cfg, l)
-		s.address = fmt.Sprintf("node%d:1", node.identity.NodeID)
+		host := fmt.Sprint("node", node.identity.NodeID)
+		cfg.Dial = network.Dialer(host)
+		s := startServerOn(t, node, cfg, network.Listen(host+":1"))
 		s.restart = func() *testServer { return start(node) }
-		listeners.Store(s.address, l)
 		return s
 	}
 	a = start(newFakeNode(1))
 	b = start(newFakeNode(2))
 	connect(t, a, b)
 	return a, b
+}
+
+// settle lets a pair in memory connect and deliver what has been sent.
+func settle() {
+	time.Sleep(20 * simnet.MaxHopDelay)
+	synctest.Wait()
 }
 
 // heartbeat returns a heartbeat with a read context, which the transport sends on one lane only.

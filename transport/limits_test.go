@@ -217,7 +217,7 @@ func TestReactiveChunkingForgetsAcknowledgedMessages(t *testing.T) {
 		a, _ := startPairInMemory(t, Config{Chunking: ChunkingReactive})
 		for i := range uint64(4 * ackAfterFrames) {
 			a.transport.Send([]*pb.Message{appendMessage(i, 100)})
-			synctest.Wait()
+			settle()
 		}
 		unacked := (*a.transport.peers.Load())[2].lanes[1].unacked
 		assert.NotEmpty(t, unacked)

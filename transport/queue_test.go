@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/grpc/test/bufconn"
+
+	"raftlab/internal/simnet"
 )
 
 func TestQueue(t *testing.T) {
@@ -121,16 +122,15 @@ func TestConnectedRequiresAllLanes(t *testing.T) {
 // before it.
 func TestBackoffResets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := bufconn.Listen(1 << 16)
+		network := simnet.New(1)
 		var last atomic.Pointer[net.Conn]
-		b := startServerOn(t, newFakeNode(2), Config{}, l)
-		dial := func(ctx context.Context, _ string) (net.Conn, error) {
-			conn, err := l.DialContext(ctx)
+		b := startServerOn(t, newFakeNode(2), Config{}, network.Listen("node2:1"))
+		dial := func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := network.Dialer("node1")(ctx, address)
 			last.Store(&conn)
 			return conn, err
 		}
-		a := startServerOn(t, newFakeNode(1), Config{Lanes: LanesShared, Dial: dial}, bufconn.Listen(1<<16))
-		b.address = "node2:1"
+		a := startServerOn(t, newFakeNode(1), Config{Lanes: LanesShared, Dial: dial}, network.Listen("node1:1"))
 		a.transport.SetPeers([]Peer{b.peer()})
 		received := func() (n int) {
 			b.withLock(func() { n = b.steps })

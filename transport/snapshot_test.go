@@ -131,7 +131,7 @@ func TestResetPeerReleasesWhatASlowPeerHolds(t *testing.T) {
 			lastEntry = weak.Make(m.Entries[0])
 			a.transport.Send([]*pb.Message{m})
 		}
-		synctest.Wait()
+		settle()
 		runtime.GC()
 		require.NotNil(t, lastEntry.Value())
 		b.withLock(func() { require.Equal(t, 1, b.accepts) })

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"log"
-	"net"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,8 +14,9 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"raftlab/internal/simnet"
 )
 
 func TestDocumentedLimitsAreTheTestedOnes(t *testing.T) {
@@ -93,13 +93,13 @@ func dialPeerServer(t *testing.T) *grpc.ClientConn {
 			return new(emptypb.Empty), decode(new(emptypb.Empty))
 		},
 	}}}, nil)
-	listener := bufconn.Listen(1 << 20)
-	go server.Serve(listener) //nolint:errcheck // a failure shows in the calls
+	network := simnet.New(1)
+	go server.Serve(network.Listen("follower:1")) //nolint:errcheck // a failure shows in the calls
 	t.Cleanup(server.Stop)
 
-	conn, err := grpc.NewClient("passthrough:///follower",
+	conn, err := grpc.NewClient("passthrough:///follower:1",
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))
+		grpc.WithContextDialer(network.Dialer("leader")))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, conn.Close()) })
 	return conn

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -31,6 +32,18 @@ func TestTimer(t *testing.T) {
 		}
 		timer.Close()
 	}
+}
+
+func TestPreciseTimerFollowsVirtualTime(t *testing.T) {
+	assert.False(t, IsVirtual())
+	synctest.Test(t, func(t *testing.T) {
+		require.True(t, IsVirtual())
+		timer := New(t.Context(), true)
+		defer timer.Close()
+		start := time.Now()
+		require.NoError(t, timer.Wait(time.Second))
+		assert.Equal(t, time.Second, time.Since(start))
+	})
 }
 
 // BenchmarkWait measures how long a precise wait of 1 µs really takes.

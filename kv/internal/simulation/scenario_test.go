@@ -145,7 +145,7 @@ func (s *simulation) waitHolding() {
 
 // run runs the whole scenario.
 func (s *simulation) run() {
-	s.net = simnet.New(uint64(s.seed))
+	s.net = simnet.New(s.seed)
 
 	// Start the nodes at random times, along with the users and the administrator.
 	var machines, users sync.WaitGroup
