@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"raftlab/internal/simnet"
 	"raftlab/kv/node"
@@ -14,6 +15,9 @@ const (
 	// simulatedMemoryLimit is the default of memory-limit in bytes. A node derives its flow-control
 	// windows from that limit, so it must not be that of the machine under the simulation.
 	simulatedMemoryLimit = 16 << 30
+	// simulatedDrainTime lets the connection attempts of killed nodes fail. gRPC does not wait for them
+	// when it closes, and synctest.Test panics if their goroutines remain.
+	simulatedDrainTime = 10 * time.Second
 )
 
 // startSimulatedNode starts a node on a host of its own. The host's name is an IP address, because

@@ -35,6 +35,15 @@ func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 	}
 }
 
+// Only raftbench runs simulations. A node is given its network and its disk, and knows no more.
+func TestServerDoesNotLinkTheSimulation(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "raftlab/cmd/raftkv").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	for _, name := range []string{"testing", "testing/synctest", "raftlab/internal/simnet"} {
+		assert.NotContains(t, strings.Fields(string(out)), name)
+	}
+}
+
 // Since the analysis does not link the server, it refers to a node's histograms by name. A wrong
 // name would silently leave slopes unexplained.
 func TestHistogramsOfTheAnalysisExist(t *testing.T) {
