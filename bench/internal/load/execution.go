@@ -311,11 +311,11 @@ func (e *execution) nextOperation(work *workload) (op *Op, ready, due time.Durat
 		ready = e.now()
 		return op, ready, ready
 	}
-	due, large := e.pacer.claim()
+	due, claimed := e.pacer.claim()
 	for e.cfg.DropsWarmupBacklog && due < e.windowStart() && e.now() >= e.windowStart() {
-		due, large = e.pacer.claim()
+		due, claimed = e.pacer.claim()
 	}
-	op = work.nextOfSize(large)
+	op = work.nextFor(claimed)
 	return op, e.now(), due
 }
 

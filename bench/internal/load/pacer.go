@@ -20,10 +20,11 @@ type pacer struct {
 	meanGap    float64 // mean time between two operations, in nanoseconds
 	largeRatio float64
 
-	mu      sync.Mutex
-	random  *rand.Rand // nil for even arrivals
-	nextDue float64    // due time of the next operation, in nanoseconds
-	claimed float64    // number of operations that have been claimed
+	mu           sync.Mutex
+	random       *rand.Rand // nil for even arrivals
+	nextDue      float64    // due time of the next operation, in nanoseconds
+	claimed      float64    // number of operations that have been claimed
+	claimedLarge int        // number of those that are large
 	// sizeRandom is separate from random, so that the due times do not depend on the sizes.
 	sizeRandom *rand.Rand
 }
@@ -58,15 +59,25 @@ func (p *pacer) nextIsLarge() bool {
 	return math.Ceil((p.claimed+1)*p.largeRatio) > math.Ceil(p.claimed*p.largeRatio)
 }
 
-// claim assigns the next operation to the caller, and returns its due time and its size.
-func (p *pacer) claim() (due time.Duration, large bool) {
+// arrival identifies an operation of the schedule.
+type arrival struct {
+	large  bool
+	number int // among the operations of its size, counted from 0
+}
+
+// claim assigns the next operation to the caller, and returns it with its due time.
+func (p *pacer) claim() (due time.Duration, a arrival) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	due = time.Duration(min(math.Round(p.nextDue), 1<<62)) // a very low rate would overflow a Duration
-	large = p.nextIsLarge()
+	a = arrival{number: int(p.claimed) - p.claimedLarge}
+	if p.nextIsLarge() {
+		a = arrival{large: true, number: p.claimedLarge}
+		p.claimedLarge++
+	}
 	p.nextDue += p.nextGap()
 	p.claimed++
-	return due, large
+	return due, a
 }
 
 // isBehind reports whether an operation that was due before the given offset is still unclaimed.

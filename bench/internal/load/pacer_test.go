@@ -1,7 +1,11 @@
 package load
 
 import (
+	"context"
+	"fmt"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -57,4 +61,35 @@ func TestRandomArrivals(t *testing.T) {
 	mean, variance := stat.MeanVariance(due[:1900], nil)
 	assert.InDelta(t, 10, mean, 0.3)
 	assert.InDelta(t, 1, variance/mean, 0.15, "variance divided by mean")
+}
+
+func TestRequestsOfAnOpenLoopDependOnlyOnTheSeed(t *testing.T) {
+	for _, distribution := range []string{Uniform, Sequential, Zipfian} {
+		requests := func(seed uint64, putLatency time.Duration) (sent []string) {
+			synctest.Test(t, func(t *testing.T) {
+				c := configWithLargeValues(0.1)
+				c.Seed = seed
+				c.Clients = 16
+				c.Rate = 100
+				c.ReadRatio = 0.5
+				c.KeyDistribution = distribution
+				var mu sync.Mutex
+				target := newFakeTarget(func(ctx context.Context, since time.Duration, op *Op) Result {
+					mu.Lock()
+					sent = append(sent, fmt.Sprintf("%v %v %s %x", since, op.Kind, op.Key, HashValue(op.Value)))
+					mu.Unlock()
+					if op.Kind == Get {
+						return Result{}
+					}
+					return sleep(ctx, putLatency)
+				})
+				_, err := Run(t.Context(), c, target, nil)
+				require.NoError(t, err)
+			})
+			return sent
+		}
+		fast := requests(1, time.Microsecond)
+		assert.Equal(t, fast, requests(1, 35*time.Millisecond), distribution)
+		assert.NotEqual(t, fast, requests(2, time.Microsecond), distribution)
+	}
 }

@@ -6,14 +6,15 @@ import "math/rand/v2"
 const maxOwnBufferSize = 32 << 10
 
 // workload generates the operations of one client. They depend only on the seed and the client's
-// number, except that inserts and the keys that follow them depend on the progress of all clients.
-// A workload is not safe for concurrent use.
+// number or, in an open loop, their place in the schedule. Only inserts and the keys that follow them
+// depend on the progress of all clients. A workload is not safe for concurrent use.
 type workload struct {
 	*sharedState
 
 	cfg *Config
 	// Keys and values use separate generators, so that the keys do not depend on the value size.
-	keyRand   *rand.Rand
+	keySource wyrand
+	keyRand   *rand.Rand // draws from keySource
 	valueRand wyrand
 	keyZipf   zipf
 	scanZipf  zipf
@@ -64,16 +65,11 @@ func newWorkloads(c *Config) []*workload {
 }
 
 func newWorkload(c *Config, client int, shared *sharedState) *workload {
-	keySource := newWyrand(c.Seed, uint64(2*client))
 	largeKeys := c.Large.Keys(c.Keys)
 	smallKeys := c.Keys - largeKeys
 	w := &workload{
 		sharedState:     shared,
 		cfg:             c,
-		keyRand:         rand.New(&keySource), //nolint:gosec // the workload must be reproducible
-		valueRand:       newWyrand(c.Seed, uint64(2*client+1)),
-		nextKey:         client * smallKeys / c.Clients, // spread the clients evenly over the key space
-		nextLargeKey:    client * largeKeys / c.Clients,
 		smallKeys:       smallKeys,
 		largeKeys:       largeKeys,
 		largePeriod:     c.Large.period(),
@@ -82,6 +78,9 @@ func newWorkload(c *Config, client int, shared *sharedState) *workload {
 		key:             c.AppendKey(nil, 0),
 		scanRange:       Range{End: c.endOfKeys()},
 	}
+	w.keyRand = rand.New(&w.keySource) //nolint:gosec // the workload must be reproducible
+	w.seed(client)
+	w.seek(client, 0)
 	switch {
 	case !c.writes():
 	case len(c.ValueSizes) > 0:
@@ -90,6 +89,32 @@ func newWorkload(c *Config, client int, shared *sharedState) *workload {
 		w.value = make([]byte, c.ValueSize)
 	}
 	return w
+}
+
+// seed starts one of the random sequences of the load's seed.
+func (w *workload) seed(stream int) {
+	w.keySource = newWyrand(w.cfg.Seed, uint64(2*stream))
+	w.valueRand = newWyrand(w.cfg.Seed, uint64(2*stream+1))
+}
+
+// seek moves to the sequential keys that a client reaches after some steps. The clients are spread
+// evenly over the key space.
+func (w *workload) seek(client, steps int) {
+	position := func(keys int) int { return (client*keys/w.cfg.Clients + steps) % max(1, keys) }
+	w.nextKey = position(w.smallKeys)
+	w.nextLargeKey = position(w.largeKeys)
+}
+
+// nextFor is like next for an open loop. Which client is free to send an operation depends on the
+// target, so the operation must not depend on the client, or two variants would get different requests.
+func (w *workload) nextFor(a arrival) *Op {
+	stream := -2 * (a.number + 1) // the clients of a preload have the streams from 0 up
+	if a.large {
+		stream++
+	}
+	w.seed(stream)
+	w.seek(a.number%w.cfg.Clients, a.number/w.cfg.Clients)
+	return w.nextOfSize(a.large)
 }
 
 // next returns the client's next operation. It overwrites the previous one. Except for inserts, it
