@@ -29,6 +29,9 @@ type Job struct {
 type Batch struct {
 	// Jobs must not be empty. Several jobs require a Slicing other than Whole; see [Planner.Split].
 	Jobs []Job
+	// Next lists the jobs that are expected to follow, with the same context, Window, Policy and Seed. The
+	// lab may begin simulated ones early.
+	Next []Job
 
 	// Window is the time for which each trial is measured, unless slow operations extend it.
 	Window time.Duration
@@ -48,7 +51,7 @@ type Batch struct {
 	// Report, if not nil, is called at the start of each trial and after each interval. Calls never
 	// overlap, and a slow call delays the trial. The keys of an external store may be deleted after
 	// Measure has returned, which is reported too.
-	Report func(Activity)
+	Report func(Activity) `json:"-"`
 }
 
 // Slicing says how the trials of a batch share the machine.

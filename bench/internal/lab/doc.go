@@ -18,6 +18,11 @@
 // an uninterrupted window, such as one with an open loop, injected faults or simulated hardware,
 // is a batch of its own; see window.go.
 //
+// # Virtual time
+//
+// A trial with topology=simulated runs the same code in a child process, in the virtual time of package
+// bubble; see simulation.go.
+//
 // # Validity
 //
 // The lab also collects the CPU time and memory usage of all processes, and warns if a busy machine

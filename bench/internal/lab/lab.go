@@ -42,7 +42,13 @@ type Lab struct {
 
 	pairedLengths     map[pairing]lengths // see Policy.EqualLengths
 	cpuAtStart        cpuTimes
-	shortSliceBatches int // so far
+	hasRealTrials     bool // only they depend on how busy the machine is
+	shortSliceBatches int  // so far
+
+	simulations    map[simulationKey]*simulation
+	maxSimulations int             // that run at once
+	simulationNews chan struct{}   // one of them has reported an activity or has ended
+	inRealTime     func(fn func()) // calls fn where the clock advances while it computes
 }
 
 // New returns a lab for the planner's experiment. If that uses an external store, New tells the user
@@ -62,6 +68,11 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 		store:    external.NewStore(run.ID, cfg.Endpoints, notify),
 
 		pairedLengths: map[pairing]lengths{},
+
+		simulations:    map[simulationKey]*simulation{},
+		maxSimulations: planner.maxSimulations(runtime.GOMAXPROCS(0)),
+		simulationNews: make(chan struct{}, 1),
+		inRealTime:     func(fn func()) { fn() },
 	}
 	if len(cfg.Endpoints) > 0 {
 		l.notes.warn(results.WarnExternalCluster.New())
@@ -79,10 +90,11 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 }
 
 // Close deletes the run's keys from an external store even if ctx is done, and records how
-// busy the machine was.
+// busy the machine was. It discards the simulated trials that it has begun early.
 func (l *Lab) Close(ctx context.Context) {
+	l.discardSimulations()
 	l.notes.warn(l.store.CleanUp(ctx)...)
-	if l.config.Pods == nil {
+	if l.config.Pods == nil && l.hasRealTrials {
 		auditMachine(l.notes, l.cpuAtStart, len(l.config.Endpoints) > 0)
 	}
 }
@@ -94,14 +106,23 @@ func (l *Lab) Close(ctx context.Context) {
 // the trials that it has completed. If ctx is done, it discards the trials in progress and returns
 // ctx.Err(). The exception is Policy.KeepsInterrupted.
 func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
-	defer configureRuntime(b.Jobs)()
-
-	measure := l.measureInterleaved
-	if len(b.Jobs) == 1 {
-		measure = l.measureWhole
+	measure := l.measureReal
+	if b.Jobs[0].Variant.Settings.IsSimulated() {
+		measure = l.measureSimulated
 	}
 	trials, err := measure(ctx, &b)
 	return trials, cmp.Or(err, l.failures.checkAll())
+}
+
+// measureReal measures a batch in real time, with the machine to itself.
+func (l *Lab) measureReal(ctx context.Context, b *Batch) ([]results.Trial, error) {
+	l.discardSimulations()
+	l.hasRealTrials = true
+	defer configureRuntime(b.Jobs)()
+	if len(b.Jobs) == 1 {
+		return l.measureWhole(ctx, b)
+	}
+	return l.measureInterleaved(ctx, b)
 }
 
 // open starts the servers and the load generator of a trial, preloads its keys and warms up its heaps.
@@ -147,7 +168,7 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout(&t.variant.Settings))
 	defer cancel()
 	s := &t.job.Variant.Settings
-	spec := testbed.Spec{Settings: s, MemoryLimit: l.planner.nodeMemory(t.batch, s)}
+	spec := testbed.Spec{Settings: s, MemoryLimit: l.planner.nodeMemory(t.batch, s), Seed: t.seed()}
 	if t.bed, t.startErr = testbed.Start(ctx, &l.config.Site, spec); t.startErr != nil {
 		return fmt.Errorf("target %s: %w", s.Target, t.startErr)
 	}

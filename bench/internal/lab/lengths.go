@@ -18,7 +18,7 @@ func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Dura
 	measure := &p.experiment.Measure
 	// An open loop counts its operations however late they complete, and under overload its latency
 	// grows with the window. Events are timed for the planned lengths.
-	isExtensible := s.Load.Rate == 0 && !p.matrix.HasEvents()
+	isExtensible := s.Load.Rate == 0 && !p.hasEvents
 
 	cfg := s.LoadConfig()
 	cfg.Warmup = measure.Warmup
@@ -29,7 +29,7 @@ func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Dura
 }
 
 // lengths holds the warm-up and the window that a trial has got.
-type lengths struct{ warmup, window time.Duration }
+type lengths struct{ Warmup, Window time.Duration }
 
 // pairing identifies the trials that are compared with each other.
 type pairing struct {
@@ -37,11 +37,11 @@ type pairing struct {
 	repetition int
 }
 
-func (t *trial) pairing() pairing {
-	if t.variant.Baseline {
-		return pairing{baseline: t.variant.ID, repetition: t.job.Repetition}
+func (j Job) pairing() pairing {
+	if j.Variant.Baseline {
+		return pairing{baseline: j.Variant.ID, repetition: j.Repetition}
 	}
-	return pairing{baseline: t.variant.BaselineID, repetition: t.job.Repetition}
+	return pairing{baseline: j.Variant.BaselineID, repetition: j.Repetition}
 }
 
 // recordLengths records the lengths that the trial has got, also for Policy.EqualLengths.
@@ -49,19 +49,19 @@ func (t *trial) recordLengths(l lengths) {
 	if t.job.Kind != results.TrialMeasured {
 		return
 	}
-	if l.window > t.batch.Window {
-		t.result.ExtendedWindowS = l.window.Seconds()
+	if l.Window > t.batch.Window {
+		t.result.ExtendedWindowS = l.Window.Seconds()
 	}
 	if t.batch.Policy.EqualLengths {
-		t.pairedLengths[t.pairing()] = l
+		t.pairedLengths[t.job.pairing()] = l
 	}
 }
 
 // adoptLengths fixes the lengths of a load, if the trial must have those of an earlier one.
 func (t *trial) adoptLengths(cfg *load.Config) {
-	if l, ok := t.pairedLengths[t.pairing()]; ok {
-		cfg.Warmup = l.warmup
-		cfg.Duration = l.window
+	if l := t.pairedLengths[t.job.pairing()]; l != (lengths{}) {
+		cfg.Warmup = l.Warmup
+		cfg.Duration = l.Window
 		cfg.ExtendsWarmup = false
 		cfg.ExtendsWindow = false
 	}

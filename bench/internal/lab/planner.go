@@ -23,12 +23,13 @@ type Planner struct {
 	experiment *experiment.Experiment
 	matrix     *experiment.Matrix
 	memory     setting.Size // available to all nodes of a batch
+	hasEvents  bool         // in any variant
 }
 
 // NewPlanner returns a planner for an experiment. memoryBytes is the memory of this machine or
 // container, or 0 if it is unknown.
 func NewPlanner(e *experiment.Experiment, m *experiment.Matrix, memoryBytes uint64) *Planner {
-	return &Planner{experiment: e, matrix: m, memory: memoryForNodes(memoryBytes)}
+	return &Planner{experiment: e, matrix: m, memory: memoryForNodes(memoryBytes), hasEvents: m.HasEvents()}
 }
 
 // memoryForNodes returns how much of the total memory the nodes may use. Besides the load
@@ -75,12 +76,31 @@ func requiredResources(jobs ...Job) (nodes int, memory setting.Size) {
 // settings have one.
 func (p *Planner) nodeMemory(b *Batch, s *experiment.Settings) setting.Size {
 	nodes, _ := requiredResources(b.Jobs...)
-	limit := p.memory / setting.Size(max(1, nodes))
+	limit := p.memoryShare(nodes)
 	isStable := b.Policy.StableMemory || b.usesShortSlices()
 	if isStable && !s.HasInserts() { // with inserts, the final size is a guess
 		return min(limit, s.StableMemoryLimit())
 	}
 	return limit
+}
+
+// memoryShare returns the memory for each of a number of processes.
+func (p *Planner) memoryShare(processes int) setting.Size {
+	return p.memory / setting.Size(max(1, processes))
+}
+
+// maxSimulations returns how many simulated trials may run at once, which is at least one.
+func (p *Planner) maxSimulations(cores int) int {
+	// The process also holds the clients, the network, and the garbage that simulatorGOGC allows.
+	const memoryFactor = 3
+	n := setting.Size(cores)
+	for _, v := range p.matrix.Measured() {
+		if v.Settings.IsSimulated() {
+			_, required := requiredResources(Job{Variant: v})
+			n = min(n, p.memory/max(1, memoryFactor*required))
+		}
+	}
+	return max(1, int(n))
 }
 
 // Split divides a batch into batches of similar size, as few as its slicing and the memory allow.

@@ -82,7 +82,7 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	if !t.trial.batch.usesShortSlices() {
 		window := cfg.WindowFor(t.meanLatency)
 		t.extension = float64(window)/float64(t.trial.batch.Window) - 1
-		t.trial.recordLengths(lengths{warmup: cfg.Warmup, window: window})
+		t.trial.recordLengths(lengths{Warmup: cfg.Warmup, Window: window})
 	}
 	t.followers.Pause(ctx)
 	t.followers.BeginWindow()

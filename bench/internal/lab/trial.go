@@ -51,6 +51,7 @@ type trial struct {
 	notes         notebook
 	failures      *failures
 	pairedLengths map[pairing]lengths
+	inRealTime    func(fn func())
 
 	bed       *testbed.Testbed  // nil until the servers have started
 	generator *loadSource       // nil until it has connected
@@ -80,6 +81,7 @@ func (l *Lab) newTrial(b *Batch, j Job) *trial {
 		notes:         l.notes,
 		failures:      &l.failures,
 		pairedLengths: l.pairedLengths,
+		inRealTime:    l.inRealTime,
 	}
 }
 
@@ -246,7 +248,7 @@ func (t *trial) unlessServerExits(ctx context.Context, fn func(context.Context) 
 // selfName returns the name of this process in the results, or "" if it has no part in the trial.
 func (t *trial) selfName() string {
 	switch {
-	case t.variant.Settings.InProcess():
+	case t.variant.Settings.InProcess(), t.variant.Settings.IsSimulated():
 		return results.ProcessShared
 	case t.generator.addr != "":
 		return ""

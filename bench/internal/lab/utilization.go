@@ -11,6 +11,14 @@ import (
 // recordUtilization sets the utilization of a trial whose processes have used their recorded CPU time
 // within the given time.
 func (t *trial) recordUtilization(elapsed time.Duration, busy *testbed.BusyPeriods) {
+	if r := &t.result; t.variant.Settings.IsSimulated() { // its CPU time and memory are the simulation's
+		if elapsed > 0 {
+			r.CPUPerSimulatedS = r.Processes[results.ProcessShared].CPUS / elapsed.Seconds()
+		}
+		r.Processes = nil
+		r.Utilization = busy.Busiest()
+		return
+	}
 	topology := t.variant.Settings.Cluster.Topology
 	kind := results.ResourceCPU
 	if topology == cluster.External || topology == cluster.Kubernetes || t.generator.addr != "" {

@@ -122,7 +122,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	}
 
 	m.load = result.Recording
-	t.recordLengths(lengths{warmup: m.load.Config.Warmup, window: m.load.Config.Duration})
+	t.recordLengths(lengths{Warmup: m.load.Config.Warmup, Window: m.load.Config.Duration})
 	t.loadTime += m.load.Config.Warmup + m.load.Window()
 	t.evaluate(&m)
 	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)

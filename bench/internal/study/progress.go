@@ -1,8 +1,11 @@
 package study
 
 import (
+	"runtime"
+	"slices"
 	"time"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 )
 
@@ -28,8 +31,11 @@ type Progress struct {
 type Status struct {
 	// Done is the number of trials that have ended, and Planned the number that is currently planned.
 	Done, Planned int
-	// Remaining is the estimated time until the run ends, or 0 if the run has outlasted its estimate.
+	// Remaining is the estimated time until the run ends, or 0 if the run has outlasted its estimate
+	// or has none yet.
 	Remaining time.Duration
+	// IsUnpredictable reports that the run began without an estimate; see [Runner.Estimate].
+	IsUnpredictable bool
 }
 
 // clock holds the estimated duration of a plan. It only informs the user, and never decides what is
@@ -51,11 +57,20 @@ func (c clock) total() time.Duration {
 }
 
 // Estimate returns the expected number of trials of the run and its duration, rounded to seconds. For
-// a schedule that may end early, both are upper bounds.
+// a schedule that may end early, both are upper bounds. The duration is 0 if any trial is simulated,
+// because the time for that depends on the throughput that is yet to be measured.
 func (r *Runner) Estimate() (trials int, duration time.Duration) {
 	plan := r.Plan()
-	return plan.countTrials() + len(plan.Profiles), r.newClock(plan).total()
+	trials = plan.countTrials() + len(plan.Profiles)
+	if r.simulates() {
+		return trials, 0
+	}
+	return trials, r.newClock(plan).total()
 }
+
+func (r *Runner) simulates() bool { return slices.ContainsFunc(r.Matrix.Measured(), isSimulated) }
+
+func isSimulated(v *experiment.Variant) bool { return v.Settings.IsSimulated() }
 
 // newClock estimates the duration of a plan.
 func (r *Runner) newClock(plan Plan) clock {
@@ -71,6 +86,11 @@ func (r *Runner) newClock(plan Plan) clock {
 func (r *Runner) status() Status {
 	c := &r.clock
 	done := len(r.Run.Trials)
+	status := Status{Done: done, Planned: r.Run.TrialsPlanned, IsUnpredictable: r.simulates()}
+	// Simulated variants differ widely in their cost, and each core has a trial that is partly done.
+	if status.IsUnpredictable && done < max(len(r.Matrix.Variants), 2*runtime.GOMAXPROCS(0)) {
+		return status
+	}
 	remaining := c.planned - time.Since(c.began)
 	if done > 0 {
 		perTrial := c.batchStart.Sub(c.began) / time.Duration(done)
@@ -79,7 +99,8 @@ func (r *Runner) status() Status {
 	for _, d := range c.profiles {
 		remaining += d
 	}
-	return Status{Done: done, Planned: r.Run.TrialsPlanned, Remaining: max(0, remaining)}
+	status.Remaining = max(0, remaining)
+	return status
 }
 
 // reporter returns the Report function for a batch with the given number of jobs.

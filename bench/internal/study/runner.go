@@ -38,6 +38,7 @@ type Runner struct {
 	dir      *results.RunDir
 	observer Observer
 	clock    clock
+	jobs     []lab.Job // of the plan, in order
 }
 
 // NewRun returns the record of a run that has not started. The caller adds its ID, its command, its
@@ -129,6 +130,9 @@ func (r *Runner) begin(dir *results.RunDir, observer Observer) {
 // adopt records a plan, and sets the clock by it.
 func (r *Runner) adopt(plan Plan) {
 	r.clock = r.newClock(plan)
+	for _, b := range plan.Batches {
+		r.jobs = append(r.jobs, b.Jobs...)
+	}
 	info := &r.Run.Experiment
 	info.Interleaved = slices.ContainsFunc(plan.Batches, func(b lab.Batch) bool { return len(b.Jobs) > 1 })
 	info.Repetitions = plan.Options.Repetitions
@@ -160,6 +164,7 @@ func (r *Runner) end(err error) error {
 // is a result, so its batch is never repeated.
 func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch, []results.Trial) bool) error {
 	hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
+	b.Next = r.jobsAfter(b.Jobs[len(b.Jobs)-1])
 	for attempt := 0; ; attempt++ {
 		if err := r.dir.Err(); err != nil {
 			return err
@@ -182,6 +187,17 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch,
 		r.Run.TrialsPlanned += len(trials)
 		r.record(trials)
 	}
+}
+
+// jobsAfter returns the jobs that follow one in the plan, or nil if it is not part of the plan.
+func (r *Runner) jobsAfter(job lab.Job) []lab.Job {
+	i := slices.IndexFunc(r.jobs, func(j lab.Job) bool {
+		return j.Variant == job.Variant && j.Repetition == job.Repetition
+	})
+	if i < 0 {
+		return nil
+	}
+	return r.jobs[i+1:]
 }
 
 // record appends trials to the run and saves it. If that fails, the run stops before its next batch, so

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/timer"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
@@ -101,6 +102,9 @@ func (r *Recorder) record(n *cluster.Node, a *clusterv1.Activity, received time.
 	add(h.fsyncs, a.GetFsyncs())
 	add(h.saved, a.GetSnapshotsSaved())
 	add(h.sent, a.GetSnapshotsSent())
+	if timer.IsVirtual() && n.Local() != nil { // a collection takes no simulated time
+		return
+	}
 	if n.Local() != nil {
 		h = r.historyOf(sharedProcess)
 	}

@@ -61,6 +61,18 @@ func Check(histories []load.History, timeout time.Duration) Result {
 	return r
 }
 
+// BreakTies modifies histories from virtual time, where a client calls an operation at the very instant
+// at which its previous one returns. Check would take the two for concurrent, and accept a stale read.
+// No request reaches a node within a nanosecond, so each call can be moved by that much.
+func BreakTies(histories []load.History) {
+	for _, h := range histories {
+		for i := range h.Accesses {
+			a := &h.Accesses[i]
+			a.Call = min(a.Call+time.Nanosecond, a.Return)
+		}
+	}
+}
+
 // Visualize writes Porcupine's visualization of a history to w: an HTML page that shows the longest
 // linearizable prefixes found within five seconds. It returns any error from writing the page.
 func Visualize(w io.Writer, h load.History) error {

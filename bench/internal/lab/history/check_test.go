@@ -283,3 +283,13 @@ func TestVisualize(t *testing.T) {
 		assert.Contains(t, page.String(), want)
 	}
 }
+
+func TestBreakTiesRevealsAStaleRead(t *testing.T) {
+	histories := []load.History{{TruncatedAt: load.Never, Accesses: []load.Access{
+		{Kind: load.Put, Call: 0, Return: 100, Revision: 1},
+		{Kind: load.Get, Call: 100, Return: 200},
+	}}}
+	assert.Empty(t, Check(histories, time.Minute).Violations)
+	BreakTies(histories)
+	assert.Len(t, Check(histories, time.Minute).Violations, 1)
+}

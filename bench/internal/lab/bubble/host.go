@@ -1,0 +1,153 @@
+package bubble
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"os"
+	"runtime/metrics"
+	"runtime/pprof"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const (
+	// beatInterval is the virtual time between two signs that the clock is running.
+	beatInterval = time.Millisecond
+	// checksPerStandstill is how often the watchdog looks at the clock within Program.MaxStandstill.
+	checksPerStandstill = 100
+)
+
+// Host is the part of a child that is outside the bubble. Its methods are safe for concurrent use.
+type Host[Message any] struct {
+	messages *json.Encoder
+	// These channels belong to no bubble, so the clock stands still while a goroutine waits for one.
+	calls   chan func()
+	returns chan struct{}
+
+	hasAdvanced   atomic.Bool  // the clock has, since the watchdog last looked
+	silence       atomic.Int64 // virtual nanoseconds since the last message
+	isInterrupted atomic.Bool
+}
+
+// Serve returns at once, unless this process is a child that [Program.Run] has started for p. It then
+// runs Main and exits. Call it from an init function, so that it works in every executable that can
+// call Run, including tests and the programs of users.
+func (p *Program[Request, Message]) Serve() {
+	if os.Getenv(programVariable) != p.Name {
+		return
+	}
+	var request Request
+	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
+		panic(err)
+	}
+	h := &Host[Message]{
+		messages: json.NewEncoder(os.NewFile(messageFD, "messages")),
+		calls:    make(chan func()),
+		returns:  make(chan struct{}),
+	}
+	go h.watchParent()
+	go h.watchClock(p.MaxStandstill)
+
+	realTime := time.Now()
+	runInBubble(func() {
+		time.Sleep(time.Until(realTime)) // a bubble starts in the year 2000
+		ctx, cancel := context.WithCancel(context.Background())
+		go h.beat(p.MaxSilence, cancel)
+		p.Main(ctx, request, h)
+		os.Exit(0)
+	})
+}
+
+// runInBubble calls fn in a bubble, which only a test can create. It does not return.
+func runInBubble(fn func()) {
+	test := func(t *testing.T) { synctest.Test(t, func(*testing.T) { fn() }) }
+	matchAll := func(_, _ string) (bool, error) { return true, nil }
+	testing.Main(matchAll, []testing.InternalTest{{Name: "Bubble", F: test}}, nil, nil)
+}
+
+// InRealTime calls fn outside the bubble, where timeouts expire while it computes. That takes no virtual
+// time, and does not count as a standstill. fn must not use h, or the bubble's channels and timers.
+func (h *Host[Message]) InRealTime(fn func()) {
+	h.calls <- fn
+	<-h.returns
+}
+
+// Send passes a message to the parent. It panics if the parent is gone.
+func (h *Host[Message]) Send(m Message) {
+	h.silence.Store(0)
+	h.InRealTime(func() { // the write blocks if the parent is suspended
+		if err := h.messages.Encode(m); err != nil {
+			panic(err)
+		}
+	})
+}
+
+// beat runs in the bubble, because nothing outside can read its clock or cancel its contexts.
+func (h *Host[Message]) beat(maxSilence time.Duration, interrupt func()) {
+	for time.Duration(h.silence.Add(int64(beatInterval))) <= maxSilence {
+		time.Sleep(beatInterval)
+		h.hasAdvanced.Store(true)
+		if h.isInterrupted.Load() {
+			interrupt()
+		}
+	}
+	exitWithStacks(exitStuck)
+}
+
+// watchParent waits until the parent closes stdin or dies. Only Linux kills the child in that case.
+func (h *Host[Message]) watchParent() {
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	h.isInterrupted.Store(true)
+	time.Sleep(interruptGrace)
+	os.Exit(1)
+}
+
+// watchClock is the watchdog. It also makes the calls of InRealTime, and so cannot count their time.
+//
+// The wall clock would blame the bubble for a busy machine. So the watchdog counts the CPU time while
+// the bubble has work to do, and its own ticks otherwise, of which a suspended process gets none.
+func (h *Host[Message]) watchClock(maxStandstill time.Duration) {
+	interval := maxStandstill / checksPerStandstill
+	ticks := time.Tick(interval)
+	var standstill time.Duration
+	for standstill < maxStandstill {
+		before := cpuTime()
+		select {
+		case fn := <-h.calls:
+			fn()
+			h.returns <- struct{}{}
+		case <-ticks:
+			switch {
+			case h.hasAdvanced.Swap(false):
+				standstill = 0
+			case hasRunnableGoroutines():
+				standstill += cpuTime() - before
+			default:
+				standstill += interval
+			}
+		}
+	}
+	exitWithStacks(exitStopped)
+}
+
+// hasRunnableGoroutines reports whether any other goroutine has work to do, given GOMAXPROCS=1.
+func hasRunnableGoroutines() bool {
+	samples := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64() > 0
+}
+
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for invalid arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+func exitWithStacks(code int) {
+	_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, 2) // debug=2 selects the format of a panic
+	os.Exit(code)
+}

@@ -1,0 +1,119 @@
+package lab_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/internal/process"
+)
+
+// trialsInProgress returns the number of trials that have begun and have not been recorded yet.
+func trialsInProgress(t *testing.T, dir string) int {
+	dirs, err := filepath.Glob(filepath.Join(dir, "raftlab-data-*"))
+	require.NoError(t, err)
+	return len(dirs)
+}
+
+func TestSimulatedTrialsMatchArithmetic(t *testing.T) {
+	defer process.SetGOMAXPROCS(2)()
+	var dir string
+	var maxInProgress int
+	run := execute(t, `
+name: x
+fixed: {topology: simulated, clients: 4, keys: 8}
+vary: {link-delay: [10ms, 20ms]}
+measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
+		dir = o.Dir.Path
+		o.Verify = true
+		o.run.Environment.MemoryBytes = 0
+		o.show = func(p *study.Progress) {
+			maxInProgress = max(maxInProgress, trialsInProgress(t, dir))
+			assert.Zero(t, p.Remaining)
+		}
+	})
+	assert.Equal(t, 2, maxInProgress)
+	assert.Zero(t, trialsInProgress(t, dir))
+	assert.Zero(t, run.BackgroundCPU)
+
+	require.Len(t, run.Trials, 2)
+	for _, trial := range run.Trials {
+		require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+		assert.InEpsilon(t, map[string]float64{"v01": 200, "v02": 100}[trial.Variant], trial.OpsPerS, 0.05)
+		assert.WithinRange(t, trial.Started, run.Started, run.Ended)
+		assert.Positive(t, trial.CPUPerSimulatedS)
+		assert.Empty(t, trial.Processes)
+		assert.Empty(t, trial.Warnings)
+		assert.Len(t, trial.Activity, 3, "the process has no garbage collections")
+		assert.NotNil(t, trial.Stages)
+		assert.Equal(t, 8, trial.VerifiedKeys)
+		assert.Equal(t, 8, trial.Histories.Keys)
+
+		hlog, err := os.ReadFile(filepath.Join(dir, trial.Hlog))
+		require.NoError(t, err)
+		assert.NotContains(t, string(hlog), "2000-01-01")
+	}
+}
+
+func TestRealTrialHasNoSimulationBesideIt(t *testing.T) {
+	run, _, err := tryExecute(t, `
+fixed: {rate: 100, clients: 2}
+vary: {topology: [in-process, simulated]}
+measure: {warmup: 0s, duration: 100ms, repetitions: 2}`, func(o *options) {
+		o.show = func(p *study.Progress) {
+			if !p.Job.Variant.IsSimulated() {
+				assert.LessOrEqual(t, trialsInProgress(t, o.Dir.Path), 1)
+			}
+		}
+	})
+	require.NoError(t, err)
+	assert.True(t, run.Complete)
+}
+
+func TestSimulatedGateHasEqualLengths(t *testing.T) {
+	run, _, err := tryExecute(t, `
+fixed: {topology: simulated, clients: 1}
+vary: {link-delay: [10ms, 20ms]}
+baseline: {link-delay: 10ms}
+measure: {warmup: 100ms, duration: 50ms, repetitions: 1}`, func(o *options) {
+		o.experiment.Measure.FixedDuration = false
+		o.run.Experiment.MaxRegression = 0.1
+	})
+	require.NoError(t, err)
+	require.Len(t, run.Trials, 2)
+	assert.Positive(t, run.Trials[0].ExtendedWindowS)
+	assert.Equal(t, run.Trials[0].WindowS, run.Trials[1].WindowS)
+}
+
+func TestInterruptEndsAllSimulations(t *testing.T) {
+	for isPlain, wantTrials := range map[bool]int{false: 0, true: 1} {
+		t.Run(fmt.Sprint("plain=", isPlain), func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var dir string
+			run, _, err := tryExecute(t, `
+fixed: {topology: simulated, clients: 1, link-delay: 5ms}
+measure: {warmup: 0s, duration: 1h, interval: 100ms, repetitions: 2}`, func(o *options) {
+				dir = o.Dir.Path
+				o.ctx = ctx
+				o.run.Experiment.Plain = isPlain
+				o.show = func(p *study.Progress) {
+					if p.Interval.Offset >= 100*time.Millisecond {
+						cancel()
+					}
+				}
+			})
+			require.ErrorIs(t, err, context.Canceled)
+			assert.Len(t, run.Trials, wantTrials)
+			assert.Zero(t, trialsInProgress(t, dir))
+		})
+	}
+}
