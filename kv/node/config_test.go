@@ -128,7 +128,8 @@ func TestBadSettings(t *testing.T) {
 		{"link-drop=1.01", `link-drop="1.01" is not a probability from 0 to 1, such as 0.05`},
 		{"link-drop=NaN", `link-drop="NaN" is not a probability from 0 to 1, such as 0.05`},
 		{"link-seed=-1", `link-seed="-1" is not an integer from 0 to 18446744073709551615`},
-		{"link-bandwidth=fast", `link-bandwidth="fast" is not a rate such as 200MB/s or 1GiB/s`},
+		{"link-bandwidth=fast", `link-bandwidth="fast" is not a rate in bytes, such as 200MB/s or 1GiB/s, ` +
+			"or in bits, such as 10Gbit/s or 10Gbps"},
 		{"batch-count=0", "batch-count=0 must be at least 1"},
 		{"batch-size=0", "batch-size=0 must be at least 1"},
 		{"batching=often", `batching="often" is not one of ` + strings.Join(batchingNames(""), ", ")},

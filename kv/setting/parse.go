@@ -32,7 +32,7 @@ func (s Setting) parse(value string) (problem string, err error) {
 		return "is not a size such as 512, 64KiB or 4MiB", err
 	case *Rate:
 		*field, err = parseRate(value)
-		return "is not a rate such as 200MB/s or 1GiB/s", err
+		return "is not a rate in bytes, such as 200MB/s or 1GiB/s, or in bits, such as 10Gbit/s or 10Gbps", err
 	case *time.Duration:
 		*field, err = time.ParseDuration(value)
 		return "is not a duration such as 5ms or 1s", err

@@ -3,6 +3,7 @@ package setting
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -11,7 +12,7 @@ import (
 type Size int64
 
 // Rate is a number of bytes per second, where 0 means unlimited. It is written like a [Size] with
-// an optional "/s", as in 200MB/s.
+// an optional "/s", as in 200MB/s, or in bits, as in 10Gbit/s or 10Gbps.
 type Rate int64
 
 // Probability is a number from 0 (never) to 1 (always).
@@ -70,16 +71,36 @@ func (s Size) String() string {
 	return strconv.FormatInt(n, 10)
 }
 
-// parseRate parses a size that is optionally followed by "/s".
+// bitRatePattern matches a number, a decimal prefix and a unit of bits per second. Gb/s and GBps are
+// left out on purpose: a slip of the shift key would change them by a factor of eight.
+var bitRatePattern = regexp.MustCompile(`^(.*[\d.] *[kKMG]?)(?:bit/s|bit|bps)$`)
+
+// parseRate parses a size that is optionally followed by "/s", or a number of bits per second.
 func parseRate(s string) (Rate, error) {
 	size, err := ParseSize(strings.TrimSuffix(s, "/s"))
+	if match := bitRatePattern.FindStringSubmatch(s); match != nil {
+		size, err = ParseSize(match[1] + "B")
+		size /= 8
+	}
+	if size == 0 && strings.ContainsAny(s, "123456789") {
+		return 0, strconv.ErrRange // it must not become unlimited
+	}
 	return Rate(size), err
 }
 
-// String formats the rate as a [Size] followed by "/s", or as "0" if it is unlimited.
+// String formats the rate exactly, in the largest unit of a [Size] that divides it, followed by "/s".
+// It returns "0" if the rate is unlimited.
 func (r Rate) String() string {
 	if r == 0 {
 		return "0"
 	}
-	return Size(r).String() + "/s"
+	suffix := ""
+	bytes := int64(1)
+	for _, unit := range sizeUnits {
+		if unit.bytes > bytes && int64(r)%unit.bytes == 0 {
+			suffix = unit.suffix
+			bytes = unit.bytes
+		}
+	}
+	return strconv.FormatInt(int64(r)/bytes, 10) + suffix + "/s"
 }
