@@ -61,6 +61,9 @@ type Config struct {
 	// Faults are injected into the links to all peers until [Transport.SetFaults] changes them. The
 	// zero value injects none.
 	Faults Faults
+	// NICBandwidth simulates a network interface that sends this many bytes per second over all links
+	// together. Zero means unlimited.
+	NICBandwidth int64
 	// Dial connects to a peer port. If it is nil, the transport dials TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Certificate enables mutual TLS: each peer must present a certificate for the node ID that it

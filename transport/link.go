@@ -58,6 +58,8 @@ func (l *link) setFaults(from, to uint64, f Faults) {
 
 func (l *link) faults() Faults { return l.state.Load().Faults }
 
+func (l *link) shaper() *shaper.Shaper { return l.state.Load().Shaper }
+
 // shouldDrop decides whether a message is lost before it is queued. A partition does not drop a
 // MsgSnap, because it stalls the transfer instead.
 func (l *link) shouldDrop(m *pb.Message) bool {
@@ -81,6 +83,3 @@ func (l *link) waitWhilePartitioned(ctx context.Context) error {
 	}
 	return ctx.Err()
 }
-
-// isShaping reports whether the link delays bytes.
-func (s *linkState) isShaping() bool { return s.Delay != 0 || s.Bandwidth != 0 }

@@ -78,7 +78,7 @@ func withVirtualLink(t *testing.T, f Faults, test func(l *link, dial func() (loc
 		var open []net.Conn
 		test(l, func() (net.Conn, net.Conn) {
 			raw, peer := net.Pipe()
-			local := newLinkConn(raw, l)
+			local := newLinkConn(raw, nil, l)
 			open = append(open, local, peer)
 			return local, peer
 		})
@@ -208,7 +208,7 @@ func TestLinkIsFairToHeartbeats(t *testing.T) {
 			require.NoError(t, err)
 			took := time.Since(start)
 			assert.GreaterOrEqual(t, took, 2*f.Delay)
-			assert.LessOrEqual(t, took, 2*f.Delay+shaper.MaxBacklog+5*shaper.Quantum)
+			assert.LessOrEqual(t, took, 2*f.Delay+2*shaper.Quantum)
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
@@ -313,4 +313,64 @@ func TestSnapshotTimesOutDuringPartition(t *testing.T) {
 	if text := a.peerStats().Problem; !strings.Contains(text, "no progress for 100ms") || b.commits > 0 {
 		t.Errorf("got problem %q and %d commits, want a timeout and no commit", text, b.commits)
 	}
+}
+
+// Shares are equal in bytes, although gRPC writes to peers and to clients in different sizes.
+func TestSharesDoNotDependOnTheSizeOfWrites(t *testing.T) {
+	const bandwidth, total = 1250e6, 2 << 20
+	withVirtualLink(t, Faults{Bandwidth: bandwidth}, func(_ *link, dial func() (net.Conn, net.Conn)) {
+		start := time.Now()
+		var all sync.WaitGroup
+		for _, size := range []int{4 << 10, 256 << 10} {
+			local, peer := dial()
+			all.Go(func() {
+				for range total / size {
+					_, _ = local.Write(make([]byte, size))
+				}
+			})
+			all.Go(func() {
+				_, _ = io.CopyN(io.Discard, peer, total)
+				assert.InEpsilon(t, 2*total/bandwidth, time.Since(start).Seconds(), 0.05, "writes of %d bytes", size)
+			})
+		}
+		all.Wait()
+	})
+}
+
+// A delay holds any number of packets, in both directions.
+func TestDelayDoesNotLimitThroughput(t *testing.T) {
+	const delay, writes, size = 10 * time.Millisecond, 5000, 100
+	withVirtualLink(t, Faults{Delay: delay}, func(_ *link, dial func() (net.Conn, net.Conn)) {
+		local, peer := dial()
+		go func() { _, _ = io.Copy(peer, peer) }()
+		start := time.Now()
+		for range writes {
+			_, _ = local.Write(make([]byte, size))
+		}
+		_, err := io.CopyN(io.Discard, local, writes*size)
+		assert.NoError(t, err)
+		assert.Equal(t, 2*delay, time.Since(start))
+	})
+}
+
+// A receiver that does not read holds up its sender, so the link does not buffer without bound.
+func TestStalledReceiverHoldsUpTheSender(t *testing.T) {
+	withVirtualLink(t, Faults{Bandwidth: 10e6}, func(_ *link, dial func() (net.Conn, net.Conn)) {
+		local, _ := dial()
+		time.AfterFunc(time.Second, func() { _ = local.Close() })
+		n, err := local.Write(make([]byte, 1<<20))
+		assert.Error(t, err)
+		assert.Less(t, n, 300_000)
+	})
+}
+
+func TestClosingAlertDoesNotWaitForTheLink(t *testing.T) {
+	withVirtualLink(t, Faults{Bandwidth: 1000}, func(_ *link, dial func() (net.Conn, net.Conn)) {
+		local, _ := dial()
+		_, _ = local.Write(make([]byte, 10_000))
+		start := time.Now()
+		assert.NoError(t, local.SetWriteDeadline(start.Add(5*time.Second)))
+		_, _ = local.Write(make([]byte, 24))
+		assert.Zero(t, time.Since(start))
+	})
 }

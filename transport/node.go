@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"raftlab/internal/dial"
+
+	"raftlab/internal/metric"
+	"raftlab/internal/shaper"
 )
 
 // localNode is the state of this node that all parts of the transport share.
@@ -24,6 +27,9 @@ type localNode struct {
 	handshakes      handshakeTable
 	streams         streamCounts
 	snapshotLimiter snapshotLimiter
+
+	nic     *shaper.Shaper // the simulated network interface
+	nicBusy metric.BusyTime
 
 	snapshotTransfers SpanLog // to all peers
 

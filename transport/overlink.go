@@ -3,6 +3,8 @@ package transport
 import (
 	"cmp"
 	"net"
+
+	"raftlab/internal/shaper"
 )
 
 // maxOverLinkBytes bounds the bytes in flight on a connection of OverLink, as a socket's send buffer
@@ -13,19 +15,32 @@ const maxOverLinkBytes = 8 << 20
 // given ID, or 0 if the ID is unknown. It is for traffic between nodes that does not go through the
 // transport, such as forwarded requests. Reads are not affected, so both nodes should wrap their end.
 //
-// The bytes share the link's bandwidth with the transport's own, and follow every change of its
-// [Faults]. While there are none, they go straight to conn. The result supports one writer at a
-// time. The caller must close it, which closes conn and discards the bytes in flight.
+// The bytes share the interface and the link with the transport's own, and follow every change of
+// the link's [Faults]. While nothing holds them up, they go straight to conn. The result supports one
+// writer at a time. The caller must close it, which closes conn and discards the bytes in flight.
 func (t *Transport) OverLink(conn net.Conn, id uint64) net.Conn {
 	if id == t.selfID {
 		return conn
 	}
 	// The node may become a peer, or cease to be one, while the connection is open.
-	w := newLinkWriter(conn, func() *link { return t.linkTo(id) })
-	w.stallsInPartition = true
-	w.maxInFlight = maxOverLinkBytes
-	return w
+	return shaper.NewConn(conn, shaper.Route{
+		NIC:           t.nic,
+		Link:          func() *shaper.Shaper { return t.linkTo(id).shaper() },
+		IsPartitioned: func() bool { return t.linkTo(id).faults().Partition },
+		MaxInFlight:   maxOverLinkBytes,
+	})
 }
+
+// OverNIC is like [Transport.OverLink] for a connection that crosses no link, such as that of a
+// client. Its writes only share [Config.NICBandwidth]. If synchronous is true, each of them waits until
+// it has reached conn, so that closing the result discards nothing.
+func (t *Transport) OverNIC(conn net.Conn, synchronous bool) net.Conn {
+	return shaper.NewConn(conn, shaper.Route{NIC: t.nic, Synchronous: synchronous, MaxInFlight: maxOverLinkBytes})
+}
+
+// ReleaseNIC lifts [Config.NICBandwidth] for good. Call it before stopping the servers that use the
+// interface, so that their last responses are not left in its queue.
+func (t *Transport) ReleaseNIC() { t.nic.Retire() }
 
 // linkTo returns the current link to a node.
 func (t *Transport) linkTo(id uint64) *link {

@@ -8,8 +8,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/testutil"
 )
 
 // A connection writes straight to its socket, and so costs nothing, unless the link to its node
@@ -17,25 +15,24 @@ import (
 func TestOverLinkFollowsTheFaultsOfItsNode(t *testing.T) {
 	const self, peer, nonPeer = 1, 2, 7
 	a, _ := startPair(t, Config{})
-	socket, err := new(net.Dialer).DialContext(t.Context(), "tcp", testutil.Listen(t).Addr().String())
-	require.NoError(t, err)
-	conns := map[int]net.Conn{}
-	for _, id := range []int{self, peer, nonPeer} {
-		conns[id] = a.transport.OverLink(socket, uint64(id))
-		t.Cleanup(func() { _ = conns[id].Close() })
-	}
+	socket, _ := net.Pipe()
+	require.NoError(t, socket.Close())
+	// Only a write that goes straight to the socket fails at once.
+	data := []byte("x")
 	unaffected := func() (ids []int) {
-		for id, conn := range conns {
-			if w, ok := conn.(*linkWriter); !ok || w.canWriteThrough(w.link().state.Load()) {
+		for _, id := range []int{self, peer, nonPeer} {
+			conn := a.transport.OverLink(socket, uint64(id))
+			if _, err := conn.Write(data); err != nil {
 				ids = append(ids, id)
 			}
+			_ = conn.Close()
 		}
 		return ids
 	}
 
 	assert.ElementsMatch(t, []int{self, peer, nonPeer}, unaffected())
-	data := []byte("x")
-	assert.Zero(t, testing.AllocsPerRun(1000, func() { _, _ = conns[peer].Write(data) }))
+	conn := a.transport.OverLink(socket, peer)
+	assert.Zero(t, testing.AllocsPerRun(1000, func() { _, _ = conn.Write(data) }))
 
 	require.NoError(t, a.transport.SetFaults([]uint64{peer}, Faults{Bandwidth: 1}))
 	assert.ElementsMatch(t, []int{self, nonPeer}, unaffected())

@@ -124,6 +124,8 @@ type NodeStats struct {
 	Reassembly *Histogram `histogram:"reassembly_nanos" usage:"time from receiving the first fragment of an entry to receiving the last"`
 	// DroppedUnknownPeer counts the messages that could not be routed to a peer.
 	DroppedUnknownPeer uint64 `counter:"messages_dropped_unknown_peer" usage:"messages dropped because the recipient is unknown, or because Raft forwarded them on behalf of another node"`
+	// NICBusy is the total time for which the interface has been transmitting at Config.NICBandwidth.
+	NICBusy time.Duration `counter:"nic_busy_nanos" usage:"time for which the simulated network interface was transmitting; 0 if its bandwidth is unlimited"`
 }
 
 // peerCounters is the part of a peer's state that survives a change of address.
@@ -149,5 +151,6 @@ func (t *Transport) NodeStats() NodeStats {
 	return NodeStats{
 		Reassembly:         t.reassembler.durations,
 		DroppedUnknownPeer: t.droppedUnknownPeer.Load(),
+		NICBusy:            t.nicBusy.Total(),
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"raftlab/internal/shaper"
 )
 
 // Transport sends and receives the Raft messages of one node. All methods are safe for concurrent
@@ -60,6 +62,7 @@ func New(cfg Config, h Handler) *Transport {
 		namedLinks: make(map[uint64]*link),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.nic = shaper.New(0, 0, cfg.NICBandwidth, &t.nicBusy)
 	t.defaultLink = newLink(t.selfID, 0, cfg.Faults)
 	t.peers.Store(&map[uint64]*peer{})
 	t.updateMaxEntrySize()

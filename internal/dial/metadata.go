@@ -14,6 +14,10 @@ const ClusterHeader = "raftlab-cluster"
 // Its value is ignored. Nodes set it on the requests that they forward, which prevents loops.
 const NoForwardHeader = "raftlab-no-forward"
 
+// ObserverUserAgent is the gRPC user agent of a client that only prepares or observes a benchmark. The
+// responses to it bypass a node's simulated network interface.
+const ObserverUserAgent = "raftlab-observer"
+
 // WithCluster returns a context whose RPCs carry clusterID in the [ClusterHeader].
 func WithCluster(ctx context.Context, clusterID string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, ClusterHeader, clusterID)

@@ -1,19 +1,24 @@
-// Package shaper computes when bytes arrive over a simulated network link.
+// Package shaper simulates network interfaces and links below a connection, in real or virtual time.
 //
-// A link transmits one packet at a time at its bandwidth, and each packet then propagates for the
+// A [Shaper] transmits one packet at a time at its bandwidth, and each packet then propagates for the
 // delay while the next one is being transmitted:
 //
 //	transmit   packet 1 [====]                 [====] is size / bandwidth
 //	           packet 2      [====]
 //	propagate                |<- delay ->|     packet 1 arrives here
 //
-// The connections that share a link are served round robin, so a heartbeat does not wait for
-// everything that another connection has to send.
+// A [Conn] sends its bytes through the interface of its host and then over a link. The connections
+// that have something to send get equal shares of a Shaper's bytes, so a heartbeat does not wait for
+// the backlog of the others.
 package shaper
 
 import (
+	"container/heap"
 	"context"
+	"math"
 	"math/rand/v2"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,48 +27,61 @@ import (
 )
 
 const (
-	// MaxBacklog is how far ahead of its transmission a packet may be scheduled. The backlog keeps the
-	// link busy when a goroutine wakes up late.
+	// MaxBacklog is the size of a connection's send buffer, as the time that it takes to transmit. The
+	// backlog keeps a Shaper busy when a goroutine wakes up late.
 	MaxBacklog = 4 * time.Millisecond
-	// Quantum is how long a connection may send in each round.
+	// Quantum is how long it takes to transmit one packet of each connection that has a backlog, as far
+	// as the limits on the size of a packet allow.
 	Quantum = time.Millisecond
 	// PollInterval is the longest that a waiting goroutine takes to notice [Shaper.Retire].
 	PollInterval = 20 * time.Millisecond
 
-	// minPacketSize is how many bytes a connection may send in each round, however slow the link is.
-	minPacketSize = 1500
+	minPacketSize = 1500     // an Ethernet frame
+	maxPacketSize = 64 << 10 // what a kernel passes to an interface with segmentation offload
 )
 
-// Shaper is one direction of a link with fixed properties. It is safe for concurrent use.
+// Shaper is one direction of an interface or a link with fixed properties. It is safe for concurrent
+// use.
+//
+// It does fair queuing (Demers, Keshav and Shenker, 1989): each connection numbers its bytes from the
+// round in which its backlog began, and the packet that ends at the lowest number goes next.
 type Shaper struct {
 	delay, jitter time.Duration
 	bandwidth     float64
 	busy          *metric.BusyTime
 
-	// transmitter is a semaphore with one slot. Unlike a mutex, a channel serves its waiters in FIFO
-	// order, which gives round robin. It guards idleAt.
-	transmitter chan struct{}
-	idleAt      time.Time // when the link will have transmitted all packets so far
+	retired    atomic.Bool
+	backlogged atomic.Int64 // flows that have packets in the queue
 
-	retired atomic.Bool
+	mu        sync.Mutex // an interface is locked before a link, and both before a pipe
+	queue     packetHeap
+	round     int64              // the highest number at which a transmitted packet has started
+	idleAt    time.Time          // when the latest transmission ends
+	stopTimer context.CancelFunc // ends serveQueue; nil while the queue is empty
+}
+
+// flow is the share of one connection in a Shaper, whose mutex guards it.
+type flow struct {
+	shaper *Shaper
+	end    int64 // the number after its last byte
+	queued int   // packets
 }
 
 // New returns a Shaper with a one-way delay that varies uniformly by up to jitter in both
 // directions. bandwidth is in bytes per second, and 0 means unlimited. The Shaper adds the time for
-// which it transmits to busy.
+// which it transmits to busy, which may be nil if the bandwidth is unlimited.
 func New(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime) *Shaper {
-	return &Shaper{
-		delay:       delay,
-		jitter:      jitter,
-		bandwidth:   float64(bandwidth),
-		busy:        busy,
-		transmitter: make(chan struct{}, 1),
-	}
+	return &Shaper{delay: delay, jitter: jitter, bandwidth: float64(bandwidth), busy: busy}
 }
 
 // Retire ends all waits for the Shaper, so that its packets arrive at once. Call it when the link's
 // properties change and another Shaper takes over.
-func (s *Shaper) Retire() { s.retired.Store(true) }
+func (s *Shaper) Retire() {
+	s.retired.Store(true)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.transmitDueLocked()
+}
 
 // SleepUntil waits until the deadline, or until the Shaper is retired. It fails if the timer's
 // context is done first.
@@ -80,36 +98,6 @@ func (s *Shaper) SleepUntil(t *timer.Timer, deadline time.Time) error {
 	return nil
 }
 
-// Transmit waits until the link has capacity, and schedules one packet of up to size bytes. It
-// returns the packet's size and its arrival time, and fails only if ctx is done.
-func (s *Shaper) Transmit(ctx context.Context, size int) (int, time.Time, error) {
-	select {
-	case s.transmitter <- struct{}{}:
-		defer func() { <-s.transmitter }()
-	case <-ctx.Done():
-		return 0, time.Time{}, ctx.Err()
-	}
-
-	if s.bandwidth > 0 {
-		t := timer.New(ctx, false)
-		defer t.Close()
-		if err := s.SleepUntil(t, s.idleAt.Add(-MaxBacklog)); err != nil {
-			return 0, time.Time{}, err
-		}
-	}
-
-	if now := time.Now(); s.idleAt.Before(now) {
-		s.idleAt = now
-	}
-	if s.bandwidth > 0 {
-		size = min(size, max(minPacketSize, int(s.bandwidth*Quantum.Seconds())))
-		transmission := time.Duration(float64(size) / s.bandwidth * float64(time.Second))
-		s.idleAt = s.idleAt.Add(transmission)
-		s.busy.Schedule(transmission)
-	}
-	return size, s.ArrivalTime(s.idleAt), nil
-}
-
 // ArrivalTime adds the propagation delay, with jitter, to a departure time.
 func (s *Shaper) ArrivalTime(departure time.Time) time.Time {
 	delay := s.delay
@@ -117,4 +105,118 @@ func (s *Shaper) ArrivalTime(departure time.Time) time.Time {
 		delay += rand.N(2*s.jitter) - s.jitter //nolint:gosec // not a secret
 	}
 	return departure.Add(delay)
+}
+
+// packetSize returns the size in bytes to which a connection should cut its next packet.
+func (s *Shaper) packetSize() int {
+	share := s.bandwidth * Quantum.Seconds() / float64(max(1, s.backlogged.Load()))
+	return int(min(max(share, minPacketSize), maxPacketSize))
+}
+
+// enqueue queues a packet of a flow for transmission. It does not block.
+func (s *Shaper) enqueue(f *flow, p *packet) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p.pipe.ctx.Err() != nil {
+		return // discard may have run already
+	}
+	s.transmitDueLocked() // if the timer is late, p must not overtake what should have left by now
+
+	// The head start lets a flow that sends little pass the others, even if all their packets end together.
+	start := max(f.end, s.round-minPacketSize)
+	f.end = start + int64(len(*p.data))
+	if f.queued++; f.queued == 1 {
+		s.backlogged.Add(1)
+	}
+	heap.Push(&s.queue, &queuedPacket{packet: p, flow: f, start: start, end: f.end})
+	s.transmitDueLocked()
+
+	if len(s.queue) > 0 && s.stopTimer == nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		s.stopTimer = cancel
+		go s.serveQueue(timer.New(ctx, true))
+	}
+}
+
+// discard removes the packets of a flow from the queue.
+func (s *Shaper) discard(f *flow) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f.queued == 0 {
+		return
+	}
+	f.queued = 0
+	s.backlogged.Add(-1)
+	s.queue = slices.DeleteFunc(s.queue, func(p *queuedPacket) bool { return p.flow == f })
+	heap.Init(&s.queue)
+	s.transmitDueLocked()
+}
+
+// serveQueue starts a transmission whenever one ends, until the timer's context is done.
+func (s *Shaper) serveQueue(t *timer.Timer) {
+	defer t.Close()
+	for {
+		s.mu.Lock()
+		s.transmitDueLocked()
+		idleAt := s.idleAt
+		s.mu.Unlock()
+		if t.Wait(time.Until(idleAt)) != nil {
+			return
+		}
+	}
+}
+
+// transmitDueLocked starts the transmissions that are due. It dates them back to when they should
+// have started, so a late call costs no bandwidth.
+func (s *Shaper) transmitDueLocked() {
+	isRetired := s.retired.Load()
+	for len(s.queue) > 0 && (isRetired || time.Until(s.idleAt) <= 0) {
+		p := heap.Pop(&s.queue).(*queuedPacket)
+		s.round = max(s.round, p.start)
+		if p.flow.queued--; p.flow.queued == 0 {
+			s.backlogged.Add(-1)
+		}
+		if !isRetired {
+			transmission := time.Duration(math.Ceil(float64(len(*p.data)) * float64(time.Second) / s.bandwidth))
+			p.firstByte = later(p.firstByte, s.idleAt)
+			s.idleAt = p.firstByte.Add(transmission)
+			p.lastByte = later(p.lastByte, s.idleAt)
+			s.busy.Schedule(transmission)
+		}
+		p.forward()
+	}
+	if len(s.queue) == 0 && s.stopTimer != nil {
+		s.stopTimer()
+		s.stopTimer = nil
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// queuedPacket is a packet with the numbers of its bytes in one Shaper.
+type queuedPacket struct {
+	*packet
+
+	flow       *flow
+	start, end int64
+}
+
+// packetHeap implements heap.Interface, with the lowest end first.
+type packetHeap []*queuedPacket
+
+func (h *packetHeap) Len() int           { return len(*h) }
+func (h *packetHeap) Less(i, j int) bool { return (*h)[i].end < (*h)[j].end }
+func (h *packetHeap) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+func (h *packetHeap) Push(p any)         { *h = append(*h, p.(*queuedPacket)) }
+
+func (h *packetHeap) Pop() any {
+	last := len(*h) - 1
+	p := (*h)[last]
+	*h = slices.Delete(*h, last, last+1)
+	return p
 }

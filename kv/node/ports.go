@@ -70,7 +70,7 @@ func (ls *listeners) close() {
 func (n *Node) servePorts() {
 	handshakeCPU := listener.NewCPULimiter()
 	serve := func(name string, inner net.Listener, protocol listener.Protocol, fileReserve uint64,
-		run func(net.Listener) error,
+		onAccept func(listener.Addr) io.Closer, run func(net.Listener) error,
 	) {
 		if n.certificate != nil {
 			protocol = listener.TLS
@@ -80,7 +80,7 @@ func (n *Node) servePorts() {
 			FileReserve:  fileReserve,
 			MemoryLimit:  n.cfg.memoryLimit(),
 			CPULimiter:   handshakeCPU,
-			NewConnState: func(addr listener.Addr) io.Closer { return n.limiter.NewConn(addr) },
+			NewConnState: onAccept,
 			Logger:       n.log,
 		})
 		n.wg.Go(func() {
@@ -90,15 +90,24 @@ func (n *Node) servePorts() {
 		})
 	}
 
-	serve("client port", n.listeners.client, listener.GRPC, clientFileReserve, n.clientServer.Serve)
-	serve("peer port", n.listeners.peer, listener.GRPC, peerFileReserve, n.peerServer.Serve)
+	// The client port routes a connection once it knows who calls; see clientPortLinks. The debug port
+	// only observes the node, so it bypasses the simulated interface.
+	direct := func(addr listener.Addr) io.Closer { return n.limiter.NewConn(addr) }
+	overNIC := func(addr listener.Addr) io.Closer {
+		if n.cfg.NICBandwidth > 0 { // synchronous, because a server may close right after its last write
+			addr.WrapWrites(func(conn net.Conn) net.Conn { return n.transport.OverNIC(conn, true) })
+		}
+		return direct(addr)
+	}
+	serve("client port", n.listeners.client, listener.GRPC, clientFileReserve, direct, n.clientServer.Serve)
+	serve("peer port", n.listeners.peer, listener.GRPC, peerFileReserve, overNIC, n.peerServer.Serve)
 	if n.debugServer != nil {
-		serve("debug port", n.listeners.debug, listener.HTTPOrGRPC, peerFileReserve, func(l net.Listener) error {
+		serve("debug port", n.listeners.debug, listener.HTTPOrGRPC, peerFileReserve, direct, func(l net.Listener) error {
 			return serveHTTP(n.debugServer, l, n.log)
 		})
 	}
 	if n.httpServer != nil {
-		serve("HTTP port", n.listeners.http, listener.HTTP, clientFileReserve, func(l net.Listener) error {
+		serve("HTTP port", n.listeners.http, listener.HTTP, clientFileReserve, overNIC, func(l net.Listener) error {
 			return serveHTTP(n.httpServer, l, n.log)
 		})
 	}

@@ -101,6 +101,7 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 	n.forwarder.Stop()
 	n.kv.Stop()
 
+	n.transport.ReleaseNIC()
 	n.drainClients(ctx)
 	n.transport.Close()
 	n.peerServer.Stop()

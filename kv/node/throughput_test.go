@@ -105,6 +105,7 @@ func TestThroughputMatchesArithmetic(t *testing.T) {
 		{name: "compression", cases: compressionCases()},
 		{name: "mixed sizes", cases: mixedSizeCases()},
 		{name: "reads", cases: readCases()},
+		{name: "interface", cases: interfaceCases()},
 	} {
 		for _, tt := range group.cases {
 			t.Run(group.name+"/"+tt.name, func(t *testing.T) {
@@ -246,9 +247,8 @@ func mixedSizeCases() []arithmeticCase {
 		large = wantLatency(50, transmission+linkRoundTrip)
 		// The unluckiest small requests arrive just after a large value, and wait for all of it.
 		behindValue = wantLatency(99, transmission+linkRoundTrip)
-		// On a connection of its own, a heartbeat waits for the link's backlog and the packet at its end, and
-		// for one packet of the other connection before the previous heartbeat and one before itself.
-		behindBacklog = wantLatencyBetween(99, linkRoundTrip, linkRoundTrip+shaper.MaxBacklog+3*shaper.Quantum)
+		// On a connection of its own, a heartbeat waits only for the packet that is being transmitted.
+		behindPacket = wantLatencyBetween(99, linkRoundTrip, linkRoundTrip+shaper.Quantum)
 		// Pacing aims at 1.25 times the commit latency of a single chunk, plus 1 ms. Its window has room
 		// for one more chunk, and the last chunk that it admits may exceed it. The small requests in front
 		// of this one take up to half a chunk.
@@ -259,7 +259,7 @@ func mixedSizeCases() []arithmeticCase {
 	return []arithmeticCase{
 		{name: "shared lane", load: load("lanes=shared"), want: []expectation{large, behindValue, behindValue}},
 		// Reads pass the value, but puts follow it in the log.
-		{name: "split lanes", load: load("lanes=split"), want: []expectation{large, behindValue, behindBacklog}},
+		{name: "split lanes", load: load("lanes=split"), want: []expectation{large, behindValue, behindPacket}},
 		{name: "paced", load: load(paced), want: []expectation{large, behindChunks, behindChunks}},
 		{
 			name: "paced, shared lane",
@@ -282,5 +282,37 @@ func readCases() []arithmeticCase {
 		// A follower first asks the leader for its commit index.
 		singleFlow("follower", longLink, flow{op: getOp(client.ReadFollower), node: 2, clients: 8},
 			wantThroughput(8, 2*linkRoundTrip)),
+	}
+}
+
+func interfaceCases() []arithmeticCase {
+	const size = 64 << 10
+	row := func(name, settings string, nodes int, f flow, bytesPerSecond float64) arithmeticCase {
+		// With one value in each append, puts complete evenly, so a short window suffices.
+		c := singleFlow(name, settings+" append-size=65KiB", f, func(t *testing.T, r flowResult) {
+			t.Helper()
+			shareOfIdeal := r.throughput() * size / bytesPerSecond
+			t.Logf("%.3f of the ideal", shareOfIdeal)
+			assert.GreaterOrEqual(t, shareOfIdeal, 0.95)
+			assert.LessOrEqual(t, shareOfIdeal, 1.01)
+		})
+		latency := time.Duration(float64(f.clients) * size / bytesPerSecond * float64(time.Second))
+		c.load.nodes = nodes
+		c.load.warmup = 3 * latency
+		c.load.duration = 4 * latency
+		return c
+	}
+	const slow = "nic-bandwidth=10MB/s "
+	puts := flow{op: putOp(size), clients: 4}
+	return []arithmeticCase{
+		// The leader sends each value once per follower.
+		row("three nodes", slow, 3, puts, 10e6/2),
+		row("five nodes", slow, 5, puts, 10e6/4),
+		row("10 Gbit", "nic-bandwidth=10Gbit/s", 5, flow{op: putOp(size), clients: 12}, 1250e6/4),
+		// The narrower of the two limits applies.
+		row("narrow links", slow+"link-bandwidth=2MB/s", 3, puts, 2e6),
+		row("wide links", slow+"link-bandwidth=8MB/s", 3, puts, 10e6/2),
+		// A response leaves the leader once.
+		row("gets", slow, 3, flow{op: largeGetOp(size), clients: 4}, 10e6),
 	}
 }

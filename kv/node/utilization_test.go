@@ -15,9 +15,9 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 		window = 500 * time.Millisecond
 	)
 	for name, tt := range map[string]struct {
-		settings   string
-		flow       flow
-		link, disk float64
+		settings        string
+		flow            flow
+		nic, link, disk float64
 	}{
 		"unlimited link": {settings: longLink, flow: flow{op: putOp(size), clients: 1}},
 		"saturated link": {settings: slowLink, flow: flow{op: putOp(size), clients: 8}, link: 1},
@@ -26,6 +26,12 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 			settings: slowLink + longLink + "compression=zstd",
 			flow:     flow{op: compressiblePutOp(size, size/4), clients: 1},
 			link:     0.2,
+		},
+		"link and interface": {
+			settings: slowLink + "nic-bandwidth=10MB/s",
+			flow:     flow{op: putOp(size), clients: 8},
+			nic:      0.4,
+			link:     1,
 		},
 		"saturated disk": {settings: slowDisk, flow: flow{op: putOp(10), clients: 8}, disk: 1},
 		"link and disk": {
@@ -51,6 +57,7 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 				assert.InDelta(t, want, got, arithmeticTolerance*want, counter)
 				assert.LessOrEqual(t, got, 1.0, counter)
 			}
+			check("nic_busy_nanos", 1, tt.nic)
 			check("link_busy_nanos", 2, tt.link)
 			check("disk_busy_nanos", 1, tt.disk)
 		})

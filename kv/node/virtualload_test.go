@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -24,6 +25,7 @@ import (
 // in-memory network takes 0.1 to 0.2 ms at random, which adds about 0.6 ms to a put.
 type virtualLoad struct {
 	settings string // of all nodes, as name=value separated by spaces
+	nodes    int    // 0 means 3
 	flows    []flow // run concurrently
 	// The operations that start after warmup and within the following duration are measured. The load
 	// goes on until they are complete.
@@ -69,6 +71,17 @@ func getOp(mode client.ReadMode) operation {
 	}
 }
 
+// largeGetOp reads a value of the given size, which the first operation writes.
+func largeGetOp(size int) operation {
+	return func(ctx context.Context, cl *client.Client, n uint64) error {
+		if n == 0 {
+			return putOp(size)(ctx, cl, n)
+		}
+		_, err := cl.Get(ctx, []byte{'k', 0}, client.ReadLinearizable)
+		return err
+	}
+}
+
 // flowResult holds the measured operations of a flow.
 type flowResult struct {
 	clients   int
@@ -98,7 +111,7 @@ func (l virtualLoad) run(t *testing.T) []flowResult {
 	t.Helper()
 	results := make([]flowResult, len(l.flows))
 	synctest.Test(t, func(t *testing.T) {
-		c := startVirtualCluster(t, 3, strings.Fields(strings.ReplaceAll(l.settings, "=", " "))...)
+		c := startVirtualCluster(t, cmp.Or(l.nodes, 3), strings.Fields(strings.ReplaceAll(l.settings, "=", " "))...)
 		from := time.Now().Add(l.warmup)
 		w := &loadWindow{from: from, to: from.Add(l.duration)}
 		var flows sync.WaitGroup
