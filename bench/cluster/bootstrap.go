@@ -48,7 +48,7 @@ func (c *Cluster) bootstrap(ctx context.Context) (err error) {
 		return err
 	}
 
-	if c.admin, err = c.Client(); err != nil {
+	if c.admin, err = c.newAdminClient(); err != nil {
 		return err
 	}
 	if err := c.initMembership(ctx); err != nil {

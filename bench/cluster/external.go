@@ -34,7 +34,7 @@ func (c *Cluster) LeaderUnreachable() bool { return c.access.leaderUnreachable }
 // attach discovers the nodes of an external cluster. It fails only if no endpoint is usable, or if
 // the endpoints belong to different clusters.
 func (c *Cluster) attach(ctx context.Context) (err error) {
-	if c.admin, err = c.Client(); err != nil {
+	if c.admin, err = c.newAdminClient(); err != nil {
 		return err
 	}
 

@@ -116,9 +116,10 @@ func (a *Analyzer) explainSlope(metric string, loss Comparison) Slope {
 	lingersLonger := slower.Variant.LeaderSetting("batching") == "linger" &&
 		slower.setting("linger") > faster.setting("linger") &&
 		worst.QueueNs-best.QueueNs > max(0, worst.latencyNs-best.latencyNs)/2
-	// A saturated link sets the pace whatever the CPU time is, and so does an open loop.
-	links := slower.Utilization.Of(results.ResourceLink)
-	isLinkBound := len(links) > 0 && links[0].Busy >= minSaturation
+	// A saturated link or interface sets the pace whatever the CPU time is, and so does an open loop.
+	isLinkBound := slices.ContainsFunc(slower.Utilization, func(u results.Utilization) bool {
+		return (u.Kind == results.ResourceLink || u.Kind == results.ResourceNIC) && u.Busy >= minSaturation
+	})
 	fillsLink := isLinkBound && best.WireBytes > 0 &&
 		worst.WireBytes/best.WireBytes-1 > max(0, worst.intervalNs/best.intervalNs-1)/2
 	costsCPU := !isLinkBound && slower.Variant.Rate() == 0 && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&

@@ -25,7 +25,8 @@ func TestBuiltInExperimentsStartFromTheDefaults(t *testing.T) {
 	for _, name := range Names() {
 		for _, f := range mustLoad(t, name).Fixed {
 			isBatchedLoad := name == "memory" && f.Key == "calls" // unary RPCs would take too long to write its keys
-			if !isBatchedLoad {
+			isSimulated := f.Value == "simulated"                 // which every report says
+			if !isBatchedLoad && !isSimulated {
 				assert.NotContains(t, []string{"topology", "nodes", "calls", "codec"}, f.Key, name)
 			}
 		}

@@ -41,6 +41,8 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 		"link-jitter":    isCondition,
 		"link-bandwidth": isCondition,
 		"link-drop":      isCondition,
+		"nic-bandwidth":  isCondition,
+		"client-delay":   isCondition,
 		"link-seed":      isCondition,
 
 		"topology":      "it decides which processes share a runtime and a machine",

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -14,13 +15,20 @@ func (s *Settings) waitsForLinks() bool {
 // of gets begins with puts.
 func (s *Settings) shortTimeoutReason() string {
 	timeout, _ := time.ParseDuration(s.Get("attempt-timeout")) // 0 means no limit
-	path := s.WritePath()
-	roundTrip := 2 * (path.LinkDelay - path.LinkJitter)
-	if timeout == 0 || timeout > roundTrip || !s.Uses("attempt-timeout") || !s.waitsForLinks() {
+	roundTrip := 2 * s.Client.Delay
+	var causes []string
+	if s.Client.Delay > 0 {
+		causes = append(causes, fmt.Sprint("client-delay=", s.Client.Delay))
+	}
+	if path := s.WritePath(); path.LinkDelay > 0 && s.waitsForLinks() {
+		roundTrip += 2 * (path.LinkDelay - path.LinkJitter)
+		causes = append(causes, fmt.Sprint("link-delay=", path.LinkDelay))
+	}
+	if timeout == 0 || timeout > roundTrip || !s.Uses("attempt-timeout") {
 		return ""
 	}
-	return fmt.Sprintf("attempt-timeout=%v must exceed the round trip of %v that a put takes with link-delay=%v",
-		timeout, roundTrip, path.LinkDelay)
+	return fmt.Sprintf("attempt-timeout=%v must exceed the round trip of %v that a put takes with %s",
+		timeout, roundTrip, strings.Join(causes, " and "))
 }
 
 // excessiveDelayReason names an event that would make a link slower than it can be, or

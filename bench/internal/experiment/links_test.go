@@ -28,6 +28,7 @@ func TestFailoverHasEnoughClientsForItsLinks(t *testing.T) {
 	for assignments, want := range map[string]string{
 		"link-delay=1ms":             "64",
 		"link-delay=100ms":           "400",
+		"client-delay=100ms":         "400",
 		"link-delay=100ms clients=8": "8",
 	} {
 		m, err := expandWith(t, "failover", strings.Fields(assignments)...)
@@ -39,6 +40,8 @@ func TestFailoverHasEnoughClientsForItsLinks(t *testing.T) {
 func TestAttemptTimeoutMustExceedRoundTrip(t *testing.T) {
 	_, err := expandWith(t, "failover", "link-delay=125ms", "attempt-timeout=200ms")
 	require.ErrorContains(t, err, "attempt-timeout=200ms must exceed the round trip of 250ms")
+	_, err = expandWith(t, "failover", "link-delay=50ms", "client-delay=50ms", "attempt-timeout=200ms")
+	require.ErrorContains(t, err, "200ms that a put takes with client-delay=50ms and link-delay=50ms")
 	_, err = expandWith(t, "failover", "link-delay=125ms", "attempt-timeout=300ms")
 	assert.NoError(t, err)
 }

@@ -52,7 +52,7 @@ func (s *Settings) unsimulatedReason(metric string) string {
 		return fmt.Sprintf("metric %s requires topology=processes", results.MetricByKey(metric).FlagValue())
 	case metric == results.MetricCatchUp && !s.limitsCatchUp():
 		return "the speed of a catch-up" + unlimited + "link-bandwidth or link-delay"
-	case s.Load.Rate > 0:
+	case s.Load.Rate > 0, s.Client.Delay > 0:
 		return ""
 	}
 
@@ -63,8 +63,10 @@ func (s *Settings) unsimulatedReason(metric string) string {
 	switch {
 	case hasWrites && s.writesWait(), !hasWrites && readsAskQuorum && s.quorumWaits(s.hasDelayTo):
 		return ""
+	case cfg.ReadRatio+cfg.ScanRatio+cfg.RMWRatio > 0 && s.responsesWait():
+		return ""
 	case !hasWrites && !readsAskQuorum:
-		return "a closed loop of reads that one node serves alone" + unlimited + "a rate"
+		return "a closed loop of reads that one node serves alone" + unlimited + "a rate, client-delay or nic-bandwidth"
 	case !hasWrites:
 		return "a closed loop of reads" + unlimited + "a rate, or link-delay" + s.onEveryQuorum()
 	case s.Cluster.Nodes == 1:
@@ -95,14 +97,24 @@ func (s *Settings) onEveryQuorum() string {
 // writesWait reports whether simulated hardware delays every write to the first leader.
 func (s *Settings) writesWait() bool {
 	c := s.ClusterConfig()
-	return hasSlowDisk(c.NodeConfig(cluster.FirstLeader)) || s.quorumWaits(func(id uint64) bool {
-		return hasSlowLink(c.LinkConfig(cluster.FirstLeader, id)) || hasSlowDisk(c.NodeConfig(id))
+	leader := c.NodeConfig(cluster.FirstLeader)
+	return hasSlowDisk(leader) || s.quorumWaits(func(id uint64) bool {
+		return leader.NICBandwidth > 0 || hasSlowLink(c.LinkConfig(cluster.FirstLeader, id)) || hasSlowDisk(c.NodeConfig(id))
 	})
+}
+
+// responsesWait reports whether each node that serves reads has a simulated interface.
+func (s *Settings) responsesWait() bool {
+	servers := s.NodeConfigs()
+	if s.Client.Read != "follower" && s.Client.Read != "stale" {
+		servers = servers[:cluster.FirstLeader]
+	}
+	return !slices.ContainsFunc(servers, func(cfg node.Config) bool { return cfg.NICBandwidth == 0 })
 }
 
 // limitsCatchUp reports whether anything other than the CPU may limit a node that catches up.
 func (s *Settings) limitsCatchUp() bool {
-	isSlow := func(cfg node.Config) bool { return hasSlowDisk(cfg) || cfg.SnapshotRate > 0 }
+	isSlow := func(cfg node.Config) bool { return hasSlowDisk(cfg) || cfg.SnapshotRate > 0 || cfg.NICBandwidth > 0 }
 	return hasSlowLink(s.ClusterConfig().WorstLink()) || slices.ContainsFunc(s.NodeConfigs(), isSlow)
 }
 

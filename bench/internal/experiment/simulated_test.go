@@ -35,6 +35,13 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		"op=mixed link-delay=1ms read=lease read-ratio=1": "one node serves alone",
 		"workload=ycsb-c link-delay=1ms read=lease":       "one node serves alone",
 
+		"client-delay=1ms op=get read=lease":      "",
+		"nic-bandwidth=1Gbps":                     "",
+		"nic-bandwidth=1Gbps nodes=1":             "on one node",
+		"nic-bandwidth@2+3=1Gbps":                 "no quorum avoids it",
+		"nic-bandwidth@1=1Gbps op=get":            "",
+		"nic-bandwidth@1=1Gbps op=get read=stale": "one node serves alone",
+
 		"link-delay@1=1ms":                              "",
 		"link-delay@3=1ms":                              "no quorum avoids it",
 		"link-delay@3=1ms op=get":                       "no quorum avoids it",

@@ -49,7 +49,7 @@ func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration) time.Du
 	case v.Settings.Driver().IsOtherStore:
 		overhead = storeOverhead
 	}
-	overhead += p.diskDelayCost(&v.Settings) + p.heapWarmupCost(&v.Settings)
+	overhead += p.diskDelayCost(&v.Settings) + p.preloadTransferCost(&v.Settings) + p.heapWarmupCost(&v.Settings)
 	return p.experiment.Measure.Warmup + window + overhead + p.preloadCost(&v.Settings)
 }
 
@@ -96,6 +96,14 @@ func (p *Planner) preloadCost(s *experiment.Settings) time.Duration {
 	keys := float64(s.Load.Keys)
 	seconds := max(keys/typicalBatchedOpsPerSecond, keys*float64(s.MeanValueSize())/typicalBytesPerSecond)
 	return time.Duration(seconds * float64(time.Second))
+}
+
+// preloadTransferCost returns the time that simulated bandwidths add to the preload.
+func (p *Planner) preloadTransferCost(s *experiment.Settings) time.Duration {
+	if !p.needsPreload(s) {
+		return 0
+	}
+	return s.TransferTime(float64(s.Load.Keys)*float64(s.MeanValueSize()), 0)
 }
 
 // diskDelayCost returns the time that disk-delay adds to the start of a cluster and to its preload.
@@ -174,9 +182,8 @@ func estimateLatency(s *experiment.Settings) time.Duration {
 	seconds := max(clients/typicalOpsPerSecond, bytesInFlight/typicalBytesPerSecond)
 	cfg := s.LoadConfig()
 	replicatedBytes := bytesInFlight * (1 - cfg.ReadRatio - cfg.ScanRatio)
-	if bandwidth := float64(path.LinkBandwidth); bandwidth > 0 {
-		seconds = max(seconds, replicatedBytes/bandwidth)
-	}
+	seconds = max(seconds, s.TransferTime(replicatedBytes, bytesInFlight-replicatedBytes).Seconds())
+	seconds += 2 * s.Client.Delay.Seconds()
 
 	roundTrips := 1.0
 	if path.PeerTransport == transport.PeerTransportUnary && path.ChunkSize > 0 { // each chunk waits for its response

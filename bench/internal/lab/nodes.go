@@ -126,7 +126,7 @@ func snapshotTime(s *experiment.Settings) time.Duration {
 	rate := slowSnapshotRate
 	limits := []float64{float64(s.ClusterConfig().WorstLink().LinkBandwidth)}
 	for _, cfg := range s.NodeConfigs() {
-		limits = append(limits, float64(cfg.SnapshotRate))
+		limits = append(limits, float64(cfg.SnapshotRate), float64(cfg.NICBandwidth)/float64(s.Cluster.Nodes))
 	}
 	for _, limit := range limits {
 		if limit > 0 {

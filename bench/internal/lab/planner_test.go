@@ -126,11 +126,17 @@ func TestWhichLengthsAreExtended(t *testing.T) {
 	}
 }
 
-// A put takes a second on this link, which the value of a get does not cross.
+// A value takes a second on this hardware, also in the preload, but that of a get crosses no link.
 func TestCostIncludesExtensions(t *testing.T) {
-	for op, want := range map[string]float64{"put": 3 + 10 + 1, "get": 0.5 + 2} {
-		p := newTestPlanner(t, "fixed: {clients: 1, value-size: 100000, link-bandwidth: 100kB/s, op: "+op+"}")
+	const preload, extended, planned = 1, 3 + 10 + 1, 0.5 + 2
+	for settings, want := range map[string]float64{
+		"link-bandwidth: 100kB/s, op: put": preload + extended,
+		"link-bandwidth: 100kB/s, op: get": preload + planned,
+		"nic-bandwidth: 200kB/s, op: put":  preload + extended,
+		"nic-bandwidth: 100kB/s, op: get":  2*preload + extended,
+	} {
+		p := newTestPlanner(t, "fixed: {clients: 1, keys: 1, value-size: 100000, "+settings+"}")
 		b := Batch{Jobs: []Job{{Variant: &p.matrix.Variants[0]}}, Window: p.experiment.Measure.Duration}
-		assert.InDelta(t, want, p.Cost([]Batch{b}).Seconds(), 0.5, op)
+		assert.InDelta(t, want, p.Cost([]Batch{b}).Seconds(), 0.5, settings)
 	}
 }

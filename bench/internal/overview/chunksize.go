@@ -116,7 +116,13 @@ func describeLink(v *results.Variant) string {
 	if bandwidth := v.Config["link-bandwidth"]; bandwidth != "0" {
 		link = phrase.Join(" at ", link, bandwidth)
 	}
-	for _, key := range slices.Concat(v.PerNodeKeys("link-delay"), v.PerNodeKeys("link-bandwidth")) {
+	keys := slices.DeleteFunc([]string{"nic-bandwidth", "client-delay"}, func(name string) bool {
+		return slices.Contains([]string{"", "0", "0s"}, v.Config[name])
+	})
+	for _, name := range []string{"link-delay", "link-bandwidth", "nic-bandwidth"} {
+		keys = append(keys, v.PerNodeKeys(name)...)
+	}
+	for _, key := range keys {
 		link += ", " + phrase.Setting(key, v.Config[key])
 	}
 	return link

@@ -156,12 +156,11 @@ func formatLength(seconds float64) string {
 
 // contextSettings are the settings that a report states even if no variant changes them, because
 // the numbers mean little without them.
-var contextSettings = []string{
+var contextSettings = slices.Concat([]string{
 	"target", "topology", "nodes", "workload", "op", "scan-ratio", "insert-ratio", "rmw-ratio",
 	"key-distribution", "key-size", "key-order", "value-size", "large-value-size", "large-value-ratio",
-	"clients", "calls", "rate", "storage", "sync", "disk-delay", "link-delay", "link-bandwidth",
-	"value-compressibility", "codec",
-}
+	"clients", "calls", "rate", "storage", "sync",
+}, results.HardwareSettings, []string{"value-compressibility", "codec"})
 
 // unremarkableSettings holds the values of contextSettings that go without saying.
 var unremarkableSettings = map[string]string{

@@ -15,6 +15,8 @@ const (
 	ResourceCPU ResourceKind = "cpu"
 	// ResourceGeneratorCPU is the load generator's cores, if the nodes may have others.
 	ResourceGeneratorCPU ResourceKind = "generator-cpu"
+	// ResourceNIC is the sending side of a node's simulated network interface.
+	ResourceNIC ResourceKind = "nic"
 	// ResourceLink is one direction of a simulated link that has a bandwidth.
 	ResourceLink ResourceKind = "link"
 	// ResourceDisk is a node's disk, which is busy while the node has an fsync in progress.
@@ -22,7 +24,7 @@ const (
 )
 
 // ResourceKinds lists the kinds in the order of a report.
-var ResourceKinds = []ResourceKind{ResourceCPU, ResourceGeneratorCPU, ResourceLink, ResourceDisk}
+var ResourceKinds = []ResourceKind{ResourceCPU, ResourceGeneratorCPU, ResourceNIC, ResourceLink, ResourceDisk}
 
 // Resource identifies a resource of a trial.
 type Resource struct {

@@ -88,8 +88,7 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 	for _, v := range variants {
 		s := &v.Settings
 		cores := busyLeaderCores
-		path := s.WritePath()
-		if path.LinkDelay > 0 || path.LinkBandwidth > 0 || path.DiskDelay > 0 || s.Load.Rate > 0 {
+		if s.SimulatesHardware() || s.Load.Rate > 0 {
 			cores = waitingLeaderCores
 		}
 		total += r.Runner.Planner.TrialTime(v, r.profileWindow(v, cores))

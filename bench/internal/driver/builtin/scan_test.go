@@ -20,7 +20,7 @@ func TestScan(t *testing.T) {
 
 	// A page has at most 1,000 keys.
 	cfg := load.Config{Clients: 64, Keys: 1200, ValueSize: 8}
-	writer, err := builtin.Raftkv().NewClient(options.Batched())
+	writer, err := builtin.Raftkv().NewClient(options.Unmeasured())
 	require.NoError(t, err)
 	_, err = load.WriteKeys(t.Context(), cfg, writer, load.Put, 0)
 	require.NoError(t, err)

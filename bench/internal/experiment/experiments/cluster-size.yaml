@@ -1,0 +1,18 @@
+# Three, five and seven nodes survive the loss of one, two and three of them. Choose the size by that;
+# this experiment only shows the price. The hardware stands for zones of one region, with 1 Gbit/s
+# for each node.
+#
+# The leader sends each value once per follower through its one interface, so large values get
+# 125 MB/s / (nodes - 1). Small values wait for a round trip whatever the size, until enough clients
+# fill the interface too. The simulation leaves out the CPU time that the leader spends on each
+# follower, which usually limits small values first.
+name: cluster-size
+question: What does it cost to survive two or three failures, with five or seven nodes?
+subject: nodes
+fixed: {topology: simulated, nic-bandwidth: 1Gbit/s, link-delay: 1ms, clients: 16, keys: 64}
+vary:
+  value-size: [256, 64KiB]
+  nodes: [3, 5, 7]
+baseline: {nodes: 3}
+group-by: [value-size]
+measure: {warmup: 200ms, duration: 500ms, repetitions: 4}
