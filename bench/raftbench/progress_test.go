@@ -79,3 +79,14 @@ func TestStatusLineShowsThatItIsCut(t *testing.T) {
 	assert.Equal(t, "p50 1 µs  variant clients=16", statusLine(fields, 28))
 	assert.Equal(t, "p50 1 µs  variant clients=…", statusLine(fields, 27))
 }
+
+func TestSimulationAnnouncesNoDuration(t *testing.T) {
+	code, stdout, stderr := raftbench(t.Context(), "list", "--set", "topology=simulated")
+	require.Equal(t, exitDone, code, stderr)
+	assert.Contains(t, unwrap(stdout), "mixed-sizes Do small requests")
+
+	var out strings.Builder
+	printer := &progressPrinter{out: &out, terminal: &strings.Builder{}}
+	printer.log(&study.Progress{Status: study.Status{Done: 1, Planned: 8, IsUnpredictable: true}})
+	assert.Equal(t, "1 of 8 trials done\n", out.String())
+}
