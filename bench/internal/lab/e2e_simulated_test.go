@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/subprocess"
 	"raftlab/internal/process"
 )
 
@@ -29,7 +33,7 @@ func TestSimulatedTrialsMatchArithmetic(t *testing.T) {
 	var maxInProgress int
 	run := execute(t, `
 name: x
-fixed: {topology: simulated, clients: 4, keys: 8}
+fixed: {topology: simulated, clients: 4, keys: 8, compression@1: zstd}
 vary: {link-delay: [10ms, 20ms]}
 measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 		dir = o.Dir.Path
@@ -116,4 +120,44 @@ measure: {warmup: 0s, duration: 1h, interval: 100ms, repetitions: 2}`, func(o *o
 			assert.Zero(t, trialsInProgress(t, dir))
 		})
 	}
+}
+
+func TestSimulatedVariantsShareTheRequestsOfARepetition(t *testing.T) {
+	run, _, err := tryExecute(t, `
+fixed: {topology: simulated, rate: 200, clients: 16, op: mixed, keys: 16}
+vary: {link-delay: [1ms, 10ms]}
+measure: {warmup: 0s, duration: 300ms, repetitions: 2}`, nil)
+	require.NoError(t, err)
+	var putsAndGets [][2]uint64
+	for _, trial := range run.Trials {
+		putsAndGets = append(putsAndGets, [2]uint64{trial.Histograms["put"].Count(), trial.Histograms["get"].Count()})
+	}
+	require.Len(t, putsAndGets, 4)
+	assert.Equal(t, putsAndGets[0], putsAndGets[1])
+	assert.Equal(t, putsAndGets[2], putsAndGets[3])
+	assert.NotEqual(t, putsAndGets[0], putsAndGets[2])
+}
+
+func TestRunEndsWithTheStacksOfABrokenSimulation(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("finding the child process needs /proc")
+	}
+	var path string
+	_, _, err := tryExecute(t, `
+fixed: {topology: simulated, rate: 100}
+measure: {duration: 1h, repetitions: 1}`, func(o *options) {
+		path = filepath.Join(o.Dir.Path, "logs", "stacks.txt")
+		quit := sync.OnceFunc(func() {
+			for _, p := range subprocess.Tree(os.Getpid()) {
+				if p.PPID == os.Getpid() {
+					assert.NoError(t, syscall.Kill(p.PID, syscall.SIGQUIT))
+				}
+			}
+		})
+		o.show = func(*study.Progress) { quit() }
+	})
+	require.ErrorContains(t, err, "the stacks are in "+path)
+	stacks, err := os.ReadFile(path)
+	require.NoError(t, err)
+	assert.Contains(t, string(stacks), "measureWhole")
 }

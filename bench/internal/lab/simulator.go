@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
+	"raftlab/transport"
 )
 
 // simulator is the child process of a simulated trial. It has a lab of its own, which measures the
@@ -54,6 +55,7 @@ type simulatorResult struct {
 }
 
 func simulate(ctx context.Context, request simulatorRequest, host *bubble.Host[simulatorMessage]) {
+	transport.RegisterCompressors() // the child never reaches main
 	// Unlike node.Config.ConfigureRuntime, this never makes the nodes reject writes for lack of memory.
 	debug.SetGCPercent(simulatorGOGC)
 	debug.SetMemoryLimit(int64(request.MemoryLimit))

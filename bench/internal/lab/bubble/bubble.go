@@ -9,7 +9,6 @@ package bubble
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -105,7 +104,8 @@ func (p *Program[Request, Message]) Run(
 			return c.wait()
 		case err != nil:
 			kill()
-			return cmp.Or(fmt.Errorf("read from the simulation: %w", err), c.wait())
+			_ = c.wait() // it would report the kill
+			return fmt.Errorf("read from the simulation: %w", err)
 		}
 		receive(m)
 	}

@@ -58,7 +58,7 @@ func (p *Program[Request, Message]) Serve() {
 		ctx, cancel := context.WithCancel(context.Background())
 		go h.beat(p.MaxSilence, cancel)
 		p.Main(ctx, request, h)
-		os.Exit(0)
+		h.InRealTime(func() { os.Exit(0) }) // with the race detector, that takes a second
 	})
 }
 
@@ -95,7 +95,7 @@ func (h *Host[Message]) beat(maxSilence time.Duration, interrupt func()) {
 			interrupt()
 		}
 	}
-	exitWithStacks(exitStuck)
+	h.InRealTime(func() { exitWithStacks(exitStuck) })
 }
 
 // watchParent waits until the parent closes stdin or dies. Only Linux kills the child in that case.
