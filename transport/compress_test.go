@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/assert"
@@ -122,6 +124,79 @@ func TestCompressionAgainstGRPCLimit(t *testing.T) {
 					}
 				})
 			}
+		}
+	}
+}
+
+// Every sender leaves room for data that grows when it is compressed. Each case fills its frames with
+// random bytes. The limit is large, because compressing the headers of a small frame can make up for
+// the growth.
+func TestSendersLeaveRoomForCompression(t *testing.T) {
+	const limit = 64 << 10
+	sendAppends := func(t *testing.T, a, b *testServer, appends ...*pb.Message) {
+		a.transport.Send(appends)
+		b.waitForEntries(t, appends...)
+	}
+	// These sizes make a frame that is within the limit, but above the usable size.
+	const first, second = limit / 2, limit/2 - appendOverhead - 28
+
+	for name, tt := range map[string]struct {
+		cfg        Config
+		send       func(t *testing.T, a, b *testServer)
+		rejections uint64
+	}{
+		"fragments": {
+			send: func(t *testing.T, a, b *testServer) { sendAppends(t, a, b, appendMessage(5, 3*limit)) },
+		},
+		"unary fragments": {
+			cfg:  Config{PeerTransport: PeerTransportUnary},
+			send: func(t *testing.T, a, b *testServer) { sendAppends(t, a, b, appendMessage(5, 3*limit)) },
+		},
+		"learned limit": {
+			cfg: Config{Chunking: ChunkingReactive},
+			send: func(t *testing.T, a, b *testServer) {
+				sendAppends(t, a, b, appendMessage(5, first, second, first, second))
+			},
+			rejections: 1,
+		},
+		"merged appends": {
+			cfg: Config{PeerTransport: PeerTransportUnary, Chunking: ChunkingReactive},
+			send: func(t *testing.T, a, b *testServer) {
+				b.stepDelay.Store(int64(time.Millisecond))
+				a.transport.Send([]*pb.Message{appendMessage(4, 1)})
+				synctest.Wait() // the next two wait for this RPC
+				next := appendMessage(6, second)
+				next.LogTerm = next.Term
+				sendAppends(t, a, b, appendMessage(5, first), next)
+			},
+		},
+		"largest entry": {
+			cfg: Config{Chunking: ChunkingNone},
+			send: func(t *testing.T, a, b *testServer) {
+				m := appendMessage(5)
+				m.Entries = []*pb.Entry{largestEntryWithin(6, int(a.maxEntrySizes[0]))}
+				sendAppends(t, a, b, m)
+			},
+		},
+		"snapshot": {
+			send: func(t *testing.T, a, _ *testServer) {
+				a.snapshot = randomBytes(3*limit, 1)
+				assert.Zero(t, sendUntilAccepted(t, a, defaultSnapshotMessage), "failed transfers")
+			},
+		},
+	} {
+		for compression := range compressors {
+			t.Run(name+"/"+compression, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					tt.cfg.Compression = compression
+					tt.cfg.MaxMessageSize = limit
+					a, b := startPairInMemory(t, tt.cfg)
+					tt.send(t, a, b)
+					_, largest := b.wire.get()
+					assert.LessOrEqual(t, largest, MaxFrameSize(compression, limit), "largest frame")
+					assert.Equal(t, tt.rejections, a.peerStats().RejectedTooLarge.Load(), "rejections")
+				})
+			})
 		}
 	}
 }

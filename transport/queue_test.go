@@ -98,6 +98,7 @@ func TestBrokenConnectionFreesTheQueue(t *testing.T) {
 	s := startServer(t, 1, Config{MaxQueueBytes: 2000})
 	s.transport.SetPeers([]Peer{{ID: 2, Address: "127.0.0.1:1"}})
 	l := newLane(logLane, (*s.transport.peers.Load())[2].remoteNode)
+	l.announcedLimit = l.cfg.MaxMessageSize
 	for i := range 5 { // three fit
 		l.enqueue(appendMessage(uint64(i), 400))
 	}

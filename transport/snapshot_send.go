@@ -239,7 +239,7 @@ type snapshotTransfer struct {
 	stream     transportv1.RaftTransport_SnapshotClient
 	onProgress func() // resets the watchdog
 	chunkSize  int
-	peerLimit  int // the peer's receive limit
+	peerLimit  int // the peer's usable size
 	bytesSent  int64
 
 	resumeOffset uint64  // the number of bytes that the peer already has

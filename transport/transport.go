@@ -101,7 +101,7 @@ func (t *Transport) updateMaxEntrySize() {
 		}
 	}
 
-	size := MaxEntrySize(t.cfg.Chunking, MaxFrameSize(t.cfg.Compression, int(minLimit)))
+	size := MaxEntrySize(t.cfg.Chunking, t.usableSize(minLimit))
 	if size != t.maxEntrySize {
 		t.maxEntrySize = size
 		t.handler.SetMaxEntrySize(size) // under the lock, so that updates arrive in order

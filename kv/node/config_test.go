@@ -226,9 +226,8 @@ func TestValidateExplicit(t *testing.T) {
 	}
 }
 
-// Commands share an entry as long as it fits into one append and, unless it can be fragmented, into
-// one message. chunk-size must have no influence, or an experiment that varies it would also vary
-// packing.
+// Commands share an entry as long as it fits into one append. chunk-size must have no influence, or an
+// experiment that varies it would also vary packing.
 func TestPackSize(t *testing.T) {
 	for _, test := range []struct {
 		set  string // setting=value, separated by spaces
@@ -240,9 +239,8 @@ func TestPackSize(t *testing.T) {
 		{"chunk-size=64KiB", maxPackSize},
 		{"max-message-size=1KiB", maxPackSize},
 		{"chunking=reactive max-message-size=64MiB", maxPackSize},
-		{"chunking=none max-message-size=1KiB", 1<<10 - packOverhead},
 		{"chunking=raft chunk-size=64KiB", 57088}, // same as append-size
-		{"chunking=none max-message-size=512", packOverhead},
+		{"append-size=1", packOverhead},
 	} {
 		c, err := parseConfig(test.set)
 		require.NoError(t, err)
