@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/testutil"
@@ -74,4 +75,47 @@ func TestFragmentsOfRelease040AreUnderstood(t *testing.T) {
 		}
 		testutil.Equal(t, reassembleAsRelease040(t, frames), got, "the reassembled append")
 	})
+}
+
+// release040Service acknowledges only the offer and the last chunk of a snapshot.
+type release040Service struct{ service }
+
+func (release040Service) Snapshot(stream snapshotStream) error {
+	for {
+		f, err := stream.Recv()
+		if f.GetOffer() != nil || f.GetLast() {
+			err = stream.Send(&transportv1.SnapshotAck{Done: f.GetLast()})
+		}
+		if err != nil || f.GetLast() {
+			return err
+		}
+	}
+}
+
+func TestUnarySnapshotDoesNotWaitForRelease040(t *testing.T) {
+	b := startServer(t, 2, Config{})
+	listener := testutil.Listen(t)
+	server := grpc.NewServer(b.transport.ServerOptions()...)
+	transportv1.RegisterRaftTransportServer(server, release040Service{service{Transport: b.transport}})
+	go server.Serve(listener) //nolint:errcheck // returns when the server stops
+	t.Cleanup(server.Stop)
+	b.address = listener.Addr().String()
+
+	a := startServer(t, 1, Config{PeerTransport: PeerTransportUnary, ChunkSize: 1 << 10})
+	connect(t, a, b)
+	a.snapshot = randomBytes(8<<10, 1)
+	assert.Zero(t, sendUntilAccepted(t, a, defaultSnapshotMessage), "failed transfers")
+}
+
+// Release 0.4.0 fails a transfer unless the second acknowledgment is the final one.
+func TestChunksOfRelease040AreNotAcknowledged(t *testing.T) {
+	c := newRawClient(t, startServer(t, 2, Config{PeerTransport: PeerTransportUnary}))
+	mustHandshake(t, c, 5)
+	stream, _, err := offerSnapshot(t, c, 5)
+	require.NoError(t, err)
+	sendChunk(t, stream, 0, "good ", checksum([]byte("good ")), false)
+	sendChunk(t, stream, 5, "things", checksum([]byte("things")), true)
+	ack, err := stream.Recv()
+	require.NoError(t, err)
+	assert.True(t, ack.GetDone())
 }

@@ -76,7 +76,8 @@ type Config struct {
 // Values of [Config.PeerTransport].
 const (
 	// PeerTransportUnary sends each frame in its own RPC, and has one RPC with entries in flight. The
-	// appends that are queued meanwhile share the next one.
+	// appends that are queued meanwhile share the next one. A snapshot keeps its stream, but likewise
+	// has one chunk in flight.
 	PeerTransportUnary = "unary"
 	// PeerTransportStream pipelines frames on one long-lived stream per lane.
 	PeerTransportStream = "stream"

@@ -396,17 +396,23 @@ func startPair(t testing.TB, cfg Config) (a, b *testServer) {
 // detects a missing report without waiting for a timeout.
 func startPairInMemory(t *testing.T, cfg Config) (a, b *testServer) {
 	t.Helper()
+	return startMixedPairInMemory(t, cfg, cfg)
+}
+
+// startMixedPairInMemory is like startPairInMemory, with a configuration for each node.
+func startMixedPairInMemory(t *testing.T, cfgA, cfgB Config) (a, b *testServer) {
+	t.Helper()
 	network := simnet.New(1)
-	var start func(node *fakeNode) *testServer
-	start = func(node *fakeNode) *testServer {
+	var start func(node *fakeNode, cfg Config) *testServer
+	start = func(node *fakeNode, cfg Config) *testServer {
 		host := fmt.Sprint("node", node.identity.NodeID)
 		cfg.Dial = network.Dialer(host)
 		s := startServerOn(t, node, cfg, network.Listen(host+":1"))
-		s.restart = func() *testServer { return start(node) }
+		s.restart = func() *testServer { return start(node, cfg) }
 		return s
 	}
-	a = start(newFakeNode(1))
-	b = start(newFakeNode(2))
+	a = start(newFakeNode(1), cfgA)
+	b = start(newFakeNode(2), cfgB)
 	connect(t, a, b)
 	return a, b
 }

@@ -24,8 +24,8 @@ type streamError struct{ error }
 
 func (e streamError) Unwrap() error { return e.error }
 
-// errSnapshotNotNeeded means that the node's state is already as new as the snapshot. Either the
-// node has caught up from the log, or the sender missed the acknowledgment of an earlier transfer.
+// errSnapshotNotNeeded means that the receiver's state is already as new as the snapshot. Either the
+// receiver has caught up from the log, or the sender missed the acknowledgment of an earlier transfer.
 var errSnapshotNotNeeded = errors.New("snapshot is not needed")
 
 // snapshotReceiver is the receiving side of one Snapshot RPC, with a timeout on each receive.
@@ -36,6 +36,8 @@ type snapshotReceiver struct {
 	timeout  time.Duration
 	watchdog *time.Timer   // ends the RPC when it fires
 	chunk    incomingChunk // the latest frame
+
+	acksChunks bool // whether the sender waits for an acknowledgment of each chunk
 }
 
 // next returns the next frame, which is valid until the next call. The error is io.EOF if the sender
@@ -54,6 +56,7 @@ func (r *snapshotReceiver) next() (*incomingChunk, error) {
 func (s service) Snapshot(stream snapshotStream) error {
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
+	disableResponseCompression(ctx)
 
 	timeout := s.cfg.SnapshotTimeout
 	watchdog := time.AfterFunc(timeout, func() {
@@ -85,6 +88,7 @@ func (t *Transport) receiveSnapshot(
 	}
 	offer := first.fields.GetOffer()
 	from = offer.GetFrom()
+	r.acksChunks = offer.GetWantsChunkAcks()
 	clusterID, m, err := t.checkOffer(ctx, offer)
 	if err != nil {
 		return from, err
@@ -178,7 +182,7 @@ func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *sna
 			t.log.Info("resuming snapshot transfer", "from", from, "index", snapshot.id.index, "offset", snapshot.offset)
 		})
 	}
-	if err := r.Send(&transportv1.SnapshotAck{Offset: snapshot.offset}); err != nil {
+	if err := r.Send(&transportv1.SnapshotAck{Offset: snapshot.offset, AcksChunks: r.acksChunks}); err != nil {
 		return streamError{err}
 	}
 
@@ -198,6 +202,11 @@ func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *sna
 		}
 		if chunk.fields.GetLast() {
 			return nil
+		}
+		if r.acksChunks {
+			if err := r.Send(&transportv1.SnapshotAck{Offset: snapshot.offset}); err != nil {
+				return streamError{err}
+			}
 		}
 	}
 	return errSnapshotNotNeeded

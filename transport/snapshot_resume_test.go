@@ -60,6 +60,13 @@ func resumeConfig(c *connCutter) Config {
 	return Config{ChunkSize: resumeChunk, GRPCWindow: 64 << 10, SnapshotResumeWindow: time.Minute, Dial: c.dial}
 }
 
+func forEachPeerTransport(t *testing.T, test func(t *testing.T, peerTransport string)) {
+	t.Helper()
+	for _, peerTransport := range []string{PeerTransportStream, PeerTransportUnary} {
+		t.Run(peerTransport, func(t *testing.T) { test(t, peerTransport) })
+	}
+}
+
 // sendUntilAccepted sends a snapshot and, like Raft, retries after each failure.
 func sendUntilAccepted(t *testing.T, a *testServer, m func() *pb.Message) (failures int) {
 	t.Helper()
@@ -80,6 +87,10 @@ func sendUntilAccepted(t *testing.T, a *testServer, m func() *pb.Message) (failu
 // A transfer resumes after its connection breaks. The receiver gets no byte twice, and the
 // sender repeats at most the bytes in flight.
 func TestSnapshotResumes(t *testing.T) {
+	forEachPeerTransport(t, testSnapshotResumes)
+}
+
+func testSnapshotResumes(t *testing.T, peerTransport string) {
 	// A cutPoint breaks the connection at the first step of its kind with more than this many bytes.
 	type cutPoint struct {
 		step  string
@@ -109,7 +120,9 @@ func TestSnapshotResumes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var c connCutter
-			a, b := startPair(t, resumeConfig(&c))
+			cfg := resumeConfig(&c)
+			cfg.PeerTransport = peerTransport
+			a, b := startPair(t, cfg)
 			a.snapshot = randomBytes(resumeSize, 1)
 			var mu sync.Mutex
 			cuts := test.cuts
@@ -415,8 +428,14 @@ func TestSnapshotResumesInLaterTerm(t *testing.T) {
 
 // If the receiver catches up during the transfer, the rest of the snapshot is not sent.
 func TestSnapshotStopsWhenReceiverCatchesUp(t *testing.T) {
+	forEachPeerTransport(t, testSnapshotStopsWhenReceiverCatchesUp)
+}
+
+func testSnapshotStopsWhenReceiverCatchesUp(t *testing.T, peerTransport string) {
 	var c connCutter
-	a, b := startPair(t, resumeConfig(&c))
+	cfg := resumeConfig(&c)
+	cfg.PeerTransport = peerTransport
+	a, b := startPair(t, cfg)
 	a.snapshot = randomBytes(resumeSize, 1)
 	b.onReceive = func(_ string, n int) {
 		if n > resumeSize/2 {
@@ -459,8 +478,13 @@ func TestSnapshotReceiverTimeout(t *testing.T) {
 
 // The sender times out on a silent receiver.
 func TestSnapshotSenderTimeout(t *testing.T) {
+	forEachPeerTransport(t, testSnapshotSenderTimeout)
+}
+
+func testSnapshotSenderTimeout(t *testing.T, peerTransport string) {
 	var c connCutter
 	cfg := resumeConfig(&c)
+	cfg.PeerTransport = peerTransport
 	a, b := startPair(t, cfg)
 	a.transport.cfg.SnapshotTimeout = 50 * time.Millisecond // on the sender only
 	a.snapshot = randomBytes(resumeSize, 1)

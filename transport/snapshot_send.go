@@ -204,7 +204,13 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 	defer watchdog.Stop()
 
 	offer := &transportv1.SnapshotFrame{
-		Offer: &transportv1.SnapshotOffer{From: s.selfID, To: s.ID, Epoch: epoch, Message: encoded},
+		Offer: &transportv1.SnapshotOffer{
+			From:           s.selfID,
+			To:             s.ID,
+			Epoch:          epoch,
+			Message:        encoded,
+			WantsChunkAcks: s.cfg.PeerTransport == PeerTransportUnary,
+		},
 	}
 	offerSize := proto.Size(offer)
 	if offerSize > limit {
@@ -230,8 +236,8 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 	return transfer.bytesSent, err
 }
 
-// snapshotTransfer is the sending side of one Snapshot RPC. Chunks are not acknowledged
-// individually, because HTTP/2 flow control already bounds the bytes in flight.
+// snapshotTransfer is the sending side of one Snapshot RPC. With [PeerTransportUnary], it has one
+// chunk in flight. Otherwise only HTTP/2 flow control bounds the bytes in flight.
 type snapshotTransfer struct {
 	*remoteNode
 
@@ -242,6 +248,7 @@ type snapshotTransfer struct {
 	peerLimit  int // the peer's usable size
 	bytesSent  int64
 
+	awaitsAcks   bool    // whether the peer acknowledges each chunk
 	resumeOffset uint64  // the number of bytes that the peer already has
 	offset       uint64  // the number of bytes that have been skipped or sent
 	chunk        *[]byte // the bytes that follow offset, in a buffer from bufferPool; nil if there are none
@@ -260,7 +267,11 @@ func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, data io.WriterT
 	}
 
 	t.resumeOffset = ack.GetOffset()
-	if err := t.sendChunks(data); err != nil && !errors.Is(t.sendErr, io.EOF) {
+	t.awaitsAcks = ack.GetAcksChunks()
+	switch err := t.sendChunks(data); {
+	case errors.Is(err, errSnapshotNotNeeded):
+		return nil
+	case err != nil && !errors.Is(t.sendErr, io.EOF):
 		return err
 	}
 
@@ -342,7 +353,20 @@ func (t *snapshotTransfer) sendChunk(isLast bool) error {
 	t.counters.SnapshotBytesSent.Add(uint64(size))
 	t.bytesSent += int64(size)
 	t.offset += uint64(size)
+	if t.awaitsAcks && !isLast {
+		return t.awaitChunkAck()
+	}
 	return nil
+}
+
+// awaitChunkAck waits until the peer has written the latest chunk. It returns errSnapshotNotNeeded if
+// the peer wants no more.
+func (t *snapshotTransfer) awaitChunkAck() error {
+	ack, err := t.receiveAck()
+	if ack.GetDone() {
+		return errSnapshotNotNeeded
+	}
+	return err
 }
 
 // countLimits counts the limits that a chunk of the given size reaches, before it is sent.

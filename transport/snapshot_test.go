@@ -304,3 +304,33 @@ func TestSnapshotsAreCounted(t *testing.T) {
 		})
 	}
 }
+
+// Only the sender's setting decides whether it waits.
+func TestUnarySnapshotTakesARoundTripPerChunk(t *testing.T) {
+	const (
+		roundTrip = 50 * time.Millisecond
+		chunks    = 128
+		chunkSize = 1 << 10
+		setup     = 3 // round trips for the connection, the handshake and the offer
+	)
+	for _, tt := range []struct {
+		sender, receiver string
+		roundTrips       int
+	}{
+		{sender: PeerTransportUnary, receiver: PeerTransportUnary, roundTrips: chunks},
+		{sender: PeerTransportUnary, receiver: PeerTransportStream, roundTrips: chunks},
+		{sender: PeerTransportStream, receiver: PeerTransportUnary, roundTrips: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			sender := Config{PeerTransport: tt.sender, ChunkSize: chunkSize, Faults: Faults{Delay: roundTrip / 2}}
+			receiver := sender
+			receiver.PeerTransport = tt.receiver
+			a, b := startMixedPairInMemory(t, sender, receiver)
+			a.snapshot = randomBytes(chunks*maxSnapshotChunk(chunkSize)-1, 1)
+			start := time.Now()
+			assert.Zero(t, sendUntilAccepted(t, a, defaultSnapshotMessage), "failed transfers")
+			assert.InDelta(t, setup+tt.roundTrips, float64(time.Since(start))/float64(roundTrip), 0.75, "%+v", tt)
+			assert.True(t, bytes.Equal(a.snapshot, b.committed), "the committed bytes differ")
+		})
+	}
+}

@@ -24,7 +24,8 @@ import (
 
 // The messages that nodes exchange and the entries that they replicate must not change without a
 // new protocol version. Otherwise nodes of two builds could form a cluster, and an entry from one
-// would crash the other at every start.
+// would crash the other at every start. The exception is a field that older builds can safely ignore,
+// which is added to the file by hand.
 func TestProtocol(t *testing.T) {
 	const file = "testdata/protocol.txt"
 	var now strings.Builder

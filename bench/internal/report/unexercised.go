@@ -91,9 +91,6 @@ func (r *Report) ExplainSnapshots(of ...analysis.Result) string {
 		if !slices.ContainsFunc(trials, (*results.Trial).SentSnapshot) {
 			continue
 		}
-		if value := v.LeaderSetting("peer-transport"); value == transport.PeerTransportUnary {
-			ignored = append(ignored, phrase.Setting("peer-transport", value))
-		}
 		if value := v.LeaderSetting("chunking"); value != "" && !transport.LookupChunking(value).BoundsFrames() {
 			ignored = append(ignored, phrase.Setting("chunking", value))
 		}
@@ -102,6 +99,6 @@ func (r *Report) ExplainSnapshots(of ...analysis.Result) string {
 		return ""
 	}
 	slices.Sort(ignored)
-	return fmt.Sprintf("Snapshots are always streamed in chunks, so %s did not apply to those of this run.",
+	return fmt.Sprintf("Snapshots are always sent in chunks, so %s did not apply to those of this run.",
 		humanize.List(slices.Compact(ignored)))
 }

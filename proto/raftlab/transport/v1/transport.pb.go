@@ -626,9 +626,11 @@ type SnapshotOffer struct {
 	To    uint64                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
 	Epoch uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The encoded MsgSnap, without data.
-	Message       []byte `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Message []byte `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	// Asks the receiver to acknowledge every chunk (peer-transport=unary).
+	WantsChunkAcks bool `protobuf:"varint,7,opt,name=wants_chunk_acks,json=wantsChunkAcks,proto3" json:"wants_chunk_acks,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SnapshotOffer) Reset() {
@@ -689,15 +691,26 @@ func (x *SnapshotOffer) GetMessage() []byte {
 	return nil
 }
 
-// SnapshotAck acknowledges the offer and the last frame.
+func (x *SnapshotOffer) GetWantsChunkAcks() bool {
+	if x != nil {
+		return x.WantsChunkAcks
+	}
+	return false
+}
+
+// SnapshotAck acknowledges the offer, the last frame and, if both nodes agree
+// to it, each chunk between them.
 type SnapshotAck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The offset at which to resume. It is above 0 if an earlier transfer of the
-	// same index and term was interrupted.
+	// The offset at which to continue. In response to the offer, it is above 0 if an
+	// earlier transfer of the same index and term was interrupted.
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Set when the snapshot was verified and passed to Raft, or if the receiver
 	// doesn't need it. It may arrive at any time.
-	Done          bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
+	Done bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
+	// Set in response to an offer with wants_chunk_acks. Release 0.4.0 knows
+	// neither field, so a sender waits for acknowledgments only if this is set.
+	AcksChunks    bool `protobuf:"varint,3,opt,name=acks_chunks,json=acksChunks,proto3" json:"acks_chunks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -742,6 +755,13 @@ func (x *SnapshotAck) GetOffset() uint64 {
 func (x *SnapshotAck) GetDone() bool {
 	if x != nil {
 		return x.Done
+	}
+	return false
+}
+
+func (x *SnapshotAck) GetAcksChunks() bool {
+	if x != nil {
+		return x.AcksChunks
 	}
 	return false
 }
@@ -801,15 +821,18 @@ const file_raftlab_transport_v1_transport_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x06R\x06offset\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x16\n" +
 	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12\x12\n" +
-	"\x04last\x18\x05 \x01(\bR\x04last\"c\n" +
+	"\x04last\x18\x05 \x01(\bR\x04last\"\x8d\x01\n" +
 	"\rSnapshotOffer\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x18\n" +
-	"\amessage\x18\x06 \x01(\fR\amessage\"9\n" +
+	"\amessage\x18\x06 \x01(\fR\amessage\x12(\n" +
+	"\x10wants_chunk_acks\x18\a \x01(\bR\x0ewantsChunkAcks\"Z\n" +
 	"\vSnapshotAck\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done2\xc9\x02\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\x12\x1f\n" +
+	"\vacks_chunks\x18\x03 \x01(\bR\n" +
+	"acksChunks2\xc9\x02\n" +
 	"\rRaftTransport\x12P\n" +
 	"\x05Hello\x12\".raftlab.transport.v1.HelloRequest\x1a#.raftlab.transport.v1.HelloResponse\x12C\n" +
 	"\x04Send\x12\x1b.raftlab.transport.v1.Frame\x1a\x1e.raftlab.transport.v1.FrameAck\x12I\n" +
