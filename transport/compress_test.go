@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"pgregory.net/rapid"
 
+	"raftlab/internal/dial"
 	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
@@ -217,7 +218,7 @@ func TestSizeRejectionByLegacyDecompressor(t *testing.T) {
 
 		client := newRawClient(t, &testServer{address: listener.Addr().String()})
 		_, err = client.Send(t.Context(), &transportv1.Frame{Header: make([]byte, 2*limit)}, grpc.UseCompressor(name))
-		learned, ok := parseSizeRejection(err)
+		learned, ok := dial.ParseSizeRejection(err)
 		assert.True(t, ok, "%s: %v", name, err)
 		assert.Equal(t, limit, learned, "%s: %v", name, err)
 	}
@@ -232,7 +233,7 @@ func testDecompressionBomb(t *testing.T, codec string) {
 	for _, name := range compressions[1:] {
 		bomb := &transportv1.Frame{Header: make([]byte, 16<<20)}
 		_, err := newRawClient(t, b).Send(t.Context(), bomb, grpc.UseCompressor(name))
-		limit, ok := parseSizeRejection(err)
+		limit, ok := dial.ParseSizeRejection(err)
 		require.Equal(t, codes.ResourceExhausted, status.Code(err), "%s: %v", name, err)
 		require.True(t, ok, "%s: %v", name, err)
 		require.Equal(t, 64<<10, limit, "%s: %v", name, err)

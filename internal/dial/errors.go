@@ -1,10 +1,12 @@
 package dial
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/printable"
@@ -60,4 +62,21 @@ var tlsErrors = []struct{ substring, explanation string }{
 		substring:   "error reading server preface: ",
 		explanation: "the node closed the connection immediately; it may require TLS",
 	},
+}
+
+// sizeRejectionPattern matches grpc-go's errors for a message that exceeds the receive limit. Their
+// text is the only place where grpc-go reports the limit. There is one wording for the size on the
+// wire, and one for the decompressed size in each of its two compression APIs.
+var sizeRejectionPattern = regexp.MustCompile(
+	`(?:received message|message after decompression) larger than max (?:\(\d+ vs\. )?(\d+)`)
+
+// ParseSizeRejection extracts the receive limit, in bytes, from the error for an oversized message.
+// It returns false for any other error.
+func ParseSizeRejection(err error) (limit int, ok bool) {
+	match := sizeRejectionPattern.FindStringSubmatch(status.Convert(err).Message())
+	if match == nil || status.Code(err) != codes.ResourceExhausted {
+		return 0, false
+	}
+	limit, err = strconv.Atoi(match[1])
+	return limit, err == nil
 }

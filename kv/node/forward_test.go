@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net"
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -459,4 +461,21 @@ func TestForwardingGrantsNoRights(t *testing.T) {
 	kvtest.RequireStatus(t, err, codes.PermissionDenied, notApplied, "administrator")
 	_, err = as(adminIdentity).cluster.RemoveNode(ctx, remove)
 	kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
+}
+
+// Forwarding neither compresses nor enlarges a request, so it needs no room below the leader's limit.
+func TestForwardingAtTheRequestLimit(t *testing.T) {
+	const limit = 4096
+	synctest.Test(t, func(t *testing.T) {
+		c := startVirtualCluster(t, 2, "max-request-size", strconv.Itoa(limit), "compression", "zstd")
+		req := &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, limit-6)}
+		_, _ = rand.Read(req.GetValue()) // never fails
+		require.Equal(t, limit, proto.Size(req))
+		_, err := c.newClient(t, 2, false).Put(t.Context(), req.GetKey(), req.GetValue())
+		require.NoError(t, err)
+
+		req.Value = make([]byte, limit)
+		_, err = c.members[1].KV().Put(t.Context(), req) // as the HTTP API does
+		kvtest.RequireStatus(t, err, codes.InvalidArgument, notApplied, "exceeds max-request-size=4096 of node 1")
+	})
 }

@@ -94,6 +94,13 @@ func (f *Forwarder) tryLeader(ctx context.Context, call Call) error {
 // translateUnaryError converts the error of a forwarded RPC that may have reached the other node.
 // The outcome is unknown unless that node itself reported one.
 func translateUnaryError(ctx context.Context, nodeID uint64, err error) error {
+	// A request that this node has accepted can still be too large: the other node may have a lower
+	// limit, and the limit of the HTTP API applies to the body alone.
+	if limit, isTooLarge := dial.ParseSizeRejection(err); isTooLarge {
+		return rpcerror.Invalidf("the forwarded request exceeds max-request-size=%d of node %d: send less data",
+			limit, nodeID)
+	}
+
 	st := status.Convert(err)
 	e := &rpcerror.Error{Code: st.Code(), Message: dial.DescribeError(err)}
 	notLeader := false
