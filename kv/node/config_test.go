@@ -13,6 +13,7 @@ import (
 
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/transport"
 )
 
 func validConfig() Config {
@@ -247,6 +248,13 @@ func TestPackSize(t *testing.T) {
 		got := packSize(c.Effective())
 		assert.Equal(t, int(test.want), got, "%q: %d, want %d", test.set, got, test.want)
 	}
+}
+
+// An entry with a paced chunk fits into one frame, also if compression needs some of the limit.
+func TestPacedChunksLeaveRoomForCompression(t *testing.T) {
+	c, err := parseConfig("chunking=paced compression=gzip max-message-size=1MiB")
+	require.NoError(t, err)
+	assert.Equal(t, transport.MaxFrameSize(c.Compression, 1<<20), c.Effective().commandChunkSize()+packOverhead)
 }
 
 // A setting whose help names a field of raft.Config changes that field and no other, and a setting
