@@ -382,6 +382,28 @@ func TestSnapshotAtALowRate(t *testing.T) {
 	})
 }
 
+func TestSnapshotOverALinkTooSlowForItsChunks(t *testing.T) {
+	const chunkSize = 128 << 10
+	forEachPeerTransport(t, func(t *testing.T, peerTransport string) {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := startPairInMemory(t, Config{
+				PeerTransport:        peerTransport,
+				ChunkSize:            chunkSize,
+				SnapshotTimeout:      time.Second,
+				SnapshotResumeWindow: time.Minute,
+				Faults:               Faults{Bandwidth: chunkSize / 3},
+			})
+			a.snapshot = randomBytes(chunkSize, 1)
+			assert.Positive(t, sendUntilAccepted(t, a, defaultSnapshotMessage), "failed transfers")
+			assert.True(t, bytes.Equal(a.snapshot, b.committed), "the committed bytes differ")
+
+			before := a.peerStats().SnapshotChunkSizeReached.Load()
+			sendUntilAccepted(t, a, defaultSnapshotMessage)
+			assert.Greater(t, a.peerStats().SnapshotChunkSizeReached.Load(), before, "full chunks of the next snapshot")
+		})
+	})
+}
+
 // A node that becomes the leader again in a later term cancels its old transfer, because Raft would
 // ignore that MsgSnap. It resumes the snapshot in the new term.
 func TestSnapshotResumesInLaterTerm(t *testing.T) {

@@ -70,11 +70,13 @@ type snapshotSender struct {
 	cancelActive context.CancelFunc // cancels the transfer in flight; nil if there is none
 	activeDone   chan struct{}      // closed when the latest transfer has ended; nil before the first
 
-	backoff time.Duration // the previous delay; used only by the goroutine of the transfer in flight
+	// The remaining fields belong to the goroutine of the transfer in flight.
+	backoff  time.Duration // the previous delay
+	maxChunk int           // see adjustMaxChunk
 }
 
 func newSnapshotSender(ctx context.Context, to *remoteNode) *snapshotSender {
-	s := &snapshotSender{remoteNode: to, conn: &connection{remoteNode: to}, ctx: ctx}
+	s := &snapshotSender{remoteNode: to, conn: &connection{remoteNode: to}, ctx: ctx, maxChunk: to.snapshotLimiter.maxChunk}
 	context.AfterFunc(ctx, s.conn.close)
 	return s
 }
@@ -223,7 +225,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		ctx:        ctx,
 		stream:     stream,
 		onProgress: func() { watchdog.Reset(timeout) },
-		chunkSize:  min(maxSnapshotChunk(min(s.cfg.ChunkSize, limit)), s.snapshotLimiter.maxChunk),
+		chunkSize:  min(maxSnapshotChunk(limit), s.maxChunk),
 		peerLimit:  limit,
 	}
 	err = transfer.run(offer, data)
@@ -233,7 +235,22 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = cause
 	}
+	s.adjustMaxChunk(transfer, err)
 	return transfer.bytesSent, err
+}
+
+// adjustMaxChunk halves the chunks after a transfer has timed out, until a snapshot has arrived. Both
+// nodes see progress only in whole chunks, so a link that needs longer than the timeout for one would
+// fail every retry.
+func (s *snapshotSender) adjustMaxChunk(ended *snapshotTransfer, err error) {
+	const minHalvedChunk = 16 << 10 // a link that is too slow for this cannot carry a cluster
+	timedOut := status.Code(err) == codes.DeadlineExceeded && ended.bytesSent > 0
+	switch {
+	case err == nil:
+		s.maxChunk = s.snapshotLimiter.maxChunk
+	case timedOut && ended.chunkSize > minHalvedChunk:
+		s.maxChunk = ended.chunkSize / 2
+	}
 }
 
 // snapshotTransfer is the sending side of one Snapshot RPC. With [PeerTransportUnary], it has one
