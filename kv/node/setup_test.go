@@ -75,6 +75,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"codec=proto", "transport", "Codec:proto"},
 		{"compression=zstd", "transport", "Compression:zstd"},
 		{"lanes=shared", "transport", "Lanes:shared"},
+		{"nic-bandwidth=8Mbit/s", "transport", "NICBandwidth:1000000 "},
 		{"link-delay=7ms", "transport", "Delay:7000000"},
 		{"link-jitter=7ms link-delay=7ms", "transport", "Jitter:7000000"},
 		{"link-bandwidth=7KiB/s", "transport", "{Delay:0 Jitter:0 Bandwidth:7168"},
