@@ -37,6 +37,16 @@ func (t *Transport) dropUnroutable(m *pb.Message) {
 	t.handler.ReportUnreachable(m.GetTo())
 }
 
+// AbandonSnapshot cancels the snapshot transfer to a peer, which is then reported to the [Handler] as
+// failed. Other messages are not affected. It ignores an unknown peer, does not block, and is safe for
+// concurrent use.
+func (t *Transport) AbandonSnapshot(id uint64) {
+	if p := (*t.peers.Load())[id]; p != nil {
+		p.counters.SnapshotsAbandoned.Add(1)
+		p.snapshots.cancel()
+	}
+}
+
 // ResetPeer cancels the snapshot transfer to a peer, drops the messages that are queued for it,
 // reports both to the [Handler], and reconnects. When it returns, the transport no longer refers to
 // that data, however slow the peer is. It ignores an unknown peer. It is safe for concurrent use, but

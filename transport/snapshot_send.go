@@ -146,6 +146,15 @@ func (s *snapshotSender) release() {
 	close(s.activeDone)
 }
 
+// cancel cancels the transfer in flight, if any.
+func (s *snapshotSender) cancel() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cancelActive != nil {
+		s.cancelActive()
+	}
+}
+
 // wait returns when the transfer in flight, if any, has ended.
 func (s *snapshotSender) wait() {
 	s.mu.Lock()
