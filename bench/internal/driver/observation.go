@@ -16,6 +16,9 @@ type Observation struct {
 	// Keys is the number of keys in the node's store, or 0 if that is unknown. raftbench divides the
 	// leader's by the time that a joining node takes to catch up.
 	Keys uint64
+	// AbandonedSnapshots counts the snapshot transfers that the node has given up, by the ID of their
+	// recipient.
+	AbandonedSnapshots map[uint64]uint64
 
 	// Counters are monotonically increasing metrics, by name.
 	Counters map[string]uint64

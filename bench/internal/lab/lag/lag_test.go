@@ -196,6 +196,26 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+// A node whose transfers are all abandoned installs only one snapshot, after the load.
+func TestAbandonedSnapshotsCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := stopwatch()
+		nodes := cluster.Adopt([]string{"a", "b"}, nil, nil)
+		observe := func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
+			if n.ID == 2 {
+				return restoring(1, loadS+1)(clock()), nil
+			}
+			o := asOf(clock())
+			o.IsLeader = true
+			o.AbandonedSnapshots = map[uint64]uint64{2: 10 + uint64(min(clock(), loadS)/3)}
+			return o, nil
+		}
+		m := lag.New(lag.Config{Nodes: nodes, Observe: observe, Interval: 200 * time.Millisecond})
+		runLoad(t, m, func(context.Context) {})
+		assert.Contains(t, verdict(t, m), "follower-falls-behind: node 2 needed 3 snapshots in a row")
+	})
+}
+
 func TestCatchUp(t *testing.T) {
 	const returnS = 0.001
 	for name, tt := range map[string]struct {

@@ -72,6 +72,8 @@ type Period struct {
 	start    time.Duration
 	from, to int // its range in track.readings
 	goal     int // the position in Monitor.log of the leader's first reading
+	// abandoned counts the snapshots for the node that the leader gave up before they had arrived.
+	abandoned uint64
 }
 
 func (p *Period) readings() []reading {
@@ -127,6 +129,7 @@ func (m *Monitor) BeginLoad(ctx context.Context) {
 	m.loadStart = m.now()
 	m.log = m.log[max(0, len(m.log)-1):]
 	for _, t := range m.tracks {
+		t.period.abandoned = 0
 		if n := len(t.readings); n > 0 {
 			t.readings = t.readings[n-1:]
 			t.readings[0].snapshots = 0
@@ -251,6 +254,7 @@ func (m *Monitor) record(t *track, asked time.Duration, o *driver.Observation) {
 	if n := len(t.readings); n > 0 && t.readings[n-1].asked > asked {
 		return
 	}
+	m.countAbandoned(t.latest, o)
 	t.latest = o
 	installed := max(t.installed, o.Counters[results.CounterSnapshotsInstalled])
 	leads := m.leader() == t
@@ -270,6 +274,18 @@ func (m *Monitor) record(t *track, asked time.Duration, o *driver.Observation) {
 	}
 	if r.leads {
 		m.noteLeader(t.node.ID, asked)
+	}
+}
+
+// countAbandoned records the transfers that a node gave up between two of its responses. Those that it
+// gave up because it lost its leadership say nothing about their recipients.
+func (m *Monitor) countAbandoned(before, after *driver.Observation) {
+	if before == nil || !after.IsLeader {
+		return
+	}
+	for _, t := range m.tracks {
+		count := after.AbandonedSnapshots[t.node.ID]
+		t.period.abandoned += count - min(count, before.AbandonedSnapshots[t.node.ID])
 	}
 }
 

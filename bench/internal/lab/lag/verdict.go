@@ -103,7 +103,7 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 	isBehind := endsBehind(loaded)
 	isCatchingUp := p.isReturn && !m.catchUp(p).UnderLoad
 	// A snapshot that arrives after the load counts too, because the load has made it necessary.
-	snapshots := countSnapshots(p.readings())
+	snapshots := countSnapshots(p.readings()) + p.abandoned
 
 	fallsBehind := func(series []reading) bool {
 		series = m.log.withoutSnapshots(series)
