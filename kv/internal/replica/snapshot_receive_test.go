@@ -2,11 +2,13 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -213,5 +215,40 @@ func TestSnapshotWithoutWALIgnoresPressure(t *testing.T) {
 		r := startReceiver(t, nil, memory)
 		require.NoError(t, startReceiving(t, r, 10, "a")())
 		requireValue(t, r.store, "a")
+	})
+}
+
+// While a snapshot arrives, a former leader still has its own entries at indexes that the new leader
+// has committed with other contents.
+func TestFormerLeaderConfirmsNothingDuringASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, all := startReplicas(t, 3, nil)
+		formCluster(t, all)
+		former := all[0]
+		n.partition(1, 2, 3)
+		w := make(chanWaiter, 1)
+		require.NoError(t, former.Submit([]Write{newPut("uncommitted", nil, w)}))
+		synctest.Wait()
+		before := former.store.State()
+
+		m, data := snapshotBytes(t, before.Index+100, "a")
+		former.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: m.From, To: m.To, Term: m.Term})
+		sink, err := former.AcceptSnapshot(m)
+		require.NoError(t, err)
+		for chunk := range slices.Chunk(data, len(data)/4) {
+			_, err := sink.Write(chunk)
+			require.NoError(t, err)
+			time.Sleep(former.cfg.Tick)
+			require.EqualValues(t, 2, former.Leader())
+			require.Empty(t, w, "the write has a result")
+			require.Equal(t, before, former.store.State())
+		}
+
+		require.NoError(t, sink.Commit(m))
+		assert.ErrorIs(t, (<-w).err, ErrUnknownOutcome)
+		synctest.Wait()
+		requireValue(t, former.store, "a")
+		_, _, found := former.store.Get([]byte("uncommitted"))
+		assert.False(t, found)
 	})
 }
