@@ -87,7 +87,8 @@ func (r *Replica) runApplyTask(task *applyTask, results []kv.Result) ([]kv.Resul
 	switch {
 	case task.takeView:
 		view := r.store.View()
-		r.enqueueCall(func(c *core) { c.ViewTaken(view) })
+		size := r.store.Size()
+		r.enqueueCall(func(c *core) { c.ViewTaken(view, size) })
 		return results, nil
 	case task.saveSnapshot:
 		r.saveInBackground()

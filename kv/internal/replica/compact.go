@@ -1,7 +1,6 @@
 package replica
 
-// hardLimitFactor is the hard limit on the log's size, as a multiple of Config.LogSize. Above it,
-// the log is compacted even if that forces followers to receive a snapshot.
+// hardLimitFactor is the lowest hard limit on the log's size, as a multiple of Config.LogSize.
 const hardLimitFactor = 4
 
 // entryMemoryOverhead estimates the memory that an entry uses apart from its data, in bytes.
@@ -23,6 +22,19 @@ func (c *core) logBytes() uint64 {
 	first, _ := c.log.FirstIndex()
 	last, _ := c.log.LastIndex()
 	return c.log.Bytes() + entryMemoryOverhead*(last+1-first)
+}
+
+// hardLimit returns the size above which the log is compacted even if followers still need it.
+//
+// While a follower recovers from a snapshot, the limit rises by the size of that snapshot. If the
+// follower receives faster than clients write, they write less than that during the transfer, and its
+// backlog shrinks from then on. Otherwise, no amount of log would help it.
+func (c *core) hardLimit() uint64 {
+	var largest uint64
+	for _, t := range c.snapshots.transfers {
+		largest = max(largest, t.size)
+	}
+	return hardLimitFactor*c.cfg.LogSize + largest
 }
 
 // maybeCompact discards applied entries when the log exceeds Config.LogEntries or Config.LogSize.
@@ -47,40 +59,54 @@ func (c *core) maybeCompact() {
 	if tooLarge {
 		retain = min(retain, count-count/4-1)
 	}
-	compactIndex := c.applied - retain
-	if size <= hardLimitFactor*c.cfg.LogSize {
-		compactIndex = min(compactIndex, c.maxCompactIndex())
-	} else {
-		c.markCompactedPast(first, compactIndex, problemLogCompacted)
+	target := c.applied - retain
+	index := min(target, c.maxCompactIndex(0))
+	compacted := c.compact(index, problemLogCompacted)
+	// Give up the slowest follower first, because the others may still catch up.
+	for index < target && c.logBytes() > c.hardLimit() {
+		index = min(target, c.maxCompactIndex(index+1))
+		compacted = c.compact(index, problemLogCompacted) || compacted
 	}
-
-	if compactIndex < first {
-		return
-	}
-	_ = c.log.Compact(compactIndex) // cannot fail for an index within the log
-	if tooLarge {
+	if compacted && tooLarge {
 		c.counters.LogRetentionReached++
 	}
 }
 
-// maxCompactIndex returns the highest index up to which the log can be compacted without
-// discarding an entry that a live follower needs.
-func (c *core) maxCompactIndex() uint64 {
-	index := uint64(noLimit)
-	c.visitProgress(func(p Progress) { index = min(index, c.maxCompactIndexFor(p)) })
-	return index
+// compact discards the entries up to index, which must be applied, and reports whether there were any.
+// The followers that still need them get the given problem, and their transfers are abandoned.
+func (c *core) compact(index uint64, problem string) bool {
+	first, _ := c.log.FirstIndex()
+	if index < first {
+		return false
+	}
+	c.markCompactedPast(first, index, problem)
+	_ = c.log.Compact(index) // cannot fail for an index within the log
+	c.snapshots.updateTransfers()
+	return true
 }
 
-// maxCompactIndexFor returns the last index that a follower no longer needs: the index of a
-// snapshot that it is receiving or may resume, or else its match index. It returns noLimit for the
-// leader itself, for an inactive follower, and for one whose next snapshot has been postponed.
+// maxCompactIndex returns the highest index up to which the log can be compacted without
+// discarding an entry that a live follower needs. It disregards followers that are behind minIndex.
+func (c *core) maxCompactIndex(minIndex uint64) uint64 {
+	lowest := uint64(noLimit)
+	c.visitProgress(func(p Progress) {
+		if index := c.maxCompactIndexFor(p); index >= minIndex {
+			lowest = min(lowest, index)
+		}
+	})
+	return lowest
+}
+
+// maxCompactIndexFor returns the last index that a follower no longer needs: its match index, or the
+// index of its snapshot if that is higher. It returns noLimit for the leader itself, for an inactive
+// follower without a transfer, and for one whose next snapshot has been postponed.
 func (c *core) maxCompactIndexFor(p Progress) uint64 {
-	transferIndex := c.snapshots.transfers[p.ID].index
+	transfer, hasTransfer := c.snapshots.transfers[p.ID]
 	switch {
 	case p.ID == c.cfg.ID, c.recoveries.isBackingOff(p.ID):
 		return noLimit
-	case transferIndex > p.Match: // otherwise the transfer is over, even if it was never reported
-		return transferIndex
+	case hasTransfer:
+		return max(transfer.index, p.Match)
 	case p.PendingSnapshot > 0:
 		return p.PendingSnapshot
 	case p.RecentActive:
@@ -96,7 +122,7 @@ func (c *core) markCompactedPast(first, compactIndex uint64, problem string) {
 		if index := c.maxCompactIndexFor(p); index+1 >= first && index < compactIndex {
 			c.compactedPast[p.ID] = problem
 			c.cfg.Logger.Warn("discarded entries that a follower still needs", "peer", p.ID, "reason", problem,
-				"log-retention", c.cfg.LogSize, "hard-limit", hardLimitFactor*c.cfg.LogSize)
+				"log-retention", c.cfg.LogSize, "hard-limit", c.hardLimit())
 		}
 	})
 }

@@ -62,7 +62,7 @@ type Config struct {
 	// core.maybeCompact.
 	LogSize uint64
 	// SnapshotResumeWindow is how long a failed snapshot transfer can be resumed. The log retains
-	// the entries after the snapshot for that long.
+	// the entries after a snapshot for that long if its recipient falls silent before it has caught up.
 	SnapshotResumeWindow time.Duration
 
 	// AdmissionOps limits the number of writes and reads in flight.
@@ -76,9 +76,12 @@ type Config struct {
 	// Memory reports on the node's memory. If it is nil, memory is unlimited.
 	Memory Memory
 
-	// Send passes messages to the transport, and must not retain the slice. Like the two callbacks
+	// Send passes messages to the transport, and must not retain the slice. Like the three callbacks
 	// below, it runs on the goroutine that drives Raft and must not block.
 	Send func([]*raftpb.Message)
+	// AbandonSnapshot, if not nil, tells the transport to stop sending a snapshot that has become
+	// useless. The transport must still call ReportSnapshot.
+	AbandonSnapshot func(to uint64)
 	// OnMembershipChange, if not nil, is called with a new membership before Raft sends messages to
 	// its members. The membership is shared and must not be modified.
 	OnMembershipChange func(*kvv1.Membership)

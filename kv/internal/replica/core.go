@@ -243,7 +243,7 @@ func (c *core) ReportSnapshot(id uint64, ok bool) {
 	if !ok {
 		status = raft.SnapshotFailure
 	}
-	c.snapshots.finishTransfer(id, ok)
+	c.snapshots.finishSending(id)
 	if !c.recoveries.isBackingOff(id) { // otherwise tickRecoveries reports a failure later
 		c.rn.ReportSnapshot(id, status)
 	}
@@ -331,6 +331,8 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	c.appendMonitor.commit(c.committed, c.now)
 	c.maybeFailPending(eff)
 	c.reads.completeApplied(c, eff)
+	eff.abandonedSnapshots = c.snapshots.abandoned
+	c.snapshots.abandoned = nil
 	if c.snapshots.maybeScheduleView() {
 		eff.applyTasks = append(eff.applyTasks, &applyTask{takeView: true})
 	}

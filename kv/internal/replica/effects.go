@@ -11,7 +11,7 @@ import (
 
 // effects are the actions that a core asks its owner to perform, in this order:
 //
-//  1. Send messages.
+//  1. Stop sending abandonedSnapshots, and send messages.
 //  2. Pass applyTasks to the store, and report each finished task to core.Applied.
 //  3. Notify the waiters in failedWrites and completedReads.
 //  4. Make storageAppend durable, and report it to core.Appended.
@@ -24,6 +24,8 @@ type effects struct {
 	completedReads []completedReads
 	membership     *kvv1.Membership // nil if unchanged
 	leader         *uint64          // nil if unchanged
+
+	abandonedSnapshots []uint64 // the IDs of their recipients
 }
 
 // failedWrites is a group of writes that failed with the same error.
@@ -74,6 +76,7 @@ func (e *effects) reset() {
 
 func (e *effects) isEmpty() bool {
 	return len(e.messages) == 0 &&
+		len(e.abandonedSnapshots) == 0 &&
 		e.storageAppend == nil &&
 		len(e.applyTasks) == 0 &&
 		len(e.failedWrites) == 0 &&

@@ -370,7 +370,7 @@ func (env *transcriptEnv) deliver(quiet bool) {
 	}
 	to := env.nodes[m.GetTo()]
 	if m.GetType() == raftpb.MsgSnap {
-		s := inFlightSnapshot{message: m, view: env.nodes[m.GetFrom()].core.snapshots.view}
+		s := inFlightSnapshot{message: m, view: env.nodes[m.GetFrom()].core.snapshots.viewFor(m)}
 		if env.holdSnapshots {
 			env.beginSnapshot(s)
 		} else {

@@ -240,8 +240,13 @@ func (r *Replica) executeEffects(eff *effects) error {
 		}
 	}
 
-	// Publish before sending. A MsgSnap refers to the core's view, and lease reads must see a
-	// commit index before any other node does.
+	if r.cfg.AbandonSnapshot != nil {
+		for _, id := range eff.abandonedSnapshots {
+			r.cfg.AbandonSnapshot(id)
+		}
+	}
+
+	// Publish before sending, because lease reads must see a commit index before any other node does.
 	r.publish()
 	messages := r.delayedCommits.filter(eff.messages, r.core)
 	messages = r.readHeartbeats.filter(messages, r.core)
@@ -285,7 +290,6 @@ func (r *Replica) send(messages []*raftpb.Message) {
 func (r *Replica) publish() {
 	r.committed.Store(r.core.committed)
 	r.leaseExpiry.Store(int64(r.core.leaseExpiry().Sub(r.core.startTime))) // negative without a lease
-	r.snapshotView.Store(r.core.snapshots.view)
 	r.sendsOldView.Store(r.core.snapshots.isSendingOutdated())
 }
 

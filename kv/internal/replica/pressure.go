@@ -17,9 +17,7 @@ func (unlimitedMemory) ReleaseViews()       {}
 // released anything, which it does not if ctx is done or the replica has stopped.
 func (r *Replica) ReleaseUnneededLog(ctx context.Context) bool {
 	released, _ := callCore(ctx, r, func(c *core, reply func(bool, error)) {
-		released := c.ReleaseUnneededLog()
-		r.snapshotView.Store(c.snapshots.view) // before the caller collects garbage
-		reply(released, nil)
+		reply(c.ReleaseUnneededLog(), nil)
 	}, nil)
 	return released
 }
@@ -31,28 +29,20 @@ func (r *Replica) HoldsSnapshot() bool { return r.sendsOldView.Load() || len(r.s
 // ReleaseUnneededLog implements Replica.ReleaseUnneededLog.
 func (c *core) ReleaseUnneededLog() bool {
 	releasedView := !c.snapshots.isViewInUse() && c.releaseView()
-	return c.releaseEntries(c.maxCompactIndex()) || releasedView
+	return c.releaseEntries(c.maxCompactIndex(0)) || releasedView
 }
 
 // releaseView drops the snapshot for followers, unless it is the same as the store and so costs
 // nothing.
 func (c *core) releaseView() bool {
-	view := c.snapshots.view
-	if view == nil || view.State().Index >= c.applied {
+	if !c.snapshots.isViewOutdated() {
 		return false
 	}
-	c.snapshots.dropView()
+	c.snapshots.view = nil
 	return true
 }
 
 // releaseEntries discards the applied entries up to index, and reports whether there were any.
 func (c *core) releaseEntries(index uint64) bool {
-	first, _ := c.log.FirstIndex()
-	index = min(index, c.applied)
-	if index < first || c.isLogStale() {
-		return false
-	}
-	c.markCompactedPast(first, index, problemLogReleased)
-	_ = c.log.Compact(index) // cannot fail for an index within the log
-	return true
+	return !c.isLogStale() && c.compact(min(index, c.applied), problemLogReleased)
 }

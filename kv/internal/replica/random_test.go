@@ -533,16 +533,11 @@ func (env *testCluster) deliver(i int) {
 	to := env.nodes[m.GetTo()-1]
 	lost := from.id == env.partitioned || to.id == env.partitioned || env.rng.Float64() < env.lossRate
 	if m.GetType() == raftpb.MsgSnap {
-		index := m.GetSnapshot().GetMetadata().GetIndex()
-		view := from.core.snapshots.view
-		gone := view == nil || view.State().Index != index
-		first, _ := from.log.FirstIndex() // never fails
-		inTransfer := from.core.snapshots.transfers[to.id].index == index
-		usable := index+1 >= first && index >= from.core.confIndex
-		if gone && inTransfer && usable {
-			env.t.Fatalf("node %d released the snapshot at index %d while sending it to node %d", from.id, index, to.id)
+		view := from.core.snapshots.viewFor(m)
+		if view != nil && view.State().Index < from.compactedIndex() {
+			env.t.Fatalf("node %d sends node %d a snapshot from which its log does not continue", from.id, to.id)
 		}
-		lost = lost || gone
+		lost = lost || view == nil
 		if !lost {
 			to.core.StepSnapshot(m, roundTripSnapshot(env.t, view))
 		}
@@ -879,8 +874,5 @@ func (env *testCluster) checkAppliedWrites(store *kv.Store) {
 // live follower needs.
 func (c *core) compactNow() {
 	c.snapshots.viewRequested = true
-	to := min(c.applied, c.maxCompactIndex())
-	if first, err := c.log.FirstIndex(); err == nil && to >= first {
-		_ = c.log.Compact(to) // never fails in this range
-	}
+	c.compact(min(c.applied, c.maxCompactIndex(0)), problemLogCompacted)
 }

@@ -51,9 +51,7 @@ type Abandoned struct {
 // commit until that follower has recovered.
 func (r *Replica) AbandonRecoveries(ctx context.Context, bytes int64, revision uint64) Abandoned {
 	abandoned, _ := callCore(ctx, r, func(c *core, reply func(Abandoned, error)) {
-		abandoned := c.AbandonRecoveries(bytes, revision)
-		r.snapshotView.Store(c.snapshots.view) // before the caller collects garbage
-		reply(abandoned, nil)
+		reply(c.AbandonRecoveries(bytes, revision), nil)
 	}, nil)
 	return abandoned
 }
@@ -75,11 +73,12 @@ func (c *core) AbandonRecoveries(bytes int64, revision uint64) Abandoned {
 	})
 
 	discardLog := len(peers) > 0 || int64(c.logBytes()) >= bytes
+	c.snapshots.updateTransfers()
 	for id, t := range c.snapshots.transfers {
 		// The snapshot of a store that has not changed takes no memory of its own, so a follower can
 		// still recover from a leader that is full.
-		if t.index < c.applied && (t.revision < revision || discardLog) {
-			delete(c.snapshots.transfers, id)
+		if t.view != nil && t.index < c.applied && (t.view.State().Revision < revision || discardLog) {
+			c.snapshots.abandonTransfer(id)
 			peers = append(peers, id)
 		}
 	}

@@ -46,8 +46,7 @@ type Replica struct {
 	committed    atomic.Uint64 // while this node leads, no other node has applied a higher index
 	leaseExpiry  atomic.Int64  // in nanoseconds since core.startTime
 	membership   atomic.Pointer[kvv1.Membership]
-	snapshotView atomic.Pointer[kv.View] // the view that an outgoing MsgSnap may refer to
-	sendsOldView atomic.Bool             // see snapshotStorage.isSendingOutdated
+	sendsOldView atomic.Bool // see snapshotStorage.isSendingOutdated
 
 	applied           atomic.Uint64 // last index that the store has applied
 	leaseRequested    atomic.Bool   // whether a read has used the lease since the last tick

@@ -1,9 +1,9 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"slices"
 
@@ -22,31 +22,26 @@ type snapshotStorage struct {
 	Log
 	core *core
 
-	view          *kv.View         // the current snapshot, or nil
-	descriptor    *raftpb.Snapshot // the metadata of view, without data
-	idleTicks     int              // ticks since view was last needed
-	viewRequested bool             // whether Raft is waiting for a new view
-	viewScheduled bool             // whether a task to take that view is in the apply queue
+	view *kv.View // the snapshot for the next transfer, or nil
+	// viewSize is the size of a log that has one entry for each item of view, as in core.logBytes.
+	viewSize      uint64
+	viewTicks     int  // the age of view
+	viewOffered   bool // whether Raft has sent a MsgSnap since view was taken
+	viewRequested bool // whether Raft is waiting for a new view
+	viewScheduled bool // whether a task to take that view is in the apply queue
 
 	transfers map[uint64]snapshotTransfer // by peer ID
-}
-
-// snapshotTransfer is an outgoing snapshot transfer that is in progress, or that has failed and may
-// still be resumed.
-type snapshotTransfer struct {
-	index    uint64
-	revision uint64 // of the store at index
-	failedAt uint64 // one more than the tick of the failure, or 0 while the transfer is in progress
+	abandoned []uint64                    // for the next effects.abandonedSnapshots
 }
 
 // Snapshot implements raft.Storage.
 func (s *snapshotStorage) Snapshot() (*raftpb.Snapshot, error) {
-	if !s.isViewUsable() {
+	// A follower that got the view of an earlier transfer would inherit the backlog of that transfer.
+	if !s.isViewUsable() || (s.viewOffered && s.isViewOutdated()) {
 		s.viewRequested = true
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	s.idleTicks = 0
-	return s.descriptor, nil
+	return &raftpb.Snapshot{Metadata: MetadataOf(s.view)}, nil
 }
 
 // isViewUsable reports whether a follower could install the view and then continue from the log.
@@ -61,52 +56,15 @@ func (s *snapshotStorage) isViewUsable() bool {
 	return index+1 >= first && index >= s.core.confIndex
 }
 
-// isViewInUse reports whether a transfer of the view is in progress or may be resumed. Replacing
-// the view would force the recipient to start over.
+// isViewOutdated reports whether there is a view that is older than the store.
+func (s *snapshotStorage) isViewOutdated() bool {
+	return s.view != nil && s.view.State().Index < s.core.applied
+}
+
+// isViewInUse reports whether a transfer refers to the view.
 func (s *snapshotStorage) isViewInUse() bool {
 	for _, t := range s.transfers {
-		if s.view != nil && t.index == s.view.State().Index {
-			return true
-		}
-	}
-	return false
-}
-
-// startTransfer records that a MsgSnap is being sent.
-func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
-	t := snapshotTransfer{index: m.GetSnapshot().GetMetadata().GetIndex()}
-	if s.view != nil {
-		t.revision = s.view.State().Revision
-	}
-	s.transfers[m.GetTo()] = t
-}
-
-// finishTransfer records the result of the transfer to a peer.
-func (s *snapshotStorage) finishTransfer(id uint64, ok bool) {
-	t, known := s.transfers[id]
-	if ok || !known {
-		delete(s.transfers, id)
-		return
-	}
-	t.failedAt = s.core.ticks + 1
-	s.transfers[id] = t
-}
-
-func (s *snapshotStorage) resumeWindowTicks() uint64 {
-	return uint64(s.core.cfg.SnapshotResumeWindow / max(1, s.core.cfg.Tick))
-}
-
-// expireTransfers forgets failed transfers that were not resumed in time.
-func (s *snapshotStorage) expireTransfers() {
-	maps.DeleteFunc(s.transfers, func(_ uint64, t snapshotTransfer) bool {
-		return t.failedAt > 0 && s.core.ticks-(t.failedAt-1) > s.resumeWindowTicks()
-	})
-}
-
-// isSendingOutdated reports whether a snapshot is being sent that is older than the store.
-func (s *snapshotStorage) isSendingOutdated() bool {
-	for _, t := range s.transfers {
-		if t.failedAt == 0 && t.index < s.core.applied {
+		if s.view != nil && t.view == s.view {
 			return true
 		}
 	}
@@ -123,43 +81,38 @@ func (s *snapshotStorage) maybeScheduleView() bool {
 	return true
 }
 
-// tick releases a view that has been idle for two election timeouts, because a view keeps
-// overwritten values in memory. A view that is in use is kept only as long as the log continues
-// from it, so the hard limit on the log's size also bounds that memory.
+// tick releases the view after two election timeouts, because it keeps overwritten values in memory.
+// A transfer keeps its own view only as long as the log continues from it, so the hard limit on the
+// log's size also bounds that memory.
 func (s *snapshotStorage) tick() {
-	s.expireTransfers()
-	if s.view == nil {
-		return
-	}
-	if s.isViewInUse() && s.isViewUsable() {
-		s.idleTicks = 0
-		return
-	}
-
-	s.idleTicks++
-	if s.idleTicks > 2*s.core.cfg.ElectionTicks {
-		s.dropView()
+	s.updateTransfers()
+	s.viewTicks++
+	if s.viewTicks > 2*s.core.cfg.ElectionTicks {
+		s.view = nil
 	}
 }
 
-func (s *snapshotStorage) dropView() {
+// releaseAll releases all views, and abandons their transfers.
+func (s *snapshotStorage) releaseAll() {
 	s.view = nil
-	s.descriptor = nil
+	for id := range s.transfers {
+		s.abandonTransfer(id)
+	}
 }
 
-// ViewTaken delivers the view that was requested with applyTask.takeView.
-func (c *core) ViewTaken(view *kv.View) {
+// ViewTaken delivers the view that was requested with applyTask.takeView, and the size of its items in
+// bytes.
+func (c *core) ViewTaken(view *kv.View, size int64) {
 	s := c.snapshots
 	s.viewScheduled = false
 	s.viewRequested = false
-
-	keepCurrent := s.isViewInUse() && s.isViewUsable()
-	if view.State().Index == 0 || keepCurrent {
+	if view.State().Index == 0 {
 		return
 	}
 	s.view = view
-	s.idleTicks = 0
-	s.descriptor = &raftpb.Snapshot{Metadata: MetadataOf(view)}
+	s.viewSize = uint64(size) + entryMemoryOverhead*view.State().Keys
+	s.viewTicks = 0
+	s.viewOffered = false
 	c.counters.SnapshotsTaken++
 }
 
@@ -201,7 +154,7 @@ func (c *core) handleSnapshot(meta *raftpb.SnapshotMetadata, eff *effects) {
 	c.confIndex = meta.GetIndex()
 	c.pendingRestores++
 	c.restoreIndex = meta.GetIndex()
-	c.snapshots.dropView() // a former leader's view would keep the old store in memory
+	c.snapshots.releaseAll() // a former leader's views would keep the old store in memory
 	c.membership = view.Membership()
 	eff.snapshot = view
 	eff.membership = c.membership
@@ -221,12 +174,17 @@ func (c *core) isLogStale() bool { return c.pendingRestores > 0 }
 func (c *core) isInstallingSnapshot() bool { return c.isLogStale() || c.applied < c.restoreIndex }
 
 // OpenSnapshot returns the encoded contents of the snapshot that an outgoing MsgSnap describes. It
-// fails if that snapshot has been released or replaced.
+// fails if that snapshot has been released or the replica has stopped. It waits for the goroutine that
+// drives Raft, so Config.Send must not call it.
 func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.WriterTo, error) {
-	index := m.GetSnapshot().GetMetadata().GetIndex()
-	view := r.snapshotView.Load()
-	if view == nil || view.State().Index != index {
-		return nil, fmt.Errorf("the snapshot at index %d no longer exists", index)
+	view, err := callCore(context.Background(), r, func(c *core, reply func(*kv.View, error)) {
+		reply(c.snapshots.viewFor(m), nil)
+	}, nil)
+	if err != nil {
+		return nil, err
+	}
+	if view == nil {
+		return nil, fmt.Errorf("the snapshot at index %d no longer exists", m.GetSnapshot().GetMetadata().GetIndex())
 	}
 	return snapshotSource{view: view}, nil
 }

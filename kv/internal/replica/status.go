@@ -129,6 +129,17 @@ func (c *core) visitProgress(f func(Progress)) {
 	})
 }
 
+// progressOf returns the progress of a node, if this node is the leader and the other is a member.
+func (c *core) progressOf(id uint64) (progress Progress, ok bool) {
+	c.visitProgress(func(p Progress) {
+		if p.ID == id {
+			progress = p
+			ok = true
+		}
+	})
+	return progress, ok
+}
+
 // Status returns the core's part of the status. Replica.Status adds the rest.
 func (c *core) Status() Status {
 	basic := c.rn.BasicStatus()

@@ -1,0 +1,99 @@
+package replica
+
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/kv"
+)
+
+// snapshotTransfer tracks a follower from its MsgSnap until it has caught up with the entries after
+// that snapshot. The log retains those entries meanwhile; see core.maybeCompact.
+type snapshotTransfer struct {
+	view    *kv.View // nil once the follower has acknowledged the snapshot
+	index   uint64
+	size    uint64 // see snapshotStorage.viewSize
+	sending bool   // whether the transport has yet to report a result
+	endedAt uint64 // the tick of that report
+}
+
+// startTransfer chooses the snapshot that an outgoing MsgSnap describes, and records its transfer.
+//
+// Raft does not say for whom it requests a snapshot, but accepts any from which the log continues. A
+// follower that has not acknowledged its last snapshot gets the same again, so that it can resume.
+func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
+	t := s.transfers[m.GetTo()]
+	if t.view == nil {
+		if !s.isViewUsable() {
+			return // OpenSnapshot fails, and Raft retries
+		}
+		t = snapshotTransfer{view: s.view, index: s.view.State().Index, size: s.viewSize}
+	}
+	t.sending = true
+	s.transfers[m.GetTo()] = t
+	s.viewOffered = true
+	m.Snapshot = &raftpb.Snapshot{Metadata: MetadataOf(t.view)}
+}
+
+// viewFor returns the snapshot that an outgoing MsgSnap describes, or nil if it has been released.
+func (s *snapshotStorage) viewFor(m *raftpb.Message) *kv.View {
+	if t := s.transfers[m.GetTo()]; t.index == m.GetSnapshot().GetMetadata().GetIndex() {
+		return t.view
+	}
+	return nil
+}
+
+// finishSending records that the transport is done with the snapshot for a peer. Even after a
+// success, only the peer's acknowledgment shows that it has installed the snapshot.
+func (s *snapshotStorage) finishSending(id uint64) {
+	if t, ok := s.transfers[id]; ok {
+		t.sending = false
+		t.endedAt = s.core.ticks
+		s.transfers[id] = t
+	}
+}
+
+// abandonTransfer releases the snapshot for a peer, and stops sending it.
+func (s *snapshotStorage) abandonTransfer(id uint64) {
+	if t := s.transfers[id]; t.sending && t.view != nil {
+		s.abandoned = append(s.abandoned, id)
+	}
+	delete(s.transfers, id)
+}
+
+// updateTransfers releases the snapshots that have been acknowledged, and ends the transfers whose
+// follower has caught up, has been gone for Config.SnapshotResumeWindow, or can no longer continue
+// from the log.
+func (s *snapshotStorage) updateTransfers() {
+	c := s.core
+	first, _ := s.FirstIndex()
+	last, _ := s.LastIndex()
+	window := uint64(c.cfg.SnapshotResumeWindow / max(1, c.cfg.Tick))
+	for id, t := range s.transfers {
+		p, isFollower := c.progressOf(id)
+		if p.Match >= t.index {
+			t.view = nil
+			s.transfers[id] = t
+		}
+
+		// isCaughtUp counts entries, and a few large ones may still exceed the usual hard limit.
+		isDone := t.view == nil && isCaughtUp(p, last) && c.logBytes() <= c.cfg.LogSize
+		isSilent := !isFollower || p.SilentTicks > window
+		isGone := isSilent && !t.sending && c.ticks-t.endedAt > window
+		switch {
+		case isDone, isGone:
+			delete(s.transfers, id)
+		case max(t.index, p.Match)+1 < first:
+			s.abandonTransfer(id)
+		}
+	}
+}
+
+// isSendingOutdated reports whether a snapshot is being sent that is older than the store.
+func (s *snapshotStorage) isSendingOutdated() bool {
+	for _, t := range s.transfers {
+		if t.sending && t.index < s.core.applied {
+			return true
+		}
+	}
+	return false
+}

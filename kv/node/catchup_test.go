@@ -1,0 +1,223 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/simnet"
+	"raftlab/internal/testutil"
+	"raftlab/kv/client"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+)
+
+// The sizes and rates of these tests are about a thousandth of real ones, which leaves the times as
+// they are.
+const (
+	catchUpData      = 1_000_000 // bytes
+	catchUpLink      = 100_000   // bytes per second
+	catchUpRetention = 32 << 10
+)
+
+// catchUpCluster is a cluster whose followers recover over slow links while a client writes.
+type catchUpCluster struct {
+	*virtualCluster
+
+	t        *testing.T
+	settings []string
+	client   *client.Client
+	value    []byte
+	keys     int
+}
+
+// startCatchUpCluster starts an empty cluster. The settings have the form "name value name value".
+func startCatchUpCluster(t *testing.T, nodes, valueSize int, settings string) *catchUpCluster {
+	t.Helper()
+	c := &catchUpCluster{t: t, value: make([]byte, valueSize), keys: catchUpData / valueSize}
+	c.settings = strings.Fields(fmt.Sprintf("log-retention %d chunk-size 8KiB append-size 16KiB inflight-bytes 64KiB "+
+		"grpc-window 64KiB stream-workers 0 %s", catchUpRetention, settings))
+	c.virtualCluster = startVirtualCluster(t, nodes, c.settings...)
+	c.client = c.newClient(t, 1, false)
+	return c
+}
+
+func (c *catchUpCluster) put(i int) {
+	_, err := c.client.Put(context.Background(), fmt.Append(nil, i%c.keys), c.value)
+	assert.NoError(c.t, err)
+}
+
+// load writes all keys, and then overwrites them at a rate in bytes per second until stop is called.
+func (c *catchUpCluster) load(rate float64) (stop func()) {
+	for i := range c.keys {
+		c.put(i)
+	}
+	ctx, cancel := context.WithCancel(c.t.Context())
+	var writers sync.WaitGroup
+	writers.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			writers.Go(func() { c.put(i) })
+			time.Sleep(time.Duration(float64(len(c.value)) / rate * float64(time.Second)))
+		}
+	})
+	c.t.Cleanup(writers.Wait)
+	return cancel
+}
+
+// connect gives a follower a link of the given bandwidth in bytes per second.
+func (c *catchUpCluster) connect(id uint64, bandwidth int64) {
+	c.SetLinks(simnet.Link{Bandwidth: bandwidth}, simnet.Route{From: hostOf(1), To: hostOf(id)})
+	c.SetLinks(simnet.Link{}, simnet.Route{From: hostOf(id), To: hostOf(1)})
+}
+
+// join adds an empty learner.
+func (c *catchUpCluster) join(id uint64, bandwidth int64) *testNode {
+	m := startNode(c.t, id, c.withSettings(c.t, c.settings...))
+	c.connect(id, bandwidth)
+	_, err := c.members[0].cluster.AddLearner(c.t.Context(), &clusterv1.AddLearnerRequest{Id: id, Address: m.Addr()})
+	require.NoError(c.t, err)
+	return m
+}
+
+// await returns the seconds until a follower is level with the leader.
+func (c *catchUpCluster) await(m *testNode) float64 {
+	c.t.Helper()
+	start := time.Now()
+	for m.Store().State().Index+1 < c.members[0].Store().State().Index {
+		require.Less(c.t, time.Since(start), 2*time.Minute, "node %d does not catch up", m.ID())
+		time.Sleep(7 * time.Millisecond)
+	}
+	return time.Since(start).Seconds()
+}
+
+func (c *catchUpCluster) leaderStatus() *clusterv1.StatusResponse {
+	return c.members[0].fetchStatus(c.t.Context(), c.t)
+}
+
+// peer returns what the leader reports about a follower.
+func (c *catchUpCluster) peer(m *testNode) *clusterv1.PeerTransport {
+	for _, peer := range c.leaderStatus().GetTransport() {
+		if peer.GetId() == m.ID() {
+			return peer
+		}
+	}
+	return nil
+}
+
+func (c *catchUpCluster) assertOneSnapshot(m *testNode) {
+	c.t.Helper()
+	assert.EqualValues(c.t, 1, m.fetchStatus(c.t.Context(), c.t).GetCounters()["snapshots_installed"], "installed")
+	assert.Zero(c.t, c.peer(m).GetCounters()["snapshots_abandoned"], "abandoned")
+}
+
+// maxCatchUpSeconds is 15% above data / (link - writes), if writes take the given share of the link.
+func maxCatchUpSeconds(share float64) float64 {
+	return 1.15 * catchUpData / (catchUpLink * (1 - share))
+}
+
+func TestOneSnapshotSufficesUnderLoad(t *testing.T) {
+	for _, tt := range []struct {
+		storage   string
+		share     float64 // of the link that writes take
+		valueSize int
+		returns   bool // whether the follower is a voter that was away, instead of a new learner
+	}{
+		{storage: "memory", share: 0.5, valueSize: 4 << 10},
+		{storage: "memory", share: 0.7, valueSize: 4 << 10, returns: true},
+		{storage: "wal disk-delay 5ms", share: 0.5, valueSize: 4 << 10, returns: true},
+		{storage: "wal disk-delay 5ms", share: 0.7, valueSize: 4 << 10},
+		{storage: "memory", share: 0.7, valueSize: 16 << 10},
+	} {
+		t.Run(fmt.Sprintf("%+v", tt), func(t *testing.T) {
+			if tt.returns {
+				testutil.SkipIfShort(t)
+			}
+			synctest.Test(t, func(t *testing.T) {
+				var c *catchUpCluster
+				var follower *testNode
+				if tt.returns {
+					c = startCatchUpCluster(t, 3, tt.valueSize, "storage "+tt.storage)
+					c.resetAndRefuse(3)
+					c.load(tt.share * catchUpLink)
+					c.connect(3, catchUpLink)
+					follower = c.members[2]
+				} else {
+					c = startCatchUpCluster(t, 1, tt.valueSize, "storage "+tt.storage)
+					c.load(tt.share * catchUpLink)
+					follower = c.join(2, catchUpLink)
+				}
+
+				if seconds := c.await(follower); tt.share <= 0.5 {
+					assert.Less(t, seconds, maxCatchUpSeconds(tt.share))
+				}
+				c.assertOneSnapshot(follower)
+				time.Sleep(time.Second)
+				assert.LessOrEqual(t, c.leaderStatus().GetLogBytes(), uint64(2*catchUpRetention))
+			})
+		})
+	}
+}
+
+// A follower neither inherits the backlog of an earlier one, nor is given up together with it.
+func TestFollowersCatchUpIndependently(t *testing.T) {
+	testutil.SkipIfShort(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 1, 4<<10, "")
+		c.load(0.5 * catchUpLink)
+		hopeless := c.join(2, 0.2*catchUpLink)
+		time.Sleep(2 * time.Second)
+		slow := c.join(3, 0.72*catchUpLink)
+		late := c.join(4, catchUpLink)
+		c.resetAndRefuse(4)
+		time.Sleep(8 * time.Second)
+		c.connect(4, catchUpLink)
+
+		assert.Less(t, c.await(late), maxCatchUpSeconds(0.5))
+		c.await(slow)
+		c.assertOneSnapshot(late)
+		c.assertOneSnapshot(slow)
+		assert.NotZero(t, c.peer(hopeless).GetCounters()["snapshots_abandoned"])
+	})
+}
+
+func TestCatchUpSurvivesBriefOutages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 1, 4<<10, "")
+		c.load(0.4 * catchUpLink)
+		m := c.join(2, catchUpLink)
+		for _, hasSnapshot := range []bool{false, true} {
+			time.Sleep(7 * time.Second)
+			require.Equal(t, hasSnapshot, m.Store().State().Keys > 0)
+			c.resetAndRefuse(2)
+			time.Sleep(3 * time.Second)
+			c.connect(2, catchUpLink)
+		}
+		c.await(m)
+		c.assertOneSnapshot(m)
+		assert.EqualValues(t, 1, c.peer(m).GetCounters()["snapshots_resumed"])
+	})
+}
+
+func TestHopelessFollowerPinsABoundedLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 1, 16<<10, "")
+		stop := c.load(2 * catchUpLink)
+		m := c.join(2, catchUpLink)
+		for range 40 {
+			time.Sleep(500 * time.Millisecond)
+			require.Less(t, float64(c.leaderStatus().GetLogBytes()), 1.05*catchUpData+4*catchUpRetention)
+		}
+		assert.Zero(t, m.Store().State().Keys, "a useless transfer was finished")
+		assert.EqualValues(t, 3, c.peer(m).GetCounters()["snapshots_abandoned"])
+		assert.Contains(t, c.peer(m).GetProblem(), "Reduce the write rate")
+
+		stop()
+		c.await(m)
+	})
+}
