@@ -109,6 +109,10 @@ func TestBadSettings(t *testing.T) {
 		{"id=18446744073709551615", "id=18446744073709551615 is reserved by Raft; the maximum is 18446744073709551613"},
 		{"id=18446744073709551614", "id=18446744073709551614 is reserved by Raft; the maximum is 18446744073709551613"},
 		{"id=-1", `id="-1" is not an integer from 0 to 18446744073709551615`},
+		{
+			"disk-bandwidth=10MB/s storage=wal data-dir=d sync=never",
+			"disk-bandwidth=10MB/s requires sync=batched: with sync=never, the WAL does not wait for the disk",
+		},
 		{"addr=localhost", `addr="localhost" is not host:port`},
 		{"addr=localhost:70000", `addr="localhost:70000" has a port outside 0 to 65535`},
 		{"peer-addr=:x", `peer-addr=":x" is not host:port, because "x" is not a port number ` +
@@ -212,6 +216,7 @@ func TestValidateExplicit(t *testing.T) {
 			"insecure=true has no effect without a plaintext port, and tls-cert enables TLS on all ports",
 		},
 		{"disk-delay=1ms", "disk-delay=1ms has no effect without storage=wal"},
+		{"disk-bandwidth=10MB/s", "disk-bandwidth=10MB/s has no effect without storage=wal"},
 		{"link-seed=7", "link-seed=7 has no effect without link-drop"},
 		{"link-seed=7 link-drop=0.1", ""},
 	} {

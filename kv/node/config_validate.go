@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
 	"raftlab/kv/setting"
 	"raftlab/transport"
 )
@@ -117,6 +118,9 @@ func (c Config) validateCombination() error {
 	switch {
 	case c.ChunkingStrategy().UsesChunkSize() && c.ChunkSize > c.MaxMessageSize:
 		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size=%s", c.MaxMessageSize)
+	case c.DiskBandwidth > 0 && c.Storage == StorageWAL && c.Sync == storage.SyncNever:
+		return setting.Errorf("disk-bandwidth", c.DiskBandwidth,
+			"requires sync=batched: with sync=never, the WAL does not wait for the disk")
 	case c.InflightBytes < c.AppendSize:
 		return setting.Errorf("inflight-bytes", c.InflightBytes,
 			"is less than append-size=%s; raise it, or lower append-size", c.AppendSize)

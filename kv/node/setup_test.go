@@ -98,6 +98,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"storage=memory", "raft", "WAL:<nil>"},
 		{"sync=never storage=wal", "disk", "Sync:never"},
 		{"disk-delay=7us storage=wal", "disk", "Delay:7000 "},
+		{"disk-bandwidth=7GB/s storage=wal", "disk", "Bandwidth:7000000000 "},
 		{"data-dir=" + dir + " storage=wal", "disk", "Dir:" + dir},
 		{"snapshot-threshold-size=7KiB", "raft", "SnapshotThreshold:7168"},
 		{"log-retention=7KiB", "raft", "LogSize:7168"},

@@ -102,6 +102,7 @@ func TestThroughputMatchesArithmetic(t *testing.T) {
 		{name: "chunk size", cases: chunkSizeCases()},
 		{name: "batching", cases: batchingCases()},
 		{name: "adaptive batching", cases: adaptiveBatchingCases()},
+		{name: "disk bandwidth", cases: diskBandwidthCases()},
 		{name: "compression", cases: compressionCases()},
 		{name: "mixed sizes", cases: mixedSizeCases()},
 		{name: "reads", cases: readCases()},
@@ -208,6 +209,30 @@ func adaptiveBatchingCases() []arithmeticCase {
 		cases[i].load.warmup = 20 * diskFsync // the leader first has to observe the load
 	}
 	return cases
+}
+
+func diskBandwidthCases() []arithmeticCase {
+	const size = 1 << 20
+	puts := func(name string, bandwidth, clients int, delay time.Duration) arithmeticCase {
+		period := size*time.Second/time.Duration(bandwidth) + delay
+		settings := fmt.Sprintf("storage=wal disk-bandwidth=%d/s disk-delay=%v", bandwidth, delay)
+		c := singleFlow(name, settings, flow{op: putOp(size), clients: clients}, func(t *testing.T, r flowResult) {
+			t.Helper()
+			shareOfIdeal := r.throughput() * period.Seconds()
+			assert.GreaterOrEqual(t, shareOfIdeal, 0.95)
+			assert.LessOrEqual(t, shareOfIdeal, 1.01)
+		})
+		c.load.warmup = 3 * period
+		c.load.duration = 4 * period
+		return c
+	}
+	return []arithmeticCase{
+		// One put is replicated while the other is written, so the disks are never idle.
+		puts("slow disk", 10e6, 2, 0),
+		puts("fast disk", 250e6, 2, 0),
+		// Each fsync takes the transfer and then the delay.
+		puts("with a delay", 10e6, 1, diskFsync),
+	}
 }
 
 func compressionCases() []arithmeticCase {

@@ -42,6 +42,7 @@ func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
 		Logger: n.log,
 		Load:   loadSnapshot,
 
+		Bandwidth:         int64(n.cfg.DiskBandwidth),
 		SnapshotThreshold: int64(n.cfg.SnapshotThresholdSize),
 	})
 	if err != nil {

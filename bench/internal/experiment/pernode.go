@@ -54,9 +54,11 @@ func (s *Settings) WritePath() node.Config {
 	path := c.NodeConfig(cluster.FirstLeader).Effective()
 	var links []node.Config
 	var diskDelays []time.Duration
+	var diskBandwidths []setting.Rate
 	for id := uint64(cluster.FirstLeader + 1); id <= uint64(c.Nodes); id++ {
 		path.MaxMessageSize = min(path.MaxMessageSize, c.NodeConfig(id).MaxMessageSize)
 		diskDelays = append(diskDelays, c.NodeConfig(id).DiskDelay)
+		diskBandwidths = append(diskBandwidths, c.NodeConfig(id).DiskBandwidth)
 		links = append(links, c.LinkConfig(cluster.FirstLeader, id))
 	}
 	if len(links) == 0 {
@@ -64,17 +66,23 @@ func (s *Settings) WritePath() node.Config {
 	}
 
 	slices.SortFunc(links, func(a, b node.Config) int {
-		const unlimited = 1 << 62
-		return cmp.Or(cmp.Compare(a.LinkDelay, b.LinkDelay),
-			cmp.Compare(cmp.Or(b.LinkBandwidth, unlimited), cmp.Or(a.LinkBandwidth, unlimited)))
+		return cmp.Or(cmp.Compare(a.LinkDelay, b.LinkDelay), fastestFirst(a.LinkBandwidth, b.LinkBandwidth))
 	})
 	slices.Sort(diskDelays)
+	slices.SortFunc(diskBandwidths, fastestFirst)
 	last := c.Nodes/2 - 1 // the follower that completes the quorum
 	path.DiskDelay = max(path.DiskDelay, diskDelays[last])
+	path.DiskBandwidth = slices.MaxFunc([]setting.Rate{path.DiskBandwidth, diskBandwidths[last]}, fastestFirst)
 	path.LinkDelay = links[last].LinkDelay
 	path.LinkJitter = links[last].LinkJitter
 	path.LinkBandwidth = links[last].LinkBandwidth
 	return path
+}
+
+// fastestFirst orders bandwidths, of which 0 is unlimited.
+func fastestFirst(a, b setting.Rate) int {
+	const unlimited = 1 << 62
+	return cmp.Compare(cmp.Or(b, unlimited), cmp.Or(a, unlimited))
 }
 
 func (s *Settings) perNodeKeys() []string { return slices.Sorted(maps.Keys(s.Cluster.PerNode)) }

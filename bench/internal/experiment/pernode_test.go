@@ -100,11 +100,12 @@ func TestWritePathLeadsToTheNearestQuorum(t *testing.T) {
 	const delay = 40 * time.Millisecond
 	for nodes, want := range map[string]time.Duration{"4+5": 0, "1+2": delay, "3+4+5": delay} {
 		m, err := expandLines(strings.ReplaceAll(
-			"fixed: {nodes: 5, storage: wal, link-delay@N: 40ms, disk-delay@N: 40ms}", "N", nodes))
+			"fixed: {nodes: 5, storage: wal, link-delay@N: 40ms, disk-delay@N: 40ms, disk-bandwidth@N: 5MB/s}", "N", nodes))
 		require.NoError(t, err)
 		path := m.Variants[0].Settings.WritePath()
 		assert.Equal(t, want, path.LinkDelay, nodes)
 		assert.Equal(t, want, path.DiskDelay, nodes)
+		assert.Equal(t, want > 0, path.DiskBandwidth > 0, nodes)
 	}
 }
 

@@ -100,17 +100,18 @@ func utilizationByKind(variants []*analysis.VariantSummary) []results.Utilizatio
 // resourceName names what one or more utilizations of the same kind are about.
 func resourceName(ofKind results.Utilizations) string {
 	first := ofKind[0].Resource
+	kind := strings.ReplaceAll(string(first.Kind), "_", " ")
 	switch {
 	case first.Kind == results.ResourceCPU:
 		return "CPU"
 	case first.Kind == results.ResourceGeneratorCPU:
 		return "load generator's CPU"
 	case slices.ContainsFunc(ofKind, func(u results.Utilization) bool { return u.Resource != first }):
-		return "busiest " + string(first.Kind)
+		return "busiest " + kind
 	case first.Peer != 0:
-		return fmt.Sprintf("%s %d→%d", first.Kind, first.Node, first.Peer)
+		return fmt.Sprintf("%s %d→%d", kind, first.Node, first.Peer)
 	}
-	return fmt.Sprintf("%s of node %d", first.Kind, first.Node)
+	return fmt.Sprintf("%s of node %d", kind, first.Node)
 }
 
 // formatBusy formats the range of some utilizations, of which the first is the highest.

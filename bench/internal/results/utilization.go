@@ -21,10 +21,14 @@ const (
 	ResourceLink ResourceKind = "link"
 	// ResourceDisk is a node's disk, which is busy while the node has an fsync in progress.
 	ResourceDisk ResourceKind = "disk"
+	// ResourceDiskBandwidth is the bandwidth of a node's simulated disk.
+	ResourceDiskBandwidth ResourceKind = "disk_bandwidth"
 )
 
 // ResourceKinds lists the kinds in the order of a report.
-var ResourceKinds = []ResourceKind{ResourceCPU, ResourceGeneratorCPU, ResourceNIC, ResourceLink, ResourceDisk}
+var ResourceKinds = []ResourceKind{
+	ResourceCPU, ResourceGeneratorCPU, ResourceNIC, ResourceLink, ResourceDisk, ResourceDiskBandwidth,
+}
 
 // Resource identifies a resource of a trial.
 type Resource struct {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/internal/metric"
+	"raftlab/internal/shaper"
 	"raftlab/internal/timer"
 )
 
@@ -23,13 +24,17 @@ type Faults struct {
 // concurrent use.
 func (d *Disk) SetFaults(faults Faults) { d.faultyFS.set(faults) }
 
-// faultyFS injects Faults into another FS, and measures the time that its fsyncs take with them.
+// faultyFS injects Faults into another FS and limits its bandwidth. It measures the time that its
+// fsyncs take with both.
 type faultyFS struct {
 	FS
 
 	ctx   context.Context // ends all faults for good when it is canceled
 	state atomic.Pointer[faultState]
 	busy  metric.BusyTime
+
+	queue     *shaper.FIFO    // nil if the bandwidth is unlimited
+	transfers metric.BusyTime // of queue
 }
 
 // faultState is the period in which one set of faults applies.
@@ -40,8 +45,11 @@ type faultState struct {
 	end context.CancelFunc
 }
 
-func newFaultyFS(ctx context.Context, fsys FS, faults Faults) *faultyFS {
+func newFaultyFS(ctx context.Context, fsys FS, faults Faults, bandwidth int64) *faultyFS {
 	f := &faultyFS{FS: fsys, ctx: ctx}
+	if bandwidth > 0 {
+		f.queue = shaper.NewFIFO(bandwidth, &f.transfers)
+	}
 	f.set(faults)
 	return f
 }
@@ -58,12 +66,11 @@ func (f *faultyFS) set(faults Faults) {
 func (f *faultyFS) sync(fsync func() error) error {
 	f.busy.Begin()
 	defer f.busy.End()
-	f.wait()
+	f.wait() // comes first, so that a power failure in the meantime can lose the data
 	return fsync()
 }
 
-// wait holds up an fsync. It comes before the real one, so that a power failure in the meantime can
-// lose the data.
+// wait holds up an fsync.
 func (f *faultyFS) wait() {
 	start := time.Now()
 	for f.ctx.Err() == nil {
@@ -72,17 +79,14 @@ func (f *faultyFS) wait() {
 			<-state.ctx.Done()
 			continue
 		}
-		if state.Delay == 0 || f.sleep(state.ctx, state.Delay-time.Since(start)) == nil {
+		if state.Delay == 0 || sleep(state.ctx, state.Delay-time.Since(start)) == nil {
 			return
 		}
 	}
 }
 
-func (f *faultyFS) sleep(ctx context.Context, d time.Duration) error {
-	// Go's timers can double a delay of 1 ms. But a simulated file system may run in virtual time,
-	// which does not drive the precise timers of the kernel.
-	_, isReal := f.FS.(osFS)
-	t := timer.New(ctx, isReal)
+func sleep(ctx context.Context, d time.Duration) error {
+	t := timer.New(ctx, true) // Go's timers can double a delay of 1 ms
 	defer t.Close()
 	return t.Wait(d)
 }
@@ -94,6 +98,9 @@ func (f *faultyFS) Open(name string) (File, error) { return f.wrap(f.FS.Open(nam
 func (f *faultyFS) wrap(file File, err error) (File, error) {
 	if err != nil {
 		return nil, err
+	}
+	if f.queue != nil {
+		return &limitedFile{File: file, fs: f}, nil
 	}
 	return faultyFile{File: file, fs: f}, nil
 }

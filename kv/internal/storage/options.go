@@ -29,6 +29,9 @@ type Options struct {
 	FS FS
 	// Faults slow FS down until [Disk.SetFaults] replaces them.
 	Faults Faults
+	// Bandwidth, if positive, simulates a device that writes so many bytes per second. The fsync of a
+	// file waits for its dirty pages, and for those that other files have queued before them.
+	Bandwidth int64
 	// Sync is the fsync policy: SyncBatched, which is the default, or SyncNever.
 	Sync string
 	// SegmentSize is the size in bytes at which the WAL starts a new segment. The default is 64 MiB.

@@ -40,8 +40,8 @@ func (d *Disk) Space() (free, reserve int64) { return d.free.Load(), d.reserve.L
 func (d *Disk) Stalled() bool { return d.stalled.Load() }
 
 // StopWaiting makes current and future writes fail with [ErrNoSpace] if the disk is full, instead
-// of waiting, and ends all current and future [Faults]. It lets a node shut down while it is
-// stalled. It is safe for concurrent use.
+// of waiting, and ends all current and future [Faults] and waits for [Options.Bandwidth]. It lets a
+// node shut down while it is stalled. It is safe for concurrent use.
 func (d *Disk) StopWaiting() { d.cancelWaits() }
 
 // CheckSpace measures the free space. If it is low, CheckSpace reclaims the spare segments and all

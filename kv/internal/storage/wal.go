@@ -217,7 +217,7 @@ func (w *wal) flush() error {
 func (w *wal) pad() {
 	seg := w.current()
 	end := seg.size + int64(len(w.buf))
-	paddedEnd := (end + pageSize - 1) &^ (pageSize - 1)
+	paddedEnd := roundUpToPage(end)
 	growsFile := paddedEnd > seg.fileSize
 	if growsFile && len(w.buf) <= maxPreallocatingWrite && !w.lowSpace {
 		extra := min(preallocationSize, w.segmentSize/4)
@@ -225,6 +225,8 @@ func (w *wal) pad() {
 	}
 	w.buf = append(w.buf, make([]byte, paddedEnd-end)...)
 }
+
+func roundUpToPage(offset int64) int64 { return (offset + pageSize - 1) &^ (pageSize - 1) }
 
 // retryWhileFull calls op, which must be idempotent, and retries it for as long as it fails because
 // the disk is full.

@@ -1,0 +1,48 @@
+package storage
+
+import "time"
+
+// A limitedFile is a file on a disk with [Options.Bandwidth]. As with a page cache, a write costs
+// nothing until the file is synced or written back. Its dirty pages then join the queue that all files
+// share, each page once, however often it was written.
+type limitedFile struct {
+	File
+
+	fs *faultyFS
+	// The offsets between which the pages are dirty. A Disk writes its files sequentially, so one range
+	// is enough.
+	dirtyStart, dirtyEnd int64
+}
+
+func (f *limitedFile) WriteAt(p []byte, offset int64) (int, error) {
+	n, err := f.File.WriteAt(p, offset)
+	if isClean := f.dirtyEnd == 0; isClean || offset < f.dirtyStart {
+		f.dirtyStart = offset &^ (pageSize - 1)
+	}
+	f.dirtyEnd = max(f.dirtyEnd, roundUpToPage(offset+int64(n)))
+	return n, err
+}
+
+func (f *limitedFile) Sync() error { return f.sync(f.File.Sync) }
+
+func (f *limitedFile) WriteBack() error { return f.sync(f.File.WriteBack) }
+
+// sync waits for the dirty pages and for all that are queued before them, and then for the
+// current faults.
+func (f *limitedFile) sync(fsync func() error) error {
+	f.fs.busy.Begin()
+	defer f.fs.busy.End()
+	transferredAt := f.enqueueDirtyPages()
+	err := fsync() // runs during the simulated transfer, so that the real device does not add to it
+	_ = sleep(f.fs.ctx, time.Until(transferredAt)) // fails only if the Disk must stop waiting
+	f.fs.wait()
+	return err
+}
+
+// enqueueDirtyPages returns the time at which the device will have the pages.
+func (f *limitedFile) enqueueDirtyPages() time.Time {
+	size := f.dirtyEnd - f.dirtyStart
+	f.dirtyStart = 0
+	f.dirtyEnd = 0
+	return f.fs.queue.Enqueue(size)
+}
