@@ -155,7 +155,7 @@ func TestMaxLossCoverage(t *testing.T) {
 }
 
 // writes describes the writes of a variant. Durations are in nanoseconds.
-type writes struct{ messages, batchCount, queue, leaderCPU, extraBytes, linkBusy float64 }
+type writes struct{ messages, batchCount, queue, leaderCPU, extraBytes, linkBusy, diskBusy float64 }
 
 func (w writes) record(t *results.Trial) {
 	const count = 1000
@@ -163,7 +163,10 @@ func (w writes) record(t *results.Trial) {
 	client := results.ClientTime{Count: count, MeanNs: latency}
 	t.Processes = map[string]results.Process{"node1": {CPUS: w.leaderCPU * float64(t.Operations) / 1e9}}
 	t.Counters = map[string]uint64{results.CounterWireBytes: 2 * uint64(1000+w.extraBytes) * t.Operations}
-	t.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceLink}, Busy: w.linkBusy}}
+	t.Utilization = results.Utilizations{
+		{Resource: results.Resource{Kind: results.ResourceLink}, Busy: w.linkBusy},
+		{Resource: results.Resource{Kind: results.ResourceDiskBandwidth}, Busy: w.diskBusy},
+	}
 	t.Stages = &results.Stages{
 		Leader: 1,
 		OnLeader: map[string]results.Distribution{
@@ -191,6 +194,7 @@ func TestCausesOfSlopes(t *testing.T) {
 			worst: writes{messages: 8, leaderCPU: 2e6, extraBytes: 3000, linkBusy: 1},
 			want:  analysis.CauseWireBytes,
 		},
+		"saturated disk":         {worst: writes{messages: 2, leaderCPU: 2e6, diskBusy: 1}, want: analysis.CauseStage},
 		"unary":                  {config: unary, worst: writes{messages: 8}, want: analysis.CauseRoundTrips},
 		"unary, slower messages": {config: unary, worst: writes{messages: 3}, want: analysis.CauseStage},
 		"streamed, no more CPU":  {worst: writes{messages: 8, leaderCPU: 6e5}, want: analysis.CauseStage},

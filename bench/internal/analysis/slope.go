@@ -116,13 +116,16 @@ func (a *Analyzer) explainSlope(metric string, loss Comparison) Slope {
 	lingersLonger := slower.Variant.LeaderSetting("batching") == "linger" &&
 		slower.setting("linger") > faster.setting("linger") &&
 		worst.QueueNs-best.QueueNs > max(0, worst.latencyNs-best.latencyNs)/2
-	// A saturated link or interface sets the pace whatever the CPU time is, and so does an open loop.
+	// A saturated bandwidth sets the pace whatever the CPU time is, and so does an open loop.
 	isLinkBound := slices.ContainsFunc(slower.Utilization, func(u results.Utilization) bool {
 		return (u.Kind == results.ResourceLink || u.Kind == results.ResourceNIC) && u.Busy >= minSaturation
 	})
+	disks := slower.Utilization.Of(results.ResourceDiskBandwidth)
+	isDiskBound := len(disks) > 0 && disks[0].Busy >= minSaturation
+	isPaced := isLinkBound || isDiskBound || slower.Variant.Rate() > 0
 	fillsLink := isLinkBound && best.WireBytes > 0 &&
 		worst.WireBytes/best.WireBytes-1 > max(0, worst.intervalNs/best.intervalNs-1)/2
-	costsCPU := !isLinkBound && slower.Variant.Rate() == 0 && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
+	costsCPU := !isPaced && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
 		worst.leaderCPUNs-best.leaderCPUNs >= minCPUShare*(worst.intervalNs-best.intervalNs)
 
 	switch {

@@ -28,6 +28,7 @@ func (s *Settings) TransferTime(written, read float64) time.Duration {
 	return max(
 		timeAt(path.NICBandwidth, followers*written+read),
 		timeAt(path.LinkBandwidth, written),
+		timeAt(path.DiskBandwidth, written),
 	)
 }
 

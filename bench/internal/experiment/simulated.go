@@ -138,5 +138,5 @@ func (s *Settings) hasDelayTo(follower uint64) bool {
 func hasSlowLink(cfg node.Config) bool { return cfg.LinkDelay > 0 || cfg.LinkBandwidth > 0 }
 
 func hasSlowDisk(cfg node.Config) bool {
-	return cfg.Storage == node.StorageWAL && cfg.Sync != "never" && cfg.DiskDelay > 0
+	return cfg.Storage == node.StorageWAL && cfg.Sync != "never" && (cfg.DiskDelay > 0 || cfg.DiskBandwidth > 0)
 }

@@ -20,6 +20,7 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		"nodes=1 link-delay=1ms": "on one node",
 
 		"storage=wal":                           "or disk-delay",
+		"storage=wal disk-bandwidth=10MB/s":     "",
 		"storage=wal disk-delay=1ms nodes=1":    "",
 		"storage=wal disk-delay=1ms sync=never": "disk-delay with sync=batched",
 		"disk-delay=1ms":                        "disk-delay with storage=wal",
@@ -48,6 +49,7 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		"link-delay@3+4=1ms nodes=4":                    "",
 		"link-delay@3+4=1ms nodes=5":                    "no quorum avoids it",
 		"storage=wal disk-delay@1=1ms":                  "",
+		"storage=wal disk-bandwidth@2=10MB/s":           "no quorum avoids it",
 		"storage=wal disk-delay@2=1ms":                  "no quorum avoids it",
 		"storage=wal disk-delay@2=1ms link-delay@3=1ms": "",
 	} {

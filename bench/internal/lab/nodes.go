@@ -97,8 +97,8 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 		return nil
 	}
 
-	// The applied index stands still while a follower receives a snapshot.
-	transfer := snapshotTime(&t.variant.Settings)
+	// The applied index stands still while a follower receives a snapshot, or writes its backlog.
+	transfer := max(snapshotTime(&t.variant.Settings), diskBacklogTime(&t.variant.Settings))
 	patience := followerPatience
 	if transfer <= maxSnapshotTime {
 		patience += transfer
@@ -126,7 +126,8 @@ func snapshotTime(s *experiment.Settings) time.Duration {
 	rate := slowSnapshotRate
 	limits := []float64{float64(s.ClusterConfig().WorstLink().LinkBandwidth)}
 	for _, cfg := range s.NodeConfigs() {
-		limits = append(limits, float64(cfg.SnapshotRate), float64(cfg.NICBandwidth)/float64(s.Cluster.Nodes))
+		limits = append(limits, float64(cfg.SnapshotRate), float64(cfg.DiskBandwidth),
+			float64(cfg.NICBandwidth)/float64(s.Cluster.Nodes))
 	}
 	for _, limit := range limits {
 		if limit > 0 {
@@ -135,6 +136,19 @@ func snapshotTime(s *experiment.Settings) time.Duration {
 	}
 	bytes := float64(s.Load.Keys) * float64(s.MeanValueSize())
 	return time.Duration(min(bytes/rate, time.Hour.Seconds()) * float64(time.Second))
+}
+
+// diskBacklogTime returns how long one fsync may take on the slowest simulated disk. It can hold all the
+// appends that the leader has in flight.
+func diskBacklogTime(s *experiment.Settings) time.Duration {
+	backlog := float64(s.WritePath().InflightBytes)
+	var seconds float64
+	for _, cfg := range s.NodeConfigs() {
+		if cfg.DiskBandwidth > 0 {
+			seconds = max(seconds, backlog/float64(cfg.DiskBandwidth))
+		}
+	}
+	return time.Duration(min(seconds, time.Hour.Seconds()) * float64(time.Second))
 }
 
 // keepOutput saves the end of each server's output if the trial is failed or invalid, and quotes

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -139,4 +140,13 @@ func TestCostIncludesExtensions(t *testing.T) {
 		b := Batch{Jobs: []Job{{Variant: &p.matrix.Variants[0]}}, Window: p.experiment.Measure.Duration}
 		assert.InDelta(t, want, p.Cost([]Batch{b}).Seconds(), 0.5, settings)
 	}
+}
+
+func TestEstimatesFollowTheDiskBandwidth(t *testing.T) {
+	p := newTestPlanner(t, "fixed: {clients: 4, keys: 10, value-size: 1MB, inflight-bytes: 40MB, storage: wal, "+
+		"disk-bandwidth: 4MB/s, disk-bandwidth@3: 2MB/s}")
+	s := &p.matrix.Variants[0].Settings
+	assert.InDelta(t, 1, estimateLatency(s).Seconds(), 0.01, "the quorum avoids node 3")
+	assert.Equal(t, 5*time.Second, snapshotTime(s))
+	assert.Equal(t, 20*time.Second, diskBacklogTime(s))
 }

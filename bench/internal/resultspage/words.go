@@ -75,6 +75,8 @@ func describeCondition(name, value string) string {
 		return quantity + " limit"
 	case "disk-delay":
 		return quantity + " more per fsync"
+	case "disk-bandwidth":
+		return quantity + " disks"
 	case "nic-bandwidth":
 		return quantity + " interfaces"
 	case "value-size":
