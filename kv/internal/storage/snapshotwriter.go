@@ -13,8 +13,9 @@ const (
 	// defaultWriteBackSize is the size of a step in bytes. A device with 50 MB/s transfers it in 10 ms.
 	defaultWriteBackSize = 512 << 10
 
-	// Once the WAL has not been synced for walIdleTime, steps are idleWriteBackFactor times as large.
-	// That is the case on a follower that receives a snapshot, which has to be fast to catch up.
+	// Once the WAL has synced no entries for walIdleTime, steps are idleWriteBackFactor times as large.
+	// That is the case on a follower that receives a snapshot, which has to be fast to catch up. A
+	// new term does not count, because a joining node syncs one just before its snapshot arrives.
 	walIdleTime         = time.Second
 	idleWriteBackFactor = 16
 
@@ -58,13 +59,17 @@ func (w *snapshotWriter) Write(p []byte) (n int, err error) {
 
 // mustWriteBackBefore reports whether a step ends before the next n bytes.
 func (w *snapshotWriter) mustWriteBackBefore(n int) bool {
-	wal := w.disk.wal
 	maxDirtySize := int64(w.disk.opts.writeBackSize)
-	if last := wal.lastFsync.Load(); last == nil || time.Since(*last) >= walIdleTime {
+	if w.isWALIdle() {
 		maxDirtySize *= idleWriteBackFactor
 	}
-	walGrowth := int64(wal.bytesWritten.Load()) - w.walBytes
+	walGrowth := int64(w.disk.wal.bytesWritten.Load()) - w.walBytes
 	return w.dirtySize+int64(n) > maxDirtySize && w.size >= minSnapshotLead*walGrowth
+}
+
+func (w *snapshotWriter) isWALIdle() bool {
+	last := w.disk.wal.lastActive.Load()
+	return last == nil || time.Since(*last) >= walIdleTime
 }
 
 // writeBlock fails with ErrNoSpace shortly before the disk is full, so that a snapshot that does not

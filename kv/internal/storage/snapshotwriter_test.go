@@ -46,6 +46,7 @@ func TestDirtyBytesOfASnapshotAreBounded(t *testing.T) {
 				d := open(t, f.opts)
 				writeEntry(t, d, 1, 100)
 				time.Sleep(tt.idle)
+				write(t, d, appendMessage(0, 0, 0, 2, 0, 1)) // a new term, as on a node that joins
 
 				var dirty, maxDirty int
 				f.fs.BeforeOp = func(op storagetest.Op) error {

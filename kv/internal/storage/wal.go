@@ -74,13 +74,14 @@ type wal struct {
 	// degraded.
 	recentFsyncLatency movingMedian
 	fsyncs             metric.SpanLog
-	lastFsync          atomic.Pointer[time.Time] // when the latest fsync ended; nil before the first
+	lastActive         atomic.Pointer[time.Time] // when an fsync of entries last began or ended, or nil
 }
 
 // write appends messages. If Raft will acknowledge any of them, it makes them all durable with a
 // single fsync (group commit), unless the policy is SyncNever.
 func (w *wal) write(messages []*raftpb.Message) error {
 	needsSync := false
+	hasEntries := false
 	for _, m := range messages {
 		if err := w.validate(m); err != nil {
 			return fmt.Errorf("%s: %w", w.dir, err)
@@ -89,16 +90,23 @@ func (w *wal) write(messages []*raftpb.Message) error {
 			return err
 		}
 		needsSync = needsSync || w.mustSync(m)
+		hasEntries = hasEntries || len(m.GetEntries()) > 0
 		if err := w.append(m); err != nil {
 			return err
 		}
 		w.updateState(m)
 	}
-	if needsSync {
-		return w.sync()
+	if !needsSync {
+		return w.flush()
 	}
-	return w.flush()
+	if hasEntries && w.syncPolicy != SyncNever {
+		w.markActive()
+		defer w.markActive()
+	}
+	return w.sync()
 }
+
+func (w *wal) markActive() { w.lastActive.Store(new(time.Now())) }
 
 // validate rejects a message that would corrupt the log.
 func (w *wal) validate(m *raftpb.Message) error {
@@ -265,7 +273,6 @@ func (w *wal) fsync(file File, path string) error {
 	}
 	w.fsyncLatency.Record(int64(latency))
 	w.recentFsyncLatency.add(latency)
-	w.lastFsync.Store(new(start.Add(latency)))
 	return nil
 }
 
