@@ -27,6 +27,11 @@ func (f *limitedFile) Sync() error { return f.sync(f.File.Sync) }
 
 func (f *limitedFile) WriteBack() error { return f.sync(f.File.WriteBack) }
 
+func (f *limitedFile) StartWriteBack() error {
+	f.enqueueDirtyPages()
+	return f.File.StartWriteBack()
+}
+
 // sync waits for the dirty pages and for all that are queued before them, and then for the
 // current faults.
 func (f *limitedFile) sync(fsync func() error) error {

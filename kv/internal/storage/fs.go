@@ -45,6 +45,8 @@ type File interface {
 	// WriteBack writes the dirty pages of the file to the device and waits for that. It costs less than
 	// Sync, but makes nothing durable. If it fails, a later Sync may succeed although data is lost.
 	WriteBack() error
+	// StartWriteBack is like WriteBack, but does not wait for the pages to be written. It may do nothing.
+	StartWriteBack() error
 }
 
 // mkdirAll durably creates a directory and any missing parents.

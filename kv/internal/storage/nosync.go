@@ -25,3 +25,5 @@ func withoutSync(file File, err error) (File, error) {
 func (noSyncFile) Sync() error { return nil }
 
 func (noSyncFile) WriteBack() error { return nil }
+
+func (noSyncFile) StartWriteBack() error { return nil }

@@ -595,7 +595,7 @@ func (s *driver) checkFatal(op *storagetest.Op, cause error) error {
 		return nil
 	}
 	isWAL := strings.Contains(op.Name, segmentPrefix)
-	if !isWAL && !slices.Contains([]string{"writeback", "sync", "syncdir", "rename"}, op.Kind) {
+	if !isWAL && !slices.Contains([]string{"writeback", "startwriteback", "sync", "syncdir", "rename"}, op.Kind) {
 		return nil
 	}
 	vote := &raftpb.Message{Term: new(s.current().term + 1), Vote: new(uint64(1)), Commit: new(s.current().commit)}

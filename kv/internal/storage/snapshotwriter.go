@@ -34,7 +34,7 @@ type snapshotWriter struct {
 	walBytes int64  // wal.bytesWritten when the file was created
 
 	size      int64 // bytes written so far
-	dirtySize int64 // bytes written since the last writeback
+	dirtySize int64 // bytes written since the end of the last step
 }
 
 // blockSize returns the size of the largest write to the file.
@@ -53,6 +53,13 @@ func (w *snapshotWriter) Write(p []byte) (n int, err error) {
 			return n, fmt.Errorf("write to snapshot at offset %d: %w", w.size, wrapNoSpace(err))
 		}
 		n += len(block)
+
+		// The device writes a large step while the rest of it arrives. Otherwise the two would take turns.
+		if w.isWALIdle() {
+			if err := w.file.StartWriteBack(); err != nil {
+				return n, w.disk.fail(&syncError{path: w.path, err: err})
+			}
+		}
 	}
 	return n, nil
 }

@@ -108,22 +108,50 @@ func TestSnapshotKeepsAheadOfTheWAL(t *testing.T) {
 	}
 }
 
+// A snapshot that arrives at half of the disk's bandwidth is durable soon after its last byte, and an
+// entry that ends the WAL's idle time finds little ahead of it.
+func TestDeviceWritesWhileASnapshotArrives(t *testing.T) {
+	const (
+		chunks     = 40
+		chunkPages = 128
+		chunkTime  = chunkPages * pageTime // on the disk
+	)
+	synctest.Test(t, func(t *testing.T) {
+		d := openLimited(t, newTestDir(t))
+		write(t, d, appendMessage(0, 0, 0, 1, 0, 0))
+		start := time.Now()
+		require.NoError(t, trySaveSnapshot(d, 1, func(w io.Writer) error {
+			for range chunks {
+				time.Sleep(2 * chunkTime)
+				if _, err := w.Write(make([]byte, chunkPages*pageBytes)); err != nil {
+					return err
+				}
+			}
+			assert.LessOrEqual(t, timeEntry(t, d, 1, 10), chunkTime+pageTime)
+			return nil
+		}))
+		assert.Equal(t, (2*chunks+1)*chunkTime+pageTime, time.Since(start))
+	})
+}
+
 // The kernel reports a failed writeback only once, so the fsync of Commit would succeed.
 func TestFailedWriteBackIsFatal(t *testing.T) {
-	for _, fault := range []error{syscall.EIO, syscall.ENOSPC} {
-		f := newTestDir(t)
-		f.opts.SetWriteBackSize(1 << 10)
-		d := open(t, f.opts)
-		f.fs.BeforeOp = func(op storagetest.Op) error {
-			if op.Kind == "writeback" {
-				return fault
+	for _, kind := range []string{"writeback", "startwriteback"} {
+		for _, fault := range []error{syscall.EIO, syscall.ENOSPC} {
+			f := newTestDir(t)
+			f.opts.SetWriteBackSize(1 << 10)
+			d := open(t, f.opts)
+			f.fs.BeforeOp = func(op storagetest.Op) error {
+				if op.Kind == kind {
+					return fault
+				}
+				return nil
 			}
-			return nil
+			err := trySaveSnapshot(d, 1, writeState(1, 1, strings.Repeat("x", 32<<10)))
+			require.ErrorIs(t, err, fault)
+			assert.True(t, storage.IsSyncError(err))
+			assert.ErrorIs(t, d.Write(nil), fault, "after the partial file has been discarded")
 		}
-		err := trySaveSnapshot(d, 1, writeState(1, 1, strings.Repeat("x", 32<<10)))
-		require.ErrorIs(t, err, fault)
-		assert.True(t, storage.IsSyncError(err))
-		assert.ErrorIs(t, d.Write(nil), fault, "after the partial file has been discarded")
 	}
 }
 

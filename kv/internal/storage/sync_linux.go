@@ -30,3 +30,13 @@ func (f osFile) WriteBack() error {
 		}
 	}
 }
+
+// StartWriteBack blocks only while the queue of the device is full. If writing a page fails later, the
+// next WriteBack or Sync reports that.
+func (f osFile) StartWriteBack() error {
+	err := unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINTR) {
+		return nil
+	}
+	return err
+}

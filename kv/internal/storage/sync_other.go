@@ -20,3 +20,6 @@ func (f osFile) WriteBack() error {
 		}
 	}
 }
+
+// StartWriteBack implements File. It does nothing, because only Linux has a system call for it.
+func (osFile) StartWriteBack() error { return nil }

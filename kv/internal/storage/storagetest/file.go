@@ -3,6 +3,7 @@ package storagetest
 import (
 	"io"
 	"io/fs"
+	"slices"
 	"syscall"
 )
 
@@ -20,7 +21,7 @@ type file struct {
 // passing any fault that BeforeOp has injected so that apply can simulate a partial failure.
 func (f *file) do(op Op, apply func(fault error) error) error {
 	var err error
-	modifies := op.Kind == "write" || op.Kind == "truncate" || op.Kind == "sync" || op.Kind == "writeback"
+	modifies := slices.Contains([]string{"write", "truncate", "sync", "writeback", "startwriteback"}, op.Kind)
 	if modifies && f.fs.BeforeOp != nil {
 		err = f.fs.BeforeOp(op)
 	}
@@ -93,8 +94,12 @@ func (f *file) Sync() error {
 	})
 }
 
-func (f *file) WriteBack() error {
-	return f.do(Op{Kind: "writeback", Name: f.name}, func(fault error) error {
+func (f *file) WriteBack() error { return f.writeBack("writeback") }
+
+func (f *file) StartWriteBack() error { return f.writeBack("startwriteback") }
+
+func (f *file) writeBack(kind string) error {
+	return f.do(Op{Kind: kind, Name: f.name}, func(fault error) error {
 		if fault != nil {
 			clear(f.dirty)
 		}

@@ -23,7 +23,8 @@ import (
 
 // Op describes an operation that modifies the file system or makes part of it durable.
 type Op struct {
-	// Kind is one of mkdir, create, write, truncate, writeback, sync, rename, remove, syncdir and lock.
+	// Kind is one of mkdir, create, write, truncate, writeback, startwriteback, sync, rename, remove,
+	// syncdir and lock.
 	Kind string
 	// Name is the path of the file or directory. For a rename, it is the old path.
 	Name string
