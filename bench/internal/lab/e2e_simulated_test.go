@@ -68,6 +68,9 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 }
 
 func TestRealTrialHasNoSimulationBesideIt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts several simulations")
+	}
 	run, _, err := tryExecute(t, `
 fixed: {rate: 100, clients: 2}
 vary: {topology: [in-process, simulated]}
@@ -83,6 +86,9 @@ measure: {warmup: 0s, duration: 100ms, repetitions: 2}`, func(o *options) {
 }
 
 func TestSimulatedGateHasEqualLengths(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts several simulations")
+	}
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, clients: 1}
 vary: {link-delay: [10ms, 20ms]}
@@ -123,6 +129,9 @@ measure: {warmup: 0s, duration: 1h, interval: 100ms, repetitions: 2}`, func(o *o
 }
 
 func TestSimulatedVariantsShareTheRequestsOfARepetition(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts several simulations")
+	}
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, rate: 200, clients: 16, op: mixed, keys: 16}
 vary: {link-delay: [1ms, 10ms]}
