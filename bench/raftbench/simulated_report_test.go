@@ -1,9 +1,22 @@
 package raftbench
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/overview"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/view"
+	"raftlab/internal/testutil"
 )
 
 func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
@@ -41,4 +54,62 @@ func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
 	assert.ErrorContains(t, err, "no variant can run with topology=simulated: a closed loop")
 	_, _, err = expandWith(t, "", both+"--link-delay 1ms --max-regression 2%")
 	assert.ErrorContains(t, err, "--max-regression cannot compare topology=simulated")
+}
+
+func TestEveryOutputSaysThatItIsSimulated(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const load = "--topology simulated --link-delay 10ms -c 2 --keys 4 -d 300ms --warmup 50ms "
+	root := t.TempDir()
+	outputs := map[string]string{}
+	for name, flags := range map[string]string{
+		"load":  "",
+		"list":  "--inflight-messages 1,2,4 --repetitions 1",
+		"rates": "--rate 20,40",
+		"gate":  "--lanes shared,split --max-regression 50% --repetitions 4",
+	} {
+		dir := filepath.Join(root, name)
+		code, stdout, stderr := raftbench(t.Context(), append(strings.Fields("run "+load+flags), "--out", dir)...)
+		require.Contains(t, []int{exitDone, exitInconclusive}, code, stderr)
+		outputs[name+" run"] = stderr + stdout
+		assert.Equal(t, 1, strings.Count(stdout, "per simulated second"), stdout)
+		assert.NotRegexp(t, "(?i)machine|A/A|leader CPU|profile", stdout)
+
+		for format := range reportWriters {
+			_, outputs[name+" "+format], _ = raftbench(t.Context(), "report", dir, "--format", format)
+		}
+		assert.Contains(t, outputs[name+" json"], "leaves out CPU time", name)
+		assert.NotRegexp(t, "CPU|memory|allocs", outputs[name+" csv"])
+		for _, rest := range strings.Split(outputs[name+" html"], "<figure")[1:] {
+			chart, _, _ := strings.Cut(rest, "</figure>")
+			assert.Contains(t, chart, results.SimulatedLabel, name)
+		}
+
+		files, err := os.ReadDir(dir)
+		require.NoError(t, err)
+		for _, file := range files {
+			content, err := os.ReadFile(filepath.Join(dir, file.Name()))
+			require.NoError(t, err)
+			outputs[name+"/"+file.Name()] = string(content)
+		}
+	}
+
+	_, outputs["compare"], _ = raftbench(t.Context(), "compare", filepath.Join(root, "load"), filepath.Join(root, "gate"))
+	index := httptest.NewRecorder()
+	view.NewHandler(root).ServeHTTP(index, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
+	outputs["index"] = index.Body.String()
+
+	r, err := all.Load(filepath.Join(root, "list"))
+	require.NoError(t, err)
+	var progress strings.Builder
+	require.NoError(t, report.ProgressPage(r).WriteHTML(&progress))
+	outputs["progress"] = progress.String()
+	for format, write := range overviewWriters {
+		var text strings.Builder
+		require.NoError(t, write(&overview.Overview{Runs: map[string]*report.Report{overview.BatchingID: r}}, &text))
+		outputs["overview "+format] = text.String()
+	}
+
+	for name, output := range outputs {
+		assert.Contains(t, unwrap(output), "simulated: computing takes no time", name)
+	}
 }

@@ -140,13 +140,13 @@ func ErrorBarCaption(all []chart.Series) string {
 }
 
 // figures returns some charts of a run as a block. Each of them repeats that the run is simulated, because
-// charts get copied without their page.
+// charts get copied without their page. If only some variants are, their labels say so.
 func figures(run *results.Run, charts []*chart.Chart) doc.Charts {
 	note := results.SimulationNote(run)
 	var list doc.Charts
 	for _, c := range charts {
 		labeled := *c
-		if note != "" {
+		if note == results.SimulatedLabel {
 			labeled.AddCaption("(" + note + ")")
 		}
 		list = append(list, &labeled)

@@ -111,6 +111,9 @@ func (r *Report) usualValue(axis string) string {
 	variants := r.Run.MeasuredVariants()
 	counts := map[string]int{}
 	for _, v := range variants {
+		if axis == "topology" && v.IsSimulated() { // that never goes without saying
+			continue
+		}
 		counts[v.Params[axis]]++
 	}
 	if counts[""] > 0 || slices.Contains(alwaysLabeled, axis) {

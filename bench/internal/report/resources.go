@@ -30,7 +30,7 @@ func resourcesSection(r *Report) doc.Section {
 func briefResourcesSection(r *Report, numRuns int) doc.Section {
 	blocks := []doc.Block{compareResources(r, maxResourceRows/numRuns)}
 	if cpu := SimulationCPU(WorkingVariants(r)...); cpu.Value != "" {
-		blocks = append(blocks, doc.Paragraph{Text: cpu.Name + ": " + cpu.Value})
+		blocks = append(blocks, doc.Properties{Layout: doc.Aligned, Items: []doc.Property{cpu}})
 	}
 	return doc.Section{Detail: doc.Brief, Blocks: blocks}
 }

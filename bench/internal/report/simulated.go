@@ -48,10 +48,9 @@ func SimulationCPU(variants ...*analysis.VariantSummary) doc.Property {
 	if seconds == nil {
 		return doc.Property{}
 	}
-	format := func(s float64) string { return formatLength(max(s, 0.01)) } // never "0 s"
 	return doc.Property{
 		Name:  "CPU time",
-		Value: formatSpan(seconds, format) + " per simulated second, for all nodes and clients together",
+		Value: formatSpan(seconds, humanize.Seconds) + " per simulated second, for all nodes and clients together",
 	}
 }
 
@@ -61,18 +60,19 @@ func SimulationBanner(reports ...*Report) doc.Note {
 	if note == "" {
 		return doc.Note{}
 	}
-	text := "This run is " + note + "."
+	label := "This run is " + note + "."
 	if note != results.SimulatedLabel {
-		text = "Some variants have " + note + "."
+		label = "Some variants have " + note + "."
 	}
 	var variants []*analysis.VariantSummary
 	for _, r := range reports {
 		variants = append(variants, WorkingVariants(r)...)
 	}
-	if cpu := SimulationCPU(variants...); cpu.Value != "" {
-		text += " The CPU time that this leaves out was " + cpu.Value + "."
+	cpu := SimulationCPU(variants...)
+	if cpu.Value == "" {
+		return doc.Note{Severity: doc.Info, Text: label}
 	}
-	return doc.Note{Severity: doc.Info, Text: text}
+	return doc.Note{Severity: doc.Info, Label: label, Text: "The CPU time that this leaves out was " + cpu.Value + "."}
 }
 
 func simulationNote(reports []*Report) string {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -32,7 +33,7 @@ func (e excerpt) Command() string {
 func (e excerpt) Load() string {
 	settings := map[string]string{}
 	for _, s := range report.FixedSettings(e.r) {
-		if !slices.Contains([]string{"target", "topology", "nodes"}, s.Name) {
+		if !slices.Contains([]string{"target", "topology", "nodes"}, s.Name) || s.Value == cluster.Simulated {
 			settings[s.Name] = s.Value
 		}
 	}

@@ -112,7 +112,8 @@ func caveats(s Side, index int, pairs []pair) []doc.Block {
 			background = max(background, r.Run.BackgroundCPU)
 		}
 	}
-	if background > 0 {
+	usedMachine := func(p pair) bool { return !p.variants[index].Variant.IsSimulated() }
+	if background > 0 && slices.ContainsFunc(pairs, usedMachine) {
 		warn(fmt.Sprintf("Other programs used %s of the CPU time during %s.", humanize.Percent(background), label))
 	}
 

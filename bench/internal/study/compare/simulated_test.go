@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 )
 
 // simulated returns a comparison in which every repetition of a variant has exactly the same throughput.
@@ -67,4 +68,21 @@ func TestSimulatedVerdicts(t *testing.T) {
 			assert.NotRegexp(t, `"best": "v|>[Rr]ecommended`, output.String(), conclusion)
 		}
 	}
+}
+
+func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
+	e := studytest.LoadExperiment(t, "load")
+	e.Measure.Repetitions = 4
+	require.NoError(t, e.Set("link-delay", "1ms"))
+	require.NoError(t, e.SetVary("topology", []string{"processes", "simulated"}))
+	require.NoError(t, e.SetVary("batching", []string{"greedy", "none"}))
+	opsPerS := map[string]float64{"v01": 200, "v02": 100, "v03": 400, "v04": 400, "v05": 200}
+	run := runtest.EditTrials(studytest.Simulate(t, e, 1), "", func(t *results.Trial) { t.OpsPerS = opsPerS[t.Variant] })
+
+	text := strings.Join(strings.Fields(report.Digest(all.NewReport("", run)).Text()), " ")
+	assert.Contains(t, text, "topology=processes: Keep batching=greedy")
+	assert.Contains(t, text, "topology=simulated: No advice")
+	assert.Equal(t, 1, strings.Count(text, "leaves out CPU time"), text)
+	assert.Contains(t, text, "batching=greedy 200 ops/s 400 ops/s -50%")
+	assert.Contains(t, text, "batching=none 100 ops/s 400 ops/s -75%")
 }
