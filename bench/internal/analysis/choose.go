@@ -8,7 +8,7 @@ import (
 
 // guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
 // don't choose them by speed alone, so comparing them yields a TradeOff and not a recommendation.
-var guaranteeAxes = []string{"storage", "sync", "read", "tls", "topology", "events"}
+var guaranteeAxes = []string{"nodes", "storage", "sync", "read", "tls", "topology", "events"}
 
 // evidence is everything on which the kind of a result depends.
 type evidence struct {

@@ -21,6 +21,7 @@ type grouping struct {
 	loadAxis       string                      // see LoadAxis
 	groupBy        []string                    // axes that get a separate Result for each value
 	comparesStores bool                        // see ComparesStores
+	comparesSizes  bool                        // some variant has more or fewer nodes than its baseline
 }
 
 func newGrouping(run *results.Run) *grouping {
@@ -34,6 +35,10 @@ func newGrouping(run *results.Run) *grouping {
 	for i := range run.Variants {
 		g.variants[run.Variants[i].ID] = &run.Variants[i]
 	}
+	g.comparesSizes = slices.ContainsFunc(run.Variants, func(v results.Variant) bool {
+		baseline := g.variants[v.BaselineID]
+		return baseline != nil && baseline.Params["nodes"] != v.Params["nodes"]
+	})
 	g.groupByBaseline()
 	return g
 }
@@ -76,7 +81,8 @@ func LoadValue(value string) float64 {
 
 // isCondition reports whether an axis separates groups, as opposed to being compared within them.
 func (g *grouping) isCondition(axis string) bool {
-	return slices.Contains(g.groupBy, axis) || results.IsWorkloadSetting(axis) && g.loadAxis == ""
+	isCompared := g.loadAxis != "" || axis == "nodes" && g.comparesSizes
+	return slices.Contains(g.groupBy, axis) || results.IsWorkloadSetting(axis) && !isCompared
 }
 
 // conditionsOf returns a variant's conditions. A condition that does not apply to the variant is

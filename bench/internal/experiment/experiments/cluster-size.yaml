@@ -9,10 +9,10 @@
 name: cluster-size
 question: What does it cost to survive two or three failures, with five or seven nodes?
 subject: nodes
-fixed: {topology: simulated, nic-bandwidth: 1Gbit/s, link-delay: 1ms, clients: 16, keys: 64}
+fixed: {topology: simulated, nic-bandwidth: 1Gbit/s, link-delay: 1ms, clients: 8, keys: 16}
 vary:
   value-size: [256, 64KiB]
   nodes: [3, 5, 7]
 baseline: {nodes: 3}
 group-by: [value-size]
-measure: {warmup: 200ms, duration: 500ms, repetitions: 4}
+measure: {warmup: 100ms, duration: 300ms, repetitions: 4}

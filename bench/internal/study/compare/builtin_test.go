@@ -56,6 +56,8 @@ func TestResultFitsTheExperiment(t *testing.T) {
 		studytest.LoadExperiment(t, "value-size"): {analysis.LoadSweep},
 		// Being slower is no reason to turn off TLS.
 		studytest.LoadExperiment(t, "tls"): slices.Repeat([]analysis.ResultKind{analysis.TradeOff}, 4),
+		// Nor is it a reason to tolerate fewer failures.
+		studytest.LoadExperiment(t, "cluster-size"): {analysis.TradeOff, analysis.TradeOff},
 		// There is nothing to choose from.
 		inMemory: {analysis.SingleVariant, analysis.SingleVariant, analysis.SingleVariant},
 	} {
