@@ -50,8 +50,6 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 		s.due = 0
 	case err != nil:
 		return nil, err
-	default:
-		s.recording.EdgeOperations = e.edges.operations()
 	}
 	s.recording.End = s.recording.Start.Add(w.length())
 
@@ -65,6 +63,9 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 		onInterval(last)
 	}
 	r := s.Recording()
+	if !r.Interrupted {
+		r.EdgeOperations = e.edges.operations(&w, r.Operations)
+	}
 	for i := range r.Histories {
 		r.Histories[i].moveOrigin(w.start - e.origin)
 	}

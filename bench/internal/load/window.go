@@ -2,6 +2,8 @@ package load
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -107,6 +109,35 @@ type edges struct {
 	correction atomic.Int64
 	// isCold is set if the first operation of some client lasted into the window.
 	isCold atomic.Bool
+
+	first, last edge
+}
+
+// edge holds how long after the start or the end of a window the operations that crossed it completed.
+type edge struct {
+	mu       sync.Mutex
+	overruns []time.Duration
+}
+
+func (e *edge) add(at, start, end time.Duration) {
+	if start < at && at <= end {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.overruns = append(e.overruns, end-at)
+	}
+}
+
+// workDone returns how many of these operations a target that works at a steady rate must have done by
+// the edge, or they could not have completed so soon after it.
+func (e *edge) workDone(opsPerSecond float64) float64 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	slices.Sort(e.overruns)
+	done := 0.0
+	for i, overrun := range e.overruns {
+		done = max(done, float64(i+1)-opsPerSecond*overrun.Seconds())
+	}
+	return done
 }
 
 const edgeResolution = 1e9
@@ -121,18 +152,26 @@ func (e *edges) add(w *window, start, end time.Duration, isFirst bool) {
 	case start < w.start: // the window has counted all of it
 		e.correction.Add(int64(edgeResolution*w.share(start, end)) - edgeResolution)
 	}
+	e.first.add(w.start, start, end)
+	e.last.add(w.end, start, end)
 	if isFirst {
 		e.isCold.Store(true)
 	}
 }
 
-// operations returns Recording.EdgeOperations.
-func (e *edges) operations() float64 {
+// operations returns Recording.EdgeOperations for a window in which count operations completed.
+func (e *edges) operations(w *window, count uint64) float64 {
 	correction := float64(e.correction.Load()) / edgeResolution
 	// An operation gets credit for waiting in a queue. That cancels out between the two edges, but not
 	// if the queue was still filling at the first.
 	if e.isCold.Load() {
 		return min(0, correction)
+	}
+	// Nor does it if the batches have shrunk in between, so the credit must not exceed the work done. That
+	// depends a little on the rate, which a few rounds settle.
+	for range 3 {
+		rate := (float64(count) + correction) / w.length().Seconds()
+		correction = min(correction, e.last.workDone(rate)-e.first.workDone(rate))
 	}
 	return correction
 }

@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -60,6 +61,16 @@ func TestBurstsDoNotDistortThroughput(t *testing.T) {
 		}
 		c.Warmup = 0
 		assert.LessOrEqual(t, runInFakeTime(t, c, burstyLink(batches...)).OpsPerSecond(), 100.0, batches)
+	}
+}
+
+// Clients that start together share one batch at first, which then falls apart.
+func TestShrinkingBatchesDoNotExceedTheLink(t *testing.T) {
+	c := testConfig()
+	c.Clients = 16
+	for c.Warmup = 500 * time.Millisecond; c.Warmup < 700*time.Millisecond; c.Warmup += 35 * time.Millisecond {
+		batches := append(slices.Repeat([]int{16}, 6), slices.Repeat([]int{1}, 1000)...)
+		assert.InEpsilon(t, 100, runInFakeTime(t, c, burstyLink(batches...)).OpsPerSecond(), 0.005, c.Warmup)
 	}
 }
 
