@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -223,4 +224,29 @@ func TestCompressionSavingsAreCounted(t *testing.T) {
 	assert.InEpsilon(t, sent, load.run(t)["compression_saved_bytes"], 0.05)
 	load.isRandom = true
 	assert.Less(t, load.run(t)["compression_saved_bytes"], uint64(sent/100))
+}
+
+// A limit that every write reaches on its own turns batching=adaptive off.
+func TestLimitThatPreventsWaitingIsCounted(t *testing.T) {
+	staggered := flow{clients: 4, op: func(ctx context.Context, cl *client.Client, n uint64) error {
+		time.Sleep(time.Duration(n%4) * time.Millisecond) // no write finds another in the queue
+		return putOp(256)(ctx, cl, n)
+	}}
+	for limit, want := range map[string]struct{ count, size bool }{
+		"batch-count=1":  {count: true},
+		"batch-size=200": {size: true},
+		"batch-count=5":  {},
+	} {
+		virtualLoad{
+			settings: slowDisk + "batching=adaptive " + limit,
+			flows:    []flow{staggered},
+			duration: time.Second,
+			background: func(c *virtualCluster, _ func() bool) {
+				time.Sleep(time.Second)
+				counters := totalCounters(t, c.members[0])
+				assert.Equal(t, want.count, counters["batch_count_reached"] > 0, limit)
+				assert.Equal(t, want.size, counters["batch_size_reached"] > 0, limit)
+			},
+		}.run(t)
+	}
 }

@@ -36,6 +36,8 @@ type batcher interface {
 	// next returns how many writes from the front of the queue, which is not empty, to propose now. If n
 	// is 0, wait must be positive, and next is called again after that time or at any earlier event.
 	next(s batchState) (n int, wait time.Duration)
+	// holdTime returns how much longer next would hold the queue back if a batch had no limits, or 0.
+	holdTime(s batchState) time.Duration
 	// arrived reports writes that are about to join the queue.
 	arrived(s batchState, writes int)
 	// committed reports an entry that is no longer in flight, and whose writers get their responses.

@@ -60,20 +60,25 @@ type arrivalSample struct {
 }
 
 func (b *adaptiveBatcher) next(s batchState) (int, time.Duration) {
-	// Paced chunks start an fsync whether or not the queue waits.
-	if b.isHolding && s.fsync >= minAdaptiveFsync && !s.isPacing && b.cfg.hasRoom(s.queue, s.bytes) {
-		until := b.awaitUntil
-		if s.inFlight > 0 { // a commit that takes longer than this is held up by something else
-			until = b.busySince + 2*s.fsync
-		}
-		if s.now < until {
-			return 0, until - s.now
-		}
+	if wait := b.holdTime(s); wait > 0 && b.cfg.hasRoom(s.queue, s.bytes) {
+		return 0, wait
 	}
 	if s.inFlight == 0 {
 		b.busySince = s.now
 	}
 	return b.cfg.largestBatch(s.queue, s.bytes), 0
+}
+
+func (b *adaptiveBatcher) holdTime(s batchState) time.Duration {
+	// Paced chunks start an fsync whether or not the queue waits.
+	if !b.isHolding || s.fsync < minAdaptiveFsync || s.isPacing {
+		return 0
+	}
+	until := b.awaitUntil
+	if s.inFlight > 0 { // a commit that takes longer than this is held up by something else
+		until = b.busySince + 2*s.fsync
+	}
+	return max(0, until-s.now)
 }
 
 func (b *adaptiveBatcher) arrived(s batchState, writes int) {

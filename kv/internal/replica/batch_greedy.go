@@ -21,3 +21,5 @@ type greedyBatcher struct {
 func (b *greedyBatcher) next(s batchState) (int, time.Duration) {
 	return b.cfg.largestBatch(s.queue, s.bytes), 0
 }
+
+func (*greedyBatcher) holdTime(batchState) time.Duration { return 0 }

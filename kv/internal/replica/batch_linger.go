@@ -19,8 +19,10 @@ type lingerBatcher struct {
 }
 
 func (b *lingerBatcher) next(s batchState) (int, time.Duration) {
-	if b.cfg.hasRoom(s.queue, s.bytes) && s.age() < b.cfg.Linger {
-		return 0, b.cfg.Linger - s.age()
+	if wait := b.holdTime(s); wait > 0 && b.cfg.hasRoom(s.queue, s.bytes) {
+		return 0, wait
 	}
 	return b.cfg.largestBatch(s.queue, s.bytes), 0
 }
+
+func (b *lingerBatcher) holdTime(s batchState) time.Duration { return max(0, b.cfg.Linger-s.age()) }

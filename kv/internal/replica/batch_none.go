@@ -14,3 +14,5 @@ var noBatching = BatchStrategy{
 type singleBatcher struct{ noFeedback }
 
 func (singleBatcher) next(batchState) (int, time.Duration) { return 1, 0 }
+
+func (singleBatcher) holdTime(batchState) time.Duration { return 0 }

@@ -14,11 +14,7 @@ func (c *core) countBatch(s batchState, n int) {
 	uses := LookupBatching(b.Strategy).Uses
 	lingers := slices.Contains(uses, "linger")
 	hasRoom := b.hasRoom(s.queue, s.bytes)
-	wouldWait := c.isBatchDelayed
-	if lingers {
-		wouldWait = s.age() < b.Linger
-	}
-	isCutShort := n < len(s.queue) || wouldWait && !hasRoom
+	isCutShort := n < len(s.queue) || !hasRoom && c.batcher.holdTime(s) > 0
 	switch {
 	case !slices.Contains(uses, "batch-count"):
 	case isCutShort && n == b.MaxCount:
