@@ -29,6 +29,10 @@ const (
 	// minConcurrency is the mean number of writes that must be present. Two clients cannot be told from
 	// an open loop that sends one write per fsync at even intervals.
 	minConcurrency = 2.5
+	// minDiskBoundShare is the share of the writes that must be disk-bound, because holding makes the
+	// links and the disks take turns. A majority is too few: the first writes of a burst cross even a
+	// slow link quickly, but a held batch takes as long as its last.
+	minDiskBoundShare = 0.75
 	// A sample is complete once it has minSampleWrites writes and has lasted for minSampleFsyncs fsyncs.
 	// If that takes longer than maxSampleTime, too few writes overlap to gain anything.
 	minSampleWrites = 32
@@ -54,9 +58,8 @@ type arrivalSample struct {
 	writes, awaitedWrites  int
 	busyTime, awaitingTime time.Duration
 	writeTime              time.Duration // busyTime, weighted by the number of writes present
-	// isDiskBound is set by a commit that spent little time outside a WAL. On a long link, waiting for
-	// a commit would leave the disks idle.
-	isDiskBound bool
+	// Of the committed writes, the disk-bound ones spent less than half an fsync outside a WAL.
+	committedWrites, diskBoundWrites int
 }
 
 func (b *adaptiveBatcher) next(s batchState) (int, time.Duration) {
@@ -95,8 +98,9 @@ func (b *adaptiveBatcher) arrived(s batchState, writes int) {
 func (b *adaptiveBatcher) committed(s batchState, e committedEntry) {
 	present := len(s.queue) + s.inFlight
 	b.observe(s, present+e.writes)
+	b.sample.committedWrites += e.writes
 	if e.latency-e.diskWait < s.fsync/2 {
-		b.sample.isDiskBound = true
+		b.sample.diskBoundWrites += e.writes
 	}
 	b.busySince = s.now
 	b.committedAt = s.now
@@ -134,7 +138,8 @@ func (b *adaptiveBatcher) observe(s batchState, present int) {
 	case m.writes >= minSampleWrites && m.busyTime > minSampleFsyncs*s.fsync:
 		excess := float64(m.awaitedWrites)/float64(m.writes) - float64(m.awaitingTime)/float64(m.busyTime)
 		concurrency := float64(m.writeTime) / float64(m.busyTime)
-		b.isHolding = m.isDiskBound && concurrency >= minConcurrency && excess >= minAwaitedExcess
+		isDiskBound := float64(m.diskBoundWrites) > minDiskBoundShare*float64(m.committedWrites)
+		b.isHolding = isDiskBound && concurrency >= minConcurrency && excess >= minAwaitedExcess
 	default:
 		return
 	}
