@@ -112,7 +112,12 @@ func speedByHalf(t *results.Trial, v *results.Variant) (first, second float64) {
 
 	// Even at a constant speed, each client may complete one more operation in one of the halves.
 	clients, _ := strconv.ParseFloat(v.Setting("clients"), 64)
-	if !openLoop && math.Abs(second-first) <= clients {
+	tolerance := clients
+	if v.Thinks() { // the counts vary at most like those of a Poisson process
+		const deviations = 3
+		tolerance += deviations * math.Sqrt(first+second)
+	}
+	if !openLoop && math.Abs(second-first) <= tolerance {
 		return first, first
 	}
 	return first, second

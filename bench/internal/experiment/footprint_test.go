@@ -18,6 +18,7 @@ func expandFixed(t *testing.T, fixed string) (*Matrix, error) {
 
 func TestInvalidMixOfSizes(t *testing.T) {
 	for fixed, want := range map[string]string{
+		"think-time: 1ms, rate: 100":               "think-time=1ms has no effect without a closed loop",
 		"large-value-ratio: 0.1":                   "large-value-ratio=0.1 has no effect without large-value-size",
 		"large-value-size: 1KiB, value-size: 1MiB": "large-value-size=1KiB must be larger than value-size=1MiB",
 		"large-value-size: 1MiB, keys: 1":          "requires at least keys=2, one for each size, not keys=1",

@@ -52,7 +52,7 @@ func (s *Settings) unsimulatedReason(metric string) string {
 		return fmt.Sprintf("metric %s requires topology=processes", results.MetricByKey(metric).FlagValue())
 	case metric == results.MetricCatchUp && !s.limitsCatchUp():
 		return "the speed of a catch-up" + unlimited + "link-bandwidth or link-delay"
-	case s.Load.Rate > 0, s.Client.Delay > 0:
+	case s.Load.Rate > 0, s.Load.ThinkTime > 0, s.Client.Delay > 0:
 		return ""
 	}
 

@@ -14,6 +14,7 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 	for settings, wantHint := range map[string]string{
 		"":                       "link-bandwidth, or disk-delay with storage=wal",
 		"rate=100":               "",
+		"think-time=10ms":        "",
 		"link-delay=1ms":         "",
 		"link-bandwidth=10MB/s":  "",
 		"link-drop=0.1":          "link-delay",

@@ -78,7 +78,7 @@ func (p *Planner) batchCost(b *Batch) time.Duration {
 func isExpectedToBreak(s *experiment.Settings) bool {
 	// The writes of a closed loop are replicated in about two batches at a time.
 	typicalAppend := float64(s.Load.Clients) * float64(s.MeanValueSize()) / 2
-	isSaturated := s.Op == "put" && s.Load.Rate == 0
+	isSaturated := s.Op == "put" && s.Load.Rate == 0 && s.Load.ThinkTime == 0
 	path := s.WritePath()
 	chunking := path.ChunkingStrategy()
 	isUnbounded := !chunking.SplitsAppends() && !chunking.UsesChunkSize()
@@ -147,7 +147,8 @@ func (p *Planner) extensionCost(b *Batch, j Job) time.Duration {
 	cfg := p.planLoad(s, j.Kind, b.Window)
 	latency := estimateLatency(s)
 	drain := min(latency, drainTimeout)
-	return cfg.WarmupFor(latency) - cfg.Warmup + cfg.WindowFor(latency) - cfg.Duration + drain
+	cycle := estimateCycle(s)
+	return cfg.WarmupFor(cycle) - cfg.Warmup + cfg.WindowFor(cycle) - cfg.Duration + drain
 }
 
 // interleavingCost returns the time that an interleaved trial takes in addition to its TrialTime.
@@ -170,8 +171,13 @@ func (p *Planner) interleavingCost(b *Batch, j Job) time.Duration {
 
 // heapWarmupCost returns the time that a trial takes to warm up its heaps.
 func (p *Planner) heapWarmupCost(s *experiment.Settings) time.Duration {
-	work := time.Duration(p.heapWarmupPuts(s)) * estimateLatency(s) / time.Duration(s.Load.Clients)
+	work := time.Duration(p.heapWarmupPuts(s)) * estimateCycle(s) / time.Duration(s.Load.Clients)
 	return min(work*coldSlowdownPercent/100, maxHeapWarmup)
+}
+
+// estimateCycle returns a rough estimate of the time from one operation of a client to its next.
+func estimateCycle(s *experiment.Settings) time.Duration {
+	return estimateLatency(s) + s.Load.ThinkTime
 }
 
 // estimateLatency returns a rough estimate of a variant's mean latency in a closed loop, on two cores.

@@ -80,6 +80,12 @@ func (t *trial) checkWindow(rec *load.Recording) (w results.Warning, applies boo
 	}
 	latency := max(time.Duration(rec.ResponseAll().ValueAtPercentile(50)), slices.Max(rec.MaxOverrun[:]))
 	w = results.WarnShortWindow.New("latencies", minWindowLatencies)
-	w.Estimate.Center = (load.WindowLatencies * latency).Seconds()
+	if cfg.ThinkTime > 0 && cfg.Duration >= minWindowLatencies*latency { // the pauses explain the low count
+		if rec.Operations > 0 {
+			return results.Warning{}, false
+		}
+		w.Values["pause"] = cfg.ThinkTime.String()
+	}
+	w.Estimate.Center = (load.WindowLatencies * (latency + cfg.ThinkTime)).Seconds()
 	return w, true
 }

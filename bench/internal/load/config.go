@@ -37,6 +37,9 @@ type Config struct {
 	Rate float64 `setting:"rate" auto:"0" max:"1e9" usage:"offered load of an open loop, in ops/s (default: closed loop at maximum throughput)"`
 	// Arrivals is Random or Even. The empty string means Even.
 	Arrivals string `setting:"arrivals" needs:"rate" values:"random,even" usage:"arrival process of an open loop: random (Poisson, like many independent users) or even (understates queueing delay)"`
+	// ThinkTime is the mean pause between a response and the client's next operation. An open loop,
+	// WriteKeys and ReadBack ignore it.
+	ThinkTime time.Duration `json:",omitempty" setting:"think-time" max:"1m" usage:"mean of the exponentially distributed pause that each client of a closed loop makes after a response; it does not count as latency"`
 
 	// ReadRatio is the fraction of operations that are gets.
 	ReadRatio float64 `setting:"read-ratio" needs:"op=mixed" max:"1" usage:"fraction of operations that are gets with op=mixed, from 0 to 1; operations that none of the ratios accounts for are puts"`
@@ -127,5 +130,7 @@ func (c Config) withDefaults() Config {
 }
 
 func (c *Config) isOpenLoop() bool { return c.Rate > 0 }
+
+func (c *Config) thinks() bool { return c.ThinkTime > 0 && !c.isOpenLoop() }
 
 func (c *Config) isExtensible() bool { return c.ExtendsWarmup || c.ExtendsWindow }

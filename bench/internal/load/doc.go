@@ -43,6 +43,13 @@
 // Lag is the part of that wait during which a client was free to send the operation. It is caused
 // by the load generator, not by the target.
 //
+// # Think time
+//
+// With Config.ThinkTime, a client of a closed loop pauses before each operation. The pauses are
+// exponentially distributed, depend only on the seed and the client's number, and end with the window.
+// The first keeps the clients from starting in a burst. No recorded latency includes a pause, but the
+// mean latency of "Slow operations" does, so that a window holds several operations of each client.
+//
 // # Backoff
 //
 // After an error, a client of a closed loop waits for up to 100 ms.

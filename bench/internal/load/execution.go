@@ -98,9 +98,22 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 			stop()
 		}
 	})
+	thinkCtx, stopThinking := context.WithCancel(opCtx)
+	defer stopThinking()
+	if e.cfg.thinks() {
+		watchdog.Go(func() {
+			e.waitForWindowEnd(thinkCtx)
+			stopThinking()
+		})
+	}
 	for client, sender := range e.senders {
 		clients.Go(func() {
-			e.runClient(opCtx, client, sender, e.workloads[client])
+			var think *thinker
+			if e.cfg.thinks() {
+				think = newThinker(thinkCtx, &e.cfg, client)
+				defer think.clock.Close()
+			}
+			e.runClient(opCtx, client, sender, e.workloads[client], think)
 			if e.awaitsRecovery() && e.probing.CompareAndSwap(false, true) {
 				e.probe(opCtx, client, sender, e.workloads[client])
 			}
@@ -206,8 +219,8 @@ func (e *execution) send(
 }
 
 // runClient sends one client's operations until the window is over. A successful put or get
-// allocates nothing.
-func (e *execution) runClient(ctx context.Context, client int, sender Sender, work *workload) {
+// allocates nothing. think is nil without a think time.
+func (e *execution) runClient(ctx context.Context, client int, sender Sender, work *workload, think *thinker) {
 	shard := e.recorder.shard(client)
 	clock := timer.New(ctx, e.pacer != nil)
 	defer clock.Close()
@@ -217,6 +230,9 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
 
 	for isFirst := true; !e.stopped.Load(); isFirst = false {
+		if think != nil && think.pause() != nil {
+			return
+		}
 		op, ready, due := e.nextOperation(work)
 		needsFirstSample := e.atLeastOne && lastEnd == 0
 		if due >= e.windowEnd() && !needsFirstSample {

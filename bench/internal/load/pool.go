@@ -10,7 +10,8 @@ import (
 
 // Pool is a set of connected clients whose load runs in time slices. No operation is in flight
 // between two slices, so the pools of several targets can be interleaved on one machine while
-// each keeps its clients and connections. An open loop cannot be sliced; use [Run] for it.
+// each keeps its clients and connections. An open loop or a load with a think time cannot be measured
+// in slices; use [Run] for it.
 //
 // A Pool is not safe for concurrent use.
 type Pool struct {

@@ -20,7 +20,7 @@ func pointlessBatching(m *experiment.Matrix) string {
 		return "storage=" + s.Get("storage") + " has no disk to wait for"
 	}
 	// Under another load, the batches of batching=linger might never fill, which would be unfair to it.
-	return keepsOwnLoad(m, "batching", "op", "clients", "rate")
+	return keepsOwnLoad(m, "batching", "op", "clients", "rate", "think-time")
 }
 
 func batchingSections(r *report.Report) []doc.Section {

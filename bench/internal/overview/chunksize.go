@@ -39,6 +39,8 @@ func pointlessChunkSizes(m *experiment.Matrix) string {
 		return "op=" + s.Op + " replicates no values"
 	case s.Load.Rate > 0:
 		return "rate=" + s.Get("rate") + " fixes the throughput by which chunk sizes are compared"
+	case s.Load.ThinkTime > 0:
+		return "think-time=" + s.Get("think-time") + " limits the throughput by which chunk sizes are compared"
 	case max(s.ValueSize.Max(), s.LargeValueSize) < baseline:
 		return fmt.Sprintf("value-size=%s fits into one chunk; use at least value-size=%s", s.ValueSize, baseline)
 	}

@@ -97,6 +97,9 @@ func throughputTable(r *report.Report) doc.Table {
 
 	first := &variants[0].Variant
 	loop := "closed loop"
+	if first.Thinks() {
+		loop += " with " + phrase.Setting("think-time", first.Config["think-time"])
+	}
 	if first.Rate() > 0 {
 		loop = "open loop at " + humanize.Count(first.Rate()) + " ops/s"
 	}
@@ -171,6 +174,9 @@ func describeLoad(r *report.Report) string {
 	}
 	if len(r.ValuesOf("clients")) == 1 {
 		text += ", " + humanize.Plural(clientsOf(first), "client")
+	}
+	if first.Variant.Thinks() {
+		text += ", " + phrase.Setting("think-time", first.Variant.Config["think-time"])
 	}
 	return text
 }

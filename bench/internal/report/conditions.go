@@ -159,7 +159,7 @@ func formatLength(seconds float64) string {
 var contextSettings = slices.Concat([]string{
 	"target", "topology", "nodes", "workload", "op", "scan-ratio", "insert-ratio", "rmw-ratio",
 	"key-distribution", "key-size", "key-order", "value-size", "large-value-size", "large-value-ratio",
-	"clients", "calls", "rate", "storage", "sync",
+	"clients", "think-time", "calls", "rate", "storage", "sync",
 }, results.HardwareSettings, []string{"value-compressibility", "codec"})
 
 // unremarkableSettings holds the values of contextSettings that go without saying.

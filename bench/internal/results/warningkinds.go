@@ -136,8 +136,9 @@ var wordings = []wording{
 
 	// The lab records these with a trial.
 	{
-		kind:   WarnShortWindow,
-		fact:   "the window is shorter than {{.latencies}} times the latency",
+		kind: WarnShortWindow,
+		fact: "the window is {{with .pause}}too short for think-time={{.}}" +
+			"{{else}}shorter than {{.latencies}} times the latency{{end}}",
 		remedy: "use a longer --duration",
 	},
 	{

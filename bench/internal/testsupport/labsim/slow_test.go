@@ -90,3 +90,18 @@ func TestBurstsAreNotDrift(t *testing.T) {
 	assert.Equal(t, analysis.KeepBaseline, o.results[0].Results[0].Kind, o.stdout)
 	assert.False(t, o.results[0].Warnings.Has(results.WarnDrift), o.stdout)
 }
+
+// Pauses leave few operations per client, which means neither a slow store nor a stalled one.
+func TestThinkTimeIsNotLatency(t *testing.T) {
+	truth := slowPuts(10*time.Millisecond, 10*time.Millisecond)
+	run := record(t, truth, "--clients 200 --think-time 1s -d 2s --repetitions 1 --vary build=old,new")
+	for _, trial := range run.Trials {
+		assert.Equal(t, results.OutcomeOK, trial.Outcome)
+		assert.False(t, trial.Warnings.Has(results.WarnShortWindow))
+		assert.Nil(t, trial.ShortSlices)
+		assert.InEpsilon(t, 200/1.01, trial.OpsPerS, 0.15)
+	}
+
+	o := runCommand(t, truth, 1, "--clients 1 --think-time 1m -d 100ms --repetitions 4 --vary build=old,new")
+	assert.Contains(t, o.stderr, "too short for think-time=1m")
+}

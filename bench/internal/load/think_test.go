@@ -1,0 +1,86 @@
+package load
+
+import (
+	"context"
+	"math"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestThinkTimeMatchesArithmetic(t *testing.T) {
+	const latency = 10 * time.Millisecond
+	for _, tt := range []struct {
+		clients           int
+		thinkTime, window time.Duration
+	}{
+		{clients: 1, thinkTime: time.Millisecond, window: time.Second},
+		{clients: 32, thinkTime: 10 * time.Millisecond, window: time.Second},
+		// If the clients started together, this load would have 50% more operations.
+		{clients: 2000, thinkTime: time.Second, window: 2 * time.Second},
+	} {
+		c := testConfig()
+		c.Clients = tt.clients
+		c.ThinkTime = tt.thinkTime
+		c.Warmup = 0
+		c.Duration = tt.window
+		r := runInFakeTime(t, c, fixedLatency(latency))
+		assert.InEpsilon(t, float64(tt.clients)/(latency+tt.thinkTime).Seconds(), r.OpsPerSecond(), 0.05, tt.thinkTime)
+		assert.True(t, isNear(r.ResponseAll().Max(), latency), "a pause is not a part of the latency")
+	}
+}
+
+func TestThinkTimeIsExponentialAndKeepsTheRequests(t *testing.T) {
+	const latency = time.Millisecond
+	run := func(thinkTime time.Duration, seed uint64) (requests []string, pauses []time.Duration) {
+		c := testConfig()
+		c.Clients = 1
+		c.ThinkTime = thinkTime
+		c.Seed = seed
+		var lastResponse time.Duration
+		runInFakeTime(t, c, func(ctx context.Context, since time.Duration, op *Op) Result {
+			requests = append(requests, string(op.Key)+string(op.Value))
+			pauses = append(pauses, since-lastResponse)
+			lastResponse = since + latency
+			return sleep(ctx, latency)
+		})
+		return requests, pauses
+	}
+	requests, pauses := run(time.Millisecond, 1)
+	withoutPauses, _ := run(0, 1)
+	assert.Equal(t, withoutPauses[:len(requests)], requests)
+	_, sameSeed := run(time.Millisecond, 1)
+	assert.Equal(t, pauses, sameSeed)
+	_, otherSeed := run(time.Millisecond, 2)
+	assert.NotEqual(t, pauses, otherSeed)
+
+	var aboveMean float64
+	for _, pause := range pauses {
+		if pause > time.Millisecond {
+			aboveMean++
+		}
+	}
+	assert.InDelta(t, 1/math.E, aboveMean/float64(len(pauses)), 0.06)
+}
+
+func TestThinkTimeEndsWithTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testConfig()
+		c.ThinkTime = time.Hour
+		c.ExtendsWindow = true // the pauses begin before the window is known
+		r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(time.Millisecond)), nil)
+		require.NoError(t, err)
+		assert.Zero(t, time.Since(r.End))
+		assert.Zero(t, r.Unfinished)
+	})
+}
+
+func TestOpenLoopIgnoresThinkTime(t *testing.T) {
+	c := testConfig()
+	c.Rate = 100
+	c.ThinkTime = time.Hour
+	assert.InEpsilon(t, 100, runInFakeTime(t, c, fixedLatency(time.Millisecond)).OpsPerSecond(), 0.01)
+}
