@@ -43,6 +43,7 @@ func TestAppendCounters(t *testing.T) {
 
 			stats := a.peerStats()
 			assert.Equal(t, want.appends, stats.AppendsSent.Load())
+			assert.Equal(t, 3*want.appends, stats.EntriesSent.Load())
 			assert.Equal(t, want.chunks, stats.AppendChunksSent.Load())
 			assert.Equal(t, want.rejected, stats.RejectedTooLarge.Load())
 			assert.Equal(t, want.resent, stats.EntryBytesResent.Load())

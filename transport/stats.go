@@ -57,6 +57,8 @@ type Counters struct {
 	MessagesSent atomic.Uint64 `counter:"messages_sent" usage:"Raft messages sent, excluding snapshots"`
 	// AppendsSent counts the subset of MessagesSent that carried log entries.
 	AppendsSent atomic.Uint64 `counter:"appends_sent" usage:"Raft messages with log entries sent"`
+	// EntriesSent counts the log entries in AppendsSent.
+	EntriesSent atomic.Uint64 `counter:"entries_sent" usage:"log entries in appends_sent"`
 	// AppendChunksSent counts the frames that carried AppendsSent.
 	AppendChunksSent atomic.Uint64 `counter:"append_chunks_sent" usage:"gRPC messages that carried log entries; exceeds appends_sent if appends are split"`
 	// BlockingAppends counts the subset of AppendsSent that would hold up a heartbeat in the same lane.

@@ -208,6 +208,9 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
 	c.Simulated = first.IsSimulated()
 	primary := a.primaryMetric(first)
 	c.Metrics = curveMetrics(primary, working)
+	if setting.NameOf(axis) == "append-size" { // other libraries count this limit in entries
+		c.Metrics = slices.Insert(c.Metrics, 1, results.MetricEntriesPerAppend)
+	}
 	for _, metric := range c.Metrics {
 		c.setMetric(metric, working)
 	}

@@ -166,6 +166,8 @@ func explanatoryColumns(r *Report, primary string) []string {
 		return []string{results.MetricChunksPerAppend}
 	case slices.ContainsFunc([]string{"batching", "linger", "batch-count", "batch-size"}, isCompared):
 		return []string{results.MetricFsyncs} // it has no value without a WAL
+	case isCompared("append-size"):
+		return []string{results.MetricEntriesPerAppend}
 	}
 	return nil
 }

@@ -71,6 +71,7 @@ type CatchUpTraffic struct {
 const (
 	CounterAppends          = "peer_appends"                     // Raft messages with log entries
 	CounterAppendChunks     = "peer_append_chunks"               // gRPC messages that carried them
+	CounterAppendEntries    = "peer_append_entries"              // log entries in them
 	CounterRejectedTooLarge = "peer_messages_rejected_too_large" // by the receiver
 	CounterDroppedTooLarge  = "peer_messages_dropped_too_large"  // by the sender
 
@@ -85,15 +86,26 @@ const (
 
 // The keys of the metrics that describe chunking.
 const (
-	MetricChunksPerAppend = "chunks/append"
-	MetricRetriedAppends  = "retried-appends"
-	MetricDroppedAppends  = "dropped-appends"
-	MetricCatchUpMessages = "catch-up-messages"
-	MetricCatchUpResent   = "catch-up-resent-B"
+	MetricEntriesPerAppend = "entries/append"
+	MetricChunksPerAppend  = "chunks/append"
+	MetricRetriedAppends   = "retried-appends"
+	MetricDroppedAppends   = "dropped-appends"
+	MetricCatchUpMessages  = "catch-up-messages"
+	MetricCatchUpResent    = "catch-up-resent-B"
 )
 
 // chunkingMetrics describe how the log entries were carried to the followers.
 var chunkingMetrics = []Metric{
+	{
+		Key:   MetricEntriesPerAppend,
+		Name:  "entries/append",
+		Title: "log entries per Raft append",
+		Unit:  UnitCount,
+		Value: func(t *Trial) (float64, bool) {
+			entries := t.Counters[CounterAppendEntries]
+			return float64(entries) / float64(max(t.Counters[CounterAppends], 1)), entries > 0
+		},
+	},
 	{
 		Key:   MetricChunksPerAppend,
 		Name:  "chunks/append",

@@ -101,6 +101,7 @@ func observeNode(
 // chunkingTotals maps the names of a peer's counters to those of their totals over all peers.
 var chunkingTotals = map[string]string{
 	"appends_sent":                results.CounterAppends,
+	"entries_sent":                results.CounterAppendEntries,
 	"append_chunks_sent":          results.CounterAppendChunks,
 	"messages_rejected_too_large": results.CounterRejectedTooLarge,
 	"messages_dropped_too_large":  results.CounterDroppedTooLarge,
