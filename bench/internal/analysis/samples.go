@@ -46,6 +46,7 @@ type Samples struct {
 	censoredMetrics  []string          // metrics for which some trial has only a bound
 	shortWindows     []results.Warning // one of each trial whose window was too short
 	followerWarnings []results.Warning // one of each valid trial that ended with a follower behind
+	latentStall      *results.Warning  // see checkLatentStall
 
 	trials        []*results.Trial              // the valid ones
 	histograms    map[string]*results.Histogram // merged over the trials, by operation type

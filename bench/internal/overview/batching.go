@@ -35,6 +35,7 @@ func batchingTable(r *report.Report) doc.Table {
 	}
 	t := doc.Table{
 		Title: describeLoad(r) + ", " + describeDisk(&variants[0].Variant),
+		Notes: []string{report.BatchingScope(r)},
 		Columns: slices.Concat(
 			doc.TextColumns("batching"),
 			doc.NumberColumns("ops/s", "change", phrase.CILabel, "p50 ms", "fsyncs/op"),

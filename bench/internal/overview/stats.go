@@ -20,7 +20,8 @@ func leadingStats(o *Overview) []doc.Block {
 	}
 	// batching=linger is tuned to the load, so there is room for batching=adaptive beside it.
 	if r := o.Runs[BatchingID]; r != nil {
-		advice = append(advice, changeStats(r, "batching", 2, describeDisk)...)
+		condition := func(v *results.Variant) string { return describeDisk(v) + ", no think time" }
+		advice = append(advice, changeStats(r, "batching", 2, condition)...)
 	}
 	if r := o.Runs[MixedSizesID]; r != nil {
 		advice = append(advice, changeStats(r, "chunking", 1, describeLink)...)

@@ -76,6 +76,9 @@ func newJSONDocument(r *Report) jsonDocument {
 	for _, c := range r.Conclusions() {
 		conclusions = append(conclusions, c.String())
 	}
+	if scope := BatchingScope(r); scope != "" {
+		conclusions = append(conclusions, scope)
+	}
 	conditions := r.Conditions()
 	out := jsonDocument{
 		Schema:     jsonSchema,

@@ -6,6 +6,7 @@ const (
 	WarnSpeedup             WarningKind = "speedup"
 	WarnSlowdown            WarningKind = "slowdown"
 	WarnControlFar          WarningKind = "control-far"
+	WarnLatentStall         WarningKind = "latent-stall"
 	WarnCensored            WarningKind = "censored"
 	WarnCoordinatedOmission WarningKind = "coordinated-omission"
 	WarnFewSamples          WarningKind = "few-samples"
@@ -90,6 +91,7 @@ var wordings = []wording{
 		kind: WarnControlFar,
 		fact: "two identical clusters (the A/A control) differ too much for a verdict (95% CI {{bounds}})",
 	},
+	{kind: WarnLatentStall, fact: "{{.variant}} can stall too, as soon as a follower falls behind"},
 	{kind: WarnCensored, fact: "{{.metric}} with {{.variant}} is {{.value}}, which is only a lower bound"},
 	{
 		kind:   WarnCoordinatedOmission,

@@ -15,7 +15,7 @@ const BatchAdaptive = "adaptive"
 
 var adaptiveBatching = BatchStrategy{
 	Name:       BatchAdaptive,
-	Help:       "waits for the clients that were just answered, if that saves them an fsync",
+	Help:       "waits for the clients that were just answered, which saves them an fsync if they return at once",
 	Uses:       []string{"batch-count", "batch-size"},
 	newBatcher: func(b Batching) batcher { return &adaptiveBatcher{cfg: b} },
 }

@@ -1,0 +1,34 @@
+package analysis
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
+)
+
+// proposalSettings shape proposals, which Raft merges again into appends of up to append-size.
+var proposalSettings = []string{"batching", "linger", "batch-count", "batch-size"}
+
+// ChangedAxes returns the axes of a run in which two of its variants differ.
+func ChangedAxes(run *results.Run, v, w *results.Variant) []string {
+	return slices.DeleteFunc(slices.Clone(run.Experiment.Axes), func(axis string) bool { return !differIn(axis, v, w) })
+}
+
+// checkLatentStall warns if only the size of its proposals sets a working variant apart from one that
+// stalled on an oversized append. It stalls too as soon as a follower has a backlog.
+func (a *Analyzer) checkLatentStall(v *Samples) *results.Warning {
+	if !v.Worked() {
+		return nil
+	}
+	mayBoundAppends := func(axis string) bool { return !slices.Contains(proposalSettings, setting.NameOf(axis)) }
+	for _, other := range a.Run.MeasuredVariants() {
+		if limit := a.samples[other.ID].Limit; limit == nil || limit.Kind != results.LimitStalls {
+			continue
+		}
+		if !slices.ContainsFunc(ChangedAxes(a.Run, &v.Variant, other), mayBoundAppends) {
+			return new(results.WarnLatentStall.New("variant", orBaseline(v.Name)).About(v.Variant.ID))
+		}
+	}
+	return nil
+}
