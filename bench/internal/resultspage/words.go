@@ -79,6 +79,8 @@ func describeCondition(name, value string) string {
 		return quantity + " disks"
 	case "nic-bandwidth":
 		return quantity + " interfaces"
+	case "think-time":
+		return quantity + " think time"
 	case "value-size":
 		return quantity + " values"
 	case "large-value-size":
