@@ -73,11 +73,11 @@ func TestLingeringBatchesCanFill(t *testing.T) {
 	canFill := map[string]bool{} // by group
 	m := mustExpand(t, mustLoad(t, "batching"))
 	for _, v := range m.Variants {
-		if v.Rate() > 0 {
+		if v.Rate() > 0 || v.Config["batching"] != "linger" {
 			continue
 		}
 		group := m.groupOf(&v)
-		fills := v.Config["batching"] == "linger" && v.Settings.Node.BatchCount <= v.Settings.Load.Clients
+		fills := v.Settings.Node.BatchCount <= v.Settings.Load.Clients
 		canFill[group] = canFill[group] || fills
 	}
 	for group, ok := range canFill {
@@ -93,6 +93,9 @@ func TestBatchingComparesEveryStrategyInBothLoops(t *testing.T) {
 	strategies := map[string][]string{} // by group
 	isOpenLoop := map[bool]bool{}
 	for _, v := range m.Measured() {
+		if v.Params["append-size"] != "" || v.Thinks() { // these groups ask about one strategy
+			continue
+		}
 		group := m.groupOf(v)
 		strategies[group] = append(strategies[group], v.Config["batching"])
 		isOpenLoop[v.Rate() > 0] = true

@@ -67,6 +67,25 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 	}
 }
 
+func TestThinkTimeAndAppendSizeMatchArithmetic(t *testing.T) {
+	run, _, err := tryExecute(t, `
+fixed: {topology: simulated, clients: 8, keys: 8}
+include:
+  - {link-delay: 5ms, think-time: 10ms, calls: [unary, batched]}
+  - {storage: wal, disk-delay: 10ms, packing: entry, inflight-messages: 1, append-size: 1220}
+measure: {warmup: 100ms, duration: 2s, repetitions: 1}`, func(*options) {})
+	require.NoError(t, err)
+	require.Len(t, run.Trials, 3)
+	for _, trial := range run.Trials {
+		// That is 8 clients / (10 ms + 10 ms), or 4 entries / 10 ms.
+		assert.InEpsilon(t, 400, trial.OpsPerS, 0.05, trial.Variant)
+		if !run.Variant(trial.Variant).Thinks() {
+			entries, _ := results.MetricByKey(results.MetricEntriesPerAppend).Value(&trial)
+			assert.InDelta(t, 4, entries, 0.1)
+		}
+	}
+}
+
 func TestRealTrialHasNoSimulationBesideIt(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts several simulations")

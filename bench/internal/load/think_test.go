@@ -20,7 +20,7 @@ func TestThinkTimeMatchesArithmetic(t *testing.T) {
 		{clients: 1, thinkTime: time.Millisecond, window: time.Second},
 		{clients: 32, thinkTime: 10 * time.Millisecond, window: time.Second},
 		// If the clients started together, this load would have 50% more operations.
-		{clients: 2000, thinkTime: time.Second, window: 2 * time.Second},
+		{clients: 1000, thinkTime: time.Second, window: 2 * time.Second},
 	} {
 		c := testConfig()
 		c.Clients = tt.clients

@@ -27,7 +27,7 @@ func BatchingScope(r *Report) string {
 				winner, loser = baseline, v
 			}
 			if c.Ratio.Significant() && awaitsClients(winner) && !awaitsClients(loser) {
-				waiting = "The gain from waiting needs a think-time and a round trip well below the time of an fsync."
+				waiting = "The gain from waiting vanishes as the think time or the round trip nears the time of an fsync."
 			}
 		}
 	}

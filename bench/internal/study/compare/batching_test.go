@@ -40,7 +40,7 @@ func compareWithFirst(t *testing.T, fixed, name, values string, stalls bool) str
 }
 
 func TestVerdictsOnBatchingStateTheirScope(t *testing.T) {
-	const waiting = "The gain from waiting needs a think-time"
+	const waiting = "The gain from waiting vanishes"
 	for _, tt := range []struct{ name, values, want string }{
 		{name: "batch-count", values: "1,16", want: "batch-count limits only proposals"},
 		{name: "batch-count@1", values: "1,16", want: "batch-count limits only proposals"},
