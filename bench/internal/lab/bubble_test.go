@@ -88,6 +88,7 @@ func TestBubbleIsNotBlamedForRealTime(t *testing.T) {
 func TestBubbleCanBeInterruptedAndKilled(t *testing.T) {
 	interrupt := make(chan struct{})
 	assert.NoError(t, patient.Run(t.Context(), "wait", interrupt, func(int) { close(interrupt) }))
+	assert.ErrorContains(t, impatient.Run(t.Context(), "sleep under a mutex", interrupt, func(int) {}), "exit status 1")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

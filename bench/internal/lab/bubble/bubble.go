@@ -30,8 +30,8 @@ const (
 	// exitStopped and exitStuck are the exit codes for ErrClockStopped and ErrStuck.
 	exitStopped = 10
 	exitStuck   = 11
-	// interruptGrace is the real time in which an interrupted child must finish.
-	interruptGrace = 5 * time.Second
+	// killDelay is how long the parent waits for an interrupted child whose watchdog gets no CPU time.
+	killDelay = time.Minute
 )
 
 var (
@@ -51,7 +51,7 @@ type Program[Request, Message any] struct {
 	// The child exits when Main returns.
 	Main func(ctx context.Context, request Request, host *Host[Message])
 	// MaxStandstill is the real time for which the clock may stand still. Time in which the child is
-	// suspended or waits for a CPU does not count.
+	// suspended or waits for a CPU does not count. An interrupted child has a quarter of it to finish.
 	MaxStandstill time.Duration
 	// MaxSilence is the virtual time that may pass without a message.
 	MaxSilence time.Duration
@@ -92,7 +92,7 @@ func (p *Program[Request, Message]) Run(
 		select {
 		case <-interrupt:
 			_ = c.stdin.Close()
-			time.AfterFunc(interruptGrace, kill)
+			time.AfterFunc(killDelay, kill)
 		case <-ctx.Done():
 		}
 	}()

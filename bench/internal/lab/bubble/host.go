@@ -19,6 +19,8 @@ const (
 	beatInterval = time.Millisecond
 	// checksPerStandstill is how often the watchdog looks at the clock within Program.MaxStandstill.
 	checksPerStandstill = 100
+	// An interrupted child must finish within Program.MaxStandstill divided by interruptDivisor.
+	interruptDivisor = 4
 )
 
 // Host is the part of a child that is outside the bubble. Its methods are safe for concurrent use.
@@ -98,12 +100,10 @@ func (h *Host[Message]) beat(maxSilence time.Duration, interrupt func()) {
 	h.InRealTime(func() { exitWithStacks(exitStuck) })
 }
 
-// watchParent waits until the parent closes stdin or dies. Only Linux kills the child in that case.
+// watchParent waits until the parent closes stdin or dies.
 func (h *Host[Message]) watchParent() {
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	h.isInterrupted.Store(true)
-	time.Sleep(interruptGrace)
-	os.Exit(1)
 }
 
 // watchClock is the watchdog. It also makes the calls of InRealTime, and so cannot count their time.
@@ -113,21 +113,27 @@ func (h *Host[Message]) watchParent() {
 func (h *Host[Message]) watchClock(maxStandstill time.Duration) {
 	interval := maxStandstill / checksPerStandstill
 	ticks := time.Tick(interval)
-	var standstill time.Duration
+	var standstill, sinceInterrupt time.Duration
 	for standstill < maxStandstill {
+		if sinceInterrupt >= maxStandstill/interruptDivisor {
+			os.Exit(1)
+		}
 		before := cpuTime()
 		select {
 		case fn := <-h.calls:
 			fn()
 			h.returns <- struct{}{}
 		case <-ticks:
-			switch {
-			case h.hasAdvanced.Swap(false):
+			spent := interval
+			if hasRunnableGoroutines() {
+				spent = cpuTime() - before
+			}
+			standstill += spent
+			if h.hasAdvanced.Swap(false) {
 				standstill = 0
-			case hasRunnableGoroutines():
-				standstill += cpuTime() - before
-			default:
-				standstill += interval
+			}
+			if h.isInterrupted.Load() {
+				sinceInterrupt += spent
 			}
 		}
 	}
