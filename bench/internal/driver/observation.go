@@ -17,7 +17,7 @@ type Observation struct {
 	// leader's by the time that a joining node takes to catch up.
 	Keys uint64
 	// AbandonedSnapshots counts the snapshot transfers that the node has given up, by the ID of their
-	// recipient.
+	// recipient. Only the samples of follower lag have it.
 	AbandonedSnapshots map[uint64]uint64
 
 	// Counters are monotonically increasing metrics, by name.

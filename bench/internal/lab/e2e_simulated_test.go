@@ -189,3 +189,16 @@ measure: {duration: 1h, repetitions: 1}`, func(o *options) {
 	require.NoError(t, err)
 	assert.Contains(t, string(stacks), "measureWhole")
 }
+
+// The leader abandons each transfer, so the node installs no snapshot under load. At the lower rate,
+// the trial does not wait for the last one either.
+func TestNodeThatIsSlowerThanTheWritesDoesNotCatchUp(t *testing.T) {
+	for _, rate := range []string{"50kB/s", "1KiB/s"} {
+		run, _, err := tryExecute(t, fmt.Sprintf(`
+fixed: {topology: simulated, nodes: 1, rate: 50, clients: 4, keys: 40, value-size: 4KiB, log-retention: 8KiB,
+  chunk-size: 8KiB, snapshot-rate: %s, events: join at 1ms}
+measure: {warmup: 0s, duration: 3s, repetitions: 1}`, rate), nil)
+		require.ErrorContains(t, err, "snapshots in a row", rate)
+		assert.Equal(t, &results.Limit{Kind: results.LimitNoCatchUp}, run.LimitOf("v01"), rate)
+	}
+}

@@ -79,10 +79,6 @@ func observeNode(
 	o.Applied = st.GetAppliedIndex()
 	o.Keys = st.GetKeys()
 	o.Counters = nodeCounters(st)
-	o.AbandonedSnapshots = make(map[uint64]uint64)
-	for _, peer := range st.GetTransport() {
-		o.AbandonedSnapshots[peer.GetId()] = peer.GetCounters()["snapshots_abandoned"]
-	}
 
 	if reason := st.GetWriteRejection(); reason != "" {
 		o.Problem = fmt.Sprintf("node %d needs more room, or fewer keys or smaller values: %s", n.ID, reason)

@@ -67,7 +67,7 @@ func (m *Monitor) Judge(
 	for _, t := range m.tracks {
 		stall := &Error{Kind: results.LimitFollowerStalls, Node: t.node.ID}
 		switch {
-		case !standsStill(t):
+		case !standsStill(t), t.period.awaitsAnotherSnapshot():
 			if err := m.judgePeriod(t.period, latency, &warnings); err != nil {
 				errs = append(errs, err)
 			}
@@ -82,6 +82,12 @@ func (m *Monitor) Judge(
 		errs = append(errs, stall)
 	}
 	return errs, warnings
+}
+
+// awaitsAnotherSnapshot reports whether the leader has abandoned a snapshot for the node, and none has
+// arrived. That explains why the node stands still.
+func (p *Period) awaitsAnotherSnapshot() bool {
+	return !p.hasEnded() && p.abandoned > 0 && len(p.readings()) > 0 && countSnapshots(p.readings()) == 0
 }
 
 // judgePeriod returns an error if a node's last period shows that it cannot keep up with the load. If
@@ -103,7 +109,10 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 	isBehind := endsBehind(loaded)
 	isCatchingUp := p.isReturn && !m.catchUp(p).UnderLoad
 	// A snapshot that arrives after the load counts too, because the load has made it necessary.
-	snapshots := countSnapshots(p.readings()) + p.abandoned
+	snapshots := countSnapshots(p.readings())
+	if p.abandoned > 0 {
+		snapshots = p.abandoned + max(snapshots, 1) // the last one may still be in flight
+	}
 
 	fallsBehind := func(series []reading) bool {
 		series = m.log.withoutSnapshots(series)

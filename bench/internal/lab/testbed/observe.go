@@ -22,12 +22,18 @@ func Progress(st *clusterv1.StatusResponse, err error) (*driver.Observation, err
 	if err != nil {
 		return nil, err
 	}
+	abandoned := make(map[uint64]uint64)
+	for _, peer := range st.GetTransport() {
+		abandoned[peer.GetId()] = peer.GetCounters()["snapshots_abandoned"]
+	}
 	return &driver.Observation{
 		IsLeader: st.GetRole() == clusterv1.Role_ROLE_LEADER,
 		Term:     st.GetTerm(),
 		Applied:  st.GetAppliedIndex(),
 		Keys:     st.GetKeys(),
 		Counters: st.GetCounters(),
+
+		AbandonedSnapshots: abandoned,
 	}, nil
 }
 
