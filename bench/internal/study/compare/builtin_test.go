@@ -31,7 +31,7 @@ func TestBuiltinExperiments(t *testing.T) {
 				}
 			}
 			assert.NotRegexp(t, `  | [:.,;]`, studytest.Wording(t, run), "a name is missing")
-			isCompared := func(v *results.Variant) bool { return v.BaselineID != "" }
+			isCompared := func(v *results.Variant) bool { return v.BaselineID != "" && !v.IsSimulated() }
 			isControl := func(v results.Variant) bool { return v.Role == results.RoleAA }
 			if slices.ContainsFunc(run.MeasuredVariants(), isCompared) {
 				assert.True(t, slices.ContainsFunc(run.Variants, isControl), "no A/A control")
