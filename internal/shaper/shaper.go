@@ -31,8 +31,7 @@ const (
 	// MaxBacklog is the size of a connection's send buffer, as the time that it takes to transmit. The
 	// backlog keeps a Shaper busy when a goroutine wakes up late.
 	MaxBacklog = 4 * time.Millisecond
-	// Quantum is how long it takes to transmit one packet of each connection that has a backlog, as far
-	// as the limits on the size of a packet allow.
+	// Quantum is how long it takes to transmit a full packet, as far as the limits on its size allow.
 	Quantum = time.Millisecond
 	// PollInterval is the longest that a waiting goroutine takes to notice [Shaper.Retire].
 	PollInterval = 20 * time.Millisecond
@@ -51,8 +50,7 @@ type Shaper struct {
 	bandwidth     float64
 	busy          *metric.BusyTime
 
-	retired    atomic.Bool
-	backlogged atomic.Int64 // flows that have packets in the queue
+	retired atomic.Bool
 
 	mu        sync.Mutex // an interface is locked before a link, and both before a pipe
 	queue     packetHeap
@@ -108,10 +106,9 @@ func (s *Shaper) ArrivalTime(departure time.Time) time.Time {
 	return departure.Add(delay)
 }
 
-// packetSize returns the size in bytes to which a connection should cut its next packet.
+// packetSize returns the size in bytes of a full packet.
 func (s *Shaper) packetSize() int {
-	share := s.bandwidth * Quantum.Seconds() / float64(max(1, s.backlogged.Load()))
-	return int(min(max(share, minPacketSize), maxPacketSize))
+	return int(min(max(s.bandwidth*Quantum.Seconds(), minPacketSize), maxPacketSize))
 }
 
 // enqueue queues a packet of a flow for transmission. It does not block.
@@ -124,11 +121,9 @@ func (s *Shaper) enqueue(f *flow, p *packet) {
 	s.transmitDueLocked() // if the timer is late, p must not overtake what should have left by now
 
 	// The head start lets a flow that sends little pass the others, even if all their packets end together.
-	start := max(f.end, s.round-minPacketSize)
+	start := max(f.end, s.round-int64(s.packetSize()))
 	f.end = start + int64(len(*p.data))
-	if f.queued++; f.queued == 1 {
-		s.backlogged.Add(1)
-	}
+	f.queued++
 	heap.Push(&s.queue, &queuedPacket{packet: p, flow: f, start: start, end: f.end})
 	s.transmitDueLocked()
 
@@ -147,7 +142,6 @@ func (s *Shaper) discard(f *flow) {
 		return
 	}
 	f.queued = 0
-	s.backlogged.Add(-1)
 	s.queue = slices.DeleteFunc(s.queue, func(p *queuedPacket) bool { return p.flow == f })
 	heap.Init(&s.queue)
 	s.transmitDueLocked()
@@ -174,9 +168,7 @@ func (s *Shaper) transmitDueLocked() {
 	for len(s.queue) > 0 && (isRetired || time.Until(s.idleAt) <= 0) {
 		p := heap.Pop(&s.queue).(*queuedPacket)
 		s.round = max(s.round, p.start)
-		if p.flow.queued--; p.flow.queued == 0 {
-			s.backlogged.Add(-1)
-		}
+		p.flow.queued--
 		if !isRetired {
 			transmission := time.Duration(math.Ceil(float64(len(*p.data)) * float64(time.Second) / s.bandwidth))
 			p.firstByte = later(p.firstByte, s.idleAt)
