@@ -128,6 +128,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)
 	if recorder != nil {
 		t.result.Activity = recorder.Finish(ctx, t.bed.Nodes.Nodes(), windowStart, m.load.Window())
+		t.result.SetSnapshotLatency(m.load.Completions)
 	}
 	if profiler != nil {
 		profiler.Finish(ctx, &t.result)

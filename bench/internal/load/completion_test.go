@@ -45,6 +45,8 @@ func TestCompletions(t *testing.T) {
 		want := time.Second
 		require.GreaterOrEqual(t, gap, want, "the longest gap is %v", gap)
 		require.LessOrEqual(t, gap, want+10*time.Millisecond, "the longest gap is %v", gap)
+		slow := slices.DeleteFunc(r.Completions, func(c Completion) bool { return c.End-c.Due() < want/2 })
+		assert.InDelta(t, 50, len(slow), 5, "the operations that waited for a free client are slow too")
 		// If the completions exceed the capacity, none are kept, because a subset would show false gaps.
 		c.MaxCompletions = 100
 		r, err = Run(t.Context(), c, newFakeTarget(fixedLatency(time.Millisecond)), nil)

@@ -256,7 +256,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		} else { // this saves a call and a copy of the result
 			result, end = e.send(ctx, client, sender, work.keyIndex, op, start)
 		}
-		e.complete(client, op.class(), start, end, result.Err)
+		e.complete(client, op.class(), due, start, end, result.Err)
 		if result.Err != nil {
 			if e.pacer != nil && start >= e.windowEnd() && e.stopped.Load() && e.recovered.Load() {
 				return // the operation is part of Recording.Backlog

@@ -21,6 +21,8 @@ type Completion struct {
 	End time.Duration `json:"e"`
 	// ServiceUs is the time from sending the operation until End, in microseconds.
 	ServiceUs uint32 `json:"s"`
+	// WaitUs is the time from when the operation was due until it was sent, in microseconds.
+	WaitUs uint32 `json:"w,omitempty"`
 	// Class is the class of the operation.
 	Class Class `json:"c,omitempty"`
 	// Failed is true unless the operation was acknowledged.
@@ -29,6 +31,9 @@ type Completion struct {
 
 // Sent returns the time at which the operation was sent, as an offset from the start of the window.
 func (c Completion) Sent() time.Duration { return c.End - time.Duration(c.ServiceUs)*time.Microsecond }
+
+// Due returns the time from which the operation's response time counts, as an offset like End.
+func (c Completion) Due() time.Duration { return c.Sent() - time.Duration(c.WaitUs)*time.Microsecond }
 
 // recovery tracks which classes of operations a target has acknowledged since the end of the
 // window. One class is no evidence for another: a store may serve gets long before it accepts puts.
@@ -64,7 +69,7 @@ func (r *recovery) pending() uint32 { return r.seen.Load() &^ r.resumed.Load() }
 func (e *execution) awaitsRecovery() bool { return e.cfg.RecoveryTimeout > 0 && !e.isSlice }
 
 // complete records what is needed to find outages, for any operation whether it is counted or not.
-func (e *execution) complete(client int, class Class, start, end time.Duration, err error) {
+func (e *execution) complete(client int, class Class, due, start, end time.Duration, err error) {
 	if e.awaitsRecovery() {
 		e.recovery.add(class, err == nil && end >= e.windowEnd())
 	}
@@ -72,6 +77,7 @@ func (e *execution) complete(client int, class Class, start, end time.Duration, 
 		e.recorder.shard(client).recordCompletion(Completion{
 			End:       end - e.windowStart(),
 			ServiceUs: uint32(min((end - start).Microseconds(), math.MaxUint32)),
+			WaitUs:    uint32(min(max(0, start-due).Microseconds(), math.MaxUint32)),
 			Class:     class,
 			Failed:    err != nil,
 		})
@@ -93,7 +99,7 @@ func (e *execution) probe(ctx context.Context, client int, sender Sender, work *
 		}
 		start := e.now()
 		result, end := e.perform(ctx, client, sender, work, start)
-		e.complete(client, class, start, end, result.Err)
+		e.complete(client, class, start, start, end, result.Err)
 		if result.Err != nil && timer.Sleep(ctx, probeInterval) != nil {
 			return
 		}

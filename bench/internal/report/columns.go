@@ -159,7 +159,9 @@ func explanatoryColumns(r *Report, primary string) []string {
 	}
 	switch {
 	case primary == results.MetricCatchUp:
-		return slices.Concat(joinMetrics, []string{results.MetricCatchUpMessages, results.MetricCatchUpResent})
+		return slices.Concat(joinMetrics, []string{
+			results.MetricSnapshotP99, results.MetricCatchUpMessages, results.MetricCatchUpResent,
+		})
 	case results.CostToLarge(primary) != "":
 		return []string{results.CostToLarge(primary)}
 	case isCompared("chunking"):

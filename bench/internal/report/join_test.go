@@ -17,6 +17,7 @@ func TestJoinRatesAreShown(t *testing.T) {
 		b.AddTrials()
 		for i := range b.Run.Trials {
 			b.Run.Trials[i].CatchUpS = 2
+			b.Run.Trials[i].SnapshotP99Ns = 77e6
 			b.Run.Trials[i].Join = &results.Join{Keys: 1_500_000, ValueBytes: 384e6, Seconds: 2}
 		}
 		r := &Report{Run: b.Run}
@@ -24,6 +25,9 @@ func TestJoinRatesAreShown(t *testing.T) {
 		assert.Regexp(t, `join MB/s join keys/s .* 192 750k`, unwrap(renderText(t, r)), metric)
 		assert.Regexp(t, `(?s)join MB/s.*join keys/s.*192.*750k`, renderHTML(t, r), metric)
 		assert.Contains(t, unwrap(renderJSON(t, r)), `"join-keys/s": { "center": 750000,`, metric)
+		if metric == results.MetricCatchUp {
+			assert.Regexp(t, `snapshot p99 .* 77 ms`, unwrap(renderText(t, r)))
+		}
 
 		b.Run.Trials[0].CensoredMetrics = []string{results.MetricCatchUp, results.MetricJoinBytes, results.MetricJoinKeys}
 		Analyze(r)

@@ -1,6 +1,10 @@
 package results
 
-import "slices"
+import (
+	"slices"
+
+	"raftlab/bench/internal/load"
+)
 
 // NodeActivity says when a node did the things that can hold up a request. To bound its size, the
 // window is divided into [ActivityParts] parts, and each list has only the longest span that begins in
@@ -47,4 +51,31 @@ func (s Span) EndS() float64 { return s.OffsetS + float64(s.DurationNs)/1e9 }
 func (t *Trial) SentSnapshot() bool {
 	hasSent := func(a NodeActivity) bool { return len(a.SnapshotsSent) > 0 }
 	return t.Counters[CounterSnapshotsTaken] > 0 || slices.ContainsFunc(t.Activity, hasSent)
+}
+
+// SetSnapshotLatency sets SnapshotP99Ns from the trial's Activity. The p99 of the whole window cannot
+// replace it, because that includes the lasting cost of another follower. It stays 0 if there are too
+// few operations for a p99, or if that falls on a failed one.
+func (t *Trial) SetSnapshotLatency(completions []load.Completion) {
+	const minOperations = 100
+	var transfers []Span
+	for i := range t.Activity {
+		transfers = append(transfers, t.Activity[i].SnapshotsSent...)
+	}
+
+	latencies := load.NewHistogram()
+	for _, c := range completions {
+		due := c.Due().Seconds()
+		if !slices.ContainsFunc(transfers, func(s Span) bool { return s.OffsetS <= due && due < s.EndS() }) {
+			continue
+		}
+		latency := c.End - c.Due()
+		if c.Failed {
+			latency = load.MaxLatency
+		}
+		latencies.Record(latency, 1)
+	}
+	if p99 := latencies.ValueAtPercentile(99); latencies.TotalCount() >= minOperations && p99 < FailedLatencyNs {
+		t.SnapshotP99Ns = p99
+	}
 }

@@ -135,6 +135,9 @@ type Trial struct {
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
 	// CatchUpTraffic is nil unless all these nodes caught up and the leader counted their traffic.
 	CatchUpTraffic *CatchUpTraffic `json:"catch_up_traffic,omitempty"`
+	// SnapshotP99Ns is the p99 of the operations that were due while a node was sending a snapshot, or
+	// 0; see [Trial.SetSnapshotLatency].
+	SnapshotP99Ns int64 `json:"snapshot_p99_ns,omitempty"`
 	// Join describes the catch-up of a node that joined a store with data, or of the slowest one if
 	// there were several. It is nil if there was none.
 	Join *Join `json:"join,omitempty"`
