@@ -38,7 +38,7 @@ func TestBuiltInExperimentsStartFromTheDefaults(t *testing.T) {
 func TestBuiltInSweepsSplitTheirValues(t *testing.T) {
 	for _, name := range Names() {
 		e := mustLoad(t, name)
-		if !slices.Contains(e.axisKeys(), "chunk-size") {
+		if !slices.Contains(e.axisKeys(), "chunk-size") || name == "snapshot" { // which splits the whole store
 			continue
 		}
 		unsplit := map[string][]string{} // the variants of each curve

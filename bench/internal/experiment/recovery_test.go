@@ -21,17 +21,19 @@ func TestCatchUpTriesAppendsWithinTheLimit(t *testing.T) {
 	}
 }
 
-// The log must be too short to replace a snapshot, and long enough for the writes during its transfer.
-// Otherwise, a low snapshot-rate would be blamed for the choice of log-retention.
-func TestSnapshotRetainsTheWritesDuringATransfer(t *testing.T) {
+// The log must be too short to replace a snapshot, each transfer must last for the 100 requests that
+// its p99 needs, and a limited one must outpace the writes.
+func TestSnapshotExperimentHasMeasurableTransfers(t *testing.T) {
 	for _, v := range mustExpand(t, mustLoad(t, "snapshot")).Measured() {
 		s := &v.Settings
-		valueSize, retention := float64(s.ValueSize.Max()), float64(s.Node.LogRetention)
+		valueSize := float64(s.ValueSize.Max())
 		data := float64(s.Load.Keys) * valueSize
-		assert.Less(t, retention, data, v.Name)
+		writes := s.Load.Rate * valueSize
+		assert.Less(t, float64(s.Node.LogRetention), data, v.Name)
+		shortestTransfer := data / (float64(s.Node.NICBandwidth) - 2*writes)
+		assert.Greater(t, shortestTransfer*s.Load.Rate, 100.0, v.Name)
 		if s.Node.SnapshotRate > 0 {
-			written := data / float64(s.Node.SnapshotRate) * s.Load.Rate * (1 - s.Load.ReadRatio) * valueSize
-			assert.Less(t, written, 4*retention, v.Name)
+			assert.Greater(t, float64(s.Node.SnapshotRate), 2*writes, v.Name)
 		}
 	}
 }

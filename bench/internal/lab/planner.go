@@ -150,10 +150,13 @@ func (p *Planner) maxRate(s *experiment.Settings) load.RateLimit {
 	return load.RateLimit(s.Load.Rate)
 }
 
-// needsPreload reports whether the load reads keys, or the user has asked for a number of them.
+// needsPreload reports whether the load reads keys, the user has asked for a number of them, or the
+// experiment compares how fast a node receives the number that it sets.
 func (p *Planner) needsPreload(s *experiment.Settings) bool {
 	onlyWrites := s.Op == "put" || s.Op == "insert"
-	return !onlyWrites || p.hasExplicitKeys(s)
+	_, setsKeys := p.experiment.Fixed.Map()["keys"]
+	timesTransfer := setsKeys && p.experiment.Metric == results.MetricCatchUp
+	return !onlyWrites || timesTransfer || p.hasExplicitKeys(s)
 }
 
 // hasExplicitKeys reports whether the user or a YCSB workload has determined the number of keys, or

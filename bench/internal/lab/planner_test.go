@@ -61,9 +61,9 @@ func TestSeedPerRepetition(t *testing.T) {
 	assert.NotEqual(t, seed(1, 1), seed(1, 2))
 }
 
-// A store that is still growing has a live heap that is out of date.
-func TestMemoryExperimentLoadsAllKeys(t *testing.T) {
-	for name, want := range map[string]bool{"memory": true, "batching": false} {
+// A store that is still growing has a live heap that is out of date, and too little for a snapshot.
+func TestExperimentsOnTheDataLoadAllKeys(t *testing.T) {
+	for name, want := range map[string]bool{"memory": true, "snapshot": true, "batching": false} {
 		e, err := experiment.Load(name, experiment.NewRegistry())
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)

@@ -220,7 +220,7 @@ func TestTimeLeft(t *testing.T) {
 
 func TestEstimateIncludesPreload(t *testing.T) {
 	estimateWith := func(keys string) (int, time.Duration) {
-		e, m := expandWith(t, "snapshot", "value-size=256", "keys="+keys)
+		e, m := expandWith(t, "throughput", "value-size=256", "keys="+keys)
 		e.Measure.ProfileDuration = 0
 		return study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
 	}

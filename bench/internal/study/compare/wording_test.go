@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
@@ -19,6 +22,22 @@ func pair(baseline, variant []float64) *results.Run {
 func builtin(t *testing.T, name string) *results.Run {
 	t.Helper()
 	return studytest.Simulate(t, studytest.LoadExperiment(t, name), 3)
+}
+
+// withEvents compares variants that have an event with one that has none.
+func withEvents(t *testing.T) *results.Run {
+	t.Helper()
+	e, err := experiment.Parse([]byte(`
+name: join
+fixed: {op: mixed, read-ratio: 0.5, rate: 200, value-size: 64KiB, keys: 1000}
+include:
+  - {events: none, snapshot-rate: 0}
+  - {events: join at 500ms, snapshot-rate: [0, 100MB/s, 32MiB/s]}
+baseline: {events: none, snapshot-rate: 0}
+measure: {duration: 5s, repetitions: 4}
+`), "join.yaml", experiment.NewRegistry())
+	require.NoError(t, err)
+	return studytest.Simulate(t, e, 3)
 }
 
 func TestWording(t *testing.T) {
@@ -43,7 +62,7 @@ func TestWording(t *testing.T) {
 		}),
 		"keep, because of timeouts": runtest.Timeouts([]float64{0.02, 0.03, 0.02, 0.03}),
 		"trade-off":                 builtin(t, "tls"),
-		"names with spaces":         builtin(t, "snapshot"),
+		"names with spaces":         withEvents(t),
 		"single variant":            runtest.Of(runtest.Throughputs{"value-size=1": runtest.Quiet}),
 
 		"inconclusive: wide intervals":             pair(runtest.Quiet, runtest.MayGain),
