@@ -221,3 +221,21 @@ func TestHopelessFollowerPinsABoundedLog(t *testing.T) {
 		c.await(m)
 	})
 }
+
+// The follower takes several heartbeat intervals to save its snapshot, and is probed meanwhile.
+func TestBacklogAfterASnapshotIsSentOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 1, 16<<10, "append-size 1MiB inflight-bytes 2MiB")
+		stop := c.load(0.5 * catchUpLink)
+		c.settings = append(c.settings, "storage", "wal", "disk-delay", "200ms")
+		m := c.join(2, catchUpLink)
+		resent := func() uint64 { return c.members[0].transport.PeerStats()[0].EntryBytesResent.Load() }
+		time.Sleep(8 * time.Second)
+		before := resent()
+		stop()
+
+		c.await(m)
+		c.assertOneSnapshot(m)
+		assert.Zero(t, resent()-before, "bytes sent twice")
+	})
+}

@@ -32,6 +32,18 @@ func (c *core) truncateProbe(m *raftpb.Message) {
 	}
 }
 
+// emptyProbeAfterSnapshot removes all entries from the append m if it probes a follower that has not
+// acknowledged its snapshot yet, usually because it is still saving it.
+//
+// The follower would commit those entries. Once the snapshot is acknowledged, Raft sends everything
+// after it, but a follower ignores an append that starts below its commit index. It would then reject
+// all other appends in flight, because of the gap (pitfall 27).
+func (c *core) emptyProbeAfterSnapshot(m *raftpb.Message) {
+	if c.snapshots.transfers[m.GetTo()].view != nil && c.isProbing(m.GetTo()) {
+		m.Entries = nil
+	}
+}
+
 // probeID identifies a probe and the tick in which it was sent.
 type probeID struct{ term, index, tick uint64 }
 

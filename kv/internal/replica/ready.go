@@ -58,6 +58,7 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 	switch m.GetType() { //nolint:exhaustive // other types are sent as they are
 	case raftpb.MsgApp:
+		c.emptyProbeAfterSnapshot(m)
 		if c.isRepeatedProbe(m) {
 			return
 		}
