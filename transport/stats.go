@@ -103,7 +103,7 @@ type Counters struct {
 	// SnapshotsSent counts completed snapshot transfers.
 	SnapshotsSent atomic.Uint64 `counter:"snapshots_sent" usage:"snapshot transfers completed"`
 	// SnapshotsAbandoned counts the calls of [Transport.AbandonSnapshot].
-	SnapshotsAbandoned atomic.Uint64 `counter:"snapshots_abandoned" usage:"snapshot transfers canceled because the log no longer continued from them, or to free memory"`
+	SnapshotsAbandoned atomic.Uint64 `counter:"snapshots_abandoned" usage:"snapshot transfers canceled because of a compaction, memory pressure or a new leader"`
 	// SnapshotBytesSent is the snapshot data sent, including that of failed transfers.
 	SnapshotBytesSent atomic.Uint64 `counter:"snapshot_sent_bytes" usage:"bytes of snapshot data sent"`
 	// SnapshotChunkSizeReached counts the snapshot frames that Config.ChunkSize cut short.

@@ -239,3 +239,20 @@ func TestBacklogAfterASnapshotIsSentOnce(t *testing.T) {
 		assert.Zero(t, resent()-before, "bytes sent twice")
 	})
 }
+
+// Nothing is written, so no compaction ends the first transfer.
+func TestFormerLeaderStopsSendingItsSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 2, 16<<10, "")
+		stop := c.load(catchUpLink)
+		stop()
+		m := c.join(3, catchUpLink)
+		c.SetLinks(simnet.Link{Bandwidth: catchUpLink}, simnet.Route{From: hostOf(2), To: hostOf(3)})
+		time.Sleep(time.Second)
+		_, err := c.client.TransferLeadership(t.Context(), 2)
+		require.NoError(t, err)
+
+		assert.Less(t, c.await(m), maxCatchUpSeconds(0))
+		assert.Less(t, c.peer(m).GetCounters()["snapshot_sent_bytes"], uint64(catchUpData/2))
+	})
+}
