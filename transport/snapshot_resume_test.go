@@ -404,6 +404,20 @@ func TestSnapshotOverALinkTooSlowForItsChunks(t *testing.T) {
 	})
 }
 
+func TestSnapshotSmallerThanAChunkIsHalvedAtOnce(t *testing.T) {
+	const size = 96 << 10
+	synctest.Test(t, func(t *testing.T) {
+		a, _ := startPairInMemory(t, Config{
+			ChunkSize:       1 << 20,
+			SnapshotTimeout: time.Second,
+			PeerTransport:   PeerTransportUnary,
+			Faults:          Faults{Bandwidth: size * 3 / 4},
+		})
+		a.snapshot = randomBytes(size, 1)
+		assert.Equal(t, 1, sendUntilAccepted(t, a, defaultSnapshotMessage), "failed transfers")
+	})
+}
+
 // A node that becomes the leader again in a later term cancels its old transfer, because Raft would
 // ignore that MsgSnap. It resumes the snapshot in the new term.
 func TestSnapshotResumesInLaterTerm(t *testing.T) {

@@ -253,12 +253,14 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 // fail every retry.
 func (s *snapshotSender) adjustMaxChunk(ended *snapshotTransfer, err error) {
 	const minHalvedChunk = 16 << 10 // a link that is too slow for this cannot carry a cluster
-	timedOut := status.Code(err) == codes.DeadlineExceeded && ended.bytesSent > 0
+
+	// The whole snapshot may be much smaller than a chunk.
+	largest := int(min(int64(ended.chunkSize), ended.bytesSent))
 	switch {
 	case err == nil:
 		s.maxChunk = s.snapshotLimiter.maxChunk
-	case timedOut && ended.chunkSize > minHalvedChunk:
-		s.maxChunk = ended.chunkSize / 2
+	case status.Code(err) == codes.DeadlineExceeded && largest > minHalvedChunk:
+		s.maxChunk = largest / 2
 	}
 }
 
