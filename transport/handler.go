@@ -39,7 +39,10 @@ type Handler interface {
 	// OpenSnapshot returns the data of the snapshot that an outgoing MsgSnap describes. The
 	// transport calls WriteTo at most once, and WriteTo must return when a write fails. To make
 	// transfers resumable, all nodes must produce the same bytes for the same index and term.
-	OpenSnapshot(m *raftpb.Message) (io.WriterTo, error)
+	//
+	// resumes reports whether the peer has the first part of the data, which the transport then skips.
+	// To send a newer snapshot instead, return [ErrSnapshotReleased].
+	OpenSnapshot(m *raftpb.Message, resumes bool) (io.WriterTo, error)
 
 	// AcceptSnapshot returns a writer for the snapshot that an incoming MsgSnap describes. Like
 	// Step, it must return an error if the node belongs to a different cluster.

@@ -112,7 +112,7 @@ func (n *fakeNode) ReportRejected(err error) {
 	n.withLock(func() { n.rejections = append(n.rejections, err) })
 }
 
-func (n *fakeNode) OpenSnapshot(*pb.Message) (io.WriterTo, error) {
+func (n *fakeNode) OpenSnapshot(*pb.Message, bool) (io.WriterTo, error) {
 	if n.openErr != nil {
 		return nil, n.openErr
 	}

@@ -19,6 +19,10 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
+// ErrSnapshotReleased is the error of [Handler.OpenSnapshot] for a snapshot that the node no longer
+// wants to send. The transfer is reported as failed at once, and not as a problem of the peer.
+var ErrSnapshotReleased = errors.New("the snapshot has been released")
+
 // snapshotOverhead is the size of a SnapshotFrame's fields other than the data: the offset, the
 // checksum and the flag that marks the last chunk.
 const snapshotOverhead = fixed64FieldSize + 5 + 2
@@ -97,7 +101,7 @@ func (s *snapshotSender) start(m *pb.Message, lost bool) {
 		bytes, err := s.send(ctx, m)
 		took := s.snapshotTransfers.End(start)
 		switch {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, errors.Is(err, ErrSnapshotReleased):
 			// The transfer was canceled because it is obsolete, which is not a problem.
 		case err != nil:
 			problem := "snapshot: " + dial.DescribeError(err)
@@ -169,6 +173,9 @@ func (s *snapshotSender) wait() {
 // after a broken connection, because such a transfer can resume. A newer snapshot does not reset
 // the backoff, because it is usually just as large.
 func (s *snapshotSender) backOff(ctx context.Context, err error) {
+	if errors.Is(err, ErrSnapshotReleased) {
+		return // this says nothing about the peer
+	}
 	switch status.Code(err) {
 	case codes.OK, codes.Unavailable, codes.Canceled, codes.DeadlineExceeded, codes.Aborted:
 		s.backoff = 0
@@ -186,10 +193,6 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 	encoded, err := proto.Marshal(m)
 	if err != nil {
 		return 0, fmt.Errorf("encode MsgSnap: %w", err)
-	}
-	data, err := s.handler.OpenSnapshot(m)
-	if err != nil {
-		return 0, fmt.Errorf("open: %w", err)
 	}
 
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -237,7 +240,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		chunkSize:  min(maxSnapshotChunk(limit), s.maxChunk),
 		peerLimit:  limit,
 	}
-	err = transfer.run(offer, data)
+	err = transfer.run(offer, m)
 	if status.Code(err) == codes.Unavailable {
 		s.conn.reset()
 	}
@@ -285,7 +288,7 @@ type snapshotTransfer struct {
 
 // run offers the snapshot and sends the part that the peer lacks. It returns nil once the peer has
 // the snapshot or a newer state, which can happen before all bytes have been sent.
-func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, data io.WriterTo) error {
+func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, m *pb.Message) error {
 	if err := t.send(offer); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -296,6 +299,10 @@ func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, data io.WriterT
 
 	t.resumeOffset = ack.GetOffset()
 	t.awaitsAcks = ack.GetAcksChunks()
+	data, err := t.handler.OpenSnapshot(m, t.resumeOffset > 0)
+	if err != nil {
+		return fmt.Errorf("open: %w", err)
+	}
 	switch err := t.sendChunks(data); {
 	case errors.Is(err, errSnapshotNotNeeded):
 		return nil

@@ -256,3 +256,26 @@ func TestFormerLeaderStopsSendingItsSnapshot(t *testing.T) {
 		assert.Less(t, c.peer(m).GetCounters()["snapshot_sent_bytes"], uint64(catchUpData/2))
 	})
 }
+
+// A restart loses the partial snapshot, so the old one would only add its backlog.
+func TestRestartedFollowerGetsANewSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 1, 16<<10, "")
+		c.load(0.5 * catchUpLink)
+		c.settings = append(c.settings, "storage", "wal")
+		m := c.join(2, catchUpLink)
+		time.Sleep(8 * time.Second)
+		require.NoError(t, m.Stop(testutil.ContextWithTimeout(t, 0)))
+		time.Sleep(2 * time.Second)
+		disk := c.disks[2]
+		m = startNode(t, 2, func(o *Options) {
+			c.withSettings(t, c.settings...)(o)
+			o.fs = disk
+		})
+
+		time.Sleep(2 * time.Second)
+		assert.NotContains(t, c.peer(m).GetProblem(), "released")
+		assert.Less(t, 2+c.await(m), maxCatchUpSeconds(0.5))
+		c.assertOneSnapshot(m)
+	})
+}

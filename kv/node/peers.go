@@ -54,8 +54,12 @@ func (h peerHandler) SuspectCrash(id uint64) { h.replica.SuspectCrash(id) }
 func (h peerHandler) ReportSnapshot(id uint64, ok bool) { h.replica.ReportSnapshot(id, ok) }
 
 // OpenSnapshot implements transport.Handler.
-func (h peerHandler) OpenSnapshot(m *raftpb.Message) (io.WriterTo, error) {
-	return h.replica.OpenSnapshot(m)
+func (h peerHandler) OpenSnapshot(m *raftpb.Message, resumes bool) (io.WriterTo, error) {
+	data, ok := h.replica.OpenSnapshot(m, resumes)
+	if !ok {
+		return nil, transport.ErrSnapshotReleased
+	}
+	return data, nil
 }
 
 // AcceptSnapshot implements transport.Handler.

@@ -80,9 +80,9 @@ func (n *network) hasRemoved(by, id uint64) bool {
 
 func (n *network) transferSnapshot(from, to *Replica, m *raftpb.Message) {
 	err := func() error {
-		source, err := from.OpenSnapshot(m)
-		if err != nil {
-			return err
+		source, ok := from.OpenSnapshot(m, false)
+		if !ok {
+			return assert.AnError
 		}
 		sink, err := to.AcceptSnapshot(m)
 		if err != nil {

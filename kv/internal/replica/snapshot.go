@@ -173,20 +173,20 @@ func (c *core) isLogStale() bool { return c.pendingRestores > 0 }
 // isInstallingSnapshot reports whether a received snapshot has yet to reach the log or the store.
 func (c *core) isInstallingSnapshot() bool { return c.isLogStale() || c.applied < c.restoreIndex }
 
-// OpenSnapshot returns the encoded contents of the snapshot that an outgoing MsgSnap describes. It
-// fails if that snapshot has been released or the replica has stopped. It waits for the goroutine that
-// drives Raft, so Config.Send must not call it.
-func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.WriterTo, error) {
-	view, err := callCore(context.Background(), r, func(c *core, reply func(*kv.View, error)) {
+// OpenSnapshot returns the encoded contents of the snapshot that an outgoing MsgSnap describes. resumes
+// is whether the recipient has a part of them. It returns false if that snapshot has been released or
+// the replica has stopped. It waits for the goroutine that drives Raft, so Config.Send must not call it.
+func (r *Replica) OpenSnapshot(m *raftpb.Message, resumes bool) (io.WriterTo, bool) {
+	view, _ := callCore(context.Background(), r, func(c *core, reply func(*kv.View, error)) {
+		if !resumes {
+			c.snapshots.releaseIfSuperseded(m.GetTo())
+		}
 		reply(c.snapshots.viewFor(m), nil)
 	}, nil)
-	if err != nil {
-		return nil, err
-	}
 	if view == nil {
-		return nil, fmt.Errorf("the snapshot at index %d no longer exists", m.GetSnapshot().GetMetadata().GetIndex())
+		return nil, false
 	}
-	return snapshotSource{view: view}, nil
+	return snapshotSource{view: view}, true
 }
 
 // snapshotSource encodes a view on demand.

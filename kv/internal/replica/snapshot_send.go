@@ -14,6 +14,8 @@ type snapshotTransfer struct {
 	size    uint64 // see snapshotStorage.viewSize
 	sending bool   // whether the transport has yet to report a result
 	endedAt uint64 // the tick of that report
+
+	isSuperseded bool // whether Raft asked for a newer snapshot when this one was last offered
 }
 
 // startTransfer chooses the snapshot that an outgoing MsgSnap describes, and records its transfer.
@@ -29,9 +31,19 @@ func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
 		t = snapshotTransfer{view: s.view, index: s.view.State().Index, size: s.viewSize}
 	}
 	t.sending = true
+	t.isSuperseded = t.index < m.GetSnapshot().GetMetadata().GetIndex()
 	s.transfers[m.GetTo()] = t
 	s.viewOffered = true
 	m.Snapshot = &raftpb.Snapshot{Metadata: MetadataOf(t.view)}
+}
+
+// releaseIfSuperseded releases a snapshot that was offered again only so that the follower could
+// resume it. A follower that has to start over, as after a restart, would also need all the entries
+// since the first attempt, which the hard limit has no room for.
+func (s *snapshotStorage) releaseIfSuperseded(id uint64) {
+	if s.transfers[id].isSuperseded {
+		delete(s.transfers, id)
+	}
 }
 
 // viewFor returns the snapshot that an outgoing MsgSnap describes, or nil if it has been released.
