@@ -178,7 +178,7 @@ func TestDiskErrorWhileReceivingIsFatal(t *testing.T) {
 	}{
 		{name: "create", op: "create", valueSize: 1, fault: errDisk, want: errDisk},
 		{name: "flush", op: "write", valueSize: 1, fault: errDisk, want: errDisk},
-		{name: "writeback", op: "writeback", valueSize: 1000, fault: errDisk, want: errDisk},
+		{name: "writeback", op: "startwriteback", valueSize: 1000, fault: errDisk, want: errDisk},
 		{name: "a full disk is not", op: "write", valueSize: 1000, fault: ErrFull},
 		{name: "too many open files are not", op: "create", valueSize: 1, fault: syscall.EMFILE},
 		{name: "too many open files in the system are not", op: "create", valueSize: 1, fault: syscall.ENFILE},
