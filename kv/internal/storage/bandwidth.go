@@ -38,7 +38,8 @@ func (f *limitedFile) sync(fsync func() error) error {
 	f.fs.busy.Begin()
 	defer f.fs.busy.End()
 	transferredAt := f.enqueueDirtyPages()
-	err := fsync() // runs during the simulated transfer, so that the real device does not add to it
+	// This runs during the simulated transfer, so that the real device does not add to it.
+	err := fsync()
 	_ = sleep(f.fs.ctx, time.Until(transferredAt)) // fails only if the Disk must stop waiting
 	f.fs.wait()
 	return err
