@@ -9,10 +9,13 @@
 name: cluster-size
 question: What does it cost to survive two or three failures, with five or seven nodes?
 subject: nodes
-fixed: {topology: simulated, nic-bandwidth: 1Gbit/s, link-delay: 1ms, clients: 8, keys: 16}
+fixed: {topology: simulated, nic-bandwidth: 1Gbit/s, link-delay: 1ms, keys: 32}
+include:
+  - {value-size: 256, clients: 8}
+  # Fewer clients can end up in one batch, and leave the interface idle for each round trip.
+  - {value-size: 64KiB, clients: 32}
 vary:
-  value-size: [256, 64KiB]
   nodes: [3, 5, 7]
 baseline: {nodes: 3}
-group-by: [value-size]
+group-by: [value-size, clients]
 measure: {warmup: 100ms, duration: 300ms, repetitions: 4}
