@@ -80,7 +80,12 @@ type snapshotSender struct {
 }
 
 func newSnapshotSender(ctx context.Context, to *remoteNode) *snapshotSender {
-	s := &snapshotSender{remoteNode: to, conn: &connection{remoteNode: to}, ctx: ctx, maxChunk: to.snapshotLimiter.maxChunk}
+	s := &snapshotSender{
+		remoteNode: to,
+		conn:       &connection{remoteNode: to},
+		ctx:        ctx,
+		maxChunk:   to.snapshotLimiter.maxChunk,
+	}
 	context.AfterFunc(ctx, s.conn.close)
 	return s
 }
