@@ -66,7 +66,8 @@
 // count depends on where the edges of the window fall, by up to one operation per client. The
 // throughput therefore prorates an operation that crosses an edge, by the share of its latency that
 // lies in the window. An open loop counts the operations that are due in the window. That includes its
-// backlog, because those operations have waited the longest.
+// backlog, because those operations have waited the longest. Its throughput also credits the work that
+// the warm-up has left in the target's queue, because the window pays for it.
 //
 // After the window, both wait up to Config.DrainTimeout for operations in flight, but an open loop
 // that is behind its schedule waits only up to Config.BacklogTimeout. The operations that remain

@@ -272,8 +272,8 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		}
 
 		w := e.window.Load()
-		if result.Err == nil && !e.countsByDueTime() {
-			e.edges.add(w, start, end, isFirst)
+		if result.Err == nil {
+			e.addToEdges(w, due, end, isFirst)
 		}
 		switch {
 		case e.inWindow(w, due, end), needsFirstSample && due >= w.start:
@@ -307,6 +307,16 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		if e.pacer == nil && clock.Wait(backoff) != nil {
 			return
 		}
+	}
+}
+
+// addToEdges takes any acknowledged operation. isFirst reports whether it was its client's first.
+func (e *execution) addToEdges(w *window, due, end time.Duration, isFirst bool) {
+	switch {
+	case e.pacer != nil:
+		e.edges.first.add(w.start, due, end)
+	case !e.isSlice:
+		e.edges.add(w, due, end, isFirst)
 	}
 }
 

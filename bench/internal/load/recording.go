@@ -28,7 +28,7 @@ type Recording struct {
 	// Operations is the number of counted operations that were acknowledged.
 	Operations uint64
 	// EdgeOperations is what prorating the operations that cross an edge of the window adds to
-	// Operations. It may be negative, and is 0 unless Run has completed a closed loop.
+	// Operations. It may be negative, and is 0 unless Run has completed its window.
 	EdgeOperations float64
 	// Gets is the number of gets among them, including those of read-modify-writes.
 	Gets uint64

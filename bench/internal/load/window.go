@@ -101,8 +101,8 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error
 	}
 }
 
-// edges prorates the operations of a closed loop that cross the start or the end of its window. It is
-// safe for concurrent use.
+// edges prorates the operations that cross the start or the end of a window. It is safe for
+// concurrent use.
 type edges struct {
 	// correction is in units of 1/edgeResolution operations, because a sum of floats would depend on
 	// the order of the clients.
@@ -140,9 +140,22 @@ func (e *edge) workDone(opsPerSecond float64) float64 {
 	return done
 }
 
+// workLeft returns how many of these operations were still to be done at the edge, if the target then did
+// them and count others within elapsed. All operations must have been added.
+func (e *edge) workLeft(count uint64, elapsed time.Duration) float64 {
+	left := 0.0
+	for range settlingRounds {
+		left = float64(len(e.overruns)) - e.workDone((float64(count)+left)/elapsed.Seconds())
+	}
+	return left
+}
+
+// settlingRounds is how often a rate and the work done at an edge are computed from each other.
+const settlingRounds = 8
+
 const edgeResolution = 1e9
 
-// add takes any acknowledged operation. isFirst reports whether it was its client's first.
+// add takes any acknowledged operation of a closed loop.
 func (e *edges) add(w *window, start, end time.Duration, isFirst bool) {
 	switch {
 	case end < w.start, start >= w.end:
@@ -169,7 +182,7 @@ func (e *edges) operations(w *window, count uint64) float64 {
 	}
 	// Nor does it if the batches have shrunk in between, so the credit must not exceed the work done. That
 	// depends a little on the rate, which a few rounds settle.
-	for range 3 {
+	for range settlingRounds {
 		rate := (float64(count) + correction) / w.length().Seconds()
 		correction = min(correction, e.last.workDone(rate)-e.first.workDone(rate))
 	}

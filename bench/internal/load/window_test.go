@@ -64,6 +64,21 @@ func TestBurstsDoNotDistortThroughput(t *testing.T) {
 	}
 }
 
+// An overloaded target begins the window with one operation of the warm-up from each client.
+func TestOverloadedOpenLoopAchievesTheRateOfTheLink(t *testing.T) {
+	c := testConfig()
+	c.Clients = 16
+	c.Rate = 200
+	c.DropsWarmupBacklog = true
+	c.DrainTimeout = time.Minute
+	for _, batches := range [][]int{{1}, {4}, {1, 7}} {
+		for c.Warmup = 500 * time.Millisecond; c.Warmup < 700*time.Millisecond; c.Warmup += 70 * time.Millisecond {
+			r := runInFakeTime(t, c, burstyLink(batches...))
+			assert.InEpsilon(t, 100, r.OpsPerSecond(), 0.005, "batches of %v after %v", batches, c.Warmup)
+		}
+	}
+}
+
 // Clients that start together share one batch at first, which then falls apart.
 func TestShrinkingBatchesDoNotExceedTheLink(t *testing.T) {
 	c := testConfig()
