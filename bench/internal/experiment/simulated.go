@@ -2,11 +2,14 @@ package experiment
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/simnet"
 	"raftlab/kv/node"
+	"raftlab/kv/setting"
 )
 
 // With topology=simulated, computing takes no time. This file rejects what would then measure nothing.
@@ -41,29 +44,56 @@ func (m *Matrix) checkSimulation(candidates []candidate) error {
 	return results.Usagef("no variant can run with topology=simulated: %s", m.infeasibleReason(&candidates[i]))
 }
 
+// unlimited stands between what a simulation cannot measure and the settings that would help.
+const unlimited = " has no limit if computing takes no time; add "
+
 // unsimulatedReason says why a simulation with these settings cannot measure a metric. It returns "" if it
 // can, or if the variant runs in real time.
 func (s *Settings) unsimulatedReason(metric string) string {
-	const unlimited = " has no limit if computing takes no time; add "
+	timesCatchUp := metric == results.MetricCatchUp || s.Events.HasAction(ActionJoin, ActionReconnect)
 	switch {
 	case !s.IsSimulated():
 		return ""
 	case isProcessMetric(metric):
 		return fmt.Sprintf("metric %s requires topology=processes", results.MetricByKey(metric).FlagValue())
-	case metric == results.MetricCatchUp && !s.limitsCatchUp():
+	case timesCatchUp && !s.limitsCatchUp():
 		return "the speed of a catch-up" + unlimited + "link-bandwidth or link-delay"
 	case s.Load.Rate > 0, s.Load.ThinkTime > 0, s.Client.Delay > 0:
 		return ""
 	}
 
+	reason := s.unlimitedLoopReason(anyBandwidth)
+	if reason == "" && s.unlimitedLoopReason(s.fillableBandwidth()) != "" {
+		return fmt.Sprintf("clients=%d with value-size=%s cannot fill the simulated bandwidth, so a closed loop",
+			s.Load.Clients, s.ValueSize) + unlimited + "a rate, or a delay such as client-delay"
+	}
+	return reason
+}
+
+// maxBandwidth is the largest bandwidth that counts as a limit, in bytes per second.
+type maxBandwidth float64
+
+const anyBandwidth maxBandwidth = math.MaxFloat64
+
+// fillableBandwidth returns the bandwidth that carries an operation of every client within one hop. Above
+// it, a closed loop would measure little but the delay of the hops, which stands for no hardware.
+func (s *Settings) fillableBandwidth() maxBandwidth {
+	const meanHopDelay = (simnet.MinHopDelay + simnet.MaxHopDelay) / 2
+	cfg := s.LoadConfig()
+	keysInFlight := float64(cfg.Clients) * max(1, cfg.ScanRatio*float64(cfg.ScanLength.Max))
+	return maxBandwidth(keysInFlight * float64(s.MeanValueSize()+entryOverhead) / meanHopDelay.Seconds())
+}
+
+// unlimitedLoopReason says why nothing limits a closed loop, or returns "".
+func (s *Settings) unlimitedLoopReason(b maxBandwidth) string {
 	// Every client draws from the same mix, so one type of operation that waits holds up the whole loop.
 	cfg := s.LoadConfig()
 	hasWrites := cfg.PutRatio()+cfg.InsertRatio+cfg.RMWRatio > 0
 	readsAskQuorum := s.Cluster.Nodes > 1 && (s.Client.Read == "linearizable" || s.Client.Read == "follower")
 	switch {
-	case hasWrites && s.writesWait(), !hasWrites && readsAskQuorum && s.quorumWaits(s.hasDelayTo):
+	case hasWrites && s.writesWait(b), !hasWrites && readsAskQuorum && s.quorumWaits(s.hasDelayTo):
 		return ""
-	case cfg.ReadRatio+cfg.ScanRatio+cfg.RMWRatio > 0 && s.responsesWait():
+	case cfg.ReadRatio+cfg.ScanRatio+cfg.RMWRatio > 0 && s.responsesWait(b):
 		return ""
 	case !hasWrites && !readsAskQuorum:
 		return "a closed loop of reads that one node serves alone" + unlimited + "a rate, client-delay or nic-bandwidth"
@@ -95,27 +125,31 @@ func (s *Settings) onEveryQuorum() string {
 }
 
 // writesWait reports whether simulated hardware delays every write to the first leader.
-func (s *Settings) writesWait() bool {
+func (s *Settings) writesWait(b maxBandwidth) bool {
 	c := s.ClusterConfig()
 	leader := c.NodeConfig(cluster.FirstLeader)
-	return hasSlowDisk(leader) || s.quorumWaits(func(id uint64) bool {
-		return leader.NICBandwidth > 0 || hasSlowLink(c.LinkConfig(cluster.FirstLeader, id)) || hasSlowDisk(c.NodeConfig(id))
+	nicPerFollower := leader.NICBandwidth / setting.Rate(max(1, c.Nodes-1))
+	return b.hasSlowDisk(leader) || s.quorumWaits(func(id uint64) bool {
+		link := c.LinkConfig(cluster.FirstLeader, id)
+		return b.isLimit(nicPerFollower) || b.hasSlowLink(link) || b.hasSlowDisk(c.NodeConfig(id))
 	})
 }
 
 // responsesWait reports whether each node that serves reads has a simulated interface.
-func (s *Settings) responsesWait() bool {
+func (s *Settings) responsesWait(b maxBandwidth) bool {
 	servers := s.NodeConfigs()
 	if s.Client.Read != "follower" && s.Client.Read != "stale" {
 		servers = servers[:cluster.FirstLeader]
 	}
-	return !slices.ContainsFunc(servers, func(cfg node.Config) bool { return cfg.NICBandwidth == 0 })
+	return !slices.ContainsFunc(servers, func(cfg node.Config) bool { return !b.isLimit(cfg.NICBandwidth) })
 }
 
 // limitsCatchUp reports whether anything other than the CPU may limit a node that catches up.
 func (s *Settings) limitsCatchUp() bool {
-	isSlow := func(cfg node.Config) bool { return hasSlowDisk(cfg) || cfg.SnapshotRate > 0 || cfg.NICBandwidth > 0 }
-	return hasSlowLink(s.ClusterConfig().WorstLink()) || slices.ContainsFunc(s.NodeConfigs(), isSlow)
+	isSlow := func(cfg node.Config) bool {
+		return anyBandwidth.hasSlowDisk(cfg) || cfg.SnapshotRate > 0 || cfg.NICBandwidth > 0
+	}
+	return anyBandwidth.hasSlowLink(s.ClusterConfig().WorstLink()) || slices.ContainsFunc(s.NodeConfigs(), isSlow)
 }
 
 // quorumWaits reports whether the first leader has no quorum without a slow follower.
@@ -135,8 +169,14 @@ func (s *Settings) hasDelayTo(follower uint64) bool {
 	return s.ClusterConfig().LinkConfig(cluster.FirstLeader, follower).LinkDelay > 0
 }
 
-func hasSlowLink(cfg node.Config) bool { return cfg.LinkDelay > 0 || cfg.LinkBandwidth > 0 }
+func (b maxBandwidth) isLimit(bandwidth setting.Rate) bool {
+	return bandwidth > 0 && maxBandwidth(bandwidth) <= b
+}
 
-func hasSlowDisk(cfg node.Config) bool {
-	return cfg.Storage == node.StorageWAL && cfg.Sync != "never" && (cfg.DiskDelay > 0 || cfg.DiskBandwidth > 0)
+func (b maxBandwidth) hasSlowLink(cfg node.Config) bool {
+	return cfg.LinkDelay > 0 || b.isLimit(cfg.LinkBandwidth)
+}
+
+func (b maxBandwidth) hasSlowDisk(cfg node.Config) bool {
+	return cfg.Storage == node.StorageWAL && cfg.Sync != "never" && (cfg.DiskDelay > 0 || b.isLimit(cfg.DiskBandwidth))
 }

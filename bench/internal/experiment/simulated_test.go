@@ -44,6 +44,15 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		"nic-bandwidth@1=1Gbps op=get":            "",
 		"nic-bandwidth@1=1Gbps op=get read=stale": "one node serves alone",
 
+		"nic-bandwidth=10Gbps":                   "clients=64 with value-size=256 cannot fill",
+		"nic-bandwidth=10Gbps op=get read=lease": "cannot fill",
+		"link-bandwidth=10Gbps":                  "cannot fill",
+		"storage=wal disk-bandwidth=2GB/s":       "cannot fill",
+		"nic-bandwidth=10Gbps link-delay=1ms":    "",
+		"nic-bandwidth=10Gbps value-size=64KiB":  "",
+		"nic-bandwidth=10Gbps clients=1024":      "",
+		"nic-bandwidth=10Gbps op=scan":           "",
+
 		"link-delay@1=1ms":                              "",
 		"link-delay@3=1ms":                              "no quorum avoids it",
 		"link-delay@3=1ms op=get":                       "no quorum avoids it",
@@ -62,6 +71,16 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		assert.ErrorContains(t, err, "has no limit if computing takes no time; add a rate", settings)
 		assert.ErrorContains(t, err, wantHint, settings)
 		assert.ErrorAs(t, err, new(*results.UsageError), settings)
+	}
+}
+
+// A report states the speed of a join whatever its metric is.
+func TestSimulatedJoinNeedsALimit(t *testing.T) {
+	for _, events := range []string{"events=join at 1s", "events=reconnect at 1s"} {
+		_, err := expandWith(t, "load", "topology=simulated", "rate=100", events)
+		assert.ErrorContains(t, err, "the speed of a catch-up has no limit", events)
+		_, err = expandWith(t, "load", "topology=simulated", "rate=100", events, "nic-bandwidth=1Gbps")
+		assert.NoError(t, err, events)
 	}
 }
 
