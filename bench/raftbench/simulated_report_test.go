@@ -22,7 +22,7 @@ import (
 func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
 	const noProfiles = " has no effect with topology=simulated"
 	for _, tt := range []struct{ file, flags, want string }{
-		{file: "fixed: {gogc: 50}", flags: "--gogc 50", want: "gogc=50 has no effect without real time"},
+		{file: "fixed: {gogc: 50}", flags: "--gogc 50", want: "nodes that raftbench runs in real time"},
 		{file: "vary: {gomaxprocs: [1, 2]}", flags: "--gomaxprocs 1,2", want: "gomaxprocs=1,2 has no effect"},
 		{file: "fixed: {memory-limit: 1GiB}", flags: "--memory-limit 1GiB", want: "memory-limit=1GiB has no effect"},
 		{file: "fixed: {gogc@2: 50}", flags: "--set gogc@2=50", want: "topology=processes"},

@@ -81,5 +81,5 @@ func TestTrialsOfOtherStores(t *testing.T) {
 			assert.InDelta(t, want.warmupS, trial.LoadS-trial.WindowS, 1e-9, flags)
 		}
 	}
-	assert.Contains(t, runCommand(t, truth, 1, args+"--slices long").stderr, "a trial with target=other always runs alone")
+	assert.Contains(t, runCommand(t, truth, 1, args+"--slices long").stderr, "target=other always runs without pause")
 }
