@@ -114,6 +114,8 @@ func (c *Config) validate() error {
 		return errors.New("topology=external requires endpoints")
 	case c.Topology == Simulated && !timer.IsVirtual():
 		return setting.Errorf("topology", c.Topology, "requires virtual time: call Start inside synctest.Test")
+	case (c.Topology == InProcess || c.Topology == Processes) && timer.IsVirtual():
+		return setting.Errorf("topology", c.Topology, "would stop the clock of synctest.Test; use topology=simulated")
 	case c.Topology == Simulated && c.BasePort != 0:
 		return setting.Errorf("base-port", c.BasePort, "has no effect with topology=simulated, which opens no ports")
 	case c.BasePort < 0 || c.BasePort > maxBasePort:

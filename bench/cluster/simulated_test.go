@@ -55,6 +55,10 @@ func TestSimulatedRejects(t *testing.T) {
 			_, err := cluster.Start(t.Context(), cfg)
 			assert.ErrorContains(t, err, want)
 		}
+		for _, topology := range []string{"", cluster.Processes} {
+			_, err := cluster.Start(t.Context(), cluster.Config{Topology: topology})
+			assert.ErrorContains(t, err, "use topology=simulated")
+		}
 		c := startSimulated(t, cluster.Config{Nodes: 1})
 		assert.ErrorIs(t, c.Node(1).Pause(), cluster.ErrUnsupported)
 	})
