@@ -229,9 +229,11 @@ func (l *latencies) describeTails() string {
 		failed := float64(highest.Failed) / float64(highest.Count()+highest.Failed)
 		return withCondition(nameOf(highest), fmt.Sprintf("%s of the %s failed, so there is no %s.",
 			humanize.Percent(failed), l.requests, metric.Name))
-	case lowest == highest:
+	case len(l.histograms) == 1:
 		return fmt.Sprintf("%s is %s, and the slowest of the successful %s took %s.",
 			metric.Name, humanize.Latency(tailOf(highest)), l.requests, humanize.Latency(highest.MaxNs))
+	case humanize.Latency(tailOf(lowest)) == humanize.Latency(tailOf(highest)):
+		return fmt.Sprintf("%s is %s with each of these variants.", metric.Name, humanize.Latency(tailOf(highest)))
 	}
 	return fmt.Sprintf("%s ranges from %s with %s to %s with %s.", metric.Name,
 		humanize.Latency(tailOf(lowest)), nameOf(lowest), humanize.Latency(tailOf(highest)), nameOf(highest))
@@ -289,9 +291,9 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 	if all.Failed == 0 { // otherwise the tables' p90 is about other requests than this sentence
 		p90 = stated(0.9)
 	}
-	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s to %s, and the slowest took %s.",
-		humanize.Count(float64(h.Count())), requests,
-		humanize.Latency(quantile(0.1)), humanize.Latency(p90), humanize.Latency(h.MaxNs))
+	middle := slices.Compact([]string{humanize.Latency(min(quantile(0.1), p90)), humanize.Latency(p90)})
+	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s, and the slowest took %s.",
+		humanize.Count(float64(h.Count())), requests, phrase.Join(" to ", middle...), humanize.Latency(h.MaxNs))
 	c.AddCaption(describeRepetitions(v))
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
 		c.AddCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",

@@ -135,6 +135,19 @@ func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {
 	assert.Contains(t, c.Caption, "Of 9 variants")
 }
 
+// Simulated latencies can agree in all the digits that are printed.
+func TestEqualLatenciesAreNotARange(t *testing.T) {
+	run := uniformReport(time.Millisecond, time.Millisecond).Run
+	for i := range run.Trials {
+		h := load.NewHistogram()
+		h.Record(105*time.Millisecond, 2500)
+		setHistogram(&run.Trials[i], results.NewHistogram(h, 0))
+	}
+	r := newReport(run)
+	assert.Equal(t, "p99 is 105 ms with each of these variants.", percentileChart(r).Takeaway)
+	assert.Contains(t, histogramChart(r).Takeaway, "requests took 105 ms, and the slowest")
+}
+
 func TestHistogramChart(t *testing.T) {
 	c := histogramChart(uniformReport(4*time.Millisecond, 9*time.Millisecond))
 	require.NotNil(t, c)

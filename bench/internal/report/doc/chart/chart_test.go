@@ -135,6 +135,11 @@ func TestDotPlot(t *testing.T) {
 	assert.Empty(t, p.DotHTML(stats.Estimate{}))
 }
 
+func TestDotPlotKeepsCloseValuesTogether(t *testing.T) {
+	p := NewDotPlot([]stats.Estimate{{Center: 37.95}, {Center: 38}}, 0, humanize.Count)
+	assert.InDelta(t, p.x.pixel(37.95), p.x.pixel(38), 3)
+}
+
 func TestImage(t *testing.T) {
 	bars := &Chart{Title: "<&>", Bars: []Bar{
 		{Labels: []string{"<&>"}, Text: "1", Value: &stats.Estimate{Center: 1}, Baseline: true},

@@ -15,6 +15,10 @@ const (
 	dotPlotMargin = 16.0 // leaves room for the labels at both ends
 )
 
+// minDotPlotSpan is the shortest axis, as a fraction of the largest value. Without it, results that have
+// almost no noise would look far apart however close they are.
+const minDotPlotSpan = stats.EquivalenceMargin
+
 // DotPlot shows one estimate in each row of a table, on an axis that need not start at zero.
 type DotPlot struct {
 	x        ruler
@@ -40,7 +44,8 @@ func NewDotPlot(estimates []stats.Estimate, baseline float64, format func(float6
 	case needsLogScale(lo, hi):
 		a = nice(&scale.Log{Min: lo, Max: hi, Base: 10, Clamp: true})
 	default:
-		a = nice(&scale.Linear{Min: lo, Max: hi, Clamp: true})
+		padding := max(0, minDotPlotSpan*hi-(hi-lo)) / 2
+		a = nice(&scale.Linear{Min: lo - padding, Max: hi + padding, Clamp: true})
 	}
 	x := a.Labeled("", format).place(dotPlotMargin, dotPlotWidth-dotPlotMargin, 0)
 	return &DotPlot{x: x, baseline: baseline}
