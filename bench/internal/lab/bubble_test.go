@@ -3,6 +3,8 @@ package lab_test
 import (
 	"context"
 	"os"
+	"runtime"
+	"runtime/debug"
 	"sync"
 	"syscall"
 	"testing"
@@ -44,6 +46,14 @@ func behave(ctx context.Context, behavior string, host *bubble.Host[int]) {
 		}
 	case "wait":
 		<-ctx.Done()
+	case "hoard memory":
+		const limit = 8 << 20
+		hoard := make([]byte, 2*limit)
+		host.InRealTime(runtime.GC)
+		debug.SetMemoryLimit(limit)
+		for ctx.Err() == nil {
+			runtime.KeepAlive(hoard)
+		}
 	case "panic":
 		panic(behavior)
 	case "work in real time":
@@ -93,4 +103,8 @@ func TestBubbleCanBeInterruptedAndKilled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	assert.ErrorContains(t, patient.Run(ctx, "sleep under a mutex", nil, func(int) { cancel() }), "killed")
+}
+
+func TestBubbleEndsAboveItsMemoryLimit(t *testing.T) {
+	assert.ErrorIs(t, impatient.Run(t.Context(), "hoard memory", nil, func(int) {}), bubble.ErrOutOfMemory)
 }

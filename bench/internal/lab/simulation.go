@@ -180,6 +180,8 @@ func (l *Lab) adoptSimulation(ctx context.Context, b *Batch, s *simulation) ([]r
 	switch {
 	case s.err != nil && ctx.Err() != nil:
 		return nil, ctx.Err()
+	case errors.Is(s.err, bubble.ErrOutOfMemory):
+		return nil, fmt.Errorf("%s: %w %s", job.Variant.Label(), s.err, l.describeMemoryShare())
 	case s.err != nil:
 		return nil, fmt.Errorf("%s: %w", job.Variant.Label(), l.saveStacks(s.err))
 	}
@@ -195,6 +197,17 @@ func (l *Lab) adoptSimulation(ctx context.Context, b *Batch, s *simulation) ([]r
 		err = errors.New(r.Error)
 	}
 	return r.Trials, cmp.Or(ctx.Err(), err)
+}
+
+// describeMemoryShare completes bubble.ErrOutOfMemory with the limit and the remedies.
+func (l *Lab) describeMemoryShare() string {
+	const mebibyte = 1 << 20
+	share := l.planner.memoryShare(l.maxSimulations)
+	text := fmt.Sprintf("at %dMiB; reduce duration, value-size or keys", share/mebibyte)
+	if l.maxSimulations > 1 {
+		text += ", or set GOMAXPROCS=1 to give one trial all the memory"
+	}
+	return text
 }
 
 // saveStacks saves the output of a child that has ended with err, and adds its place to the error.

@@ -27,9 +27,10 @@ const (
 	programVariable = "RAFTBENCH_BUBBLE"
 	// messageFD is the first of exec.Cmd.ExtraFiles. Package testing writes to stdout.
 	messageFD = 3
-	// exitStopped and exitStuck are the exit codes for ErrClockStopped and ErrStuck.
-	exitStopped = 10
-	exitStuck   = 11
+	// These are the exit codes for ErrClockStopped, ErrStuck and ErrOutOfMemory.
+	exitStopped     = 10
+	exitStuck       = 11
+	exitOutOfMemory = 12
 	// killDelay is how long the parent waits for an interrupted child whose watchdog gets no CPU time.
 	killDelay = time.Minute
 )
@@ -40,6 +41,8 @@ var (
 		"as it does while a goroutine waits for a mutex or never stops computing")
 	// ErrStuck means that a child has exceeded [Program.MaxSilence].
 	ErrStuck = errors.New("the simulated clock kept running, but the simulation made no progress")
+	// ErrOutOfMemory means that a child's live heap has exceeded what it gave to [runtime/debug.SetMemoryLimit].
+	ErrOutOfMemory = errors.New("the simulation ran out of memory")
 )
 
 // Program is a function that runs in child processes. Its request and its messages must survive
@@ -59,7 +62,7 @@ type Program[Request, Message any] struct {
 
 // ExitError means that a child ended before its Main had returned.
 type ExitError struct {
-	// Output is what the child has printed. Unless it was killed, that includes its stacks.
+	// Output is what the child has printed. Unless it was killed or out of memory, that includes its stacks.
 	Output []byte
 
 	err error
@@ -166,6 +169,8 @@ func (c *child) wait() error {
 		err = ErrClockStopped
 	case exitStuck:
 		err = ErrStuck
+	case exitOutOfMemory:
+		err = ErrOutOfMemory
 	default:
 		err = fmt.Errorf("the process of the simulation ended early: %w", err)
 	}

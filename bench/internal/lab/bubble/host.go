@@ -124,6 +124,9 @@ func (h *Host[Message]) watchClock(maxStandstill time.Duration) {
 			fn()
 			h.returns <- struct{}{}
 		case <-ticks:
+			if isOutOfMemory() {
+				os.Exit(exitOutOfMemory)
+			}
 			spent := interval
 			if hasRunnableGoroutines() {
 				spent = cpuTime() - before
@@ -145,6 +148,14 @@ func hasRunnableGoroutines() bool {
 	samples := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
 	metrics.Read(samples)
 	return samples[0].Value.Uint64() > 0
+}
+
+// isOutOfMemory reports whether the garbage collector can no longer keep the memory limit. That limit is
+// soft, so the process would go on until it had filled the machine.
+func isOutOfMemory() bool {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64() > samples[1].Value.Uint64()
 }
 
 func cpuTime() time.Duration {
