@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"raftlab/internal/dial"
-
 	"raftlab/internal/metric"
 	"raftlab/internal/shaper"
 )

@@ -70,8 +70,10 @@ func (l *Lab) measureSimulated(ctx context.Context, b *Batch) ([]results.Trial, 
 	}
 
 	for ; ; <-l.simulationNews {
-		if err := l.startSimulations(ctx, b); err != nil {
-			return nil, err
+		if ctx.Err() == nil {
+			if err := l.startSimulations(ctx, b); err != nil {
+				return nil, err
+			}
 		}
 		s := l.simulations[key]
 		if s == nil {
@@ -102,7 +104,7 @@ func (l *Lab) startSimulations(ctx context.Context, b *Batch) error {
 	}
 	awaitsLengths := map[pairing]bool{}
 	for i, job := range slices.Concat(b.Jobs, b.Next) {
-		if free == 0 || !job.Variant.Settings.IsSimulated() || ctx.Err() != nil {
+		if free == 0 || !job.Variant.Settings.IsSimulated() {
 			break
 		}
 		key := keyOf(job, 0)
