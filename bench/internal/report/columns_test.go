@@ -59,3 +59,20 @@ func TestClosedAndOpenLoopsGetATableEach(t *testing.T) {
 	assert.Len(t, abridged[0].Rows, 1, "the limit is for all tables together")
 	assert.Len(t, abridged[1].Notes, 1)
 }
+
+func TestAbridgedTableKeepsTiedVariants(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{
+		"a=w": {100, 100, 100, 100},
+		"a=x": {130, 130, 130, 130},
+		"a=y": {200, 200, 200, 200},
+		"a=z": {201, 201, 201, 201},
+	})
+	for i := range run.Variants {
+		run.Variants[i].Config = map[string]string{"topology": "simulated"}
+	}
+	var names []string
+	for _, row := range resultTables(newReport(run), 3)[0].Rows {
+		names = append(names, row[0])
+	}
+	assert.Equal(t, []string{"a=w", "a=y", "a=z"}, names)
+}

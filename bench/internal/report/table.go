@@ -48,7 +48,7 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 	if omitted {
 		last := &tables[len(tables)-1]
 		last.Notes = append(last.Notes,
-			fmt.Sprintf("Only baselines and recommended variants are shown; the HTML report has all %d.", len(measured)))
+			fmt.Sprintf("Only baselines and the best variants are shown; the HTML report has all %d.", len(measured)))
 	}
 	return tables
 }
@@ -59,7 +59,7 @@ const maxConditionColumns = 3
 
 // variantsTable returns the variants of some results for the brief report, with as many columns as
 // fit. It omits those that curves show. If abridge is set, it shows only baselines and recommended
-// variants, and isComplete says whether those were all.
+// or tied variants, and isComplete says whether those were all.
 func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table, isComplete bool) {
 	list := measuredVariants(r, all, false)
 	// The number of keys merely follows from the value size.
@@ -91,7 +91,7 @@ func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table,
 			if useSubheadings && (i == 0 || group.Title == "") {
 				t.AddRow(r.FormatConditions(row.Conditions))
 			}
-			if abridge && i > 0 && !row.Recommended {
+			if abridge && i > 0 && !row.Recommended && !row.Tied {
 				isComplete = false
 				continue
 			}

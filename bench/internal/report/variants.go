@@ -131,6 +131,7 @@ type variantRow struct {
 	Name        string            // omits the conditions
 	Conditions  map[string]string // of its result
 	Recommended bool              // significantly better than the baseline, with the best estimate
+	Tied        bool              // one of the best variants of a simulation, which recommends none of them
 	Best        bool              // significantly better than every other variant
 	Plotted     stats.Estimate    // its dot in the group's Plot, or zero
 }
@@ -188,6 +189,7 @@ func newVariantGroup(r *Report, result *analysis.Result) variantGroup {
 			Name:           name,
 			Conditions:     result.Conditions,
 			Recommended:    result.Best == id && result.Kind == analysis.UseBest,
+			Tied:           slices.Contains(result.Tied, id),
 			Best:           result.Best == id && result.SignificantlyBest(),
 		})
 	}
