@@ -97,10 +97,11 @@ const (
 // chunkingMetrics describe how the log entries were carried to the followers.
 var chunkingMetrics = []Metric{
 	{
-		Key:   MetricEntriesPerAppend,
-		Name:  "entries/append",
-		Title: "log entries per Raft append",
-		Unit:  UnitCount,
+		Key:      MetricEntriesPerAppend,
+		Name:     "entries/append",
+		Title:    "log entries per Raft append",
+		Quantity: "append length",
+		Unit:     UnitCount,
 		Value: func(t *Trial) (float64, bool) {
 			entries := t.Counters[CounterAppendEntries]
 			return float64(entries) / float64(max(t.Counters[CounterAppends], 1)), entries > 0

@@ -1,6 +1,7 @@
 package compare_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -85,4 +86,18 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 	assert.Equal(t, 1, strings.Count(text, "leaves out CPU time"), text)
 	assert.Contains(t, text, "batching=greedy 200 ops/s 400 ops/s -50%")
 	assert.Contains(t, text, "batching=none 100 ops/s 400 ops/s -75%")
+}
+
+func TestPageOfBatching(t *testing.T) {
+	run := studytest.Simulate(t, studytest.LoadExperiment(t, "batching"), 1)
+	r := all.NewReport("", runtest.EditTrials(run, "", func(trial *results.Trial) {
+		entries := uint64(len(run.Variant(trial.Variant).Params["append-size"]))
+		trial.Counters = map[string]uint64{results.CounterAppends: 1, results.CounterAppendEntries: entries}
+	}))
+	require.NotEmpty(t, r.Findings.Stats)
+	assert.NotContains(t, r.Findings.Stats[0].Subject, "append-size", "the page leads with a baseline")
+
+	var page strings.Builder
+	require.NoError(t, report.Page(r).WriteHTML(&page))
+	assert.Equal(t, "Append length ranges", regexp.MustCompile(`Append length \w+`).FindString(page.String()))
 }

@@ -22,7 +22,10 @@ func leadingStats(r *report.Report) doc.Stats {
 		all = compared
 	}
 	if len(all) > analysis.MaxDetailedResults { // a selection of the changes could hide a loss
-		return report.VariantStats(r, r.Variant(all[0].Baseline), all[0].Metric)
+		// A curve without a declared baseline starts at an extreme, which does not represent the run.
+		hasBaseline := func(result analysis.Result) bool { return r.Variant(result.Baseline).Variant.Baseline }
+		first := all[max(0, slices.IndexFunc(all, hasBaseline))]
+		return report.VariantStats(r, r.Variant(first.Baseline), first.Metric)
 	}
 
 	var list doc.Stats
