@@ -56,6 +56,9 @@ func (c *handshakingConn) writer() net.Conn {
 // Write implements net.Conn.
 func (c *handshakingConn) Write(p []byte) (int, error) { return c.writer().Write(p) }
 
+// SetWriteDeadline implements net.Conn.
+func (c *handshakingConn) SetWriteDeadline(t time.Time) error { return c.writer().SetWriteDeadline(t) }
+
 // moveToLocked moves the connection to the back of a stage, or out of all stages if stage is nil.
 // The caller must hold listener.mu.
 func (c *handshakingConn) moveToLocked(stage *list.List) {
@@ -176,8 +179,9 @@ func (a Addr) ConnState() io.Closer { return a.conn.state }
 // Disconnect closes the connection and logs the reason, subject to rate limiting.
 func (a Addr) Disconnect(reason string) { a.conn.listener.reject(a.conn, reason) }
 
-// WrapWrites passes the socket to wrap, whose result takes over the connection's Write and Close.
-// Only the first call has an effect, and none after the connection has been closed.
+// WrapWrites passes the socket to wrap, whose result takes over the connection's Write,
+// SetWriteDeadline and Close. Only the first call has an effect, and none after the connection has
+// been closed.
 func (a Addr) WrapWrites(wrap func(net.Conn) net.Conn) {
 	a.conn.wrapOnce.Do(func() { a.conn.wrapper.Store(new(wrap(a.conn.Conn))) })
 }

@@ -1,0 +1,34 @@
+package listener
+
+import (
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/metric"
+	"raftlab/internal/shaper"
+)
+
+// A shaper recognizes the last alert of TLS by its deadline, and does not make it wait.
+func TestWrapperGetsTheWriteDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		socket, _ := net.Pipe()
+		conn := &handshakingConn{Conn: socket}
+		Addr{conn: conn}.WrapWrites(func(inner net.Conn) net.Conn {
+			return shaper.NewConn(inner, shaper.Route{NIC: shaper.New(0, 0, 100e3, new(metric.BusyTime))})
+		})
+		defer conn.writer().Close()
+		_, err := conn.Write(make([]byte, 6000)) // fills the send buffer
+		require.NoError(t, err)
+
+		start := time.Now()
+		require.NoError(t, conn.SetWriteDeadline(start.Add(time.Second)))
+		_, err = conn.Write(make([]byte, 24))
+		require.NoError(t, err)
+		assert.Zero(t, time.Since(start))
+	})
+}
