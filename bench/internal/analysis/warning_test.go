@@ -61,6 +61,25 @@ func TestDrift(t *testing.T) {
 	}
 }
 
+// With random pauses, a small difference between the counts of two halves is chance.
+func TestDriftWithThinkTime(t *testing.T) {
+	drifts := func(thinkTime string, divisor uint64) bool {
+		run := runtest.Drifting(map[string]float64{"v01": 0.5, "v02": 0.5}, "0")
+		for i := range run.Variants {
+			run.Variants[i].Config["think-time"] = thinkTime
+		}
+		for _, trial := range runtest.TrialsOf(run, "") {
+			for i := range trial.Series {
+				trial.Series[i].Operations /= divisor
+			}
+		}
+		return analysis.Summarize(run).Warnings.Has(results.WarnDrift)
+	}
+	assert.True(t, drifts("10ms", 1), "thousands of operations")
+	assert.False(t, drifts("10ms", 100), "dozens of operations")
+	assert.True(t, drifts("0s", 100), "dozens of operations without pauses")
+}
+
 func TestEventsAreNotDrift(t *testing.T) {
 	run := runtest.Drifting(map[string]float64{"v01": -0.5, "v02": -0.5}, "0")
 	for _, trial := range runtest.TrialsOf(run, "") {

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"errors"
 	"math"
 	"testing"
 	"testing/synctest"
@@ -76,6 +77,22 @@ func TestThinkTimeEndsWithTheWindow(t *testing.T) {
 		assert.Zero(t, time.Since(r.End))
 		assert.Zero(t, r.Unfinished)
 	})
+}
+
+// All clients are pausing when the window ends, and one of them must still find the end of the outage.
+func TestThinkTimeAwaitsRecovery(t *testing.T) {
+	const back = 7 * time.Second
+	c := Config{
+		Clients: 4, Keys: 10, ThinkTime: 500 * time.Millisecond,
+		Duration: 4 * time.Second, RecoveryTimeout: 30 * time.Second, MaxCompletions: 1 << 17,
+	}
+	r := runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
+		if since >= time.Second && since < back {
+			return Result{Err: errors.New("down")}
+		}
+		return sleep(ctx, time.Millisecond)
+	})
+	assert.InDelta(t, back, resumedAt(r, SmallPut), float64(2*probeInterval))
 }
 
 func TestOpenLoopIgnoresThinkTime(t *testing.T) {

@@ -274,3 +274,12 @@ func TestTasksRequireTheToken(t *testing.T) {
 	_, err = Dial(t.Context(), addr, "")
 	require.ErrorContains(t, err, rejection, "without a digest")
 }
+
+func TestRemoteClientsThink(t *testing.T) {
+	task := newTask(t, 1, 100*time.Millisecond)
+	task.Load.ThinkTime = time.Hour
+	got, err := connect(t, serve(t, serveBuiltIn)).Run(t.Context(), task)
+	require.NoError(t, err)
+	assert.Equal(t, time.Hour, got.Recording.Config.ThinkTime)
+	assert.Zero(t, got.Recording.Operations)
+}
