@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -89,7 +90,11 @@ func startCluster(t *testing.T, n int, set func(*Options)) []*testNode {
 		m := startNode(t, id, set)
 		members = append(members, m)
 		voters = append(voters, id)
-		_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: m.Addr()})
+		// On a starved machine, the new node may give up on the leader's handshake.
+		testutil.Eventually(t, "the leader reaches the new node", func() bool {
+			_, err = members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: m.Addr()})
+			return err == nil || !strings.Contains(err.Error(), "is unavailable")
+		})
 		require.NoError(t, err)
 	}
 	resp, err := members[0].cluster.ChangeMembership(ctx, &clusterv1.ChangeMembershipRequest{Voters: voters})
