@@ -205,16 +205,29 @@ func adaptiveBatchingCases() []arithmeticCase {
 		singleFlow("open loop", adaptive, flow{op: putOp(256), rate: 500}, wantLatency(50, diskFsync/2+diskFsync)),
 		singleFlow("long link", longLink+"batching=adaptive", late, wantThroughput(8, lateness/2+linkRoundTrip)),
 	}
-	// With greedy batching, one group of clients uses the link while the other uses the disks. A batch
-	// of all clients would take longer on this link than the fsync that it saves.
-	for _, size := range []int{3000, 4000} {
-		cases = append(cases, singleFlow(fmt.Sprintf("slow link, %d bytes", size), adaptive+slowLink,
-			flow{op: putOp(size), clients: 16}, wantLatency(99, 2*diskFsync)))
-	}
 	for i := range cases {
 		cases[i].load.warmup = 20 * diskFsync // the leader first has to observe the load
 	}
 	return cases
+}
+
+// With greedy batching, one group of clients uses the link while the other uses the disks. A batch of
+// all clients would take longer on this link than the fsync that it saves. The groups can take seconds
+// to even out, so the latency would not show whether the leader waits.
+func TestAdaptiveBatchingDoesNotWaitOnASlowLink(t *testing.T) {
+	for _, size := range []int{3000, 4000} {
+		virtualLoad{
+			settings: slowDisk + slowLink + "batching=adaptive",
+			flows:    []flow{{op: putOp(size), clients: 16}},
+			duration: 40 * diskFsync,
+			background: func(c *virtualCluster, isDone func() bool) {
+				for !isDone() {
+					time.Sleep(diskFsync)
+				}
+				assert.Zero(t, totalCounters(t, c.members[0])["proposals_delayed"], "%d bytes", size)
+			},
+		}.run(t)
+	}
 }
 
 func diskBandwidthCases() []arithmeticCase {

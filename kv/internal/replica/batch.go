@@ -61,9 +61,10 @@ func (s batchState) age() time.Duration { return s.now - s.queue[0].arrivedAt }
 
 // committedEntry describes the commit of an entry.
 type committedEntry struct {
-	writes   int
-	latency  time.Duration // since its proposal
-	diskWait time.Duration // the part of latency that it is known to have waited for a WAL
+	writes int
+	// networkTime is how long its replication took apart from the wait for a follower's WAL, even if
+	// the leader was waiting for its own WAL meanwhile.
+	networkTime time.Duration
 }
 
 // noFeedback is embedded by a batcher that looks only at the present state.

@@ -58,7 +58,7 @@ type arrivalSample struct {
 	writes, awaitedWrites  int
 	busyTime, awaitingTime time.Duration
 	writeTime              time.Duration // busyTime, weighted by the number of writes present
-	// Of the committed writes, the disk-bound ones spent less than half an fsync outside a WAL.
+	// Of the committed writes, the disk-bound ones spent less than half an fsync on the network.
 	committedWrites, diskBoundWrites int
 }
 
@@ -99,7 +99,7 @@ func (b *adaptiveBatcher) committed(s batchState, e committedEntry) {
 	present := len(s.queue) + s.inFlight
 	b.observe(s, present+e.writes)
 	b.sample.committedWrites += e.writes
-	if e.latency-e.diskWait < s.fsync/2 {
+	if e.networkTime < s.fsync/2 {
 		b.sample.diskBoundWrites += e.writes
 	}
 	b.busySince = s.now

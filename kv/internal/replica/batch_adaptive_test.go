@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -135,6 +136,31 @@ func TestAdaptiveBatchingDoesNotHideASlowDisk(t *testing.T) {
 			// The lost time also depends on how the writes happen to fall on the fsyncs of the followers,
 			// so either strategy may be the first to hand over.
 			assert.InEpsilon(t, greedy[0]-s, adaptive[0]-s, 0.2, "time until the handover")
+		})
+	}
+}
+
+// commitRecorder passes on what a batcher is told about commits.
+type commitRecorder struct {
+	batcher
+
+	commits chan committedEntry
+}
+
+func (r commitRecorder) committed(_ batchState, e committedEntry) { r.commits <- e }
+
+// Which disk finishes last depends on their phases, which must not make a slow link look fast.
+func TestBatcherSeesTheNetworkBehindAnyDisk(t *testing.T) {
+	const link = 4 * time.Millisecond
+	for _, disks := range [][]int{{10, 10, 10}, {30, 10, 10}, {30, 10, 50}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startDelayedCluster(t, delays{link: link, disks: disks})
+			synctest.Wait()
+			leader := c.nodes[0].core
+			recorder := commitRecorder{batcher: leader.batcher, commits: make(chan committedEntry, 1)}
+			leader.batcher = recorder
+			c.put("v")
+			assert.Equal(t, 2*link, (<-recorder.commits).networkTime, "disks of %v ms", disks)
 		})
 	}
 }

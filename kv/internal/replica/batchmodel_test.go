@@ -65,9 +65,9 @@ type batchModel struct {
 
 // modelEntry is a proposal. The Tag of its writes is their phase, and their Stream is 1 in a closed loop.
 type modelEntry struct {
-	writes                          []Write
-	proposedAt, durableAt, commitAt time.Duration // the last two are 0 until its fsync starts
-	fsync                           time.Duration
+	writes              []Write
+	durableAt, commitAt time.Duration // 0 until its fsync starts
+	fsync               time.Duration
 }
 
 // runBatchModel runs the phases in order, waits for all writes, and returns a result for each phase.
@@ -116,9 +116,7 @@ func (m *batchModel) commit() (hasCommitted bool) {
 		m.state.inFlight -= len(e.writes)
 		m.state.fsync = min(e.fsync, m.lastFsync)
 		m.lastFsync = e.fsync
-		m.batcher.committed(m.state, committedEntry{
-			writes: len(e.writes), latency: m.state.now - e.proposedAt, diskWait: e.durableAt - e.proposedAt,
-		})
+		m.batcher.committed(m.state, committedEntry{writes: len(e.writes), networkTime: m.state.now - e.durableAt})
 		for _, w := range e.writes {
 			r := &m.results[w.Tag]
 			r.latencies = append(r.latencies, m.state.now-w.arrivedAt)
@@ -176,7 +174,7 @@ func (m *batchModel) propose() {
 				r.longestHold = max(r.longestHold, s.now-w.arrivedAt)
 			}
 		}
-		m.inFlight = append(m.inFlight, modelEntry{writes: s.queue[:n], proposedAt: s.now})
+		m.inFlight = append(m.inFlight, modelEntry{writes: s.queue[:n]})
 		s.queue = s.queue[n:]
 		s.bytes -= n * modelWriteSize
 		s.inFlight += n

@@ -28,6 +28,9 @@ type commitTiming struct {
 	decidedBy    uint64        // the node whose acknowledgment came last, of those that were needed
 	diskWait     time.Duration // what that acknowledgment states
 	isLocal      bool          // the leader was the only voter
+	// roundTrip is the shortest time that a follower took to acknowledge the entry, less its wait for
+	// the WAL. It is 0 if unknown.
+	roundTrip time.Duration
 }
 
 // release is the first time that Raft sent an entry to a follower.
@@ -69,11 +72,19 @@ func isAcknowledgment(m *raftpb.Message) bool {
 }
 
 // ackedIndexes repeats Raft's calculation of the commit index, because Raft reveals only the result
-// of a whole batch of acknowledgments, and not which of them decided. It serves only the histograms.
+// of a whole batch of acknowledgments, and not which of them decided. It serves only for timing.
 // The zero value is ready for use, and is valid for one term.
 type ackedIndexes struct {
 	byNode map[uint64]uint64
 	quorum uint64 // the highest index that a quorum has acknowledged
+
+	untimed []followerAck // have arrived since the core was last told the time
+}
+
+// followerAck is a follower's acknowledgment of the entries in (after, last].
+type followerAck struct {
+	after, last uint64
+	diskWait    time.Duration
 }
 
 // majority returns the highest index that a majority of voters has acknowledged. Without voters,
@@ -116,12 +127,25 @@ func (c *core) recordAcknowledgment(m *raftpb.Message) {
 
 	if m.GetFrom() == c.cfg.ID {
 		c.decide(m, previous, m.GetIndex())
+	} else if wait := diskWaitOf(m); wait > 0 {
+		a.untimed = append(a.untimed, followerAck{after: previous, last: m.GetIndex(), diskWait: wait})
 	}
 	quorum := min(a.majority(c.membership.GetVoters()), a.majority(c.membership.GetVotersOutgoing()))
 	if quorum > a.quorum {
 		c.decide(m, a.quorum, quorum)
 		a.quorum = quorum
 	}
+}
+
+// recordRoundTrips takes the current time as that of the latest acknowledgments.
+func (c *core) recordRoundTrips() {
+	for _, ack := range c.acked.untimed {
+		for _, p := range c.pendingBetween(ack.after, ack.last) {
+			elapsed := c.now.Sub(c.startTime) - p.proposedAt
+			p.roundTrip = minKnown(p.roundTrip, max(elapsed-ack.diskWait, time.Nanosecond))
+		}
+	}
+	c.acked.untimed = c.acked.untimed[:0]
 }
 
 // decide makes m the deciding acknowledgment of the entries in (after, last].

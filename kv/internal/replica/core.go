@@ -313,6 +313,7 @@ func (c *core) Applied(task *applyTask) {
 func (c *core) Advance(now time.Time, eff *effects) bool {
 	elapsed := now.Sub(c.now)
 	c.now = now
+	c.recordRoundTrips()
 	eff.reset()
 
 	c.ackMonitor.takeSamples(now)

@@ -184,7 +184,8 @@ func (c *core) handleCommitted(m *raftpb.Message, eff *effects) {
 		task.pending[i] = p
 		split := p.splitCommit(task.committedAt)
 		c.histograms.Commit.RecordN(int64(split.total()), uint64(len(p.refs)))
-		entry := committedEntry{writes: len(p.refs), latency: task.committedAt - p.proposedAt, diskWait: split.disk}
+		networkTime := max(task.committedAt-p.proposedAt-split.disk, p.roundTrip)
+		entry := committedEntry{writes: len(p.refs), networkTime: networkTime}
 		c.batcher.committed(c.batchState(c.queue), entry)
 	}
 	eff.applyTasks = append(eff.applyTasks, task)
