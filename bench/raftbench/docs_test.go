@@ -245,6 +245,8 @@ func TestDocumentedNamesExist(t *testing.T) {
 		experimentPattern = regexp.MustCompile("`raftbench run ([a-z][a-z-]*)[ `]")
 		settingPattern    = regexp.MustCompile("`([a-z]+(?:-[a-z]+)+)`")
 		metricPattern     = regexp.MustCompile("`([a-z]+(?:_[a-z]+)+)`")
+		// The names of OpenRaft's options look like those of metrics.
+		otherLibraries = regexp.MustCompile(`(?s)\n## Equivalents in other libraries\n.*?(\n## |$)`)
 	)
 	var settings experiment.Settings
 	nodeSettings := setting.List(&settings.Node)
@@ -263,7 +265,7 @@ func TestDocumentedNamesExist(t *testing.T) {
 		text := readDocument(t, path)
 		allText.WriteString(text)
 		assert.Subset(t, experiment.Names(), findAll(experimentPattern, text), "experiments in %s", path)
-		for _, name := range findAll(metricPattern, text) {
+		for _, name := range findAll(metricPattern, otherLibraries.ReplaceAllString(text, "")) {
 			baseName := strings.TrimSuffix(strings.TrimPrefix(name, "raftlab_"), "_total")
 			assert.True(t, isMetric[baseName] || slices.Contains(notMetrics, name), "%s: there is no metric %s", path, name)
 		}

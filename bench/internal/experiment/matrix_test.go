@@ -162,7 +162,7 @@ func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 			switch {
 			case err != nil:
 				const want = "^no (variant|event) is feasible: |cannot answer its question|" +
-					"^target=mystore does not support|^metric memory requires"
+					"^target=mystore does not support|^metric memory requires|^no variant can run with topology=simulated: "
 				assert.Regexp(t, want, err.Error(), "%s with %s", name, override)
 			case isExternal:
 				assert.Empty(t, m.Variants[0].Config["storage"], "%s records the storage of external nodes", name)
