@@ -38,8 +38,14 @@ func (r *Report) Conditions() Conditions {
 	c := Conditions{Settings: FixedSettings(r), Trials: describeTrials(r.Run, "")}
 	c.addChosenSettings(r)
 	var total string
-	if seconds := timeUnderLoad(r.Run); seconds > 0 {
-		total = formatLength(seconds)
+	var times []float64
+	for _, v := range r.Run.MeasuredVariants() {
+		if seconds := timeUnderLoad(r.Run, v.ID); seconds > 0 {
+			times = append(times, seconds)
+		}
+	}
+	if len(times) > 0 {
+		total = formatSpan(times, formatLength)
 		c.TimeUnderLoad = total + " under load"
 	}
 	c.TrialsWithWarmup = describeTrials(r.Run, total)
@@ -214,11 +220,11 @@ func formatProperties(settings []doc.Property) string {
 	return strings.Join(formatted, " ")
 }
 
-// timeUnderLoad returns the seconds for which the typical cluster of a run was under load, or 0 if none
-// was.
-func timeUnderLoad(run *results.Run) float64 {
+// timeUnderLoad returns the seconds for which the typical cluster of a variant was under load, or 0 if
+// none was. An empty variant stands for all of them.
+func timeUnderLoad(run *results.Run, variant string) float64 {
 	var times []float64
-	for _, t := range run.TrialsOf("", results.TrialMeasured) {
+	for _, t := range run.TrialsOf(variant, results.TrialMeasured) {
 		if t.Operations > 0 {
 			times = append(times, t.LoadS)
 		}

@@ -85,3 +85,14 @@ func TestConditionsGiveTheTrialsAsMeasured(t *testing.T) {
 	run.Trials[0].Outcome = results.OutcomeInvalid
 	assert.Equal(t, "3–4 repetitions (latency from 0.2–0.35 s of each)", describeTrials(run, ""))
 }
+
+func TestTimeWithWarmupCoversTheLongestWindow(t *testing.T) {
+	run := runAt(1000)
+	for _, trial := range run.TrialsOf("", results.TrialMeasured) {
+		trial.LoadS = 1.3
+		if trial.Variant == "v02" {
+			trial.WindowS, trial.LoadS = 20, 25
+		}
+	}
+	assert.Equal(t, "4 repetitions × 1–20 s (1.3–25 s with warm-up)", newReport(run).Conditions().TrialsWithWarmup)
+}

@@ -191,7 +191,7 @@ func TestLab(t *testing.T) {
 			name:   "keys that take long to write",
 			args:   "quick --set op=get --set clients=4 --set keys=1500",
 			kind:   analysis.SingleVariant,
-			advice: "=> Peak throughput: [0-9.]+ get ops/s. .*[ (][12][.0-9]* s with warm-up",
+			advice: "=> Peak throughput: [0-9.]+ get ops/s. .*[ (–][12][.0-9]* s with warm-up",
 		},
 		{
 			name:   "two experiments, the first is bad",
