@@ -21,7 +21,7 @@ func TestWrapperGetsTheWriteDeadline(t *testing.T) {
 		Addr{conn: conn}.WrapWrites(func(inner net.Conn) net.Conn {
 			return shaper.NewConn(inner, shaper.Route{NIC: shaper.New(0, 0, 100e3, new(metric.BusyTime))})
 		})
-		defer conn.writer().Close()
+		defer conn.writer().Close()              //nolint:errcheck // the test is done with it
 		_, err := conn.Write(make([]byte, 6000)) // fills the send buffer
 		require.NoError(t, err)
 
