@@ -103,6 +103,7 @@ func TestThroughputMatchesArithmetic(t *testing.T) {
 		{name: "batching", cases: batchingCases()},
 		{name: "adaptive batching", cases: adaptiveBatchingCases()},
 		{name: "disk bandwidth", cases: diskBandwidthCases()},
+		{name: "snapshots", cases: snapshotShareCases()},
 		{name: "compression", cases: compressionCases()},
 		{name: "mixed sizes", cases: mixedSizeCases()},
 		{name: "reads", cases: readCases()},
@@ -251,6 +252,27 @@ func diskBandwidthCases() []arithmeticCase {
 		puts("fast disk", 250e6, 2, 0),
 		// Each fsync takes the transfer and then the delay.
 		puts("with a delay", 10e6, 1, diskFsync),
+	}
+}
+
+// snapshotShareCases check how much of a disk's bandwidth the snapshots leave to the puts.
+func snapshotShareCases() []arithmeticCase {
+	const size, keys, valuesPerSecond = 512 << 10, 8, 20
+	put := putOp(size)
+	overwrite := flow{clients: 2, op: func(ctx context.Context, cl *client.Client, n uint64) error {
+		return put(ctx, cl, n%keys)
+	}}
+	puts := func(name string, threshold int, share float64) arithmeticCase {
+		settings := fmt.Sprintf("storage=wal disk-bandwidth=%d/s snapshot-threshold-size=%d", valuesPerSecond*size, threshold)
+		c := singleFlow(name, settings, overwrite, wantThroughput(share*valuesPerSecond, time.Second))
+		c.load.nodes = 1
+		c.load.warmup = time.Second
+		c.load.duration = 4 * time.Second
+		return c
+	}
+	return []arithmeticCase{
+		puts("store at a quarter of the threshold", 4*keys*size, 0.8),
+		puts("store above the threshold", keys*size/2, 0.5),
 	}
 }
 
