@@ -98,6 +98,7 @@ func TestReadmeShowsRequiredUses(t *testing.T) {
 	for use, patterns := range map[string][]string{
 		"run a ten-second load": {`^bin/raftbench run .*-d 10s`},
 		"compare chunk sizes":   {`^bin/raftbench run .*--chunk-size \w+,\w+`},
+		"simulate hardware":     {`^bin/raftbench run --topology simulated `},
 		"run a cluster for functional tests": {
 			`^bin/raftkv serve --id 3 `, `^bin/raftkv cluster init`, `^bin/raftkv put `, `^bin/raftkv get `,
 		},
