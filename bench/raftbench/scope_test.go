@@ -122,8 +122,10 @@ func TestMakeBench(t *testing.T) {
 	dryRun.Dir = "../.."
 	command, err := dryRun.Output()
 	require.NoError(t, err)
+	measure, flushes := strings.CutPrefix(string(command), "sync\n") // which would hold up other tests
+	assert.True(t, flushes, "the build must reach the disk before fsyncs are timed")
 	sh := newSandbox(t)
-	sh.execute(strings.TrimSpace(string(command)))
+	sh.execute(strings.TrimSpace(measure))
 
 	latest := filepath.Join(sh.dir, runsRoot, results.LatestLink)
 	assert.FileExists(t, filepath.Join(latest, "report.html"))
