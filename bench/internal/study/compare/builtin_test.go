@@ -105,3 +105,17 @@ func TestPeakThroughputOfInterruptedRun(t *testing.T) {
 	run.Complete = true
 	assert.NotContains(t, studytest.Wording(t, run), "so far")
 }
+
+// Without a baseline, being listed first is no reason to recommend a variant.
+func TestFirstVariantIsRecommendedOnlyIfItWins(t *testing.T) {
+	for factor, want := range map[float64]string{0.5: "Use codec=a", 1: "No variant is clearly better than codec=a"} {
+		run := runtest.Comparison(runtest.Throughputs{
+			"codec=a": runtest.Quiet, "codec=b": runtest.Scaled(factor, runtest.Quiet),
+		})
+		for i := range run.Variants {
+			run.Variants[i].Baseline = false
+			run.Variants[i].BaselineID = ""
+		}
+		assert.Contains(t, studytest.Wording(t, run), want)
+	}
+}

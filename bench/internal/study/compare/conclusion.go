@@ -150,12 +150,18 @@ func concludeUseBest(r *report.Report, result *analysis.Result) string {
 }
 
 func concludeKeepBaseline(r *report.Report, result *analysis.Result) string {
-	verb := "Keep"
-	if !r.Variant(result.Baseline).Variant.Baseline { // it is only the first variant that works
-		verb = "Use"
+	reference := &r.Variant(result.Baseline).Variant
+	working := result.WithoutFailures()
+	isUnbeaten := func(c analysis.Comparison) bool { return c.Verdict != stats.Worse }
+	verb := "Use" // the first variant that works, if it beats the baseline or all others
+	switch {
+	case reference.Baseline:
+		verb = "Keep"
+	case reference.BaselineID == "" && slices.ContainsFunc(working, isUnbeaten):
+		verb = "No variant is clearly better than"
 	}
 	evidence := noAlternative
-	if working := result.WithoutFailures(); len(working) > 0 {
+	if len(working) > 0 {
 		evidence = phrase.Comparisons(working)
 	}
 	return fmt.Sprintf("%s %s: %s.", verb, r.NameOf(result.Baseline), evidence)
