@@ -116,14 +116,14 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 		"batching=none":          "^batching: batching=none leaves no strategies to compare;$",
 		"storage=memory":         "^batching: [^;]*;$",
 		"clients=8":              "^batching: .* clients, .*;chunking: .* clients, .*;mixed-sizes: ",
-		"value-size=1KiB":        "^chunking: .*;chunk-size: .* use at least value-size=32KiB;mixed-sizes: .* value-size",
+		"value-size=1KiB":        "^batching: .*;chunking: .*;chunk-size: .* at least value-size=32KiB;mixed-sizes: ",
 		"chunk-size=64KiB":       "^chunk-size: chunk-size=64KiB leaves no sizes to compare;$",
 		"max-message-size=16KiB": "^chunking: .*;chunk-size: .*max-message-size",
 		"chunking=none":          "^chunking: .*;chunk-size: .*does not fit into max-message-size",
 		"chunking=paced":         "^chunking: .*;mixed-sizes: chunking=paced leaves no strategies to compare;$",
 		"op=get":                 "^batching: .*;chunk-size: op=get replicates no values;mixed-sizes: ",
 		"rate=100":               "^batching: .*;chunk-size: rate=100 fixes the throughput",
-		"nodes=1":                "^chunking: nodes=1 .*;chunk-size: nodes=1 ",
+		"nodes=1":                "^batching: nodes=1 .*;chunking: nodes=1 .*;chunk-size: nodes=1 ",
 	} {
 		_, plan, err := planOverviewWith(t, settings)
 		require.NoError(t, err, settings)

@@ -117,7 +117,7 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 	const unlimited = "has no limit if computing takes no time"
 	rejections := map[string]string{"memory": "metric memory requires topology=processes"}
 	for _, name := range []string{
-		"chunk-size-short", "chunking", "chunking-short", "concurrency", "load", "quick", "storage", "throughput",
+		"chunk-size-short", "chunking", "chunking-short", "concurrency", "load", "quick", "storage",
 		"tls", "topology", "value-size",
 	} {
 		rejections[name] = unlimited
@@ -131,7 +131,7 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 		require.NoError(t, err, name)
 		assert.Len(t, m.Measured(), len(m.Variants), "%s has an A/A control", name)
 		for _, skipped := range m.Skipped {
-			assert.Regexp(t, unlimited+"|^pausing a node|^no effect", skipped.Reason, name)
+			assert.Regexp(t, unlimited+"|^pausing a node|^no effect|^nothing is compared", skipped.Reason, name)
 		}
 	}
 }

@@ -1,11 +1,16 @@
 package overview
 
 import (
+	"fmt"
+	"math"
 	"slices"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -18,16 +23,22 @@ func pointlessBatching(m *experiment.Matrix) string {
 		return "batching=" + s.Get("batching") + " leaves no strategies to compare"
 	case s.Get("storage") != "wal":
 		return "storage=" + s.Get("storage") + " has no disk to wait for"
+	case s.Cluster.Nodes == 1:
+		return "nodes=1 has no follower to send appends to"
 	}
-	// Under another load, the batches of batching=linger might never fill, which would be unfair to it.
-	return keepsOwnLoad(m, "batching", "op", "clients", "rate", "think-time")
+	// The sizes of the appends are chosen for these values and clients.
+	return keepsOwnLoad(m, "batching",
+		"op", "clients", "rate", "think-time", "value-size", "append-size", "packing", "inflight-messages")
 }
 
 func batchingSections(r *report.Report) []doc.Section {
-	return comparisonSections(r, BatchingID, "Batching", batchingTable(r))
+	return tableSections(r, BatchingID, "Batching", batchingTable(r))
 }
 
-// batchingTable has a row for each batching strategy. The fsyncs explain its throughput.
+// appendsNote explains why the rows that limit appends can be compared, although their loads differ.
+const appendsNote = "Each limit has one append in flight, and enough clients to fill it; more would only queue."
+
+// batchingTable has a row for each limit on appends, and for each batching strategy without a limit.
 func batchingTable(r *report.Report) doc.Table {
 	variants := report.WorkingVariants(r)
 	if len(variants) == 0 {
@@ -35,23 +46,73 @@ func batchingTable(r *report.Report) doc.Table {
 	}
 	t := doc.Table{
 		Title: describeLoad(r) + ", " + describeDisk(&variants[0].Variant),
-		Notes: []string{report.BatchingScope(r)},
+		Notes: []string{appendsNote, describeWaiting(r)},
 		Columns: slices.Concat(
-			doc.TextColumns("batching"),
-			doc.NumberColumns("ops/s", "change", phrase.CILabel, "p50 ms", "fsyncs/op"),
+			doc.TextColumns("batching", "append limit"),
+			doc.NumberColumns("clients", "ops/s", "change", phrase.CILabel),
 		),
 	}
 	for _, v := range variants {
-		config := v.Variant.Config
-		name := config["batching"]
-		if name == "linger" {
-			name += ", up to " + config["linger"] + " for " + config["batch-count"] + " puts"
+		var change, interval string
+		limit := describeAppends(v)
+		if limit == "" {
+			limit = "default"
+			change, interval = changeCells(v)
 		}
-		change, interval := changeCells(v)
-		t.AddRow(name, report.MetricCell(v, results.MetricThroughput).PlainText(), change, interval,
-			formatMilliseconds(v, results.MetricP50), report.MetricCell(v, results.MetricFsyncs).PlainText())
+		t.AddRow(v.Variant.Config["batching"], limit, v.Variant.Config["clients"],
+			report.MetricCell(v, results.MetricThroughput).PlainText(), change, interval)
 	}
 	return t
+}
+
+// batchingChart has a bar for each row of the batchingTable. It returns nil if there are none.
+func batchingChart(r *report.Report) *chart.Chart {
+	variants := report.WorkingVariants(r)
+	if len(variants) == 0 {
+		return nil
+	}
+	c := &chart.Chart{
+		Title:    "Batching: " + describeDisk(&variants[0].Variant),
+		Takeaway: "A slow disk limits the fsyncs per second, so throughput depends on how many puts share one.",
+		Caption:  appendsNote + " " + describeWaiting(r),
+	}
+	highest := 0.0
+	for _, v := range variants {
+		label := phrase.Setting("batching", v.Variant.Config["batching"])
+		style := chart.Fill(2)
+		if limit := describeAppends(v); limit != "" {
+			label = "appends limited to " + limit
+			style = chart.Fill(0)
+		}
+		throughput := v.Metrics[results.MetricThroughput]
+		text := phrase.Metric(results.MetricThroughput, throughput)
+		c.Bars = append(c.Bars, chart.Bar{
+			Labels:   []string{label, humanize.Plural(clientsOf(v), "client")},
+			Text:     text,
+			Segments: []chart.Segment{{Tooltip: text, Style: style, Length: throughput.Center}},
+		})
+		highest = max(highest, throughput.Center)
+	}
+	c.X = chart.Linear(highest).Labeled("throughput (ops/s)", humanize.Count)
+	return c
+}
+
+// describeAppends gives the measured length of a variant's appends, as in "16 entries". It returns
+// "" if the variant does not limit them.
+func describeAppends(v *analysis.VariantSummary) string {
+	if v.Variant.Params["append-size"] == "" {
+		return ""
+	}
+	if entries := math.Round(v.Metrics[results.MetricEntriesPerAppend].Center); entries != 1 {
+		return fmt.Sprintf("%.0f entries", entries)
+	}
+	return "1 entry"
+}
+
+// describeWaiting states the condition under which the result of batching=adaptive holds.
+func describeWaiting(r *report.Report) string {
+	return phrase.Join(" ", "With batching=adaptive, the leader waits for the clients, which here return at once.",
+		report.BatchingScope(r))
 }
 
 // describeDisk names the simulated disk of a variant.

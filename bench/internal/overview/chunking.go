@@ -35,10 +35,7 @@ func pointlessStrategies(m *experiment.Matrix) string {
 }
 
 func chunkingSections(r *report.Report) []doc.Section {
-	return []doc.Section{{ID: ChunkingID, Title: "Message-size limit", Blocks: []doc.Block{
-		chunkingTable(r),
-		doc.InFull(detailsLink(r)),
-	}}}
+	return tableSections(r, ChunkingID, "Message-size limit", chunkingTable(r))
 }
 
 // chunkingTable says what happens at the limit, with a row for each strategy and a column for each
@@ -97,8 +94,8 @@ func describeOutcome(v *analysis.VariantSummary) string {
 	return "works"
 }
 
-// describeRemedy names the append-size with which the load of a stalled variant has worked. It returns
-// "" if there is none, or if the variant has not stalled.
+// describeRemedy gives the rule for append-size, if the load of a stalled variant has worked with it. It
+// returns "" otherwise, or if the variant has not stalled.
 func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
 	if v.Limit == nil || v.Limit.Kind != results.LimitStalls {
 		return ""
@@ -106,8 +103,7 @@ func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
 	for _, other := range report.WorkingVariants(r) {
 		config := other.Variant.Config
 		if config["chunking"] == v.Variant.Config["chunking"] && config["value-size"] == v.Variant.Config["value-size"] {
-			return "Values that fit into a message add up to appends that do not, which " +
-				phrase.Setting("append-size", config["append-size"]) + " avoids."
+			return "Values that fit can add up to appends that do not. Keep append-size at half the limit or less."
 		}
 	}
 	return ""

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -23,6 +24,11 @@ func (o *Overview) Sections() []doc.Section {
 	for _, part := range Parts {
 		if r := o.Runs[part.ID]; r != nil {
 			list = append(list, part.sections(r)...)
+		}
+	}
+	for _, id := range []string{ThroughputID, ChunkSizeID} { // small and large values
+		if r := o.Runs[id]; r != nil {
+			list = append(list, profileSections(r)...)
 		}
 	}
 	return list
@@ -63,22 +69,38 @@ func (o *Overview) Progress() doc.Document {
 	return d
 }
 
-// resultSection leads the page with large numbers, and with whatever limits them.
+// resultSection leads the page with large numbers, whatever limits them, and the charts.
 func resultSection(o *Overview) doc.Section {
 	blocks := []doc.Block{report.SimulationBanner(o.Reports()...)}
 	for _, r := range o.Reports() {
 		blocks = append(blocks, report.Violations(r.Run))
 	}
 	caveats := report.Caveats(len(warnings(o.Reports())))
-	blocks = append(blocks, leadingStats(o)...)
+	blocks = append(blocks, leadingStats(o))
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
+	blocks = append(blocks, leadingCharts(o)...)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
 
-// comparisonSections presents a run by a table, to which the page adds the run's charts of latency.
-func comparisonSections(r *report.Report, id, title string, table doc.Table) []doc.Section {
-	charts, _ := doc.First[doc.Charts](doc.Select(report.Sections(r), report.LatencyID)...)
-	return []doc.Section{{ID: id, Title: title, Blocks: []doc.Block{table, doc.InFull(charts, detailsLink(r))}}}
+// leadingCharts returns a row about latency, and one about batching and the chunk size.
+func leadingCharts(o *Overview) []doc.Block {
+	var latency doc.Columns
+	if r := o.Runs[ThroughputID]; r != nil {
+		latency = latencyColumns(r)
+	}
+	var settings doc.Charts
+	if r := o.Runs[BatchingID]; r != nil {
+		settings = report.Figures(r.Run, []*chart.Chart{batchingChart(r)})
+	}
+	if r := o.Runs[ChunkSizeID]; r != nil {
+		settings = append(settings, report.Figures(r.Run, []*chart.Chart{chunkSizeChart(r)})...)
+	}
+	return []doc.Block{latency, settings}
+}
+
+// tableSections presents a run by a table, to which the page adds a link to the run's own report.
+func tableSections(r *report.Report, id, title string, table doc.Table) []doc.Section {
+	return []doc.Section{{ID: id, Title: title, Blocks: []doc.Block{table, doc.InFull(detailsLink(r))}}}
 }
 
 // changeCells returns a variant's change against its baseline, or the verdict if the change is not
@@ -98,7 +120,7 @@ func changeCells(v *analysis.VariantSummary) (change, interval string) {
 func detailsLink(r *report.Report) doc.Paragraph {
 	subject := "The report of the experiment " + r.Run.Experiment.Name
 	return doc.Paragraph{
-		Text:     subject + " has the details of every variant.",
+		Text:     subject + " has more charts and the details of every variant.",
 		Tone:     doc.Soft,
 		Link:     filepath.Base(r.Dir) + "/" + report.HTMLFile,
 		LinkText: subject,
@@ -125,8 +147,7 @@ func header(first *report.Report) []string {
 	if variants := run.MeasuredVariants(); len(variants) > 0 {
 		config := variants[0].Config
 		nodes, _ := strconv.Atoi(config["nodes"])
-		topology := describeTopology(variants[0])
-		setup = phrase.Join(", ", humanize.Plural(nodes, "node"), topology, describeStorage(variants[0]))
+		setup = phrase.Join(", ", humanize.Plural(nodes, "node"), describeTopology(variants[0]))
 	}
 	hardware := cmp.Or(results.SimulationNote(run), humanize.Plural(run.Environment.Cores, "core"))
 	lines := []string{phrase.Join(" · ", report.FormatBuild(run.Environment), setup, hardware)}

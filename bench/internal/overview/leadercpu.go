@@ -20,7 +20,7 @@ func leaderCPUSection(r *report.Report) doc.Section {
 	return doc.Section{
 		ID:       "leader-cpu",
 		Title:    "Leader CPU",
-		Subtitle: describeClients(r.Variant(r.Summary.Profiles.Leaders[0].Variant)) + ": " + total + " per operation",
+		Subtitle: describeRow(r.Variant(r.Summary.Profiles.Leaders[0].Variant)) + ": " + total + " per operation",
 		Detail:   doc.Brief,
 		Blocks:   doc.Paragraphs(layers),
 	}

@@ -31,7 +31,7 @@ func pointlessMixedSizes(m *experiment.Matrix) string {
 }
 
 func mixedSizesSections(r *report.Report) []doc.Section {
-	return comparisonSections(r, MixedSizesID, "Mixed sizes", mixedSizesTable(r))
+	return tableSections(r, MixedSizesID, "Mixed sizes", mixedSizesTable(r))
 }
 
 // mixedSizesTable puts the tail latency of small puts beside the latency of the large ones, with a
@@ -46,8 +46,8 @@ func mixedSizesTable(r *report.Report) doc.Table {
 	small := report.PrimaryMetric(r)
 	large := results.CostToLarge(small)
 	t := doc.Table{
-		Title: fmt.Sprintf("%s but %s with %s, %s", formatValueSize(first),
-			humanize.Percent(ratio), first.Config["large-value-size"], describeLink(first)),
+		Title: fmt.Sprintf("%s but %s with %s, %s, %s", formatValueSize(first),
+			humanize.Percent(ratio), first.Config["large-value-size"], describeStorage(first), describeLink(first)),
 		Columns: slices.Concat(
 			doc.TextColumns("chunking"),
 			doc.NumberColumns("chunk-size", "p99 of small", "change", phrase.CILabel, "p50 of large"),

@@ -1,7 +1,7 @@
 // Package overview reports on the runs of `make bench` together.
 //
-// Its page selects sections from the reports of the runs. Its tables are terser than theirs,
-// because all of them are printed together.
+// Its page has a few charts, and links to the reports of the runs for the others. Its tables are terser
+// than theirs, because all of them are printed together.
 package overview
 
 import (

@@ -89,30 +89,30 @@ func simulateMixedSizes(t *testing.T) *results.Run {
 	return run
 }
 
-// The page shows the overview's table beside the run's charts, and links to the run's own tables.
+// The page shows the overview's table, and links to the run's own tables.
 func TestPercentilesAreThoseOfTheRun(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID]
-	v := featuredVariant(r)
+	v := busiestVariant(r)
 	want := fmt.Sprintf("%.2f", v.Metrics[results.MetricP99].Center/1e6)
 	assert.Equal(t, want, formatMilliseconds(v, results.MetricP99))
 }
 
-// The large number, the terminal's line and the profile's section agree.
+// The run's metric, the terminal's line and the profile's section agree.
 func TestLeaderCPUHasOneValue(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), ThroughputID)
 	r := o.Runs[ThroughputID]
-	for _, trial := range r.Run.TrialsOf(featuredVariant(r).Variant.ID, results.TrialMeasured) {
+	for _, trial := range r.Run.TrialsOf(busiestVariant(r).Variant.ID, results.TrialMeasured) {
 		trial.Stages.Leader = 1
 		trial.Processes = map[string]results.Process{"node1": {CPUS: 0.9}}
 	}
 	all.Analyze(r)
-	want := report.MetricStat(r, featuredVariant(r), results.MetricLeaderCPU).Value
+	want := report.MetricStat(r, busiestVariant(r), results.MetricLeaderCPU).Value
 	require.NotEmpty(t, want)
 	assert.Contains(t, o.Digest().Text(), ": "+want+" per operation")
 	assert.Contains(t, renderPage(t, o), "uses "+want+" of CPU time per op")
 }
 
-// simulateThroughput returns a run with stages, and with a profile of its featured variant.
+// simulateThroughput returns a run with stages, and with a profile of its busiest variant.
 func simulateThroughput(t *testing.T, set map[string]string, opsPerS func(map[string]string) float64) *results.Run {
 	t.Helper()
 	run := simulateBuiltIn(t, "throughput", set, opsPerS)
@@ -147,13 +147,22 @@ func simulateThroughput(t *testing.T, set map[string]string, opsPerS func(map[st
 	return run
 }
 
-// simulateBatching returns a run in which waiting for the clients saves them an fsync.
+// simulateBatching returns a run whose throughput is proportional to the puts that share an fsync.
 func simulateBatching(t *testing.T, set map[string]string) *results.Run {
 	t.Helper()
-	opsPerS := map[string]float64{"greedy": 1500, "none": 1500, "adaptive": 2300, "linger": 2350}
-	run := simulateBuiltIn(t, "batching-short", set, func(c map[string]string) float64 { return opsPerS[c["batching"]] })
+	putsPerFsync := func(config map[string]string) float64 {
+		if config["batching"] == "adaptive" {
+			return 25
+		}
+		return min(analysis.LoadValue(config["clients"])/2, analysis.LoadValue(config["append-size"])/305)
+	}
+	run := simulateBuiltIn(t, "batching-short", set, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
 	for i := range run.Trials {
-		run.Trials[i].Counters = map[string]uint64{"wal_fsyncs": 270}
+		trial := &run.Trials[i]
+		trial.Counters = map[string]uint64{
+			results.CounterAppends:       100,
+			results.CounterAppendEntries: uint64(100 * putsPerFsync(run.Variant(trial.Variant).Config)),
+		}
 	}
 	return run
 }
@@ -184,7 +193,8 @@ func TestNamesAppendSizeThatAvoidsStall(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkingID).Runs[ChunkingID]
 	table := chunkingTable(r)
 	assert.Equal(t, []string{"none, append-size=32KiB", "works", "rejects values above 63.7 KiB"}, table.Rows[1])
-	assert.Contains(t, strings.Join(table.Notes, ""), "append-size=32KiB avoids")
+	assert.Contains(t, strings.Join(table.Notes, ""), "append-size at half the limit")
+	assert.Contains(t, table.Title, "max-message-size=64KiB", "the row must follow that rule")
 
 	r.Run = runtest.FailVariant(r.Run, "v02", "node 1 has exited")
 	all.Analyze(r)
@@ -198,7 +208,7 @@ func TestExplainsCliff(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
 	c := &r.Summary.Curves[0]
 	assert.GreaterOrEqual(t, len(c.Points), 5)
-	assert.Contains(t, describeCliff(r, c), "64KiB is slower than 32KiB")
+	assert.Contains(t, describeCliff(r, c), "grpc-go's buffer pool")
 
 	r.Variant(c.Points[2].Variant).Verdict = stats.Inconclusive
 	assert.Empty(t, describeCliff(r, c))
@@ -309,39 +319,34 @@ func TestDigest(t *testing.T) {
 	golden.Check(t, path+".md", markdown.String())
 }
 
-// The page leads with the key results, and has each kind of chart and the profiles.
+// The page leads with the key results and three charts. The tables and the profile follow.
 func TestPage(t *testing.T) {
 	page := html.UnescapeString(renderPage(t, saveOverview(t, t.TempDir(), allParts...)))
 	rest := page
 	for _, want := range []string{
-		"k <small>ops/s</small></dd><dd>put, 256 clients",
-		">in-memory log (not durable)</dd>",
-		">4.08 ms</dd><dd>256 clients",
-		"p99 13.11 ms",
-		"</dd><dd>streamed",
-		"Change in throughput",
-		"batching=adaptive against greedy, WAL with disk-delay=10ms",
-		"chunking=paced against fragment, 4 ms RTT",
-		"Unless labeled otherwise: op=put calls=unary",
-		"Latency by percentile",
-		"Latency histogram with 256 clients<",
-		"Throughput and p99 latency by clients",
-		">storage=wal</li>",
-		"Stages of a write",
+		" ms</dd><dd>put, 8 clients, WAL, 1 ms RTT",
+		"k <small>ops/s</small></dd><dd>put, 256 clients, in-memory log",
+		"batching=adaptive, 32 clients, disk-delay=10ms, if the clients return at once",
+		"Chunk sizes to avoid",
+		"Latency: put, 8 clients, WAL, 1 ms RTT",
+		"Where a write's time goes",
+		"appends limited to 128 entries",
+		"Chunk size: streamed",
+		">default<",
 		">in-process<",
 		`href="throughput/report.html"`,
-		"Where the leader's CPU time goes with 256 B values",
-		"throughput/pprof/v03-baseline/leader/cpu.pb.gz",
 		">adaptive<",
 		"stalls on appends above 64KiB",
-		"Chunk size: streamed, loopback",
-		"64KiB is slower than 32KiB",
+		"grpc-go's buffer pool",
 		">paced<",
+		"Where the leader's CPU time goes with 256 B values",
+		"throughput/pprof/v03-baseline/leader/cpu.pb.gz",
 	} {
 		var found bool
 		_, rest, found = strings.Cut(rest, want)
 		require.True(t, found, "%q is missing or out of order", want)
 	}
+	assert.Equal(t, 3, strings.Count(page, "<figure"))
 	assert.NotRegexp(t, `<script|<link|src=|href="(https?:)?//`, page)
 }
 
@@ -387,21 +392,35 @@ func TestFlagsShortProfile(t *testing.T) {
 	assert.Contains(t, o.Digest().Text(), "(only 250 samples)")
 }
 
-// If the fastest sizes cannot be ranked, the significantly slower ones are still worth naming.
-func TestWithoutPlateau(t *testing.T) {
+func TestChunkSizesAreJudgedAgainstTheDefault(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
-	curve := &r.Summary.Curves[0]
-	curve.Plateau = nil
-	assert.Equal(t, "avoid chunk-size=4KiB and 64KiB; the other sizes are inconclusive.",
-		report.ConcludeCurveBriefly(r, curve))
+	c := &r.Summary.Curves[0]
+	defaults := experiment.DefaultSettings(nil)
+	require.Equal(t, defaults.Node.Effective().ChunkSize.String(), judgeChunkSizes(r, c).defaultSize)
 
-	for _, p := range curve.Points {
+	const noWinner = "Avoid chunk-size=4KiB and 64KiB. No size clearly beat the default, 1MiB."
+	for _, tt := range []struct {
+		verdict stats.Verdict // of 32KiB
+		lo, hi  float64
+		want    string
+	}{
+		{verdict: stats.Inconclusive, lo: 0.96, hi: 1.2, want: noWinner},
+		{verdict: stats.Better, lo: 1.01, hi: 1.2, want: noWinner},
+		{verdict: stats.Worse, lo: 0.8, hi: 0.99, want: noWinner},
+		{verdict: stats.Better, lo: 1.1, hi: 1.2, want: "32KiB clearly beat the default"},
+		{verdict: stats.Worse, lo: 0.8, hi: 0.9, want: "Avoid chunk-size=4KiB, 32KiB and 64KiB."},
+	} {
+		v := r.Variant(c.Points[1].Variant)
+		v.Verdict = tt.verdict
+		v.Ratio = stats.Estimate{Lo: tt.lo, Hi: tt.hi}
+		assert.Contains(t, judgeChunkSizes(r, c).String(), tt.want)
+	}
+
+	for _, p := range c.Points {
 		r.Variant(p.Variant).Verdict = stats.Inconclusive
 	}
-	assert.Contains(t, report.ConcludeCurveBriefly(r, curve), "inconclusive; 1MiB measured best")
-
-	curve.Point(curve.Best).MaxLoss = nil
-	assert.Contains(t, report.ConcludeCurveBriefly(r, curve), "inconclusive; not every size")
+	assert.Contains(t, judgeChunkSizes(r, c).String(), "No advice")
+	assert.Empty(t, chunkSizeStats(r).Shown())
 }
 
 func TestShowsViolations(t *testing.T) {
@@ -481,7 +500,7 @@ func TestTitlesFollowTheSettings(t *testing.T) {
 	}
 	o := saveOverviewWith(t, t.TempDir(), set, ThroughputID, ChunkSizeID)
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
-		for _, want := range []string{"5 nodes, multi-process, WAL without fsync", "link-delay=10ms", "3MiB values"} {
+		for _, want := range []string{"5 nodes", "WAL without fsync, 20 ms RTT", "link-delay=10ms", "3MiB values"} {
 			assert.Contains(t, output, want)
 		}
 		assert.Empty(t, regexp.MustCompile(`in-memory log|, loopback|256 B|(,| and) fsync`).FindString(output))

@@ -18,69 +18,15 @@ import (
 )
 
 func throughputSections(r *report.Report) []doc.Section {
-	list := []doc.Section{throughputSection(r), histogramSection(r), stagesSection(r), leaderCPUSection(r)}
-	return append(list, profileSections(r)...)
+	return slices.Concat([]doc.Section{throughputSection(r)}, latencySections(r), []doc.Section{leaderCPUSection(r)})
 }
 
-// throughputSection has the run's charts of latency, and a row for each of its variants.
 func throughputSection(r *report.Report) doc.Section {
-	charts, _ := doc.First[doc.Charts](doc.Select(report.Sections(r), report.LatencyID)...)
 	return doc.Section{ID: ThroughputID, Title: "Throughput and latency", Blocks: []doc.Block{
-		doc.InFull(report.UsualSettings(r), charts),
 		throughputTable(r),
 		report.Resources(report.WorkingVariants(r)...),
 		doc.InFull(doc.Properties{Layout: doc.Legend, Items: report.Legend(r)}, detailsLink(r)),
 	}}
-}
-
-// histogramSection stands in for the charts where there are no graphics.
-func histogramSection(r *report.Report) doc.Section {
-	v := featuredVariant(r)
-	if v == nil {
-		return doc.Section{}
-	}
-	t := report.HistogramTable(v)
-	if len(t.Rows) == 0 {
-		return doc.Section{}
-	}
-	t.Title = describeClients(v) + ": " + t.Title
-	return doc.Section{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{t}}
-}
-
-// stagesSection stands in for the charts of the stages. It shows the featured variant, and beside it
-// the same load with another storage.
-func stagesSection(r *report.Report) doc.Section {
-	featured := featuredVariant(r)
-	if featured == nil {
-		return doc.Section{}
-	}
-	variants := []*analysis.VariantSummary{featured}
-	for _, v := range report.WorkingVariants(r) {
-		if v.Variant.BaselineID == featured.Variant.ID && v.Variant.Config["storage"] != featured.Variant.Config["storage"] {
-			variants = append(variants, v)
-		}
-	}
-	for _, path := range analysis.Paths {
-		stages := path.Stages()
-		var columns []report.StageColumn
-		for _, v := range variants {
-			for _, subset := range analysis.Subsets {
-				heading := describeCluster(&v.Variant)
-				if subset == analysis.SlowestRequests {
-					heading = "its " + report.SubsetHeading(path, subset)
-				}
-				if b := v.Breakdown(stages, subset); b != nil {
-					columns = append(columns, report.StageColumn{Heading: heading, Breakdown: b})
-				}
-			}
-		}
-		if len(columns) > 0 {
-			t := report.StageTable(stages, columns)
-			t.Title = describeClients(featured) + ": mean latency"
-			return doc.Section{ID: "stages", Title: "Stages", Detail: doc.Brief, Blocks: []doc.Block{t}}
-		}
-	}
-	return doc.Section{}
 }
 
 // throughputTable has a row for each variant of the run that worked.
@@ -112,15 +58,15 @@ func throughputTable(r *report.Report) doc.Table {
 		Title: phrase.Join(", ", formatValueSize(first), loop, r.Conditions().Trials),
 		Columns: slices.Concat(
 			doc.TextColumns("op", "calls", "topology", "storage"),
-			doc.NumberColumns("clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
+			doc.NumberColumns("RTT", "clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
 		),
 	}
 	for i, v := range variants {
 		config := v.Variant.Config
 		row := []string{
 			v.Variant.LoadName(), cmp.Or(config["calls"], doc.Missing),
-			cmp.Or(describeTopology(&v.Variant), doc.Missing), describeCluster(&v.Variant),
-			config["clients"], formatRate(rates[i].Center),
+			cmp.Or(describeTopology(&v.Variant), doc.Missing), storageCell(&v.Variant),
+			cmp.Or(formatRoundTrip(&v.Variant), doc.Missing), config["clients"], formatRate(rates[i].Center),
 			cmp.Or(phrase.Range(rates[i], formatRate), doc.Missing),
 		}
 		for _, metric := range latencies {
@@ -138,31 +84,32 @@ func describeTopology(v *results.Variant) string {
 	return v.Config["topology"]
 }
 
-// describeClients names a variant's operation and its clients, as in "put, 256 clients".
-func describeClients(v *analysis.VariantSummary) string {
-	return phrase.Join(", ", v.Variant.LoadName(), humanize.Plural(clientsOf(v), "client"))
+// describeRow names a row of the throughputTable, as in "put, 8 clients, WAL, 1 ms RTT".
+func describeRow(v *analysis.VariantSummary) string {
+	return phrase.Join(", ", v.Variant.LoadName(), humanize.Plural(clientsOf(v), "client"),
+		describeStorage(&v.Variant), describeLink(&v.Variant))
 }
 
-// describeCluster names a variant's storage in a table cell.
-func describeCluster(v *results.Variant) string {
+// storageCell names a variant's storage in a table.
+func storageCell(v *results.Variant) string {
 	switch {
 	case v.Config["storage"] != "wal":
-		return "in memory"
+		return "memory"
 	case v.Config["sync"] == "never":
-		return "WAL, no fsync"
+		return "no fsync"
 	}
-	return "WAL, fsync"
+	return "WAL"
 }
 
 // describeStorage names a variant's storage in a sentence.
 func describeStorage(v *results.Variant) string {
 	switch {
 	case v.Config["storage"] != "wal":
-		return "in-memory log (not durable)"
+		return "in-memory log"
 	case v.Config["sync"] == "never":
 		return "WAL without fsync"
 	}
-	return "WAL and fsync"
+	return "WAL"
 }
 
 // describeLoad names the operation of a run, and its values and clients unless they vary.
@@ -197,21 +144,21 @@ func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
 	return fmt.Sprintf("%.2f", e.Center/float64(time.Millisecond))
 }
 
-// featuredVariant returns the variant that an overview leads with: the baseline with the most
-// clients among those of the first operation. It returns nil if no such variant worked.
-func featuredVariant(r *report.Report) *analysis.VariantSummary {
-	var featured *analysis.VariantSummary
+// busiestVariant returns the baseline with the most clients among those of the first operation. It
+// returns nil if no such variant worked.
+func busiestVariant(r *report.Report) *analysis.VariantSummary {
+	var busiest *analysis.VariantSummary
 	for _, measured := range r.Run.MeasuredVariants() {
 		v := r.Variant(measured.ID)
 		switch {
 		case !v.Worked() || !measured.Baseline:
-		case featured == nil:
-			featured = v
-		case measured.LoadName() == featured.Variant.LoadName() && clientsOf(v) > clientsOf(featured):
-			featured = v
+		case busiest == nil:
+			busiest = v
+		case measured.LoadName() == busiest.Variant.LoadName() && clientsOf(v) > clientsOf(busiest):
+			busiest = v
 		}
 	}
-	return featured
+	return busiest
 }
 
 func clientsOf(v *analysis.VariantSummary) int {

@@ -139,12 +139,17 @@ func ErrorBarCaption(all []chart.Series) string {
 	return "Error bars: " + phrase.IntervalHeading(estimates) + "."
 }
 
-// figures returns some charts of a run as a block. Each of them repeats that the run is simulated, because
+// Figures returns some charts of a run as a block. Each of them repeats that the run is simulated, because
 // charts get copied without their page. If only some variants are, their labels say so.
-func figures(run *results.Run, charts []*chart.Chart) doc.Charts {
+//
+// It omits a chart that is nil, or that has a single bar and so compares nothing.
+func Figures(run *results.Run, charts []*chart.Chart) doc.Charts {
 	note := results.SimulationNote(run)
 	var list doc.Charts
 	for _, c := range charts {
+		if c == nil || len(c.Bars)+len(c.Bins) == 1 {
+			continue
+		}
 		labeled := *c
 		if note == results.SimulatedLabel {
 			labeled.AddCaption("(" + note + ")")

@@ -10,7 +10,6 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // CurveOf returns the curve that compares exactly the variants of a result, or nil.
@@ -31,13 +30,11 @@ func curveTitle(run *results.Run, c *analysis.Curve) string {
 	return phrase.Join(" with ", "By "+c.Setting, phrase.Settings(c.Conditions, run.Experiment.Axes))
 }
 
-// ConcludeCurve states the plateau of a curve. It returns "" if users do not tune the setting, or if
-// no value has a bound.
-func ConcludeCurve(c *analysis.Curve) string { return qualifyCurve(concludePlateau(c), c) }
-
-// qualifyCurve adds to the conclusion of a curve that its best value is the largest or smallest one tried,
-// and what a simulation leaves out.
-func qualifyCurve(conclusion string, c *analysis.Curve) string {
+// ConcludeCurve states the plateau of a curve, whether its best value is the largest or smallest one tried,
+// and what a simulation leaves out. It returns "" if users do not tune the setting, or if no value has a
+// bound.
+func ConcludeCurve(c *analysis.Curve) string {
+	conclusion := concludePlateau(c)
 	if c.Plateau != nil && c.Edge != nil {
 		conclusion = phrase.Join(" ", conclusion, DescribeEdges(*c.Edge))
 	}
@@ -57,8 +54,7 @@ func concludePlateau(c *analysis.Curve) string {
 	name := phrase.Setting(c.Setting, best.Value)
 	switch {
 	case c.Unexercised != nil:
-		brief, details := concludeUnexercisedCurve(c)
-		return phrase.Join(" ", phrase.Capitalize(brief), details)
+		return concludeUnexercisedCurve(c)
 	case c.Plateau == nil:
 		return fmt.Sprintf("Inconclusive: %s measured best (%s), but could be up to %s worse than another value.",
 			name, value, formatBound(*best.MaxLoss))
@@ -86,11 +82,6 @@ func formatPlateau(c *analysis.Curve) string { return formatCurveValues(c, c.Pla
 // formatCurveValues names some values of a curve with their setting: "chunk-size=64KiB to 1MiB".
 func formatCurveValues(c *analysis.Curve, values []string) string {
 	return listCurveValues(c, values, phrase.Setting, humanize.List)
-}
-
-// formatChoice names the values on a curve's plateau as alternatives: "chunk-size=32KiB or 1MiB".
-func formatChoice(c *analysis.Curve) string {
-	return listCurveValues(c, c.Plateau.Values, phrase.Setting, humanize.Alternatives)
 }
 
 // listCurveValues gives some values of a curve as a range if they are neighbors, and as a list
@@ -189,43 +180,4 @@ func PlottedValue(p *analysis.CurvePoint, metric string) float64 {
 		return value
 	}
 	return 0
-}
-
-// ConcludeCurveBriefly is like ConcludeCurve, but leaves room for a prefix on the same line.
-func ConcludeCurveBriefly(r *Report, c *analysis.Curve) string {
-	return qualifyCurve(concludePlateauBriefly(r, c), c)
-}
-
-func concludePlateauBriefly(r *Report, c *analysis.Curve) string {
-	best := c.Point(c.Best)
-	if best == nil {
-		return ""
-	}
-	var slower []string // than the baseline
-	for _, p := range c.Points {
-		if r.Variant(p.Variant).Verdict == stats.Worse {
-			slower = append(slower, p.Value)
-		}
-	}
-
-	switch {
-	case c.Unexercised != nil:
-		brief, _ := concludeUnexercisedCurve(c)
-		return brief
-	case c.Plateau == nil && len(slower) > 0:
-		return fmt.Sprintf("avoid %s; the other sizes are inconclusive.", formatCurveValues(c, slower))
-	case best.MaxLoss == nil:
-		return "inconclusive; not every size has a confidence interval."
-	case c.Plateau == nil:
-		return fmt.Sprintf("inconclusive; %s measured best, but another size could be %s better.",
-			best.Value, formatBound(1/(1-*best.MaxLoss)-1))
-	case c.IsTie():
-		return "no advice, because " + formatPlateau(c) + " tie."
-	case slices.ContainsFunc(c.Slopes, func(s analysis.Slope) bool { return s.Cause == analysis.CauseRoundTrips }):
-		return fmt.Sprintf("each chunk costs a round trip, so use %s.", formatChoice(c))
-	case c.Plateau.MaxLoss == 0:
-		return fmt.Sprintf("use %s, the fastest.", formatChoice(c))
-	}
-	return fmt.Sprintf("use %s (at most %s slower than the best).", formatChoice(c),
-		formatBound(c.Plateau.MaxLoss))
 }

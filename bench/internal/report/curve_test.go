@@ -67,7 +67,6 @@ func TestFormatPlateau(t *testing.T) {
 	c := curveReport().Summary.Curves[0]
 	c.Plateau.Values = []string{"16KiB", "1MiB"}
 	assert.Equal(t, "chunk-size=16KiB and 1MiB", formatPlateau(&c))
-	assert.Contains(t, ConcludeCurveBriefly(curveReport(), &c), "use chunk-size=16KiB or 1MiB")
 	assert.Equal(t, "5%", formatBound(0.041), "a bound is rounded up")
 
 	c.Plateau = &analysis.Plateau{Values: []string{c.Point(c.Best).Value}, MaxLoss: 0.065}

@@ -33,7 +33,7 @@ func curveSections(r *Report, side bool) []doc.Section {
 		if len(charts) > 0 {
 			notes := slices.Insert(explainCurve(r, c), 0, ConcludeCurve(c))
 			sections = append(sections, doc.Section{
-				ID:     CurveID(i),
+				ID:     fmt.Sprint("curve-", i+1),
 				Detail: doc.Full,
 				Title:  phrase.Join(" with ", "By "+c.Setting, r.sharedLabel(r.variantsOf(c)...)),
 				Blocks: append(doc.Paragraphs(notes...), curveCharts(r.Run, charts)...),
@@ -53,10 +53,14 @@ func curveCharts(run *results.Run, charts []*chart.Chart) []doc.Block {
 		titles = append(titles, c.Title)
 	}
 	return []doc.Block{
-		figures(run, main),
-		doc.Fold{Title: "More charts: " + strings.Join(titles, "; "), Blocks: []doc.Block{figures(run, more)}},
+		Figures(run, main),
+		doc.Fold{Title: "More charts: " + strings.Join(titles, "; "), Blocks: []doc.Block{Figures(run, more)}},
 	}
 }
+
+// PrimaryCurveChart plots the primary metric of a curve. It returns nil if fewer than two points have a
+// value.
+func PrimaryCurveChart(c *analysis.Curve) *chart.Chart { return curveChart(c, columnOf(c.Metrics[0])) }
 
 // curveChart plots one metric of a curve with its confidence band, on a y axis that starts at zero.
 // It returns nil if fewer than two points have a value.

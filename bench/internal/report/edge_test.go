@@ -51,9 +51,6 @@ func TestBestValueAtTheEdge(t *testing.T) {
 		}
 		r := newReport(runtest.Comparison(byName))
 		assert.Equal(t, want, edgeSentence.FindAllString(unwrap(renderText(t, r)), -1), "%+v", tt)
-		for _, c := range r.Summary.Curves {
-			assert.Equal(t, want, edgeSentence.FindAllString(ConcludeCurveBriefly(r, &c), -1), "%+v", tt)
-		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // The page states each setting of the variants in a chart once: in their [Report.Labels] if they
 // differ in it, in their [Report.sharedLabel] if it sets them apart from the rest of the run, and
-// in [UsualSettings] if most of the run has it.
+// in [usualSettings] if most of the run has it.
 
 // alwaysLabeled holds the settings that a label names even if most variants have the same value,
 // because a throughput or a latency means nothing without them.
@@ -86,8 +86,8 @@ func (r *Report) titleOf(v *analysis.VariantSummary) string {
 	return cmp.Or(r.sharedLabel(v), r.Label(v))
 }
 
-// UsualSettings states the settings that labels leave out. It is empty if there are none.
-func UsualSettings(r *Report) doc.Paragraph {
+// usualSettings states the settings that labels leave out. It is empty if there are none.
+func usualSettings(r *Report) doc.Paragraph {
 	usual := map[string]string{}
 	for _, axis := range r.VaryingAxes() {
 		usual[axis] = r.usualValue(axis)

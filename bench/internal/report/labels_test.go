@@ -49,5 +49,5 @@ func TestLabelsOfSettingsThatChangeTogether(t *testing.T) {
 func TestLabelsKeepWhatTheBaselineLeavesUnset(t *testing.T) {
 	r := reportOfVariants("batching linger", "", "batching=linger", "batching=linger linger=2ms")
 	assert.Equal(t, []string{"baseline", "batching=linger", "batching=linger, linger=2ms"}, r.Labels(WorkingVariants(r)))
-	assert.Empty(t, UsualSettings(r).Text)
+	assert.Empty(t, usualSettings(r).Text)
 }

@@ -28,7 +28,7 @@ func lagSection(r *Report) doc.Section {
 			charts = append(charts, c)
 		}
 	}
-	return doc.Section{ID: "lag", Title: "Follower lag", Detail: doc.Full, Blocks: []doc.Block{figures(r.Run, charts)}}
+	return doc.Section{ID: "lag", Title: "Follower lag", Detail: doc.Full, Blocks: []doc.Block{Figures(r.Run, charts)}}
 }
 
 // detailCharts returns the time series among the details of a variant.
@@ -37,7 +37,7 @@ func detailCharts(run *results.Run, variant string) doc.Charts {
 	if t := mostLaggingTrial(run, variant); t != nil && !t.LeftFollowerBehind() {
 		charts = append(charts, lagChart(t))
 	}
-	return figures(run, charts)
+	return Figures(run, charts)
 }
 
 // mostLaggingTrial returns the trial of a variant with the highest lag, preferring those that left a

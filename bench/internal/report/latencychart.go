@@ -23,11 +23,11 @@ func latencySection(r *Report) doc.Section {
 	if r.Findings.Chart != nil {
 		title = "Load and latency"
 	}
-	blocks := []doc.Block{figures(r.Run, append(leadingCharts(r), stageCharts(r)...))}
+	blocks := []doc.Block{Figures(r.Run, append(leadingCharts(r), stageCharts(r)...))}
 	if variants := WorkingVariants(r); len(variants) == 1 {
 		blocks = append(blocks, StageTables(variants[0])...)
 	}
-	return doc.Section{ID: LatencyID, Title: title, Detail: doc.Full, Blocks: blocks}
+	return doc.Section{ID: "latency", Title: title, Detail: doc.Full, Blocks: blocks}
 }
 
 // leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
@@ -63,11 +63,14 @@ type latencies struct {
 // isDrawable reports whether a histogram has enough samples to show a distribution, which is up to p90.
 func isDrawable(h *results.Histogram) bool { return h != nil && analysis.HasSamplesFor(0.9, h.Count()) }
 
+// hasDistribution reports whether a variant's histogram is worth drawing. That of an overloaded variant
+// is not, because it lacks the slowest requests.
+func hasDistribution(v *analysis.VariantSummary) bool { return isDrawable(v.Latency) && !v.Overloaded }
+
 // selectLatencies returns the histograms of the operation type that the primary metric is about, or
-// else of all operations. It returns nil if no variant has a histogram that is worth drawing. That of
-// an overloaded variant is not, because it lacks the slowest requests.
+// else of all operations. It returns nil if no variant has a histogram that is worth drawing.
 func selectLatencies(r *Report) *latencies {
-	s := selectVariants(r, func(v *analysis.VariantSummary) bool { return isDrawable(v.Latency) && !v.Overloaded })
+	s := selectVariants(r, hasDistribution)
 	if s == nil {
 		return nil
 	}
@@ -246,6 +249,15 @@ func histogramChart(r *Report) *chart.Chart {
 		return nil
 	}
 	return histogramChartOf(r, l.variants[l.reference], l.histograms[l.reference], l.requests)
+}
+
+// VariantHistogram plots the latency of all requests of a variant. It returns nil if they are too few, or
+// if the variant is overloaded.
+func VariantHistogram(r *Report, v *analysis.VariantSummary) *chart.Chart {
+	if !hasDistribution(v) {
+		return nil
+	}
+	return histogramChartOf(r, v, v.Latency, "requests")
 }
 
 // histogramChartOf plots a variant's histogram up to at least its p99. requests names what it counts.

@@ -235,6 +235,7 @@ func TestStageChart(t *testing.T) {
 		segments = append(segments, fmt.Sprint(s.Name, " ", s.Length/1e6))
 	}
 	assert.Equal(t, []string{"waiting for a batch 0.5", "disk 2.5", "client and RPC 1"}, segments)
+	assert.NotContains(t, renderHTML(t, r), `class="bars"`, "a table stands in for a single bar")
 	assert.Empty(t, activeContent(t, renderHTML(t, r)))
 
 	r.Variant("v01").Overloaded = true
@@ -242,6 +243,13 @@ func TestStageChart(t *testing.T) {
 
 	setStages(3e6, 3e6)
 	assert.Empty(t, stageCharts(r), "stages that overlap cannot be stacked")
+}
+
+func TestNoChartHasASingleBar(t *testing.T) {
+	for n, want := range map[int]int{1: 0, 2: 2} {
+		charts := []*chart.Chart{{Bars: make([]chart.Bar, n)}, {Bins: make([]chart.Span, n)}}
+		assert.Len(t, Figures(&results.Run{}, charts), want)
+	}
 }
 
 func TestTimelineChart(t *testing.T) {

@@ -119,17 +119,19 @@ func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 	return changes.Shown()
 }
 
-// PlateauStat shows the values that a curve recommends.
+// PlateauStat shows the values on the plateau of a curve. It does not recommend them, because they need
+// not have beaten the default, which the curve may not even include.
 func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
 	if c.Plateau == nil || c.IsTie() {
 		return doc.Stat{}
 	}
 	stat := doc.Stat{
-		Name:    "Recommended " + c.Setting,
+		Name:    "Best " + c.Setting + " tried",
 		Value:   listCurveValues(c, c.Plateau.Values, phrase.SettingValue, humanize.Alternatives),
 		Subject: r.sharedLabel(r.variantsOf(c)...),
 	}
 	if c.Plateau.MaxLoss > 0 {
+		stat.Name = "Near-best " + c.Setting
 		quantity := results.MetricByKey(c.Metrics[0]).Quantity
 		stat.Detail = fmt.Sprintf("within %s of the best %s", formatBound(c.Plateau.MaxLoss), quantity)
 	}

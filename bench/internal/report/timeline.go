@@ -18,7 +18,7 @@ import (
 
 // timelinesSection shows how the throughput or the latency changed during typical trials.
 func timelinesSection(r *Report) doc.Section {
-	charts := figures(r.Run, timelineCharts(r))
+	charts := Figures(r.Run, timelineCharts(r))
 	return doc.Section{ID: "timelines", Title: "Timelines", Detail: doc.Full, Blocks: []doc.Block{charts}}
 }
 

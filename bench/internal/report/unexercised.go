@@ -61,21 +61,19 @@ func (r *Report) ExplainUnexercised(result *analysis.Result) string {
 }
 
 // concludeUnexercisedCurve names the values of a curve that its load cannot tell apart. If it can tell
-// smaller values from them, the first is large enough, and the details compare the others with it.
-func concludeUnexercisedCurve(c *analysis.Curve) (brief, details string) {
+// smaller values from them, the first is large enough, and they are compared with it.
+func concludeUnexercisedCurve(c *analysis.Curve) string {
 	u := c.Unexercised
 	var values []string
 	for _, id := range u.Variants {
 		values = append(values, c.Point(id).Value)
 	}
 	if len(u.Smaller) == 0 {
-		return noAdvice(formatCurveValues(c, values), u.Lacks, u.ValueSize), ""
+		return phrase.Capitalize(noAdvice(formatCurveValues(c, values), u.Lacks, u.ValueSize))
 	}
-	brief = fmt.Sprintf("with this load, %s is large enough: %s.",
-		phrase.Setting(c.Setting, values[0]), results.EvidenceOf(u.Lacks).Observed)
-	details = fmt.Sprintf("Compared with it, %s. To compare %s, try %s.",
+	return fmt.Sprintf("With this load, %s is large enough: %s. Compared with it, %s. To compare %s, try %s.",
+		phrase.Setting(c.Setting, values[0]), results.EvidenceOf(u.Lacks).Observed,
 		phrase.Comparisons(u.Smaller), humanize.List(values), suggestLoad(u.Lacks, u.ValueSize))
-	return brief, details
 }
 
 // ExplainSnapshots names the settings that did not apply to the snapshots that the variants of some

@@ -19,4 +19,4 @@ include:
 baseline: {chunking: fragment, append-size: 16MiB}
 group-by: [value-size, clients]
 # Speed does not matter, so there is no warm-up, not even of the heaps.
-measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}
+measure: {warmup: 0s, duration: 300ms, repetitions: 1, profile-duration: 0s}
