@@ -108,7 +108,7 @@ func TestVarySetsBaseline(t *testing.T) {
 		{experiment: "quick", vary: "codec=proto", baselines: 4, variants: 6, baseline: "[{calls unary}]"},
 		{
 			experiment: "chunk-size", vary: "chunk-size=1KiB,2KiB",
-			baselines: 5, variants: 10, baseline: "[{chunk-size 1KiB}]",
+			baselines: 4, variants: 8, baseline: "[{chunk-size 1KiB}]",
 		},
 	} {
 		t.Run(tt.experiment+" "+tt.vary, func(t *testing.T) {
