@@ -38,12 +38,12 @@ func TestWording(t *testing.T) {
 	tmpl := template.Must(template.ParseFiles(filepath.Join("testdata", "excerpts.md.tmpl")))
 	var got strings.Builder
 	require.NoError(t, tmpl.Execute(&got, map[string]excerpt{
-		"chunking":  {analyze(runtest.Chunking())},
-		"curve":     {analyze(runtest.ChunkSizes())},
-		"disturbed": {analyze(disturbedRun())},
-		"failover":  {analyze(runtest.Failover())},
-		"quick":     {analyze(runtest.Quick())},
-		"stores":    {analyze(runtest.Stores())},
+		"chunking":  newExcerpt(analyze(runtest.Chunking())),
+		"curve":     newExcerpt(analyze(runtest.ChunkSizes())),
+		"disturbed": newExcerpt(analyze(disturbedRun())),
+		"failover":  newExcerpt(analyze(runtest.Failover())),
+		"quick":     newExcerpt(analyze(runtest.Quick())),
+		"stores":    newExcerpt(analyze(runtest.Stores())),
 	}))
 	golden.Check(t, filepath.Join("testdata", "excerpts.md"), got.String())
 }
@@ -58,42 +58,35 @@ func TestExcerptAgreesWithTerminal(t *testing.T) {
 		return c
 	}, report.Digest(r).Text()))
 
-	table, err := excerpt{r}.Table("MB/s")
+	table, err := newExcerpt(r).Table("MB/s")
 	require.NoError(t, err)
-	rows := strings.Split(table, "\n")[2:]
+	rows := strings.Split(table, "\n")[4:]
 	require.Len(t, rows, 4)
 	for _, row := range rows {
 		cells := strings.Split(strings.Trim(row, "| "), " | ")
-		require.Len(t, cells, 4, row)
-		assert.Contains(t, strings.Join(terminal, " "), cells[0]+" "+cells[1]+" "+cells[3])
+		require.Len(t, cells, 3, row)
+		assert.Contains(t, strings.Join(terminal, " "), strings.Join(cells, " "))
 	}
 }
 
-func TestExcerptSelectsOneVariant(t *testing.T) {
-	e := excerpt{analyze(runtest.Stores())}
-	value, err := e.Value("ops/s", "calls=unary, clients=64")
+func TestExcerptSelectsWholeGroups(t *testing.T) {
+	e := newExcerpt(analyze(runtest.Stores()))
+	selected, err := e.Where("op=put, clients=64")
 	require.NoError(t, err)
-	assert.Equal(t, "23.9k ops/s", value)
-	change, err := e.Change("ops/s", "target=nats, clients=64")
-	require.NoError(t, err)
-	assert.Equal(t, "0.76x [0.70x, 0.82x]", change)
+	assert.Equal(t, e.groups[1:2], selected.groups)
 
-	_, err = e.Value("ops/s", "target=nats")
-	require.ErrorContains(t, err, "matches 3 variants")
-	_, err = e.Value("ops/s", "target=unknown")
-	require.ErrorContains(t, err, "matches 0 variants")
-	_, err = e.Value("speed", "target=nats, clients=64")
+	_, err = e.Where("target=nats")
+	require.ErrorContains(t, err, "has target=nats in all of its variants")
+	_, err = e.Table("speed")
 	require.ErrorContains(t, err, `no metric "speed"`)
-	_, err = e.Value("downtime", "target=nats, clients=64")
-	require.ErrorContains(t, err, "has no value")
-	_, err = e.Change("ops/s", "calls=unary, clients=64")
-	require.ErrorContains(t, err, "not compared")
+	_, err = e.WithCeiling(e)
+	require.ErrorContains(t, err, "has no simulation of")
 }
 
 func TestNoteOnFailedReadBackIsProse(t *testing.T) {
 	run := runtest.Failover()
 	run.Trials[len(run.Trials)-1].Unverified = "dial tcp 127.0.0.1:1: connect: connection refused"
-	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
+	notes := strings.Join(newExcerpt(analyze(run)).Notes(), "\n")
 	assert.Regexp(t, `In 1 trial of the variant “[^”]+”, acknowledged keys could not be read back`, notes)
 	assert.NotContains(t, notes, "127.0.0.1")
 }
@@ -103,7 +96,7 @@ func TestFailedReadBacksShareANote(t *testing.T) {
 	trials := run.TrialsOf(run.Trials[len(run.Trials)-1].Variant, results.TrialMeasured)
 	trials[0].Unverified = "dial tcp 127.0.0.1:1: connect: connection refused"
 	trials[1].Unverified = "dial tcp 127.0.0.1:2: connect: connection refused"
-	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
+	notes := strings.Join(newExcerpt(analyze(run)).Notes(), "\n")
 	assert.Regexp(t, `In 2 trials of the variant “[^”]+”, acknowledged keys could not be read back, so any`, notes)
 	assert.Equal(t, 1, strings.Count(notes, "could not be read back"))
 }
@@ -118,7 +111,7 @@ func TestNotesNameTheStore(t *testing.T) {
 		}
 	}
 	run.Warnings.Add(results.WarnSpeedup.New("variant", nats.Name, "factor", "2.0x").About(nats.ID))
-	notes := strings.Join(excerpt{analyze(run)}.Notes(), "\n")
+	notes := strings.Join(newExcerpt(analyze(run)).Notes(), "\n")
 	assert.Contains(t, notes, "In 3 trials of NATS, a leader election occurred during the measurement window.")
 	assert.Regexp(t, `The variant “[^”]+, NATS” was not warmed up`, notes)
 }

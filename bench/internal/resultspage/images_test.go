@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -26,9 +25,9 @@ type parsedFigure struct {
 	} `xml:"path"`
 }
 
-func parseFigure(t *testing.T, draw func(*report.Report) (*chart.Image, error), run *results.Run) parsedFigure {
+func parseFigure(t *testing.T, draw func(excerpt) (*chart.Image, error), run *results.Run) parsedFigure {
 	t.Helper()
-	img, err := draw(analyze(run))
+	img, err := draw(newExcerpt(analyze(run)))
 	require.NoError(t, err)
 	var b strings.Builder
 	require.NoError(t, img.WriteSVG(&b))
@@ -39,37 +38,39 @@ func parseFigure(t *testing.T, draw func(*report.Report) (*chart.Image, error), 
 	return f
 }
 
-// linksRun has a curve for each of two transports on each of two links. Larger chunks are faster.
-func linksRun() *results.Run {
+// transportsRun has a curve for each of two transports. Each larger chunk size doubles the throughput.
+func transportsRun(topology string, speed float64) *results.Run {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{
-		Axes:        []string{"peer-transport", "link-delay", "chunk-size"},
-		GroupBy:     []string{"peer-transport", "link-delay"},
+		Axes:        []string{"peer-transport", "chunk-size"},
+		GroupBy:     []string{"peer-transport"},
 		Metric:      "ops/s",
 		Repetitions: 4,
 		DurationS:   1,
 	})
 	for _, transport := range []string{"peer-transport=stream", "peer-transport=unary"} {
-		for _, link := range []string{"link-delay=0s", "link-delay=1ms"} {
-			baseline := b.AddMeasured(400, 1e6, transport, link, "chunk-size=1MiB")
-			baseline.Baseline = true
-			id := baseline.ID
-			b.AddMeasured(100, 1e6, transport, link, "chunk-size=4KiB").BaselineID = id
-			b.AddMeasured(200, 1e6, transport, link, "chunk-size=64KiB").BaselineID = id
-		}
+		baseline := b.AddMeasured(speed, 1e6, transport, "chunk-size=64KiB")
+		baseline.Baseline = true
+		id := baseline.ID
+		b.AddMeasured(2*speed, 1e6, transport, "chunk-size=256KiB").BaselineID = id
+		b.AddMeasured(4*speed, 1e6, transport, "chunk-size=1MiB").BaselineID = id
+	}
+	for i := range b.Run.Variants {
+		b.Run.Variants[i].Config["topology"] = topology
 	}
 	b.AddTrials()
 	return b.Run
 }
 
-func TestCurvesImage(t *testing.T) {
-	f := parseFigure(t, curvesImage, linksRun())
-	assert.InDelta(t, 860, f.Width, 0)
-	assert.InDelta(t, 330, f.Height, 0, "two panels fit side by side")
-	assert.Subset(t, f.Texts, []string{
-		"Streamed chunks", "One RPC per chunk", "Loopback", "Link with 2 ms round trip", "Chunk size", "64 KiB",
-	})
+func TestTransportsImage(t *testing.T) {
+	run := transportsRun("processes", 100)
+	f := parseFigure(t, func(e excerpt) (*chart.Image, error) {
+		e, err := e.WithCeiling(newExcerpt(analyze(transportsRun("simulated", 150))))
+		require.NoError(t, err)
+		return transportsImage(e)
+	}, run)
+	assert.Subset(t, f.Texts, []string{"Chunks on a stream", "One RPC per chunk:", "simulated ceiling", "64 KiB"})
 
-	var lines []string
+	rise := map[string]float64{} // by class
 	errorBars := 0
 	for _, p := range f.Paths {
 		if strings.HasPrefix(p.Class, "whisker") {
@@ -81,17 +82,18 @@ func TestCurvesImage(t *testing.T) {
 		var x, y [3]float64
 		_, err := fmt.Sscanf(p.D, "M%f %fL%f %fL%f %f", &x[0], &y[0], &x[1], &y[1], &x[2], &y[2])
 		require.NoError(t, err, p.D)
-		lines = append(lines, fmt.Sprintf("%s in panel %d", p.Class, int(2*x[0]/f.Width)))
+		rise[p.Class] = y[0] - y[2]
+		assert.Greater(t, x[2]-x[0], 0.8*f.Width, "there is one panel")
 		assert.InDelta(t, x[1]-x[0], x[2]-x[1], 0.1, "the x axis is logarithmic")
 		assert.InDelta(t, 2, (y[1]-y[2])/(y[0]-y[1]), 0.4, "the y axis is linear")
 		assert.Less(t, y[2], y[0], "higher throughput is drawn higher")
 	}
-	want := []string{"line c1 in panel 0", "line c2 in panel 0", "line c1 in panel 1", "line c2 in panel 1"}
-	assert.Equal(t, want, lines)
-	assert.Equal(t, 12, errorBars)
+	require.Len(t, rise, 4)
+	assert.InDelta(t, 1.5, rise["line c2 dashed"]/rise["line c2"], 0.1)
+	assert.Equal(t, 6, errorBars)
 
-	_, err := curvesImage(analyze(runtest.Stores()))
-	require.ErrorIs(t, err, errNoResults)
+	_, err := transportsImage(newExcerpt(analyze(run)))
+	require.ErrorContains(t, err, `no point at chunk-size=256KiB for the label "simulated ceiling"`)
 }
 
 func TestBarsImage(t *testing.T) {
@@ -116,12 +118,4 @@ func TestBarsImage(t *testing.T) {
 	assert.InDelta(t, 2.3, lengths[1]/lengths[0], 0.2)
 
 	assert.Contains(t, parseFigure(t, barsImage, runtest.Chunking()).Texts, "failed")
-}
-
-// The throughput of an open loop is only its rate.
-func TestBarsLeaveOutTheOtherLoop(t *testing.T) {
-	img, err := barsImage(analyze(runtest.BothLoops()))
-	require.NoError(t, err)
-	require.Len(t, img.Panels, 1)
-	assert.NotContains(t, img.Panels[0].Title, "10000")
 }

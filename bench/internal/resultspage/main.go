@@ -6,7 +6,8 @@
 // have only the metrics that the prose discusses.
 //
 // The command fails unless all runs are complete and were measured on the same machine with the same
-// clean commit. It names the runs that were disturbed, but still writes the page.
+// clean commit, and no row exceeds its bandwidth by more than 1%. It names the runs that were disturbed,
+// but still writes the page.
 package main
 
 import (

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
@@ -25,14 +24,9 @@ func (e excerpt) Notes() []string {
 	}
 	var sentences []string
 	for _, clause := range clauses {
-		if clause == "" {
-			continue
+		if clause != "" {
+			sentences = append(sentences, doc.EscapeMarkdown(capitalize(clause))+".")
 		}
-		// The name of a setting keeps its case.
-		if first, _, _ := strings.Cut(clause, " "); !strings.Contains(first, "=") {
-			clause = phrase.Capitalize(clause)
-		}
-		sentences = append(sentences, doc.EscapeMarkdown(clause)+".")
 	}
 	return sentences
 }

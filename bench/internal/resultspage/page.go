@@ -8,12 +8,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"text/template"
 
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/results"
 )
 
 //go:embed results.md.tmpl
@@ -58,7 +56,7 @@ func (p *page) Run(name string) (excerpt, error) {
 	if err != nil {
 		return excerpt{}, err
 	}
-	return excerpt{r}, nil
+	return newExcerpt(r), nil
 }
 
 // Provenance describes the machine and the builds of the runs, which the template must load first.
@@ -69,27 +67,29 @@ func (p *page) Provenance() (provenance, error) {
 	return p.runs.provenance(), nil
 }
 
-// Curves draws the curves of the run with the given name, and returns the Markdown of the image.
-func (p *page) Curves(name, title, subtitle string) (string, error) {
-	return p.drawRun(name, title, subtitle, curvesImage)
+// Bars draws a bar for each variant of an excerpt, and returns the Markdown of the image, whose file has
+// the given name.
+func (p *page) Bars(e excerpt, name, title string) (string, error) {
+	return p.addImage(e, name, title, barsImage)
 }
 
-// Bars is like Curves, but draws a bar for each variant.
-func (p *page) Bars(name, title, subtitle string) (string, error) {
-	return p.drawRun(name, title, subtitle, barsImage)
+// Transports is like Bars, but draws a curve and its ceiling for each peer-transport.
+func (p *page) Transports(e excerpt, name, title string) (string, error) {
+	return p.addImage(e, name, title, transportsImage)
 }
 
-func (p *page) drawRun(name, title, subtitle string, draw func(*report.Report) (*chart.Image, error)) (string, error) {
-	r, err := p.runs.load(name)
-	if err != nil {
-		return "", err
-	}
-	img, err := draw(r)
+// Cliff is like Bars, but draws a curve for each codec.
+func (p *page) Cliff(e excerpt, name, title string) (string, error) {
+	return p.addImage(e, name, title, cliffImage)
+}
+
+func (p *page) addImage(e excerpt, name, title string, draw func(excerpt) (*chart.Image, error)) (string, error) {
+	img, err := draw(e)
 	if err != nil {
 		return "", fmt.Errorf("draw %s: %w", name, err)
 	}
 	img.Title = title
-	img.Subtitle = phrase.Join(" · ", subtitle, results.SimulationNote(r.Run))
+	img.Subtitle = capitalize(strings.Join(sharedConditions(e.groups), ", "))
 	var svg bytes.Buffer
 	if err := img.WriteSVG(&svg); err != nil {
 		return "", err

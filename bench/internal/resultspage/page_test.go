@@ -16,7 +16,7 @@ import (
 )
 
 const pageOfTwoRuns = `{{$first := .Run "first"}}{{$second := .Run "second"}}{{.Provenance.Commit}}
-{{.Bars "first" "A & B" "C"}}
+{{.Bars $first "first" "A & B"}}
 {{$second.Table "ops/s"}}
 {{$first.Command}}`
 
@@ -53,7 +53,7 @@ func TestWritePage(t *testing.T) {
 	assert.Contains(t, page, "\nbin/raftbench run storage ")
 	assert.NotContains(t, page, "--out")
 	assert.Contains(t, page, "![A & B](images/results-first.svg)")
-	assert.Regexp(t, `\n\| memory \| [\d.]+k \| .* \| baseline \|`, page)
+	assert.Regexp(t, `\n\| memory \| [\d.]+k \| baseline \|`, page)
 
 	var svg struct {
 		Texts []string `xml:"text"`
@@ -68,6 +68,7 @@ func TestRunsMustBelongTogether(t *testing.T) {
 		{"other machine", `"cores": \d+`, `"cores": 999`, "was measured on"},
 		{"dirty build", `"dirty": "false"`, `"dirty": "true"`, "uncommitted changes"},
 		{"incomplete run", `"complete": true`, `"complete": false`, "incomplete"},
+		{"beyond its link", `"link-bandwidth": "0"`, `"link-bandwidth": "1KB/s"`, "but the limit is 101%"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			out := t.TempDir()
@@ -77,6 +78,28 @@ func TestRunsMustBelongTogether(t *testing.T) {
 			require.NoError(t, err)
 			assert.Empty(t, files)
 		})
+	}
+}
+
+func TestBandwidthShare(t *testing.T) {
+	for settings, want := range map[string]float64{
+		"op=put":                                        0,
+		"link-bandwidth=50MB/s":                         1.02,
+		"nic-bandwidth=200MB/s nodes=5":                 1.02,
+		"disk-bandwidth=100MB/s storage=wal":            0.51,
+		"link-bandwidth=50MB/s op=get":                  0,
+		"link-bandwidth=50MB/s op=mixed read-ratio=0.5": 0.51,
+		"link-bandwidth=50MB/s value-compressibility=0.5 compression=none": 1.02,
+		"link-bandwidth=50MB/s value-compressibility=0.5 compression=zstd": 0.51,
+	} {
+		config := map[string]string{}
+		for field := range strings.FieldsSeq(settings) {
+			name, value, _ := strings.Cut(field, "=")
+			config[name] = value
+		}
+		share, err := bandwidthShare(config, 51e6)
+		require.NoError(t, err)
+		assert.InDelta(t, want, share, 1e-6, settings)
 	}
 }
 

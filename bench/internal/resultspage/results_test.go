@@ -18,10 +18,11 @@ import (
 
 // experimentOf returns the experiment of a run of scripts/results. The stores of the module
 // bench/stores are replaced with stubs.
-func experimentOf(t *testing.T, run string) *experiment.Experiment {
+func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 	t.Helper()
 	switch run {
 	case "stores", "leader-reads", "stale-reads":
+		assert.Regexp(t, " "+run+"[ ;]", script)
 		targets := experiment.NewRegistry()
 		settings := &struct {
 			DirectGet   bool   `setting:"direct-get" usage:"any replica serves a get"`
@@ -34,7 +35,15 @@ func experimentOf(t *testing.T, run string) *experiment.Experiment {
 		require.NoError(t, err)
 		return e
 	}
-	return studytest.LoadExperiment(t, run)
+
+	name, isCeiling := strings.CutSuffix(run, "-ceiling")
+	e := studytest.LoadExperiment(t, name)
+	command := regexp.MustCompile(`(?m)^(measure|simulate|record) ` + run + `( |$)`).FindStringSubmatch(script)
+	require.NotNil(t, command, "scripts/results does not record %s", run)
+	if isCeiling || command[1] == "simulate" {
+		require.NoError(t, e.Set("topology", "simulated"))
+	}
+	return e
 }
 
 // A change to an experiment must not break the page, which would show only after all measurements.
@@ -43,12 +52,12 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 	runs, out := t.TempDir(), t.TempDir()
 	for _, match := range regexp.MustCompile(`\.Run "(.+?)"`).FindAllStringSubmatch(pageTemplate, -1) {
 		name := match[1]
-		assert.Regexp(t, " "+name+"[ ;]", script)
-		simulated := studytest.Simulate(t, experimentOf(t, name), 1)
+		simulated := studytest.Simulate(t, experimentOf(t, script, name), 1)
 		run := runtest.NewBuilder(1, simulated.Experiment).Run
 		run.Variants = simulated.Variants
 		run.Trials = simulated.Trials
 		for i := range run.Trials {
+			run.Trials[i].BytesPerS = run.Trials[i].OpsPerS // which every link can carry
 			run.Trials[i].Processes = map[string]results.Process{"node1": {RSSBytes: 2 << 30, HeapBytes: 1 << 30}}
 		}
 		runtest.Save(t, filepath.Join(runs, name), run)
@@ -62,9 +71,8 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 	assert.Regexp(t, "\\| raftkv, `calls=unary` \\|.*\\| baseline \\|", page)
 	assert.Contains(t, page, "| raftkv, `calls=batched` |")
 
-	// The two codecs share a panel, so that the chart has one for each transport.
-	chart := readFile(t, out, "images", "results-chunk-size.svg")
-	assert.Contains(t, chart, "Loopback, codec=proto")
-	assert.Contains(t, chart, "Loopback, codec=zero-copy")
-	assert.Equal(t, 1, strings.Count(chart, ">Streamed chunks<"))
+	assert.Regexp(t, `## Cluster size\n[^#]+\n\*\*Simulated\*\*`, page)
+	assert.Regexp(t, `## Reads\n[^#]+\n\*\*Measured\*\*[^#]+\n\*\*Simulated\*\*`, page)
+	assert.Contains(t, readFile(t, out, "images", "results-failover.svg"), "Simulated")
+	assert.Contains(t, readFile(t, out, "images", "results-cliff.svg"), "above 32 KiB")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -28,7 +29,7 @@ func (s *runSet) load(name string) (*report.Report, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; record it with make results", err)
 	}
-	if err := s.check(r.Run); err != nil {
+	if err := cmp.Or(s.check(r.Run), checkHardware(r)); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	s.reports = append(s.reports, r)

@@ -19,9 +19,25 @@ import (
 
 // variantGroup holds variants that a table or a bar chart shows together.
 type variantGroup struct {
-	title  string // empty for the only group of a run
-	metric string // by which its variants are compared
-	rows   []variantRow
+	conditions []string // phrases for the load and the hardware
+	rows       []variantRow
+	curve      *analysis.Curve // nil unless the variants form one
+}
+
+func (g *variantGroup) isSimulated() bool { return g.rows[0].Variant.IsSimulated() }
+
+// title describes the conditions that the group does not share with all the given groups.
+func (g *variantGroup) title(groups []variantGroup) string {
+	shared := sharedConditions(groups)
+	own := slices.DeleteFunc(slices.Clone(g.conditions), func(c string) bool { return slices.Contains(shared, c) })
+	return capitalize(strings.Join(own, ", "))
+}
+
+// sharedConditions returns the conditions that all groups have. There must be at least one group.
+func sharedConditions(groups []variantGroup) []string {
+	return slices.DeleteFunc(slices.Clone(groups[0].conditions), func(c string) bool {
+		return slices.ContainsFunc(groups, func(g variantGroup) bool { return !slices.Contains(g.conditions, c) })
+	})
 }
 
 // variantRow is a variant with the cells that identify it. All rows of a run have the same labels.
@@ -29,6 +45,7 @@ type variantRow struct {
 	analysis.VariantSummary
 	labels     []doc.Property // the heading of each cell, and its text
 	isBaseline bool           // of the other rows in its group
+	ceiling    *variantRow    // its simulation; see [excerpt.WithCeiling]
 }
 
 // groupsOf returns a group for each result, with its variants in the order of the experiment.
@@ -37,7 +54,10 @@ func groupsOf(r *report.Report) []variantGroup {
 	var groups []variantGroup
 	for i := range r.Summary.Results {
 		result := &r.Summary.Results[i]
-		group := variantGroup{title: resultTitle(r, result), metric: result.Metric}
+		group := variantGroup{conditions: describeConditions(r, result.Conditions)}
+		if j := slices.IndexFunc(r.Summary.Curves, func(c analysis.Curve) bool { return c.Covers(result) }); j >= 0 {
+			group.curve = &r.Summary.Curves[j]
+		}
 		for _, variant := range r.Run.MeasuredVariants() {
 			if slices.Contains(result.Variants, variant.ID) {
 				group.rows = append(group.rows, newRow(r, variant.ID, result))
@@ -61,7 +81,7 @@ func groupsOf(r *report.Report) []variantGroup {
 			}
 		}
 	}
-	return []variantGroup{{metric: results.MetricDowntime, rows: append(healthy, faulty...)}}
+	return []variantGroup{{conditions: describeConditions(r, nil), rows: append(healthy, faulty...)}}
 }
 
 func newRow(r *report.Report, id string, result *analysis.Result) variantRow {
@@ -124,8 +144,8 @@ func formatChange(r *report.Report, c *analysis.Comparison) string {
 	return phrase.Join(" ", string(c.Verdict), bounds)
 }
 
-// Throughput returns the overview's table for the run of its throughput, without its title, which the
-// text of the page replaces.
+// Throughput returns the overview's table for the run of its throughput, with the caption of the page's
+// other tables.
 func (e excerpt) Throughput() (string, error) {
 	const id = overview.ThroughputID
 	o := overview.Overview{Runs: map[string]*report.Report{id: e.r}}
@@ -133,32 +153,41 @@ func (e excerpt) Throughput() (string, error) {
 	if !ok || len(t.Rows) == 0 {
 		return "", fmt.Errorf("section %s: %w", id, errNoResults)
 	}
-	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
+	return caption(e.groups) + "\n\n" + doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
 }
 
-// maxSubheading is the length of the longest title that fits into the first column of a table.
-const maxSubheading = 36
-
-// Table returns a table of all measured variants with the given metrics. The first metric is
-// followed by its interval, and each metric by which variants were compared is followed by its
-// change. Large groups with long titles get a table each.
+// Table returns a table of the variants that were measured in real time, and one of those that were
+// simulated, each after a caption that says so. Metrics are named by their column headings, such as
+// "ops/s" or "p99". Each one by which variants were compared is followed by its change. If nothing was
+// compared, the first is followed by its interval.
 func (e excerpt) Table(metrics ...string) (string, error) {
-	groups := groupsOf(e.r)
-	hasLongTitle := func(group variantGroup) bool { return len(group.title) > maxSubheading }
-	isSmall := func(group variantGroup) bool { return len(group.rows) <= 2 }
-	if !slices.ContainsFunc(groups, hasLongTitle) || slices.ContainsFunc(groups, isSmall) {
-		return tableOf(e.r, groups, metrics)
-	}
-
 	var paragraphs []string
-	for _, group := range groups {
-		table, err := tableOf(e.r, []variantGroup{{rows: group.rows}}, metrics)
+	for _, isSimulated := range []bool{false, true} {
+		groups := slices.DeleteFunc(slices.Clone(e.groups), func(g variantGroup) bool {
+			return g.isSimulated() != isSimulated
+		})
+		if len(groups) == 0 {
+			continue
+		}
+		table, err := tableOf(e.r, groups, metrics)
 		if err != nil {
 			return "", err
 		}
-		paragraphs = append(paragraphs, "**"+doc.EscapeMarkdown(group.title)+"**", table)
+		paragraphs = append(paragraphs, caption(groups), table)
+	}
+	if len(paragraphs) == 0 {
+		return "", errNoResults
 	}
 	return strings.Join(paragraphs, "\n\n"), nil
+}
+
+// caption says whether some groups were measured or simulated, and what else they have in common.
+func caption(groups []variantGroup) string {
+	method := "**Measured**"
+	if groups[0].isSimulated() {
+		method = "**Simulated**, without CPU time"
+	}
+	return phrase.Join(": ", method, doc.EscapeMarkdown(strings.Join(sharedConditions(groups), ", "))) + "."
 }
 
 // tableOf returns one table of some groups, with their titles as subheadings.
@@ -172,8 +201,8 @@ func tableOf(r *report.Report, groups []variantGroup, metrics []string) (string,
 		t.Columns = append(t.Columns, c.Column)
 	}
 	for _, group := range groups {
-		if group.title != "" {
-			t.AddRow(group.title)
+		if title := group.title(groups); title != "" {
+			t.AddRow(title)
 		}
 		t.Rows = append(t.Rows, group.cells(columns)...)
 	}
@@ -188,18 +217,13 @@ type column struct {
 
 // columnsOf returns the columns for the labels of the rows and for the given metrics.
 func columnsOf(r *report.Report, rows []variantRow, metrics []string) ([]column, error) {
-	if len(rows) == 0 {
-		return nil, errNoResults
-	}
-	var columns []column
+	isCompared := slices.ContainsFunc(rows, func(row variantRow) bool { return row.isBaseline })
+	columns := labelColumns(rows)
 	add := func(heading string, alignRight bool, text func(*variantRow) string) {
 		columns = append(columns, column{
 			Column: doc.Column{Heading: heading, Numeric: alignRight},
 			text:   text,
 		})
-	}
-	for i, l := range rows[0].labels {
-		add(l.Name, false, func(row *variantRow) string { return row.labels[i].Value })
 	}
 	for i, metric := range metrics {
 		if metric == report.LimitHeading {
@@ -211,7 +235,7 @@ func columnsOf(r *report.Report, rows []variantRow, metrics []string) ([]column,
 			return nil, err
 		}
 		add(c.Name, true, func(row *variantRow) string { return row.cell(c).PlainText() })
-		if i == 0 {
+		if i == 0 && !isCompared {
 			add(intervalHeadingOf(rows, c.Key), true, func(row *variantRow) string {
 				return cmp.Or(row.cell(c).Range, doc.Missing)
 			})
@@ -221,11 +245,34 @@ func columnsOf(r *report.Report, rows []variantRow, metrics []string) ([]column,
 		if slices.ContainsFunc(rows, hasChange) {
 			add("vs baseline", true, func(row *variantRow) string { return changeCell(r, row, c.Key) })
 		}
+		if i == 0 && rows[0].ceiling != nil {
+			add("simulated "+c.Name, true, func(row *variantRow) string { return row.ceiling.cell(c).PlainText() })
+		}
 	}
 	if lacksTrials(r) {
 		add("valid trials", true, func(row *variantRow) string { return strconv.Itoa(row.Trials) })
 	}
 	return columns, nil
+}
+
+// labelColumns returns a column for each label that the rows have. If that would leave gaps, it returns a
+// single column that lists the settings of each row.
+func labelColumns(rows []variantRow) []column {
+	var columns []column
+	for i, l := range rows[0].labels {
+		hasValue := slices.ContainsFunc(rows, func(row variantRow) bool { return row.labels[i].Value != "" })
+		hasGap := slices.ContainsFunc(rows, func(row variantRow) bool { return row.labels[i].Value == "" })
+		switch {
+		case hasValue && hasGap:
+			return []column{{Column: doc.Column{Heading: "variant"}, text: (*variantRow).name}}
+		case hasValue:
+			columns = append(columns, column{
+				Column: doc.Column{Heading: l.Name},
+				text:   func(row *variantRow) string { return row.labels[i].Value },
+			})
+		}
+	}
+	return columns
 }
 
 // cells returns the text of each row in each column.

@@ -30,7 +30,6 @@ var conditionPhrases = map[string]string{
 	"key-distribution=sequential": "sequential keys",
 	"large-value-ratio=0":         "no large values",
 	"value-compressibility=0":     "random values",
-	"topology=simulated":          results.SimulatedLabel,
 	"storage=memory":              "",
 	"storage=wal":                 "log on disk",
 }
@@ -74,7 +73,7 @@ func describeCondition(name, value string) string {
 	case "max-message-size":
 		return quantity + " limit"
 	case "disk-delay":
-		return quantity + " more per fsync"
+		return quantity + " fsync delay"
 	case "disk-bandwidth":
 		return quantity + " disks"
 	case "nic-bandwidth":
@@ -131,12 +130,26 @@ var numberWithUnit = regexp.MustCompile(`^([\d.]+)([\pL/]+)$`)
 // spaceUnit separates the value of a setting from its unit, as in prose: "4MiB" becomes "4 MiB".
 func spaceUnit(value string) string { return numberWithUnit.ReplaceAllString(value, "$1 $2") }
 
-// resultTitle describes the conditions of a result. It returns "" for the only result of a run.
-func resultTitle(r *report.Report, result *analysis.Result) string {
-	if len(r.Summary.Results) == 1 {
-		return ""
+// describeConditions returns phrases for the conditions of a result, and for the settings that its whole
+// run shares, unless the page states them once for all runs.
+func describeConditions(r *report.Report, conditions map[string]string) []string {
+	settings := map[string]string{}
+	for _, s := range report.FixedSettings(r) {
+		if !slices.Contains([]string{"target", "nodes", "codec"}, s.Name) {
+			settings[s.Name] = s.Value
+		}
 	}
-	return phrase.Capitalize(strings.Join(inWords(result.Conditions), ", "))
+	maps.Copy(settings, conditions)
+	delete(settings, "topology") // the caption of a table says whether it is simulated
+	return inWords(settings)
+}
+
+// capitalize starts a text with a capital letter, unless it starts with the name of a setting.
+func capitalize(text string) string {
+	if first, _, _ := strings.Cut(text, " "); strings.Contains(first, "=") {
+		return text
+	}
+	return phrase.Capitalize(text)
 }
 
 // These maps name the values of the settings that variantLabels does not show literally.
@@ -152,7 +165,6 @@ var (
 		"pause leader":        "leader paused",
 		"partition leader":    "leader partitioned",
 		"transfer-leadership": "leadership transfer",
-		"join":                "node joins",
 	}
 )
 
@@ -176,34 +188,34 @@ func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 
 	var labels []doc.Property
 	for _, axis := range compared {
-		if axis == "events" {
-			labels = append(labels, doc.Property{Name: "event", Value: describeEvent(v)})
-		} else {
-			labels = append(labels, doc.Property{Name: axis, Value: phrase.SettingValue(axis, v.Params[axis])})
-		}
+		labels = append(labels, doc.Property{Name: axis, Value: phrase.SettingValue(axis, v.Params[axis])})
 	}
 	return labels
 }
 
 // describeVariant identifies a measured variant by the title of its group and its labels.
 func describeVariant(r *report.Report, id string) string {
-	var parts []string
-	for _, group := range groupsOf(r) {
-		i := slices.IndexFunc(group.rows, func(row variantRow) bool { return row.Variant.ID == id })
-		if i < 0 {
-			continue
+	groups := groupsOf(r)
+	for _, group := range groups {
+		if i := slices.IndexFunc(group.rows, func(row variantRow) bool { return row.Variant.ID == id }); i >= 0 {
+			return phrase.Join(", ", group.title(groups), group.rows[i].name())
 		}
-		parts = append(parts, group.title)
-		for j, l := range group.rows[i].labels {
-			value, isSetting := group.rows[i].Variant.Params[l.Name]
-			switch {
-			case isSetting:
-				parts = append(parts, phrase.Setting(l.Name, value))
-			case j == 0, l.Value == "": // a store or an event needs no heading
-				parts = append(parts, l.Value)
-			default:
-				parts = append(parts, l.Name+" "+l.Value)
-			}
+	}
+	return ""
+}
+
+// name lists the labels of a row.
+func (row *variantRow) name() string {
+	var parts []string
+	for i, l := range row.labels {
+		value, isSetting := row.Variant.Params[l.Name]
+		switch {
+		case isSetting:
+			parts = append(parts, phrase.Setting(l.Name, value))
+		case i == 0, l.Value == "": // a store or an event needs no heading
+			parts = append(parts, l.Value)
+		default:
+			parts = append(parts, l.Name+" "+l.Value)
 		}
 	}
 	return phrase.Join(", ", parts...)

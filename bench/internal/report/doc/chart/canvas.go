@@ -27,8 +27,8 @@ type path struct{ Class, D, Title string }
 // marker is a symbol at a data point. Shape is one of markerShapes, and Title is its tooltip.
 type marker struct{ Class, Shape, X, Y, Title string }
 
-// text is a text element, which its Class aligns. Note follows it in a lighter style.
-type text struct{ Class, X, Y, Text, Note string }
+// text is a text element, which its Class aligns.
+type text struct{ Class, X, Y, Text string }
 
 func (c *canvas) addText(class string, x, y float64, content string) {
 	c.Texts = append(c.Texts, text{Class: class, X: formatPixel(x), Y: formatPixel(y), Text: content})

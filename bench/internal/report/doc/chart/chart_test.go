@@ -155,10 +155,9 @@ func TestImage(t *testing.T) {
 		{[]*Chart{bars}, 182, `<path class="bar baseline" d="M66.4 97.5H248.4"/>`},
 		{[]*Chart{bars, bars}, 182, `<path class="range" d="M563.4 118.5H794.4"/>`},
 		{[]*Chart{longLabel, longLabel}, 148, `<path class="bar" d="M403 105.5H834"/>`},
-		{[]*Chart{everyMark(), everyMark(), everyMark()}, 570, `<path class="line c1" d="M84 494L252 415"/>`},
 	} {
 		var b strings.Builder
-		img := Image{Title: "<&>", Subtitle: "<&>", Footer: "<&>", Panels: tt.panels, Legend: everyMark().Legend}
+		img := Image{Title: "<&>", Subtitle: "<&>", Footer: "<&>", Panels: tt.panels}
 		require.NoError(t, img.WriteSVG(&b))
 		svg := wellFormed(t, b.String())
 		assert.Contains(t, svg, `viewBox="0 0 860 `+strconv.Itoa(tt.height)+`"`)
@@ -170,13 +169,15 @@ func TestImageKeepsLabelsApart(t *testing.T) {
 	panel := everyMark()
 	ticks := []Tick{{Value: 1, Label: "first"}, {Value: 2, Label: "next"}, {Value: 100, Label: "last"}}
 	panel.X = Exact(1, 100, false, ticks)
-	long := Key{Text: strings.Repeat("x", 40), Style: Color(0)}
-	img := Image{Title: "A title of an ordinary length", Panels: []*Chart{panel}, Legend: []Key{long, long}}
+	at := Point{X: 100}
+	img := Image{Lines: panel, Annotations: []Annotation{{At: at, Text: "<&>"}, {At: at, Text: "a\nb", Below: true}}}
 
 	var b strings.Builder
 	require.NoError(t, img.WriteSVG(&b))
 	svg := wellFormed(t, b.String())
 	assert.Contains(t, svg, ">last<")
 	assert.NotContains(t, svg, ">next<")
-	assert.Contains(t, svg, `y="74">`+long.Text, "the legend is below the subtitle")
+	assert.Contains(t, svg, `end" x="816" y="297">&lt;`)
+	assert.Contains(t, svg, `x="816" y="324">a<`)
+	assert.Contains(t, svg, `x="816" y="342">b<`)
 }

@@ -4,20 +4,33 @@ import (
 	"cmp"
 	"io"
 	"slices"
+	"strings"
 	"unicode/utf8"
 )
 
-// Image is a standalone SVG file with two charts in each row, or one if long labels would leave two no
-// room for their bars. A panel has less wording than a chart on a page: its Takeaway is a short note
-// after its Title, and it has no caption and no legend.
+// Image is a standalone SVG file with either one chart of lines or several of bars. It shows neither
+// their captions nor their legends.
 type Image struct {
 	Title, Subtitle, Footer string
-	// Panels all have Series, or all have Bars with the same number of labels. Bars need no axes,
-	// because the longest one fills its panel.
+	// Lines is a chart with Series, or nil. Annotations label it.
+	Lines       *Chart
+	Annotations []Annotation
+	// Panels all have Bars with the same number of labels. They need no axes, because the longest bar
+	// fills its panel. A row has two panels, unless long labels would leave them no room for their bars.
 	Panels []*Chart
-	// Legend explains the lines of all panels.
-	Legend []Key
 }
+
+// Annotation is a text at a point, in the color of a Style. It is above the point and to its left, or else
+// below it and to its right, so that it stays clear of a line that rises.
+type Annotation struct {
+	At    Point
+	Text  string // may have several lines if it is Below
+	Style Style
+	Below bool
+}
+
+// Dashed returns the style for a dashed line in an [Image].
+func (s Style) Dashed() Style { return s + " dashed" }
 
 // The layout of an image, in pixels. Its width is that of a page on GitHub.
 const (
@@ -30,14 +43,12 @@ const (
 	panelWidth     = (imageWidth - (panelsPerRow+1)*imageMargin) / panelsPerRow
 )
 
-// The layout of a panel with lines, in pixels from its top left corner.
+// The layout of a chart with lines, in pixels from the top left corner of the image.
 const (
-	linePanelHeight = 240.0
-	lineHeadingY    = 22.0
-	lineLeft        = 64.0
-	lineTop         = 38.0
-	lineBottom      = 196.0
-	lineInset       = 16.0
+	lineLeft   = 84.0
+	lineTop    = 76.0
+	lineBottom = 306.0
+	lineInset  = 24.0
 )
 
 // The layout of a panel with bars, in pixels.
@@ -61,17 +72,15 @@ func (img *Image) WriteSVG(w io.Writer) error {
 	s := &sheet{Title: img.Title, Width: imageWidth, Height: imageHeader}
 	s.addText("title", imageMargin, 31, img.Title)
 	s.addText("subtitle", imageMargin, 51, img.Subtitle)
-	s.addLegend(img.Legend)
+	if img.Lines != nil {
+		s.Height = s.addLines(img.Lines, img.Annotations)
+	}
 	bars := newBarLayout(img.Panels)
 	for row := range slices.Chunk(img.Panels, bars.panelsPerRow) {
 		top := s.Height
 		for i, c := range row {
 			left := imageMargin + float64(i)*(panelWidth+imageMargin)
-			if len(c.Bars) > 0 {
-				s.Height = max(s.Height, s.addBarPanel(c, bars, left, top))
-			} else {
-				s.Height = max(s.Height, s.addLinePanel(c, left, top))
-			}
+			s.Height = max(s.Height, s.addBarPanel(c, bars, left, top))
 		}
 	}
 	s.Height += imageFooter
@@ -84,59 +93,41 @@ func imageTextWidth(label string) float64 {
 	return imageCharWidth * float64(utf8.RuneCountInString(label))
 }
 
-// addLegend explains the styles of the lines, to the right of the title or, if there is no room, in a
-// row below the subtitle.
-func (s *sheet) addLegend(keys []Key) {
-	const (
-		sample     = 26.0 // length of the line
-		gap        = 7.0
-		rowHeight  = 24.0
-		titleScale = 1.5 // the width of the title's font, relative to that of labels
-	)
-	right := imageWidth - imageMargin
-	room := right - imageMargin - titleScale*imageTextWidth(s.Title)
-	for _, key := range keys {
-		room -= 4*gap + sample + imageTextWidth(key.Text)
-	}
-	y := 26.0
-	if room < 0 && len(keys) > 0 {
-		y = s.Height + rowHeight/2
-		s.Height += rowHeight
-	}
-	for _, key := range slices.Backward(keys) {
-		textLeft := right - imageTextWidth(key.Text)
-		left := textLeft - gap - sample
-		s.addText("label", textLeft, y+4, key.Text)
-		s.addHorizontal("line "+string(key.Style), left, left+sample, y)
-		s.Markers = append(s.Markers, newMarker(key.Style, false, left+sample/2, y))
-		right = left - 3*gap
-	}
-}
-
-// addLinePanel draws a chart with series, and returns its bottom edge.
-func (s *sheet) addLinePanel(c *Chart, left, top float64) float64 {
-	if c.Title != "" {
-		s.addText("heading", left, top+lineHeadingY, c.Title)
-		s.Texts[len(s.Texts)-1].Note = c.Takeaway
-	}
-	right := left + panelWidth
-	bottom := top + lineBottom
-	x := c.X.place(left+lineLeft, right, lineInset)
-	y := c.Y.place(bottom, top+lineTop, 0)
+// addLines draws a chart with series, and returns its bottom edge.
+func (s *sheet) addLines(c *Chart, annotations []Annotation) float64 {
+	const right = imageWidth - imageMargin
+	x := c.X.place(lineLeft, right, lineInset)
+	y := c.Y.place(lineBottom, lineTop, 0)
 	for _, t := range y.ticks(minYTickGap) {
 		class := "grid"
 		if t.Value == 0 {
 			class = "baseline"
 		}
-		s.addHorizontal(class, left+lineLeft, right, y.pixel(t.Value))
-		s.addText("end", left+lineLeft-6, y.pixel(t.Value)+4, t.Label)
+		s.addHorizontal(class, lineLeft, right, y.pixel(t.Value))
+		s.addText("end", lineLeft-6, y.pixel(t.Value)+4, t.Label)
 	}
 	for _, t := range x.horizontalTicks(imageTextWidth) {
-		s.addText("middle", x.pixel(t.Value), bottom+19, t.Label)
+		s.addText("middle", x.pixel(t.Value), lineBottom+19, t.Label)
 	}
-	s.addText("middle", (x.from+x.to)/2, bottom+37, x.Title)
+	s.addText("middle", (x.from+x.to)/2, lineBottom+37, x.Title)
 	s.addSeries(c.Series, x, y)
-	return top + linePanelHeight
+	for i := range annotations {
+		s.annotate(&annotations[i], x, y)
+	}
+	return lineBottom + 44
+}
+
+func (s *sheet) annotate(a *Annotation, x, y ruler) {
+	const lineHeight = 18.0
+	class := "annotation " + string(a.Style)
+	lo, hi := Extent(a.At.Y)
+	if !a.Below {
+		s.addText(class+" end", x.pixel(a.At.X), y.pixel(hi)-lineHeight/2, a.Text)
+		return
+	}
+	for i, line := range strings.Split(a.Text, "\n") {
+		s.addText(class, x.pixel(a.At.X), y.pixel(lo)+float64(i+1)*lineHeight, line)
+	}
 }
 
 // barLayout holds what the panels with bars have in common.

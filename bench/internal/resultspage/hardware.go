@@ -1,0 +1,53 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
+)
+
+// maxBandwidthShare allows for the operations at the edges of a measurement window.
+const maxBandwidthShare = 1.01
+
+// checkHardware returns an error if a row claims more writes than its links, interfaces or disks can carry.
+func checkHardware(r *report.Report) error {
+	for _, row := range allRows(groupsOf(r)) {
+		share, err := bandwidthShare(row.Variant.Config, row.Metrics[results.MetricBytesPerSecond].Center)
+		if err != nil {
+			return err
+		}
+		if share > maxBandwidthShare {
+			return fmt.Errorf("%s writes %.1f%% of what its bandwidth allows, but the limit is %.0f%%; measure it for longer",
+				row.Variant.Label(), 100*share, 100*maxBandwidthShare)
+		}
+	}
+	return nil
+}
+
+// bandwidthShare returns the part of a variant's narrowest bandwidth that its puts need at least, if all
+// its operations move the given bytes of values per second. The recorded utilization cannot reveal an
+// overstated throughput, because it is a share of time.
+func bandwidthShare(config map[string]string, bytesPerS float64) (float64, error) {
+	names := append([]string{"nodes", "storage", "op", "read-ratio"}, results.HardwareSettings...)
+	s := experiment.DefaultSettings(experiment.NewRegistry())
+	for key, value := range config {
+		if !slices.Contains(names, setting.NameOf(key)) {
+			continue
+		}
+		if err := s.Set(key, value); err != nil {
+			return 0, err
+		}
+	}
+	load := s.LoadConfig()
+	written := bytesPerS * load.PutRatio()
+	if config["compression"] != "none" {
+		saved, _ := strconv.ParseFloat(config["value-compressibility"], 64)
+		written *= 1 - saved
+	}
+	return s.TransferTime(written, 0).Seconds(), nil
+}
