@@ -97,6 +97,12 @@ func TestPercentilesAreThoseOfTheRun(t *testing.T) {
 	assert.Equal(t, want, formatMilliseconds(v, results.MetricP99))
 }
 
+// The conditions of the rows must not crowd their latency out of the run's own table.
+func TestThroughputRunShowsLatency(t *testing.T) {
+	r := saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID]
+	assert.Regexp(t, `variant .* p50 +p99`, report.Digest(r).Text())
+}
+
 // The run's metric, the terminal's line and the profile's section agree.
 func TestLeaderCPUHasOneValue(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), ThroughputID)

@@ -55,7 +55,7 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 
 // maxConditionColumns is the number of conditions beyond which their columns would crowd out the
 // metrics, so that they become subheadings.
-const maxConditionColumns = 3
+const maxConditionColumns = 2
 
 // variantsTable returns the variants of some results for the brief report, with as many columns as
 // fit. It omits those that curves show. If abridge is set, it shows only baselines and recommended
