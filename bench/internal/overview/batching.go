@@ -36,7 +36,7 @@ func batchingSections(r *report.Report) []doc.Section {
 }
 
 // appendsNote explains why the rows that limit appends can be compared, although their loads differ.
-const appendsNote = "Each limit has one append in flight, and enough clients to fill it; more would only queue."
+const appendsNote = "Limited appends are sent one at a time, with enough clients to fill them; more would only queue."
 
 // batchingTable has a row for each limit on appends, and for each batching strategy without a limit.
 func batchingTable(r *report.Report) doc.Table {
@@ -48,7 +48,7 @@ func batchingTable(r *report.Report) doc.Table {
 		Title: describeLoad(r) + ", " + describeDisk(&variants[0].Variant),
 		Notes: []string{appendsNote, describeWaiting(r)},
 		Columns: slices.Concat(
-			doc.TextColumns("batching", "append limit"),
+			doc.TextColumns("batching", "appends of"),
 			doc.NumberColumns("clients", "ops/s", "change", phrase.CILabel),
 		),
 	}
@@ -56,7 +56,7 @@ func batchingTable(r *report.Report) doc.Table {
 		var change, interval string
 		limit := describeAppends(v)
 		if limit == "" {
-			limit = "default"
+			limit = "any length"
 			change, interval = changeCells(v)
 		}
 		t.AddRow(v.Variant.Config["batching"], limit, v.Variant.Config["clients"],
@@ -81,7 +81,7 @@ func batchingChart(r *report.Report) *chart.Chart {
 		label := phrase.Setting("batching", v.Variant.Config["batching"])
 		style := chart.Fill(2)
 		if limit := describeAppends(v); limit != "" {
-			label = "appends limited to " + limit
+			label = "appends of " + limit
 			style = chart.Fill(0)
 		}
 		throughput := v.Metrics[results.MetricThroughput]

@@ -336,7 +336,7 @@ func TestPage(t *testing.T) {
 		"Chunk sizes to avoid",
 		"Latency: put, 8 clients, WAL, 1 ms RTT",
 		"Where a write's time goes",
-		"appends limited to 128 entries",
+		"appends of 128 entries",
 		"Chunk size: streamed",
 		">default<",
 		">in-process<",
