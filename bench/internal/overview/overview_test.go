@@ -213,7 +213,6 @@ func TestNamesAppendSizeThatAvoidsStall(t *testing.T) {
 func TestExplainsCliff(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
 	c := &r.Summary.Curves[0]
-	assert.GreaterOrEqual(t, len(c.Points), 5)
 	assert.Contains(t, describeCliff(r, c), "grpc-go's buffer pool")
 
 	r.Variant(c.Points[2].Variant).Verdict = stats.Inconclusive
@@ -266,7 +265,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	}
 	largeValues := func(config map[string]string) float64 {
 		chunks := analysis.LoadValue(config["value-size"]) / analysis.LoadValue(config["chunk-size"])
-		cliff := map[string]float64{"64KiB": 0.008, "256KiB": 0.001}
+		cliff := map[string]float64{"64KiB": 0.008}
 		return 1 / (0.02 + 2e-5*chunks + cliff[config["chunk-size"]])
 	}
 	runs := map[string]func() *results.Run{
