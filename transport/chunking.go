@@ -44,7 +44,7 @@ type ChunkSizeEffect int
 const (
 	// LimitsNothing leaves only the peer's receive limit.
 	LimitsNothing ChunkSizeEffect = iota + 1
-	// LimitsAppends makes the chunk size the default of Raft's MaxSizePerMsg.
+	// LimitsAppends derives the default of Raft's MaxSizePerMsg from the chunk size; see [FittingAppendSize].
 	LimitsAppends
 	// LimitsFrames limits the size of every frame.
 	LimitsFrames

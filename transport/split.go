@@ -2,7 +2,6 @@ package transport
 
 import (
 	"fmt"
-	"math/bits"
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -38,12 +37,12 @@ func EncodeMessage(chunking string, m *pb.Message, maxFrameSize int) ([][]byte, 
 }
 
 // FittingAppendSize returns a value for Raft's MaxSizePerMsg with which every append of several
-// entries fits into a frame of maxFrameSize bytes; see [MaxFrameSize]. It is a power of two.
+// entries fits into a frame of maxFrameSize bytes, which is half that size; see [MaxFrameSize].
 // maxFrameSize must result from a limit of at least [MinReceiveLimit].
 func FittingAppendSize(maxFrameSize int) int {
 	// MaxSizePerMsg ignores the tag and the length of each entry, which add half to the smallest one.
-	room := max(1, (maxFrameSize-appendOverhead)/3*2)
-	return 1 << (bits.Len(uint(room)) - 1)
+	// The entries thus take at most three quarters of the frame, and the rest holds appendOverhead.
+	return maxFrameSize / 2
 }
 
 // errTooLarge returns the error for a frame that a peer needs but cannot accept. It suggests a lower

@@ -181,7 +181,7 @@ func TestSplitStrategies(t *testing.T) {
 
 // Raft counts the encoded entries against MaxSizePerMsg. The smallest ones have the most framing.
 func TestFittingAppendSize(t *testing.T) {
-	assert.Equal(t, 512<<10, FittingAppendSize(MaxFrameSize(CompressionZstd, 1<<20)))
+	assert.Equal(t, 500_000, FittingAppendSize(1_000_000), "the documentation says half")
 	entry := &pb.Entry{Term: new(uint64(1)), Index: new(uint64(1))}
 	for limit := MaxFrameSize(CompressionGzip, MinReceiveLimit); limit < 4<<10; limit++ {
 		m := appendMessage(math.MaxUint64 - 100)

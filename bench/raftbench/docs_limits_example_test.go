@@ -11,7 +11,7 @@ import (
 
 const (
 	maxMessageSize = 4 << 20               // the lowest receive limit of any node
-	maxAppendSize  = maxMessageSize / 4    // Raft does not count the framing of entries
+	maxAppendSize  = maxMessageSize / 2    // Raft does not count the framing of entries
 	maxCommandSize = maxMessageSize - 1024 // leaves room for the headers of an append
 )
 

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"raftlab/internal/simnet"
+	"raftlab/transport"
 )
 
 func TestDocumentedLimitsAreTheTestedOnes(t *testing.T) {
@@ -26,6 +27,7 @@ func TestDocumentedLimitsAreTheTestedOnes(t *testing.T) {
 	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := findAll(regexp.MustCompile("(?s)```go\n(.*?)```"), section)
 	assert.Equal(t, []string{example}, blocks)
+	assert.Equal(t, transport.FittingAppendSize(maxMessageSize), maxAppendSize, "what raftkv derives and suggests")
 }
 
 // With the documented limits, grpc-go accepts every append to a follower that has a backlog. The

@@ -92,7 +92,7 @@ func TestEffective(t *testing.T) {
 		{"", "append-size", "16MiB"},
 		{"", "inflight-bytes", "64MiB"},
 		{"append-size=48MiB", "inflight-bytes", "96MiB"},
-		{"chunking=raft chunk-size=64KiB", "append-size", "57088"},
+		{"chunking=raft chunk-size=64KiB", "append-size", "32KiB"},
 	} {
 		c, err := parseConfig(test.set)
 		require.NoError(t, err)
@@ -245,7 +245,7 @@ func TestPackSize(t *testing.T) {
 		{"chunk-size=64KiB", maxPackSize},
 		{"max-message-size=1KiB", maxPackSize},
 		{"chunking=reactive max-message-size=64MiB", maxPackSize},
-		{"chunking=raft chunk-size=64KiB", 57088}, // same as append-size
+		{"chunking=raft chunk-size=64KiB", 32 << 10}, // same as append-size
 		{"append-size=1", packOverhead},
 	} {
 		c, err := parseConfig(test.set)

@@ -231,7 +231,11 @@ func checkChunkCount(t *testing.T, strategy transport.ChunkingStrategy, chunkSiz
 		return frames, entries
 	}
 
-	frames, _ := count(slices.Repeat([]int{chunkSize / 4}, 4*chunks)...)
+	capacity := chunkSize
+	if strategy.ChunkSize == transport.LimitsAppends {
+		capacity = transport.FittingAppendSize(chunkSize)
+	}
+	frames, _ := count(slices.Repeat([]int{capacity / 4}, 4*chunks)...)
 	assert.Equal(t, strategy.UsesChunkSize(), frames >= chunks, "small values took %d frames", frames)
 	assert.LessOrEqual(t, frames, uint64(2*chunks), "the frames are much smaller than chunk-size")
 
