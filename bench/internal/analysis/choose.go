@@ -38,7 +38,7 @@ func choose(e evidence) ResultKind {
 		return SingleVariant
 	case e.Repetitions < e.MinRepetitions:
 		return Inconclusive
-	case len(e.Comparisons) == 0:
+	case len(e.Comparisons) == 0, len(e.Unexercised) > 0 && len(e.WithoutFailures()) == 0:
 		return NotExercised
 	case e.Warning() != nil: // the variant that it concerns may be the best
 		return Inconclusive

@@ -34,6 +34,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		only         string   // names of variants, separated by spaces
 		missing      string   // a counter that the nodes lack
 		slow         string   // names of the variants that have half the throughput
+		stalls       string   // name of a variant that stalls
 		want         string
 	}{
 		{name: "small values", source: chunks, want: `^No advice on chunk-size: .* split\. Try value-size=1MiB\.\s*$`},
@@ -125,6 +126,10 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			want:     `^Keep .* batching=none .* No advice on batch-size=1MiB: `,
 		},
 		{
+			name: "beside a stall", source: "vary: {chunking: [fragment, reactive, none]}; baseline: {chunking: fragment}",
+			stalls: "chunking=none", want: `^No advice on chunking.* chunking=none stalls`,
+		},
+		{
 			name: "sent snapshots", source: "fixed: {peer-transport: unary}; vary: {chunking: [fragment, none]}",
 			counters: counters{results.CounterSnapshotsTaken: 1},
 			want:     `^No advice on chunking: .* so chunking=none did not apply`,
@@ -147,6 +152,10 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 					trial.OpsPerS /= 2
 				}
 				trial.BytesPerS = 256 * trial.OpsPerS
+				if name == tt.stalls {
+					trial.Downgrade(results.OutcomeFailed, "replication stalls")
+					trial.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}
+				}
 
 				trial.Counters = counters{results.CounterCommands: 800, results.CounterWireBytes: 480e3}
 				for _, declared := range run.Experiment.Evidence {
