@@ -1,8 +1,8 @@
 package experiment
 
 import (
+	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -33,29 +33,31 @@ func TestBuiltInExperimentsStartFromTheDefaults(t *testing.T) {
 	}
 }
 
-// A curve of unary RPCs rises until a whole value fits into a chunk, so it must go that far. All
-// other chunk sizes must split the values, or they would measure the same thing twice.
+// A curve of unary RPCs rises until a chunk holds all writes in flight, so it must go beyond one value.
+// Two chunk sizes that split nothing would measure the same thing twice.
 func TestBuiltInSweepsSplitTheirValues(t *testing.T) {
 	for _, name := range Names() {
 		e := mustLoad(t, name)
 		if !slices.Contains(e.axisKeys(), "chunk-size") || name == "snapshot" { // which splits the whole store
 			continue
 		}
-		unsplit := map[string][]string{} // the variants of each curve
+		unsplit := map[string]int{} // the number of such variants on each curve
+		exceedsValue := map[string]bool{}
 		for _, v := range mustExpand(t, e).Measured() {
 			s := &v.Settings
-			curve := v.Config["peer-transport"] + " " + v.Config["link-delay"] + " " + v.Config["codec"]
-			variants := unsplit[curve]
-			if max(s.ValueSize.Max(), s.LargeValueSize) < s.Node.ChunkSize {
-				variants = append(variants, v.Name)
+			curve := fmt.Sprintln(name, s.Node.PeerTransport, s.Node.LinkDelay, s.Node.Codec, s.ValueSize)
+			largest := int64(max(s.ValueSize.Max(), s.LargeValueSize))
+			if s.Node.PeerTransport == transport.PeerTransportUnary {
+				exceedsValue[curve] = exceedsValue[curve] || largest < int64(s.Node.ChunkSize)
+				largest *= int64(s.Load.Clients)
 			}
-			unsplit[curve] = variants
+			if largest < int64(s.Node.ChunkSize) {
+				unsplit[curve]++
+			}
+			assert.LessOrEqual(t, unsplit[curve], 1, curve)
 		}
-		for curve, variants := range unsplit {
-			assert.LessOrEqual(t, len(variants), 1, "%s: %s", name, variants)
-			if strings.HasPrefix(curve, "unary") {
-				assert.NotEmpty(t, variants, "%s: %s", name, curve)
-			}
+		for curve, ok := range exceedsValue {
+			assert.True(t, ok, curve)
 		}
 	}
 }

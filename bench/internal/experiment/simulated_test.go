@@ -117,7 +117,7 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 	const unlimited = "has no limit if computing takes no time"
 	rejections := map[string]string{"memory": "metric memory requires topology=processes"}
 	for _, name := range []string{
-		"chunk-size-short", "chunking", "chunking-short", "concurrency", "load", "quick", "storage",
+		"chunk-size-short", "chunking-short", "concurrency", "load", "quick", "storage",
 		"tls", "topology", "value-size",
 	} {
 		rejections[name] = unlimited

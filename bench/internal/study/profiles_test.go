@@ -56,7 +56,7 @@ func TestProfileJobs(t *testing.T) {
 // Built-in experiments take profiles, except for those that time a single event.
 func TestBuiltinExperimentsTakeProfiles(t *testing.T) {
 	for name, want := range map[string]int{
-		"throughput": 1, "chunk-size": 2, "chunking": 2, "memory": 1, "failover": 0, "catch-up": 0,
+		"throughput": 1, "chunk-size": 2, "memory": 1, "failover": 0, "catch-up": 0,
 	} {
 		assert.Len(t, newRunner(t, name).Plan().Profiles, want, name)
 	}

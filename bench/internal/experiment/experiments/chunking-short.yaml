@@ -1,6 +1,5 @@
-# A part of `make bench`: the first and the last load of the experiment chunking. It shows whether a
-# strategy works, stalls or rejects the values, which takes no repetitions. To compare the speed of
-# those that work, run chunking.
+# A part of `make bench`: a smaller version of the experiment chunking. It shows whether a
+# strategy works, stalls or rejects the values, which takes no repetitions.
 #
 # In the first load, every value fits into a message, and only the writes of many clients add up to
 # appends above the limit. chunking=none is therefore also measured with an append-size below the
