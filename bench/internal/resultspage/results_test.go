@@ -20,9 +20,9 @@ import (
 // bench/stores are replaced with stubs.
 func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 	t.Helper()
-	switch run {
-	case "stores", "leader-reads", "stale-reads":
-		assert.Regexp(t, " "+run+"[ ;]", script)
+	command := regexp.MustCompile(`(?m)^(measure|simulate|record) ` + run + `( |$)`).FindStringSubmatch(script)
+	require.NotNil(t, command, "scripts/results does not record %s", run)
+	if run == "stores" {
 		targets := experiment.NewRegistry()
 		settings := &struct {
 			DirectGet   bool   `setting:"direct-get" usage:"any replica serves a get"`
@@ -38,8 +38,6 @@ func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 
 	name, isCeiling := strings.CutSuffix(run, "-ceiling")
 	e := studytest.LoadExperiment(t, name)
-	command := regexp.MustCompile(`(?m)^(measure|simulate|record) ` + run + `( |$)`).FindStringSubmatch(script)
-	require.NotNil(t, command, "scripts/results does not record %s", run)
 	if isCeiling || command[1] == "simulate" {
 		require.NoError(t, e.Set("topology", "simulated"))
 	}
