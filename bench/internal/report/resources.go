@@ -22,40 +22,62 @@ const (
 
 // resourcesSection shows on the page how busy the resources were, and which limits were hit.
 func resourcesSection(r *Report) doc.Section {
-	blocks := []doc.Block{compareResources(r, len(r.Run.Variants))}
-	return doc.Section{ID: "resources", Title: "Resources", Detail: doc.Full, Blocks: blocks}
+	variants := WorkingVariants(r)
+	var block doc.Block = Resources(variants...)
+	if differInResources(variants) {
+		block = resourcesTable(r, variants)
+	}
+	return doc.Section{ID: "resources", Title: "Resources", Detail: doc.Full, Blocks: []doc.Block{block}}
 }
 
 // briefResourcesSection is the resourcesSection of one of numRuns runs in the brief report.
 func briefResourcesSection(r *Report, numRuns int) doc.Section {
-	blocks := []doc.Block{compareResources(r, maxResourceRows/numRuns)}
-	if cpu := SimulationCPU(WorkingVariants(r)...); cpu.Value != "" {
-		blocks = append(blocks, doc.Properties{Layout: doc.Aligned, Items: []doc.Property{cpu}})
-	}
+	blocks := briefResources(r, maxResourceRows/numRuns)
+	blocks = append(blocks, alignedLines(SimulationCPU(WorkingVariants(r)...)))
 	return doc.Section{Detail: doc.Brief, Blocks: blocks}
 }
 
-// compareResources returns a table if the variants differ and fit into maxRows, and otherwise a summary.
-func compareResources(r *Report, maxRows int) doc.Block {
+// briefResources gives variants that differ a row each, and summarizes what the terminal has no room for.
+func briefResources(r *Report, maxRows int) []doc.Block {
 	variants := WorkingVariants(r)
-	if len(variants) > maxRows || !differInResources(variants) {
-		return Resources(variants...)
+	if len(variants) <= maxRows && differInResources(variants) {
+		if t := resourcesTable(r, variants); t.FitsTerminal() {
+			return []doc.Block{t}
+		}
+		if t := utilizationTable(r, variants); t.FitsTerminal() && len(t.Columns) > 1 {
+			return []doc.Block{t, alignedLines(limitsHit(variants))}
+		}
 	}
+	return []doc.Block{Resources(variants...)}
+}
 
+// utilizationTable has a row for each variant, and a column for each kind of resource.
+func utilizationTable(r *Report, variants []*analysis.VariantSummary) doc.Table {
 	kinds := utilizationByKind(variants)
 	t := doc.Table{Columns: doc.TextColumns("Utilization")}
 	for _, ofKind := range kinds {
 		t.Columns = append(t.Columns, doc.NumberColumns(resourceName(ofKind))...)
 	}
-	t.Columns = append(t.Columns, doc.TextColumns("limits hit")...)
 	for i, label := range r.Labels(variants) {
 		row := []string{label}
 		for _, ofKind := range kinds {
 			row = append(row, formatBusy(variants[i].Utilization.Of(ofKind[0].Kind)))
 		}
-		t.AddRow(append(row, cmp.Or(formatLimitsHit(variants[i]), doc.Missing))...)
+		t.AddRow(row...)
 	}
-	t.Fit(len(t.Columns))
+	return t
+}
+
+// resourcesTable is the utilizationTable with a column for the limits that were hit, if any were.
+func resourcesTable(r *Report, variants []*analysis.VariantSummary) doc.Table {
+	t := utilizationTable(r, variants)
+	if len(countVariantsByLimit(variants)) == 0 {
+		return t
+	}
+	t.Columns = append(t.Columns, doc.TextColumns("limits hit")...)
+	for i, v := range variants {
+		t.Rows[i] = append(t.Rows[i], cmp.Or(formatLimitsHit(v), doc.Missing))
+	}
 	return t
 }
 
@@ -81,10 +103,15 @@ func Resources(variants ...*analysis.VariantSummary) doc.Properties {
 	for _, ofKind := range utilizationByKind(variants) {
 		parts = append(parts, resourceName(ofKind)+" "+formatBusy(ofKind)+inSomeVariants(len(ofKind), len(variants)))
 	}
-	items := []doc.Property{
-		{Name: "Utilization", Value: strings.Join(parts, ", ")},
-		{Name: "Limits hit", Value: formatLimitsHit(variants...)},
-	}
+	return alignedLines(doc.Property{Name: "Utilization", Value: strings.Join(parts, ", ")}, limitsHit(variants))
+}
+
+func limitsHit(variants []*analysis.VariantSummary) doc.Property {
+	return doc.Property{Name: "Limits hit", Value: formatLimitsHit(variants...)}
+}
+
+// alignedLines has a line for each item that has a value.
+func alignedLines(items ...doc.Property) doc.Properties {
 	items = slices.DeleteFunc(items, func(p doc.Property) bool { return p.Value == "" })
 	return doc.Properties{Layout: doc.Aligned, Items: items}
 }

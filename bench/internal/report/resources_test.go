@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -25,12 +26,17 @@ func (u resourceUse) record(t *results.Trial) {
 }
 
 func resourcesReport(greedy, none resourceUse) *Report {
+	return resourcesReportAgainst("none", greedy, none)
+}
+
+// resourcesReportAgainst compares batching=greedy with a strategy of the given name.
+func resourcesReportAgainst(strategy string, greedy, other resourceUse) *Report {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "x", Axes: []string{"batching"}, Repetitions: 4, DurationS: 1})
 	first := b.AddMeasured(1000, 1e6, "batching=greedy").ID
-	second := b.AddMeasured(1000, 1e6, "batching=none").ID
+	second := b.AddMeasured(1000, 1e6, "batching="+strategy).ID
 	b.AddTrials()
 	runtest.EditTrials(b.Run, first, greedy.record)
-	runtest.EditTrials(b.Run, second, none.record)
+	runtest.EditTrials(b.Run, second, other.record)
 	return newReport(b.Run)
 }
 
@@ -61,6 +67,18 @@ func TestComparisonShowsResources(t *testing.T) {
 		},
 	} {
 		assert.Contains(t, unwrap(renderText(t, resourcesReport(tt.greedy, tt.none))), tt.want, name)
+	}
+}
+
+func TestResourcesWithLongLabelsFitTheTerminal(t *testing.T) {
+	for length, want := range map[int]string{
+		56: "x 50% chunk-size (2,000 times)",
+		57: "x 50% Limits hit chunk-size (1 of 2 variants)",
+		83: "Utilization CPU 50–97% Limits hit chunk-size (1 of 2 variants)",
+	} {
+		r := resourcesReportAgainst(strings.Repeat("x", length), resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5, splits: 500})
+		assert.Contains(t, unwrap(renderText(t, r)), want)
+		assert.Contains(t, renderHTML(t, r), "2,000 times", "a page has room")
 	}
 }
 

@@ -118,6 +118,21 @@ func (t *Table) Fit(required int) (keptAll bool) {
 	return keptAll
 }
 
+// minWrappedWidth is the width that a last column of text needs to stay readable when it wraps.
+const minWrappedWidth = 32
+
+// FitsTerminal reports whether the terminal has room for all columns.
+func (t Table) FitsTerminal() bool {
+	total := len(indent)
+	for i, width := range t.widths() {
+		if i == len(t.Columns)-1 && !t.Columns[i].Numeric {
+			width = min(width, minWrappedWidth)
+		}
+		total += columnGap + width
+	}
+	return total <= TextWidth
+}
+
 // pick returns the elements at the given indexes.
 func pick[T any](elements []T, indexes []int) []T {
 	var picked []T
