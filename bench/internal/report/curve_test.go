@@ -48,6 +48,20 @@ func TestCurveBesideOtherVariants(t *testing.T) {
 	assert.NotRegexp(t, `chunk-size=16KiB \d`, text)
 }
 
+func TestCurveWithOneWorkingPointIsLeftToTheTable(t *testing.T) {
+	run := runtest.ChunkSizes()
+	for _, id := range []string{"v02", "v03", "v04"} {
+		assert.Contains(t, renderText(t, newReport(run)), "By chunk-size")
+		runtest.EditTrials(run, id, func(trial *results.Trial) {
+			trial.Downgrade(results.OutcomeFailed, "replication stalls")
+			trial.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}
+		})
+	}
+	text := unwrap(renderText(t, newReport(run)))
+	assert.NotContains(t, text, "By chunk-size")
+	assert.Regexp(t, `16KiB [– ]+stalls on appends above 4MiB`, text)
+}
+
 // A curve over the load takes the place of the table only if the run compares nothing else.
 func TestCurveOverTheLoad(t *testing.T) {
 	loadReport := func(settings ...string) string {
