@@ -49,8 +49,9 @@ func concludePlateau(c *analysis.Curve) string {
 	if best == nil || best.MaxLoss == nil {
 		return ""
 	}
-	quantity := results.MetricByKey(c.Metrics[0]).Quantity
-	value := phrase.Metric(c.Metrics[0], best.Metrics[c.Metrics[0]])
+	metric := results.MetricByKey(c.Metrics[0])
+	estimate := best.Metrics[metric.Key]
+	value := phrase.Metric(metric.Key, estimate)
 	name := phrase.Setting(c.Setting, best.Value)
 	switch {
 	case c.Unexercised != nil:
@@ -59,9 +60,9 @@ func concludePlateau(c *analysis.Curve) string {
 		return fmt.Sprintf("Inconclusive: %s measured best (%s), but could be up to %s worse than another value.",
 			name, value, formatBound(*best.MaxLoss))
 	case c.IsTie():
-		return ConcludeTie(formatPlateau(c), c.Metrics[0], value)
+		return ConcludeTie(formatPlateau(c), metric.Key, estimate)
 	case c.Plateau.MaxLoss == 0:
-		return fmt.Sprintf("%s has the best %s (%s).", formatPlateau(c), quantity, value)
+		return fmt.Sprintf("%s has the best %s (%s).", formatPlateau(c), metric.Quantity, phrase.WithUnit(metric, estimate))
 	case slices.Equal(c.Plateau.Values, []string{best.Value}):
 		return fmt.Sprintf("%s measured best (%s), and is at most %s worse than any other value.",
 			name, value, formatBound(c.Plateau.MaxLoss))
@@ -71,7 +72,7 @@ func concludePlateau(c *analysis.Curve) string {
 		verb = "is"
 	}
 	return fmt.Sprintf("%s %s within %s of the best %s (%s).",
-		formatPlateau(c), verb, formatBound(c.Plateau.MaxLoss), quantity, value)
+		formatPlateau(c), verb, formatBound(c.Plateau.MaxLoss), metric.Quantity, phrase.WithUnit(metric, estimate))
 }
 
 // formatBound formats an upper bound as a whole percentage, rounded up.

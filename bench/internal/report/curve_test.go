@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -75,6 +76,10 @@ func TestCurveOverTheLoad(t *testing.T) {
 	sweep := []string{"op=put clients=1", "op=put clients=4", "op=put clients=16"}
 	assert.Contains(t, loadReport(sweep...), "By clients with op=put clients ops/s 95% CI p99 leader CPU memory 1 ")
 	assert.Regexp(t, `put 1 .* put 4 .* get 1 `, loadReport(append(sweep, "op=get clients=1")...))
+}
+
+func TestTieNamesItsMetricOnce(t *testing.T) {
+	assert.Contains(t, ConcludeTie("a and b", results.MetricP99, stats.Estimate{Center: 2e6}), "best p99 latency (2 ms)")
 }
 
 func TestFormatPlateau(t *testing.T) {

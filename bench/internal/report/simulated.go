@@ -31,9 +31,10 @@ func (r *Report) Caveat(result *analysis.Result) string {
 }
 
 // ConcludeTie says that the named variants of a simulation tie for the best value of a metric.
-func ConcludeTie(names, metric, best string) string {
+func ConcludeTie(names, metric string, best stats.Estimate) string {
+	m := results.MetricByKey(metric)
 	return fmt.Sprintf("No advice: %s tie, within %s of the best %s (%s).",
-		names, humanize.Percent(stats.EquivalenceMargin), results.MetricByKey(metric).Quantity, best)
+		names, humanize.Percent(stats.EquivalenceMargin), m.Quantity, phrase.WithUnit(m, best))
 }
 
 // SimulationCPU states how much computing some variants got for free. Its value is empty unless one of them

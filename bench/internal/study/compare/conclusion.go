@@ -176,7 +176,7 @@ func concludeTie(r *report.Report, result *analysis.Result) string {
 		}
 	}
 	text := report.ConcludeTie(
-		humanize.ShortList(names, phrase.MaxNamed), result.Metric, r.PrimaryValue(result, result.Best))
+		humanize.ShortList(names, phrase.MaxNamed), result.Metric, r.Variant(result.Best).Metrics[result.Metric])
 
 	isEquivalent := func(c analysis.Comparison) bool { return c.Ratio.Equivalent() }
 	if others := slices.DeleteFunc(result.WithoutFailures(), isEquivalent); len(others) > 0 {
