@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
 )
 
 // These tests hold the rules of docs/chunking.md under the loads next to the one that shows them best.
@@ -84,5 +86,20 @@ func TestAdaptiveBatchingGivesPromptClientsOneFsync(t *testing.T) {
 			duration: 4 * l.delay,
 		}.run(t)
 		wantThroughput(float64(l.clients), l.delay)(t, results[0])
+	})
+}
+
+// Clients need not return at once, as long as they return together.
+func TestLingeringGivesDistantClientsOneFsync(t *testing.T) {
+	base := adviceLoad{clients: 16, valueSize: 256, delay: 40 * time.Millisecond}
+	base.forNeighbors(t, func(t *testing.T, l adviceLoad) {
+		linger := fmt.Sprintf("batching=linger linger=%v batch-count=%d", 3*l.delay, l.clients)
+		results := virtualLoad{
+			settings: fmt.Sprintf("storage=wal disk-delay=%v %s", l.delay, linger),
+			flows:    []flow{{op: putOp(l.valueSize), clients: l.clients, pause: l.delay * 6 / 5}},
+			warmup:   10 * l.delay,
+			duration: 5 * l.delay,
+		}.run(t)
+		assert.InEpsilon(t, l.delay, results[0].mean(), 0.05)
 	})
 }
