@@ -40,8 +40,8 @@ func EncodeMessage(chunking string, m *pb.Message, maxFrameSize int) ([][]byte, 
 // entries fits into a frame of maxFrameSize bytes, which is half that size; see [MaxFrameSize].
 // maxFrameSize must result from a limit of at least [MinReceiveLimit].
 func FittingAppendSize(maxFrameSize int) int {
-	// MaxSizePerMsg ignores the tag and the length of each entry, which add half to the smallest one.
-	// The entries thus take at most three quarters of the frame, and the rest holds appendOverhead.
+	// MaxSizePerMsg ignores the tag and the length of each entry, which add half to the smallest one
+	// (pitfall 1). The entries thus take at most three quarters of the frame, and the rest holds appendOverhead.
 	return maxFrameSize / 2
 }
 
