@@ -9,12 +9,14 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/internal/simnet"
+	"raftlab/internal/testutil"
 )
 
 // With an uneven disk or link, chunking=paced keeps most of the throughput of chunking=fragment, and
 // small puts still pass the large ones. The load is that of 4 MiB values in chunks of 64 KiB at
 // 50 MB/s, with all three divided by 16. That leaves the times as they are, and costs less CPU time.
 func TestPacingToleratesJitter(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		ms                              = time.Millisecond
 		largeSize, chunkSize, bandwidth = 256 << 10, 4 << 10, 3_125_000
