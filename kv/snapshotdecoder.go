@@ -46,7 +46,9 @@ type SnapshotDecoder struct {
 }
 
 // NewSnapshotDecoder returns a decoder for a single snapshot.
-func NewSnapshotDecoder() *SnapshotDecoder { return &SnapshotDecoder{tree: newTree()} }
+func NewSnapshotDecoder() *SnapshotDecoder {
+	return &SnapshotDecoder{tree: newTree(), sessions: newSessionTable()}
+}
 
 // Write decodes the next chunk of the snapshot. It implements [io.Writer] and does not retain p.
 //
@@ -288,7 +290,7 @@ func (d *SnapshotDecoder) decodeSession(body []byte) error {
 	if err := proto.Unmarshal(body, m); err != nil {
 		return fmt.Errorf("malformed snapshot session: %w", err)
 	}
-	d.sessions.byID.Load(m.GetId(), sessionFromProto(m))
+	d.sessions.byID.Set(m.GetId(), sessionFromProto(m))
 	return nil
 }
 
