@@ -9,9 +9,6 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Margin is the smallest relative difference between variants that matters in practice.
-const Margin = 0.05
-
 // Comparison relates a variant's metric to that of its baseline. Conclusions, regression gates,
 // tables and results.json all show the same comparisons.
 type Comparison struct {
@@ -69,28 +66,44 @@ const Geomean = "geomean"
 // trial has a Problem too, but does not fail: nothing is known about its settings.
 func (c *Comparison) Fails() bool { return c.Problem != nil && c.Verdict != stats.Inconclusive }
 
-// Matters reports whether the difference is significant and at least as large as [Margin].
+// Matters reports whether the difference is significant and at least as large as
+// [stats.EquivalenceMargin].
 func (c *Comparison) Matters() bool {
-	return c.Ratio.Significant() && c.factor() >= 1+Margin
+	return c.Ratio.Significant() && c.factor() >= 1+stats.EquivalenceMargin
 }
 
-// Improves reports whether the variant is significantly better than its baseline, and no operation
-// type is worse by [Margin] or more.
-func (c *Comparison) Improves() bool {
-	return c.Verdict == stats.Better && !c.anyOperationIs(stats.Worse)
-}
+// Improves reports whether the variant is significantly better than its baseline, and has no clear
+// loss in any operation type.
+func (c *Comparison) Improves() bool { return c.Verdict == stats.Better && c.clearLoss() == nil }
 
-// IsUndecided reports whether the comparison is no reason to prefer either side, because it is
-// inconclusive, or because the variant is ahead and may be better by more than [Margin]. No advice to
-// keep the baseline may rest on such a comparison.
-func (c *Comparison) IsUndecided() bool {
-	switch {
-	case c.Fails(), c.Ratio.Significant():
-		return false
-	case !c.Ratio.Equivalent():
-		return true
+// clearLoss returns c, or else the first of ByOperation, if it shows a loss that matters. It
+// returns nil if none does.
+func (c *Comparison) clearLoss() *Comparison {
+	if c.Verdict == stats.Worse && c.Matters() {
+		return c
 	}
-	return c.Speedup() > 1 && maxPossibleGain(c.Metric, c.Ratio) > Margin
+	for i := range c.ByOperation {
+		if loss := c.ByOperation[i].clearLoss(); loss != nil {
+			return loss
+		}
+	}
+	return nil
+}
+
+var opposites = map[stats.Verdict]stats.Verdict{stats.Better: stats.Worse, stats.Worse: stats.Better}
+
+// inverse returns the comparison of the baseline, which has the given name, with the variant.
+func (c *Comparison) inverse(name string) Comparison {
+	inverse := *c
+	inverse.Variant, inverse.Baseline = c.Baseline, c.Variant
+	inverse.Name = name
+	inverse.Ratio = c.Ratio.Reciprocal()
+	inverse.Verdict = cmp.Or(opposites[c.Verdict], c.Verdict)
+	inverse.ByOperation = nil
+	for _, op := range c.ByOperation {
+		inverse.ByOperation = append(inverse.ByOperation, op.inverse(name))
+	}
+	return inverse
 }
 
 // maxPossibleGain returns the largest improvement that the interval of a ratio allows, as a fraction.
@@ -115,7 +128,10 @@ func (c *Comparison) factor() float64 { return max(c.Ratio.Center, 1/c.Ratio.Cen
 // isValid reports whether both sides have values that can be compared.
 func (c *Comparison) isValid() bool { return c.Problem == nil && c.Warning == nil }
 
-// orderComparisons is the order of [Result.SortComparisons].
+// SortComparisons puts problems first, then significant differences from large to small, then the
+// other intervals from narrow to wide, and finally comparisons without an interval.
+func SortComparisons(comparisons []Comparison) { slices.SortStableFunc(comparisons, orderComparisons) }
+
 func orderComparisons(a, b Comparison) int {
 	sortKey := func(c *Comparison) (class int, size float64) {
 		switch {
@@ -136,8 +152,13 @@ func orderComparisons(a, b Comparison) int {
 // compare compares variants with a baseline by a metric and, under a mixed load, by each operation
 // type. All intervals hold simultaneously. If ids includes the baseline, it is skipped.
 func (a *Analyzer) compare(metric string, baseline *Samples, ids ...string) []Comparison {
+	return a.compareAt(a.Confidence, metric, baseline, ids)
+}
+
+// compareAt is like compare, with another confidence level.
+func (a *Analyzer) compareAt(level float64, metric string, baseline *Samples, ids []string) []Comparison {
 	secondary := slices.DeleteFunc(a.OperationMetrics(&baseline.Variant), func(m string) bool { return m == metric })
-	level := stats.PerComparisonConfidence(a.Confidence, 1+len(secondary))
+	level = stats.PerComparisonConfidence(level, 1+len(secondary))
 	comparisons := a.compareBy(metric, level, baseline, ids)
 	for _, m := range secondary {
 		for i, c := range a.compareBy(m, level, baseline, ids) {
@@ -219,25 +240,6 @@ func (a *Analyzer) checkControl(metric string, v *Samples, ratio stats.Estimate)
 		return new(withEstimate(results.WarnControlFar.New().About(control.Variant.ID), noise))
 	}
 	return nil
-}
-
-// compareAcrossLoads returns the comparisons of one change, such as a new build, under each load,
-// followed by their geometric mean. It returns nil unless there are more than MaxDetailedResults.
-func (a *Analyzer) compareAcrossLoads(groups []Result) []Comparison {
-	if results.SimulationNote(a.Run) != "" { // an average would turn ties into advice
-		return nil
-	}
-	var rows []Comparison
-	for _, r := range groups {
-		if r.Kind != SingleVariant {
-			rows = append(rows, r.Comparisons...)
-		}
-	}
-	mean, _ := a.Geomean(rows)
-	if len(rows) <= MaxDetailedResults || mean == nil {
-		return nil
-	}
-	return append(rows, *mean)
 }
 
 // Geomean combines the comparisons of one change under several loads. It takes the geometric mean

@@ -34,18 +34,11 @@ type Curve struct {
 	Metrics []string `json:"metrics"`
 	// Points are in ascending order of the setting.
 	Points []CurvePoint `json:"points"`
-	// Best is the ID of the variant with the best estimate of the primary metric, among those on the
-	// plateau if there is one. It and the fields below are empty if the setting is a condition, such
-	// as the load, that users do not tune.
-	Best string `json:"best,omitempty"`
-	// Plateau holds the values that are nearly as good as the best. It is nil if the intervals are
-	// too wide to name any.
-	Plateau *Plateau `json:"plateau,omitempty"`
-	// Edge is set if there is a plateau, and Best has the largest or smallest value tried.
-	Edge *Edge `json:"-"`
-	// Unexercised replaces Plateau if the load cannot tell the values on it apart.
-	Unexercised *Unexercised `json:"unexercised,omitempty"`
-	// Slopes describe the sides of Best on which the primary metric gets significantly worse.
+	// Peak is the ID of the variant from which Slopes descend: the [Result.Best] of its group if
+	// that is on the curve, and otherwise the one with the best estimate. It is no advice. It is
+	// empty if the setting is a condition, such as the load, that users do not tune.
+	Peak string `json:"-"`
+	// Slopes describe the sides of Peak on which the primary metric gets clearly worse.
 	Slopes []Slope `json:"slopes,omitempty"`
 }
 
@@ -60,17 +53,8 @@ type CurvePoint struct {
 	// Metrics holds the estimates by key. Their centers are those of [VariantSummary.Metrics], and
 	// most of their intervals come from [stats.Band]. It is empty for a variant that did not work.
 	Metrics map[string]stats.Estimate `json:"metrics"`
-	// MaxLoss is the one-sided 95% confidence bound on how much worse the primary metric is than at
-	// the truly best value: 0.05 is 5%. It is nil if it is unknown.
-	MaxLoss *float64 `json:"max_loss,omitempty"`
-}
-
-// Plateau is the set of values whose [CurvePoint.MaxLoss] is within [stats.EquivalenceMargin].
-type Plateau struct {
-	// Values are values of the setting, in ascending order.
-	Values []string `json:"values"`
-	// MaxLoss is the largest MaxLoss of these values.
-	MaxLoss float64 `json:"max_loss"`
+	// IsGood repeats whether the [Advice] of the variant's group recommends it.
+	IsGood bool `json:"-"`
 }
 
 // Point returns the point of the variant with the given ID, or nil if it is not on the curve.
@@ -87,9 +71,9 @@ func (c *Curve) Covers(r *Result) bool {
 	return !slices.ContainsFunc(r.Variants, func(id string) bool { return c.Point(id) == nil })
 }
 
-func (c *Curve) variantIDs() []string {
+func variantsAt(points []CurvePoint) []string {
 	var ids []string
-	for _, p := range c.Points {
+	for _, p := range points {
 		ids = append(ids, p.Variant)
 	}
 	return ids
@@ -97,7 +81,7 @@ func (c *Curve) variantIDs() []string {
 
 // findCurves returns a curve for each ordered setting and each combination of the other axes under
 // which the experiment gives that setting enough values.
-func (a *Analyzer) findCurves() []Curve {
+func (a *Analyzer) findCurves(groups []Result) []Curve {
 	var curves []Curve
 	for _, axis := range a.Run.Experiment.Axes {
 		remaining := a.Run.MeasuredVariants()
@@ -107,7 +91,7 @@ func (a *Analyzer) findCurves() []Curve {
 			aligned := slices.DeleteFunc(slices.Clone(remaining), func(v *results.Variant) bool { return !isAligned(v) })
 			remaining = slices.DeleteFunc(remaining, isAligned)
 			if points := orderedPoints(axis, aligned); points != nil {
-				curves = append(curves, a.newCurve(axis, points))
+				curves = append(curves, a.newCurve(axis, points, groups))
 			}
 		}
 	}
@@ -191,8 +175,8 @@ func parseOrdered(value string) (x float64, ok bool) {
 	return float64(size), true
 }
 
-// newCurve estimates the metrics of the points and, if users tune the setting, compares them.
-func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
+// newCurve estimates the metrics of the points and, if users tune the setting, explains its slopes.
+func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result) Curve {
 	c := Curve{Setting: axis, Conditions: map[string]string{}, Points: points}
 	var working []*Samples
 	for _, p := range points {
@@ -215,12 +199,11 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint) Curve {
 		c.setMetric(metric, working)
 	}
 	if a.isTunable(axis) {
-		a.findPlateau(&c, primary)
-		a.findSlopes(&c, primary)
-		a.findUnexercised(&c, primary)
-	}
-	if c.Plateau != nil && !c.IsTie() {
-		c.Edge = a.edgeOf(primary, a.samples[c.Best], axis)
+		group := &groups[slices.IndexFunc(groups, func(r Result) bool { return slices.Contains(r.Variants, first.ID) })]
+		for i := range c.Points {
+			c.Points[i].IsGood = group.Advice.IsGood(c.Points[i].Variant)
+		}
+		a.findSlopes(&c, group)
 	}
 	return c
 }
@@ -279,60 +262,4 @@ func (c *Curve) setMetric(metric string, variants []*Samples) {
 		metrics := c.Point(banded[i].Variant.ID).Metrics
 		metrics[metric] = e.WithCenter(metrics[metric].Center)
 	}
-}
-
-// findPlateau sets the best point of a curve, the MaxLoss of each point, and the plateau.
-func (a *Analyzer) findPlateau(c *Curve, metric string) {
-	var plateau Plateau
-	var best float64
-	for i := range c.Points {
-		p := &c.Points[i]
-		v := a.samples[p.Variant]
-		e, ok := p.Metrics[c.Metrics[0]]
-		failsAgainst := func(other CurvePoint) bool {
-			return a.samples[other.Variant].Worked() && v.findProblem(metric, a.samples[other.Variant]) != nil
-		}
-		if !ok || checkReliable(v) != nil || slices.ContainsFunc(c.Points, failsAgainst) {
-			continue
-		}
-		p.MaxLoss = a.maxLoss(metric, v, c.variantIDs())
-		isOnPlateau := p.MaxLoss != nil && *p.MaxLoss <= stats.EquivalenceMargin
-		isBetter := c.Best == "" || (e.Center > best) == bool(Direction(metric))
-		if hasPlateau := plateau.Values != nil; isOnPlateau != hasPlateau {
-			isBetter = isOnPlateau
-		}
-		if isBetter {
-			c.Best = p.Variant
-			best = e.Center
-		}
-		if isOnPlateau {
-			plateau.Values = append(plateau.Values, p.Value)
-			plateau.MaxLoss = max(plateau.MaxLoss, *p.MaxLoss)
-		}
-	}
-	if plateau.Values != nil {
-		c.Plateau = &plateau
-	}
-}
-
-// maxLoss returns the largest possible loss of a variant to any of the others that handle the load,
-// or nil if one of the comparisons has no interval.
-//
-// These are the bounds of Hsu's multiple comparisons with the best (1984). They hold for all
-// variants together, because only the one-sided comparisons with the true best can make one wrong.
-func (a *Analyzer) maxLoss(metric string, v *Samples, ids []string) *float64 {
-	const twoSided = 1 - 2*(1-confidence)
-	loss := 0.0
-	for _, c := range a.compareBy(metric, twoSided, v, ids) {
-		switch {
-		case c.Fails():
-		case !c.Ratio.HasInterval():
-			return nil
-		case Direction(metric) == stats.HigherIsBetter:
-			loss = max(loss, 1-1/c.Ratio.Hi)
-		default:
-			loss = max(loss, 1/c.Ratio.Lo-1)
-		}
-	}
-	return &loss
 }

@@ -2,7 +2,6 @@ package analysis_test
 
 import (
 	"maps"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -111,7 +110,7 @@ func TestCurveThroughTheDefault(t *testing.T) {
 	assert.Equal(t, []string{"1ms", "10ms", "100ms", "1s"}, valuesOf(curves[0]))
 }
 
-func TestPlateau(t *testing.T) {
+func TestSlopesDescendFromTheBest(t *testing.T) {
 	speeds := map[string]float64{
 		"chunk-size=4KiB": 700, "chunk-size=64KiB": 970, "chunk-size=1MiB": 1000, "chunk-size=4MiB": 800,
 	}
@@ -119,10 +118,12 @@ func TestPlateau(t *testing.T) {
 		run := runtest.Curve(1, 0.01, speeds)
 		run.Experiment.Metric = metric
 		c := onlyCurve(t, run)
-		require.NotNil(t, c.Plateau, metric)
-		assert.Equal(t, []string{"64KiB", "1MiB"}, c.Plateau.Values, metric)
-		assert.InDelta(t, 0.045, c.Plateau.MaxLoss, 0.015, metric)
-		assert.Equal(t, "1MiB", c.Point(c.Best).Value, metric)
+		var good []bool
+		for _, p := range c.Points {
+			good = append(good, p.IsGood)
+		}
+		assert.Equal(t, []bool{false, true, true, false}, good, metric)
+		assert.Equal(t, "1MiB", c.Point(c.Peak).Value, metric)
 		require.Len(t, c.Slopes, 2, metric)
 		assert.Equal(t, "4KiB", c.Point(c.Slopes[0].Comparison.Variant).Value, metric)
 		assert.Equal(t, "4MiB", c.Point(c.Slopes[1].Comparison.Variant).Value, metric)
@@ -131,27 +132,10 @@ func TestPlateau(t *testing.T) {
 	run := runtest.Curve(1, 0.01, speeds)
 	runtest.FailVariant(run, "v01", "out of memory") // chunk-size=1MiB
 	c := onlyCurve(t, run)
-	assert.Equal(t, "64KiB", c.Point(c.Best).Value)
-
-	wide := runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000})
-	assert.Nil(t, onlyCurve(t, wide).Plateau)
+	assert.Equal(t, "64KiB", c.Point(c.Peak).Value)
 
 	load := onlyCurve(t, runtest.Curve(1, 0.01, map[string]float64{"clients=1": 10, "clients=4": 40, "clients=16": 41}))
-	assert.Empty(t, load.Best, "the load is not tuned")
-}
-
-// The bounds of all values hold together in 95% of the runs.
-func TestMaxLossCoverage(t *testing.T) {
-	const runs = 300
-	speeds := map[string]float64{"tick=1ms": 900, "tick=2ms": 920, "tick=4ms": 940, "tick=8ms": 1000}
-	missed := 0
-	for seed := range uint64(runs) {
-		isTooLow := func(p analysis.CurvePoint) bool { return *p.MaxLoss < 1-speeds["tick="+p.Value]/1000 }
-		if slices.ContainsFunc(onlyCurve(t, runtest.Curve(seed, 0.03, speeds)).Points, isTooLow) {
-			missed++
-		}
-	}
-	assert.InDelta(t, 0.045, float64(missed)/runs, 0.035)
+	assert.Empty(t, load.Peak, "the load is not tuned")
 }
 
 // writes describes the writes of a variant. Durations are in nanoseconds.

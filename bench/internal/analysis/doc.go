@@ -4,7 +4,8 @@
 // interval. It then groups the variants that ran under the same conditions, compares them with
 // their baseline, and returns one [Result] per group, along with a warning for each reason to
 // doubt the numbers. Comparisons are paired by repetition, which cancels the drift of the machine.
-// An ordered setting with three or more values also gets a [Curve], with its plateau and slopes.
+// The [Advice] of a result says which variants to use and which to avoid. An ordered setting with three
+// or more values also gets a [Curve], which describes its shape and gives no advice of its own.
 //
 // The package does not know which kind of run it has. A study that needs other conclusions creates
 // an [Analyzer], and works with its [Samples].

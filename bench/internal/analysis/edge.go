@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // Edge says that a recommended value of an ordered setting is the largest or the smallest one that
@@ -18,17 +17,17 @@ type Edge struct {
 
 // edgesOf returns the edges at which a result's advice lies.
 func (a *Analyzer) edgesOf(r *Result) []Edge {
-	recommendsChange := r.Best != r.Baseline && r.Conclusive() && r.Kind != TradeOff && r.Kind != Tie
-	if !recommendsChange && r.Kind != KeepBaseline {
+	if len(r.Advice.Good) == 0 {
 		return nil
 	}
+	recommendsChange := r.Best != r.Baseline
 	best := a.samples[r.Best]
 	var edges []Edge
 	for _, axis := range a.Run.Experiment.Axes {
 		if recommendsChange && !differIn(axis, &best.Variant, &a.samples[r.Baseline].Variant) {
 			continue // the advice does not mention it
 		}
-		if edge := a.edgeOf(r.Metric, best, axis); edge != nil {
+		if edge := a.edgeOf(r, axis); edge != nil {
 			edges = append(edges, *edge)
 		}
 	}
@@ -37,14 +36,12 @@ func (a *Analyzer) edgesOf(r *Result) []Edge {
 
 // edgeOf returns the edge of an axis at which the best variant lies. It returns nil if there is none,
 // if the metric has leveled off before it, or if it is a limit that the load did not reach.
-func (a *Analyzer) edgeOf(metric string, best *Samples, axis string) *Edge {
+func (a *Analyzer) edgeOf(r *Result, axis string) *Edge {
 	if !a.isTunable(axis) {
 		return nil
 	}
-	aligned := slices.DeleteFunc(a.Run.MeasuredVariants(), func(v *results.Variant) bool {
-		return !a.differOnlyIn(axis, v, &best.Variant)
-	})
-	points := sortedPoints(axis, aligned)
+	best := a.samples[r.Best]
+	points := a.pointsThrough(axis, &best.Variant)
 	points = slices.CompactFunc(points, func(p, q CurvePoint) bool { return p.X == q.X })
 	if len(points) < 2 || startsWithSpecialZero(points) {
 		return nil
@@ -67,11 +64,17 @@ func (a *Analyzer) edgeOf(metric string, best *Samples, axis string) *Edge {
 	if edge.IsLargest && a.isUnreached(axis, &best.Variant, &a.samples[neighbor.Variant].Variant) {
 		return nil
 	}
-	step := a.compareBy(metric, a.Confidence, best, []string{neighbor.Variant})[0]
-	isImproving := step.Verdict == stats.Worse && step.Matters()
-	mayBeImproving := step.Verdict == stats.Inconclusive && step.Ratio.HasInterval()
-	if !isImproving && !mayBeImproving {
+	isLevel := slices.Contains(VariantsOf(r.Advice.UndecidedFor(ReasonUnexercised)), neighbor.Variant)
+	if isLevel || !slices.Contains(VariantsOf(slices.Concat(r.Advice.Avoid, r.Advice.Undecided)), neighbor.Variant) {
 		return nil
 	}
 	return edge
+}
+
+// pointsThrough returns the variants that differ from v at most in an axis, sorted by it.
+func (a *Analyzer) pointsThrough(axis string, v *results.Variant) []CurvePoint {
+	aligned := slices.DeleteFunc(a.Run.MeasuredVariants(), func(other *results.Variant) bool {
+		return !a.differOnlyIn(axis, other, v)
+	})
+	return sortedPoints(axis, aligned)
 }

@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -14,9 +15,10 @@ import (
 // declares as its evidence. Package experiment rejects the settings whose lack of effect is certain
 // before a run.
 
-// Unexercised describes variants that the load cannot tell apart from another one.
+// Unexercised describes variants that the load cannot tell apart.
 type Unexercised struct {
-	// Variants are the IDs of the variants.
+	// Variants are the IDs of the variant that was judged, and of those that are like it. With
+	// IsLargeEnough, they are in ascending order of the setting instead.
 	Variants []string `json:"variants"`
 	// Setting is the name of the setting in which they differ.
 	Setting string `json:"setting"`
@@ -24,9 +26,9 @@ type Unexercised struct {
 	Lacks string `json:"lacks"`
 	// ValueSize is the size in bytes of values that would reach all limits, if Lacks is about a size.
 	ValueSize int64 `json:"value_size,omitempty"`
-	// Smaller is set for a curve whose smaller values did have an effect. It compares them with the
-	// first of Variants, which is the smallest value that is large enough.
-	Smaller []Comparison `json:"smaller,omitempty"`
+	// IsLargeEnough reports that these are the largest values of a limit, and that a smaller one
+	// had an effect.
+	IsLargeEnough bool `json:"large_enough,omitempty"`
 }
 
 // isRuledOut reports whether a trial has a counter, and the counter shows no effect. A node of an older
@@ -54,45 +56,45 @@ func (a *Analyzer) mayHaveCounted(counters []string, variants ...*results.Varian
 	return false
 }
 
-// unexercised returns what the load lacks for a comparison, or nil if any of the settings that differ
-// may have had an effect.
-func (a *Analyzer) unexercised(c *Comparison) *Unexercised {
-	v := &a.samples[c.Variant].Variant
-	baseline := &a.samples[c.Baseline].Variant
-	if c.Problem != nil || v.Target() != results.TargetRaftkv {
+// unexercised returns what the load lacks to tell two variants apart, or nil if any of the settings
+// that differ may have had an effect.
+func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
+	v := &a.samples[id].Variant
+	twin := &a.samples[twinID].Variant
+	if !a.samples[id].Worked() || !a.samples[twinID].Worked() || twin.Target() != results.TargetRaftkv {
 		return nil
 	}
 
 	evidence := a.Run.Experiment.Evidence
 	var found *Unexercised
 	for _, axis := range a.Run.Experiment.Axes {
-		if !differIn(axis, v, baseline) {
+		if !differIn(axis, v, twin) {
 			continue
 		}
 		counters := evidence[axis]
-		if len(counters) == 0 || a.mayHaveCounted(counters, v, baseline) {
+		if len(counters) == 0 || a.mayHaveCounted(counters, v, twin) {
 			return nil
 		}
-		found = &Unexercised{Variants: []string{v.ID}, Setting: axis, Lacks: counters[0]}
+		found = &Unexercised{Variants: []string{id, twinID}, Setting: axis, Lacks: counters[0]}
 	}
 	// An axis also acts through the defaults that are derived from it, as max-message-size does through
 	// chunk-size.
 	hasEffect := func(name string) bool {
-		return v.Setting(name) != baseline.Setting(name) && a.mayHaveCounted(evidence[name], v, baseline)
+		return v.Setting(name) != twin.Setting(name) && a.mayHaveCounted(evidence[name], v, twin)
 	}
 	if found == nil || slices.ContainsFunc(slices.Collect(maps.Keys(evidence)), hasEffect) {
 		return nil
 	}
 
 	switch lacking := results.EvidenceOf(found.Lacks); {
-	case lacking.NeedsWrites && !a.mayHaveCounted([]string{results.CounterCommands}, v, baseline):
+	case lacking.NeedsWrites && !a.mayHaveCounted([]string{results.CounterCommands}, v, twin):
 		found.Lacks = results.CounterCommands
 	case lacking.SizeSetting != "":
 		key := lacking.SizeSetting
 		if setting.NameOf(found.Setting) == key {
 			key = found.Setting
 		}
-		found.ValueSize = int64(max(LoadValue(v.Setting(key)), LoadValue(baseline.Setting(key))))
+		found.ValueSize = int64(max(LoadValue(v.Setting(key)), LoadValue(twin.Setting(key))))
 	}
 	return found
 }
@@ -113,52 +115,57 @@ func (a *Analyzer) isUnreached(axis string, v, neighbor *results.Variant) bool {
 	return true
 }
 
-// setAsideUnexercised moves the comparisons of settings that the load did not exercise to
-// Result.Unexercised, so that no advice rests on them.
-func (a *Analyzer) setAsideUnexercised(r *Result) {
-	var exercised []Comparison
-	for _, c := range r.Comparisons {
-		if u := a.unexercised(&c); u != nil {
-			r.Unexercised = append(r.Unexercised, *u)
-		} else {
-			exercised = append(exercised, c)
+// separateTwins leaves the first of any variants that the load cannot tell apart, so that no advice
+// rests on the noise between them. It describes the others in the result, and returns their IDs as
+// twins.
+func (a *Analyzer) separateTwins(r *Result, ids []string) (distinct, twins []string) {
+	for _, id := range ids {
+		var u *Unexercised
+		for _, earlier := range distinct {
+			u = cmp.Or(u, a.unexercised(earlier, id))
+		}
+		if u == nil {
+			distinct = append(distinct, id)
+			continue
+		}
+		twins = append(twins, id)
+		r.addUnexercised(u)
+		if u.Variants[0] == r.Baseline {
+			r.Comparisons = slices.DeleteFunc(r.Comparisons, func(c Comparison) bool { return c.Variant == id })
 		}
 	}
-	r.Comparisons = exercised
+	return distinct, twins
 }
 
-// findUnexercised withdraws the plateau of a curve if it includes the highest values, and the load cannot
-// tell those apart. They are the same measurement, so they would always form a plateau.
-func (a *Analyzer) findUnexercised(c *Curve, metric string) {
-	ids := c.variantIDs()
-	highest := a.samples[ids[len(ids)-1]]
-	if !highest.Worked() {
-		return
-	}
-	var found *Unexercised
-	first := len(ids) - 1 // of the values that the load cannot tell apart
-	for _, comparison := range slices.Backward(a.compare(metric, highest, ids...)) {
-		u := a.unexercised(&comparison)
-		if u == nil {
-			break
+// addUnexercised adds a twin to the entry of its variant and setting.
+func (r *Result) addUnexercised(u *Unexercised) {
+	for i := range r.Unexercised {
+		if entry := &r.Unexercised[i]; entry.Variants[0] == u.Variants[0] && entry.Setting == u.Setting {
+			entry.Variants = append(entry.Variants, u.Variants[1])
+			entry.ValueSize = max(entry.ValueSize, u.ValueSize)
+			return
 		}
-		found = u
-		first = slices.Index(ids, comparison.Variant)
 	}
-	alike := ids[first:]
-	isOnPlateau := func(id string) bool { return slices.Contains(c.Plateau.Values, c.Point(id).Value) }
-	if found == nil || c.Plateau != nil && !slices.ContainsFunc(alike, isOnPlateau) {
-		return
-	}
+	r.Unexercised = append(r.Unexercised, *u)
+}
 
-	found.Variants = alike
-	found.Smaller = a.compare(metric, a.samples[alike[0]], ids[:first]...)
-	c.Unexercised = found
-	c.Plateau = nil
-	if slices.Contains(alike, c.Best) && c.Point(alike[0]).MaxLoss != nil {
-		c.Best = alike[0] // only noise ranks them
-		c.Slopes = nil
-		a.findSlopes(c, metric)
+// findLargeEnough marks the entries of Result.Unexercised that consist of the largest values of
+// their setting, if a smaller value was tried and no variant beats them.
+func (a *Analyzer) findLargeEnough(r *Result) {
+	for i := range r.Unexercised {
+		u := &r.Unexercised[i]
+		points := a.pointsThrough(u.Setting, &a.samples[u.Variants[0]].Variant)
+		if startsWithSpecialZero(points) {
+			points = points[1:]
+		}
+		numSmaller := len(points) - len(u.Variants)
+		if numSmaller <= 0 || r.Advice.Avoids(u.Variants[0]) {
+			continue
+		}
+		largest := variantsAt(points[numSmaller:])
+		if !slices.ContainsFunc(largest, func(id string) bool { return !slices.Contains(u.Variants, id) }) {
+			u.Variants = largest
+			u.IsLargeEnough = true
+		}
 	}
-	c.Slopes = slices.DeleteFunc(c.Slopes, func(s Slope) bool { return slices.Contains(alike, s.Comparison.Variant) })
 }

@@ -63,7 +63,7 @@ func TestOneFailedTrial(t *testing.T) {
 
 // There is no advice if a follower may not keep up, unless that was an exception.
 func TestFollowerInDoubt(t *testing.T) {
-	kinds := map[int]analysis.ResultKind{1: analysis.UseBest, len(runtest.Quiet): analysis.Inconclusive}
+	kinds := map[int]analysis.ResultKind{1: analysis.UseGood, len(runtest.Quiet): analysis.Inconclusive}
 	for affected, want := range kinds {
 		run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Scaled(2, runtest.Quiet)})
 		for _, trial := range runtest.TrialsOf(run, "v02")[:affected] {
@@ -82,7 +82,7 @@ func TestUnfinishedCatchUp(t *testing.T) {
 	}{
 		{warning: results.WarnFollowerStalled, want: analysis.Inconclusive},
 		{warning: results.WarnNotCaughtUp, censored: []string{results.MetricJoinKeys}, want: analysis.Inconclusive},
-		{warning: results.WarnNotCaughtUp, censored: []string{results.MetricCatchUp}, want: analysis.UseBest},
+		{warning: results.WarnNotCaughtUp, censored: []string{results.MetricCatchUp}, want: analysis.UseGood},
 	} {
 		run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Scaled(2, runtest.Quiet)})
 		for _, trial := range runtest.TrialsOf(run, "v02") {
@@ -105,7 +105,7 @@ func TestOnlyWorkingVariantIsInDoubt(t *testing.T) {
 			}
 		}
 		assert.Equal(t, analysis.Inconclusive, analysis.Summarize(run).Results[0].Kind, survivor)
-		assert.Empty(t, onlyCurve(t, run).Best, survivor)
+		assert.Empty(t, onlyCurve(t, run).Peak, survivor)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // OperationCounts counts the operations of one type in the valid trials of a variant.
@@ -90,14 +89,7 @@ func (c *Comparison) ComparisonOf(op string) *Comparison {
 	return nil
 }
 
-// anyOperationIs reports whether some operation type has the verdict, by at least [Margin].
-func (c *Comparison) anyOperationIs(verdict stats.Verdict) bool {
-	return slices.ContainsFunc(c.ByOperation, func(op Comparison) bool {
-		return op.Verdict == verdict && op.Matters()
-	})
-}
-
-// OperationDifferences returns the differences in single operation types that reach [Margin] and
+// OperationDifferences returns the differences in single operation types that matter and
 // that the primary metric hides or understates. The largest comes first.
 func (r *Result) OperationDifferences() []Comparison {
 	if r.Kind == LoadSweep { // latency is expected to grow with the load
@@ -112,6 +104,6 @@ func (r *Result) OperationDifferences() []Comparison {
 			}
 		}
 	}
-	slices.SortStableFunc(differences, orderComparisons)
+	SortComparisons(differences)
 	return differences
 }

@@ -107,17 +107,10 @@ func (a *Analyzer) verdictsOf(s *Summary) []Comparison {
 		for _, c := range r.Comparisons {
 			addSignificant(c.ByOperation)
 		}
-		if r.Kind == UseBest && r.Best != r.Baseline { // it also claims to beat all but its contenders
-			for _, c := range r.WithoutFailures() {
-				if c.Variant != r.Best && !slices.Contains(r.Contenders, c.Variant) {
-					verdicts = append(verdicts, a.compareBy(r.Metric, a.Confidence, a.samples[r.Best], []string{c.Variant})...)
-				}
+		for _, j := range slices.Concat(r.Advice.Good, r.Advice.Avoid) {
+			if j.Evidence != nil {
+				verdicts = append(verdicts, *j.Evidence)
 			}
-		}
-	}
-	for _, c := range s.Curves {
-		if best := a.samples[c.Best]; best != nil { // the plateau depends on the distance of each point from it
-			verdicts = append(verdicts, a.compareBy(a.primaryMetric(&best.Variant), a.Confidence, best, c.variantIDs())...)
 		}
 	}
 	return verdicts

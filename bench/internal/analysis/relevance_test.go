@@ -64,7 +64,7 @@ func TestControlWarnsAboutANarrowLead(t *testing.T) {
 	}
 }
 
-func TestControlWarnsAboutAPlateau(t *testing.T) {
+func TestControlWarnsAboutEquivalentWinners(t *testing.T) {
 	for last, isWarning := range map[float64]bool{2: true, 4: false} {
 		run := runtest.Comparison(runtest.Throughputs{
 			"a=1": runtest.Quiet, "a=2": runtest.Scaled(2, runtest.Quiet), "a=3": runtest.Scaled(last, runtest.Quiet),

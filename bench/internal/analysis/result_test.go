@@ -65,46 +65,6 @@ func TestGeomeanWithoutBaseline(t *testing.T) {
 	assert.InDelta(t, 0.5, loads[6].Ratio.Center, 1e-9)
 }
 
-// A variant is the best only if it beats the runner-up, however far it is ahead of the baseline.
-func TestBestMustBeatRunnerUp(t *testing.T) {
-	byName := runtest.Throughputs{
-		"size=a": {10, 10.1, 9.9, 10},
-		"size=b": {28.6, 27.8, 28.4, 28},
-		"size=c": {28, 28.3, 27.8, 28.3},
-	}
-	result := firstResult(runtest.Comparison(byName))
-	assert.Equal(t, "v02", result.Best)
-	assert.Equal(t, []string{"v03"}, result.Contenders)
-	assert.False(t, result.SignificantlyBest())
-
-	byName["size=c"] = runtest.Scaled(0.8, byName["size=c"])
-	result = firstResult(runtest.Comparison(byName))
-	assert.True(t, result.SignificantlyBest())
-}
-
-// Of two changes, one is recommended only if it is known to add to the other.
-func TestNoAdviceOnUndecidedSecondChange(t *testing.T) {
-	both := []float64{28.6, 27.8, 28.4, 28}
-	nearly := []float64{28, 28.3, 27.8, 28.3}
-	for _, tt := range []struct {
-		other  string
-		values []float64
-		want   string
-	}{
-		{"codec=b/lanes=a", nearly, "codec=b/lanes=a"},
-		{"codec=b/lanes=a", runtest.Scaled(0.8, nearly), "codec=b/lanes=b"},
-		{"codec=c/lanes=a", nearly, "codec=b/lanes=b"},
-	} {
-		run := runtest.Comparison(runtest.Throughputs{
-			"codec=a/lanes=a": {10, 10.1, 9.9, 10}, "codec=b/lanes=b": both, tt.other: tt.values,
-		})
-		run.Experiment.Axes = []string{"codec", "lanes"}
-		result := firstResult(run)
-		assert.Equal(t, analysis.UseBest, result.Kind)
-		assert.Equal(t, tt.want, run.Variant(result.Best).Name, "next to %s with %v", tt.other, tt.values)
-	}
-}
-
 // An undecided comparison is no reason to keep the baseline.
 func TestNoAdviceFromWideIntervals(t *testing.T) {
 	ahead := []float64{1070, 990, 1070, 990, 1070, 990} // of Quiet, by [-2%, +8%]
@@ -112,10 +72,10 @@ func TestNoAdviceFromWideIntervals(t *testing.T) {
 		analysis.Inconclusive: {
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayGain}),
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayLose}),
-			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": ahead}),
 			runtest.TwoLoads(runtest.Quiet, runtest.MayGain),
 		},
-		analysis.KeepBaseline: {
+		analysis.UseGood: {
+			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": ahead}),
 			runtest.Comparison(runtest.Throughputs{"codec=a": ahead, "codec=b": runtest.Quiet}),
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.Quiet}),
 		},
@@ -152,7 +112,8 @@ func TestUnmeasuredVariantIsNotJudged(t *testing.T) {
 		{"b=0": runtest.Quiet, "b=1": nil, "b=2": runtest.Scaled(2, runtest.Quiet)},
 	} {
 		result := firstResult(runtest.Comparison(byName))
-		assert.Equal(t, analysis.Inconclusive, result.Kind)
+		assert.Empty(t, result.Advice.Good)
+		assert.Empty(t, result.Advice.Failed)
 		assert.Len(t, result.Unmeasured(), 1)
 		assert.False(t, result.Comparisons[0].Fails())
 	}
@@ -181,7 +142,7 @@ func TestOnlyOneVariantHasValidTrials(t *testing.T) {
 		assert.Equal(t, []int{repetition, stats.MinRepetitions}, []int{result.Repetitions, result.MinRepetitions})
 	}
 	runtest.FailVariant(run, "v02", "broken")
-	assert.Equal(t, analysis.UseBest, firstResult(run).Kind)
+	assert.Equal(t, analysis.UseGood, firstResult(run).Kind)
 	assert.Equal(t, "v01", firstResult(run).Best)
 }
 
@@ -204,7 +165,6 @@ func TestOrderOfComparisons(t *testing.T) {
 		order = append(order, c.Name+" "+string(c.Verdict))
 	}
 	assert.Equal(t, []string{"x=g ", "x=f worse", "x=e worse", "x=d better", "x=c equivalent", "x=b inconclusive"}, order)
-	assert.Equal(t, "v04", result.Best)
 }
 
 // A result rests on the smallest number of repetitions that any of its variants has.
@@ -219,13 +179,7 @@ func TestRepetitionsOfResult(t *testing.T) {
 func TestFirstWorkingVariantReplacesAFailedBaseline(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"x=a": runtest.Quiet, "x=b": runtest.Quiet, "x=c": runtest.Quiet})
 	result := firstResult(runtest.FailVariant(run, "v01", "too large"))
-	assert.Equal(t, analysis.KeepBaseline, result.Kind)
+	assert.Equal(t, analysis.UseGood, result.Kind)
+	assert.Equal(t, "v02", result.Baseline)
 	assert.Equal(t, "v02", result.Best)
-}
-
-func TestNegligibleGainIsNotAdvised(t *testing.T) {
-	for gain, want := range map[float64]analysis.ResultKind{1.01: analysis.KeepBaseline, 1.03: analysis.UseBest} {
-		run := runtest.Comparison(runtest.Throughputs{"x=a": runtest.Quiet, "x=b": runtest.Scaled(gain, runtest.Quiet)})
-		assert.Equal(t, want, firstResult(run).Kind, gain)
-	}
 }

@@ -1,15 +1,16 @@
 package analysis
 
 import (
+	"cmp"
 	"slices"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// Slope is one side of a [Curve] on which the primary metric gets significantly worse.
+// Slope is one side of a [Curve] on which the primary metric gets clearly worse.
 type Slope struct {
-	// Comparison compares the worst variant of that side with the best of the curve.
+	// Comparison compares the worst variant of that side with the peak of the curve.
 	Comparison Comparison `json:"comparison"`
 	// Cause is the explanation that the measurements support. It is empty if they support none.
 	Cause Cause `json:"cause,omitempty"`
@@ -79,19 +80,41 @@ func (s *Samples) addMessages(t *results.Trial) {
 	}
 }
 
-// findSlopes compares the points on each side of a curve's best point with it, and explains the
-// largest significant loss of each side.
-func (a *Analyzer) findSlopes(c *Curve, metric string) {
-	if c.Best == "" {
+// findPeak returns the [Curve.Peak] of a curve through variants of a group, or "" if none of them
+// can be compared.
+func findPeak(c *Curve, group *Result) string {
+	unfit := VariantsOf(slices.Concat(
+		group.Advice.Failed, group.Advice.UndecidedFor(ReasonUnmeasured, ReasonNotComparable)))
+	points := slices.DeleteFunc(slices.Clone(c.Points), func(p CurvePoint) bool {
+		return slices.Contains(unfit, p.Variant) || p.Metrics[c.Metrics[0]].N == 0
+	})
+	byValue := func(p, q CurvePoint) int {
+		return cmp.Compare(p.Metrics[c.Metrics[0]].Center, q.Metrics[c.Metrics[0]].Center)
+	}
+	switch {
+	case len(points) == 0:
+		return ""
+	case slices.ContainsFunc(points, func(p CurvePoint) bool { return p.Variant == group.Best }):
+		return group.Best
+	case Direction(group.Metric) == stats.HigherIsBetter:
+		return slices.MaxFunc(points, byValue).Variant
+	}
+	return slices.MinFunc(points, byValue).Variant
+}
+
+// findSlopes sets the peak of a curve, and explains the largest clear loss on each side of it.
+func (a *Analyzer) findSlopes(c *Curve, group *Result) {
+	c.Peak = findPeak(c, group)
+	if c.Peak == "" {
 		return
 	}
-	best := a.samples[c.Best]
-	ids := c.variantIDs()
-	comparisons := a.compareBy(metric, a.Confidence, best, ids)
-	split := slices.Index(ids, c.Best)
+	metric := group.Metric
+	ids := variantsAt(c.Points)
+	comparisons := a.compareBy(metric, a.Confidence, a.samples[c.Peak], ids)
+	split := slices.Index(ids, c.Peak)
 	for _, side := range [][]Comparison{comparisons[:split], comparisons[split:]} {
 		losses := slices.DeleteFunc(slices.Clone(side), func(c Comparison) bool {
-			return c.Verdict != stats.Worse || !c.Matters()
+			return c.clearLoss() == nil || !group.Advice.Avoids(c.Variant)
 		})
 		if len(losses) > 0 {
 			c.Slopes = append(c.Slopes, a.explainSlope(metric, slices.MinFunc(losses, orderComparisons)))

@@ -21,6 +21,9 @@ type Summary struct {
 	// Loads is set if the run measures one change under many loads, or is a regression gate. It has
 	// one comparison per load, followed by their [Geomean] if there is one.
 	Loads []Comparison `json:"loads,omitempty"`
+	// Overall judges that change by the geometric mean, with the variants of the first load
+	// standing for those of all. It is nil if Loads is, and in a regression gate.
+	Overall *Result `json:"overall,omitempty"`
 	// Curves has the curves of the ordered settings. A regression gate has none.
 	Curves []Curve `json:"curves,omitempty"`
 	// Profiles is nil unless the run has taken profiles.

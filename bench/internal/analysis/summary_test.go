@@ -52,9 +52,8 @@ func TestSummarize(t *testing.T) {
 	assert.Equal(t, stats.Equivalent, variants[4].Verdict, "the A/A control")
 
 	result := firstResult(run)
-	assert.Equal(t, analysis.UseBest, result.Kind)
-	assert.Equal(t, "v03", result.Best)
-	assert.Equal(t, []string{"v02"}, result.Contenders)
+	assert.Equal(t, analysis.UseGood, result.Kind)
+	assert.Equal(t, []string{"v02", "v03"}, analysis.VariantsOf(result.Advice.Good))
 	assert.Equal(t, 0.95, result.Confidence)
 }
 

@@ -115,7 +115,7 @@ func TestControlFarFromEquivalentGivesNoAdvice(t *testing.T) {
 	assert.Equal(t, "v01", result.Best)
 
 	result = analysis.Summarize(withControl(baseline, []float64{1300, 1310, 1290, 1300}, control)).Results[0]
-	assert.Equal(t, analysis.UseBest, result.Kind, "the gain exceeds anything that the control allows")
+	assert.Equal(t, analysis.UseGood, result.Kind, "the gain exceeds anything that the control allows")
 }
 
 func TestEquivalentControlIsNoWarning(t *testing.T) {

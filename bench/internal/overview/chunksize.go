@@ -61,23 +61,22 @@ func chunkSizeChart(r *report.Report) *chart.Chart {
 	if len(r.Summary.Curves) == 0 {
 		return nil
 	}
-	c := r.Summary.Curves[0]
-	c.Plateau = nil // its markers would favor sizes that have not beaten the default
-	plot := report.PrimaryCurveChart(&c)
+	c := &r.Summary.Curves[0]
+	plot := report.PrimaryCurveChart(c)
 	if plot == nil {
 		return nil
 	}
-	verdict := judgeChunkSizes(r, &c)
-	plot.Title = "Chunk size: " + describeTransfer(r, &c)
-	plot.Takeaway = verdict.String()
-	plot.Caption = phrase.Join(" ", phrase.Capitalize(describeLoad(r))+".", describeCliff(r, &c))
+	result := r.ResultOf(c.Points[0].Variant)
+	plot.Title = "Chunk size: " + describeTransfer(r, c)
+	plot.Takeaway = adviseOnChunkSizes(r, result)
+	plot.Caption = phrase.Join(" ", phrase.Capitalize(describeLoad(r))+".", describeCliff(r, c))
 
 	labels := map[float64]string{}
 	for _, p := range c.Points {
 		switch {
-		case p.Value == verdict.defaultSize:
+		case r.Variant(p.Variant).Variant.Baseline:
 			labels[p.X] = "default"
-		case slices.Contains(verdict.slower, p.Value):
+		case result.Advice.Avoids(p.Variant):
 			labels[p.X] = p.Value
 		}
 	}
@@ -87,42 +86,16 @@ func chunkSizeChart(r *report.Report) *chart.Chart {
 	return plot
 }
 
-// chunkSizeVerdict holds the sizes that clearly differ from the default, which is the run's baseline.
-type chunkSizeVerdict struct {
-	defaultSize    string
-	slower, faster []string
-}
-
-// judgeChunkSizes names a size only if its whole confidence interval lies beyond [analysis.Margin].
-// Smaller differences come and go between runs as short as these.
-func judgeChunkSizes(r *report.Report, c *analysis.Curve) chunkSizeVerdict {
-	var verdict chunkSizeVerdict
-	for _, p := range c.Points {
-		switch v := r.Variant(p.Variant); {
-		case v.Variant.Baseline:
-			verdict.defaultSize = p.Value
-		case v.Verdict == stats.Worse && v.Ratio.Hi <= 1-analysis.Margin:
-			verdict.slower = append(verdict.slower, p.Value)
-		case v.Verdict == stats.Better && v.Ratio.Lo >= 1+analysis.Margin:
-			verdict.faster = append(verdict.faster, p.Value)
-		}
+// adviseOnChunkSizes is the conclusion of a result without its evidence, which the table and the
+// chart show.
+func adviseOnChunkSizes(r *report.Report, result *analysis.Result) string {
+	if advice := r.Recommend(result); advice != "" {
+		return phrase.Join(" ", advice+".", r.DescribeUndecided(result), r.ExplainUnexercised(result))
 	}
-	return verdict
-}
-
-func (v chunkSizeVerdict) String() string {
-	if len(v.slower)+len(v.faster) == 0 {
-		return "No advice: this run shows no clear difference from the default, " + v.defaultSize + "."
+	if result.Kind == analysis.NotExercised {
+		return r.ExplainUnexercised(result)
 	}
-	avoid := ""
-	if len(v.slower) > 0 {
-		avoid = "Avoid chunk-size=" + humanize.List(v.slower) + "."
-	}
-	winners := "No size"
-	if len(v.faster) > 0 {
-		winners = humanize.List(v.faster)
-	}
-	return phrase.Join(" ", avoid, winners+" clearly beat the default, "+v.defaultSize+".")
+	return "Inconclusive: " + r.WhyUndecided(result) + "."
 }
 
 // curveTable has a row for each chunk size. Its notes are the conclusions.
@@ -133,7 +106,7 @@ func curveTable(r *report.Report, c *analysis.Curve) doc.Table {
 		Columns: slices.Concat(
 			doc.NumberColumns(c.Setting, primary.Name), doc.TextColumns(""), doc.NumberColumns("change", phrase.CILabel),
 		),
-		Notes: []string{judgeChunkSizes(r, c).String(), describeCliff(r, c)},
+		Notes: []string{adviseOnChunkSizes(r, r.ResultOf(c.Points[0].Variant)), describeCliff(r, c)},
 	}
 	for i := range c.Points {
 		p := &c.Points[i]
@@ -156,7 +129,8 @@ func describeCliff(r *report.Report, c *analysis.Curve) string {
 	}
 	v := r.Variant(c.Points[i].Variant)
 	smaller := r.Variant(c.Points[i-1].Variant)
-	isDip := v.Verdict == stats.Worse && v.Ratio.Center < smaller.Ratio.Center
+	isAvoided := r.ResultOf(v.Variant.ID).Advice.Avoids(v.Variant.ID)
+	isDip := isAvoided && v.Verdict == stats.Worse && v.Ratio.Center < smaller.Ratio.Center
 	if !isDip || v.Variant.Config["codec"] != "proto" {
 		return ""
 	}

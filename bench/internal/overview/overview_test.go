@@ -397,35 +397,41 @@ func TestFlagsShortProfile(t *testing.T) {
 	assert.Contains(t, o.Digest().Text(), "(only 250 samples)")
 }
 
-func TestChunkSizesAreJudgedAgainstTheDefault(t *testing.T) {
+// The overview words the result of its run, whether or not that has a good size.
+func TestChunkSizesFollowTheResult(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
-	c := &r.Summary.Curves[0]
 	defaults := experiment.DefaultSettings(nil)
-	require.Equal(t, defaults.Node.Effective().ChunkSize.String(), judgeChunkSizes(r, c).defaultSize)
+	baseline := r.Run.Variant(r.Summary.Results[0].Baseline)
+	require.Equal(t, defaults.Node.Effective().ChunkSize.String(), baseline.Params["chunk-size"])
+	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool {
+		return r.Run.Variant(t.Variant).Role == results.RoleAA
+	})
 
-	const noWinner = "Avoid chunk-size=4KiB and 64KiB. No size clearly beat the default, 1MiB."
 	for _, tt := range []struct {
-		verdict stats.Verdict // of 32KiB
-		lo, hi  float64
-		want    string
+		speeds     [4]float64 // by size
+		noise      float64    // of 32KiB
+		want, card string
 	}{
-		{verdict: stats.Inconclusive, lo: 0.96, hi: 1.2, want: noWinner},
-		{verdict: stats.Better, lo: 1.01, hi: 1.2, want: noWinner},
-		{verdict: stats.Worse, lo: 0.8, hi: 0.99, want: noWinner},
-		{verdict: stats.Better, lo: 1.1, hi: 1.2, want: "32KiB clearly beat the default"},
-		{verdict: stats.Worse, lo: 0.8, hi: 0.9, want: "Avoid chunk-size=4KiB, 32KiB and 64KiB."},
+		{speeds: [4]float64{5, 10, 7, 10}, want: "Use chunk-size=1MiB or 32KiB; avoid 4KiB and 64KiB.", card: "4KiB, 64KiB"},
+		{speeds: [4]float64{5, 13, 13, 10}, want: "Use chunk-size=32KiB or 64KiB; avoid 4KiB and 1MiB.", card: "4KiB, 1MiB"},
+		{speeds: [4]float64{1, 10, 2, 10}, noise: 0.2, want: "Avoid chunk-size=4KiB and 64KiB.", card: "4KiB, 64KiB"},
+		{speeds: [4]float64{10, 10, 10, 10}, noise: 0.2, want: "Inconclusive"},
 	} {
-		v := r.Variant(c.Points[1].Variant)
-		v.Verdict = tt.verdict
-		v.Ratio = stats.Estimate{Lo: tt.lo, Hi: tt.hi}
-		assert.Contains(t, judgeChunkSizes(r, c).String(), tt.want)
+		for i, v := range r.Run.MeasuredVariants() {
+			for _, trial := range runtest.TrialsOf(r.Run, v.ID) {
+				trial.BytesPerS = 1e7 * tt.speeds[i]
+				if i == 1 {
+					trial.BytesPerS *= 1 + tt.noise*float64(2*(trial.Repetition%2)-1)
+				}
+			}
+		}
+		all.Analyze(r)
+		note := curveTable(r, &r.Summary.Curves[0]).Notes[0]
+		for _, text := range []string{r.Findings.Results[0], chunkSizeChart(r).Takeaway, note} {
+			assert.True(t, strings.HasPrefix(text, tt.want), text)
+		}
+		assert.Equal(t, tt.card, chunkSizeStats(r)[0].Value)
 	}
-
-	for _, p := range c.Points {
-		r.Variant(p.Variant).Verdict = stats.Inconclusive
-	}
-	assert.Contains(t, judgeChunkSizes(r, c).String(), "No advice")
-	assert.Empty(t, chunkSizeStats(r).Shown())
 }
 
 func TestShowsViolations(t *testing.T) {

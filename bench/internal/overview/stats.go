@@ -68,12 +68,16 @@ func latencyStat(v *analysis.VariantSummary) doc.Stat {
 func chunkSizeStats(r *report.Report) doc.Stats {
 	var list doc.Stats
 	for _, c := range r.Summary.Curves {
-		verdict := judgeChunkSizes(r, &c)
+		var sizes []string
+		for _, p := range c.Points {
+			if r.ResultOf(p.Variant).Advice.Avoids(p.Variant) {
+				sizes = append(sizes, p.Value)
+			}
+		}
 		list = append(list, doc.Stat{
 			Name:    "Chunk sizes to avoid",
-			Value:   strings.Join(verdict.slower, ", "),
+			Value:   strings.Join(sizes, ", "),
 			Subject: describeTransfer(r, &c),
-			Detail:  "slower than the default, " + verdict.defaultSize,
 		})
 	}
 	return list

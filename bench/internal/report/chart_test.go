@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // A load sweep gets a chart, with each marker at the position of its value.
@@ -82,24 +83,13 @@ func TestDotPlot(t *testing.T) {
 	}
 }
 
-func TestOneVariantPerResultIsRecommended(t *testing.T) {
-	r := chunkSizeReport()
-	for i, group := range measuredVariants(r, r.Summary.Results, true).Groups {
-		recommended := slices.DeleteFunc(group.Rows, func(row variantRow) bool { return !row.Recommended })
-		require.Len(t, recommended, 1)
-		assert.Equal(t, r.Summary.Results[i].Best, recommended[0].Variant.ID)
+func TestPageHighlightsTheGoodVariants(t *testing.T) {
+	for want, factor := range map[int]float64{1: 2, 2: 1} {
+		r := newReport(runtest.Comparison(runtest.Throughputs{
+			"a=x": runtest.Scaled(0.5, runtest.Quiet), "a=y": runtest.Quiet, "a=z": runtest.Scaled(factor, runtest.Quiet),
+		}))
+		assert.Equal(t, want, strings.Count(renderHTML(t, r), `<tr class="best">`))
 	}
-}
-
-// The page highlights a variant as the best only if it also beats the runner-up.
-func TestBestNeedsSignificantLead(t *testing.T) {
-	r := chunkSizeReport() // the two fastest variants are 2% apart, and trials have 3% noise
-	assert.NotContains(t, renderHTML(t, r), `<tr class="best">`)
-	for _, trial := range r.Run.TrialsOf("v09", results.TrialMeasured) {
-		trial.OpsPerS *= 1.5
-	}
-	Analyze(r)
-	assert.Equal(t, 1, strings.Count(renderHTML(t, r), `<tr class="best">`))
 }
 
 // An error bar that extends below the lowest median is drawn in full, on linear and log axes.

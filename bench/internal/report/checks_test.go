@@ -90,7 +90,7 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 	assert.NotContains(t, text, passed)
 	assert.Contains(t, text, "! A/A control is inconclusive")
 
-	assert.Contains(t, renderText(t, withNoise(settingsReport(), "v04")), "=> Inconclusive: ")
+	assert.Contains(t, unwrap(renderText(t, withNoise(settingsReport(), "v04"))), "Undecided between")
 	assert.Regexp(t, `hashicorp +[\d.k]+ \(\?\)`, renderText(t, withNoise(storesReport(), "v04")))
 	assert.Contains(t, renderHTML(t, withNoise(chunkSizeReport(), "v02")), "</span>inconclusive <small>")
 }

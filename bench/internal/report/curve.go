@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
@@ -12,13 +11,10 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// CurveOf returns the curve that compares exactly the variants of a result, or nil.
+// CurveOf returns the curve of a tuned setting on which all variants of a result lie, or nil.
 func (r *Report) CurveOf(result *analysis.Result) *analysis.Curve {
-	if !result.SeeksBest() {
-		return nil
-	}
 	for i := range r.Summary.Curves {
-		if c := &r.Summary.Curves[i]; c.Covers(result) && ConcludeCurve(c) != "" {
+		if c := &r.Summary.Curves[i]; c.Covers(result) && c.Peak != "" {
 			return c
 		}
 	}
@@ -30,76 +26,6 @@ func curveTitle(run *results.Run, c *analysis.Curve) string {
 	return phrase.Join(" with ", "By "+c.Setting, phrase.Settings(c.Conditions, run.Experiment.Axes))
 }
 
-// ConcludeCurve states the plateau of a curve, whether its best value is the largest or smallest one tried,
-// and what a simulation leaves out. It returns "" if users do not tune the setting, or if no value has a
-// bound.
-func ConcludeCurve(c *analysis.Curve) string {
-	conclusion := concludePlateau(c)
-	if c.Plateau != nil && c.Edge != nil {
-		conclusion = phrase.Join(" ", conclusion, DescribeEdges(*c.Edge))
-	}
-	if c.Simulated && conclusion != "" {
-		conclusion += " " + CPUCaveat(c.IsTie())
-	}
-	return conclusion
-}
-
-func concludePlateau(c *analysis.Curve) string {
-	best := c.Point(c.Best)
-	if best == nil || best.MaxLoss == nil {
-		return ""
-	}
-	metric := results.MetricByKey(c.Metrics[0])
-	estimate := best.Metrics[metric.Key]
-	value := phrase.Metric(metric.Key, estimate)
-	name := phrase.Setting(c.Setting, best.Value)
-	switch {
-	case c.Unexercised != nil:
-		return concludeUnexercisedCurve(c)
-	case c.Plateau == nil:
-		return fmt.Sprintf("Inconclusive: %s measured best (%s), but could be up to %s worse than another value.",
-			name, value, formatBound(*best.MaxLoss))
-	case c.IsTie():
-		return ConcludeTie(formatPlateau(c), metric.Key, estimate)
-	case c.Plateau.MaxLoss == 0:
-		return fmt.Sprintf("%s has the best %s (%s).", formatPlateau(c), metric.Quantity, phrase.WithUnit(metric, estimate))
-	case slices.Equal(c.Plateau.Values, []string{best.Value}):
-		return fmt.Sprintf("%s measured best (%s), and is at most %s worse than any other value.",
-			name, value, formatBound(c.Plateau.MaxLoss))
-	}
-	verb := "are"
-	if len(c.Plateau.Values) == 1 {
-		verb = "is"
-	}
-	return fmt.Sprintf("%s %s within %s of the best %s (%s).",
-		formatPlateau(c), verb, formatBound(c.Plateau.MaxLoss), metric.Quantity, phrase.WithUnit(metric, estimate))
-}
-
-// formatBound formats an upper bound as a whole percentage, rounded up.
-func formatBound(fraction float64) string { return fmt.Sprintf("%.0f%%", math.Ceil(100*fraction)) }
-
-func formatPlateau(c *analysis.Curve) string { return formatCurveValues(c, c.Plateau.Values) }
-
-// formatCurveValues names some values of a curve with their setting: "chunk-size=64KiB to 1MiB".
-func formatCurveValues(c *analysis.Curve, values []string) string {
-	return listCurveValues(c, values, phrase.Setting, humanize.List)
-}
-
-// listCurveValues gives some values of a curve as a range if they are neighbors, and as a list
-// otherwise.
-func listCurveValues(
-	c *analysis.Curve, values []string, formatFirst func(name, value string) string, list func([]string) string,
-) string {
-	indexOf := func(value string) int {
-		return slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == value })
-	}
-	last := len(values) - 1
-	if last > 0 && indexOf(values[last])-indexOf(values[0]) == last {
-		return formatFirst(c.Setting, values[0]) + " to " + values[last]
-	}
-	return list(append([]string{formatFirst(c.Setting, values[0])}, values[1:]...))
-}
-
 // explainCurve returns one sentence for each slope of a curve.
 func explainCurve(r *Report, c *analysis.Curve) []string {
 	var sentences []string
@@ -107,7 +33,7 @@ func explainCurve(r *Report, c *analysis.Curve) []string {
 		slope := &c.Slopes[i]
 		loss := &slope.Comparison
 		sentences = append(sentences, fmt.Sprintf("%s (%s vs. %s): %s",
-			phrase.Setting(c.Setting, c.Point(loss.Variant).Value), phrase.Delta(loss.Ratio), c.Point(c.Best).Value,
+			phrase.Setting(c.Setting, c.Point(loss.Variant).Value), phrase.Delta(loss.Ratio), c.Point(c.Peak).Value,
 			formatCause(r, c, slope)))
 	}
 	return sentences
@@ -126,7 +52,7 @@ func formatCause(r *Report, c *analysis.Curve, slope *analysis.Slope) string {
 	}
 	cpuOf := func(id string) float64 { return c.Point(id).Metrics[cpuMetric].Center }
 	cpu := fmt.Sprintf("leader CPU per %s rises %s",
-		unit, change(humanize.Latency[float64], cpuOf(c.Best), cpuOf(slope.Comparison.Variant)))
+		unit, change(humanize.Latency[float64], cpuOf(c.Peak), cpuOf(slope.Comparison.Variant)))
 	best := &slope.Best
 	worst := &slope.Worst
 
@@ -158,7 +84,7 @@ func isSideCurve(summary *analysis.Summary, c *analysis.Curve) bool {
 	isUncovered := func(result analysis.Result) bool {
 		return !slices.ContainsFunc(summary.Curves, func(other analysis.Curve) bool { return other.Covers(&result) })
 	}
-	return c.Best == "" && slices.ContainsFunc(summary.Results, isUncovered)
+	return c.Peak == "" && slices.ContainsFunc(summary.Results, isUncovered)
 }
 
 // curveBaseline returns the ID of the variant with which all other points of a curve are compared,

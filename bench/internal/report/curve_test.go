@@ -13,21 +13,20 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-const plateauOfCurveReport = `chunk-size=256KiB to 1MiB are within \d% of the best throughput \(2\d\d MB/s\)\.`
+const adviceOfCurveReport = `Use chunk-size=1MiB or 256KiB; avoid 4KiB and 16KiB\.`
 
 func TestCurveInAllFormats(t *testing.T) {
 	r := curveReport()
 	outputs := renderBoth(t, r)
 	outputs["JSON"] = renderJSON(t, r)
 	for format, output := range outputs {
-		assert.Regexp(t, plateauOfCurveReport, output, format)
+		assert.Regexp(t, adviceOfCurveReport, output, format)
 		assert.Regexp(t, `=4KiB \(-7\d% vs\. \w+\): leader CPU per MB rises from 1\S+ ms to 7\S+ ms`, output, format)
 	}
-	assert.Regexp(t, "=> "+plateauOfCurveReport, outputs["text"])
+	assert.Regexp(t, "=> "+adviceOfCurveReport, outputs["text"])
 	assert.Regexp(t, `MB/s vs baseline \[95% CI\] leader CPU/MB memory `+
 		`4KiB 6\S+ (██▉|███▏?) -7\d% .* 16KiB .* 256KiB .* equivalent .* 1MiB .* baseline`, outputs["text"])
 	assert.NotContains(t, outputs["text"], "variant", "the curve replaces the table of variants")
@@ -38,14 +37,16 @@ func TestCurveInAllFormats(t *testing.T) {
 	var doc struct{ Curves []analysis.Curve }
 	require.NoError(t, json.Unmarshal([]byte(outputs["JSON"]), &doc))
 	require.Len(t, doc.Curves, 1)
-	assert.Equal(t, r.Summary.Curves[0].Points, doc.Curves[0].Points)
+	for i, p := range r.Summary.Curves[0].Points {
+		assert.Equal(t, p.Metrics, doc.Curves[0].Points[i].Metrics)
+	}
 }
 
 // Variants that lie on no curve are still compared with the baseline.
 func TestCurveBesideOtherVariants(t *testing.T) {
 	text := unwrap(renderText(t, curveReport("chunking=none")))
-	assert.Regexp(t, `=> Inconclusive: .* over chunk-size=1MiB`, text)
-	assert.Regexp(t, `variant ops/s .* chunk-size=1MiB .* chunking=none .* By chunk-size .*`+plateauOfCurveReport, text)
+	assert.Regexp(t, `=> Use chunk-size=1MiB or chunk-size=256KiB; avoid chunk-size=4KiB, chunking=none and`, text)
+	assert.Regexp(t, `variant ops/s .* chunk-size=1MiB .* chunking=none .* By chunk-size `, text)
 	assert.NotRegexp(t, `chunk-size=16KiB \d`, text)
 }
 
@@ -76,20 +77,6 @@ func TestCurveOverTheLoad(t *testing.T) {
 	sweep := []string{"op=put clients=1", "op=put clients=4", "op=put clients=16"}
 	assert.Contains(t, loadReport(sweep...), "By clients with op=put clients ops/s 95% CI p99 leader CPU memory 1 ")
 	assert.Regexp(t, `put 1 .* put 4 .* get 1 `, loadReport(append(sweep, "op=get clients=1")...))
-}
-
-func TestTieNamesItsMetricOnce(t *testing.T) {
-	assert.Contains(t, ConcludeTie("a and b", results.MetricP99, stats.Estimate{Center: 2e6}), "best p99 latency (2 ms)")
-}
-
-func TestFormatPlateau(t *testing.T) {
-	c := curveReport().Summary.Curves[0]
-	c.Plateau.Values = []string{"16KiB", "1MiB"}
-	assert.Equal(t, "chunk-size=16KiB and 1MiB", formatPlateau(&c))
-	assert.Equal(t, "5%", formatBound(0.041), "a bound is rounded up")
-
-	c.Plateau = &analysis.Plateau{Values: []string{c.Point(c.Best).Value}, MaxLoss: 0.065}
-	assert.Regexp(t, `measured best \(.*\), and is at most 7% worse than any other value`, ConcludeCurve(&c))
 }
 
 // The y axis starts at zero and covers the whole band, and the x axis suits the values.

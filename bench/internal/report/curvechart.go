@@ -31,12 +31,11 @@ func curveSections(r *Report, side bool) []doc.Section {
 			}
 		}
 		if len(charts) > 0 {
-			notes := slices.Insert(explainCurve(r, c), 0, ConcludeCurve(c))
 			sections = append(sections, doc.Section{
 				ID:     fmt.Sprint("curve-", i+1),
 				Detail: doc.Full,
 				Title:  phrase.Join(" with ", "By "+c.Setting, r.sharedLabel(r.variantsOf(c)...)),
-				Blocks: append(doc.Paragraphs(notes...), curveCharts(r.Run, charts)...),
+				Blocks: append(doc.Paragraphs(explainCurve(r, c)...), curveCharts(r.Run, charts)...),
 			})
 		}
 	}
@@ -66,6 +65,7 @@ func PrimaryCurveChart(c *analysis.Curve) *chart.Chart { return curveChart(c, co
 // It returns nil if fewer than two points have a value.
 func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
 	line := chart.Series{Name: metric.Title, Style: chart.Color(0), Band: true}
+	hasGood := slices.ContainsFunc(c.Points, func(p analysis.CurvePoint) bool { return p.IsGood })
 	for _, p := range c.Points {
 		if PlottedValue(&p, metric.Key) <= 0 {
 			continue
@@ -80,7 +80,7 @@ func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
 			X:       p.X,
 			Y:       e,
 			Tooltip: phrase.Setting(c.Setting, p.Value) + ": " + value,
-			Hollow:  c.Plateau != nil && !slices.Contains(c.Plateau.Values, p.Value),
+			Hollow:  hasGood && !p.IsGood,
 		})
 	}
 	if len(line.Points) < 2 {
@@ -98,9 +98,9 @@ func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
 		Y:        y.Labeled(axisTitle(metric), metric.format),
 		Series:   []chart.Series{line},
 	}
-	if c.Plateau != nil {
+	if hasGood {
 		out.Legend = []chart.Key{
-			{Text: "best or near-best " + results.MetricByKey(c.Metrics[0]).Quantity, Style: line.Style},
+			{Text: "recommended", Style: line.Style},
 			{Text: "other values", Sample: chart.HollowLine, Style: line.Style},
 		}
 	}

@@ -3,7 +3,6 @@ package report
 import (
 	"strings"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -11,14 +10,14 @@ import (
 )
 
 // FormatDowntime formats a downtime. If some operation types of a mixed load were down for a
-// shorter time by more than the experiment's margin, it says which types the downtime applies to:
+// shorter time that is not equivalent, it says which types the downtime applies to:
 // "2.7 s for puts (229 ms for gets)". estimate returns the value of a metric by its key.
 func (r *Report) FormatDowntime(v *results.Variant, estimate func(metric string) stats.Estimate) string {
 	metric := results.MetricByKey(results.MetricDowntime)
 	overall := estimate(metric.Key)
 	var longest, shorter []string
 	for _, op := range v.OperationTypes() {
-		if own := estimate(results.DowntimeMetric(op)); own.Center >= (1-analysis.Margin)*overall.Center {
+		if own := estimate(results.DowntimeMetric(op)); own.Center >= (1-stats.EquivalenceMargin)*overall.Center {
 			longest = append(longest, results.PluralOperation(op))
 		} else {
 			shorter = append(shorter, phrase.Estimate(metric, own)+" for "+results.PluralOperation(op))

@@ -14,10 +14,10 @@ import (
 const jsonFile = "results.json"
 
 // jsonSchema is the version of jsonDocument. Adding a field does not change it.
-const jsonSchema = 6
+const jsonSchema = 7
 
-// jsonDocument is the summary of a run together with the report's wording of it. Its Results, Curves,
-// Warnings and Observations take the place of the Summary's. Its own lists are never null.
+// jsonDocument is the summary of a run together with the report's wording of it. Its Results, Overall,
+// Curves, Warnings and Observations take the place of the Summary's. Its own lists are never null.
 type jsonDocument struct {
 	Schema     int                 `json:"schema"`
 	Run        string              `json:"run"`
@@ -33,6 +33,7 @@ type jsonDocument struct {
 	Failures   []string            `json:"failures"` // one line per variant that failed
 	analysis.Summary
 	Results      []jsonResult  `json:"results"`
+	Overall      *jsonResult   `json:"overall,omitempty"`
 	Curves       []jsonCurve   `json:"curves,omitempty"`
 	Warnings     []jsonWarning `json:"warnings"`
 	Observations []jsonWarning `json:"observations,omitempty"`
@@ -46,7 +47,6 @@ type jsonResult struct {
 
 type jsonCurve struct {
 	analysis.Curve
-	Conclusion   string   `json:"conclusion,omitempty"`
 	Explanations []string `json:"explanations,omitempty"` // the Slopes in words
 }
 
@@ -98,21 +98,13 @@ func newJSONDocument(r *Report) jsonDocument {
 		Warnings:   []jsonWarning{},
 	}
 	for i, result := range r.Summary.Results {
-		entry := jsonResult{Result: result, Conclusion: r.Findings.conclusion(i)}
-		if result.Kind == analysis.Inconclusive || result.Kind == analysis.NotExercised || result.Kind == analysis.Tie {
-			entry.Best = "" // a script would take it for advice
-		}
-		if result.Attribution != nil {
-			entry.Explanation = formatAttribution(r, result.Attribution)
-		}
-		out.Results = append(out.Results, entry)
+		out.Results = append(out.Results, newJSONResult(r, result, r.Findings.conclusion(i)))
+	}
+	if overall := r.Summary.Overall; overall != nil {
+		out.Overall = new(newJSONResult(r, *overall, r.Findings.Headline))
 	}
 	for _, c := range r.Summary.Curves {
-		entry := jsonCurve{Curve: c, Conclusion: ConcludeCurve(&c), Explanations: explainCurve(r, &c)}
-		if c.IsTie() {
-			entry.Best = ""
-		}
-		out.Curves = append(out.Curves, entry)
+		out.Curves = append(out.Curves, jsonCurve{Curve: c, Explanations: explainCurve(r, &c)})
 	}
 	for _, w := range r.Summary.Warnings {
 		out.Warnings = append(out.Warnings, jsonWarning{Warning: w, Text: w.String()})
@@ -121,4 +113,15 @@ func newJSONDocument(r *Report) jsonDocument {
 		out.Observations = append(out.Observations, jsonWarning{Warning: w, Text: w.Observation()})
 	}
 	return out
+}
+
+func newJSONResult(r *Report, result analysis.Result, conclusion string) jsonResult {
+	entry := jsonResult{Result: result, Conclusion: conclusion}
+	if len(result.Advice.Good) == 0 && result.Kind != analysis.LoadSweep && result.Kind != analysis.SingleVariant {
+		entry.Best = "" // a script would take it for advice
+	}
+	if result.Attribution != nil {
+		entry.Explanation = formatAttribution(r, result.Attribution)
+	}
+	return entry
 }

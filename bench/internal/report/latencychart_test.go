@@ -274,6 +274,7 @@ func TestTimelineChart(t *testing.T) {
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.CatchUpS = float64(5 - trial.Repetition)
 	}
+	Analyze(r)
 	assert.Contains(t, timelineCharts(r)[0].Takeaway, "the catch-up time was 3 s")
 }
 

@@ -23,6 +23,7 @@ import (
 	"cmp"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report/doc"
@@ -63,6 +64,16 @@ func Save(dir string, page doc.Document, reports []*Report) error {
 
 // Variant returns the summary of the variant with the given ID, or an empty one if there is none.
 func (r *Report) Variant(id string) *analysis.VariantSummary { return r.Summary.Variant(id) }
+
+// ResultOf returns the result that has the variant with the given ID, or an empty one if there is none.
+func (r *Report) ResultOf(id string) *analysis.Result {
+	for i := range r.Summary.Results {
+		if result := &r.Summary.Results[i]; slices.Contains(result.Variants, id) {
+			return result
+		}
+	}
+	return &analysis.Result{}
+}
 
 // PrimaryValue formats a variant's value for the metric of a result, such as "12.3k ops/s".
 func (r *Report) PrimaryValue(result *analysis.Result, id string) string {

@@ -130,7 +130,7 @@ func TestJSON(t *testing.T) {
 	}
 	Analyze(r)
 	encoded := renderJSON(t, r)
-	assert.Equal(t, 4, strings.Count(encoded, `"ratio":`), "two working variants, each also in the result")
+	assert.Equal(t, 6, strings.Count(encoded, `"ratio":`), "two working variants, each also in the result and its advice")
 
 	var got jsonDocument
 	require.NoError(t, json.Unmarshal([]byte(encoded), &got))

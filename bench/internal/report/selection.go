@@ -35,16 +35,6 @@ func WorkingVariants(r *Report) []*analysis.VariantSummary {
 	return variants
 }
 
-// resultOf returns the result that a variant belongs to, or an empty one.
-func resultOf(summary *analysis.Summary, v *analysis.VariantSummary) *analysis.Result {
-	for i := range summary.Results {
-		if result := &summary.Results[i]; slices.Contains(result.Variants, v.Variant.ID) {
-			return result
-		}
-	}
-	return &analysis.Result{}
-}
-
 // selectVariants chooses at most chart.MaxSeries of the variants that have the data for a chart. If
 // there are more, it prefers those that ran under the conditions of the baseline, and among these
 // the baseline, the best, and then those whose latency differs most. It returns nil if there are
@@ -55,10 +45,10 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 		return nil
 	}
 	reference := referenceVariant(r, all)
-	result := resultOf(&r.Summary, reference)
+	result := r.ResultOf(reference.Variant.ID)
 	best := r.Variant(result.Best)
 
-	isOutside := func(v *analysis.VariantSummary) bool { return resultOf(&r.Summary, v) != result }
+	isOutside := func(v *analysis.VariantSummary) bool { return r.ResultOf(v.Variant.ID) != result }
 	candidates := all
 	group := slices.DeleteFunc(slices.Clone(all), isOutside)
 	if len(all) > chart.MaxSeries && len(group) >= minGroupVariants {

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
@@ -9,13 +8,12 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
-// CPUCaveat ends every verdict on simulated variants. If they tie, it says how to break the tie.
-func CPUCaveat(isTie bool) string {
-	if isTie {
-		return "This leaves out CPU time, so break the tie with topology=processes."
+// CPUCaveat ends every verdict on simulated variants. If some are equivalent, it says how to choose.
+func CPUCaveat(areEquivalent bool) string {
+	if areEquivalent {
+		return "This leaves out CPU time, so confirm your choice with topology=processes."
 	}
 	return "This leaves out CPU time."
 }
@@ -27,14 +25,7 @@ func (r *Report) Caveat(result *analysis.Result) string {
 	}
 	isEquivalent := func(c analysis.Comparison) bool { return c.Ratio.Equivalent() }
 	seemsFree := result.Kind == analysis.TradeOff && slices.ContainsFunc(result.Comparisons, isEquivalent)
-	return CPUCaveat(result.Kind == analysis.Tie || seemsFree)
-}
-
-// ConcludeTie says that the named variants of a simulation tie for the best value of a metric.
-func ConcludeTie(names, metric string, best stats.Estimate) string {
-	m := results.MetricByKey(metric)
-	return fmt.Sprintf("No advice: %s tie, within %s of the best %s (%s).",
-		names, humanize.Percent(stats.EquivalenceMargin), m.Quantity, phrase.WithUnit(m, best))
+	return CPUCaveat(len(result.Advice.Good) > 1 || seemsFree)
 }
 
 // SimulationCPU states how much computing some variants got for free. Its value is empty unless one of them

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
@@ -97,46 +96,41 @@ func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 	}
 }
 
-// ChangeStats shows the changes of a result that reach the experiment's margin: first that of the
-// recommended variant, and then the largest. There are none if a warning withholds the result's
-// advice.
+// ChangeStats shows the significant changes of a result: first that of the best variant, and then
+// the others from large to small. There are none if a warning or a lack of repetitions withholds
+// all advice.
 func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
-	if !result.Conclusive() && (result.Warning() != nil || result.Repetitions < result.MinRepetitions) {
+	if result.Kind == analysis.Inconclusive && (result.Warning() != nil || result.Repetitions < result.MinRepetitions) {
 		return nil
 	}
-	bySize := analysis.Result{Comparisons: slices.Clone(result.Comparisons)}
-	bySize.SortComparisons()
+	bySize := slices.Clone(result.Comparisons)
+	analysis.SortComparisons(bySize)
 	var changes doc.Stats
-	for _, c := range bySize.Comparisons {
-		switch {
-		case !c.Matters(), result.Kind == analysis.Tie && c.Ratio.Equivalent():
-		case c.Variant == result.Best:
+	for _, c := range bySize {
+		if c.Variant == result.Best {
 			changes = slices.Insert(changes, 0, ChangeStat(r, &c))
-		default:
+		} else {
 			changes = append(changes, ChangeStat(r, &c))
 		}
 	}
 	return changes.Shown()
 }
 
-// PlateauStat shows the values on the plateau of a curve. It does not recommend them, because they need
-// not have beaten the default, which the curve may not even include.
-func PlateauStat(r *Report, c *analysis.Curve) doc.Stat {
-	if c.Plateau == nil || c.IsTie() {
-		return doc.Stat{}
+// GoodValuesStat shows the good values of a result whose variants lie on a curve.
+func GoodValuesStat(r *Report, result *analysis.Result, c *analysis.Curve) doc.Stat {
+	var values []string
+	for _, p := range c.Points {
+		if p.IsGood {
+			values = append(values, phrase.SettingValue(c.Setting, p.Value))
+		}
 	}
 	stat := doc.Stat{
-		Name:    "Best " + c.Setting + " tried",
-		Value:   listCurveValues(c, c.Plateau.Values, phrase.SettingValue, humanize.Alternatives),
+		Name:    "Recommended " + c.Setting,
+		Value:   humanize.Alternatives(values),
 		Subject: r.sharedLabel(r.variantsOf(c)...),
 	}
-	if c.Plateau.MaxLoss > 0 {
-		stat.Name = "Near-best " + c.Setting
-		quantity := results.MetricByKey(c.Metrics[0]).Quantity
-		stat.Detail = fmt.Sprintf("within %s of the best %s", formatBound(c.Plateau.MaxLoss), quantity)
-	}
-	if len(c.Plateau.Values) == 1 {
-		stat.Detail = phrase.Join("; ", stat.Detail, describeEdge(c.Edge))
+	if len(values) == 1 && len(result.Edges) > 0 {
+		stat.Detail = describeEdge(&result.Edges[0])
 	}
 	return stat
 }

@@ -23,12 +23,3 @@ func TestNoLargeNumberForAWithheldGain(t *testing.T) {
 	result.Comparisons = append(result.Comparisons, analysis.Comparison{Warning: &results.Warning{}})
 	assert.Empty(t, ChangeStats(r, result), "another variant may be the best")
 }
-
-func TestPlateauIsBestOnlyIfItBeatsAllOthers(t *testing.T) {
-	r := curveReport()
-	c := &r.Summary.Curves[0]
-	assert.Equal(t, "Near-best chunk-size", PlateauStat(r, c).Name)
-
-	c.Plateau = &analysis.Plateau{Values: []string{"1MiB"}}
-	assert.Equal(t, "Best chunk-size tried", PlateauStat(r, c).Name)
-}

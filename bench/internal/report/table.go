@@ -58,8 +58,8 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 const maxConditionColumns = 2
 
 // variantsTable returns the variants of some results for the brief report, with as many columns as
-// fit. It omits those that curves show. If abridge is set, it shows only baselines and recommended
-// or tied variants, and isComplete says whether those were all.
+// fit. It omits those that curves show. If abridge is set, it shows only baselines and the
+// best variants, and isComplete says whether those were all.
 func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table, isComplete bool) {
 	list := measuredVariants(r, all, false)
 	// The number of keys merely follows from the value size.
@@ -91,7 +91,7 @@ func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table,
 			if useSubheadings && (i == 0 || group.Title == "") {
 				t.AddRow(r.FormatConditions(row.Conditions))
 			}
-			if abridge && i > 0 && !row.Recommended && !row.Tied {
+			if abridge && i > 0 && !row.IsGood && !row.IsBest {
 				isComplete = false
 				continue
 			}

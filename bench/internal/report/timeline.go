@@ -36,7 +36,7 @@ const (
 // the downtime of several variants under a single schedule, each of them gets a timeline.
 func timelineCharts(r *Report) []*chart.Chart {
 	variants := slices.DeleteFunc(WorkingVariants(r), func(v *analysis.VariantSummary) bool {
-		return typicalTrial(r.Run, v) == nil
+		return typicalTrial(r, v) == nil
 	})
 	var perSchedule []*analysis.VariantSummary
 	for _, v := range variants {
@@ -61,10 +61,10 @@ func timelineCharts(r *Report) []*chart.Chart {
 	return charts
 }
 
-// timelineMetric returns what a timeline is about: the catch-up time if the experiment compares that,
-// and otherwise the downtime.
-func timelineMetric(run *results.Run) *results.Metric {
-	if run.Experiment.Metric == results.MetricCatchUp {
+// timelineMetric returns what the timeline of a variant is about: the catch-up time if it is judged by
+// that, and otherwise the downtime.
+func timelineMetric(r *Report, v *analysis.VariantSummary) *results.Metric {
+	if r.ResultOf(v.Variant.ID).Metric == results.MetricCatchUp {
 		return results.MetricByKey(results.MetricCatchUp)
 	}
 	return results.MetricByKey(results.MetricDowntime)
@@ -72,15 +72,15 @@ func timelineMetric(run *results.Run) *results.Metric {
 
 // typicalTrial returns the median by timelineMetric of a variant's valid trials with planned events,
 // or nil if there are none. An average over trials would blur the edges of the downtime.
-func typicalTrial(run *results.Run, v *analysis.VariantSummary) *results.Trial {
-	trials := slices.DeleteFunc(run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
+func typicalTrial(r *Report, v *analysis.VariantSummary) *results.Trial {
+	trials := slices.DeleteFunc(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
 		hasTimeSeries := len(analysis.Window(t)) >= minChartPoints && t.Series[1].OffsetS > 0
 		return t.Outcome != results.OutcomeOK || !hasTimeSeries || !slices.ContainsFunc(t.Events, isPlanned)
 	})
 	if len(trials) == 0 {
 		return nil
 	}
-	metric := timelineMetric(run)
+	metric := timelineMetric(r, v)
 	slices.SortStableFunc(trials, func(a, b *results.Trial) int {
 		return cmp.Compare(trialEstimate(a, metric).Center, trialEstimate(b, metric).Center)
 	})
@@ -109,7 +109,7 @@ func chartEvents(t *results.Trial) []results.Event {
 
 // timelineChart plots the throughput of a variant's typical trial, with its events and its downtime.
 func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
-	t := typicalTrial(r.Run, v)
+	t := typicalTrial(r, v)
 	throughput := newTrialSeries(t).throughput
 	var rates []float64
 	for _, p := range throughput.Points {
@@ -129,7 +129,7 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 	})
 	c := &chart.Chart{
 		Title:    phrase.Join(" with ", "Throughput over time", inSentence(r.Label(v))),
-		Takeaway: describeEffect(t, timelineMetric(r.Run), downtime),
+		Takeaway: describeEffect(t, timelineMetric(r, v), downtime),
 		X:        chart.Linear(t.WindowS).Labeled(timeAxisTitle, humanize.Seconds),
 		Y:        chart.Linear(max(1, top)).Labeled("throughput (ops/s)", humanize.Count),
 		Series:   []chart.Series{throughput},
@@ -144,7 +144,7 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ".")
 	if v.Trials > 1 {
 		c.AddCaption(fmt.Sprintf("This is repetition %d, the nearest to the median %s of %d trials.",
-			t.Repetition, timelineMetric(r.Run).Quantity, v.Trials))
+			t.Repetition, timelineMetric(r, v).Quantity, v.Trials))
 	}
 	if peak > c.Y.At(1) {
 		c.AddCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,54 +27,49 @@ func suggestLoad(counter string, valueSize int64) string {
 	return phrase.Join(" with ", phrase.Setting("value-size", size.String()), evidence.Load)
 }
 
-// noAdvice says why there is no advice on a subject, and which load would exercise it.
-func noAdvice(subject, lacks string, valueSize int64) string {
-	return fmt.Sprintf("no advice on %s: %s. Try %s.",
-		subject, results.EvidenceOf(lacks).Observed, suggestLoad(lacks, valueSize))
-}
-
-// ExplainUnexercised has a sentence for each counter that the load of a result did not raise. It returns
-// "" if the load exercised all settings.
+// ExplainUnexercised has a sentence for each counter that the load of a result did not raise, and
+// for each value that is large enough. It returns "" if the load exercised all settings.
 func (r *Report) ExplainUnexercised(result *analysis.Result) string {
-	var counters []string
+	var sentences, counters []string
 	subjects := map[string][]string{}
 	valueSizes := map[string]int64{}
 	for _, u := range result.Unexercised {
+		if u.IsLargeEnough {
+			sentences = append(sentences, r.describeLargeEnough(result, &u))
+			continue
+		}
 		if subjects[u.Lacks] == nil {
 			counters = append(counters, u.Lacks)
 		}
-		subject := u.Setting
+		names := []string{u.Setting}
 		if result.Kind != analysis.NotExercised { // other values of the setting may have a verdict
-			subject = r.NameOf(u.Variants[0])
+			names = r.shortNames(u.Variants[1:])
 		}
-		if !slices.Contains(subjects[u.Lacks], subject) {
-			subjects[u.Lacks] = append(subjects[u.Lacks], subject)
+		if !slices.Contains(subjects[u.Lacks], names[0]) {
+			subjects[u.Lacks] = append(subjects[u.Lacks], names...)
 		}
 		valueSizes[u.Lacks] = max(valueSizes[u.Lacks], u.ValueSize)
 	}
 
-	var sentences []string
 	for _, counter := range counters {
-		sentence := noAdvice(humanize.List(subjects[counter]), counter, valueSizes[counter])
-		sentences = append(sentences, phrase.Capitalize(sentence))
+		sentences = append(sentences, fmt.Sprintf("No advice on %s: %s. Try %s.",
+			humanize.List(subjects[counter]), results.EvidenceOf(counter).Observed, suggestLoad(counter, valueSizes[counter])))
 	}
 	return strings.Join(sentences, " ")
 }
 
-// concludeUnexercisedCurve names the values of a curve that its load cannot tell apart. If it can tell
-// smaller values from them, the first is large enough, and they are compared with it.
-func concludeUnexercisedCurve(c *analysis.Curve) string {
-	u := c.Unexercised
+// describeLargeEnough names the smallest of the values that the load cannot tell apart.
+func (r *Report) describeLargeEnough(result *analysis.Result, u *analysis.Unexercised) string {
 	var values []string
 	for _, id := range u.Variants {
-		values = append(values, c.Point(id).Value)
+		v := &r.Variant(id).Variant
+		values = append(values, cmp.Or(v.Params[u.Setting], v.Setting(u.Setting)))
 	}
-	if len(u.Smaller) == 0 {
-		return phrase.Capitalize(noAdvice(formatCurveValues(c, values), u.Lacks, u.ValueSize))
-	}
-	return fmt.Sprintf("With this load, %s is large enough: %s. Compared with it, %s. To compare %s, try %s.",
-		phrase.Setting(c.Setting, values[0]), results.EvidenceOf(u.Lacks).Observed,
-		phrase.Comparisons(u.Smaller), humanize.List(values), suggestLoad(u.Lacks, u.ValueSize))
+	otherAxes := slices.DeleteFunc(r.comparedAxes(result), func(axis string) bool { return axis == u.Setting })
+	conditions := phrase.Join(" and ", "this load", phrase.Settings(r.Variant(u.Variants[0]).Variant.Params, otherAxes))
+	return fmt.Sprintf("With %s, %s is large enough: %s. To compare %s, try %s.",
+		conditions, phrase.Setting(u.Setting, values[0]), results.EvidenceOf(u.Lacks).Observed,
+		humanize.List(values), suggestLoad(u.Lacks, u.ValueSize))
 }
 
 // ExplainSnapshots names the settings that did not apply to the snapshots that the variants of some

@@ -96,8 +96,8 @@ func expandableTable(r *Report, list variantList) doc.ExpandableTable {
 			if v.Variant.Baseline && (rows.Title != "" || rows.Axis != "") {
 				row.Badge = "baseline"
 			}
-			if v.Best {
-				row.Highlight = "significantly better than every other variant"
+			if v.IsGood {
+				row.Highlight = "recommended"
 			}
 			for _, c := range list.Columns {
 				row.Cells = append(row.Cells, doc.Cell(c.cell(v.VariantSummary)))
@@ -128,12 +128,11 @@ type variantGroup struct {
 
 type variantRow struct {
 	*analysis.VariantSummary
-	Name        string            // omits the conditions
-	Conditions  map[string]string // of its result
-	Recommended bool              // significantly better than the baseline, with the best estimate
-	Tied        bool              // one of the best variants of a simulation, which recommends none of them
-	Best        bool              // significantly better than every other variant
-	Plotted     stats.Estimate    // its dot in the group's Plot, or zero
+	Name       string            // omits the conditions
+	Conditions map[string]string // of its result
+	IsGood     bool              // see [analysis.Advice]
+	IsBest     bool              // see [analysis.Result.Best]
+	Plotted    stats.Estimate    // its dot in the group's Plot, or zero
 }
 
 // newVariantList returns an empty list with the columns for some results.
@@ -174,10 +173,7 @@ func measuredVariants(r *Report, all []analysis.Result, withPlot bool) variantLi
 
 func newVariantGroup(r *Report, result *analysis.Result) variantGroup {
 	group := variantGroup{Title: r.FormatConditions(result.Conditions)}
-	comparedAxes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
-		_, isCondition := result.Conditions[axis]
-		return isCondition
-	})
+	comparedAxes := r.comparedAxes(result)
 	for _, id := range result.Variants {
 		v := r.Variant(id)
 		name := phrase.WithElectionTimeout(cmp.Or(v.Name, phrase.Settings(v.Variant.Params, comparedAxes)), &v.Variant)
@@ -188,9 +184,8 @@ func newVariantGroup(r *Report, result *analysis.Result) variantGroup {
 			VariantSummary: v,
 			Name:           name,
 			Conditions:     result.Conditions,
-			Recommended:    result.Best == id && result.Kind == analysis.UseBest,
-			Tied:           slices.Contains(result.Tied, id),
-			Best:           result.Best == id && result.SignificantlyBest(),
+			IsGood:         result.Advice.IsGood(id),
+			IsBest:         result.Best == id,
 		})
 	}
 	return group
@@ -214,13 +209,7 @@ func (g *variantGroup) addDotPlot(c *column) {
 	slices.SortStableFunc(g.Rows, func(a, b variantRow) int {
 		valueA := a.Plotted.Center
 		valueB := b.Plotted.Center
-		switch {
-		// The recommended variant need not have the best value, for example if it changes fewer settings.
-		case a.Recommended && !b.Recommended:
-			return -1
-		case b.Recommended && !a.Recommended:
-			return 1
-		case c.HigherIsBetter, valueA == 0, valueB == 0: // failures go last
+		if c.HigherIsBetter || valueA == 0 || valueB == 0 { // failures go last
 			return cmp.Compare(valueB, valueA)
 		}
 		return cmp.Compare(valueA, valueB)

@@ -88,7 +88,7 @@ func newRow(r *report.Report, id string, result *analysis.Result) variantRow {
 	row := variantRow{VariantSummary: *r.Variant(id)}
 	row.labels = variantLabels(r, &row.Variant)
 	row.isBaseline = row.Variant.Baseline && len(result.Variants) > 1
-	if curve := r.CurveOf(result); curve != nil { // the conclusion quotes the estimates of the curve
+	if curve := r.CurveOf(result); curve != nil { // its intervals are the band that the report draws
 		row.Metrics = maps.Clone(row.Metrics)
 		maps.Copy(row.Metrics, curve.Point(id).Metrics)
 	}

@@ -46,6 +46,17 @@ func (e Estimate) WithCenter(center float64) Estimate {
 	return e
 }
 
+// Reciprocal returns the estimate of the inverse of a positive ratio.
+func (e Estimate) Reciprocal() Estimate {
+	if e.N > 0 {
+		e.Center = 1 / e.Center
+	}
+	if e.HasInterval() {
+		e.Lo, e.Hi = 1/e.Hi, 1/e.Lo
+	}
+	return e
+}
+
 // ExcludesOne reports whether the confidence interval of a ratio shows a difference, however small.
 func (e Estimate) ExcludesOne() bool { return e.HasInterval() && (e.Lo > 1 || e.Hi < 1) }
 

@@ -45,33 +45,10 @@ func Comparisons(comparisons []analysis.Comparison) string {
 	return humanize.ShortList(clauses, MaxNamed)
 }
 
-// NamedDelta formats a variant with its change: "batching=none (-41%)".
-func NamedDelta(c *analysis.Comparison) string {
-	return fmt.Sprintf("%s (%s)", OrBaseline(c.Name), Delta(c.Ratio))
-}
-
 // Effect formats the change in a comparison's metric: "-86% throughput (95% CI [-88%,
 // -85%])".
 func Effect(c *analysis.Comparison) string {
 	return fmt.Sprintf("%s %s (%s)", Delta(c.Ratio), results.MetricByKey(c.Metric).Quantity, CI(c.Ratio))
-}
-
-// Uncertainty says why a result cannot recommend its baseline.
-func Uncertainty(result *analysis.Result, baseline string) string {
-	var unmeasured []string
-	for _, c := range result.Unmeasured() {
-		unmeasured = append(unmeasured, OrBaseline(c.Name))
-	}
-	switch {
-	case len(unmeasured) > 0:
-		return "there are no valid trials of " + humanize.ShortList(unmeasured, MaxNamed)
-	case result.Warning() != nil:
-		return result.Warning().String()
-	case result.MaxPossibleGain() == 0: // the undecided comparisons have no interval
-		return "a gain over " + baseline + " is not ruled out"
-	}
-	gain := humanize.Percent(result.MaxPossibleGain())
-	return fmt.Sprintf("a gain of up to %s over %s is not ruled out", gain, baseline)
 }
 
 // Verdict returns one of the three verdicts on a ratio.

@@ -6,31 +6,22 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
-// noAlternative is the evidence for a variant that is the only one that works.
-const noAlternative = "no other variant handles this load"
-
-// concludeResult states a result of a comparison: first what to do, then the evidence.
-func concludeResult(r *report.Report, result *analysis.Result) string {
+// Conclude states a result of a comparison: first what to do, then the evidence.
+func Conclude(r *report.Report, result *analysis.Result) string {
 	switch result.Kind {
+	case analysis.KeepBaseline, analysis.UseGood, analysis.AvoidLosers:
+		return concludeAdvice(r, result)
 	case analysis.Inconclusive:
 		return concludeInconclusive(r, result)
 	case analysis.NotExercised:
 		return "" // qualify says why
 	case analysis.SingleVariant:
 		return concludeSingleVariant(r, result)
-	case analysis.UseBest:
-		return concludeUseBest(r, result)
-	case analysis.KeepBaseline:
-		return concludeKeepBaseline(r, result)
-	case analysis.Tie:
-		return concludeTie(r, result)
 	case analysis.TradeOff:
 		return concludeTradeOff(r, result)
 	case analysis.LoadSweep:
@@ -40,30 +31,36 @@ func concludeResult(r *report.Report, result *analysis.Result) string {
 	}
 }
 
-// qualify completes the conclusion of a result, or replaces it with that of its curve. It names the
-// variants that stall or reject the values, but not other failures, which a report lists
-// separately.
+// qualify completes the conclusion of a result. It names the variants that stall or reject the
+// values, but not other failures, which a report lists separately.
 func qualify(r *report.Report, result *analysis.Result, text string) string {
-	var caveat string // the conclusion of a curve has its own
-	if curve := r.CurveOf(result); curve != nil {
-		text = report.ConcludeCurve(curve)
-	} else {
-		caveat = r.Caveat(result)
-		text = phrase.Join(" ", text, report.DescribeEdges(result.Edges...), r.ExplainUnexercised(result))
-	}
-	switch differences := result.OperationDifferences(); {
-	case len(differences) == 0:
-	case result.Kind == analysis.Inconclusive && result.Warning() == nil: // lead with what is significant
-		text = fmt.Sprintf("%s. Inconclusive for %s: %s.", phrase.Comparisons(differences),
-			results.MetricByKey(result.Metric).Quantity, phrase.Uncertainty(result, r.NameOf(result.Baseline)))
-		caveat = r.Caveat(result)
-	default:
+	text = phrase.Join(" ", text, report.DescribeEdges(result.Edges...), r.ExplainUnexercised(result))
+	if differences := unstatedDifferences(result); len(differences) > 0 {
 		text += " By operation type: " + phrase.Comparisons(differences) + "."
 	}
 	if result.Kind == analysis.Inconclusive { // lead with what is certain
-		return phrase.Join(" ", concludeLimits(r, result), text, caveat)
+		return phrase.Join(" ", concludeLimits(r, result), text, r.Caveat(result))
 	}
-	return phrase.Join(" ", text, concludeLimits(r, result), caveat)
+	return phrase.Join(" ", text, concludeLimits(r, result), r.Caveat(result))
+}
+
+// unstatedDifferences returns the differences in single operation types that are not the evidence
+// for any advice.
+func unstatedDifferences(result *analysis.Result) []analysis.Comparison {
+	return slices.DeleteFunc(result.OperationDifferences(), func(c analysis.Comparison) bool {
+		return slices.ContainsFunc(result.Advice.Avoid, func(j analysis.Judgment) bool {
+			return j.Evidence.Variant == c.Variant && j.Evidence.Baseline == c.Baseline && j.Evidence.Metric == c.Metric
+		})
+	})
+}
+
+// concludeAdvice states a result that has variants to use or to avoid.
+func concludeAdvice(r *report.Report, result *analysis.Result) string {
+	evidence := r.StateEvidence(result)
+	if evidence == "" {
+		return r.Recommend(result) + ": no other variant handles this load."
+	}
+	return phrase.Join(" ", r.Recommend(result)+".", r.DescribeUndecided(result), evidence)
 }
 
 func concludeNoData(result *analysis.Result) string {
@@ -77,31 +74,19 @@ func concludeNoData(result *analysis.Result) string {
 	return fmt.Sprintf("No variant has a value for %s.", quantity)
 }
 
-// concludeInconclusive says why a result is inconclusive. If the reason is that its intervals are
-// too wide, it also states its comparisons.
+// concludeInconclusive says why a result is inconclusive, and states the comparisons that have an
+// interval.
 func concludeInconclusive(r *report.Report, result *analysis.Result) string {
-	switch {
-	case result.Warning() != nil:
-		return "Inconclusive: " + result.Warning().String() + "."
-	case isTooShort(result):
+	if isTooShort(result) {
 		return fmt.Sprintf("Inconclusive: the trials were too short (%s so far). Use a longer --duration.",
 			r.PrimaryValue(result, result.Best))
-	case result.Repetitions < result.MinRepetitions:
-		return "Inconclusive: " + phrase.TooFewRepetitions(result.Repetitions, result.MinRepetitions) + "."
 	}
-
-	text := "Inconclusive: "
-	unmeasured := len(result.Unmeasured())
-	if unmeasured == 0 {
-		text += "the confidence intervals are too wide to rank the variants; "
-	}
-	text += phrase.Uncertainty(result, r.NameOf(result.Baseline)) + "."
-
+	text := "Inconclusive: " + r.WhyUndecided(result) + "."
 	measured := slices.DeleteFunc(slices.Clone(result.Comparisons), func(c analysis.Comparison) bool {
-		return c.Problem != nil
+		return !c.Ratio.HasInterval()
 	})
-	if len(measured) > 0 {
-		text += " So far, " + phrase.Comparisons(measured) + "."
+	if len(measured) > 0 && result.Warning() == nil {
+		text += fmt.Sprintf(" Compared with %s, %s.", r.NameOf(result.Baseline), phrase.Comparisons(measured))
 	}
 	return text
 }
@@ -118,73 +103,6 @@ func concludeSingleVariant(r *report.Report, result *analysis.Result) string {
 	return fmt.Sprintf("Measured %s: %s.", m.Quantity, value)
 }
 
-func concludeUseBest(r *report.Report, result *analysis.Result) string {
-	best := r.NameOf(result.Best)
-	if result.Best == result.Baseline {
-		return fmt.Sprintf("Use %s: %s.", best, noAlternative)
-	}
-
-	var lead stats.Estimate
-	var alsoBetter, contenders []string
-	for _, c := range result.Comparisons {
-		switch {
-		case c.Variant == result.Best:
-			lead = c.Ratio
-		case c.Improves():
-			alsoBetter = append(alsoBetter, phrase.NamedDelta(&c))
-		}
-	}
-	for _, id := range result.Contenders {
-		contenders = append(contenders, r.NameOf(id))
-	}
-
-	text := fmt.Sprintf("Use %s: %s, %s vs. %s (%s)",
-		best, r.PrimaryValue(result, result.Best), phrase.Delta(lead), r.NameOf(result.Baseline), phrase.CI(lead))
-	if len(contenders) > 0 {
-		text += ", but not significantly better than " + humanize.ShortList(contenders, phrase.MaxNamed)
-	}
-	if len(alsoBetter) > 0 {
-		text += ". Also better than the baseline: " + humanize.ShortList(alsoBetter, phrase.MaxNamed)
-	}
-	return text + "."
-}
-
-func concludeKeepBaseline(r *report.Report, result *analysis.Result) string {
-	reference := &r.Variant(result.Baseline).Variant
-	working := result.WithoutFailures()
-	isUnbeaten := func(c analysis.Comparison) bool { return c.Verdict != stats.Worse }
-	verb := "Use" // the first variant that works, if it beats the baseline or all others
-	switch {
-	case reference.Baseline:
-		verb = "Keep"
-	case reference.BaselineID == "" && slices.ContainsFunc(working, isUnbeaten):
-		verb = "No variant is clearly better than"
-	}
-	evidence := noAlternative
-	if len(working) > 0 {
-		evidence = phrase.Comparisons(working)
-	}
-	return fmt.Sprintf("%s %s: %s.", verb, r.NameOf(result.Baseline), evidence)
-}
-
-// concludeTie names the variants that tie, and then the differences that are too large for a tie.
-func concludeTie(r *report.Report, result *analysis.Result) string {
-	var names []string
-	for _, id := range result.Variants {
-		if slices.Contains(result.Tied, id) {
-			names = append(names, r.NameOf(id))
-		}
-	}
-	text := report.ConcludeTie(
-		humanize.ShortList(names, phrase.MaxNamed), result.Metric, r.Variant(result.Best).Metrics[result.Metric])
-
-	isEquivalent := func(c analysis.Comparison) bool { return c.Ratio.Equivalent() }
-	if others := slices.DeleteFunc(result.WithoutFailures(), isEquivalent); len(others) > 0 {
-		text += fmt.Sprintf(" Compared with %s, %s.", r.NameOf(result.Baseline), phrase.Comparisons(others))
-	}
-	return text
-}
-
 // concludeTradeOff gives the value of each variant and leaves the choice to the reader.
 func concludeTradeOff(r *report.Report, result *analysis.Result) string {
 	clauses := []string{r.PrimaryValue(result, result.Baseline) + " with " + r.NameOf(result.Baseline)}
@@ -196,7 +114,11 @@ func concludeTradeOff(r *report.Report, result *analysis.Result) string {
 		}
 		clauses = append(clauses, clause)
 	}
-	return "Trade-off: " + strings.Join(clauses, "; ") + "."
+	text := "Trade-off: " + strings.Join(clauses, "; ") + "."
+	if losers := r.Recommend(result); losers != "" {
+		text += " " + losers + "."
+	}
+	return text
 }
 
 func concludeLoadSweep(r *report.Report, result *analysis.Result) string {

@@ -30,15 +30,16 @@ func failures(r *report.Report) []string {
 				unnamed = "The benchmark"
 			}
 			name := cmp.Or(phrase.Join(" ", conditions, v.Name), unnamed)
-			i := slices.IndexFunc(result.Comparisons, func(c analysis.Comparison) bool { return c.Variant == id })
+			i := slices.Index(analysis.VariantsOf(result.Advice.Failed), id)
 			switch {
 			case v.Limit.IsAboutFollower(): // only the error has the evidence
 				lines = append(lines, name+" "+phrase.Limit(v.Limit, 1)+": "+v.Error)
 			case v.Limit != nil: // a result, which the conclusion and the table state
 			case v.Failed:
 				lines = append(lines, phrase.Join(": ", name+" failed", v.Error))
-			case i >= 0 && result.Comparisons[i].Fails():
-				lines = append(lines, name+" is excluded: "+phrase.Problem(&result.Comparisons[i]))
+			case i >= 0 && result.Kind != analysis.NoData: // whose conclusion says why
+				reason := phrase.Problem(&analysis.Comparison{Metric: result.Metric, Problem: result.Advice.Failed[i].Problem})
+				lines = append(lines, name+" is excluded: "+reason)
 			}
 		}
 	}

@@ -77,25 +77,13 @@ func ShowLoads(f *report.Findings, t doc.Table) {
 	f.Sections = []doc.Section{{ID: "loads", Title: "Change by load", Detail: doc.Full, Blocks: []doc.Block{t}}}
 }
 
-// loadsHeadline makes a recommendation from the geometric mean over all loads, unless a single load
-// or operation type contradicts it.
+// loadsHeadline words the overall result of a run, and names the loads that differ from the mean.
 func loadsHeadline(r *report.Report) string {
-	last := len(r.Summary.Loads) - 1
-	loads := r.Summary.Loads[:last]
-	mean := &r.Summary.Loads[last]
-
+	overall := r.Summary.Overall
+	advice := cmp.Or(r.Recommend(overall), "Compared with "+r.NameOf(overall.Baseline))
+	text := fmt.Sprintf("%s: on average over %d loads, %s.",
+		advice, len(r.Summary.Loads)-1, phrase.Comparison(&overall.Comparisons[0]))
 	exceptions := exceptionsToMean(r)
-	isTradeOff := func(result analysis.Result) bool { return result.Kind == analysis.TradeOff }
-	baseline := r.NameOf(loads[0].Baseline)
-	advice := "Compared with " + baseline
-	switch {
-	case len(exceptions) > 0, slices.ContainsFunc(r.Summary.Results, isTradeOff):
-	case mean.Verdict == stats.Better:
-		advice = fmt.Sprintf("Use %s instead of %s", phrase.OrBaseline(mean.Name), baseline)
-	case !mean.IsUndecided():
-		advice = "Keep " + baseline
-	}
-	text := fmt.Sprintf("%s: on average over %d loads, %s.", advice, len(loads), phrase.Comparison(mean))
 	if len(exceptions) > 0 {
 		text += " Exceptions: " + humanize.ShortList(exceptions, phrase.MaxNamed) + "."
 	}

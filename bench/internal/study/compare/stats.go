@@ -50,13 +50,13 @@ func meanStat(r *report.Report) doc.Stat {
 	return stat
 }
 
-// resultStats returns at most limit large numbers: the plateau of a curve, or else the values of
+// resultStats returns at most limit large numbers: the good values of a curve, or else the values of
 // the baseline and the largest changes. Only one variant gets absolute values, because two of them
 // would suggest a difference whether or not it is significant.
 func resultStats(r *report.Report, result *analysis.Result, limit int) doc.Stats {
-	if curve := r.CurveOf(result); curve != nil && curve.Plateau != nil {
-		list := report.VariantStats(r, r.Variant(curve.Best), curve.Metrics[0])
-		list = slices.Insert(list, 0, report.PlateauStat(r, curve))
+	if curve := r.CurveOf(result); curve != nil && len(result.Advice.Good) > 0 {
+		list := report.VariantStats(r, r.Variant(result.Best), curve.Metrics[0])
+		list = slices.Insert(list, 0, report.GoodValuesStat(r, result, curve))
 		return list[:min(len(list), limit)]
 	}
 

@@ -27,6 +27,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		lanes    = "vary: {lanes: [shared, split]}; baseline: {lanes: shared}"
 		zstd     = "vary: {compression: [none, zstd]}; baseline: {compression: none}"
 	)
+	const exercised = "^Use .* or " // the variants are equally fast
 	split := counters{"chunk_size_reached": 1}
 	for _, tt := range []struct {
 		name, source string
@@ -38,14 +39,14 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		want         string
 	}{
 		{name: "small values", source: chunks, want: `^No advice on chunk-size: .* split\. Try value-size=1MiB\.\s*$`},
-		{name: "split appends", source: chunks, counters: split, only: "chunk-size=16KiB", want: "^Keep"},
+		{name: "split appends", source: chunks, counters: split, only: "chunk-size=16KiB", want: exercised},
 		{
 			name: "derived append size", source: chunks + "; fixed: {chunking: raft}",
 			counters: counters{"append_size_reached": 9}, slow: "chunk-size=16KiB", want: "^Use chunk-size=1MiB",
 		},
 		{
 			name: "largest value is not reached", source: chunks, counters: split,
-			only: "chunk-size=16KiB", slow: "chunk-size=16KiB", want: `^Use chunk-size=1MiB: .*\]\)\.\s*$`,
+			only: "chunk-size=16KiB", slow: "chunk-size=16KiB", want: `^Use chunk-size=1MiB; .*\]\)\.\s*$`,
 		},
 		{
 			name: "largest value is reached", source: chunks, counters: split,
@@ -55,18 +56,29 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			name: "derived value is reached", source: messages, counters: split,
 			slow: "max-message-size=64KiB", want: "4MiB is the largest max-message-size value tried",
 		},
-		{name: "paced", source: chunks, counters: counters{"chunk_entries_proposed": 2}, want: "^Keep"},
-		{name: "older build", source: chunks, missing: "chunk_size_reached", want: "^Keep"},
+		{name: "paced", source: chunks, counters: counters{"chunk_entries_proposed": 2}, want: exercised},
+		{name: "older build", source: chunks, missing: "chunk_size_reached", want: exercised},
 		{name: "slow cluster", source: chunks, slow: "chunk-size=1MiB", want: "^No advice on chunk-size: "},
 		{name: "whole curve", source: curve, want: "^No advice on chunk-size: "},
 		{
 			name: "top of a curve", source: curve, counters: split,
 			only: "chunk-size=512 chunk-size=16KiB", slow: "chunk-size=512 chunk-size=16KiB",
-			want: `^With this load, chunk-size=1MiB is large enough: .* chunk-size=512 lowers throughput \(-50%.* ` +
-				`chunk-size=16KiB lowers .* To compare 1MiB and 4MiB, try value-size=4MiB\.`,
+			want: `^Keep chunk-size=1MiB; avoid 512 and 16KiB\. .* With this load, chunk-size=1MiB is large enough: .* ` +
+				`To compare 1MiB and 4MiB, try value-size=4MiB\.`,
+		},
+		{
+			name: "top of a curve is beaten", source: curve, counters: split,
+			only: "chunk-size=512 chunk-size=16KiB", slow: "chunk-size=512 chunk-size=1MiB chunk-size=4MiB",
+			want: `^Use chunk-size=16KiB; avoid 512 and 1MiB\. .*\)\. No advice on chunk-size=4MiB: `,
+		},
+		{
+			name: "noise between unreached values", source: strings.Replace(curve, "size: 1MiB}", "size: 512}", 1),
+			counters: split, only: "chunk-size=512 chunk-size=16KiB",
+			slow: "chunk-size=512 chunk-size=16KiB chunk-size=4MiB",
+			want: `^Use chunk-size=1MiB; avoid 512 and 16KiB\. .* chunk-size=1MiB is large enough`,
 		},
 		{name: "message size", source: messages, want: "^No advice on max-message-size: "},
-		{name: "derived chunk size", source: messages, counters: split, want: "^Keep"},
+		{name: "derived chunk size", source: messages, counters: split, want: exercised},
 		{
 			name: "equal chunk sizes", source: messages + "; fixed: {chunk-size: 16KiB}", counters: split,
 			want: "^No advice on max-message-size: ",
@@ -77,7 +89,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		},
 		{
 			name: "derived on one node", source: oneNode + "; fixed: {chunking: raft}",
-			counters: counters{"append_size_reached": 9}, want: "^Keep",
+			counters: counters{"append_size_reached": 9}, want: exercised,
 		},
 		{
 			name: "not derived on one node", source: oneNode,
@@ -85,26 +97,26 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		},
 		{
 			name: "chunk size of one node", source: strings.ReplaceAll(messages, "size", "size@1"),
-			counters: split, want: "^Keep",
+			counters: split, want: exercised,
 		},
 		{name: "idle lanes", source: lanes, want: "^No advice on lanes: "},
-		{name: "blocked lane", source: lanes, counters: counters{"appends_blocking_lane": 1}, want: "^Keep"},
+		{name: "blocked lane", source: lanes, counters: counters{"appends_blocking_lane": 1}, want: exercised},
 		{name: "small requests", source: "vary: {max-request-size: [1MiB, 64MiB]}", want: "^No advice on max-request-size: "},
 		{name: "no timeout", source: "vary: {attempt-timeout: [0s, 1s]}", want: "^No advice on attempt-timeout: "},
 		{name: "strategies", source: "vary: {chunking: [fragment, raft]}", want: "^No advice on chunking: "},
 		{name: "short batches", source: counts, want: "^No advice on batch-count: .* Try more clients"},
-		{name: "long batches", source: counts, counters: counters{"batch_count_reached": 9}, want: "^Keep"},
+		{name: "long batches", source: counts, counters: counters{"batch_count_reached": 9}, want: exercised},
 		{
 			name: "no writes", source: counts + "; fixed: {op: get}",
 			counters: counters{results.CounterCommands: 0}, want: "Try op=put",
 		},
 		{name: "no reads", source: "fixed: {op: mixed, read-ratio: 0}; vary: {read: [stale, lease]}", want: "Try op=get"},
 		{name: "no snapshot", source: snapshots, want: "^No advice on snapshot-threshold-size: "},
-		{name: "snapshot", source: snapshots, counters: counters{results.CounterSnapshotsSaved: 1}, want: "^Keep"},
+		{name: "snapshot", source: snapshots, counters: counters{results.CounterSnapshotsSaved: 1}, want: exercised},
 		{
 			name:     "compacted before the window",
 			source:   "fixed: {op: get}; vary: {log-retention: [64MiB, 1MiB]}; baseline: {log-retention: 64MiB}",
-			counters: counters{results.CounterCommands: 0, results.CounterSnapshotsTaken: 1}, want: "^Keep",
+			counters: counters{results.CounterCommands: 0, results.CounterSnapshotsTaken: 1}, want: exercised,
 		},
 		{name: "window", source: "vary: {grpc-window: [8MiB, 64KiB]}", want: "^No advice on grpc-window: .* value-size=8MiB"},
 		{
@@ -116,7 +128,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			slow: "compression=zstd", want: "^No advice on compression: .* Try value-compressibility",
 		},
 		{
-			name: "compressible values", source: zstd, counters: counters{results.CounterCompressionSaved: 200e3}, want: "^Keep",
+			name: "compressible values", source: zstd, counters: counters{results.CounterCompressionSaved: 200e3}, want: exercised,
 		},
 		{
 			name: "one of two settings", slow: "batching=none",

@@ -94,8 +94,8 @@ func TestWording(t *testing.T) {
 				t.OpsPerS = mayGainALittle[t.Repetition-1]
 			}
 		}),
-		"curve":             runtest.Curve(1, 0.01, map[string]float64{"tick=1ms": 500, "tick=2ms": 1000, "tick=4ms": 700}),
-		"curve: no plateau": runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000}),
+		"curve":            runtest.Curve(1, 0.01, map[string]float64{"tick=1ms": 500, "tick=2ms": 1000, "tick=4ms": 700}),
+		"curve: too noisy": runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000}),
 
 		"warnings": runtest.Doubtful(),
 		"warnings: lag": runtest.EditTrials(runtest.WithMetric(results.MetricP99, pair(runtest.Quiet, runtest.Quiet)),

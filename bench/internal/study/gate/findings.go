@@ -26,7 +26,12 @@ func (s Study) Findings(r *report.Report) report.Findings {
 	} else {
 		perLoad := *r
 		perLoad.Summary.Loads = nil // they are the gate's rows
-		f = s.Study.Findings(&perLoad)
+		f = compare.NewFindings(&perLoad, func(result *analysis.Result) string {
+			if result.Kind != Gated {
+				return compare.Conclude(r, result)
+			}
+			return phrase.Comparisons(result.Comparisons) + "."
+		})
 		f.Stats = leadingStats(r, g)
 		f.Verdict = formatVerdict(g)
 		f.Failures = nil // the table shows the problem of each row

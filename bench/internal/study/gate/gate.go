@@ -14,6 +14,10 @@ import (
 // Study is a regression gate. The comparison that it embeds provides the result of each load.
 type Study struct{ compare.Study }
 
+// Gated is the kind of the result of each load. It has no advice, which could contradict the gate's
+// own limit.
+const Gated analysis.ResultKind = "gated"
+
 // Summarize implements [study.Study].
 func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	g := newEvaluator(a).evaluate()
@@ -22,7 +26,15 @@ func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	if g != nil {
 		summary.Gate = g.Status
 		summary.Loads = g.Rows
+		summary.Overall = nil
 		summary.Curves = nil
+		for i := range summary.Results {
+			if r := &summary.Results[i]; len(r.Comparisons) > 0 {
+				r.Kind = Gated
+				r.Advice = analysis.Advice{Failed: r.Advice.Failed}
+				r.Edges = nil
+			}
+		}
 	}
 	return summary
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/raftbench"
 	"raftlab/internal/cli"
 	"raftlab/internal/testutil"
@@ -130,15 +131,15 @@ func TestLab(t *testing.T) {
 			name:   "a faster value",
 			truth:  groundTruth{Effects: large, Spread: 0.01},
 			args:   "quick --set op=put --set clients=4 --vary cache=off,large --duration 3s",
-			kind:   analysis.UseBest,
-			advice: `Use cache=large: .* \+\d+% vs. cache=off`,
+			kind:   analysis.UseGood,
+			advice: `Use cache=large; avoid cache=off.* Compared with cache=off, cache=large raises throughput`,
 		},
 		{
 			name:   "a gate above its limit",
 			truth:  groundTruth{Effects: map[string]float64{"build=new": -0.4}},
 			args:   "quick --set op=put --set clients=4 --vary build=old,new --max-regression 5%",
 			code:   3,
-			kind:   analysis.KeepBaseline,
+			kind:   gate.Gated,
 			advice: "=> REGRESSION: ",
 		},
 		{

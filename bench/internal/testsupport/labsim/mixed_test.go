@@ -38,13 +38,13 @@ func TestMixedLoad(t *testing.T) {
 			name:  "a percentile is that of the slowest type",
 			truth: groundTruth{PutDelay: newBuild},
 			args:  rare + builds + "--metric p99",
-			want:  `=> Keep build=old: build=new raises put p99 latency \([\d.]+x`,
+			want:  `=> Keep build=old; avoid build=new\. .* build=new raises put p99 latency \([\d.]+x`,
 		},
 		{
 			name:  "a metric may name a type",
 			truth: groundTruth{PutDelay: newBuild, GetDelay: map[string]time.Duration{"build=old": 50 * time.Millisecond}},
 			args:  rare + builds + "--metric get-p50",
-			want:  `=> Use build=new: get-p50 `,
+			want:  `=> Use build=new; .* lowers get p50 `,
 		},
 		{
 			name:  "more throughput with slower puts is a trade-off",

@@ -1,0 +1,167 @@
+package analysis
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/results"
+)
+
+// guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
+// don't choose them by speed alone, so variants that differ in one of them never beat each other.
+var guaranteeAxes = []string{"nodes", "storage", "sync", "read", "tls", "topology", "events"}
+
+// advise sets the advice, the best variant and the kind of a result whose variants are
+// alternatives. The result must have its comparisons with the baseline.
+func (a *Analyzer) advise(r *Result) {
+	var candidates []string
+	r.Advice.Failed, candidates = a.separateFailures(r)
+	candidates, twins := a.separateTwins(r, candidates)
+
+	var undecided []Judgment
+	var comparable []string
+	for _, id := range candidates {
+		switch j := a.checkCandidate(r, id); {
+		case len(candidates) == 1 && len(twins) > 0:
+			undecided = append(undecided, Judgment{Variant: id, Reason: ReasonUnexercised})
+		case j != nil:
+			undecided = append(undecided, *j)
+		default:
+			comparable = append(comparable, id)
+		}
+	}
+
+	c := a.compareAll(r, comparable)
+	c.hasUnknownRival = len(undecided) > 0
+	advice, best := c.judge()
+	advice.Undecided = slices.Concat(advice.Undecided, undecided)
+	for _, id := range twins {
+		advice.Undecided = append(advice.Undecided, Judgment{Variant: id, Reason: ReasonUnexercised})
+	}
+	advice.Failed = r.Advice.Failed
+	r.Advice = advice
+	r.Best = cmp.Or(best, r.Baseline)
+	r.Kind = kindOf(&advice, a.declaredBaseline(r))
+	a.findLargeEnough(r)
+}
+
+// declaredBaseline returns the baseline of a result if the experiment has declared it, and
+// otherwise "".
+func (a *Analyzer) declaredBaseline(r *Result) string {
+	if a.samples[r.Baseline].Variant.Baseline {
+		return r.Baseline
+	}
+	return ""
+}
+
+// separateFailures returns the variants of a result that cannot handle the load, and the IDs of the
+// others. A variant also fails if it has many more errors than the baseline, or than one of its
+// alternatives.
+func (a *Analyzer) separateFailures(r *Result) (failed []Judgment, others []string) {
+	working := a.withValues(r)
+	for _, id := range r.Variants {
+		v := a.samples[id]
+		problem := v.findProblem(r.Metric, cmp.Or(a.samples[r.Baseline], v))
+		for _, other := range working {
+			if problem == nil && a.groups.loadAxis == "" && !a.differInGuarantees(v, other) {
+				problem = v.findProblem(r.Metric, other)
+			}
+		}
+		if problem != nil && problem.Kind != ProblemUnmeasured {
+			failed = append(failed, Judgment{Variant: id, Problem: problem})
+		} else {
+			others = append(others, id)
+		}
+	}
+	return failed, others
+}
+
+// checkCandidate returns the judgment of a variant that cannot be compared with any other, or nil.
+func (a *Analyzer) checkCandidate(r *Result, id string) *Judgment {
+	v := a.samples[id]
+	switch warning := cmp.Or(checkCensored(r.Metric, v), checkReliable(v)); {
+	case v.Trials == 0:
+		return &Judgment{Variant: id, Reason: ReasonUnmeasured, Problem: v.ErrorProblem(ProblemUnmeasured)}
+	case warning != nil:
+		return &Judgment{Variant: id, Reason: ReasonNotComparable, Warning: warning}
+	case v.Estimate(r.Metric).N < r.MinRepetitions:
+		return &Judgment{Variant: id, Reason: ReasonFewRepetitions}
+	}
+	return nil
+}
+
+// compareAll compares some variants of a result with each other. It prefers those with the fewest
+// changes from the baseline, so that no change is recommended first that is not known to help.
+//
+// The comparisons with the baseline are those of the result, which its tables show. The data decide
+// which of the others matter, so these have the Šidák correction for all pairs.
+func (a *Analyzer) compareAll(r *Result, ids []string) *contest {
+	c := a.newContest(r.Baseline, ids)
+	changes := func(id string) int {
+		return len(ChangedAxes(a.Run, &a.samples[id].Variant, &a.samples[r.Baseline].Variant))
+	}
+	slices.SortStableFunc(c.ids, func(v, w string) int { return cmp.Compare(changes(v), changes(w)) })
+
+	for _, comparison := range r.Comparisons {
+		c.comparisons[pair{comparison.Variant, r.Baseline}] = comparison
+	}
+	level := math.Pow(a.Confidence, 2/float64(len(ids))) // each of n rows has n-1 of the n(n-1)/2 pairs
+	for i, id := range ids {
+		for _, other := range ids {
+			c.hiddenCosts[pair{id, other}] = a.differInGuarantees(a.samples[id], a.samples[other])
+		}
+		if id == r.Baseline || i == len(ids)-1 {
+			continue
+		}
+		for _, comparison := range a.compareAt(level, r.Metric, a.samples[id], ids) {
+			if _, isKnown := c.comparisons[pair{id, comparison.Variant}]; !isKnown {
+				c.comparisons[pair{comparison.Variant, id}] = comparison
+			}
+		}
+	}
+	return c
+}
+
+func (a *Analyzer) differInGuarantees(v, w *Samples) bool {
+	return slices.ContainsFunc(slices.Concat(guaranteeAxes, a.Run.Experiment.GuaranteeAxes), func(axis string) bool {
+		return differIn(axis, &v.Variant, &w.Variant)
+	})
+}
+
+// adviseAcrossLoads sets the Loads of a summary and its Overall result, if the run measures one
+// change, such as a new build, under more than MaxDetailedResults loads.
+func (a *Analyzer) adviseAcrossLoads(s *Summary) {
+	if note := results.SimulationNote(a.Run); note != "" && note != results.SimulatedLabel {
+		return // a mean of real and virtual time describes neither
+	}
+	var rows []Comparison
+	for _, r := range s.Results {
+		rows = append(rows, r.Comparisons...)
+	}
+	mean, _ := a.Geomean(rows)
+	if len(rows) <= MaxDetailedResults || mean == nil {
+		return
+	}
+	s.Loads = append(rows, *mean)
+
+	// The variants of the first load stand for those of all.
+	overall := *mean
+	overall.Variant = rows[0].Variant
+	overall.Baseline = rows[0].Baseline
+	change := pair{overall.Variant, overall.Baseline}
+	reverse := pair{overall.Baseline, overall.Variant}
+	c := a.newContest(overall.Baseline, []string{overall.Baseline, overall.Variant})
+	c.comparisons[change] = overall
+	for _, r := range s.Results { // the mean hides what a variant loses under a single load
+		for _, row := range r.Comparisons {
+			c.hiddenCosts[change] = c.hiddenCosts[change] || r.Kind == TradeOff || r.Advice.Avoids(row.Variant)
+			c.hiddenCosts[reverse] = c.hiddenCosts[reverse] || r.Kind == TradeOff || r.Advice.Avoids(row.Baseline)
+		}
+	}
+
+	r := &Result{Metric: mean.Metric, Variants: c.ids, Baseline: c.baseline, Comparisons: []Comparison{overall}}
+	r.Advice, r.Best = c.judge()
+	r.Kind = kindOf(&r.Advice, a.declaredBaseline(r))
+	s.Overall = r
+}

@@ -1,0 +1,232 @@
+package analysis
+
+import (
+	"cmp"
+	"slices"
+
+	"raftlab/bench/internal/stats"
+)
+
+// This file is the only place that decides which variants to use and which to avoid. Its one margin
+// is [stats.EquivalenceMargin]. A variant is judged against each of the others, so the choice of
+// the baseline and the presence of a second winner do not change what is said about a loser.
+
+// contest holds the comparisons between all variants of a group that can be compared.
+type contest struct {
+	// ids are the variants. If several are equally good, the first is preferred.
+	ids      []string
+	baseline string              // it need not be among ids
+	samples  map[string]*Samples // by ID
+	// comparisons has one entry for each two variants, in either order.
+	comparisons map[pair]Comparison
+	// hiddenCosts is set if the first variant gives up something against the second that their
+	// comparison does not show, such as durability.
+	hiddenCosts map[pair]bool
+	// hasUnknownRival is set if the group has a further variant, which cannot be compared and may
+	// be the best.
+	hasUnknownRival bool
+}
+
+// pair holds the ID of a variant, and that of the variant that it is compared with.
+type pair [2]string
+
+// newContest returns a contest that has no comparisons yet.
+func (a *Analyzer) newContest(baseline string, ids []string) *contest {
+	return &contest{
+		ids:         ids,
+		baseline:    baseline,
+		samples:     a.samples,
+		comparisons: map[pair]Comparison{},
+		hiddenCosts: map[pair]bool{},
+	}
+}
+
+// judge sorts the variants of a contest, and returns the one to examine first. That is a good one
+// if there is any.
+func (c *contest) judge() (advice Advice, best string) {
+	var rivals []string // those that may be the best
+	for _, id := range c.ids {
+		if !slices.ContainsFunc(c.ids, func(other string) bool { return c.isBeaten(id, other) }) {
+			rivals = append(rivals, id)
+		}
+	}
+	// If a variant beats the baseline at no cost, a faster one that has a cost does not stand in
+	// its way.
+	unbeaten := slices.Clone(rivals)
+	hasCost := func(id string) bool { return slices.Contains(c.ids, c.baseline) && c.trades(id, c.baseline) }
+	if !slices.Contains(rivals, c.baseline) {
+		rivals = slices.DeleteFunc(rivals, hasCost)
+	}
+
+	judgments := map[string]Judgment{}
+	var good []string
+	for _, id := range unbeaten {
+		j := c.doubt(id, rivals)
+		if !slices.Contains(rivals, id) {
+			j = Judgment{Variant: id, Reason: ReasonTradeOff}
+		}
+		judgments[id] = j
+		if j.Reason == "" {
+			good = append(good, id)
+		}
+	}
+	best = cmp.Or(c.leader(good), c.leader(rivals), c.leader(c.ids))
+
+	for _, id := range c.ids {
+		j, isUnbeaten := judgments[id]
+		j.Evidence = c.evidence(id, best)
+		switch {
+		case !isUnbeaten:
+			advice.Avoid = append(advice.Avoid, c.defeat(id, best))
+		case j.Reason != "":
+			advice.Undecided = append(advice.Undecided, j)
+		case id == best:
+			advice.Good = slices.Insert(advice.Good, 0, j)
+		default:
+			advice.Good = append(advice.Good, j)
+		}
+	}
+	slices.SortStableFunc(advice.Avoid, func(j, k Judgment) int { return orderComparisons(*j.Evidence, *k.Evidence) })
+	return advice, best
+}
+
+// between returns the comparison of two variants, with the first as its numerator. It is zero for
+// a variant and itself.
+func (c *contest) between(id, other string) Comparison {
+	if comparison, ok := c.comparisons[pair{id, other}]; ok || id == other {
+		return comparison
+	}
+	comparison := c.comparisons[pair{other, id}]
+	return comparison.inverse(c.samples[id].Name)
+}
+
+// isBeaten reports whether a variant is clearly worse than another in some metric, and better in
+// none. A loss in one operation type counts only if the primary metric is known not to make up for
+// it.
+func (c *contest) isBeaten(id, other string) bool {
+	comparison := c.between(id, other)
+	isWorse := comparison.clearLoss() != nil && comparison.Verdict != stats.Inconclusive
+	return isWorse && !c.gains(id, other) && !c.mayAllBeEqual()
+}
+
+// mayAllBeEqual reports whether the baseline is among the variants and no variant differs
+// significantly from it. The other pairs then prove nothing, as in Fisher's protected test: with
+// them, noise would get a second chance to yield a loser.
+func (c *contest) mayAllBeEqual() bool {
+	isSignificant := func(c Comparison) bool { return c.Ratio.Significant() }
+	differs := func(id string) bool {
+		comparison := c.between(id, c.baseline)
+		return comparison.Ratio.Significant() || slices.ContainsFunc(comparison.ByOperation, isSignificant)
+	}
+	return slices.Contains(c.ids, c.baseline) && !slices.ContainsFunc(c.ids, differs)
+}
+
+// loses reports whether a variant gives up anything that matters against another.
+func (c *contest) loses(id, other string) bool {
+	comparison := c.between(id, other)
+	return comparison.clearLoss() != nil || c.hiddenCosts[pair{id, other}]
+}
+
+// gains reports whether a variant is ahead of another in anything that may matter.
+func (c *contest) gains(id, other string) bool {
+	comparison := c.between(id, other)
+	return comparison.Verdict == stats.Better && !comparison.Ratio.Equivalent() || c.loses(other, id)
+}
+
+// trades reports whether two variants are each ahead in something.
+func (c *contest) trades(id, other string) bool {
+	return c.loses(id, other) && c.gains(id, other) || c.loses(other, id) && c.gains(other, id)
+}
+
+// doubt returns the judgment of a variant that nothing beats. It has no reason if the variant is good.
+func (c *contest) doubt(id string, rivals []string) Judgment {
+	j := Judgment{Variant: id}
+	for _, rival := range rivals {
+		comparison := c.between(id, rival)
+		switch {
+		case rival == id:
+		case comparison.Warning != nil:
+			return Judgment{Variant: id, Reason: ReasonNotComparable, Warning: comparison.Warning}
+		case comparison.Problem == nil && !comparison.Ratio.HasInterval():
+			return Judgment{Variant: id, Reason: ReasonFewRepetitions}
+		case c.trades(id, rival):
+			j.Reason = ReasonTradeOff
+		case c.loses(id, rival), !c.keepsUp(id, rival):
+			j.Reason = cmp.Or(j.Reason, ReasonImprecise)
+		}
+	}
+	if c.hasUnknownRival {
+		j.Reason = cmp.Or(j.Reason, ReasonRivalUnknown)
+	}
+	return j
+}
+
+// keepsUp reports whether a variant is known to be at most the margin behind a rival, as in Hsu's
+// multiple comparisons with the best (1984). Keeping or leaving the baseline is never advised from
+// an inconclusive comparison.
+func (c *contest) keepsUp(id, rival string) bool {
+	comparison := c.between(id, rival)
+	switch {
+	case comparison.Verdict == stats.Equivalent:
+		return true
+	case comparison.Verdict == stats.Inconclusive && (id == c.baseline || rival == c.baseline):
+		return false
+	case Direction(comparison.Metric) == stats.HigherIsBetter:
+		return comparison.Ratio.Lo >= 1-stats.EquivalenceMargin
+	}
+	return comparison.Ratio.Hi <= 1+stats.EquivalenceMargin
+}
+
+// leader returns the first of some variants that none of the others is significantly better than,
+// or "".
+func (c *contest) leader(ids []string) string {
+	for _, id := range ids {
+		if !slices.ContainsFunc(ids, func(other string) bool { return c.between(other, id).Verdict == stats.Better }) {
+			return id
+		}
+	}
+	return ""
+}
+
+// defeat returns the judgment of a variant that is beaten. Its evidence is against the best variant if
+// that beats it, and otherwise against the first that does.
+func (c *contest) defeat(id, best string) Judgment {
+	candidates := slices.Concat([]string{best}, c.ids)
+	winner := candidates[slices.IndexFunc(candidates, func(other string) bool { return c.isBeaten(id, other) })]
+	comparison := c.between(id, winner)
+	metric := comparison.clearLoss().Metric
+	evidence := c.evidence(id, winner)
+	if i := slices.IndexFunc(evidence.ByOperation, func(op Comparison) bool { return op.Metric == metric }); i >= 0 {
+		evidence = &evidence.ByOperation[i]
+	}
+	return Judgment{Variant: id, Reason: ReasonBeaten, Evidence: evidence}
+}
+
+// evidence returns the comparison of two variants as [Judgment.Evidence] has it.
+func (c *contest) evidence(id, other string) *Comparison {
+	if id == c.baseline {
+		id, other = other, id
+	}
+	if comparison := c.between(id, other); comparison.Ratio.HasInterval() {
+		return &comparison
+	}
+	return nil
+}
+
+// kindOf returns the kind of a result that has the given advice and compares alternatives.
+func kindOf(advice *Advice, declaredBaseline string) ResultKind {
+	isUnknown := len(advice.UndecidedFor(ReasonFewRepetitions, ReasonNotComparable)) > 0
+	switch {
+	case len(advice.Good) == 1 && advice.IsGood(declaredBaseline):
+		return KeepBaseline
+	case len(advice.Good) > 0:
+		return UseGood
+	case len(advice.UndecidedFor(ReasonTradeOff)) > 0 && !isUnknown:
+		return TradeOff
+	case len(advice.Avoid) > 0:
+		return AvoidLosers
+	case len(advice.Undecided) > 0 && len(advice.UndecidedFor(ReasonUnexercised)) == len(advice.Undecided):
+		return NotExercised
+	}
+	return Inconclusive
+}

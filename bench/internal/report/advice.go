@@ -1,0 +1,164 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// This file words an [analysis.Advice]. It compares nothing itself.
+
+// Recommend says which variants of a result to use and which to avoid, without a period: "Use
+// inflight-messages=8 or 12; avoid 1". It returns "" if the result has neither.
+func (r *Report) Recommend(result *analysis.Result) string {
+	good := analysis.VariantsOf(result.Advice.Good)
+	avoid := analysis.VariantsOf(result.Advice.Avoid)
+	if r.numericValues(slices.Concat(good, avoid)) != nil { // all of them are named, so they can keep their order
+		r.sortAsMeasured(avoid)
+	}
+	names := r.shortNames(slices.Concat(good, avoid))
+
+	var clauses []string
+	switch {
+	case result.Kind == analysis.KeepBaseline:
+		clauses = append(clauses, "keep "+names[0])
+	case len(good) > 0:
+		clauses = append(clauses, "use "+listNames(names[:len(good)], humanize.Alternatives))
+	}
+	if len(avoid) > 0 {
+		clauses = append(clauses, "avoid "+listNames(names[len(good):], humanize.List))
+	}
+	return phrase.Capitalize(strings.Join(clauses, "; "))
+}
+
+// sortAsMeasured puts variant IDs into the order of the experiment.
+func (r *Report) sortAsMeasured(ids []string) {
+	position := func(id string) int {
+		return slices.IndexFunc(r.Run.Variants, func(v results.Variant) bool { return v.ID == id })
+	}
+	slices.SortFunc(ids, func(a, b string) int { return position(a) - position(b) })
+}
+
+// numericValues returns the values of some variants if all are numeric values of the same setting,
+// and otherwise nil.
+func (r *Report) numericValues(ids []string) []string {
+	var values []string
+	for _, id := range ids {
+		setting, _, _ := strings.Cut(r.NameOf(ids[0]), "=")
+		value, hasSetting := strings.CutPrefix(r.NameOf(id), setting+"=")
+		if !hasSetting || value == "" || !unicode.IsDigit(rune(value[0])) || strings.Contains(value, " ") {
+			return nil
+		}
+		values = append(values, value)
+	}
+	return values
+}
+
+// shortNames names some variants for one sentence. Of numeric values, only the first has the name
+// of the setting. Other values keep it, because "avoid none" would mislead.
+func (r *Report) shortNames(ids []string) []string {
+	values := r.numericValues(ids)
+	var names []string
+	for i, id := range ids {
+		if i > 0 && values != nil {
+			names = append(names, values[i])
+		} else {
+			names = append(names, r.NameOf(id))
+		}
+	}
+	return names
+}
+
+// listNames lists the names of some variants. Bare values are short, so it counts the surplus only
+// of full names.
+func listNames(names []string, list func([]string) string) string {
+	if omitted := len(names) - phrase.MaxNamed; omitted > 0 && strings.Contains(names[len(names)-1], "=") {
+		names = append(slices.Clone(names[:phrase.MaxNamed]), fmt.Sprintf("%d more", omitted))
+	}
+	return list(names)
+}
+
+// DescribeUndecided names the variants that a result with losers leaves undecided, and says why if
+// none is good. It returns "" if there are none.
+func (r *Report) DescribeUndecided(result *analysis.Result) string {
+	ids := analysis.VariantsOf(slices.DeleteFunc(slices.Clone(result.Advice.Undecided), func(j analysis.Judgment) bool {
+		return j.Reason == analysis.ReasonUnexercised // see ExplainUnexercised
+	}))
+	r.sortAsMeasured(ids)
+	names := listNames(r.shortNames(ids), humanize.List)
+	switch {
+	case len(ids) == 0 || len(result.Advice.Avoid) == 0:
+		return ""
+	case len(result.Advice.Good) > 0:
+		return "Undecided: " + names + "."
+	}
+	return fmt.Sprintf("Undecided between %s: %s.", names, r.WhyUndecided(result))
+}
+
+// WhyUndecided gives the most basic reason why a result has no good variant, as a clause.
+func (r *Report) WhyUndecided(result *analysis.Result) string {
+	var unmeasured []string
+	for _, c := range result.Unmeasured() {
+		unmeasured = append(unmeasured, phrase.OrBaseline(c.Name))
+	}
+	switch {
+	case result.Warning() != nil:
+		return result.Warning().String()
+	case result.Repetitions < result.MinRepetitions:
+		return phrase.TooFewRepetitions(result.Repetitions, result.MinRepetitions)
+	case len(unmeasured) > 0:
+		return "there are no valid trials of " + humanize.ShortList(unmeasured, phrase.MaxNamed)
+	}
+	return "the confidence intervals are too wide to rank the variants"
+}
+
+// mainEvidence returns the few comparisons that a conclusion quotes: the reasons to avoid a variant
+// or, if there are none, the comparisons with the best one. The tables have the rest.
+func mainEvidence(result *analysis.Result) []analysis.Comparison {
+	judgments := result.Advice.Avoid
+	if len(judgments) == 0 {
+		judgments = slices.Concat(result.Advice.Undecided, result.Advice.Good)
+	}
+	var evidence []analysis.Comparison
+	for _, j := range judgments {
+		switch {
+		case j.Evidence == nil:
+		case j.Variant == result.Baseline: // what a change gains matters most
+			evidence = slices.Insert(evidence, 0, *j.Evidence)
+		default:
+			evidence = append(evidence, *j.Evidence)
+		}
+	}
+	return evidence[:min(len(evidence), phrase.MaxNamed)]
+}
+
+// StateEvidence words the evidence for the advice of a result, with one sentence for each variant
+// that others are compared with. It returns "" if there is none.
+func (r *Report) StateEvidence(result *analysis.Result) string {
+	var references []string
+	clauses := map[string][]string{}
+	for _, c := range mainEvidence(result) {
+		if !slices.Contains(references, c.Baseline) {
+			references = append(references, c.Baseline)
+		}
+		clause := phrase.Comparison(&c)
+		if c.Verdict == stats.Worse && result.Advice.IsGood(c.Variant) {
+			clause = fmt.Sprintf("%s is only slightly worse (%s, %s)",
+				r.NameOf(c.Variant), phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
+		}
+		clauses[c.Baseline] = append(clauses[c.Baseline], clause)
+	}
+
+	var sentences []string
+	for _, id := range references {
+		sentences = append(sentences, fmt.Sprintf("Compared with %s, %s.", r.NameOf(id), humanize.List(clauses[id])))
+	}
+	return strings.Join(sentences, " ")
+}
