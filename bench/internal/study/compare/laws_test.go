@@ -1,0 +1,153 @@
+package compare_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"html"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// The tests in this file check laws of the advice on synthetic trials. Package labsim has those of
+// the measurements.
+
+// drawSpeeds returns the throughputs of two to six values of a setting, on a machine that drifts.
+// Each value has its own noise, of at most maxNoise on the log scale.
+func drawSpeeds(t *rapid.T, maxNoise float64) runtest.Throughputs {
+	random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
+	levels := rapid.SliceOfN(rapid.SampledFrom([]float64{200, 700, 900, 950, 1000}), 2, 6).Draw(t, "levels")
+	speeds := runtest.Throughputs{}
+	for i, level := range levels {
+		noise := maxNoise * rapid.SampledFrom([]float64{0, 0.1, 1}).Draw(t, "noise")
+		name := fmt.Sprint("conns=", i+1)
+		for _, drift := range runtest.Noisy {
+			speeds[name] = append(speeds[name], level*drift/1000*math.Exp(noise*random.NormFloat64()))
+		}
+	}
+	return speeds
+}
+
+// drawConditions returns a function that makes a comparison of some throughputs, by a random metric
+// and topology.
+func drawConditions(t *rapid.T) func(runtest.Throughputs) *results.Run {
+	metric := rapid.SampledFrom([]string{results.MetricThroughput, results.MetricP50}).Draw(t, "metric")
+	topology := rapid.SampledFrom([]string{"processes", "simulated"}).Draw(t, "topology")
+	return func(speeds runtest.Throughputs) *results.Run {
+		run := runtest.WithMetric(metric, runtest.Comparison(speeds))
+		for i := range run.Variants {
+			run.Variants[i].Config["topology"] = topology
+		}
+		return run
+	}
+}
+
+var adviceSentence = regexp.MustCompile(`^(?:(?:Use|Keep) ([^;.:]+))?(?:(?:; a|A)void ([^;.:]+))?`)
+
+// readAdvice returns the values that a conclusion tells its reader to use and to avoid.
+func readAdvice(conclusion string) (good, avoid []string) {
+	number := regexp.MustCompile(`\d+`)
+	match := adviceSentence.FindStringSubmatch(conclusion)
+	return number.FindAllString(match[1], -1), number.FindAllString(match[2], -1)
+}
+
+// The terminal, the page and JSON give the same advice, and the table of changes does not
+// contradict it.
+func TestTextAndJSONAgree(t *testing.T) {
+	firstWords := map[analysis.ResultKind]string{
+		analysis.UseGood:      "Use ",
+		analysis.KeepBaseline: "Keep ",
+		analysis.AvoidLosers:  "Avoid ",
+		analysis.Inconclusive: "Inconclusive",
+		analysis.NoData:       "Nothing",
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		run := drawConditions(t)(drawSpeeds(t, 0.2))
+		for _, v := range run.Variants {
+			switch rapid.IntRange(0, 15).Draw(t, "mishap") {
+			case 14:
+				runtest.FailVariant(run, v.ID, "broken")
+			case 15:
+				run.Trials = slices.DeleteFunc(run.Trials, func(t results.Trial) bool { return t.Variant == v.ID })
+			}
+		}
+		r := all.NewReport("", run)
+		var encoded, page strings.Builder
+		require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
+		require.NoError(t, report.Page(r).WriteHTML(&page))
+		var decoded struct {
+			Conclusion string
+			Results    []analysis.Result
+		}
+		require.NoError(t, json.Unmarshal([]byte(encoded.String()), &decoded))
+		result := decoded.Results[0]
+		advice := result.Advice
+
+		require.Contains(t, strings.Join(strings.Fields(report.Digest(r).Text()), " "), decoded.Conclusion)
+		require.Contains(t, html.UnescapeString(page.String()), decoded.Conclusion)
+		require.Regexp(t, "^"+firstWords[result.Kind], decoded.Conclusion)
+		valuesOf := func(judgments []analysis.Judgment) (values []string) {
+			for _, j := range judgments {
+				values = append(values, run.Variant(j.Variant).Params["conns"])
+			}
+			return values
+		}
+		good, avoid := readAdvice(decoded.Conclusion)
+		require.Equal(t, valuesOf(advice.Good), good, decoded.Conclusion)
+		require.ElementsMatch(t, valuesOf(advice.Avoid), avoid, decoded.Conclusion)
+		require.Equal(t, len(good) > 0, advice.IsGood(result.Best))
+		require.Equal(t, len(good) > 0, result.Best != "")
+		require.Equal(t, len(good), strings.Count(page.String(), `<tr class="best">`))
+		if result.Kind != analysis.NoData {
+			judged := slices.Concat(advice.Good, advice.Avoid, advice.Undecided, advice.Failed)
+			require.ElementsMatch(t, result.Variants, analysis.VariantsOf(judged))
+		}
+
+		for _, c := range result.Comparisons {
+			if loser := c.Variant; c.Matters() {
+				if c.Speedup() > 1 {
+					loser = c.Baseline
+				}
+				require.True(t, advice.Avoids(loser), "%+v: %s", c, decoded.Conclusion)
+			}
+		}
+	})
+}
+
+// A clear winner is 1.5 times as fast as any other variant, with at most 3% of noise. A copy of it
+// leaves all losers named. It leaves the winner recommended too if the two can be shown to be
+// equivalent, which takes less noise.
+func TestCopyOfWinnerWithdrawsNoAdvice(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		speeds := drawSpeeds(t, 0.03)
+		newRun := drawConditions(t)
+		winner := rapid.SampledFrom(slices.Sorted(maps.Keys(speeds))).Draw(t, "winner")
+		speeds[winner] = runtest.Scaled(1.5, runtest.Noisy)
+		goodBefore, avoidBefore := readAdvice(all.NewReport("", newRun(speeds)).Conclusions()[0].Text)
+		require.Equal(t, []string{strings.TrimPrefix(winner, "conns=")}, goodBefore)
+
+		scatter := rapid.SampledFrom([]float64{0, 0.01, 0.15}).Draw(t, "scatter of the copy")
+		for i, speed := range speeds[winner] {
+			speeds["conns=9"] = append(speeds["conns=9"], speed*math.Exp(scatter*float64(1-i%2*2)))
+		}
+		conclusion := all.NewReport("", newRun(speeds)).Conclusions()[0].Text
+		good, avoid := readAdvice(conclusion)
+		require.Equal(t, avoidBefore, avoid, conclusion)
+		if scatter <= 0.01 {
+			require.Equal(t, append(goodBefore, "9"), good, conclusion)
+		}
+	})
+}
