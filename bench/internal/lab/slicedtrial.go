@@ -80,7 +80,7 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	// The time that each slice skips makes up for a short warm-up. Short slices need no extension
 	// either: with the long ones, even the fewest of them exceed load.WindowLatencies.
 	if !t.trial.batch.usesShortSlices() {
-		window := cfg.WindowFor(t.meanLatency)
+		window := cfg.WindowFor(max(t.meanLatency, warmup.SlowestLatency))
 		t.extension = float64(window)/float64(t.trial.batch.Window) - 1
 		t.trial.recordLengths(lengths{Warmup: cfg.Warmup, Window: window})
 	}

@@ -96,8 +96,8 @@ type Config struct {
 	// SampledKeys is the maximum number of Recording.Histories. Each history takes 56 KB.
 	SampledKeys int
 
-	// DrainTimeout limits the wait for operations that are in flight when the window ends. The
-	// default is ten seconds.
+	// DrainTimeout limits the wait for operations that are in flight when the window ends. In a
+	// closed loop, Run restarts it with each response. The default is ten seconds.
 	DrainTimeout time.Duration
 	// BacklogTimeout shortens DrainTimeout for an open loop that has not yet sent all operations
 	// that were due in the window. The default is DrainTimeout.

@@ -56,9 +56,9 @@
 //
 // # Slow operations
 //
-// With Config.ExtendsWarmup, the warm-up of a closed loop continues until it has lasted 3 times its
-// mean latency, up to 10 s. With Config.ExtendsWindow, the window lasts at least 10 times that
-// latency, up to 20 s. Neither interrupts the load.
+// With Config.ExtendsWarmup, the warm-up of a closed loop continues until it has lasted 3 times the
+// mean latency of its slowest [Class], up to 10 s. With Config.ExtendsWindow, the window lasts at least
+// 10 times that latency, up to 20 s. Neither interrupts the load.
 //
 // # Accounting
 //
@@ -67,10 +67,12 @@
 // throughput therefore prorates an operation that crosses an edge, by the share of its latency that
 // lies in the window. An open loop counts the operations that are due in the window. That includes its
 // backlog, because those operations have waited the longest. Its throughput also credits the work that
-// the warm-up has left in the target's queue, because the window pays for it.
+// the warm-up has left in the target's queue, because the window pays for it. Bytes and the
+// operations of each class are prorated in the same way.
 //
 // After the window, both wait up to Config.DrainTimeout for operations in flight, but an open loop
-// that is behind its schedule waits only up to Config.BacklogTimeout. The operations that remain
+// that is behind its schedule waits only up to Config.BacklogTimeout, and in the whole
+// window of a closed loop, each response restarts the timeout. The operations that remain
 // are reported as Recording.Unfinished. If Config.RecoveryTimeout is set, both timeouts start when
 // the target serves again, and the operations that were not sent in the window remain as
 // Recording.Backlog instead.

@@ -47,6 +47,9 @@ type execution struct {
 	// operation to the end of its last.
 	busyTime atomic.Int64
 	edges    edges
+	// warmupTimes covers the operations that start before the window, if the lengths depend on them.
+	warmupTimes classTimes
+	lastOverrun atomic.Uint64 // when the last operation in maxOverrun completed
 
 	maxOverrun [numClasses]atomic.Uint64 // see Recording.MaxOverrun
 	probing    atomic.Bool               // one of the clients is running probe
@@ -160,7 +163,16 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 			return true
 		}
 	}
-	return e.sleepUntil(ctx, drainStart+e.cfg.DrainTimeout, nil)
+	// A closed loop may have queued more than a thin link carries within the timeout. That is no stall
+	// as long as the responses keep coming.
+	for e.sleepUntil(ctx, drainStart+e.cfg.DrainTimeout, nil) {
+		last := time.Duration(e.lastOverrun.Load())
+		if last <= drainStart {
+			return true
+		}
+		drainStart = last
+	}
+	return false
 }
 
 // sleepUntil reports whether the deadline was reached before ctx was done or interrupt was closed.
@@ -249,12 +261,19 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			start = e.now()
 		}
 
+		sizesWindow := start < e.windowStart() && e.cfg.isExtensible()
+		if sizesWindow {
+			e.warmupTimes.begin(op.class(), start)
+		}
 		var result Result
 		var end time.Duration
 		if op.Insert || op.followsGet {
 			result, end = e.perform(ctx, client, sender, work, start)
 		} else { // this saves a call and a copy of the result
 			result, end = e.send(ctx, client, sender, work.keyIndex, op, start)
+		}
+		if sizesWindow {
+			e.warmupTimes.end(op.class(), end)
 		}
 		e.complete(client, op.class(), due, start, end, result.Err)
 		if result.Err != nil {
@@ -272,8 +291,9 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		}
 
 		w := e.window.Load()
-		if result.Err == nil {
-			e.addToEdges(w, due, end, isFirst)
+		if result.Err == nil && !e.isSlice && (crosses(w.start, due, end) || crosses(w.end, due, end)) {
+			bytes := float64(valueBytes(op, &result)) + e.cfg.scannedBytes(uint64(result.Scanned))
+			e.edges.add(crossing{class: op.class(), bytes: bytes, start: due, end: end, isFirst: isFirst})
 		}
 		switch {
 		case e.inWindow(w, due, end), needsFirstSample && due >= w.start:
@@ -296,6 +316,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			shard.recordWarmup(&result)
 		default:
 			atomicMax(&e.maxOverrun[op.class()], uint64(end-start))
+			atomicMax(&e.lastOverrun, uint64(end))
 		}
 
 		if result.Err == nil {
@@ -307,16 +328,6 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		if e.pacer == nil && clock.Wait(backoff) != nil {
 			return
 		}
-	}
-}
-
-// addToEdges takes any acknowledged operation. isFirst reports whether it was its client's first.
-func (e *execution) addToEdges(w *window, due, end time.Duration, isFirst bool) {
-	switch {
-	case e.pacer != nil:
-		e.edges.first.add(w.start, due, end)
-	case !e.isSlice:
-		e.edges.add(w, due, end, isFirst)
 	}
 }
 

@@ -163,18 +163,32 @@ func (s *shard) record(op *Op, result *Result, t *timing) {
 	if c.service[class] != nil {
 		c.service[class].Record(t.service, 1)
 	}
-	c.valueBytes += uint64(len(op.Value))
+	c.valueBytes += valueBytes(op, result)
 	switch {
 	case op.Kind == Put && !op.followsGet:
 	case op.Kind == Scan && result.Scanned == 0:
 		c.emptyScans++
 	case op.Kind == Scan:
 		c.scannedKeys += uint64(result.Scanned)
-	case result.Found:
-		c.valueBytes += uint64(len(result.Value))
-	default:
+	case !result.Found:
 		c.notFound++
 	}
+}
+
+// valueBytes returns the size of the values that an acknowledged operation wrote or got.
+func valueBytes(op *Op, result *Result) uint64 {
+	if result.Found && (op.Kind == Get || op.followsGet) {
+		return uint64(len(op.Value) + len(result.Value))
+	}
+	return uint64(len(op.Value))
+}
+
+// scannedBytes returns the size of the values of so many scanned keys, each of which has the mean size.
+func (c *Config) scannedBytes(keys uint64) float64 {
+	if keys == 0 { // the mean takes time to compute
+		return 0
+	}
+	return float64(keys) * c.SmallSizes().Mean()
 }
 
 // recordCompletion adds to the completions, if there is room.

@@ -30,7 +30,9 @@ type Recording struct {
 	// EdgeOperations is what prorating the operations that cross an edge of the window adds to
 	// Operations. It may be negative, and is 0 unless Run has completed its window.
 	EdgeOperations float64
-	// Gets is the number of gets among them, including those of read-modify-writes.
+	// EdgeOperationsByClass is the same for each Class on its own, so its sum may differ a little.
+	EdgeOperationsByClass [numClasses]float64
+	// Gets is the number of gets among the Operations, including those of read-modify-writes.
 	Gets uint64
 	// NotFound is the number of these gets that did not find their key.
 	NotFound uint64
@@ -41,6 +43,8 @@ type Recording struct {
 	// ValueBytes is the total size of the values that the Operations wrote or read. Each scanned key
 	// counts with the mean size.
 	ValueBytes uint64
+	// EdgeBytes is to ValueBytes what EdgeOperations is to Operations.
+	EdgeBytes float64
 	// Errors is the number of counted operations that failed.
 	Errors uint64
 	// ErrorsByCode breaks Errors down by the name of the gRPC status code, such as "Unavailable".
@@ -96,6 +100,9 @@ type Interval struct {
 	Warmup bool
 	// Window is the length of the measurement window, if that begins at the end of this interval.
 	Window time.Duration
+	// SlowestLatency is the mean latency of the slowest class, if the interval is a slice of warm-up
+	// and the lengths of the load are extensible.
+	SlowestLatency time.Duration
 	// Drain marks the interval that follows the window of an open loop.
 	Drain bool
 
@@ -159,7 +166,14 @@ func (r *Recording) Window() time.Duration { return r.End.Sub(r.Start) }
 // OpsPerSecond returns the throughput of acknowledged operations over the window and the drain. An
 // overloaded open loop therefore reports the throughput of the target, not the offered load.
 func (r *Recording) OpsPerSecond() float64 {
-	return (float64(r.Operations) + r.EdgeOperations) / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
+	return r.perSecond(float64(r.Operations) + r.EdgeOperations)
+}
+
+// BytesPerSecond is like OpsPerSecond for the bytes of their values.
+func (r *Recording) BytesPerSecond() float64 { return r.perSecond(float64(r.ValueBytes) + r.EdgeBytes) }
+
+func (r *Recording) perSecond(work float64) float64 {
+	return work / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
 }
 
 // IsOverloaded reports whether an open loop was more than Config.BacklogTimeout behind its schedule
@@ -212,7 +226,7 @@ func (r *Recording) finish(rec *recorder) {
 	r.WarmupOperations = c.warmupOperations
 	r.ScannedKeys = c.scannedKeys
 	r.EmptyScans = c.emptyScans
-	r.ValueBytes = c.valueBytes + uint64(float64(c.scannedKeys)*r.Config.SmallSizes().Mean())
+	r.ValueBytes = c.valueBytes + uint64(r.Config.scannedBytes(c.scannedKeys))
 	for _, class := range []Class{SmallGet, LargeGet, ReadModifyWrite} {
 		if h := c.response[class]; h != nil {
 			r.Gets += uint64(h.TotalCount())

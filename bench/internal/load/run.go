@@ -63,12 +63,8 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 		onInterval(last)
 	}
 	r := s.Recording()
-	switch {
-	case r.Interrupted:
-	case e.pacer == nil:
-		r.EdgeOperations = e.edges.operations(&w, r.Operations)
-	case r.Operations > 0:
-		r.EdgeOperations = e.edges.first.workLeft(r.Operations, w.length()+r.DrainTime)
+	if !r.Interrupted && (e.pacer == nil || r.Operations > 0) {
+		e.edges.prorate(r, &w)
 	}
 	for i := range r.Histories {
 		r.Histories[i].moveOrigin(w.start - e.origin)

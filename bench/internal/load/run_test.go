@@ -103,10 +103,10 @@ func checkRecording(t *testing.T, r *Recording, f *fakeTarget) {
 	require.NoError(t, r.WriteHlog(&hlog, ""))
 	tags := readHlog(t, &hlog)
 	var logged, series, errs, byCode uint64
-	for k := range numKinds {
-		if h := tags[k.String()]; h != nil {
+	for class, tag := range r.Config.classTags() {
+		if h := tags[tag]; h != nil {
 			logged += uint64(h.TotalCount())
-			assert.Equal(t, r.Response(classOf(k, false)), h, "%v: the histogram in the .hlog file differs", k)
+			assert.Equal(t, r.Response(Class(class)), h, "%v: the histogram in the .hlog file differs", tag)
 		}
 	}
 	for i, iv := range r.Intervals {

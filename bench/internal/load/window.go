@@ -2,9 +2,7 @@ package load
 
 import (
 	"context"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -13,7 +11,7 @@ import (
 const (
 	warmupLatencies   = 3
 	maxExtendedWarmup = 10 * time.Second
-	// WindowLatencies is the length of an extended window, in mean latencies.
+	// WindowLatencies is the length of an extended window, in mean latencies of the slowest class.
 	WindowLatencies   = 10
 	maxExtendedWindow = 20 * time.Second
 	// extensionStep is the resolution of both lengths.
@@ -76,6 +74,7 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error
 		// This is Little's law, except that no operation can have taken longer than the load so far.
 		clients := float64(e.cfg.Clients)
 		latency := time.Duration(float64(e.now()) * clients / max(clients, float64(responses)))
+		latency = max(latency, e.warmupTimes.slowest(e.now()))
 		if needed := e.cfg.WarmupFor(latency); end == length && needed > length {
 			length = min(needed, length+extensionStep)
 		}
@@ -101,90 +100,47 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error
 	}
 }
 
-// edges prorates the operations that cross the start or the end of a window. It is safe for
+// classTimes measures the mean latency of each class during the warm-up of a closed loop. It is safe for
 // concurrent use.
-type edges struct {
-	// correction is in units of 1/edgeResolution operations, because a sum of floats would depend on
-	// the order of the clients.
-	correction atomic.Int64
-	// isCold is set if the first operation of some client lasted into the window.
-	isCold atomic.Bool
-
-	first, last edge
-}
-
-// edge holds how long after the start or the end of a window the operations that crossed it completed.
-type edge struct {
-	mu       sync.Mutex
-	overruns []time.Duration
-}
-
-func (e *edge) add(at, start, end time.Duration) {
-	if start < at && at <= end {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		e.overruns = append(e.overruns, end-at)
+type classTimes struct {
+	mu      sync.Mutex
+	classes [numClasses]struct {
+		inFlight, responses int64
+		// elapsed is the sum of the times at which operations ended, less those at which they started.
+		elapsed time.Duration
 	}
 }
 
-// workDone returns how many of these operations a target that works at a steady rate must have done by
-// the edge, or they could not have completed so soon after it.
-func (e *edge) workDone(opsPerSecond float64) float64 {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	slices.Sort(e.overruns)
-	done := 0.0
-	for i, overrun := range e.overruns {
-		done = max(done, float64(i+1)-opsPerSecond*overrun.Seconds())
-	}
-	return done
+func (t *classTimes) begin(class Class, at time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.classes[class].inFlight++
+	t.classes[class].elapsed -= at
 }
 
-// workLeft returns how many of these operations were still to be done at the edge, if the target then did
-// them and count others within elapsed. All operations must have been added.
-func (e *edge) workLeft(count uint64, elapsed time.Duration) float64 {
-	left := 0.0
-	for range settlingRounds {
-		left = float64(len(e.overruns)) - e.workDone((float64(count)+left)/elapsed.Seconds())
-	}
-	return left
+func (t *classTimes) end(class Class, at time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.classes[class].inFlight--
+	t.classes[class].responses++
+	t.classes[class].elapsed += at
 }
 
-// settlingRounds is how often a rate and the work done at an edge are computed from each other.
-const settlingRounds = 8
-
-const edgeResolution = 1e9
-
-// add takes any acknowledged operation of a closed loop.
-func (e *edges) add(w *window, start, end time.Duration, isFirst bool) {
-	switch {
-	case end < w.start, start >= w.end:
-		return
-	case end >= w.end:
-		e.correction.Add(int64(edgeResolution * w.share(start, end)))
-	case start < w.start: // the window has counted all of it
-		e.correction.Add(int64(edgeResolution*w.share(start, end)) - edgeResolution)
+// slowest returns the mean latency of the slowest class by Little's law, which includes the time that
+// the operations in flight have waited. A class that still awaits its first response may be slower than
+// anything, so its latency is the time so far.
+func (t *classTimes) slowest(now time.Duration) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var slowest time.Duration
+	for _, c := range t.classes {
+		switch {
+		case c.responses > 0:
+			waited := c.elapsed + time.Duration(c.inFlight)*now
+			slowest = max(slowest, waited/time.Duration(max(c.inFlight, c.responses)))
+		case c.inFlight > 0:
+			return now
+		}
 	}
-	e.first.add(w.start, start, end)
-	e.last.add(w.end, start, end)
-	if isFirst {
-		e.isCold.Store(true)
-	}
-}
-
-// operations returns Recording.EdgeOperations for a window in which count operations completed.
-func (e *edges) operations(w *window, count uint64) float64 {
-	correction := float64(e.correction.Load()) / edgeResolution
-	// An operation gets credit for waiting in a queue. That cancels out between the two edges, but not
-	// if the queue was still filling at the first.
-	if e.isCold.Load() {
-		return min(0, correction)
-	}
-	// Nor does it if the batches have shrunk in between, so the credit must not exceed the work done. That
-	// depends a little on the rate, which a few rounds settle.
-	for range settlingRounds {
-		rate := (float64(count) + correction) / w.length().Seconds()
-		correction = min(correction, e.last.workDone(rate)-e.first.workDone(rate))
-	}
-	return correction
+	return slowest
 }

@@ -117,3 +117,57 @@ func TestSlowOperationsExtendTheLengths(t *testing.T) {
 		assert.InDelta(t, -tt.warmup, r.Histories[0].Accesses[0].Call, 1, "%s: times count from the window", name)
 	}
 }
+
+// thinLink returns a handler that carries values at 1 MB/s in order. If it is paced, small values take
+// 10 ms instead of waiting, and the large ones get the bandwidth that they leave.
+func thinLink(isPaced bool) handler {
+	var mu sync.Mutex
+	var freeAt time.Duration
+	return func(ctx context.Context, since time.Duration, op *Op) Result {
+		mu.Lock()
+		freeAt = max(freeAt, since) + time.Duration(len(op.Value))*time.Microsecond
+		latency := freeAt - since
+		mu.Unlock()
+		if isPaced && !op.Large {
+			latency = 10 * time.Millisecond
+		}
+		return sleep(ctx, latency)
+	}
+}
+
+func mixedSizes(seed uint64) Config {
+	c := testConfig()
+	c.Clients = 32
+	c.Seed = seed
+	c.Warmup = 300 * time.Millisecond
+	c.Large = LargeValues{Size: 1 << 20, Ratio: 0.01}
+	c.DrainTimeout = 10 * time.Second
+	return c
+}
+
+// A window of one second holds one large value or none.
+func TestBytesDoNotExceedTheLink(t *testing.T) {
+	for seed := range uint64(4) {
+		for _, rate := range []float64{0, 200} {
+			c := mixedSizes(seed)
+			c.Rate = rate
+			c.BacklogTimeout = c.DrainTimeout
+			r := runInFakeTime(t, c, thinLink(false))
+			assert.LessOrEqual(t, r.BytesPerSecond(), 1.001e6, "seed %d, rate %v", seed, rate)
+			large := float64(r.Response(LargePut).TotalCount()) + r.EdgeOperationsByClass[LargePut]
+			assert.LessOrEqual(t, r.perSecond(large*(1<<20)), 1.001e6, "seed %d, rate %v", seed, rate)
+		}
+	}
+}
+
+// The mean latency is low, because small values overtake. The large ones queue for longer than the drain
+// timeout.
+func TestSlowestClassSizesTheWindow(t *testing.T) {
+	c := mixedSizes(1)
+	c.ExtendsWarmup = true
+	c.ExtendsWindow = true
+	r := runInFakeTime(t, c, thinLink(true))
+	assert.Equal(t, maxExtendedWindow, r.Window())
+	assert.Zero(t, r.Unfinished)
+	assert.InEpsilon(t, 1e6, r.BytesPerSecond(), 0.01)
+}

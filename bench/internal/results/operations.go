@@ -203,8 +203,27 @@ func operationThroughput(op operationType) Metric {
 		HigherIsBetter: true,
 		Value: func(t *Trial) (float64, bool) {
 			l, ok := t.Response[op.name]
-			return t.OpsPerS * float64(l.Count) / float64(max(t.Operations, 1)), ok
+			all := float64(t.Operations) + t.EdgeOperations[AllOperations]
+			if all <= 0 {
+				return 0, ok
+			}
+			return t.OpsPerS * (float64(l.Count) + t.EdgeOperations[op.name]) / all, ok
 		},
+	}
+}
+
+// SetEdgeOperations fills in t.EdgeOperations from a recording. It needs t.Response.
+func (t *Trial) SetEdgeOperations(rec *load.Recording) {
+	edges := map[string]float64{}
+	for op := range t.Response {
+		for _, class := range ClassesOf(op) {
+			edges[op] += rec.EdgeOperationsByClass[class]
+		}
+	}
+	for _, n := range edges {
+		if n != edges[AllOperations] {
+			t.EdgeOperations = edges
+		}
 	}
 }
 

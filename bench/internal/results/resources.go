@@ -8,12 +8,22 @@ import (
 // This file computes the metrics that describe resource usage. Like Metric.Value, each function
 // returns a value and whether that value is known.
 
+// perOp divides something that was counted between the two edges of the window by the operations that
+// were done in between, which includes parts of those that cross an edge. Short slices replace OpsPerS, but
+// no operation crosses the edge of a slice.
+func (t *Trial) perOp(total float64) float64 {
+	if done := t.OpsPerS * t.WindowS; done > 0 && t.ShortSlices == nil {
+		return total / done
+	}
+	return total / float64(max(t.Operations, 1))
+}
+
 // counterPerOp returns a function that divides one of Trial.Counters by the number of operations.
 // The value is unknown if the trial lacks the counter, for example because it has no WAL.
 func counterPerOp(counter string) func(*Trial) (float64, bool) {
 	return func(t *Trial) (float64, bool) {
 		n, ok := t.Counters[counter]
-		return float64(n) / float64(max(t.Operations, 1)), ok
+		return t.perOp(float64(n)), ok
 	}
 }
 
@@ -22,7 +32,7 @@ func counterPerOp(counter string) func(*Trial) (float64, bool) {
 func leaderCPUPerOp(t *Trial) (float64, bool) {
 	for name, p := range t.Processes {
 		if t.isLeader(name) {
-			return p.CPUS * 1e9 / float64(t.Operations), true
+			return t.perOp(p.CPUS * 1e9), true
 		}
 	}
 	return 0, false
@@ -40,7 +50,7 @@ func leaderCPUPerMB(t *Trial) (float64, bool) {
 // cpuPerOp returns the CPU time of all processes per operation in nanoseconds.
 func cpuPerOp(t *Trial) (float64, bool) {
 	seconds, ok := t.CPUSeconds()
-	return seconds * 1e9 / float64(max(t.Operations, 1)), ok
+	return t.perOp(seconds * 1e9), ok
 }
 
 // CPUSeconds returns the CPU time of the servers and the load generator, and whether all of it is known.
@@ -65,7 +75,7 @@ func usagePerOp(usage func(Process) uint64) func(*Trial) (float64, bool) {
 			}
 			total += used
 		}
-		return float64(total) / float64(max(t.Operations, 1)), t.hasCompleteUsage()
+		return t.perOp(float64(total)), t.hasCompleteUsage()
 	}
 }
 

@@ -93,8 +93,11 @@ type Trial struct {
 	// OpsPerS is the throughput in acknowledged operations per second. It is about Operations
 	// divided by WindowS, unless the trial has ShortSlices; see "Accounting" in package load.
 	OpsPerS float64 `json:"ops_per_s"`
-	// BytesPerS is the throughput in bytes of acknowledged values per second.
+	// BytesPerS is the throughput in bytes of acknowledged values per second, prorated like OpsPerS.
 	BytesPerS float64 `json:"bytes_per_s"`
+	// EdgeOperations is what prorating adds to the Count of each entry of Response, in a load that has
+	// several operation types. It determines their shares of OpsPerS.
+	EdgeOperations map[string]float64 `json:"edge_operations,omitempty"`
 	// Reads counts what the gets and scans returned.
 	Reads Reads `json:"reads,omitzero"`
 	// Response holds the response times, which are measured from the scheduled start of each

@@ -1,0 +1,139 @@
+package load
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A crossing is an acknowledged operation that was in flight at the start or the end of a window.
+type crossing struct {
+	class      Class
+	bytes      float64       // its part of Recording.ValueBytes
+	start, end time.Duration // when it was due, and when it completed
+	isFirst    bool          // it was the first operation of its client
+}
+
+// crosses reports whether an operation was in flight at a time.
+func crosses(at, start, end time.Duration) bool { return start < at && at <= end }
+
+// edges collects the crossings of a window. It is safe for concurrent use.
+type edges struct {
+	mu        sync.Mutex
+	crossings []crossing
+}
+
+func (e *edges) add(c crossing) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.crossings = append(e.crossings, c)
+}
+
+// prorate sets the EdgeOperations, EdgeOperationsByClass and EdgeBytes of a finished recording. Each is
+// prorated on its own, because the operations at the edges are not typical: a slow one is the likelier to
+// cross an edge. It must not be called before all clients have stopped.
+func (e *edges) prorate(r *Recording, w *window) {
+	// A fixed order also keeps the sums from depending on the order of the clients.
+	slices.SortFunc(e.crossings, func(a, b crossing) int {
+		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start), cmp.Compare(a.bytes, b.bytes))
+	})
+	correction := func(counted uint64, weight func(crossing) float64) float64 {
+		p := proration{window: w, crossings: e.crossings, counted: float64(counted), weight: weight}
+		if r.Config.isOpenLoop() {
+			return p.openLoop(w.length() + r.DrainTime)
+		}
+		return p.closedLoop()
+	}
+
+	r.EdgeOperations = correction(r.Operations, func(crossing) float64 { return 1 })
+	r.EdgeBytes = correction(r.ValueBytes, func(c crossing) float64 { return c.bytes })
+	for class, h := range r.counts.response {
+		if h == nil {
+			continue
+		}
+		r.EdgeOperationsByClass[class] = correction(uint64(h.TotalCount()), func(c crossing) float64 {
+			if c.class == Class(class) {
+				return 1
+			}
+			return 0
+		})
+	}
+}
+
+// proration corrects one measure of the work in a window, such as its operations or its bytes.
+type proration struct {
+	window    *window
+	crossings []crossing             // in the order of their completion
+	counted   float64                // the work of the operations that the window has counted
+	weight    func(crossing) float64 // the work of one operation
+}
+
+// settlingRounds is how often a rate and the work done at an edge are computed from each other.
+const settlingRounds = 8
+
+// workAt returns the work of the operations that cross an edge, and how much of it a target that works
+// at a steady rate must have done by then, or they could not have completed so soon after it.
+func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done float64) {
+	for _, c := range p.crossings {
+		if crosses(edge, c.start, c.end) {
+			total += p.weight(c)
+			done = max(done, total-perSecond*(c.end-edge).Seconds())
+		}
+	}
+	return total, done
+}
+
+// openLoop returns the work that the warm-up has left to a target that then did it and the counted work
+// within elapsed.
+func (p *proration) openLoop(elapsed time.Duration) float64 {
+	left := 0.0
+	for range settlingRounds {
+		total, done := p.workAt(p.window.start, (p.counted+left)/elapsed.Seconds())
+		left = total - done
+	}
+	return left
+}
+
+// closedLoop returns what it adds to the counted work if each crossing counts by the share of its latency
+// that lies in the window.
+func (p *proration) closedLoop() float64 {
+	w := p.window
+	correction := 0.0
+	isCold := false
+	for _, c := range p.crossings {
+		correction += p.weight(c) * w.share(c.start, c.end)
+		if c.end < w.end { // the window has counted all of it
+			correction -= p.weight(c)
+		}
+		isCold = isCold || c.isFirst
+	}
+	// An operation gets credit for waiting in a queue. That cancels out between the two edges, but not
+	// if the queue was still filling at the first.
+	if isCold {
+		correction = min(0, correction)
+	}
+	// Nor does it if the queue has grown or the batches have shrunk in between, so the credit must not
+	// exceed the work done. That depends on the rate, so bisection finds the largest credit that holds.
+	holds := func(credit float64) bool {
+		rate := (p.counted + credit) / w.length().Seconds()
+		_, before := p.workAt(w.start, rate)
+		_, after := p.workAt(w.end, rate)
+		return credit <= after-before
+	}
+	if holds(correction) {
+		return correction
+	}
+	low, high := -p.counted, correction
+	for range bisections {
+		if middle := (low + high) / 2; holds(middle) {
+			low = middle
+		} else {
+			high = middle
+		}
+	}
+	return low
+}
+
+// bisections narrows a range of credits to a trillionth of the counted work.
+const bisections = 40
