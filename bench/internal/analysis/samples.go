@@ -40,6 +40,7 @@ type Samples struct {
 	UnusableTrials int
 
 	values           sampleTable       // by metric
+	weights          sampleTable       // the denominators of the values that are quotients
 	halves           sampleTable       // speed in the firstHalf and secondHalf of trials without events
 	timeSeries       [][]results.Point // of each valid trial
 	shortSliceTrials []*results.Trial  // the valid trials that were measured in short slices
@@ -60,6 +61,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	s := &Samples{
 		VariantSummary: VariantSummary{Variant: *v},
 		values:         sampleTable{},
+		weights:        sampleTable{},
 		halves:         sampleTable{},
 		histograms:     map[string]*results.Histogram{},
 		statistics:     map[string]stats.Statistic{},

@@ -234,23 +234,26 @@ func (s *Samples) addStages(t *results.Trial) {
 				continue
 			}
 			parts, totalNs := path.divide(b, subset)
+			if totalNs > 0 {
+				parts = append(parts, StageTime{Stage: path.stage(total), MeanNs: totalNs})
+			}
+			requests := float64(cmp.Or(b.Response.Count, b.Count))
 			for _, part := range parts {
 				s.values.set(part.Stage.Key(subset), t.Repetition, part.MeanNs)
-			}
-			if totalNs > 0 {
-				s.values.set(path.stage(total).Key(subset), t.Repetition, totalNs)
+				s.weights.set(part.Stage.Key(subset), t.Repetition, requests)
 			}
 		}
 	}
 }
 
-// stageMean estimates the arithmetic mean of a stage, so that the stages add up. Its interval is clamped
-// at 0, which does not reduce its coverage. The stages of the slowest requests have no interval.
+// stageMean estimates the mean of a stage over the requests of all trials, so that the stages add up to
+// the mean of their merged histogram. Its interval is clamped at 0, which does not reduce its coverage.
+// The stages of the slowest requests have no interval.
 func (s *Samples) stageMean(metric string) stats.Estimate {
 	if strings.HasSuffix(metric, "/"+string(SlowestRequests)) {
 		return s.slowestStages[metric]
 	}
-	e := stats.Mean(s.values[metric], confidence)
+	e := stats.WeightedMean(s.values[metric], s.weights[metric]).LinearInterval(confidence)
 	e.Lo = max(e.Lo, 0)
 	return e
 }

@@ -3,11 +3,13 @@ package analysis_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -197,4 +199,31 @@ func TestAttributionAcrossReleases(t *testing.T) {
 		trial.Stages = &results.Stages{Writes: writes}
 	}
 	assert.Equal(t, analysis.StageWriteClient, firstResult(run).Attribution.Stage)
+}
+
+// Eight clients of a closed loop take 4 ms in three trials, and 40 ms in one that has a tenth of the
+// requests. The mean of the four trials would be 13 ms, and blame the disk.
+func TestStagesAddUpToTheMeanOfTheHistogram(t *testing.T) {
+	run := runtest.OneLoad([]float64{2000, 2000, 2000, 200})
+	for _, trial := range runtest.TrialsOf(run, "") {
+		latency := 8 * time.Second / time.Duration(trial.Operations)
+		h := load.NewHistogram()
+		h.Record(latency, trial.Operations)
+		trial.Histograms = map[string]*results.Histogram{results.AllOperations: results.NewHistogram(h, 0)}
+		trial.Response = runtest.Overall(results.NewLatency(h, 0))
+		client := results.ClientTime{Count: trial.Operations, MeanNs: float64(latency)}
+		trial.Stages = &results.Stages{Writes: &results.Breakdown{
+			Count:    trial.Operations,
+			Stages:   []string{"replication", "disk"},
+			Mean:     []float64{3e6, float64(latency) - 3e6},
+			Response: client,
+			Service:  client,
+		}}
+	}
+	v := analysis.Summarize(run).Variants[0]
+	stages := v.Breakdown(analysis.WritePath.Stages(), analysis.AllRequests)
+	_, meanNs := v.Latency.Tail(0)
+	assert.InEpsilon(t, meanNs, stages.TotalNs, results.MaxBucketWidth)
+	assert.InEpsilon(t, 32e9/6200, stages.Of(analysis.StageReplication)+stages.Of(analysis.StageDisk), 1e-9)
+	assert.Equal(t, analysis.StageReplication, stages.Largest().Stage)
 }

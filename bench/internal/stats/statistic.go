@@ -73,6 +73,25 @@ func Average(trials []float64) Statistic {
 	})
 }
 
+// WeightedMean returns the weighted arithmetic mean of the finite values. If each value is a quotient and
+// its weight is the denominator, that is the sum of the numerators over the sum of the denominators: the
+// ratio estimator (Cochran, 1977). weights must be at least as long as trials.
+func WeightedMean(trials, weights []float64) Statistic {
+	return NewStatistic(trials, func(without int) float64 {
+		var sum, weight float64
+		for i, x := range trials {
+			if i != without && isFinite(x) {
+				sum += weights[i] * x
+				weight += weights[i]
+			}
+		}
+		if weight == 0 {
+			return 0
+		}
+		return sum / weight
+	})
+}
+
 // arePositive ignores NaNs.
 func arePositive(values []float64) bool {
 	return !slices.ContainsFunc(values, func(x float64) bool { return x <= 0 })
@@ -123,18 +142,24 @@ func combine(parts []Statistic, f func([]float64) float64) Statistic {
 	return combined
 }
 
-// logVariance estimates the variance of the statistic's logarithm by the jackknife (Tukey, 1958). For
-// the ratio of two geometric means, that is exactly the variance of a paired t-test.
+// logVariance estimates the variance of the statistic's logarithm. For the ratio of two geometric means,
+// that is exactly the variance of a paired t-test.
+func (s Statistic) logVariance() varianceEstimate {
+	return s.variance(positiveLogs(s.Trials), positiveLogs(s.LeaveOneOut))
+}
+
+// variance estimates the variance of the statistic by the jackknife (Tukey, 1958), from its Trials and
+// its LeaveOneOut on one scale.
 //
 // The jackknife is too optimistic if a percentile depends on only one or two trials, so the variance is
 // at least that of the mean of the trials' own values. For a maximum it is at least that of a single
 // trial, because with an exponential tail, more samples do not make a maximum more precise.
-func (s Statistic) logVariance() varianceEstimate {
-	v := sampleVariance(positiveLogs(s.Trials))
+func (s Statistic) variance(trials, leaveOneOut []float64) varianceEstimate {
+	v := sampleVariance(trials)
 	if !s.isMaximum {
 		v.variance /= v.df + 1
 	}
-	jackknife := sampleVariance(positiveLogs(s.LeaveOneOut))
+	jackknife := sampleVariance(leaveOneOut)
 	v.variance = max(v.variance, jackknife.variance*jackknife.df*jackknife.df/(jackknife.df+1))
 	return v
 }
@@ -180,6 +205,22 @@ func Intervals(statistics []Statistic, confidence float64) []Estimate {
 // Interval is [Intervals] for a single statistic.
 func (s Statistic) Interval(confidence float64) Estimate {
 	return Intervals([]Statistic{s}, confidence)[0]
+}
+
+// LinearInterval is like [Statistic.Interval] on a linear scale, for a statistic that may be zero or
+// negative. For an unweighted mean, it is Student's t-interval.
+func (s Statistic) LinearInterval(confidence float64) Estimate {
+	values := finiteValues(s.Trials)
+	e := Estimate{Center: s.Value, N: len(values)}
+	if e.N < MinRepetitions {
+		return e
+	}
+	v := s.variance(values, finiteValues(s.LeaveOneOut))
+	halfWidth := tCriticalValue(v.df, confidence) * math.Sqrt(v.variance)
+	e.Lo = e.Center - halfWidth
+	e.Hi = e.Center + halfWidth
+	e.Confidence = confidence
+	return e
 }
 
 // Summary describes the statistic of one variant. It has a confidence interval if the range of the
