@@ -111,6 +111,9 @@ func (f *runFlags) checkKubernetes(m *experiment.Matrix) error {
 // checkOperation rejects a metric of one operation type, such as put-p99, if some workload has no
 // operations of that type.
 func checkOperation(metricKey string, m *experiment.Matrix) error {
+	if metricKey == results.MetricAuto {
+		return nil
+	}
 	metric := results.MetricByKey(metricKey)
 	op := metric.Operation()
 	for _, v := range m.Variants {

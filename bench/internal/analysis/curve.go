@@ -248,8 +248,8 @@ func (c *Curve) setMetric(metric string, variants []*Samples) {
 		}
 		c.Point(v.Variant.ID).Metrics[metric] = e
 
-		// A percentile has an interval of its own, and bounds have no mean.
-		if !results.IsLatency(metric) && !e.Censored {
+		// The other rules have intervals of their own, and bounds have no mean.
+		if v.ruleOf(metric).Kind == results.KindGeometricMean && !e.Censored {
 			banded = append(banded, v)
 			values = append(values, v.values[metric])
 		}

@@ -155,7 +155,7 @@ func (w writes) record(t *results.Trial) {
 		Leader: 1,
 		OnLeader: map[string]results.Distribution{
 			"frame_bytes":           {Count: uint64(2 * count * w.messages)},
-			"commands_per_proposal": {Mean: w.batchCount},
+			"commands_per_proposal": {Count: count, Mean: w.batchCount},
 		},
 		Writes: &results.Breakdown{
 			Count: count, Stages: []string{"queue"}, Mean: []float64{w.queue}, Response: client, Service: client,

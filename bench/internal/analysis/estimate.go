@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -19,53 +20,19 @@ const (
 	maxQueuePersistence = 0.05
 )
 
-// statistic combines the trials' values of a metric. The value that a report prints and every change
-// in it derive from this. A latency percentile is that of the operations of all trials together,
-// because slow operations come in bursts that most trials miss. Anything else is an average.
-func (s *Samples) statistic(metric string) stats.Statistic {
-	statistic, isKnown := s.statistics[metric]
-	if isKnown {
-		return statistic
-	}
-	switch m := results.MetricByKey(metric); {
-	case m.Quantile == 1: // unlike the histograms, it includes the operations that were waiting at the end
-		statistic = stats.Maximum(s.values[metric])
-	case m.Quantile > 0 && s.histograms[m.Operation()] != nil:
-		statistic = s.mergedPercentile(m)
-	default:
-		statistic = stats.Average(s.values[metric])
-	}
-	s.statistics[metric] = statistic
-	return statistic
-}
-
-// mergedPercentile reads a percentile from the merged histograms of the trials.
-func (s *Samples) mergedPercentile(m *results.Metric) stats.Statistic {
-	parts := map[int]*results.Histogram{}
-	for _, t := range s.trials {
-		parts[t.Repetition-1] = t.HistogramOf(m.Operation())
-	}
-	return stats.NewStatistic(s.values[m.Key], func(without int) float64 {
-		h := s.histograms[m.Operation()]
-		if part := parts[without]; part != nil {
-			h = h.Without(part)
-		}
-		return float64(h.Quantile(m.Quantile))
-	})
-}
-
 // Estimate returns the value of a metric over all repetitions, with its confidence interval or range.
 func (s *Samples) Estimate(metric string) stats.Estimate {
-	if isStageMetric(metric) {
-		return s.stageMean(metric)
+	if isOfSlowestRequests(metric) {
+		return s.slowestStages[metric]
 	}
 
 	e := s.statistic(metric).Summary(confidence)
 	if e.HasInterval() && results.IsLatency(metric) && s.Variant.Rate() > 0 {
 		e = s.statistic(metric).Interval(confidence) // tooShort needs more than a range
 	}
-	if value, ok := s.anchored[metric]; ok {
-		e = e.WithCenter(value)
+	whole := cmp.Or(s.ruleOf(metric).ShareOf, metric)
+	if value, ok := s.anchored[whole]; ok && e.Center > 0 {
+		e = e.WithCenter(value * (e.Center / s.statistic(whole).Value))
 	}
 	if s.IsCensored(metric) && !IsFailedLatency(metric, e.Center) {
 		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}

@@ -131,7 +131,7 @@ func TestPercentilesIncludeFailedOperations(t *testing.T) {
 		require.EqualValues(t, len(succeeded), l.Count, "the count excludes failed operations")
 		require.LessOrEqual(t, l.MeanNs, 1.001*float64(time.Second), "the mean excludes failed operations")
 	})
-	assert.Zero(t, results.NewLatency(load.NewHistogram(), 7), "no operation succeeded")
+	assert.Equal(t, results.FailedLatencyNs, results.NewLatency(load.NewHistogram(), 7).P50Ns, "no operation succeeded")
 }
 
 // A variant with an error rate above 1% is not recommended, however fast its other operations are.

@@ -15,9 +15,7 @@ func FollowerHistogram(name string) NodeHistogram { return NodeHistogram("follow
 func (h NodeHistogram) MeanKey() string { return string(h) + "/mean" }
 
 // P99Key returns the key of the histogram's p99 in [VariantSummary.Metrics].
-func (h NodeHistogram) P99Key() string { return string(h) + histogramP99Suffix }
-
-const histogramP99Suffix = "/p99"
+func (h NodeHistogram) P99Key() string { return string(h) + "/p99" }
 
 // addNodeHistograms records the distributions that the nodes reported in a trial.
 func (s *Samples) addNodeHistograms(t *results.Trial) {
@@ -25,8 +23,10 @@ func (s *Samples) addNodeHistograms(t *results.Trial) {
 		return
 	}
 	add := func(h NodeHistogram, d results.Distribution) {
-		s.values.set(h.MeanKey(), t.Repetition, d.Mean)
-		s.values.set(h.P99Key(), t.Repetition, float64(d.P99))
+		s.recordMean(h.MeanKey(), t, d.Mean, d.Count)
+		s.record(h.P99Key(), results.MergedHistogram(0.99, func(*results.Trial) (results.Sample, bool) {
+			return results.Sample{Value: float64(d.P99), Weight: float64(d.Count), Histogram: d.Histogram}, true
+		}), t)
 	}
 	for name, d := range t.Stages.OnLeader {
 		add(LeaderHistogram(name), d)

@@ -78,7 +78,7 @@ func (a *Analyzer) primaryMetric(v *results.Variant) string {
 // ComparisonOf returns the comparison that covers exactly one operation type: c itself, or one of
 // ByOperation. It returns nil if there is none.
 func (c *Comparison) ComparisonOf(op string) *Comparison {
-	if results.MetricByKey(c.Metric).Operation() == op {
+	if c.Metric != "" && results.MetricByKey(c.Metric).Operation() == op {
 		return c
 	}
 	for i := range c.ByOperation {

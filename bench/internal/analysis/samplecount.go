@@ -2,7 +2,6 @@ package analysis
 
 import (
 	"math"
-	"strings"
 
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
@@ -25,23 +24,23 @@ func samplesFor(quantile float64) uint64 {
 	return uint64(math.Round(MinSamples / (1 - quantile)))
 }
 
-// sampleCount returns the number of requests behind an estimate of a metric, and the number that it
+// sampleCount is the number of samples behind a percentile, including failed ones.
+type sampleCount struct {
+	quantile float64
+	samples  uint64
+}
+
+// sampleCount returns the number of samples behind an estimate of a metric, and the number that it
 // needs. A metric that is not a percentile needs none.
 func (v *VariantSummary) sampleCount(metric string, e stats.Estimate) (actual, needed uint64) {
-	m := results.MetricByKey(metric)
-	quantile := m.Quantile
-	if strings.HasSuffix(metric, histogramP99Suffix) {
-		quantile = 0.99
-	}
-	if quantile == 0 || IsFailedLatency(metric, e.Center) { // failures are never hidden
+	count, isPercentile := v.sampleCounts[metric]
+	switch {
+	case !isPercentile, IsFailedLatency(metric, e.Center): // failures are never hidden
 		return 0, 0
+	case metric == results.MetricSnapshotP99:
+		return count.samples, results.MinSnapshotSamples
 	}
-
-	actual = v.Samples + v.Errors
-	if counts, ok := v.Operations[m.Operation()]; ok {
-		actual = counts.Samples + counts.Errors
-	}
-	return actual, samplesFor(quantile)
+	return count.samples, samplesFor(count.quantile)
 }
 
 // Supports reports whether the variant has enough samples for an estimate of a metric.

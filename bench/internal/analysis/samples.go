@@ -39,31 +39,29 @@ type Samples struct {
 	// UnusableTrials is the number of trials that failed or are invalid.
 	UnusableTrials int
 
-	values           sampleTable       // by metric
-	weights          sampleTable       // the denominators of the values that are quotients
-	halves           sampleTable       // speed in the firstHalf and secondHalf of trials without events
-	timeSeries       [][]results.Point // of each valid trial
-	shortSliceTrials []*results.Trial  // the valid trials that were measured in short slices
-	censoredMetrics  []string          // metrics for which some trial has only a bound
-	shortWindows     []results.Warning // one of each trial whose window was too short
-	followerWarnings []results.Warning // one of each valid trial that ended with a follower behind
-	latentStall      *results.Warning  // see checkLatentStall
+	values           sampleTable        // by metric
+	series           map[string]*series // by metric
+	halves           sampleTable        // speed in the firstHalf and secondHalf of trials without events
+	timeSeries       [][]results.Point  // of each valid trial
+	shortSliceTrials []*results.Trial   // the valid trials that were measured in short slices
+	censoredMetrics  []string           // metrics for which some trial has only a bound
+	shortWindows     []results.Warning  // one of each trial whose window was too short
+	followerWarnings []results.Warning  // one of each valid trial that ended with a follower behind
+	latentStall      *results.Warning   // see checkLatentStall
 
-	trials        []*results.Trial              // the valid ones
-	histograms    map[string]*results.Histogram // merged over the trials, by operation type
-	statistics    map[string]stats.Statistic    // by metric; filled on demand
-	anchored      map[string]float64            // by metric; see anchorThroughputs
-	slowestStages map[string]stats.Estimate     // by the key of the stage
+	trials        []*results.Trial           // the valid ones
+	statistics    map[string]stats.Statistic // by metric; filled on demand
+	anchored      map[string]float64         // by metric; see anchorThroughputs
+	slowestStages map[string]stats.Estimate  // by the key of the stage
 }
 
 // newSamples collects a variant's measured trials. failed is run.FailedVariants().
 func newSamples(run *results.Run, v *results.Variant, failed map[string]string) *Samples {
 	s := &Samples{
-		VariantSummary: VariantSummary{Variant: *v},
+		VariantSummary: VariantSummary{Variant: *v, sampleCounts: map[string]sampleCount{}},
 		values:         sampleTable{},
-		weights:        sampleTable{},
+		series:         map[string]*series{},
 		halves:         sampleTable{},
-		histograms:     map[string]*results.Histogram{},
 		statistics:     map[string]stats.Statistic{},
 		anchored:       map[string]float64{},
 		slowestStages:  map[string]stats.Estimate{},
@@ -118,15 +116,15 @@ func (s *Samples) mergeHistograms() {
 		if slices.Contains(parts, nil) {
 			continue
 		}
-		s.histograms[op] = results.MergeHistograms(parts...)
-		if slices.Contains(s.Variant.ReportedOperations(), op) {
+		if op == results.AllOperations {
+			s.Latency = results.MergeHistograms(parts...)
+		} else if slices.Contains(s.Variant.ReportedOperations(), op) {
 			if s.OperationLatency == nil {
 				s.OperationLatency = map[string]*results.Histogram{}
 			}
-			s.OperationLatency[op] = s.histograms[op]
+			s.OperationLatency[op] = results.MergeHistograms(parts...)
 		}
 	}
-	s.Latency = s.histograms[results.AllOperations]
 }
 
 // addTrial records a valid trial.
@@ -144,9 +142,7 @@ func (s *Samples) addTrial(t *results.Trial, metrics []*results.Metric) {
 	}
 	s.trials = append(s.trials, t)
 	for _, m := range metrics {
-		if value, ok := m.Value(t); ok {
-			s.values.set(m.Key, t.Repetition, value)
-		}
+		s.record(m.Key, m.Rule, t)
 		if t.Censored(m.Key) {
 			s.censoredMetrics = append(s.censoredMetrics, m.Key)
 		}

@@ -76,7 +76,7 @@ const metricMessages = "leader-messages/write"
 func (s *Samples) addMessages(t *results.Trial) {
 	frames, ok := t.Stages.OnLeader[HistogramFrames]
 	if writes := t.Stages.Writes; ok && writes != nil && writes.Count > 0 {
-		s.values.set(metricMessages, t.Repetition, float64(frames.Count)/float64(writes.Count))
+		s.recordMean(metricMessages, t, float64(frames.Count)/float64(writes.Count), writes.Count)
 	}
 }
 

@@ -75,9 +75,11 @@ func (p Path) operationsOf(v *results.Variant) []string {
 // lowestP99 returns a lower bound for the p99 of some operation types together, in nanoseconds.
 func (s *Samples) lowestP99(ops []string) float64 {
 	lowest := math.Inf(1)
-	for i := range results.Metrics {
-		if m := &results.Metrics[i]; m.Quantile == slowestQuantile && slices.Contains(ops, m.Operation()) {
-			lowest = min(lowest, s.statistic(m.Key).Value)
+	for _, op := range ops {
+		for _, m := range results.Percentiles(op) {
+			if m.Quantile == slowestQuantile {
+				lowest = min(lowest, s.statistic(m.Key).Value)
+			}
 		}
 	}
 	return lowest

@@ -9,7 +9,6 @@ import (
 	"gonum.org/v1/gonum/floats"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // Path is the way of a request through the cluster, which divides into stages.
@@ -129,8 +128,11 @@ func (s Stage) IsRemainder() bool { return s.Name() == clientRPC }
 // Key returns the key in [VariantSummary.Metrics] of the stage's mean over a subset of the requests.
 func (s Stage) Key(subset Subset) string { return string(s) + "/" + string(subset) }
 
-// isStageMetric reports whether a metric is the Key of a stage, or the total of a path.
-func isStageMetric(metric string) bool { return slices.Contains(Paths, Stage(metric).Path()) }
+// isOfSlowestRequests reports whether a metric is the Key of a stage, or the total of a path, for
+// SlowestRequests. Which requests those are depends on all trials; see estimateSlowest.
+func isOfSlowestRequests(metric string) bool {
+	return strings.HasSuffix(metric, "/"+string(SlowestRequests))
+}
 
 // StageTime is the mean time that requests spend in a stage.
 type StageTime struct {
@@ -222,7 +224,8 @@ func (p Path) divide(b *results.Breakdown, subset Subset) (parts []StageTime, to
 	return append(parts, StageTime{Stage: p.stage(clientRPC), MeanNs: service - floats.Sum(onNodes)}), response
 }
 
-// addStages records the stages of a trial.
+// addStages records the stages of a trial. They are weighted by the requests that the clients have timed,
+// so that they add up to the mean of the merged histogram.
 func (s *Samples) addStages(t *results.Trial) {
 	for _, path := range Paths {
 		b := path.recorded(t)
@@ -237,23 +240,9 @@ func (s *Samples) addStages(t *results.Trial) {
 			if totalNs > 0 {
 				parts = append(parts, StageTime{Stage: path.stage(total), MeanNs: totalNs})
 			}
-			requests := float64(cmp.Or(b.Response.Count, b.Count))
 			for _, part := range parts {
-				s.values.set(part.Stage.Key(subset), t.Repetition, part.MeanNs)
-				s.weights.set(part.Stage.Key(subset), t.Repetition, requests)
+				s.recordMean(part.Stage.Key(subset), t, part.MeanNs, cmp.Or(b.Response.Count, b.Count))
 			}
 		}
 	}
-}
-
-// stageMean estimates the mean of a stage over the requests of all trials, so that the stages add up to
-// the mean of their merged histogram. Its interval is clamped at 0, which does not reduce its coverage.
-// The stages of the slowest requests have no interval.
-func (s *Samples) stageMean(metric string) stats.Estimate {
-	if strings.HasSuffix(metric, "/"+string(SlowestRequests)) {
-		return s.slowestStages[metric]
-	}
-	e := stats.WeightedMean(s.values[metric], s.weights[metric]).LinearInterval(confidence)
-	e.Lo = max(e.Lo, 0)
-	return e
 }

@@ -40,7 +40,6 @@ func TestStageMetrics(t *testing.T) {
 	mean := metrics[analysis.StageDisk.Key(analysis.AllRequests)]
 	assert.Less(t, mean.Lo, 1000e3)
 	assert.Greater(t, mean.Hi, 1000e3)
-	assert.Equal(t, 0.95, mean.Confidence)
 }
 
 // If stages overlap, the remainder is negative. It is then not reported as a duration.
@@ -125,13 +124,13 @@ func TestAttribution(t *testing.T) {
 }
 
 // With noisy repetitions, a plain t-interval would extend below zero.
-func TestStageIntervalsAreClamped(t *testing.T) {
-	run := runtest.OneLoad(runtest.Quiet[:4])
-	fast := runtest.Breakdown{1e3, 1e3, 1, 1, 1}
+func TestStageIntervalsAreNotNegative(t *testing.T) {
+	run := runtest.OneLoad(slices.Repeat([]float64{1000}, 6))
+	fast := runtest.Breakdown{1e3, 0, 1, 1, 1}
 	slow := runtest.Breakdown{1e3, 900e3, 1, 1, 1}
-	runtest.SetStages(run, "v01", fast, fast, slow, slow)
+	runtest.SetStages(run, "v01", fast, fast, fast, fast, fast, slow)
 	mean := analysis.Summarize(run).Variants[0].Metrics[analysis.StageDisk.Key(analysis.AllRequests)]
-	assert.Equal(t, []float64{0, 450.5e3}, []float64{mean.Lo, mean.Center})
+	assert.Equal(t, []float64{0, 150e3, 0.95}, []float64{mean.Lo, mean.Center, mean.Confidence})
 }
 
 // stalledWrites are those of an open loop in which the disk stalled once.

@@ -86,6 +86,8 @@ type VariantSummary struct {
 	LimitsHit map[string]uint64 `json:"limits_hit,omitempty"`
 	// Comparison compares the variant with its baseline. It is zero if there is no baseline.
 	Comparison
+
+	sampleCounts map[string]sampleCount // by the key of a percentile
 }
 
 // Worked reports whether the variant has at least one valid trial and was not given up on.

@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
@@ -53,10 +54,13 @@ func newMetricColumns() []column {
 	return slices.Insert(columns, 1, column{Metric: delta})
 }
 
-// columnOf returns the column of a metric, or that of throughput if the metric is unknown.
+// columnOf returns the one of metricColumns that has the given key. It panics if there is none.
 func columnOf(metric string) *column {
 	i := slices.IndexFunc(metricColumns, func(c column) bool { return c.Key == metric })
-	return &metricColumns[max(0, i)]
+	if i < 0 {
+		panic(fmt.Sprintf("report: no column has the key %q", metric))
+	}
+	return &metricColumns[i]
 }
 
 // PrimaryMetric returns the key of the metric that a report shows first.
@@ -142,7 +146,7 @@ func shownColumns(r *Report, primary string) []column {
 func ShownMetrics(r *Report, withDetails bool) []string {
 	var keys []string
 	for _, c := range shownColumns(r, PrimaryMetric(r)) {
-		if results.MetricByKey(c.Key).Key == c.Key && (withDetails || c.section == "") {
+		if _, isMetric := results.LookupMetric(c.Key); isMetric && (withDetails || c.section == "") {
 			keys = append(keys, c.Key)
 		}
 	}
@@ -194,6 +198,17 @@ func (c Cell) PlainText() string { return cmp.Or(c.Text, doc.Missing) }
 // MetricCell formats a variant's value of the metric with the given key, as the table of variants does.
 func MetricCell(v *analysis.VariantSummary, metric string) Cell { return columnOf(metric).cell(v) }
 
+// Stated returns the estimate that tables state for a metric, and whether there is one. For errors, its
+// center is their total, which includes the trials that no metric does.
+func Stated(v *analysis.VariantSummary, metric string) (stats.Estimate, bool) {
+	e := v.Metrics[metric]
+	if metric == results.MetricFailedOps {
+		e.Center = float64(v.Errors)
+		return e, true
+	}
+	return e, e.N > 0 || e.Center != 0
+}
+
 // cell formats a variant's value for the column.
 func (c *column) cell(v *analysis.VariantSummary) Cell {
 	switch c.Key {
@@ -203,14 +218,13 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 		return LimitCell(v)
 	}
 	var out Cell
-	if e := v.Metrics[c.Key]; e.N > 0 || e.Center != 0 {
+	if e, ok := Stated(v, c.Key); ok {
 		out.Text = phrase.Estimate(&c.Metric, e)
 		if !c.HideInterval {
 			out.Range = phrase.Range(e, c.format)
 		}
 	}
-	if c.Key == results.MetricFailedOps { // the total is more useful than the mean
-		out.Text = phrase.Count(v.Errors)
+	if c.Key == results.MetricFailedOps {
 		if v.Errors > 0 {
 			out.Tone = doc.Bad
 		}

@@ -125,12 +125,9 @@ func csvMetricColumn(m *results.Metric) csvColumn {
 		c.heading += " (" + unit + ")"
 	}
 	c.cell = func(row csvRow) string {
-		e, ok := row.Metrics[m.Key]
-		switch {
-		case !ok, row.Failed, analysis.IsFailedLatency(m.Key, e.Center):
+		e, ok := Stated(row.VariantSummary, m.Key)
+		if !ok || !row.Worked() || analysis.IsFailedLatency(m.Key, e.Center) {
 			return ""
-		case m.Key == results.MetricFailedOps: // the total, as in the table of variants
-			return strconv.FormatUint(row.Errors, 10)
 		}
 		return csvNumber(e.Center / size)
 	}

@@ -74,7 +74,10 @@ func selectLatencies(r *Report) *latencies {
 	if s == nil {
 		return nil
 	}
-	op := results.MetricByKey(r.Run.Experiment.Metric).Operation()
+	op := results.AllOperations
+	if m, isChosen := results.LookupMetric(r.Run.Experiment.Metric); isChosen {
+		op = m.Operation()
+	}
 	all := &latencies{selection: s, requests: "requests"}
 	ofType := &latencies{selection: s, requests: results.PluralOperation(op)}
 	for _, v := range s.variants {
@@ -198,10 +201,8 @@ func statedPercentile(v *analysis.VariantSummary, h *results.Histogram, quantile
 		}
 	}
 	const rounding = 1e-9
-	for i := range results.Metrics {
-		m := &results.Metrics[i]
-		isWanted := m.Quantile > 0 && m.Operation() == op && math.Abs(m.Quantile-quantile) < rounding
-		if value := v.Metrics[m.Key].Center; isWanted && value > 0 {
+	for _, m := range results.Percentiles(op) {
+		if value := v.Metrics[m.Key].Center; math.Abs(m.Quantile-quantile) < rounding && value > 0 {
 			return value
 		}
 	}

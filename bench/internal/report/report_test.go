@@ -110,10 +110,11 @@ func TestEmptyRuns(t *testing.T) {
 	v := results.Variant{ID: "v01", Name: "default", Role: results.RoleMeasured}
 	run := &results.Run{Variants: []results.Variant{v}}
 	variants := []analysis.VariantSummary{{Variant: v}}
+	unknown := analysis.Result{Metric: results.MetricThroughput, Best: "x"}
 	for name, r := range map[string]*Report{
 		"no variants":     {Run: &results.Run{}},
 		"one variant":     {Run: run, Summary: analysis.Summary{Variants: variants}},
-		"unknown variant": {Run: run, Summary: analysis.Summary{Variants: variants, Results: []analysis.Result{{Best: "x"}}}},
+		"unknown variant": {Run: run, Summary: analysis.Summary{Variants: variants, Results: []analysis.Result{unknown}}},
 	} {
 		for format, output := range renderBoth(t, r) {
 			assert.NotRegexp(t, `NaN|Inf\b`, output, "%s, %s", name, format)

@@ -39,3 +39,17 @@ func TestLatencyChartShowsTheNodesOfTheWorstTrial(t *testing.T) {
 	assert.InDelta(t, 0.1, c.Lanes[1].Marks[0].Height, 1e-9)
 	assert.Regexp(t, `(?s)>all nodes<.*>node 2<.*>node 3<.*<title>0.10 s: fsync, at least 300 ms<`, string(c.HTML()))
 }
+
+// In the second interval, 2% of the operations fail.
+func TestTimeSeriesOmitsPercentilesThatFallOnFailures(t *testing.T) {
+	trial := &results.Trial{Operations: 3000, WindowS: 3}
+	for i, failed := range []uint64{0, 20, 0} {
+		trial.Series = append(trial.Series, results.Point{
+			OffsetS: float64(i), Operations: 1000, Errors: failed, P50Ns: 1e6, P99Ns: 2e6, MaxNs: 3e6,
+		})
+	}
+	series := newTrialSeries(trial)
+	assert.Len(t, series.p50.Points, 3)
+	require.Len(t, series.p99.Points, 2)
+	assert.True(t, series.p99.Points[1].AfterGap)
+}

@@ -263,23 +263,29 @@ func newTrialSeries(t *results.Trial) trialSeries {
 	interval := window[1].OffsetS
 	perInterval := t.Operations / uint64(len(window))
 	for i, p := range window {
-		add := func(s *chart.Series, y float64) {
+		add := func(s *chart.Series, y float64, isAfterGap bool) {
 			s.Points = append(s.Points, chart.Point{
 				X:        p.OffsetS + interval/2,
 				Y:        stats.Estimate{Center: y},
-				AfterGap: s != &throughput && i > 0 && window[i-1].Operations == 0, // an outage has no latency
+				AfterGap: isAfterGap,
 			})
 		}
-		add(&throughput, float64(p.Operations)/interval)
-		if p.P50Ns > 0 && analysis.HasSamplesFor(0.5, perInterval) {
-			add(&p50, float64(p.P50Ns))
+		add(&throughput, float64(p.Operations)/interval, false)
+		addPercentile := func(s *chart.Series, quantile float64, ns int64) {
+			if hasPercentile(p, quantile) && p.P50Ns > 0 && analysis.HasSamplesFor(quantile, perInterval) {
+				add(s, float64(ns), i > 0 && !hasPercentile(window[i-1], quantile))
+			}
 		}
-		if p.P50Ns > 0 && analysis.HasSamplesFor(0.99, perInterval) {
-			add(&p99, float64(p.P99Ns))
-		}
+		addPercentile(&p50, 0.5, p.P50Ns)
+		addPercentile(&p99, 0.99, p.P99Ns)
 		if p.MaxNs > 0 {
-			add(&highest, float64(p.MaxNs))
+			add(&highest, float64(p.MaxNs), i > 0 && window[i-1].Operations == 0) // an outage has no latency
 		}
 	}
 	return trialSeries{throughput: throughput, p50: p50, p99: p99, max: highest}
+}
+
+// hasPercentile reports whether a quantile of an interval's operations falls on an acknowledged one.
+func hasPercentile(p results.Point, quantile float64) bool {
+	return p.Operations > 0 && float64(p.Operations) >= quantile*float64(p.Operations+p.Errors)
 }

@@ -53,29 +53,47 @@ func (t *Trial) SentSnapshot() bool {
 	return t.Counters[CounterSnapshotsTaken] > 0 || slices.ContainsFunc(t.Activity, hasSent)
 }
 
-// SetSnapshotLatency sets SnapshotP99Ns from the trial's Activity. The p99 of the whole window cannot
-// replace it, because that includes the lasting cost of another follower. It stays 0 if there are too
-// few operations for a p99, or if that falls on a failed one.
+const (
+	snapshotQuantile = 0.99
+	// MinSnapshotSamples is the number of operations that MetricSnapshotP99 needs. It is lower than for
+	// another p99, because a longer trial does not make a transfer longer.
+	MinSnapshotSamples = 100
+)
+
+// snapshotLatency returns a trial's sample of MetricSnapshotP99.
+func snapshotLatency(t *Trial) (Sample, bool) {
+	// A trial without the histogram has a p99 only if it had enough operations.
+	sample := Sample{Value: float64(t.SnapshotP99Ns), Weight: MinSnapshotSamples, Histogram: t.SnapshotHistogram}
+	if h := sample.Histogram; h != nil {
+		sample.Weight = float64(h.Count() + h.Failed)
+	}
+	return sample, sample.Value > 0
+}
+
+// SetSnapshotLatency sets SnapshotP99Ns and SnapshotHistogram from the trial's Activity, if any operation
+// was due during a transfer. The p99 of the whole window cannot replace them, because that includes the
+// lasting cost of another follower.
 func (t *Trial) SetSnapshotLatency(completions []load.Completion) {
-	const minOperations = 100
 	var transfers []Span
 	for i := range t.Activity {
 		transfers = append(transfers, t.Activity[i].SnapshotsSent...)
 	}
 
 	latencies := load.NewHistogram()
+	var failed uint64
 	for _, c := range completions {
 		due := c.Due().Seconds()
 		if !slices.ContainsFunc(transfers, func(s Span) bool { return s.OffsetS <= due && due < s.EndS() }) {
 			continue
 		}
-		latency := c.End - c.Due()
 		if c.Failed {
-			latency = load.MaxLatency
+			failed++
+		} else {
+			latencies.Record(c.End-c.Due(), 1)
 		}
-		latencies.Record(latency, 1)
 	}
-	if p99 := latencies.ValueAtPercentile(99); latencies.TotalCount() >= minOperations && p99 < FailedLatencyNs {
-		t.SnapshotP99Ns = p99
+	if latencies.TotalCount() > 0 || failed > 0 {
+		t.SnapshotHistogram = NewHistogram(latencies, failed)
+		t.SnapshotP99Ns, _ = NewLatency(latencies, failed).atQuantile(snapshotQuantile)
 	}
 }

@@ -25,11 +25,11 @@ func TestSnapshotLatency(t *testing.T) {
 		transfers []Span
 		wantMs    float64
 	}{
-		"no transfer":        {},
-		"one transfer":       {transfers: []Span{{OffsetS: 1, DurationNs: 1e9}}, wantMs: 2},
-		"resumed":            {transfers: []Span{{OffsetS: 1, DurationNs: 6e7}, {OffsetS: 2, DurationNs: 6e7}}, wantMs: 3},
-		"too few operations": {transfers: []Span{{OffsetS: 1, DurationNs: 6e7}}},
-		"failures":           {transfers: []Span{{OffsetS: 0.9, DurationNs: 1e9}}},
+		"no transfer":    {},
+		"one transfer":   {transfers: []Span{{OffsetS: 1, DurationNs: 1e9}}, wantMs: 2},
+		"resumed":        {transfers: []Span{{OffsetS: 1, DurationNs: 6e7}, {OffsetS: 2, DurationNs: 6e7}}, wantMs: 3},
+		"few operations": {transfers: []Span{{OffsetS: 1, DurationNs: 6e7}}, wantMs: 2},
+		"failures":       {transfers: []Span{{OffsetS: 0.9, DurationNs: 1e9}}, wantMs: 60e3},
 	} {
 		trial := Trial{Activity: []NodeActivity{{Node: 1, SnapshotsSent: tt.transfers}}}
 		trial.SetSnapshotLatency(completions)

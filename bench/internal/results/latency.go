@@ -23,9 +23,6 @@ type Latency struct {
 // NewLatency summarizes a histogram of acknowledged operations and a number of failed ones. It
 // modifies h by recording the failed operations in it.
 func NewLatency(h *load.Histogram, failed uint64) Latency {
-	if h.TotalCount() == 0 {
-		return Latency{}
-	}
 	l := Latency{Count: uint64(h.TotalCount()), Failed: failed, MeanNs: h.Mean()}
 
 	h.Record(load.MaxLatency, failed)
@@ -38,21 +35,40 @@ func NewLatency(h *load.Histogram, failed uint64) Latency {
 	return l
 }
 
-// atQuantile returns the latency at a quantile, or 0 if the summary does not have that quantile.
-func (l Latency) atQuantile(quantile float64) int64 {
+// atQuantile returns the latency at a quantile, and whether the summary has that quantile.
+func (l Latency) atQuantile(quantile float64) (ns int64, ok bool) {
 	switch quantile {
 	case 0.5:
-		return l.P50Ns
+		return l.P50Ns, true
 	case 0.9:
-		return l.P90Ns
+		return l.P90Ns, true
 	case 0.99:
-		return l.P99Ns
+		return l.P99Ns, true
 	case 0.999:
-		return l.P999Ns
+		return l.P999Ns, true
 	case 1:
-		return l.MaxNs
+		return l.MaxNs, true
 	}
-	return 0
+	return 0, false
+}
+
+// responsePercentile returns the rule for a quantile of the response times of an operation type or of
+// AllOperations. A trial's own value comes from its summary if possible, which is more precise than its
+// histogram.
+func responsePercentile(op string, quantile float64) Rule {
+	return MergedHistogram(quantile, func(t *Trial) (Sample, bool) {
+		summary, occurred := t.Response[op]
+		if !occurred {
+			return Sample{}, false
+		}
+		h := t.HistogramOf(op)
+		ns, ok := summary.atQuantile(quantile)
+		if !ok && h != nil {
+			ns, ok = int64(h.Quantile(quantile)), true
+		}
+		acknowledged, failed := t.Counts(op)
+		return Sample{Value: float64(ns), Weight: float64(acknowledged + failed), Histogram: h}, ok
+	})
 }
 
 // SetLatencies fills in t.Response and t.Service from a recording, both for all operations and for
@@ -79,8 +95,8 @@ func (t *Trial) SetLatencies(rec *load.Recording) {
 		if uint64(response.TotalCount()) < t.Response[AllOperations].Count {
 			t.setHistogram(op.name, response, failed)
 		}
-		t.Response[op.name] = operationLatency(response, failed)
-		t.Service[op.name] = operationLatency(rec.Service(op.classes...), failed)
+		t.Response[op.name] = NewLatency(response, failed)
+		t.Service[op.name] = NewLatency(rec.Service(op.classes...), failed)
 	}
 }
 
@@ -114,7 +130,7 @@ func (t *Trial) HistogramOf(op string) *Histogram {
 // any latency.
 func (t *Trial) IncludeOverrun(rec *load.Recording) {
 	for op, latency := range t.Response {
-		for _, class := range lookupOperation(op).classes {
+		for _, class := range ClassesOf(op) {
 			if overrun := int64(rec.MaxOverrun[class]); overrun > latency.MaxNs {
 				latency.MaxNs = overrun
 				t.Response[op] = latency
@@ -124,20 +140,4 @@ func (t *Trial) IncludeOverrun(rec *load.Recording) {
 			}
 		}
 	}
-}
-
-// operationLatency is like NewLatency, for the histogram of one operation type.
-func operationLatency(h *load.Histogram, failed uint64) Latency {
-	if h.TotalCount() == 0 {
-		// Every operation of this type failed, which can happen while another type works.
-		return Latency{
-			Failed: failed,
-			P50Ns:  FailedLatencyNs,
-			P90Ns:  FailedLatencyNs,
-			P99Ns:  FailedLatencyNs,
-			P999Ns: FailedLatencyNs,
-			MaxNs:  FailedLatencyNs,
-		}
-	}
-	return NewLatency(h, failed)
 }

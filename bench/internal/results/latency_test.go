@@ -25,16 +25,34 @@ func TestLatencyPercentiles(t *testing.T) {
 	trial := &Trial{Response: map[string]Latency{AllOperations: NewLatency(h, 0)}}
 
 	want := 0.0
-	for _, m := range overallMetrics {
-		if m.Quantile == 0 {
-			continue
-		}
+	for _, m := range Percentiles(AllOperations) {
 		want += 1e6
 		got, _ := m.Value(trial)
 		assert.InEpsilon(t, want, got, 0.01, m.Name)
 		assert.InEpsilon(t, want, responseTime(t, trial, m.Key), 0.01, m.Name)
 	}
 	assert.Equal(t, 5e6, want, "there should be five percentiles")
+}
+
+// A percentile that the summary lacks comes from the histogram, and is unknown without one.
+func TestNewPercentile(t *testing.T) {
+	h := load.NewHistogram()
+	h.Record(1*time.Millisecond, 92)
+	h.Record(2*time.Millisecond, 5)
+	h.Record(3*time.Millisecond, 3)
+	p95 := percentileMetric("p95", "95th percentile latency", 0.95, InDetails)
+	trial := &Trial{}
+	_, isKnown := MetricByKey(MetricP99).Value(trial)
+	assert.False(t, isKnown, "without a summary")
+
+	trial.Response = map[string]Latency{AllOperations: NewLatency(h, 0)}
+	_, isKnown = p95.Value(trial)
+	assert.False(t, isKnown, "without a histogram")
+
+	trial.Histograms = map[string]*Histogram{AllOperations: NewHistogram(h, 0)}
+	ns, isKnown := p95.Value(trial)
+	assert.True(t, isKnown)
+	assert.InEpsilon(t, 2e6, ns, MaxBucketWidth)
 }
 
 // putFunc is a target whose operations take 1ms, after which a put also calls the function.

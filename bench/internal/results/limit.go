@@ -102,53 +102,62 @@ var chunkingMetrics = []Metric{
 		Title:    "log entries per Raft append",
 		Quantity: "append length",
 		Unit:     UnitCount,
-		Value: func(t *Trial) (float64, bool) {
-			entries := t.Counters[CounterAppendEntries]
-			return float64(entries) / float64(max(t.Counters[CounterAppends], 1)), entries > 0
-		},
+		Rule:     perAppend(CounterAppendEntries),
 	},
 	{
 		Key:   MetricChunksPerAppend,
 		Name:  "chunks/append",
 		Title: "gRPC messages per Raft append",
 		Unit:  UnitRatio,
-		Value: func(t *Trial) (float64, bool) {
-			appends := t.Counters[CounterAppends]
-			return float64(t.Counters[CounterAppendChunks]) / float64(max(appends, 1)), appends > 0
-		},
+		Rule:  perAppend(CounterAppendChunks),
 	},
 	{
 		Key:   MetricRetriedAppends,
 		Name:  "appends retried",
 		Title: "appends per cluster that were rejected as too large and retried in chunks",
 		Unit:  UnitCount,
-		Value: func(t *Trial) (float64, bool) { return float64(orZero(t.Oversized).Retried), t.Oversized != nil },
+		Rule: perTrial(func(t *Trial) (float64, bool) {
+			return float64(orZero(t.Oversized).Retried), t.Oversized != nil
+		}),
 	},
 	{
 		Key:   MetricDroppedAppends,
 		Name:  "appends dropped",
 		Title: "appends per cluster that were too large to be sent",
 		Unit:  UnitCount,
-		Value: func(t *Trial) (float64, bool) { return float64(orZero(t.Oversized).Dropped), t.Oversized != nil },
+		Rule: perTrial(func(t *Trial) (float64, bool) {
+			return float64(orZero(t.Oversized).Dropped), t.Oversized != nil
+		}),
 	},
 	{
 		Key:   MetricCatchUpMessages,
 		Name:  "messages",
 		Title: "gRPC messages with log entries that a node was sent until it had caught up",
 		Unit:  UnitCount,
-		Value: func(t *Trial) (float64, bool) {
+		Rule: perTrial(func(t *Trial) (float64, bool) {
 			return float64(orZero(t.CatchUpTraffic).Messages), t.CatchUpTraffic != nil
-		},
+		}),
 	},
 	{
 		Key:   MetricCatchUpResent,
 		Name:  "sent twice",
 		Title: "bytes of log entries that a node was sent again until it had caught up",
 		Unit:  UnitBytes,
-		Value: func(t *Trial) (float64, bool) {
+		Rule: perTrial(func(t *Trial) (float64, bool) {
 			return float64(orZero(t.CatchUpTraffic).ResentBytes), t.CatchUpTraffic != nil
-		},
+		}),
 	},
+}
+
+// perAppend returns the rule for one of Trial.Counters per append. Every append raises the counter, so a
+// trial in which it is 0 has not measured it.
+func perAppend(counter string) Rule {
+	return SumOverSum(func(t *Trial) (total, appends float64) {
+		if t.Counters[counter] == 0 {
+			return 0, 0
+		}
+		return float64(t.Counters[counter]), float64(t.Counters[CounterAppends])
+	})
 }
 
 // orZero returns the value that p points to, or the zero value if p is nil.

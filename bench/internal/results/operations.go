@@ -2,6 +2,7 @@ package results
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,35 +36,44 @@ var operationTypes = []operationType{
 	{name: "large-get", plural: "large gets", classes: []load.Class{load.LargeGet}},
 }
 
-// lookupOperation returns the operation type with the given name. Any other name yields the type of
-// AllOperations.
-func lookupOperation(name string) operationType {
+// lookupOperation returns the operation type with the given name, which may be AllOperations, and whether
+// there is one.
+func lookupOperation(name string) (operationType, bool) {
 	if i := slices.IndexFunc(operationTypes, func(op operationType) bool { return op.name == name }); i >= 0 {
-		return operationTypes[i]
+		return operationTypes[i], true
 	}
-	return operationType{
-		name:    AllOperations,
-		plural:  "operations",
-		classes: load.AllClasses,
+	if name == AllOperations {
+		return operationType{name: AllOperations, plural: "operations", classes: load.AllClasses}, true
 	}
+	return operationType{}, false
 }
 
-// PluralOperation names the operations of a type in a sentence, such as "small puts". For anything
-// other than a type, it returns "operations".
-func PluralOperation(op string) string { return lookupOperation(op).plural }
+// operationByName is like lookupOperation, but panics if there is no such type.
+func operationByName(name string) operationType {
+	op, ok := lookupOperation(name)
+	if !ok {
+		panic(fmt.Sprintf("results: no operation type has the name %q", name))
+	}
+	return op
+}
 
-// ClassesOf returns the classes that make up an operation type, or all classes for AllOperations.
-// The caller must not modify them.
-func ClassesOf(op string) []load.Class { return lookupOperation(op).classes }
+// PluralOperation names the operations of a type in a sentence, such as "small puts", or "operations"
+// for AllOperations. It panics for any other name.
+func PluralOperation(op string) string { return operationByName(op).plural }
 
-// IsSizeClass reports whether an operation type is restricted to small or to large values.
+// ClassesOf returns the classes that make up an operation type, or all classes for AllOperations. It
+// panics for any other name. The caller must not modify the classes.
+func ClassesOf(op string) []load.Class { return operationByName(op).classes }
+
+// IsSizeClass reports whether a name is that of an operation type with only small or only large values.
 func IsSizeClass(op string) bool { return includes("small", op) || includes("large", op) }
 
-// includes reports whether every operation of the type part is also of the type whole.
+// includes reports whether part is an operation type whose operations are all of the type whole.
 func includes(whole, part string) bool {
-	classes := lookupOperation(whole).classes
+	classes := ClassesOf(whole)
 	isOutside := func(class load.Class) bool { return !slices.Contains(classes, class) }
-	return !slices.ContainsFunc(lookupOperation(part).classes, isOutside)
+	op, ok := lookupOperation(part)
+	return ok && !slices.ContainsFunc(op.classes, isOutside)
 }
 
 // OperationTypes returns the narrowest types into which the variant's workload divides: kinds such
@@ -184,7 +194,7 @@ func operationMetrics() []Metric {
 	for _, op := range operationTypes {
 		metrics = append(metrics, operationThroughput(op), operationMeanLatency(op), operationDowntime(op))
 		for _, m := range overallMetrics {
-			if m.Quantile > 0 {
+			if m.isWindowPercentile() {
 				metrics = append(metrics, operationPercentile(op, m))
 			}
 		}
@@ -201,30 +211,33 @@ func operationThroughput(op operationType) Metric {
 		Quantity:       op.name + " throughput",
 		Unit:           UnitCount,
 		HigherIsBetter: true,
-		Value: func(t *Trial) (float64, bool) {
-			l, ok := t.Response[op.name]
+		Rule: Rule{Kind: KindSumOverSum, ShareOf: MetricThroughput, Sample: func(t *Trial) (Sample, bool) {
 			all := float64(t.Operations) + t.EdgeOperations[AllOperations]
 			if all <= 0 {
-				return 0, ok
+				return Sample{}, false
 			}
-			return t.OpsPerS * (float64(l.Count) + t.EdgeOperations[op.name]) / all, ok
-		},
+			// A type that did not occur in a trial has a share of 0.
+			share := (float64(t.Response[op.name].Count) + t.EdgeOperations[op.name]) / all
+			return Sample{Value: share * t.OpsPerS, Weight: all}, true
+		}},
 	}
 }
 
-// SetEdgeOperations fills in t.EdgeOperations from a recording. It needs t.Response.
+// SetEdgeOperations fills in t.EdgeOperations from a recording.
 func (t *Trial) SetEdgeOperations(rec *load.Recording) {
 	edges := map[string]float64{}
-	for op := range t.Response {
-		for _, class := range ClassesOf(op) {
-			edges[op] += rec.EdgeOperationsByClass[class]
+	for class, n := range rec.EdgeOperationsByClass {
+		if n == 0 {
+			continue
+		}
+		edges[AllOperations] += n
+		for _, op := range operationTypes {
+			if slices.Contains(op.classes, load.Class(class)) {
+				edges[op.name] += n
+			}
 		}
 	}
-	for _, n := range edges {
-		if n != edges[AllOperations] {
-			t.EdgeOperations = edges
-		}
-	}
+	t.EdgeOperations = edges
 }
 
 func operationMeanLatency(op operationType) Metric {
@@ -235,10 +248,10 @@ func operationMeanLatency(op operationType) Metric {
 		Title:     "mean latency of " + op.plural,
 		Quantity:  "mean " + op.name + " latency",
 		Unit:      UnitNanoseconds,
-		Value: func(t *Trial) (float64, bool) {
+		Rule: SumOverSum(func(t *Trial) (ns, operations float64) {
 			l := t.Response[op.name]
-			return l.MeanNs, l.Count > 0
-		},
+			return l.MeanNs * float64(l.Count), float64(l.Count)
+		}),
 	}
 }
 
@@ -253,10 +266,10 @@ func operationDowntime(op operationType) Metric {
 		Title:     "longest time in which no " + op.plural + " succeeded",
 		Quantity:  op.name + " downtime",
 		Unit:      UnitNanoseconds,
-		Value: func(t *Trial) (float64, bool) {
+		Rule: GeometricMean(func(t *Trial) (float64, bool) {
 			downtime, ok := t.DowntimeByOperation[op.name]
 			return float64(downtime), ok
-		},
+		}),
 	}
 }
 
@@ -268,10 +281,7 @@ func operationPercentile(op operationType, m Metric) Metric {
 	m.Title += " of " + op.plural
 	m.Quantity = op.name + " " + m.Quantity
 	m.HideInterval = false // the details of a variant have the room
-	m.Value = func(t *Trial) (float64, bool) {
-		l, ok := t.Response[op.name]
-		return float64(l.atQuantile(m.Quantile)), ok
-	}
+	m.Rule = responsePercentile(op.name, m.Quantile)
 	return m
 }
 
@@ -290,7 +300,7 @@ func (v *Variant) PerOperationMetrics(metric string) []string {
 	switch {
 	case m.Key == MetricThroughput, m.Key == MetricBytesPerSecond:
 		suffix = meanLatencySuffix
-	case m.Quantile == 0:
+	case !m.isWindowPercentile():
 		return nil
 	}
 	var keys []string

@@ -46,8 +46,13 @@ func (r *Reads) Add(other Reads) {
 // FoundFraction returns the fraction of the gets and scans that found their key, and whether there were
 // any.
 func (r *Reads) FoundFraction() (float64, bool) {
-	total := r.Gets + r.Scans
-	return float64(r.Found+r.Scans-r.EmptyScans) / float64(max(total, 1)), total > 0
+	found, reads := r.hits()
+	return found / max(reads, 1), reads > 0
+}
+
+// hits returns the number of gets and scans that found their key, and that of all.
+func (r *Reads) hits() (found, reads float64) {
+	return float64(r.Found + r.Scans - r.EmptyScans), float64(r.Gets + r.Scans)
 }
 
 // KeysPerScan returns the mean number of keys that a scan returned, and whether there were any scans.
@@ -62,7 +67,7 @@ var readMetrics = []Metric{
 		Title:          "fraction of gets and scans that found their key",
 		Unit:           UnitFraction,
 		HigherIsBetter: true,
-		Value:          func(t *Trial) (float64, bool) { return t.Reads.FoundFraction() },
+		Rule:           SumOverSum(func(t *Trial) (found, reads float64) { return t.Reads.hits() }),
 	},
 	{
 		Key:            MetricKeysPerScan,
@@ -70,6 +75,8 @@ var readMetrics = []Metric{
 		Title:          "mean number of keys that a scan returned",
 		Unit:           UnitCount,
 		HigherIsBetter: true,
-		Value:          func(t *Trial) (float64, bool) { return t.Reads.KeysPerScan() },
+		Rule: SumOverSum(func(t *Trial) (keys, scans float64) {
+			return float64(t.Reads.ScannedKeys), float64(t.Reads.Scans)
+		}),
 	},
 }

@@ -5,26 +5,28 @@ import (
 	"slices"
 )
 
-// This file computes the metrics that describe resource usage. Like Metric.Value, each function
-// returns a value and whether that value is known.
+// This file computes the metrics that describe resource usage.
 
-// perOp divides something that was counted between the two edges of the window by the operations that
-// were done in between, which includes parts of those that cross an edge. Short slices replace OpsPerS, but
-// no operation crosses the edge of a slice.
-func (t *Trial) perOp(total float64) float64 {
+// operationsDone returns the operations that were done between the two edges of the window, at which the
+// usage is read. That includes parts of those that cross an edge. Short slices replace OpsPerS, but no
+// operation crosses the edge of a slice.
+func (t *Trial) operationsDone() float64 {
 	if done := t.OpsPerS * t.WindowS; done > 0 && t.ShortSlices == nil {
-		return total / done
+		return done
 	}
-	return total / float64(max(t.Operations, 1))
+	return float64(max(t.Operations, 1))
 }
 
-// counterPerOp returns a function that divides one of Trial.Counters by the number of operations.
-// The value is unknown if the trial lacks the counter, for example because it has no WAL.
-func counterPerOp(counter string) func(*Trial) (float64, bool) {
-	return func(t *Trial) (float64, bool) {
+// counterPerOp returns the rule for one of Trial.Counters per operation. A trial that lacks the counter
+// has no value, for example because it has no WAL.
+func counterPerOp(counter string) Rule {
+	return SumOverSum(func(t *Trial) (total, operations float64) {
 		n, ok := t.Counters[counter]
-		return t.perOp(float64(n)), ok
-	}
+		if !ok {
+			return 0, 0
+		}
+		return float64(n), t.operationsDone()
+	})
 }
 
 // leaderCPUPerOp returns the leader's CPU time per operation in nanoseconds. It is unknown if the
@@ -32,7 +34,7 @@ func counterPerOp(counter string) func(*Trial) (float64, bool) {
 func leaderCPUPerOp(t *Trial) (float64, bool) {
 	for name, p := range t.Processes {
 		if t.isLeader(name) {
-			return t.perOp(p.CPUS * 1e9), true
+			return p.CPUS * 1e9 / t.operationsDone(), true
 		}
 	}
 	return 0, false
@@ -50,7 +52,7 @@ func leaderCPUPerMB(t *Trial) (float64, bool) {
 // cpuPerOp returns the CPU time of all processes per operation in nanoseconds.
 func cpuPerOp(t *Trial) (float64, bool) {
 	seconds, ok := t.CPUSeconds()
-	return t.perOp(seconds * 1e9), ok
+	return seconds * 1e9 / t.operationsDone(), ok
 }
 
 // CPUSeconds returns the CPU time of the servers and the load generator, and whether all of it is known.
@@ -63,20 +65,22 @@ func (t *Trial) CPUSeconds() (float64, bool) {
 	return seconds, seconds > 0 && t.hasCompleteUsage()
 }
 
-// usagePerOp returns a function that sums a resource over all processes and divides it by the
-// number of operations. The value is unknown if any process reports 0.
-func usagePerOp(usage func(Process) uint64) func(*Trial) (float64, bool) {
-	return func(t *Trial) (float64, bool) {
-		var total uint64
+// usagePerOp returns the rule for a resource of all processes per operation. A trial has no value if any
+// process reports 0.
+func usagePerOp(usage func(Process) uint64) Rule {
+	return SumOverSum(func(t *Trial) (total, operations float64) {
+		if !t.hasCompleteUsage() {
+			return 0, 0
+		}
 		for _, p := range t.Processes {
 			used := usage(p)
 			if used == 0 {
-				return 0, false
+				return 0, 0
 			}
-			total += used
+			total += float64(used)
 		}
-		return t.perOp(float64(total)), t.hasCompleteUsage()
-	}
+		return total, t.operationsDone()
+	})
 }
 
 // peakRSS returns the highest peak RSS of any node. It is unknown for nodes that share the process of

@@ -35,6 +35,8 @@ type Distribution struct {
 	Mean  float64 `json:"mean"`  // arithmetic mean
 	P50   uint64  `json:"p50"`   // median
 	P99   uint64  `json:"p99"`   // 99th percentile
+	// Histogram holds the samples, each as the upper bound of its bucket on the node.
+	Histogram *Histogram `json:"histogram,omitempty"`
 }
 
 // Breakdown splits the latency of writes or gets into stages. Mean and Slowest each hold the mean

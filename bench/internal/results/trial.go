@@ -95,8 +95,8 @@ type Trial struct {
 	OpsPerS float64 `json:"ops_per_s"`
 	// BytesPerS is the throughput in bytes of acknowledged values per second, prorated like OpsPerS.
 	BytesPerS float64 `json:"bytes_per_s"`
-	// EdgeOperations is what prorating adds to the Count of each entry of Response, in a load that has
-	// several operation types. It determines their shares of OpsPerS.
+	// EdgeOperations is what prorating adds to the operations of each type and of AllOperations, with
+	// each class prorated on its own. It determines the shares of the types in OpsPerS.
 	EdgeOperations map[string]float64 `json:"edge_operations,omitempty"`
 	// Reads counts what the gets and scans returned.
 	Reads Reads `json:"reads,omitzero"`
@@ -141,6 +141,8 @@ type Trial struct {
 	// SnapshotP99Ns is the p99 of the operations that were due while a node was sending a snapshot, or
 	// 0; see [Trial.SetSnapshotLatency].
 	SnapshotP99Ns int64 `json:"snapshot_p99_ns,omitempty"`
+	// SnapshotHistogram holds the response times of these operations.
+	SnapshotHistogram *Histogram `json:"snapshot_histogram,omitempty"`
 	// Join describes the catch-up of a node that joined a store with data, or of the slowest one if
 	// there were several. It is nil if there was none.
 	Join *Join `json:"join,omitempty"`

@@ -10,8 +10,7 @@ import (
 )
 
 // Mean returns the arithmetic mean of values with Student's t confidence interval. Values that are
-// not finite are ignored. Use it to break a metric down into components: arithmetic means add
-// up, whereas geometric means do not.
+// not finite are ignored.
 func Mean(values []float64, confidence float64) Estimate {
 	values = finiteValues(values)
 	n := len(values)

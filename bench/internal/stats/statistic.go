@@ -51,25 +51,22 @@ func valuesWithout(values []float64, index int) []float64 {
 	return rest
 }
 
-// Average returns the geometric mean of the finite values. A single 0 would make that 0, so it returns
-// their arithmetic mean unless all are positive.
+// Average returns the geometric mean of the finite values, which must not be negative. It is 0 if any
+// of them is.
 func Average(trials []float64) Statistic {
-	forward := math.Log
-	back := math.Exp
-	if !arePositive(trials) {
-		forward = func(x float64) float64 { return x }
-		back = forward
-	}
-	var sum, n float64
-	for _, x := range finiteValues(trials) {
-		sum += forward(x)
-		n++
+	logs := make([]float64, len(trials))
+	for i, x := range trials {
+		logs[i] = math.Log(x)
 	}
 	return NewStatistic(trials, func(without int) float64 {
-		if without < 0 || !isFinite(trials[without]) {
-			return back(sum / n)
+		var sum, n float64
+		for i, x := range trials {
+			if i != without && isFinite(x) {
+				sum += logs[i]
+				n++
+			}
 		}
-		return back((sum - forward(trials[without])) / (n - 1))
+		return math.Exp(sum / n)
 	})
 }
 
@@ -108,6 +105,11 @@ func Maximum(trials []float64) Statistic {
 // machine's speed in that repetition does not cancel, and the interval widens accordingly.
 func (s Statistic) Over(baseline Statistic) Statistic {
 	return combine([]Statistic{s, baseline}, func(x []float64) float64 { return x[0] / x[1] })
+}
+
+// Times returns the product of two statistics from the same repetitions.
+func (s Statistic) Times(factor Statistic) Statistic {
+	return combine([]Statistic{s, factor}, func(x []float64) float64 { return x[0] * x[1] })
 }
 
 // GeometricMean returns the geometric mean of statistics from the same repetitions.
@@ -207,14 +209,11 @@ func (s Statistic) Interval(confidence float64) Estimate {
 	return Intervals([]Statistic{s}, confidence)[0]
 }
 
-// LinearInterval is like [Statistic.Interval] on a linear scale, for a statistic that may be zero or
-// negative. For an unweighted mean, it is Student's t-interval.
-func (s Statistic) LinearInterval(confidence float64) Estimate {
+// linearInterval is like [Statistic.Interval] on a linear scale, for a statistic that may be zero or
+// negative. For an unweighted mean, it is Student's t-interval. It needs at least two trials.
+func (s Statistic) linearInterval(confidence float64) Estimate {
 	values := finiteValues(s.Trials)
 	e := Estimate{Center: s.Value, N: len(values)}
-	if e.N < MinRepetitions {
-		return e
-	}
 	v := s.variance(values, finiteValues(s.LeaveOneOut))
 	halfWidth := tCriticalValue(v.df, confidence) * math.Sqrt(v.variance)
 	e.Lo = e.Center - halfWidth
@@ -240,7 +239,7 @@ func (s Statistic) Summary(confidence float64) Estimate {
 	case arePositive(values):
 		e = s.Interval(confidence)
 	default:
-		e = Mean(values, confidence)
+		e = s.linearInterval(confidence)
 		e.Lo = max(e.Lo, 0)
 	}
 	return e

@@ -17,14 +17,47 @@ func TestSummaryOfAverage(t *testing.T) {
 		{values: nil},
 		{values: []float64{nan}},
 		{values: []float64{2, nan, 8}, want: Estimate{Center: 4, N: 2}},
-		{values: []float64{0, 0, 9}, want: Estimate{Center: 3, N: 3}},
+		{values: []float64{0, 1, 9}, want: Estimate{N: 3}},
 		{values: []float64{1, 2, 8, 16}, want: Estimate{Center: 4, Lo: 1, Hi: 16, Confidence: 0.875, N: 4}},
 		// The binary logarithms have a standard error of 0.4472, and the critical value of t is 2.571.
 		{values: []float64{2, 2, 2, 8, 8, 8}, want: Estimate{Center: 4, Lo: 1.803, Hi: 8.874, Confidence: 0.95, N: 6}},
-		{values: []float64{0, 0, 0, 2, 2, 2}, want: Estimate{Center: 1, Hi: 2.15, Confidence: 0.95, N: 6}},
 	} {
 		fields := func(e Estimate) []float64 { return []float64{e.Center, e.Lo, e.Hi, e.Confidence, float64(e.N)} }
 		assert.InDeltaSlice(t, fields(tt.want), fields(Average(tt.values).Summary(0.95)), 0.001, "%v", tt.values)
+	}
+}
+
+func TestWeightedMean(t *testing.T) {
+	assert.Equal(t, 2.0, WeightedMean([]float64{1, math.NaN(), 5}, []float64{3, 100, 1}).Value)
+
+	// With equal weights, the standard error is 0.4472, and the critical value of t is 2.571.
+	e := WeightedMean([]float64{0, 0, 0, 2, 2, 2}, []float64{7, 7, 7, 7, 7, 7}).Summary(0.95)
+	assert.InDeltaSlice(t, []float64{0, 1, 2.15}, []float64{e.Lo, e.Center, e.Hi}, 0.001)
+}
+
+// The mean latencies of two identical closed loops differ significantly in at most 5% of the runs,
+// although the machine drifts and a slow trial weighs less than a fast one.
+func TestWeightedMeanErrorRate(t *testing.T) {
+	const runs = 2000
+	r := rand.New(rand.NewPCG(3, 2))
+	for _, repetitions := range []int{4, 8} {
+		falsePositives := 0
+		for range runs {
+			var latencies, requests [2][]float64
+			for range repetitions {
+				drift := 0.3 * r.NormFloat64()
+				for i := range latencies {
+					latency := math.Exp(drift + 0.1*r.NormFloat64())
+					latencies[i] = append(latencies[i], latency)
+					requests[i] = append(requests[i], 1000/latency)
+				}
+			}
+			ratio := WeightedMean(latencies[0], requests[0]).Over(WeightedMean(latencies[1], requests[1]))
+			if ratio.Interval(Confidence).ExcludesOne() {
+				falsePositives++
+			}
+		}
+		assert.LessOrEqual(t, float64(falsePositives)/runs, 0.06, repetitions) // 0.05 plus two standard errors
 	}
 }
 

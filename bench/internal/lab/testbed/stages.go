@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/metric"
 )
@@ -142,7 +143,17 @@ func (s *nodeStages) distributions() map[string]results.Distribution {
 	all := map[string]results.Distribution{}
 	for name, h := range s.histograms {
 		if n := h.Count(); n > 0 && name != writeHistogram && name != readHistogram {
-			all[name] = results.Distribution{Count: n, Mean: h.Mean(), P50: h.Quantile(0.5), P99: h.Quantile(0.99)}
+			samples := load.NewHistogram()
+			for _, b := range h.Buckets {
+				samples.Record(time.Duration(b.UpperBound), b.Count)
+			}
+			all[name] = results.Distribution{
+				Count:     n,
+				Mean:      h.Mean(),
+				P50:       h.Quantile(0.5),
+				P99:       h.Quantile(0.99),
+				Histogram: results.NewHistogram(samples, 0),
+			}
 		}
 	}
 	return all

@@ -130,7 +130,7 @@ func (v variant) cell(metric string) report.Cell {
 func (p pair) change(metric string) string {
 	var values [2]float64
 	for i, v := range p.variants {
-		e := v.Metrics[metric]
+		e, _ := report.Stated(v.VariantSummary, metric)
 		if !v.Worked() || !analysis.IsExact(metric, e) {
 			return doc.Missing
 		}

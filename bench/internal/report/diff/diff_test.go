@@ -167,3 +167,13 @@ func TestMetricsOfEitherReportAreCompared(t *testing.T) {
 		}
 	}
 }
+
+// The change is that of the printed totals, although the runs have the same errors per trial.
+func TestChangeInErrors(t *testing.T) {
+	a := newRun("load", 1000, 16)
+	a.Trials[0].Errors = 100
+	b := newRun("load", 1000, 16)
+	b.Trials = []results.Trial{a.Trials[0], a.Trials[0]}
+	b.Trials[1].Repetition = 2
+	assert.Regexp(t, `errors +100 +200 +2\.0x`, text(t, side("a", a), side("b", b)))
+}

@@ -15,8 +15,11 @@ import (
 func TestDefaultConditions(t *testing.T) {
 	r := &report.Report{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
 	r.Summary.Results = []analysis.Result{
-		{Kind: analysis.NoData},
-		{Kind: analysis.NoData, Measured: 1, Conditions: map[string]string{"attempt-timeout": "200ms"}},
+		{Kind: analysis.NoData, Metric: results.MetricThroughput},
+		{
+			Kind: analysis.NoData, Metric: results.MetricThroughput, Measured: 1,
+			Conditions: map[string]string{"attempt-timeout": "200ms"},
+		},
 	}
 	r.Findings = Study{}.Findings(r)
 	conclusions := r.Conclusions()

@@ -167,11 +167,7 @@ func (m measurement) spread() string {
 // latency lists the percentiles that have enough samples, and the maximum of all trials.
 func (m measurement) latency() string {
 	var parts []string
-	for i := range results.Metrics {
-		metric := &results.Metrics[i]
-		if metric.Quantile == 0 || metric.Operation() != results.AllOperations {
-			continue
-		}
+	for _, metric := range results.Percentiles(results.AllOperations) {
 		e := m.Metrics[metric.Key]
 		if e.Center > 0 && m.Supports(metric.Key, e) {
 			parts = append(parts, metric.Name+" "+phrase.Estimate(metric, e))
