@@ -133,4 +133,6 @@ func (c *Config) isOpenLoop() bool { return c.Rate > 0 }
 
 func (c *Config) thinks() bool { return c.ThinkTime > 0 && !c.isOpenLoop() }
 
+func (c *Config) mixesSizes() bool { return c.Large.Size > 0 || len(c.ValueSizes) > 0 }
+
 func (c *Config) isExtensible() bool { return c.ExtendsWarmup || c.ExtendsWindow }

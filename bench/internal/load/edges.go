@@ -12,7 +12,9 @@ type crossing struct {
 	class      Class
 	bytes      float64       // its part of Recording.ValueBytes
 	start, end time.Duration // when it was due, and when it completed
-	isFirst    bool          // it was the first operation of its client
+	// overtaken is the bytes of the operations that lay wholly in the window and completed before this
+	// one. It is 0 unless the values differ in size.
+	overtaken float64
 }
 
 // crosses reports whether an operation was in flight at a time.
@@ -38,26 +40,32 @@ func (e *edges) prorate(r *Recording, w *window) {
 	slices.SortFunc(e.crossings, func(a, b crossing) int {
 		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start), cmp.Compare(a.bytes, b.bytes))
 	})
-	correction := func(counted uint64, weight func(crossing) float64) float64 {
-		p := proration{window: w, crossings: e.crossings, counted: float64(counted), weight: weight}
+	correction := func(p proration) float64 {
+		p.window = w
+		p.crossings = e.crossings
 		if r.Config.isOpenLoop() {
 			return p.openLoop(w.length() + r.DrainTime)
 		}
 		return p.closedLoop()
 	}
 
-	r.EdgeOperations = correction(r.Operations, func(crossing) float64 { return 1 })
-	r.EdgeBytes = correction(r.ValueBytes, func(c crossing) float64 { return c.bytes })
+	r.EdgeOperations = correction(proration{counted: float64(r.Operations), weight: func(crossing) float64 { return 1 }})
+	r.EdgeBytes = correction(proration{
+		counted:       float64(r.ValueBytes),
+		weight:        func(c crossing) float64 { return c.bytes },
+		addsOvertaken: true,
+	})
 	for class, h := range r.counts.response {
 		if h == nil {
 			continue
 		}
-		r.EdgeOperationsByClass[class] = correction(uint64(h.TotalCount()), func(c crossing) float64 {
+		weight := func(c crossing) float64 {
 			if c.class == Class(class) {
 				return 1
 			}
 			return 0
-		})
+		}
+		r.EdgeOperationsByClass[class] = correction(proration{counted: float64(h.TotalCount()), weight: weight})
 	}
 }
 
@@ -67,6 +75,9 @@ type proration struct {
 	crossings []crossing             // in the order of their completion
 	counted   float64                // the work of the operations that the window has counted
 	weight    func(crossing) float64 // the work of one operation
+	// addsOvertaken is set for bytes. Small values may overtake a large one, which then gets only the
+	// rate that they leave.
+	addsOvertaken bool
 }
 
 // settlingRounds is how often a rate and the work done at an edge are computed from each other.
@@ -76,10 +87,15 @@ const settlingRounds = 8
 // at a steady rate must have done by then, or they could not have completed so soon after it.
 func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done float64) {
 	for _, c := range p.crossings {
-		if crosses(edge, c.start, c.end) {
-			total += p.weight(c)
-			done = max(done, total-perSecond*(c.end-edge).Seconds())
+		if !crosses(edge, c.start, c.end) {
+			continue
 		}
+		total += p.weight(c)
+		completed := total
+		if p.addsOvertaken && edge == p.window.start { // nothing is sent after the other edge
+			completed += c.overtaken
+		}
+		done = max(done, min(total, completed-perSecond*(c.end-edge).Seconds()))
 	}
 	return total, done
 }
@@ -100,21 +116,15 @@ func (p *proration) openLoop(elapsed time.Duration) float64 {
 func (p *proration) closedLoop() float64 {
 	w := p.window
 	correction := 0.0
-	isCold := false
 	for _, c := range p.crossings {
 		correction += p.weight(c) * w.share(c.start, c.end)
 		if c.end < w.end { // the window has counted all of it
 			correction -= p.weight(c)
 		}
-		isCold = isCold || c.isFirst
 	}
 	// An operation gets credit for waiting in a queue. That cancels out between the two edges, but not
-	// if the queue was still filling at the first.
-	if isCold {
-		correction = min(0, correction)
-	}
-	// Nor does it if the queue has grown or the batches have shrunk in between, so the credit must not
-	// exceed the work done. That depends on the rate, so bisection finds the largest credit that holds.
+	// if the queue has grown or the batches have shrunk in between, so the credit must not exceed the
+	// work done. That depends on the rate, so bisection finds the largest credit that holds.
 	holds := func(credit float64) bool {
 		rate := (p.counted + credit) / w.length().Seconds()
 		_, before := p.workAt(w.start, rate)

@@ -241,7 +241,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	var firstStart, lastEnd time.Duration // of this client's counted operations
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
 
-	for isFirst := true; !e.stopped.Load(); isFirst = false {
+	for !e.stopped.Load() {
 		if think != nil && think.pause() != nil {
 			return
 		}
@@ -291,9 +291,12 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		}
 
 		w := e.window.Load()
-		if result.Err == nil && !e.isSlice && (crosses(w.start, due, end) || crosses(w.end, due, end)) {
-			bytes := float64(valueBytes(op, &result)) + e.cfg.scannedBytes(uint64(result.Scanned))
-			e.edges.add(crossing{class: op.class(), bytes: bytes, start: due, end: end, isFirst: isFirst})
+		switch {
+		case result.Err != nil, e.isSlice:
+		case crosses(w.start, due, end), crosses(w.end, due, end):
+			e.addCrossing(op, &result, due, end)
+		case due >= w.start && e.cfg.mixesSizes():
+			shard.innerBytes.Add(valueBytes(op, &result))
 		}
 		switch {
 		case e.inWindow(w, due, end), needsFirstSample && due >= w.start:
@@ -329,6 +332,16 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			return
 		}
 	}
+}
+
+// addCrossing takes an acknowledged operation that crosses an edge of the window.
+func (e *execution) addCrossing(op *Op, result *Result, due, end time.Duration) {
+	c := crossing{class: op.class(), start: due, end: end}
+	c.bytes = float64(valueBytes(op, result)) + e.cfg.scannedBytes(uint64(result.Scanned))
+	for i := range e.recorder.shards {
+		c.overtaken += float64(e.recorder.shards[i].innerBytes.Load())
+	}
+	e.edges.add(c)
 }
 
 // count counts an operation of the window that is kept out of the recording.

@@ -110,6 +110,8 @@ type shard struct {
 	// capacity, because the clients would have to wait while it is copied.
 	completions []Completion
 	dropped     bool // a completion did not fit
+	// innerBytes is the running total for crossing.overtaken.
+	innerBytes atomic.Uint64
 
 	_ [64]byte // prevents false sharing between shards
 }

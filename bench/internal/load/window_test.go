@@ -119,19 +119,28 @@ func TestSlowOperationsExtendTheLengths(t *testing.T) {
 }
 
 // thinLink returns a handler that carries values at 1 MB/s in order. If it is paced, small values take
-// 10 ms instead of waiting, and the large ones get the bandwidth that they leave.
+// 50 ms instead of waiting, and the large ones get the bandwidth that they leave.
 func thinLink(isPaced bool) handler {
 	var mu sync.Mutex
-	var freeAt time.Duration
+	var freeAt, overtaken time.Duration
 	return func(ctx context.Context, since time.Duration, op *Op) Result {
 		mu.Lock()
-		freeAt = max(freeAt, since) + time.Duration(len(op.Value))*time.Microsecond
-		latency := freeAt - since
-		mu.Unlock()
+		transfer := time.Duration(len(op.Value)) * time.Microsecond
+		freeAt = max(freeAt, since) + transfer
 		if isPaced && !op.Large {
-			latency = 10 * time.Millisecond
+			overtaken += transfer
+			mu.Unlock()
+			return sleep(ctx, 50*time.Millisecond)
 		}
-		return sleep(ctx, latency)
+		wait, seen := freeAt-since, overtaken
+		mu.Unlock()
+
+		for wait > 0 && sleep(ctx, wait).Err == nil {
+			mu.Lock()
+			wait, seen = overtaken-seen, overtaken
+			mu.Unlock()
+		}
+		return Result{Err: ctx.Err()}
 	}
 }
 
@@ -139,6 +148,7 @@ func mixedSizes(seed uint64) Config {
 	c := testConfig()
 	c.Clients = 32
 	c.Seed = seed
+	c.ValueSize = 256
 	c.Warmup = 300 * time.Millisecond
 	c.Large = LargeValues{Size: 1 << 20, Ratio: 0.01}
 	c.DrainTimeout = 10 * time.Second
@@ -157,6 +167,16 @@ func TestBytesDoNotExceedTheLink(t *testing.T) {
 			large := float64(r.Response(LargePut).TotalCount()) + r.EdgeOperationsByClass[LargePut]
 			assert.LessOrEqual(t, r.perSecond(large*(1<<20)), 1.001e6, "seed %d, rate %v", seed, rate)
 		}
+	}
+}
+
+// While small values overtake, a large one gets less than the link. That must not pass for more work at
+// the start of a window that holds two of them.
+func TestOvertakingDoesNotDistortBytes(t *testing.T) {
+	for seed := range uint64(3) {
+		c := mixedSizes(seed)
+		c.Duration = 2 * time.Second
+		assert.InEpsilon(t, 1e6, runInFakeTime(t, c, thinLink(true)).BytesPerSecond(), 0.015, seed)
 	}
 }
 
