@@ -63,8 +63,8 @@ func describe(r *report.Report, curve *analysis.Result) string {
 // table has a row for each point, and a subheading for each curve if there are several.
 func table(r *report.Report) doc.Table {
 	metrics := []string{results.MetricThroughput, results.MetricP50, results.MetricP99}
-	if requested := r.Run.Experiment.Metric; requested != results.MetricAuto && !slices.Contains(metrics, requested) {
-		metrics = append(metrics, requested)
+	if m, isChosen := results.LookupMetric(r.Run.Experiment.Metric); isChosen && !slices.Contains(metrics, m.Key) {
+		metrics = append(metrics, m.Key)
 	}
 	var tails []stats.Estimate
 	hasErrors := false
