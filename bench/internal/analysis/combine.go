@@ -13,8 +13,8 @@ type series struct {
 	samples map[int]results.Sample // by the index of the repetition
 }
 
-// record adds a trial's sample of a metric, if it has one. All metrics enter the analysis here, including
-// those that are not among results.Metrics.
+// record adds a trial's sample of a metric, if it has one. All metrics enter the analysis here,
+// including those that are not among results.Metrics.
 func (s *Samples) record(metric string, rule results.Rule, t *results.Trial) {
 	sample, ok := rule.Sample(t)
 	if !ok || t.Repetition < 1 {
@@ -46,8 +46,8 @@ func (s *Samples) ruleOf(metric string) results.Rule {
 	return results.Rule{}
 }
 
-// statistic combines the trials' samples of a metric by its rule. The value that a report prints and
-// every change in it derive from this.
+// statistic combines the trials' samples of a metric by its rule. The value that a report prints
+// and every change in it derive from this.
 func (s *Samples) statistic(metric string) stats.Statistic {
 	statistic, isKnown := s.statistics[metric]
 	if !isKnown && s.series[metric] != nil {

@@ -15,7 +15,8 @@ import (
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-// requests are those of one trial: the latencies of the acknowledged ones, and the number of failed ones.
+// requests are those of one trial: the latencies of the acknowledged ones, and the number of failed
+// ones.
 type requests struct {
 	latenciesUs []uint32
 	failed      int

@@ -224,8 +224,8 @@ func (p Path) divide(b *results.Breakdown, subset Subset) (parts []StageTime, to
 	return append(parts, StageTime{Stage: p.stage(clientRPC), MeanNs: service - floats.Sum(onNodes)}), response
 }
 
-// addStages records the stages of a trial. They are weighted by the requests that the clients have timed,
-// so that they add up to the mean of the merged histogram.
+// addStages records the stages of a trial. They are weighted by the requests that the clients have
+// timed, so that they add up to the mean of the merged histogram.
 func (s *Samples) addStages(t *results.Trial) {
 	for _, path := range Paths {
 		b := path.recorded(t)

@@ -200,8 +200,8 @@ func TestAttributionAcrossReleases(t *testing.T) {
 	assert.Equal(t, analysis.StageWriteClient, firstResult(run).Attribution.Stage)
 }
 
-// Eight clients of a closed loop take 4 ms in three trials, and 40 ms in one that has a tenth of the
-// requests. The mean of the four trials would be 13 ms, and blame the disk.
+// Eight clients of a closed loop take 4 ms in three trials, and 40 ms in one that has a tenth of
+// the requests. The mean of the four trials would be 13 ms, and blame the disk.
 func TestStagesAddUpToTheMeanOfTheHistogram(t *testing.T) {
 	run := runtest.OneLoad([]float64{2000, 2000, 2000, 200})
 	for _, trial := range runtest.TrialsOf(run, "") {

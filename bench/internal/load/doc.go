@@ -57,8 +57,8 @@
 // # Slow operations
 //
 // With Config.ExtendsWarmup, the warm-up of a closed loop continues until it has lasted 3 times the
-// mean latency of its slowest [Class], up to 10 s. With Config.ExtendsWindow, the window lasts at least
-// 10 times that latency, up to 20 s. Neither interrupts the load.
+// mean latency of its slowest [Class], up to 10 s. With Config.ExtendsWindow, the window lasts at
+// least 10 times that latency, up to 20 s. Neither interrupts the load.
 //
 // # Accounting
 //

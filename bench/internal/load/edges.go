@@ -12,8 +12,8 @@ type crossing struct {
 	class      Class
 	bytes      float64       // its part of Recording.ValueBytes
 	start, end time.Duration // when it was due, and when it completed
-	// overtaken is the bytes of the operations that lay wholly in the window and completed before this
-	// one. It is 0 unless the values differ in size.
+	// overtaken is the bytes of the operations that lay wholly in the window and completed before
+	// this one. It is 0 unless the values differ in size.
 	overtaken float64
 }
 
@@ -32,9 +32,9 @@ func (e *edges) add(c crossing) {
 	e.crossings = append(e.crossings, c)
 }
 
-// prorate sets the EdgeOperations, EdgeOperationsByClass and EdgeBytes of a finished recording. Each is
-// prorated on its own, because the operations at the edges are not typical: a slow one is the likelier to
-// cross an edge. It must not be called before all clients have stopped.
+// prorate sets the EdgeOperations, EdgeOperationsByClass and EdgeBytes of a finished recording.
+// Each is prorated on its own, because the operations at the edges are not typical: a slow one is
+// the likelier to cross an edge. It must not be called before all clients have stopped.
 func (e *edges) prorate(r *Recording, w *window) {
 	// A fixed order also keeps the sums from depending on the order of the clients.
 	slices.SortFunc(e.crossings, func(a, b crossing) int {
@@ -75,16 +75,16 @@ type proration struct {
 	crossings []crossing             // in the order of their completion
 	counted   float64                // the work of the operations that the window has counted
 	weight    func(crossing) float64 // the work of one operation
-	// addsOvertaken is set for bytes. Small values may overtake a large one, which then gets only the
-	// rate that they leave.
+	// addsOvertaken is set for bytes. Small values may overtake a large one, which then gets only
+	// the rate that they leave.
 	addsOvertaken bool
 }
 
 // settlingRounds is how often a rate and the work done at an edge are computed from each other.
 const settlingRounds = 8
 
-// workAt returns the work of the operations that cross an edge, and how much of it a target that works
-// at a steady rate must have done by then, or they could not have completed so soon after it.
+// workAt returns the work of the operations that cross an edge, and how much of it a target that
+// works at a steady rate must have done by then, or they could not have completed so soon after it.
 func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done float64) {
 	for _, c := range p.crossings {
 		if !crosses(edge, c.start, c.end) {
@@ -100,8 +100,8 @@ func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done f
 	return total, done
 }
 
-// openLoop returns the work that the warm-up has left to a target that then did it and the counted work
-// within elapsed.
+// openLoop returns the work that the warm-up has left to a target that then did it and the counted
+// work within elapsed.
 func (p *proration) openLoop(elapsed time.Duration) float64 {
 	left := 0.0
 	for range settlingRounds {
@@ -111,8 +111,8 @@ func (p *proration) openLoop(elapsed time.Duration) float64 {
 	return left
 }
 
-// closedLoop returns what it adds to the counted work if each crossing counts by the share of its latency
-// that lies in the window.
+// closedLoop returns what it adds to the counted work if each crossing counts by the share of its
+// latency that lies in the window.
 func (p *proration) closedLoop() float64 {
 	w := p.window
 	correction := 0.0
@@ -122,9 +122,10 @@ func (p *proration) closedLoop() float64 {
 			correction -= p.weight(c)
 		}
 	}
-	// An operation gets credit for waiting in a queue. That cancels out between the two edges, but not
-	// if the queue has grown or the batches have shrunk in between, so the credit must not exceed the
-	// work done. That depends on the rate, so bisection finds the largest credit that holds.
+	// An operation gets credit for waiting in a queue. That cancels out between the two edges, but
+	// not if the queue has grown or the batches have shrunk in between, so the credit must not
+	// exceed the work done. That depends on the rate, so bisection finds the largest credit that
+	// holds.
 	holds := func(credit float64) bool {
 		rate := (p.counted + credit) / w.length().Seconds()
 		_, before := p.workAt(w.start, rate)

@@ -47,7 +47,8 @@ type execution struct {
 	// operation to the end of its last.
 	busyTime atomic.Int64
 	edges    edges
-	// warmupTimes covers the operations that start before the window, if the lengths depend on them.
+	// warmupTimes covers the operations that start before the window, if the lengths depend on
+	// them.
 	warmupTimes classTimes
 	lastOverrun atomic.Uint64 // when the last operation in maxOverrun completed
 
@@ -163,8 +164,8 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 			return true
 		}
 	}
-	// A closed loop may have queued more than a thin link carries within the timeout. That is no stall
-	// as long as the responses keep coming.
+	// A closed loop may have queued more than a thin link carries within the timeout. That is no
+	// stall as long as the responses keep coming.
 	for e.sleepUntil(ctx, drainStart+e.cfg.DrainTimeout, nil) {
 		last := time.Duration(e.lastOverrun.Load())
 		if last <= drainStart {

@@ -185,7 +185,8 @@ func valueBytes(op *Op, result *Result) uint64 {
 	return uint64(len(op.Value))
 }
 
-// scannedBytes returns the size of the values of so many scanned keys, each of which has the mean size.
+// scannedBytes returns the size of the values of so many scanned keys, each of which has the mean
+// size.
 func (c *Config) scannedBytes(keys uint64) float64 {
 	if keys == 0 { // the mean takes time to compute
 		return 0

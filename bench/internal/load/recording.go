@@ -100,8 +100,8 @@ type Interval struct {
 	Warmup bool
 	// Window is the length of the measurement window, if that begins at the end of this interval.
 	Window time.Duration
-	// SlowestLatency is the mean latency of the slowest class, if the interval is a slice of warm-up
-	// and the lengths of the load are extensible.
+	// SlowestLatency is the mean latency of the slowest class, if the interval is a slice of
+	// warm-up and the lengths of the load are extensible.
 	SlowestLatency time.Duration
 	// Drain marks the interval that follows the window of an open loop.
 	Drain bool

@@ -100,13 +100,14 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error
 	}
 }
 
-// classTimes measures the mean latency of each class during the warm-up of a closed loop. It is safe for
-// concurrent use.
+// classTimes measures the mean latency of each class during the warm-up of a closed loop. It is
+// safe for concurrent use.
 type classTimes struct {
 	mu      sync.Mutex
 	classes [numClasses]struct {
 		inFlight, responses int64
-		// elapsed is the sum of the times at which operations ended, less those at which they started.
+		// elapsed is the sum of the times at which operations ended, less those at which they
+		// started.
 		elapsed time.Duration
 	}
 }
@@ -126,9 +127,9 @@ func (t *classTimes) end(class Class, at time.Duration) {
 	t.classes[class].elapsed += at
 }
 
-// slowest returns the mean latency of the slowest class by Little's law, which includes the time that
-// the operations in flight have waited. A class that still awaits its first response may be slower than
-// anything, so its latency is the time so far.
+// slowest returns the mean latency of the slowest class by Little's law, which includes the time
+// that the operations in flight have waited. A class that still awaits its first response may be
+// slower than anything, so its latency is the time so far.
 func (t *classTimes) slowest(now time.Duration) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -118,8 +118,8 @@ func TestSlowOperationsExtendTheLengths(t *testing.T) {
 	}
 }
 
-// thinLink returns a handler that carries values at 1 MB/s in order. If it is paced, small values take
-// 50 ms instead of waiting, and the large ones get the bandwidth that they leave.
+// thinLink returns a handler that carries values at 1 MB/s in order. If it is paced, small values
+// take 50 ms instead of waiting, and the large ones get the bandwidth that they leave.
 func thinLink(isPaced bool) handler {
 	var mu sync.Mutex
 	var freeAt, overtaken time.Duration
@@ -170,8 +170,8 @@ func TestBytesDoNotExceedTheLink(t *testing.T) {
 	}
 }
 
-// While small values overtake, a large one gets less than the link. That must not pass for more work at
-// the start of a window that holds two of them.
+// While small values overtake, a large one gets less than the link. That must not pass for more
+// work at the start of a window that holds two of them.
 func TestOvertakingDoesNotDistortBytes(t *testing.T) {
 	for seed := range uint64(3) {
 		c := mixedSizes(seed)
@@ -180,8 +180,8 @@ func TestOvertakingDoesNotDistortBytes(t *testing.T) {
 	}
 }
 
-// The mean latency is low, because small values overtake. The large ones queue for longer than the drain
-// timeout.
+// The mean latency is low, because small values overtake. The large ones queue for longer than the
+// drain timeout.
 func TestSlowestClassSizesTheWindow(t *testing.T) {
 	c := mixedSizes(1)
 	c.ExtendsWarmup = true

@@ -198,8 +198,8 @@ func (c Cell) PlainText() string { return cmp.Or(c.Text, doc.Missing) }
 // MetricCell formats a variant's value of the metric with the given key, as the table of variants does.
 func MetricCell(v *analysis.VariantSummary, metric string) Cell { return columnOf(metric).cell(v) }
 
-// Stated returns the estimate that tables state for a metric, and whether there is one. For errors, its
-// center is their total, which includes the trials that no metric does.
+// Stated returns the estimate that tables state for a metric, and whether there is one. For errors,
+// its center is their total, which includes the trials that no metric does.
 func Stated(v *analysis.VariantSummary, metric string) (stats.Estimate, bool) {
 	e := v.Metrics[metric]
 	if metric == results.MetricFailedOps {

@@ -285,7 +285,8 @@ func newTrialSeries(t *results.Trial) trialSeries {
 	return trialSeries{throughput: throughput, p50: p50, p99: p99, max: highest}
 }
 
-// hasPercentile reports whether a quantile of an interval's operations falls on an acknowledged one.
+// hasPercentile reports whether a quantile of an interval's operations falls on an acknowledged
+// one.
 func hasPercentile(p results.Point, quantile float64) bool {
 	return p.Operations > 0 && float64(p.Operations) >= quantile*float64(p.Operations+p.Errors)
 }

@@ -55,8 +55,8 @@ func (t *Trial) SentSnapshot() bool {
 
 const (
 	snapshotQuantile = 0.99
-	// MinSnapshotSamples is the number of operations that MetricSnapshotP99 needs. It is lower than for
-	// another p99, because a longer trial does not make a transfer longer.
+	// MinSnapshotSamples is the number of operations that MetricSnapshotP99 needs. It is lower than
+	// for another p99, because a longer trial does not make a transfer longer.
 	MinSnapshotSamples = 100
 )
 
@@ -70,9 +70,9 @@ func snapshotLatency(t *Trial) (Sample, bool) {
 	return sample, sample.Value > 0
 }
 
-// SetSnapshotLatency sets SnapshotP99Ns and SnapshotHistogram from the trial's Activity, if any operation
-// was due during a transfer. The p99 of the whole window cannot replace them, because that includes the
-// lasting cost of another follower.
+// SetSnapshotLatency sets SnapshotP99Ns and SnapshotHistogram from the trial's Activity, if any
+// operation was due during a transfer. The p99 of the whole window cannot replace them, because
+// that includes the lasting cost of another follower.
 func (t *Trial) SetSnapshotLatency(completions []load.Completion) {
 	var transfers []Span
 	for i := range t.Activity {

@@ -52,9 +52,9 @@ func (l Latency) atQuantile(quantile float64) (ns int64, ok bool) {
 	return 0, false
 }
 
-// responsePercentile returns the rule for a quantile of the response times of an operation type or of
-// AllOperations. A trial's own value comes from its summary if possible, which is more precise than its
-// histogram.
+// responsePercentile returns the rule for a quantile of the response times of an operation type or
+// of AllOperations. A trial's own value comes from its summary if possible, which is more precise
+// than its histogram.
 func responsePercentile(op string, quantile float64) Rule {
 	return MergedHistogram(quantile, func(t *Trial) (Sample, bool) {
 		summary, occurred := t.Response[op]

@@ -149,8 +149,8 @@ var chunkingMetrics = []Metric{
 	},
 }
 
-// perAppend returns the rule for one of Trial.Counters per append. Every append raises the counter, so a
-// trial in which it is 0 has not measured it.
+// perAppend returns the rule for one of Trial.Counters per append. Every append raises the counter,
+// so a trial in which it is 0 has not measured it.
 func perAppend(counter string) Rule {
 	return SumOverSum(func(t *Trial) (total, appends float64) {
 		if t.Counters[counter] == 0 {

@@ -36,8 +36,8 @@ var operationTypes = []operationType{
 	{name: "large-get", plural: "large gets", classes: []load.Class{load.LargeGet}},
 }
 
-// lookupOperation returns the operation type with the given name, which may be AllOperations, and whether
-// there is one.
+// lookupOperation returns the operation type with the given name, which may be AllOperations, and
+// whether there is one.
 func lookupOperation(name string) (operationType, bool) {
 	if i := slices.IndexFunc(operationTypes, func(op operationType) bool { return op.name == name }); i >= 0 {
 		return operationTypes[i], true
@@ -57,15 +57,16 @@ func operationByName(name string) operationType {
 	return op
 }
 
-// PluralOperation names the operations of a type in a sentence, such as "small puts", or "operations"
-// for AllOperations. It panics for any other name.
+// PluralOperation names the operations of a type in a sentence, such as "small puts", or
+// "operations" for AllOperations. It panics for any other name.
 func PluralOperation(op string) string { return operationByName(op).plural }
 
-// ClassesOf returns the classes that make up an operation type, or all classes for AllOperations. It
-// panics for any other name. The caller must not modify the classes.
+// ClassesOf returns the classes that make up an operation type, or all classes for AllOperations.
+// It panics for any other name. The caller must not modify the classes.
 func ClassesOf(op string) []load.Class { return operationByName(op).classes }
 
-// IsSizeClass reports whether a name is that of an operation type with only small or only large values.
+// IsSizeClass reports whether a name is that of an operation type with only small or only large
+// values.
 func IsSizeClass(op string) bool { return includes("small", op) || includes("large", op) }
 
 // includes reports whether part is an operation type whose operations are all of the type whole.

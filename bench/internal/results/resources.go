@@ -7,9 +7,9 @@ import (
 
 // This file computes the metrics that describe resource usage.
 
-// operationsDone returns the operations that were done between the two edges of the window, at which the
-// usage is read. That includes parts of those that cross an edge. Short slices replace OpsPerS, but no
-// operation crosses the edge of a slice.
+// operationsDone returns the operations that were done between the two edges of the window, at
+// which the usage is read. That includes parts of those that cross an edge. Short slices replace
+// OpsPerS, but no operation crosses the edge of a slice.
 func (t *Trial) operationsDone() float64 {
 	if done := t.OpsPerS * t.WindowS; done > 0 && t.ShortSlices == nil {
 		return done
@@ -17,8 +17,8 @@ func (t *Trial) operationsDone() float64 {
 	return float64(max(t.Operations, 1))
 }
 
-// counterPerOp returns the rule for one of Trial.Counters per operation. A trial that lacks the counter
-// has no value, for example because it has no WAL.
+// counterPerOp returns the rule for one of Trial.Counters per operation. A trial that lacks the
+// counter has no value, for example because it has no WAL.
 func counterPerOp(counter string) Rule {
 	return SumOverSum(func(t *Trial) (total, operations float64) {
 		n, ok := t.Counters[counter]
@@ -65,8 +65,8 @@ func (t *Trial) CPUSeconds() (float64, bool) {
 	return seconds, seconds > 0 && t.hasCompleteUsage()
 }
 
-// usagePerOp returns the rule for a resource of all processes per operation. A trial has no value if any
-// process reports 0.
+// usagePerOp returns the rule for a resource of all processes per operation. A trial has no value
+// if any process reports 0.
 func usagePerOp(usage func(Process) uint64) Rule {
 	return SumOverSum(func(t *Trial) (total, operations float64) {
 		if !t.hasCompleteUsage() {

@@ -93,10 +93,11 @@ type Trial struct {
 	// OpsPerS is the throughput in acknowledged operations per second. It is about Operations
 	// divided by WindowS, unless the trial has ShortSlices; see "Accounting" in package load.
 	OpsPerS float64 `json:"ops_per_s"`
-	// BytesPerS is the throughput in bytes of acknowledged values per second, prorated like OpsPerS.
+	// BytesPerS is the throughput in bytes of acknowledged values per second, prorated like
+	// OpsPerS.
 	BytesPerS float64 `json:"bytes_per_s"`
-	// EdgeOperations is what prorating adds to the operations of each type and of AllOperations, with
-	// each class prorated on its own. It determines the shares of the types in OpsPerS.
+	// EdgeOperations is what prorating adds to the operations of each type and of AllOperations,
+	// with each class prorated on its own. It determines the shares of the types in OpsPerS.
 	EdgeOperations map[string]float64 `json:"edge_operations,omitempty"`
 	// Reads counts what the gets and scans returned.
 	Reads Reads `json:"reads,omitzero"`

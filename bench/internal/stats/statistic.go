@@ -51,8 +51,8 @@ func valuesWithout(values []float64, index int) []float64 {
 	return rest
 }
 
-// Average returns the geometric mean of the finite values, which must not be negative. It is 0 if any
-// of them is.
+// Average returns the geometric mean of the finite values, which must not be negative. It is 0 if
+// any of them is.
 func Average(trials []float64) Statistic {
 	logs := make([]float64, len(trials))
 	for i, x := range trials {
@@ -70,9 +70,9 @@ func Average(trials []float64) Statistic {
 	})
 }
 
-// WeightedMean returns the weighted arithmetic mean of the finite values. If each value is a quotient and
-// its weight is the denominator, that is the sum of the numerators over the sum of the denominators: the
-// ratio estimator (Cochran, 1977). weights must be at least as long as trials.
+// WeightedMean returns the weighted arithmetic mean of the finite values. If each value is a
+// quotient and its weight is the denominator, that is the sum of the numerators over the sum of the
+// denominators: the ratio estimator (Cochran, 1977). weights must be at least as long as trials.
 func WeightedMean(trials, weights []float64) Statistic {
 	return NewStatistic(trials, func(without int) float64 {
 		var sum, weight float64
@@ -144,14 +144,14 @@ func combine(parts []Statistic, f func([]float64) float64) Statistic {
 	return combined
 }
 
-// logVariance estimates the variance of the statistic's logarithm. For the ratio of two geometric means,
-// that is exactly the variance of a paired t-test.
+// logVariance estimates the variance of the statistic's logarithm. For the ratio of two geometric
+// means, that is exactly the variance of a paired t-test.
 func (s Statistic) logVariance() varianceEstimate {
 	return s.variance(positiveLogs(s.Trials), positiveLogs(s.LeaveOneOut))
 }
 
-// variance estimates the variance of the statistic by the jackknife (Tukey, 1958), from its Trials and
-// its LeaveOneOut on one scale.
+// variance estimates the variance of the statistic by the jackknife (Tukey, 1958), from its Trials
+// and its LeaveOneOut on one scale.
 //
 // The jackknife is too optimistic if a percentile depends on only one or two trials, so the variance is
 // at least that of the mean of the trials' own values. For a maximum it is at least that of a single
@@ -209,8 +209,8 @@ func (s Statistic) Interval(confidence float64) Estimate {
 	return Intervals([]Statistic{s}, confidence)[0]
 }
 
-// linearInterval is like [Statistic.Interval] on a linear scale, for a statistic that may be zero or
-// negative. For an unweighted mean, it is Student's t-interval. It needs at least two trials.
+// linearInterval is like [Statistic.Interval] on a linear scale, for a statistic that may be zero
+// or negative. For an unweighted mean, it is Student's t-interval. It needs at least two trials.
 func (s Statistic) linearInterval(confidence float64) Estimate {
 	values := finiteValues(s.Trials)
 	e := Estimate{Center: s.Value, N: len(values)}
