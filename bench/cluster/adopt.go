@@ -19,6 +19,7 @@ func Adopt(endpoints []string, processes []*Process, findLeader func(ctx context
 		isAdopted:         true,
 		findAdoptedLeader: findLeader,
 		adding:            make(chan struct{}, 1),
+		joining:           make(chan struct{}, 1),
 	}
 	for i := range cmp.Or(len(processes), len(endpoints)) {
 		n := &Node{ID: uint64(i) + 1}

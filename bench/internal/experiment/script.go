@@ -50,7 +50,7 @@ const (
 // The names that a Step can use instead of a node ID.
 const (
 	NodeLeader   = "leader"   // the leader at the time of the event
-	NodeFollower = "follower" // the follower with the lowest ID
+	NodeFollower = "follower" // the follower with the lowest ID, preferably one without a fault
 )
 
 // stepSyntax lists the syntax of each action. NODE is NodeLeader, NodeFollower or a node ID.
@@ -255,30 +255,4 @@ func (sc Script) ChangesLinks() bool {
 // HasCatchUp reports whether any step ends with a node that has to catch up.
 func (sc Script) HasCatchUp() bool {
 	return sc.HasAction(ActionJoin, ActionReconnect, ActionRestart, ActionPause, ActionPartition, ActionStallDisk)
-}
-
-// Transition is the start or the end of a step.
-type Transition struct {
-	// At is the time of the transition, relative to the start of the window.
-	At time.Duration
-	// Step is the index of the step in its script.
-	Step int
-	// Undo is true at the end of a step, and false at its start.
-	Undo bool
-}
-
-// Timeline returns the transitions of the script in chronological order. If one step ends when
-// another starts, the end comes first.
-func (sc Script) Timeline() []Transition {
-	var timeline []Transition
-	for i, step := range sc {
-		if step.Duration > 0 {
-			timeline = append(timeline, Transition{At: step.At + step.Duration, Step: i, Undo: true})
-		}
-	}
-	for i, step := range sc {
-		timeline = append(timeline, Transition{At: step.At, Step: i})
-	}
-	slices.SortStableFunc(timeline, func(a, b Transition) int { return cmp.Compare(a.At, b.At) })
-	return timeline
 }

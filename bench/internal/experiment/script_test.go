@@ -175,8 +175,7 @@ func drawStep(t *rapid.T) string {
 	return strings.Join(words, " ")
 }
 
-// A script survives formatting and parsing, its timeline is in order, and each step that has a
-// duration is undone exactly once.
+// A script survives formatting and parsing.
 func TestPlanProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := strings.Join(rapid.SliceOfN(rapid.Custom(drawStep), 1, 6).Draw(t, "script"), "; ")
@@ -189,25 +188,6 @@ func TestPlanProperties(t *testing.T) {
 		reparsed, err := ParseScript(script.String())
 		require.NoError(t, err)
 		require.Equal(t, script, reparsed)
-
-		started := map[int]bool{}
-		undone := map[int]bool{}
-		var previous time.Duration
-		for _, transition := range script.Timeline() {
-			require.GreaterOrEqual(t, transition.At, previous)
-			previous = transition.At
-			if !transition.Undo {
-				started[transition.Step] = true
-				continue
-			}
-			require.True(t, started[transition.Step], "step %d is undone before it starts", transition.Step)
-			require.False(t, undone[transition.Step], "step %d is undone twice", transition.Step)
-			undone[transition.Step] = true
-		}
-		for i, step := range script {
-			require.True(t, started[i], "step %d never starts", i)
-			require.Equal(t, step.Duration > 0, undone[i], "whether step %d is undone", i)
-		}
 	})
 }
 

@@ -32,53 +32,70 @@ type catchUp struct {
 
 // join adds an empty node to the cluster as a learner. The time that its process takes to start is
 // not part of the catch-up time. Once it has begun, it may outlast the window.
-func (inj *Injector) join() error {
-	ctx := inj.recovery
-	inj.logEvent(experiment.ActionJoin, 0, "an empty node joined")
-	n, err := inj.bed.Nodes.StartEmptyNode(ctx)
-	if err != nil {
+func (inj *Injector) join(s *step) {
+	inj.logEvent(s.Action, 0, "an empty node joined")
+	c := catchUp{lacksAllKeys: true}
+	inj.inBackground(s, func() (err error) {
+		c.node, err = inj.bed.Nodes.StartEmptyNode(inj.recovery)
 		return err
-	}
-	before := inj.trafficTo(ctx, n.ID)
-	start := time.Now()
-	if err := inj.bed.Nodes.Join(ctx, n); err != nil {
-		return err
-	}
-	inj.timeCatchUp(catchUp{node: n, start: start, traffic: before, lacksAllKeys: true})
-	return nil
+	}, func(ctx context.Context) error {
+		s.node = c.node
+		inj.extendLinkFaults(s)
+		c.traffic = inj.trafficTo(ctx, c.node.ID)
+		c.start = time.Now()
+		inj.inBackground(s, func() error { return inj.bed.Nodes.Join(inj.recovery, c.node) }, func(context.Context) error {
+			inj.timeReturn(c)
+			return nil
+		})
+		return nil
+	})
 }
 
 // Prepare partitions the follower that an event of a variant will reconnect, if there is one. Call
 // it before the keys are loaded.
-func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) (err error) {
+func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) error {
 	if !s.Events.HasAction(experiment.ActionReconnect) {
 		return nil
 	}
-	if bed.CutOff, err = selectNode(ctx, bed, experiment.NodeFollower); err != nil {
+	leader, err := bed.Nodes.Leader(ctx)
+	followers := slices.DeleteFunc(bed.Nodes.Nodes(), func(n *cluster.Node) bool { return n == leader })
+	if len(followers) == 0 {
+		err = errNoFollower
+	}
+	if err != nil {
 		return fmt.Errorf("partition a follower for the event %s: %w", experiment.ActionReconnect, err)
 	}
+	bed.CutOff = followers[0]
 	return bed.Nodes.ChangeLinksAround(ctx, bed.CutOff, func(f *transport.Faults) { f.Partition = true })
 }
 
 // reconnect ends the partition that Prepare has begun.
-func (inj *Injector) reconnect(ctx context.Context) error {
-	id := inj.bed.CutOff.ID
+func (inj *Injector) reconnect(ctx context.Context, s *step) error {
+	if inj.isBlockedByPause(s) {
+		return errNotYet
+	}
+	id := s.node.ID
 	n := inj.bed.Nodes.Node(id) // it may have been restarted
 	c := catchUp{node: n, traffic: inj.trafficTo(ctx, id), lacksAllKeys: true}
 	c.start = time.Now()
-	inj.logEvent(experiment.ActionReconnect, id, "node %d, a follower that had missed all writes, was reconnected", id)
-	if err := inj.bed.Nodes.RestoreLinksAround(ctx, n); err != nil {
+	s.isActive = false
+	inj.logEvent(s.Action, id, "node %d, a follower that had missed all writes, was reconnected", id)
+	if err := inj.restoreLinks(ctx, n); err != nil {
 		return err
 	}
-	inj.timeCatchUp(c)
+	inj.timeReturn(c)
 	return nil
 }
 
-// timeReturn notes the end of a node's fault, and measures its catch-up if it has no other.
-func (inj *Injector) timeReturn(n *cluster.Node) {
-	inj.faults[n]--
-	if inj.faults[n] == 0 && len(inj.bed.Nodes.Nodes()) > 1 && !n.Exited() {
-		inj.timeCatchUp(catchUp{node: n, start: time.Now()})
+// timeReturn measures the catch-up of a node, unless a fault still keeps it from following the leader.
+func (inj *Injector) timeReturn(c catchUp) {
+	isHeldBack := c.node.Exited() || slices.ContainsFunc(inj.stepsOn(c.node), func(s *step) bool {
+		return s.Action != experiment.ActionSlow && s.Action != experiment.ActionTransferLeadership
+	})
+	if isHeldBack {
+		inj.followers.Excuse(c.node)
+	} else {
+		inj.timeCatchUp(c)
 	}
 }
 

@@ -2,29 +2,24 @@ package fault
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/timer"
-	"raftlab/kv/node"
-	"raftlab/transport"
 )
 
 const (
-	// pollInterval is how often the injector checks whether an election has finished.
+	// pollInterval is how often the injector checks for something that it awaits, such as a leader.
 	pollInterval = 10 * time.Millisecond
-	// undoTimeout limits the time for undoing a fault.
-	undoTimeout = 5 * time.Second
+	// taskTimeout limits the requests of one task to the nodes.
+	taskTimeout = 5 * time.Second
 )
 
 // Injector executes a script of faults and membership changes during a measurement window, and times
@@ -32,22 +27,23 @@ const (
 type Injector struct {
 	bed         *testbed.Testbed
 	followers   *lag.Monitor
-	valueSize   int // the mean, in bytes
-	script      experiment.Script
+	valueSize   int    // the mean, in bytes
+	lastVoter   uint64 // nodes with higher IDs are learners
 	windowStart time.Time
+	// window limits the start of a step.
+	window context.Context
 	// recovery limits the wait for an election or a catch-up. It outlasts the window.
 	recovery context.Context
 
-	// Until done is closed, only the goroutine that executes the script may use these fields.
-	undo    map[int]func(ctx context.Context) error // by step index
-	stalls  map[*cluster.Node]int                   // the number of steps that are stalling each disk
-	faults  map[*cluster.Node]int                   // the number of steps that keep each node from following
-	killed  []uint64                                // IDs of the nodes that can be restarted
-	missed  []string                                // steps that were skipped because the window had ended
-	err     error                                   // once a step has failed, no further step starts
-	pollers sync.WaitGroup                          // goroutines that wait for elections and catch-ups
-
-	catchUps []catchUp // likewise
+	// Until done is closed, only the goroutine that executes the tasks may use these fields.
+	steps      []*step
+	queue      []task    // in the order of their execution
+	operations int       // the number of operations in the background
+	finished   chan task // receives a task for each of them
+	catchUps   []catchUp
+	missed     []string       // steps that were skipped because the window had ended
+	err        error          // once a step has failed, no further step starts
+	pollers    sync.WaitGroup // goroutines that wait for elections and catch-ups
 
 	mu           sync.Mutex // guards the following fields
 	events       []results.Event
@@ -75,6 +71,9 @@ func (inj *Injector) recordElection(start time.Time, censored bool) {
 // Start executes the events of a variant in the background, with times relative to windowStart. When
 // window is done, it skips the remaining steps and undoes the active faults. It keeps waiting for
 // elections and catch-ups until recovery is done.
+//
+// A step starts late only if it lacks something itself: a leader, or a node that is still starting. It
+// then lasts as long as planned, and delays no other step.
 func Start(
 	window, recovery context.Context, windowStart time.Time,
 	bed *testbed.Testbed, followers *lag.Monitor, s *experiment.Settings,
@@ -83,51 +82,25 @@ func Start(
 		bed:         bed,
 		followers:   followers,
 		valueSize:   s.MeanValueSize(),
-		script:      s.Events,
+		lastVoter:   uint64(len(bed.Nodes.AllNodes())),
 		windowStart: windowStart,
+		window:      window,
 		recovery:    recovery,
-		undo:        map[int]func(context.Context) error{},
-		stalls:      map[*cluster.Node]int{},
-		faults:      map[*cluster.Node]int{},
+		steps:       newSteps(s.Events, bed.CutOff),
+		finished:    make(chan task),
 		done:        make(chan struct{}),
 	}
-	go inj.run(window)
+	for _, step := range inj.steps {
+		start := func(ctx context.Context) error { return inj.startStep(ctx, step) }
+		inj.schedule(task{step: step, phase: phaseStart, at: windowStart.Add(step.At), run: start})
+	}
+	go inj.run()
 	return inj
 }
 
 // Wait blocks until all steps have been executed and undone, and the cluster has recovered or the
 // time for that is up.
 func (inj *Injector) Wait() { <-inj.done }
-
-func (inj *Injector) run(window context.Context) {
-	defer close(inj.done)
-	started := map[int]time.Time{} // by step index
-	for _, transition := range inj.script.Timeline() {
-		step := inj.script[transition.Step]
-		at := inj.windowStart.Add(transition.At)
-		if end := started[transition.Step].Add(step.Duration); transition.Undo && end.After(at) {
-			at = end // a fault that started late still lasts as long as planned
-		}
-
-		err := timer.Sleep(window, time.Until(at))
-		mayOutlastWindow := transition.Undo || err == nil && step.Action == experiment.ActionJoin
-		if transition.Undo { // faults are undone even after the window
-			err = inj.undoStep(window, transition.Step)
-		} else if err == nil && inj.err == nil {
-			err = inj.startStep(window, transition.Step)
-			started[transition.Step] = time.Now()
-		}
-
-		switch {
-		case err == nil:
-		case window.Err() == nil, mayOutlastWindow:
-			inj.err = errors.Join(inj.err, fmt.Errorf("event %q: %w", step, err))
-		default:
-			inj.missed = append(inj.missed, fmt.Sprintf("%q", step))
-		}
-	}
-	inj.pollers.Wait()
-}
 
 // logEvent records an event. action is the planned action, or "" for a consequence of one.
 func (inj *Injector) logEvent(action string, node uint64, format string, args ...any) {
@@ -170,130 +143,20 @@ func (inj *Injector) Record(t *results.Trial) {
 	}
 }
 
-// startStep executes the step with the given index. If the step is a temporary fault, it registers
-// a function that undoes it.
-func (inj *Injector) startStep(ctx context.Context, index int) error {
-	step := inj.script[index]
-	switch step.Action {
+// startStep is the first task of a step.
+func (inj *Injector) startStep(ctx context.Context, s *step) error {
+	switch s.Action {
 	case experiment.ActionJoin:
-		return inj.join()
-	case experiment.ActionReconnect:
-		return inj.reconnect(ctx)
-	case experiment.ActionRestart:
-		return inj.restart(ctx)
-	case experiment.ActionTransferLeadership:
-		return inj.transferLeadership(ctx)
-	}
-
-	n, err := selectNode(ctx, inj.bed, step.Node)
-	if err != nil {
-		return err
-	}
-	if step.Action != experiment.ActionSlow { // a distant node still has to keep up
-		inj.followers.Excuse(n)
-		inj.faults[n]++
-	}
-	subject := fmt.Sprintf("node %d", n.ID)
-	if len(inj.bed.Nodes.Nodes()) > 1 {
-		switch step.Node {
-		case experiment.NodeLeader:
-			subject += ", the leader,"
-			if step.Action != experiment.ActionSlow {
-				defer inj.timeElection(n.ID, step.Duration)
-			}
-		case experiment.NodeFollower:
-			subject += ", a follower,"
-		}
-	}
-
-	switch step.Action {
-	case experiment.ActionKill:
-		inj.logEvent(step.Action, n.ID, "%s was killed", subject)
-		inj.killed = append(inj.killed, n.ID)
-		return n.Kill()
-	case experiment.ActionPause:
-		inj.logEvent(step.Action, n.ID, "%s was paused", subject)
-		inj.undo[index] = func(context.Context) error {
-			if n.Exited() { // it was killed while it was paused
-				return nil
-			}
-			inj.logEvent("", n.ID, "node %d resumed", n.ID)
-			err := n.Resume()
-			inj.timeReturn(n)
-			return err
-		}
-		return n.Pause()
-	case experiment.ActionStallDisk:
-		inj.logEvent(step.Action, n.ID, "%s had its disk stalled", subject)
-		return inj.stallDisk(ctx, index, n)
-	case experiment.ActionSlow:
-		inj.logEvent(step.Action, n.ID, "%s had its link delay increased by %v", subject, step.Delay)
-	default:
-		inj.logEvent(step.Action, n.ID, "%s was partitioned from the others", subject)
-	}
-
-	isPartition := step.Action == experiment.ActionPartition
-	inj.undo[index] = func(undoCtx context.Context) error {
-		inj.logEvent("", n.ID, "the links of node %d were restored", n.ID)
-		err := inj.bed.Nodes.RestoreLinksAround(undoCtx, n)
-		if isPartition {
-			inj.timeReturn(n)
-		}
-		return err
-	}
-	return inj.bed.Nodes.ChangeLinksAround(ctx, n, func(f *transport.Faults) {
-		f.Delay += step.Delay
-		f.Partition = isPartition
-	})
-}
-
-// stallDisk stalls a node's disk for the step with the given index. If several stalls of one disk
-// overlap, it resumes when the last of them ends.
-func (inj *Injector) stallDisk(ctx context.Context, index int, n *cluster.Node) error {
-	inj.stalls[n]++
-	inj.undo[index] = func(undoCtx context.Context) error {
-		defer inj.timeReturn(n)
-		inj.stalls[n]--
-		if inj.stalls[n] > 0 || n.Exited() {
-			return nil
-		}
-		inj.logEvent("", n.ID, "the disk of node %d resumed", n.ID)
-		return inj.bed.Nodes.SetDiskFaults(undoCtx, n, node.DiskFaults{})
-	}
-	return inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{Stall: true})
-}
-
-// undoStep undoes the step with the given index if it was started, even if ctx is already done.
-func (inj *Injector) undoStep(ctx context.Context, index int) error {
-	undo := inj.undo[index]
-	if undo == nil {
+		inj.join(s)
 		return nil
+	case experiment.ActionReconnect:
+		return inj.reconnect(ctx, s)
+	case experiment.ActionRestart:
+		return inj.restart(ctx, s)
+	case experiment.ActionTransferLeadership:
+		return inj.transferLeadership(ctx, s)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
-	defer cancel()
-	return undo(ctx)
-}
-
-// selectNode returns the node that a selector refers to. The selector is a node ID or a role. To
-// resolve a role, selectNode waits until the cluster has a leader.
-func selectNode(ctx context.Context, bed *testbed.Testbed, selector string) (*cluster.Node, error) {
-	if id, err := strconv.ParseUint(selector, 10, 64); err == nil {
-		if n := bed.Nodes.Node(id); n != nil && !n.Exited() {
-			return n, nil
-		}
-		return nil, fmt.Errorf("node %d does not exist or has exited", id)
-	}
-
-	leader, err := bed.Nodes.Leader(ctx)
-	if err != nil || selector == experiment.NodeLeader {
-		return leader, err
-	}
-	for _, n := range bed.Nodes.Nodes() {
-		if n != leader && !n.Paused() {
-			return n, nil
-		}
-	}
-	return nil, errors.New("no follower is running")
+	return inj.startFault(ctx, s)
 }
 
 // timeElection measures, in the background, how long it takes until a node other than oldLeader is
@@ -324,44 +187,56 @@ func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration)
 	})
 }
 
-// transferLeadership transfers leadership to a follower.
-func (inj *Injector) transferLeadership(ctx context.Context) error {
-	leader, err := selectNode(ctx, inj.bed, experiment.NodeLeader)
+// transferLeadership transfers leadership to a follower, after any earlier transfer has ended.
+func (inj *Injector) transferLeadership(ctx context.Context, s *step) error {
+	if slices.ContainsFunc(inj.steps, func(other *step) bool { return other.isActive && other.Action == s.Action }) {
+		return errNotYet
+	}
+	leader, err := inj.leader(ctx)
 	if err != nil {
 		return err
 	}
-	transferee, err := selectNode(ctx, inj.bed, experiment.NodeFollower)
-	if err != nil {
-		return err
+	if s.node = inj.selectFollower(leader); s.node == nil {
+		return inj.unlessNodeIsStarting(s, errNoFollower)
 	}
-	inj.logEvent(experiment.ActionTransferLeadership, leader.ID,
-		"node %d was asked to transfer leadership to node %d", leader.ID, transferee.ID)
-	if err := inj.bed.Nodes.TransferLeadership(ctx, transferee.ID); err != nil {
-		return err
-	}
-	inj.logNewLeader(transferee.ID)
+
+	id := s.node.ID
+	s.isActive = true
+	inj.logEvent(s.Action, leader.ID, "node %d was asked to transfer leadership to node %d", leader.ID, id)
+	inj.inBackground(s, func() error {
+		if err := inj.bed.Nodes.TransferLeadership(inj.window, id); err != nil {
+			return inj.unlessWindowEnded(err)
+		}
+		inj.logNewLeader(id)
+		return nil
+	}, func(context.Context) error {
+		s.isActive = false
+		return nil
+	})
 	return nil
 }
 
-// restart restarts the most recently killed node with its data.
-func (inj *Injector) restart(ctx context.Context) error {
-	if len(inj.killed) == 0 {
-		return errors.New("there is no killed node to restart")
+// restart restarts a killed node with its data.
+func (inj *Injector) restart(ctx context.Context, s *step) error {
+	if s.kill.node == nil {
+		return errNotYet
 	}
-	id := inj.killed[len(inj.killed)-1]
-	inj.killed = inj.killed[:len(inj.killed)-1]
-
-	before := inj.trafficTo(ctx, id)
-	start := time.Now()
-	inj.logEvent(experiment.ActionRestart, id, "node %d was restarted", id)
-	n, err := inj.bed.Nodes.Restart(ctx, id)
-	if err != nil {
-		return err
-	}
-	if len(inj.bed.Nodes.Nodes()) > 1 {
-		inj.timeCatchUp(catchUp{node: n, start: start, traffic: before})
-	} else {
-		inj.logEvent("", id, "node %d accepted connections again", id)
-	}
+	id := s.kill.node.ID
+	c := catchUp{traffic: inj.trafficTo(ctx, id)}
+	c.start = time.Now()
+	inj.logEvent(s.Action, id, "node %d was restarted", id)
+	inj.inBackground(s, func() (err error) {
+		c.node, err = inj.bed.Nodes.Restart(inj.window, id)
+		return inj.unlessWindowEnded(err)
+	}, func(context.Context) error {
+		s.node = c.node
+		inj.extendLinkFaults(s)
+		if len(inj.bed.Nodes.Nodes()) > 1 {
+			inj.timeReturn(c)
+		} else {
+			inj.logEvent("", id, "node %d accepted connections again", id)
+		}
+		return nil
+	})
 	return nil
 }

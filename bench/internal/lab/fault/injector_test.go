@@ -35,63 +35,28 @@ func inject(window, recovery context.Context, start time.Time, c *cluster.Cluste
 
 // The steps of a script are executed in order. A fault that is active when the window ends is undone.
 func TestEvents(t *testing.T) {
-	cfg := node.DefaultConfig()
-	cfg.Storage = node.StorageWAL
-	cfg.LinkDelay = time.Millisecond
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess, Node: cfg, DataRoot: t.TempDir()})
-	first, err := c.Leader(ctx)
-	require.NoError(t, err)
-	script, err := experiment.ParseScript("transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; " +
-		"slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
-	require.NoError(t, err)
-	window, end := context.WithCancel(ctx)
-	inj := inject(window, window, time.Now(), c, &experiment.Settings{Events: script, Node: cfg})
-	// Poll for the last step, so that a slow machine only delays the test.
-	partitioned := func() bool {
-		inj.mu.Lock()
-		defer inj.mu.Unlock()
-		for _, event := range inj.events {
-			if event.Action == experiment.ActionPartition {
-				return true
+	const script = "transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; " +
+		"slow 3 by 1ms at 1s for 100ms; partition follower at 3s for 1h"
+	simulate(t, script, func(t *testing.T, s simulation) {
+		var actions []string
+		events := s.finish(t)
+		for _, event := range events {
+			if event.Action != "" {
+				actions = append(actions, event.Action)
 			}
 		}
-		return false
-	}
-	for !partitioned() {
-		select {
-		case <-inj.done:
-			t.Fatalf("the last step was not executed: %v", inj.err)
-		case <-time.After(5 * time.Millisecond):
+		assert.Equal(t, "transfer-leadership kill restart slow partition", strings.Join(actions, " "), "%+v", events)
+		assert.Equal(t, "node 1 was asked to transfer leadership to node 2", events[0].Description)
+		assert.Len(t, s.cluster.Nodes(), 3)
+		for _, n := range s.cluster.Nodes() {
+			st, err := s.cluster.Status(t.Context(), n)
+			require.NoError(t, err)
+			for _, p := range st.GetTransport() {
+				assert.EqualValues(t, time.Millisecond, p.GetCounters()["link_delay_nanos"], "from node %d to %d", n.ID, p.GetId())
+				assert.False(t, s.isPartitioned(t, n.ID, p.GetId()), "from node %d to %d", n.ID, p.GetId())
+			}
 		}
-	}
-	end()
-	<-inj.done
-	require.NoError(t, inj.err)
-	var trial results.Trial
-	inj.Record(&trial)
-	var actions []string
-	for _, event := range trial.Events {
-		if event.Action != "" {
-			actions = append(actions, event.Action)
-		}
-		if event.Action == experiment.ActionTransferLeadership && event.Node != first.ID {
-			t.Errorf("node %d transferred leadership, but node %d was the leader", event.Node, first.ID)
-		}
-	}
-	got := strings.Join(actions, " ")
-	assert.Equal(t, "transfer-leadership kill restart slow partition", got, "executed %s: %+v", got, trial.Events)
-	assert.Len(t, c.Nodes(), 3)
-	for _, n := range c.Nodes() {
-		st, err := c.Status(ctx, n)
-		require.NoError(t, err)
-		for _, p := range st.GetTransport() {
-			assert.EqualValues(t, time.Millisecond, p.GetCounters()["link_delay_nanos"], "from node %d to %d", n.ID, p.GetId())
-		}
-	}
-	_, err = c.Leader(ctx)
-	assert.NoError(t, err)
+	})
 }
 
 // A disk stays stalled until the last of several overlapping stalls has ended.
@@ -183,11 +148,16 @@ func TestEventsFail(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c := clustertest.Start(t, cluster.Config{})
-	script, err := experiment.ParseScript("pause leader at 0s for 1ms")
-	require.NoError(t, err)
-	inj := inject(ctx, ctx, time.Now(), c, &experiment.Settings{Events: script})
-	<-inj.done
-	assert.Regexp(t, `^event "pause leader at 0s for 1ms": not supported in this topology`, inj.err)
+	for text, want := range map[string]string{
+		"pause leader at 0s for 1ms": `^event "pause leader at 0s for 1ms": not supported in this topology`,
+		"kill 7 at 0s":               `^event "kill 7 at 0s": node 7 does not exist or has exited$`,
+	} {
+		script, err := experiment.ParseScript(text)
+		require.NoError(t, err)
+		inj := inject(ctx, ctx, time.Now(), c, &experiment.Settings{Events: script})
+		<-inj.done
+		assert.Regexp(t, want, inj.err)
+	}
 }
 
 // A fault that starts late, as it may on a busy machine, still lasts as long as planned.
@@ -206,8 +176,7 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 	assert.GreaterOrEqual(t, inj.events[1].OffsetS-inj.events[0].OffsetS, 0.1)
 }
 
-// Steps that would start after the window are skipped, which invalidates a measured trial. A step
-// that selects a node by ID does not wait for a leader.
+// Steps that would start after the window are skipped, which invalidates a measured trial.
 func TestEventsMissed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	script, err := experiment.ParseScript("kill 1 at 0s; transfer-leadership at 1ms")
@@ -226,13 +195,6 @@ func TestEventsMissed(t *testing.T) {
 	profile := results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeOK}
 	inj.Record(&profile)
 	assert.Equal(t, results.OutcomeOK, profile.Outcome, "profiling trial: %q", profile.Problem)
-	_, err = selectNode(canceled, inj.bed, experiment.NodeLeader)
-	assert.Error(t, err, "selected the leader although the context is done")
-	n, err := selectNode(canceled, inj.bed, "2")
-	require.NoError(t, err, "node 2")
-	require.EqualValues(t, 2, n.ID)
-	_, err = selectNode(canceled, inj.bed, "7")
-	require.EqualError(t, err, "node 7 does not exist or has exited")
 }
 
 // The delay of a slow node is added to the base delay of its links. A partition blocks both
@@ -246,15 +208,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 	} {
 		script, err := experiment.ParseScript(step)
 		require.NoError(t, err)
-		inj := &Injector{
-			bed:         newTestbed(c),
-			followers:   newMonitor(c),
-			script:      script,
-			faults:      map[*cluster.Node]int{},
-			windowStart: time.Now(),
-			recovery:    t.Context(),
-			undo:        map[int]func(context.Context) error{},
-		}
+		inj := &Injector{bed: newTestbed(c), followers: newMonitor(c), steps: newSteps(script, nil), recovery: t.Context()}
 		assertFaults := func(want transport.Faults) {
 			for _, n := range c.Nodes() {
 				st, err := c.Status(t.Context(), n)
@@ -267,9 +221,9 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 				}
 			}
 		}
-		require.NoError(t, inj.startStep(t.Context(), 0))
+		require.NoError(t, inj.startStep(t.Context(), inj.steps[0]))
 		assertFaults(want)
-		require.NoError(t, inj.undoStep(t.Context(), 0))
+		require.NoError(t, inj.endFault(t.Context(), inj.steps[0]))
 		inj.pollers.Wait()
 		assertFaults(baseFaults)
 	}

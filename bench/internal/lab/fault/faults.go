@@ -1,0 +1,137 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/kv/node"
+	"raftlab/transport"
+)
+
+// startFault starts a step that kills a node, or gives it a fault for a time.
+func (inj *Injector) startFault(ctx context.Context, s *step) error {
+	if inj.isBlockedByPause(s) {
+		return errNotYet
+	}
+	n, err := inj.selectNode(ctx, s)
+	if err != nil {
+		return err
+	}
+	s.node = n
+	s.isActive = s.Action != experiment.ActionKill
+	if s.Action != experiment.ActionSlow { // a distant node still has to keep up
+		inj.followers.Excuse(n)
+	}
+	subject := fmt.Sprintf("node %d", n.ID)
+	if len(inj.bed.Nodes.Nodes()) > 1 {
+		switch s.Node {
+		case experiment.NodeLeader:
+			subject += ", the leader,"
+			if s.Action != experiment.ActionSlow {
+				defer inj.timeElection(n.ID, s.Duration)
+			}
+		case experiment.NodeFollower:
+			subject += ", a follower,"
+		}
+	}
+
+	switch s.Action {
+	case experiment.ActionKill:
+		inj.logEvent(s.Action, n.ID, "%s was killed", subject)
+		return n.Kill()
+	case experiment.ActionPause:
+		inj.logEvent(s.Action, n.ID, "%s was paused", subject)
+		return n.Pause()
+	case experiment.ActionStallDisk:
+		inj.logEvent(s.Action, n.ID, "%s had its disk stalled", subject)
+		return inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{Stall: true})
+	case experiment.ActionSlow:
+		inj.logEvent(s.Action, n.ID, "%s had its link delay increased by %v", subject, s.Delay)
+	default:
+		inj.logEvent(s.Action, n.ID, "%s was partitioned from the others", subject)
+	}
+	return inj.applyLinkFaults(ctx)
+}
+
+// endFault ends the fault of a step. If several faults of one kind overlap on a node, it is undone
+// when the last of them ends.
+func (inj *Injector) endFault(ctx context.Context, s *step) error {
+	if inj.isBlockedByPause(s) { // a script may not plan this, so one of the two steps has started late
+		s.overrun = errors.New("it could not end on time, because a node was paused")
+		return errNotYet
+	}
+	hadEnded := !s.isInEffect()
+	s.isActive = false
+	if hadEnded {
+		return nil
+	}
+
+	n := inj.bed.Nodes.Node(s.node.ID) // it may have been restarted
+	isLast := !slices.ContainsFunc(inj.stepsOn(n), func(other *step) bool { return other.Action == s.Action })
+	var err error
+	switch {
+	case s.changesLinks():
+		if isLast {
+			inj.logEvent("", n.ID, "the links of node %d were restored", n.ID)
+		}
+		err = inj.restoreLinks(ctx, n)
+	case isLast && s.Action == experiment.ActionPause:
+		inj.logEvent("", n.ID, "node %d resumed", n.ID)
+		err = n.Resume()
+	case isLast:
+		inj.logEvent("", n.ID, "the disk of node %d resumed", n.ID)
+		err = inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{})
+	}
+	if s.Action != experiment.ActionSlow && len(inj.bed.Nodes.Nodes()) > 1 {
+		inj.timeReturn(catchUp{node: n, start: time.Now()})
+	}
+	return errors.Join(s.overrun, err)
+}
+
+// isBlockedByPause reports whether a step has to change links or a disk while a node that simulates
+// them is paused.
+func (inj *Injector) isBlockedByPause(s *step) bool {
+	return (s.changesLinks() || s.Action == experiment.ActionStallDisk) && inj.hasPausedNode()
+}
+
+func (inj *Injector) hasPausedNode() bool {
+	return slices.ContainsFunc(inj.bed.Nodes.Nodes(), (*cluster.Node).Paused)
+}
+
+// restoreLinks removes the faults from the links of a node, except for those of other steps.
+func (inj *Injector) restoreLinks(ctx context.Context, n *cluster.Node) error {
+	return errors.Join(inj.bed.Nodes.RestoreLinksAround(ctx, n), inj.applyLinkFaults(ctx))
+}
+
+// applyLinkFaults applies the link faults of all active steps. There can be several if one of them
+// has started late. Partitions come last, so that they prevail on a link between two faulty nodes.
+func (inj *Injector) applyLinkFaults(ctx context.Context) error {
+	var errs []error
+	for _, isPartition := range []bool{false, true} {
+		for _, s := range inj.steps {
+			if s.isActive && s.changesLinks() && isPartition == (s.Action != experiment.ActionSlow) {
+				errs = append(errs, inj.bed.Nodes.ChangeLinksAround(ctx, s.node, func(f *transport.Faults) {
+					f.Delay += s.Delay
+					f.Partition = isPartition
+				}))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// extendLinkFaults applies the active link faults to a node that a step has just started, which
+// knows nothing of them.
+func (inj *Injector) extendLinkFaults(s *step) {
+	inj.schedule(task{step: s, phase: phaseContinue, at: time.Now(), run: func(ctx context.Context) error {
+		if inj.hasPausedNode() {
+			return errNotYet
+		}
+		return inj.applyLinkFaults(ctx)
+	}})
+}

@@ -1,0 +1,117 @@
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+)
+
+// step is a step of a script with the state of its execution.
+type step struct {
+	experiment.Step
+
+	// node is the node that the step has chosen or started, or nil until then.
+	node *cluster.Node
+	// isActive is true between the start and the end of a temporary fault or a leadership transfer.
+	isActive bool
+	// kill is the step whose node a restart starts again.
+	kill *step
+	// overrun says why a fault has lasted longer than planned, or is nil.
+	overrun error
+}
+
+// newSteps prepares the steps of a script. cutOff is the follower that [Prepare] has partitioned.
+func newSteps(script experiment.Script, cutOff *cluster.Node) []*step {
+	var steps, kills []*step
+	for _, planned := range script {
+		s := &step{Step: planned}
+		switch s.Action {
+		case experiment.ActionKill:
+			kills = append(kills, s)
+		case experiment.ActionRestart: // a valid script has a kill for each restart
+			s.kill = kills[len(kills)-1]
+			kills = kills[:len(kills)-1]
+		case experiment.ActionReconnect:
+			s.node = cutOff
+			s.isActive = true
+		}
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+func (s *step) changesLinks() bool { return experiment.Script{s.Step}.ChangesLinks() }
+
+// isInEffect reports whether the step affects its node now. A pause and a stalled disk end with the
+// node's process, but a fault of its links outlasts a restart.
+func (s *step) isInEffect() bool { return s.isActive && (s.changesLinks() || !s.node.Exited()) }
+
+// stepsOn returns the steps that affect a node now.
+func (inj *Injector) stepsOn(n *cluster.Node) []*step {
+	return slices.DeleteFunc(slices.Clone(inj.steps), func(s *step) bool { return !s.isInEffect() || s.node.ID != n.ID })
+}
+
+// selectNode returns the node that a step names by its ID or its role. It returns errNotYet if there
+// is no leader to select, or if an earlier step has yet to start the node.
+func (inj *Injector) selectNode(ctx context.Context, s *step) (*cluster.Node, error) {
+	var n *cluster.Node
+	var errNoNode error
+	if id, err := strconv.ParseUint(s.Node, 10, 64); err == nil {
+		n = inj.bed.Nodes.Node(id)
+		errNoNode = fmt.Errorf("node %d does not exist or has exited", id)
+	} else if s.Node == experiment.NodeLeader {
+		return inj.leader(ctx)
+	} else {
+		leader, err := inj.bed.Nodes.CurrentLeader(ctx)
+		if err != nil {
+			return nil, err
+		}
+		n = inj.selectFollower(leader)
+		errNoNode = errNoFollower
+	}
+	if n == nil || n.Exited() {
+		return nil, inj.unlessNodeIsStarting(s, errNoNode)
+	}
+	return n, nil
+}
+
+var errNoFollower = errors.New("no follower is running")
+
+// unlessNodeIsStarting returns errNotYet if a step before s has yet to start its node, and err otherwise.
+func (inj *Injector) unlessNodeIsStarting(s *step, err error) error {
+	for _, earlier := range inj.steps[:slices.Index(inj.steps, s)] {
+		startsNode := earlier.Action == experiment.ActionRestart || earlier.Action == experiment.ActionJoin
+		if startsNode && earlier.node == nil {
+			return errNotYet
+		}
+	}
+	return err
+}
+
+// leader returns the leader, or errNotYet if there is none.
+func (inj *Injector) leader(ctx context.Context) (*cluster.Node, error) {
+	n, err := inj.bed.Nodes.CurrentLeader(ctx)
+	if n == nil && err == nil {
+		return nil, errNotYet
+	}
+	return n, err
+}
+
+// selectFollower returns a running node other than the leader, which may be nil. It prefers a voter to a
+// learner, then a node that no other step affects, and then the lowest ID. It returns nil if there is none.
+func (inj *Injector) selectFollower(leader *cluster.Node) *cluster.Node {
+	followers := slices.DeleteFunc(inj.bed.Nodes.Nodes(), func(n *cluster.Node) bool { return n == leader })
+	voters := slices.DeleteFunc(slices.Clone(followers), func(n *cluster.Node) bool { return n.ID > inj.lastVoter })
+	if len(voters) > 0 {
+		followers = voters
+	}
+	if len(followers) == 0 {
+		return nil
+	}
+	return slices.MinFunc(followers, func(a, b *cluster.Node) int { return len(inj.stepsOn(a)) - len(inj.stepsOn(b)) })
+}
