@@ -15,7 +15,7 @@ import (
 
 // startFault starts a step that kills a node, or gives it a fault for a time.
 func (inj *Injector) startFault(ctx context.Context, s *step) error {
-	if inj.isBlockedByPause(s) {
+	if inj.isBlockedByPause(s) || inj.wouldBlockAnEnd(s) {
 		return errNotYet
 	}
 	n, err := inj.selectNode(ctx, s)
@@ -40,20 +40,24 @@ func (inj *Injector) startFault(ctx context.Context, s *step) error {
 		}
 	}
 
+	logStart := func(predicate string) {
+		inj.logEvent(s.Action, n.ID, "%s %s", subject, predicate)
+		s.started = time.Now()
+	}
 	switch s.Action {
 	case experiment.ActionKill:
-		inj.logEvent(s.Action, n.ID, "%s was killed", subject)
+		logStart("was killed")
 		return n.Kill()
 	case experiment.ActionPause:
-		inj.logEvent(s.Action, n.ID, "%s was paused", subject)
+		logStart("was paused")
 		return n.Pause()
 	case experiment.ActionStallDisk:
-		inj.logEvent(s.Action, n.ID, "%s had its disk stalled", subject)
+		logStart("had its disk stalled")
 		return inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{Stall: true})
 	case experiment.ActionSlow:
-		inj.logEvent(s.Action, n.ID, "%s had its link delay increased by %v", subject, s.Delay)
+		logStart("had its link delay increased by " + s.Delay.String())
 	default:
-		inj.logEvent(s.Action, n.ID, "%s was partitioned from the others", subject)
+		logStart("was partitioned from the others")
 	}
 	return inj.applyLinkFaults(ctx)
 }
@@ -96,7 +100,15 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 // isBlockedByPause reports whether a step has to change links or a disk while a node that simulates
 // them is paused.
 func (inj *Injector) isBlockedByPause(s *step) bool {
-	return (s.changesLinks() || s.Action == experiment.ActionStallDisk) && inj.hasPausedNode()
+	return s.needsRunningNodes() && inj.hasPausedNode()
+}
+
+// wouldBlockAnEnd reports whether s is a pause that would block the end of a fault that should have
+// ended before it. Every fault ends a little late, because it takes time to start.
+func (inj *Injector) wouldBlockAnEnd(s *step) bool {
+	return s.Action == experiment.ActionPause && slices.ContainsFunc(inj.steps, func(other *step) bool {
+		return other.isActive && other.needsRunningNodes() && other.Duration > 0 && other.At+other.Duration <= s.At
+	})
 }
 
 func (inj *Injector) hasPausedNode() bool {

@@ -12,16 +12,14 @@ import (
 // a leader. Such a task has changed nothing, and is tried again after pollInterval.
 var errNotYet = errors.New("not possible yet")
 
-// task is one part of a step. All tasks run on one goroutine, in the order of their planned times, so
+// task is one part of a step. All tasks run on one goroutine, in the order of their times, so
 // a task must never wait for the cluster: that would delay the faults of other steps. It returns
 // errNotYet instead, or leaves the waiting to [Injector.inBackground].
 type task struct {
 	step  *step
 	phase phase
 	at    time.Time
-	// notBefore delays a task without changing its place in the order.
-	notBefore time.Time
-	run       func(context.Context) error
+	run   func(context.Context) error
 }
 
 // phase is the part of its step that a task executes. It orders tasks with the same time.
@@ -62,7 +60,7 @@ func (inj *Injector) run() {
 		var due <-chan time.Time
 		var windowEnded <-chan struct{}
 		if len(inj.queue) > 0 {
-			due = time.After(max(time.Until(inj.queue[0].at), time.Until(inj.queue[0].notBefore)))
+			due = time.After(time.Until(inj.queue[0].at))
 			windowEnded = inj.window.Done()
 		}
 		select {
@@ -105,13 +103,8 @@ func (inj *Injector) execute(t task) {
 	}
 
 	if t.phase == phaseStart && s.isActive && s.Duration > 0 { // even a failed start may have had an effect
-		inj.schedule(task{
-			step:      s,
-			phase:     phaseEnd,
-			at:        t.at.Add(s.Duration),
-			notBefore: time.Now().Add(s.Duration), // a fault that started late still lasts as long as planned
-			run:       func(ctx context.Context) error { return inj.endFault(ctx, s) },
-		})
+		end := func(ctx context.Context) error { return inj.endFault(ctx, s) }
+		inj.schedule(task{step: s, phase: phaseEnd, at: s.started.Add(s.Duration), run: end})
 	}
 }
 

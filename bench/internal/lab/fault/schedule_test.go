@@ -160,7 +160,7 @@ func TestFollowerPrefersAHealthyOne(t *testing.T) {
 		"slow follower by 1ms at 0s for 20ms; kill follower at 0s":                         "slow 2, kill 3",
 		"stall-disk 2 at 0s for 20ms; partition follower at 10ms for 20ms":                 "stall-disk 2, partition 3",
 		"kill follower at 0s; reconnect at 10ms":                                           "kill 3, reconnect 2",
-		"partition 2 at 0s for 10ms; kill follower at 10ms":                                "partition 2, kill 2",
+		"partition 2 at 0s for 10ms; kill follower at 11ms":                                "partition 2, kill 2",
 		"partition 2 at 0s for 20ms; transfer-leadership at 0s; kill leader at 15ms":       "partition 2, kill 3",
 		"join at 0s; kill 3 at 20ms; partition 2 at 20ms for 1s; kill follower at 30ms":    "kill 3, partition 2, kill 2",
 	} {

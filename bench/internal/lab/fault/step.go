@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
@@ -19,6 +20,8 @@ type step struct {
 	node *cluster.Node
 	// isActive is true between the start and the end of a temporary fault or a leadership transfer.
 	isActive bool
+	// started is when a fault began. It lasts as long as planned from then, even if that was late.
+	started time.Time
 	// kill is the step whose node a restart starts again.
 	kill *step
 	// overrun says why a fault has lasted longer than planned, or is nil.
@@ -46,6 +49,11 @@ func newSteps(script experiment.Script, cutOff *cluster.Node) []*step {
 }
 
 func (s *step) changesLinks() bool { return experiment.Script{s.Step}.ChangesLinks() }
+
+// needsRunningNodes reports whether the nodes themselves simulate the step's fault.
+func (s *step) needsRunningNodes() bool {
+	return s.changesLinks() || s.Action == experiment.ActionStallDisk
+}
 
 // isInEffect reports whether the step affects its node now. A pause and a stalled disk end with the
 // node's process, but a fault of its links outlasts a restart.
