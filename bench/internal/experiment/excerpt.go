@@ -18,11 +18,18 @@ type Excerpt struct {
 	Changes Fields
 	// LoadTime is how long the load runs in a trial.
 	LoadTime time.Duration
+	// MaxClients is the variant's load.Config.MaxClients, which is not a setting.
+	MaxClients int
 }
 
 // Excerpt returns the excerpt for one of m's variants. It shares memory with both.
 func (m *Matrix) Excerpt(v *Variant) Excerpt {
-	x := Excerpt{Experiment: *m.experiment, Variant: v.Variant, LoadTime: v.Settings.loadTime}
+	x := Excerpt{
+		Experiment: *m.experiment,
+		Variant:    v.Variant,
+		LoadTime:   v.Settings.loadTime,
+		MaxClients: v.Settings.Load.MaxClients,
+	}
 	defaults := DefaultSettings(nil)
 	defaultValues := defaults.Map()
 	for _, field := range v.requested.settings.All() {
@@ -42,6 +49,7 @@ func (x *Excerpt) Matrix() (*Matrix, error) {
 		return nil, err
 	}
 	s.loadTime = x.LoadTime
+	s.Load.MaxClients = x.MaxClients
 	v := Variant{Variant: x.Variant, Settings: s.normalized(), requested: candidate{settings: s}}
 	return &Matrix{Variants: []Variant{v}, experiment: &x.Experiment}, nil
 }

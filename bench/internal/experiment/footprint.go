@@ -58,12 +58,12 @@ func (f *footprint) dataSize() setting.Size {
 // per-key overhead include.
 func (f *footprint) extraKeySize() setting.Size { return max(0, f.load.KeySize-load.DefaultKeySize) }
 
-// bytesInFlight returns the total size of the values when every client has one operation in flight.
+// bytesInFlight returns the total size of the values when a number of clients have one operation
+// in flight each.
 //
 // The number of large ones among them is random, and they take longer than small ones. The estimate
 // allows for twice their share, and for two more so that it holds with few clients as well.
-func (f *footprint) bytesInFlight() setting.Size {
-	clients := f.load.Clients
+func (f *footprint) bytesInFlight(clients int) setting.Size {
 	large := 0
 	if ratio := f.load.Large.Ratio; ratio > 0 {
 		large = min(clients, int(2*ratio*float64(clients))+2)
@@ -106,5 +106,5 @@ func (f *footprint) nodeMemory(logRetention setting.Size) setting.Size {
 		keyOverhead     = 200
 	)
 	data := f.dataSize() + setting.Size(f.finalKeys())*(keyOverhead+f.extraKeySize())
-	return processOverhead + data + logRetention + 4*f.bytesInFlight()
+	return processOverhead + data + logRetention + 4*f.bytesInFlight(max(f.load.Clients, f.load.MaxClients))
 }

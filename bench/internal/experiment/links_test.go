@@ -2,7 +2,6 @@ package experiment
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -22,19 +21,6 @@ func measuredValues(m *Matrix, key string) (values []string) {
 func TestReconnectMustNotOverlapSlowLinks(t *testing.T) {
 	_, err := ParseScript("slow 1 by 1ms at 1s for 1s; reconnect at 3s")
 	assert.ErrorContains(t, err, "must not overlap")
-}
-
-func TestFailoverHasEnoughClientsForItsLinks(t *testing.T) {
-	for assignments, want := range map[string]string{
-		"link-delay=1ms":             "64",
-		"link-delay=100ms":           "400",
-		"client-delay=100ms":         "400",
-		"link-delay=100ms clients=8": "8",
-	} {
-		m, err := expandWith(t, "failover", strings.Fields(assignments)...)
-		require.NoError(t, err)
-		assert.Equal(t, []string{want}, measuredValues(m, "clients"), assignments)
-	}
 }
 
 func TestAttemptTimeoutMustExceedRoundTrip(t *testing.T) {

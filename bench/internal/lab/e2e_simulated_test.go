@@ -202,3 +202,14 @@ measure: {warmup: 0s, duration: 3s, repetitions: 1}`, rate), nil)
 		assert.Equal(t, &results.Limit{Kind: results.LimitNoCatchUp}, run.LimitOf("v01"), rate)
 	}
 }
+
+func TestOpenLoopKeepsItsRateOverALongLink(t *testing.T) {
+	run := execute(t, `
+name: x
+fixed: {topology: simulated, rate: 1000, link-delay: 100ms}
+measure: {warmup: 300ms, duration: 500ms, repetitions: 1}`, nil)
+	trial := &run.Trials[0]
+	require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+	assert.InEpsilon(t, int64(200*time.Millisecond), trial.Response["all"].P99Ns, 0.02)
+	assert.Empty(t, trial.Warnings)
+}

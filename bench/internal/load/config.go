@@ -31,8 +31,10 @@ const (
 // Config describes a load. The fields with a setting tag are settings that experiments can vary;
 // see package setting.
 type Config struct {
-	// Clients is the number of concurrent clients.
-	Clients int `setting:"clients" min:"1" max:"100000" usage:"number of concurrent clients, each with one operation in flight"`
+	// Clients is the number of concurrent clients. It must be positive.
+	Clients int `setting:"clients" auto:"0" max:"100000" usage:"number of concurrent clients, each with one operation in flight. With auto, an open loop adds clients whenever all are busy, up to 4,096 or as many as have 32 MiB of values in flight (default: auto, which starts with 64, or fewer for large values)"`
+	// MaxClients, if it exceeds Clients, lets an open loop add clients up to that number.
+	MaxClients int `json:",omitempty"`
 	// Rate is the offered load of an open loop in operations per second, or 0 for a closed loop.
 	Rate float64 `setting:"rate" auto:"0" max:"1e9" usage:"offered load of an open loop, in ops/s (default: closed loop at maximum throughput)"`
 	// Arrivals is Random or Even. The empty string means Even.

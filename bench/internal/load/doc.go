@@ -21,6 +21,9 @@
 // Both go through three phases: the warm-up, the measurement window, and the drain, in which the
 // operations that are still in flight may complete.
 //
+// With Config.MaxClients, an open loop adds a client whenever all are busy, as vegeta does with its
+// workers. It stops early if the operations in flight already queue in the target for a second.
+//
 // # Value sizes
 //
 // With Config.ValueSizes, each key has a size of its own, which all its values have.

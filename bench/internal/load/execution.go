@@ -3,6 +3,7 @@ package load
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,7 @@ type execution struct {
 	// them.
 	warmupTimes classTimes
 	lastOverrun atomic.Uint64 // when the last operation in maxOverrun completed
+	growth      growth
 
 	maxOverrun [numClasses]atomic.Uint64 // see Recording.MaxOverrun
 	probing    atomic.Bool               // one of the clients is running probe
@@ -110,18 +112,30 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 			stopThinking()
 		})
 	}
-	for client, sender := range e.senders {
+	run := func(client int, sender Sender, work *workload) {
+		var think *thinker
+		if e.cfg.thinks() {
+			think = newThinker(thinkCtx, &e.cfg, client)
+			defer think.clock.Close()
+		}
+		e.runClient(opCtx, client, sender, work, think)
+		if e.awaitsRecovery() && e.probing.CompareAndSwap(false, true) {
+			e.probe(opCtx, client, sender, work)
+		}
+	}
+	e.growth.init(&e.cfg, func(client int) {
 		clients.Go(func() {
-			var think *thinker
-			if e.cfg.thinks() {
-				think = newThinker(thinkCtx, &e.cfg, client)
-				defer think.clock.Close()
+			sender, err := e.target.Open(e.ctx, client)
+			if err != nil {
+				e.cancel(fmt.Errorf("open client %d: %w", client, err))
+				stop()
+				return
 			}
-			e.runClient(opCtx, client, sender, e.workloads[client], think)
-			if e.awaitsRecovery() && e.probing.CompareAndSwap(false, true) {
-				e.probe(opCtx, client, sender, e.workloads[client])
-			}
+			run(client, sender, newWorkload(&e.cfg, client, e.workloads[0].sharedState))
 		})
+	})
+	for client, sender := range e.senders {
+		clients.Go(func() { run(client, sender, e.workloads[client]) })
 	}
 	err := monitor()
 	if err != nil {
@@ -131,6 +145,7 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	cancel()
 	watchdog.Wait()
 
+	e.recording.Config.Clients = int(e.growth.clients.Load())
 	for class := range numClasses {
 		e.recording.MaxOverrun[class] = time.Duration(e.maxOverrun[class].Load())
 	}
@@ -268,6 +283,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		}
 		var result Result
 		var end time.Duration
+		e.growth.beginOperation(start)
 		if op.Insert || op.followsGet {
 			result, end = e.perform(ctx, client, sender, work, start)
 		} else { // this saves a call and a copy of the result
@@ -276,6 +292,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		if sizesWindow {
 			e.warmupTimes.end(op.class(), end)
 		}
+		e.growth.endOperation(end, result.Err)
 		e.complete(client, op.class(), due, start, end, result.Err)
 		if result.Err != nil {
 			if e.pacer != nil && start >= e.windowEnd() && e.stopped.Load() && e.recovered.Load() {

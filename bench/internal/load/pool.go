@@ -18,6 +18,7 @@ type Pool struct {
 	cfg       Config
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
+	target    Target
 	senders   []Sender
 	workloads []*workload
 	recorder  *recorder
@@ -42,6 +43,7 @@ func NewPool(ctx context.Context, cfg Config, target Target) (*Pool, error) {
 	cfg = cfg.withDefaults()
 	p := &Pool{
 		cfg:       cfg,
+		target:    target,
 		workloads: newWorkloads(&cfg),
 		recorder:  newRecorder(&cfg, runtime.GOMAXPROCS(0)),
 		recording: &Recording{Config: cfg, counts: newCounts(&cfg)},

@@ -10,8 +10,8 @@ import (
 // Recording is the result of a measured load. "Accounting" in the package comment explains which
 // operations it counts.
 type Recording struct {
-	// Config is the configuration of the load, with defaults applied and with its lengths as Run has
-	// extended them.
+	// Config is the configuration of the load, with defaults applied and with its lengths and its
+	// clients as Run has extended them.
 	Config Config
 	// Start and End delimit the measurement window.
 	Start, End time.Time

@@ -89,8 +89,9 @@ func describeCondition(name, value string) string {
 	case "value-compressibility":
 		return "values that compress by " + formatFraction(value)
 	case "clients":
-		clients, _ := strconv.Atoi(value)
-		return humanize.Plural(clients, "client")
+		if clients, err := strconv.Atoi(value); err == nil {
+			return humanize.Plural(clients, "client")
+		}
 	case "rate":
 		return cmp.Or(phrase.SpecialMeaning(name, value), "open loop at "+value+" ops/s")
 	}

@@ -38,6 +38,22 @@ func TestConnections(t *testing.T) {
 	}
 }
 
+// An open loop may add more clients than its connections allow concurrent RPCs.
+func TestAddedClientsGetFurtherConnections(t *testing.T) {
+	address, accepted := startCountingProxy(t, clienttest.Start(t, 1).Addresses()[0])
+	targetClient, err := builtin.Raftkv().NewClient(driver.Options{Endpoints: []string{address}, Read: "stale"})
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, targetClient.Close()) }()
+	var connCounts []int64
+	for _, client := range []int{0, 1023, 1024, 2047, 2048} {
+		s, err := targetClient.Open(t.Context(), client)
+		require.NoError(t, err)
+		require.NoError(t, s(t.Context(), get("a")).Err)
+		connCounts = append(connCounts, accepted.Load())
+	}
+	assert.Equal(t, []int64{1, 1, 2, 2, 3}, connCounts)
+}
+
 // Behind forwarded ports, the addresses that the cluster advertises are unreachable, so the client
 // keeps using the endpoints.
 func TestForwardedPorts(t *testing.T) {

@@ -1,0 +1,67 @@
+package load
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// runGrowing runs an open loop of 1,000 ops/s that starts with 4 clients.
+func runGrowing(t *testing.T, maxClients int, h handler) *Recording {
+	t.Helper()
+	target := newFakeTarget(h)
+	r, err := Run(t.Context(), Config{
+		Clients:            4,
+		MaxClients:         maxClients,
+		Rate:               1000,
+		Keys:               100,
+		Warmup:             time.Second,
+		Duration:           2 * time.Second,
+		BacklogTimeout:     100 * time.Millisecond,
+		DropsBacklog:       true,
+		DropsWarmupBacklog: true,
+	}, target, nil)
+	require.NoError(t, err)
+	assert.Len(t, target.senderContexts, r.Config.Clients)
+	assert.Zero(t, r.Unfinished)
+	return r
+}
+
+func TestOpenLoopAddsTheClientsThatItNeeds(t *testing.T) {
+	for _, latency := range []time.Duration{70 * time.Millisecond, 1500 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			r := runGrowing(t, 4096, fixedLatency(latency))
+			assert.False(t, r.IsOverloaded())
+			assert.True(t, isNear(r.ResponseAll().Max(), latency), "no operation waits for a client")
+			assert.InDelta(t, 1000*latency.Seconds(), r.Config.Clients, 2)
+		})
+	}
+}
+
+func TestOpenLoopStopsAtMaxClients(t *testing.T) {
+	for maxClients, want := range map[int]int{0: 4, 35: 35} {
+		synctest.Test(t, func(t *testing.T) {
+			r := runGrowing(t, maxClients, fixedLatency(70*time.Millisecond))
+			assert.Equal(t, want, r.Config.Clients)
+			assert.True(t, r.IsOverloaded())
+		})
+	}
+}
+
+func TestOpenLoopAddsFewClientsForASaturatedTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := make(chan struct{}, 1)
+		r := runGrowing(t, 4096, func(ctx context.Context, _ time.Duration, _ *Op) Result {
+			server <- struct{}{}
+			defer func() { <-server }()
+			return sleep(ctx, 10*time.Millisecond)
+		})
+		assert.True(t, r.IsOverloaded())
+		assert.InEpsilon(t, 100, r.OpsPerSecond(), 0.02)
+		assert.InEpsilon(t, 100*maxQueueDelay.Seconds(), r.Config.Clients, 0.1)
+	})
+}
