@@ -41,8 +41,10 @@ const (
 // session expires at the same entry on every node. A leader measures the elapsed time only while it
 // leads. Hence setting a wall clock cannot expire a session, and time without a leader does not
 // count.
+//
+// The zero value is an empty table.
 type sessionTable struct {
-	byID   sessionMap
+	byID   btree.Map[uint64, *session]
 	lastID uint64 // the highest ID assigned so far
 	clock  int64  // the sum of the elapsed times of all entries, in nanoseconds
 	owner  *byte  // copy-on-write token; marks the sessions that no clone shares
@@ -51,23 +53,6 @@ type sessionTable struct {
 	// countResultBytes is called.
 	resultBytes int
 }
-
-func newSessionTable() sessionTable { return sessionTable{byID: new(sessionTree)} }
-
-// A sessionMap is a sessionTree. The interface hides that generic type from the packages that use a
-// [Store], each of which would otherwise compile all of its methods again.
-type sessionMap interface {
-	Len() int
-	Get(id uint64) (*session, bool)
-	Set(id uint64, sess *session) (*session, bool)
-	Delete(id uint64) (*session, bool)
-	Scan(visit func(id uint64, sess *session) bool)
-	clone() sessionMap
-}
-
-type sessionTree struct{ btree.Map[uint64, *session] }
-
-func (t *sessionTree) clone() sessionMap { return &sessionTree{Map: *t.Copy()} }
 
 // A session may be modified only by the table that has the same owner token. Any other table has to
 // copy it first.
@@ -94,7 +79,7 @@ func (t *sessionTable) all() iter.Seq[*session] {
 // it.
 func (t *sessionTable) clone() sessionTable {
 	t.owner = new(byte)
-	return sessionTable{byID: t.byID.clone(), lastID: t.lastID, clock: t.clock, owner: new(byte)}
+	return sessionTable{byID: *t.byID.Copy(), lastID: t.lastID, clock: t.clock, owner: new(byte)}
 }
 
 // countResultBytes initializes resultBytes in a clone that is going to be modified.

@@ -46,9 +46,7 @@ type SnapshotDecoder struct {
 }
 
 // NewSnapshotDecoder returns a decoder for a single snapshot.
-func NewSnapshotDecoder() *SnapshotDecoder {
-	return &SnapshotDecoder{tree: newTree(), sessions: newSessionTable()}
-}
+func NewSnapshotDecoder() *SnapshotDecoder { return &SnapshotDecoder{tree: newTree()} }
 
 // Write decodes the next chunk of the snapshot. It implements [io.Writer] and does not retain p.
 //
@@ -290,7 +288,7 @@ func (d *SnapshotDecoder) decodeSession(body []byte) error {
 	if err := proto.Unmarshal(body, m); err != nil {
 		return fmt.Errorf("malformed snapshot session: %w", err)
 	}
-	d.sessions.byID.Set(m.GetId(), sessionFromProto(m))
+	d.sessions.byID.Load(m.GetId(), sessionFromProto(m))
 	return nil
 }
 

@@ -77,7 +77,6 @@ func newStore(h hasher) *Store {
 	s := &Store{
 		hasher:     h,
 		tree:       newTree(),
-		sessions:   newSessionTable(),
 		revision:   initialRevision,
 		membership: &kvv1.Membership{},
 	}
@@ -226,7 +225,7 @@ func (s *Store) Unload() {
 	state := s.State()
 	state.Keys = 0
 	state.Unloaded = true
-	s.Restore(&View{tree: newTree(), sessions: newSessionTable(), state: state, membership: s.Membership()})
+	s.Restore(&View{tree: newTree(), state: state, membership: s.Membership()})
 }
 
 // find returns the record for key, or nil.
