@@ -87,9 +87,6 @@ measure: {warmup: 100ms, duration: 2s, repetitions: 1}`, func(*options) {})
 }
 
 func TestRealTrialHasNoSimulationBesideIt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts several simulations")
-	}
 	run, _, err := tryExecute(t, `
 fixed: {rate: 100, clients: 2}
 vary: {topology: [in-process, simulated]}
@@ -105,9 +102,6 @@ measure: {warmup: 0s, duration: 100ms, repetitions: 2}`, func(o *options) {
 }
 
 func TestSimulatedGateHasEqualLengths(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts several simulations")
-	}
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, clients: 1}
 vary: {link-delay: [10ms, 20ms]}
@@ -148,9 +142,6 @@ measure: {warmup: 0s, duration: 1h, interval: 100ms, repetitions: 2}`, func(o *o
 }
 
 func TestSimulatedVariantsShareTheRequestsOfARepetition(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts several simulations")
-	}
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, rate: 200, clients: 16, op: mixed, keys: 16}
 vary: {link-delay: [1ms, 10ms]}
