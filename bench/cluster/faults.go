@@ -135,9 +135,9 @@ func (c *Cluster) setRemoteDiskFaults(ctx context.Context, n *Node, faults node.
 	return errors.Join(err, conn.Close())
 }
 
-// Signal sends a signal to every running node that has its own process on this host, and to their
-// descendants. Use SIGSTOP and SIGCONT to suspend and resume the whole cluster; this does not affect
-// [Node.Paused]. It fails if the operating system rejects the signal.
+// Signal sends a signal to every running node that has its own process on this host. Use SIGSTOP
+// and SIGCONT to suspend and resume the whole cluster; this does not affect [Node.Paused]. It fails
+// if the operating system rejects the signal.
 func (c *Cluster) Signal(sig syscall.Signal) error {
 	var pids []int
 	for _, n := range c.Nodes() {
@@ -145,8 +145,5 @@ func (c *Cluster) Signal(sig syscall.Signal) error {
 			pids = append(pids, n.PID)
 		}
 	}
-	if !c.isAdopted { // raftkv never forks, so there is no need to scan for descendants
-		return subprocess.SignalGroups(sig, pids...)
-	}
-	return subprocess.SignalTree(sig, pids...)
+	return subprocess.SignalGroups(sig, pids...)
 }

@@ -7,11 +7,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/prometheus/procfs"
-
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/kube"
-	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 )
 
@@ -53,16 +50,13 @@ func (d *Driver) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 		return s, err
 	}
 	if i := slices.IndexFunc(s.Processes, isUnmeasurable); i >= 0 {
-		err = errors.Join(err, target.Permanent(fmt.Errorf("server process %d has no PID, or includes this program", i+1)))
+		err = errors.Join(err, target.Permanent(fmt.Errorf("server process %d has no PID, or is this program", i+1)))
 		s.Processes = s.Processes[:i] // the valid ones must still be stopped
 	}
 	s.Cluster = cluster.Adopt(s.Endpoints, s.Processes, s.Leader)
 	return s, err
 }
 
-// isUnmeasurable reports whether a process is unknown, or includes this program in its tree, so
-// that its resource usage would include the load generator's.
-func isUnmeasurable(p *cluster.Process) bool {
-	isSelf := func(member procfs.ProcStat) bool { return member.PID == os.Getpid() }
-	return p == nil || p.PID <= 0 || slices.ContainsFunc(subprocess.Tree(p.PID), isSelf)
-}
+// isUnmeasurable reports whether a process is unknown, or is this program, whose resource usage
+// includes the load generator's.
+func isUnmeasurable(p *cluster.Process) bool { return p == nil || p.PID <= 0 || p.PID == os.Getpid() }

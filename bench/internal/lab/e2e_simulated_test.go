@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
-	"raftlab/bench/internal/subprocess"
 	"raftlab/internal/process"
 )
 
@@ -167,8 +167,10 @@ fixed: {topology: simulated, rate: 100}
 measure: {duration: 1h, repetitions: 1}`, func(o *options) {
 		path = filepath.Join(o.Dir.Path, "logs", "stacks.txt")
 		quit := sync.OnceFunc(func() {
-			for _, p := range subprocess.Tree(os.Getpid()) {
-				if p.PPID == os.Getpid() {
+			processes, err := procfs.AllProcs()
+			assert.NoError(t, err)
+			for _, p := range processes {
+				if stat, err := p.Stat(); err == nil && stat.PPID == os.Getpid() {
 					assert.NoError(t, syscall.Kill(p.PID, syscall.SIGQUIT))
 				}
 			}

@@ -24,7 +24,7 @@ import (
 
 // If the functions of a user-defined system return nil or invalid values, the trial reports it.
 func TestSystemReturnsNothing(t *testing.T) {
-	const invalidProcess = "target mystore: server process 1 has no PID, or includes this program"
+	const invalidProcess = "target mystore: server process 1 has no PID, or is this program"
 	for _, c := range []struct {
 		servers *target.Servers
 		problem string

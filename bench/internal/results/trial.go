@@ -307,7 +307,7 @@ const (
 // Process is the resource usage of a process during the measurement window.
 type Process struct {
 	CPUS        float64 `json:"cpu_s"`                 // CPU time in seconds
-	RSSBytes    uint64  `json:"rss_bytes"`             // peak RSS, or the PSS of several processes
+	RSSBytes    uint64  `json:"rss_bytes"`             // peak RSS
 	HeapBytes   uint64  `json:"heap_bytes"`            // live heap after the last GC cycle
 	AllocBytes  uint64  `json:"alloc_bytes"`           // bytes allocated
 	AllocCount  uint64  `json:"alloc_count"`           // objects allocated

@@ -2,6 +2,7 @@ package testbed
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -9,7 +10,6 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/subprocess"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
@@ -156,30 +156,22 @@ func UsageBetween(start, end *labv1.UsageResponse) results.Process {
 }
 
 // CounterDelta returns the increase of a counter. It returns 0 if the counter went down, as it does
-// when a worker process that it included has exited.
+// when a node restarts.
 func CounterDelta(after, before uint64) uint64 { return after - min(after, before) }
 
 func cpuNanos(u *labv1.UsageResponse) uint64 { return u.GetCpuUserNanos() + u.GetCpuSystemNanos() }
 
-// processUsage reads the CPU time and the memory of a process tree (see subprocess.Tree) from
-// /proc, for servers that have no debug port. It returns nil if all members of the tree have
-// exited.
+// processUsage reads the CPU time and the peak RSS of a process from /proc, for servers that have no
+// debug port. It returns nil if the process has exited.
 func processUsage(pid int) *labv1.UsageResponse {
-	tree := subprocess.Tree(pid)
-	if len(tree) == 0 {
+	proc, err := procfs.NewProc(pid)
+	if err != nil {
 		return nil
 	}
-	return &labv1.UsageResponse{CpuUserNanos: uint64(cpuTime(tree)), PeakRssBytes: subprocess.Memory(tree)}
-}
-
-// cpuTime returns the CPU time that a process tree has used, including its members that have
-// exited.
-func cpuTime(tree []procfs.ProcStat) (total time.Duration) {
-	const ticksPerSecond = 100 // USER_HZ, as package procfs also assumes
-	for _, member := range tree {
-		ownTicks := time.Duration(member.UTime + member.STime)
-		exitedChildrenTicks := time.Duration(member.CUTime + member.CSTime)
-		total += (ownTicks + exitedChildrenTicks) * time.Second / ticksPerSecond
+	stat, err := proc.Stat()
+	if err != nil || stat.State == "Z" {
+		return nil
 	}
-	return total
+	status, _ := proc.NewStatus() // zero if it has just exited
+	return &labv1.UsageResponse{CpuUserNanos: uint64(math.Round(stat.CPUTime() * 1e9)), PeakRssBytes: status.VmHWM}
 }
