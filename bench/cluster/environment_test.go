@@ -41,7 +41,6 @@ func TestServersGetAMinimalEnvironment(t *testing.T) {
 	t.Run("raftkv", func(t *testing.T) {
 		c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
 		assert.Equal(t, minimal, environmentOf(t, c.Node(1).PID))
-		assert.Equal(t, minimal, c.Node(1).Environment())
 	})
 
 	t.Run("a version probe", func(t *testing.T) {
@@ -52,15 +51,12 @@ func TestServersGetAMinimalEnvironment(t *testing.T) {
 
 	t.Run("another store", func(t *testing.T) {
 		addr := cluster.FreeAddress()
-		extraEnv := []string{"GOGC=400", "PASSWORD=secret"}
+		extraEnv := []string{"GOGC=400"}
 		p, err := cluster.StartServerWithEnv(t.Context(), addr, extraEnv, serverBin, "serve", "--id", "1", "--addr", addr)
 		require.NoError(t, err)
 		c := cluster.Adopt([]string{addr}, []*cluster.Process{p}, nil)
 		t.Cleanup(func() { assert.NoError(t, c.Close()) })
-		actual := []string{minimal[0], minimal[1], "GOGC=400", "PASSWORD=secret"}
-		recorded := []string{minimal[0], minimal[1], "GOGC=400", "PASSWORD"}
-		assert.Equal(t, actual, environmentOf(t, p.PID))
-		assert.Equal(t, recorded, p.Environment())
+		assert.Equal(t, []string{minimal[0], minimal[1], "GOGC=400"}, environmentOf(t, p.PID))
 	})
 
 	t.Run("a variable without a value", func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strconv"
 	"sync"
@@ -183,7 +184,7 @@ func TestServerEnvironmentIsRecorded(t *testing.T) {
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	recorded := run.Variants[0].ServerEnv
 	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))
-	assert.Contains(t, recorded, generatorEnv, "the name without its value")
+	assert.NotContains(t, fmt.Sprint(recorded), generatorEnv, "what a target adds may be a secret")
 	assert.NotContains(t, recorded, "GOGC=77")
 	assert.Regexp(t, "servers don't inherit GOGC=77", run.Warnings.Strings())
 }

@@ -1,9 +1,11 @@
 package lab
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
@@ -26,17 +28,17 @@ func (n notebook) describeServers(v *experiment.Variant, bed *testbed.Testbed) {
 	for _, note := range bed.Nodes.Notes() {
 		n.warn(results.WarnTargetNote.New("note", note))
 	}
-	n.recordEnvironment(v, bed.Environment())
+	hasProcess := func(node *cluster.Node) bool { return node.PID != 0 }
+	if slices.ContainsFunc(bed.Nodes.Nodes(), hasProcess) {
+		n.recordEnvironment(v)
+	}
 	n.recordVersion(v.Settings.Target, bed.Servers.Version)
 }
 
-// recordEnvironment records the environment variables of a variant's server processes. It warns if
-// the shell has variables that the user probably intended for the servers.
-func (n notebook) recordEnvironment(v *experiment.Variant, variables []string) {
-	if len(variables) == 0 {
-		return
-	}
-	n.run.Variant(v.ID).ServerEnv = variables
+// recordEnvironment records the environment variables that a variant's server processes inherit. It
+// warns if the shell has others that the user probably intended for the servers.
+func (n notebook) recordEnvironment(v *experiment.Variant) {
+	n.run.Variant(v.ID).ServerEnv = slices.Sorted(slices.Values(subprocess.MinimalEnv()))
 	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
 		n.warn(results.WarnEnvWithheld.New("variables", strings.Join(withheld, " "),
 			"flags", equivalentFlags(&v.Settings, withheld)))

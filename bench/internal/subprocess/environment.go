@@ -1,10 +1,6 @@
 package subprocess
 
-import (
-	"os"
-	"slices"
-	"strings"
-)
+import "os"
 
 // inheritedVariables are the only environment variables that servers inherit from this process. Any
 // other could point a server at production data (ETCD_WAL_DIR), reroute its traffic (HTTPS_PROXY)
@@ -31,18 +27,4 @@ func lookupEnv(names []string) []string {
 		}
 	}
 	return env
-}
-
-// RedactEnv returns a copy of env in which every variable that may contain a secret is reduced from
-// NAME=VALUE to NAME.
-func RedactEnv(env []string) []string {
-	var redacted []string
-	for _, variable := range env {
-		name, _, _ := strings.Cut(variable, "=")
-		if !slices.Contains(inheritedVariables, name) && !slices.Contains(runtimeVariables, name) {
-			variable = name
-		}
-		redacted = append(redacted, variable)
-	}
-	return redacted
 }
