@@ -2,7 +2,6 @@ package lab
 
 import (
 	"context"
-	"errors"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -228,26 +227,6 @@ func (d fixedLatencyTarget) Open(context.Context, int) (load.Sender, error) {
 		time.Sleep(time.Duration(d))
 		return load.Result{}
 	}, nil
-}
-
-func TestValueSizeIsBlamedOnlyWithEvidence(t *testing.T) {
-	cfg := load.Config{Keys: 100, ValueSize: 100, Large: load.LargeValues{Size: 1 << 20, Ratio: 0.1}}
-	errReset := errors.New("connection reset by peer")
-	cause := errors.New("no progress")
-	blame := func(outcomes ...error) error {
-		return blameValueSize(cause, cfg, func(load.Config) error {
-			outcome := outcomes[0]
-			outcomes = outcomes[1:]
-			return outcome
-		})
-	}
-	err := blame(nil, errReset, nil)
-	require.EqualError(t, err, "puts of 8 bytes succeeded, but a put of 1MiB failed: connection reset by peer")
-	assert.True(t, load.IsPermanent(err))
-
-	assert.Equal(t, cause, blame(errReset), "the server is down")
-	assert.Equal(t, cause, blame(nil, nil), "it has come up")
-	assert.Equal(t, cause, blame(nil, errReset, errReset), "it has gone down again")
 }
 
 // The analysis can weigh a warning about the machine only if it has the share as a number.

@@ -214,34 +214,6 @@ func TestSettingsReachTheSystem(t *testing.T) {
 
 const briefMeasure = "measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n"
 
-var errReset = errors.New("connection reset by peer")
-
-// limitedStore fails a put of more than 1 KiB without saying why.
-type limitedStore struct{ *slowStore }
-
-func (s limitedStore) Put(ctx context.Context, key, value []byte) error {
-	if len(value) > 1<<10 {
-		return errReset
-	}
-	return s.slowStore.Put(ctx, key, value)
-}
-
-// A value above the server's limit fails only its own variant, and not as a slow start.
-func TestValueAboveMessageLimit(t *testing.T) {
-	addOtherStore(t, target.System{Connect: func(context.Context, target.Connection) (target.Client, error) {
-		return limitedStore{&slowStore{values: map[string][]byte{}}}, nil
-	}})
-	run := execute(t, "name: x\nfixed: {target: mystore, op: put, clients: 1}\n"+
-		"vary: {value-size: [100, 2KiB]}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
-	for _, trial := range run.TrialsOf("v01", results.TrialMeasured) {
-		assert.NotContains(t, trial.Problem, "bytes succeeded")
-	}
-	problem := run.TrialsOf("v02", results.TrialMeasured)[0].Problem
-	assert.Contains(t, problem, "puts of 8 bytes succeeded, but a put of 2KiB failed")
-	assert.Contains(t, problem, errReset.Error())
-}
-
 // coldStore fails all puts for 200 ms after its start.
 type coldStore struct {
 	slowStore

@@ -183,7 +183,10 @@ func (t *trial) openGenerator(ctx context.Context) error {
 // waitUntilServing blocks until servers that have just started acknowledge a put. Their ports may
 // accept connections long before that.
 func (t *trial) waitUntilServing(ctx context.Context) error {
-	put := func(cfg load.Config) error {
+	cfg := t.loadConfig()
+	cfg.Clients = 1
+	cfg.Keys = 1
+	put := func() error {
 		task := t.newTask(generator.Preload, cfg)
 		tgt, err := t.variant.Settings.Driver().NewClient(task.Options)
 		if err != nil {
@@ -194,10 +197,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 	}
 	var lastErr error
 	for {
-		err := put(singlePut(t.loadConfig()))
-		if err != nil {
-			err = blameValueSize(err, t.loadConfig(), put)
-		}
+		err := put()
 		if err == nil || load.IsPermanent(err) {
 			return err
 		}
