@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -72,24 +71,6 @@ func (s *slowStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 }
 
 func (s *slowStore) Close() error { return nil }
-
-// A built-in experiment adapts to a store with a throughput of 200 ops/s: it lowers the number of
-// keys, and warns about that.
-func TestSlowSystem(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the time limit of a preload")
-	}
-	addOtherStore(t, target.System{})
-	run := execute(t, "name: x\nfixed: {target: mystore, op: mixed, clients: 2, keys: 100000}\n"+
-		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n",
-		func(o *options) { o.experiment.InFile = nil }) // its settings count as defaults
-	assert.NotEqual(t, results.OutcomeFailed, run.Trials[0].Outcome, run.Trials[0].Problem)
-	keys, err := strconv.Atoi(run.Variants[0].Config["keys"])
-	require.NoError(t, err)
-	assert.LessOrEqual(t, keys, 1000)
-	warnings := run.Warnings.String()
-	assert.Contains(t, warnings, "keys=100000 was lowered to ")
-}
 
 // asBuiltIn makes the values of an experiment count as defaults that the user did not set.
 func asBuiltIn(o *options) {

@@ -188,7 +188,7 @@ func (l *Lab) provideData(ctx context.Context, t *trial) error {
 			return err
 		}
 	}
-	return t.unlessServerExits(ctx, func(ctx context.Context) error { return t.preload(ctx, l.notes) })
+	return t.unlessServerExits(ctx, t.preload)
 }
 
 // finish closes a trial and completes its result. measureErr is the error that the measurement

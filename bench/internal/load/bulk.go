@@ -14,21 +14,16 @@ import (
 )
 
 // WriteKeys puts or deletes all cfg.Keys keys in ascending order, with cfg.Clients clients in a
-// closed loop. Puts have random values. If timeLimit is not 0, it starts no further keys after that
-// time. It returns the number of keys written.
+// closed loop. Puts have random values.
 //
 // Failed operations are retried; see also Config.StallTimeout. If retrying does not help, WriteKeys
-// returns the error and the number of keys that it had started.
-func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind, timeLimit time.Duration) (int, error) {
+// returns the error.
+func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind) error {
 	cfg.Seed = ^cfg.Seed // so that the values differ from those of the measured load
 	cfg.ReadRatio = 0
 	cfg.ScanRatio = 0
 	cfg.Clients = min(cfg.Clients, cfg.Keys)
 	workloads := newWorkloads(&cfg)
-	minKeys := 0
-	if timeLimit == 0 {
-		minKeys = cfg.Keys
-	}
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -42,7 +37,7 @@ func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind, timeLi
 		}
 		return err
 	}
-	return forEachKey(ctx, cfg, target, cfg.Keys, minKeys, timeLimit, write)
+	return forEachKey(ctx, cfg, target, cfg.Keys, cfg.Keys, 0, write)
 }
 
 // firstReadBackClient is the Access.Client of the first client of ReadBack. It is higher than the
@@ -81,25 +76,24 @@ func ReadBack(
 		readings[client] = append(readings[client], Reading{Key: keys[i], Access: access})
 		return nil
 	}
-	_, err := forEachKey(ctx, cfg, target, len(keys), max(minKeys, 1), timeLimit, read)
+	err := forEachKey(ctx, cfg, target, len(keys), max(minKeys, 1), timeLimit, read)
 	return slices.Concat(readings...), err
 }
 
 // forEachKey calls fn for each i in [0, total), spread over cfg.Clients clients whose senders retry
-// failed operations. After timeLimit, it starts only the indexes below minKeys. It returns the
-// number of indexes that it started.
+// failed operations. After timeLimit, it starts only the indexes below minKeys.
 //
 // An error stops only the client that encountered it, because the others may still discover a lost
 // write.
 func forEachKey(
 	ctx context.Context, cfg Config, target Target, total, minKeys int, timeLimit time.Duration,
 	fn func(ctx context.Context, client, i int, send Sender) error,
-) (started int, err error) {
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	senders, err := connect(ctx, target, cfg.Clients)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if cfg.BulkRate.TimeFor(total) > max(timeLimit, 0) {
 		// Each client would claim an index within the time limit, and then wait for its slot beyond it.
@@ -142,7 +136,7 @@ func forEachKey(
 	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
 		err = context.Cause(ctx) // more informative than the errors of the canceled operations
 	}
-	return min(int(next.Load()), total), err
+	return err
 }
 
 // progressMonitor detects that WriteKeys or ReadBack has stalled.

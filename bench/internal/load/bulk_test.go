@@ -43,16 +43,15 @@ func TestWriteKeysStallTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		cfg.Completed = new(atomic.Int64)
-		written, err := WriteKeys(t.Context(), cfg, failsBetween(time.Minute, time.Minute+20*time.Second, down), Put, 0)
+		err := WriteKeys(t.Context(), cfg, failsBetween(time.Minute, time.Minute+20*time.Second, down), Put)
 		require.NoError(t, err)
-		assert.Equal(t, cfg.Keys, written)
 		assert.EqualValues(t, cfg.Keys, cfg.Completed.Load())
 		assert.Greater(t, time.Since(begin), 3*cfg.StallTimeout)
 	})
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		cfg.Completed = nil
-		_, err := WriteKeys(t.Context(), cfg, failsBetween(1005*time.Millisecond, time.Hour, down), Put, 0)
+		err := WriteKeys(t.Context(), cfg, failsBetween(1005*time.Millisecond, time.Hour, down), Put)
 		require.ErrorContains(t, err, "no progress for 30s after 200 of 20000 keys; last error: no leader")
 		assert.InDelta(t, 32, time.Since(begin).Seconds(), 2)
 	})
@@ -66,7 +65,7 @@ func TestPermanentErrorStopsImmediately(t *testing.T) {
 	phases := map[string]func(context.Context, Target) (any, error){
 		"closed loop": func(ctx context.Context, target Target) (any, error) { return Run(ctx, cfg, target, nil) },
 		"open loop":   func(ctx context.Context, target Target) (any, error) { return Run(ctx, open, target, nil) },
-		"preload":     func(ctx context.Context, target Target) (any, error) { return WriteKeys(ctx, cfg, target, Put, 0) },
+		"preload":     func(ctx context.Context, target Target) (any, error) { return nil, WriteKeys(ctx, cfg, target, Put) },
 		"read-back": func(ctx context.Context, target Target) (any, error) {
 			return ReadBack(ctx, cfg, target, make([]int, cfg.Keys), cfg.Keys, 0, time.Now())
 		},

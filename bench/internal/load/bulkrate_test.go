@@ -55,9 +55,8 @@ func TestRateBoundsUnmeasuredWork(t *testing.T) {
 			return nil
 		})
 		cfg := Config{Clients: 256, Keys: 300, StallTimeout: time.Second, BulkRate: 50}
-		written, err := WriteKeys(t.Context(), cfg, log, Put, 0)
+		err := WriteKeys(t.Context(), cfg, log, Put)
 		require.NoError(t, err)
-		assert.Equal(t, cfg.Keys, written)
 		for _, at := range log.times {
 			require.LessOrEqual(t, log.count(at, at+time.Second), 50)
 		}
@@ -74,7 +73,7 @@ func TestRateBoundsUnmeasuredWork(t *testing.T) {
 func TestStallTimeoutAllowsForTheRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := Config{Clients: 1, Keys: 3, StallTimeout: 10 * time.Second, BulkRate: 0.01}
-		_, err := WriteKeys(t.Context(), cfg, noopTarget{}, Delete, 0)
+		err := WriteKeys(t.Context(), cfg, noopTarget{}, Delete)
 		require.NoError(t, err)
 	})
 }

@@ -479,7 +479,7 @@ func TestPreloadWritesEveryKeyOnce(t *testing.T) {
 		c.Keys = 50
 		c.ReadRatio = 1
 		c.KeyDistribution = Uniform
-		_, err := WriteKeys(t.Context(), c, f, Put, 0)
+		err := WriteKeys(t.Context(), c, f, Put)
 		require.NoError(t, err)
 		for i := range c.Keys {
 			n := writes[string(c.AppendKey(nil, i))]
@@ -489,23 +489,6 @@ func TestPreloadWritesEveryKeyOnce(t *testing.T) {
 			t.Errorf("%d clients left open", f.openSenders())
 		}
 	}
-}
-
-// With a time limit, WriteKeys writes as many keys as the target accepts in that time, without
-// gaps.
-func TestWriteKeysTimeLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFakeTarget(fixedLatency(10 * time.Millisecond))
-		c := testConfig()
-		c.Clients = 4
-		c.Keys = 1000
-		written, err := WriteKeys(t.Context(), c, f, Put, 100*time.Millisecond)
-		require.NoError(t, err)
-		assert.Equal(t, 40, written)
-		for i := range written {
-			assert.Contains(t, f.acked, string(c.AppendKey(nil, i)))
-		}
-	})
 }
 
 // WriteKeys and ReadBack retry intermittent failures, so no key is skipped. They give up on an
@@ -526,7 +509,7 @@ func TestWriteKeysAndReadBackRetry(t *testing.T) {
 		})
 		c := testConfig()
 		keys := make([]int, c.Keys)
-		_, err := WriteKeys(t.Context(), c, f, Put, 0)
+		err := WriteKeys(t.Context(), c, f, Put)
 		require.NoError(t, err)
 		assert.Len(t, f.acked, c.Keys)
 		readings, err := ReadBack(t.Context(), c, f, keys, c.Keys, 0, time.Now())
@@ -534,7 +517,7 @@ func TestWriteKeysAndReadBackRetry(t *testing.T) {
 		assert.Len(t, readings, c.Keys)
 
 		every = 1
-		_, err = WriteKeys(t.Context(), c, f, Put, 0)
+		err = WriteKeys(t.Context(), c, f, Put)
 		require.ErrorIs(t, err, full)
 		_, err = ReadBack(t.Context(), c, f, keys, 1, 0, time.Now())
 		require.ErrorIs(t, err, full)

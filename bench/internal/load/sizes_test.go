@@ -85,7 +85,7 @@ func TestPreloadWritesBothSizes(t *testing.T) {
 		}
 		return Result{}
 	})
-	_, err := WriteKeys(t.Context(), c, target, Put, 0)
+	err := WriteKeys(t.Context(), c, target, Put)
 	require.NoError(t, err)
 	assert.ElementsMatch(t, []string{"k/0000000000000000", "k/0000000000000100", "k/0000000000000200"}, largeKeys)
 	assert.Equal(t, len(largeKeys), c.Large.Keys(c.Keys))

@@ -57,7 +57,6 @@ const (
 	WarnSelfProfile      WarningKind = "self-profile"
 	WarnColocated        WarningKind = "colocated"
 	WarnEnvWithheld      WarningKind = "env-withheld"
-	WarnDefaultLowered   WarningKind = "default-lowered"
 	WarnOutputNotSaved   WarningKind = "output-not-saved"
 	WarnSteal            WarningKind = "steal"
 	WarnBusyMachine      WarningKind = "busy-machine"
@@ -275,11 +274,6 @@ var wordings = []wording{
 		kind:   WarnEnvWithheld,
 		fact:   "servers don't inherit {{.variables}} from the shell",
 		remedy: "{{with .flags}}use {{.}}{{end}}",
-	},
-	{
-		kind:   WarnDefaultLowered,
-		fact:   "{{.default}} was lowered to {{.lowered}}, based on the speed at which target {{.target}} was preloaded",
-		remedy: "use --set {{.default}} to keep it",
 	},
 	{kind: WarnOutputNotSaved, fact: "the output of the servers could not be saved: {{.error}}"},
 	{kind: WarnSteal, fact: "other virtual machines took {{.share}} of the CPU time (steal)"},

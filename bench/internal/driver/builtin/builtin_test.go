@@ -116,7 +116,7 @@ func TestLoadOnACluster(t *testing.T) {
 		targetClient, err := builtin.Raftkv().NewClient(o)
 		require.NoError(t, err)
 		cfg := loadConfig()
-		_, err = load.WriteKeys(t.Context(), cfg, targetClient, load.Put, 0)
+		err = load.WriteKeys(t.Context(), cfg, targetClient, load.Put)
 		require.NoError(t, err)
 		var r *load.Recording
 		// A busy machine may complete no operation within the short window.

@@ -48,7 +48,7 @@ type Task struct {
 	// Load describes the clients, keys and values.
 	Load load.Config
 
-	// TimeLimit is the time after which WarmUp, Preload and ReadBack start no further operations.
+	// TimeLimit is the time after which WarmUp and ReadBack start no further operations.
 	TimeLimit time.Duration
 	// Operations is the number of operations after which WarmUp ends.
 	Operations uint64
@@ -79,8 +79,6 @@ type Result struct {
 	Recording *load.Recording
 	// Readings is the result of ReadBack.
 	Readings []load.Reading
-	// KeysWritten is the result of Preload.
-	KeysWritten int
 	// Written is set if the task has RecordsKeys, even if the task failed. It is missing only if the
 	// connection to a remote load generator was lost.
 	Written *WrittenKeys
@@ -110,13 +108,13 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 	case Preload:
 		cfg, stop := t.reportProgress()
 		defer stop()
-		if result.KeysWritten, err = load.WriteKeys(ctx, cfg, tgt, load.Put, t.TimeLimit); err != nil {
+		if err = load.WriteKeys(ctx, cfg, tgt, load.Put); err != nil {
 			err = fmt.Errorf("preload: %w", err)
 		}
 	case Delete:
 		cfg, stop := t.reportProgress()
 		defer stop()
-		_, err = load.WriteKeys(ctx, cfg, tgt, load.Delete, 0)
+		err = load.WriteKeys(ctx, cfg, tgt, load.Delete)
 	case ReadBack:
 		result.Readings, err = load.ReadBack(ctx, t.Load, tgt, t.Keys, t.MinKeys, t.TimeLimit, t.Since)
 	default:
