@@ -11,8 +11,7 @@ func (s *Settings) waitsForLinks() bool {
 	return s.Cluster.Nodes > 1 && s.Uses("link-delay")
 }
 
-// shortTimeoutReason checks that attempt-timeout leaves a put the time to reach a quorum. Even a load
-// of gets begins with puts.
+// shortTimeoutReason checks that attempt-timeout leaves a put the time to reach a quorum.
 func (s *Settings) shortTimeoutReason() string {
 	timeout, _ := time.ParseDuration(s.Get("attempt-timeout")) // 0 means no limit
 	roundTrip := 2 * s.Client.Delay

@@ -206,3 +206,19 @@ measure: {warmup: 300ms, duration: 500ms, repetitions: 1}`, nil)
 	assert.InEpsilon(t, int64(200*time.Millisecond), trial.Response["all"].P99Ns, 0.02)
 	assert.Empty(t, trial.Warnings)
 }
+
+func TestPreloadSucceedsWhereTheLoadCanRun(t *testing.T) {
+	run := execute(t, `
+name: x
+fixed: {topology: simulated, rate: 1, arrivals: even}
+include:
+  - {keys: 8, value-size: 70kB, link-bandwidth: 100kB/s, lanes: shared}
+  - {keys: 40, storage: wal, disk-delay: 20ms, packing: entry, append-size: 300, inflight-messages: 1,
+     attempt-timeout: 100ms}
+measure: {warmup: 0s, duration: 1s, repetitions: 1}`, nil)
+	require.Len(t, run.Trials, 2)
+	for _, trial := range run.Trials {
+		assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+		assert.Empty(t, trial.LeaderChanges)
+	}
+}

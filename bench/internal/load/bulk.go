@@ -24,6 +24,10 @@ func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind) error 
 	cfg.ScanRatio = 0
 	cfg.Clients = min(cfg.Clients, cfg.Keys)
 	workloads := newWorkloads(&cfg)
+	ramp, err := newRamp(ctx, &cfg, target)
+	if err != nil {
+		return err
+	}
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -31,11 +35,15 @@ func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind) error 
 		if len(cfg.Subset) > 0 && !cfg.Subset.Has(key) {
 			return nil
 		}
-		err := send(ctx, workloads[client].set(kind, key)).Err
-		if err != nil {
-			cancel(err) // a data set with a gap is useless, so stop the other clients too
+		if err := ramp.admit(ctx, key); err != nil {
+			return err
 		}
-		return err
+		if err := send(ctx, workloads[client].set(kind, key)).Err; err != nil {
+			cancel(err) // a data set with a gap is useless, so stop the other clients too
+			return err
+		}
+		ramp.acknowledge()
+		return nil
 	}
 	return forEachKey(ctx, cfg, target, cfg.Keys, cfg.Keys, 0, write)
 }

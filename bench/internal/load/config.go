@@ -114,6 +114,9 @@ type Config struct {
 
 	// BulkRate limits the requests of WriteKeys and ReadBack, including their retries.
 	BulkRate RateLimit `json:",omitempty"`
+	// BulkQueueDelay, if not 0, makes WriteKeys keep so few puts in flight that they queue in the target
+	// for only about that long. It is not for deletes or a Subset.
+	BulkQueueDelay time.Duration `json:",omitempty"`
 	// Subset, if not empty, restricts WriteKeys to these of the first Keys keys.
 	Subset KeySet `json:",omitempty"`
 	// StallTimeout is how long WriteKeys and ReadBack continue without any acknowledged operation.
