@@ -51,7 +51,7 @@ func TestUsageErrors(t *testing.T) {
 		// --set and --vary.
 		{args: "run FILE --set clients", want: `--set "clients" is not of the form SETTING=VALUE`},
 		{args: "run FILE --set clints=3", want: `unknown setting "clints" (did you mean clients?)`},
-		{args: "run FILE --set clients=0", want: "clients=0 must be at least 1"},
+		{args: "run FILE --set clients=0", want: "clients=0 would send nothing"},
 		{args: "run FILE --set rate=0", want: "rate=0 would send nothing"},
 		{args: "run FILE --set key-distribution=gauss", want: `key-distribution="gauss" is not one of uniform, sequential`},
 		{args: "run FILE --set target=echo", want: "is not one of raftkv"},

@@ -1,22 +1,11 @@
 package experiment
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
-
-// measuredValues returns the distinct values of a setting among the measured variants.
-func measuredValues(m *Matrix, key string) (values []string) {
-	for _, v := range m.Measured() {
-		if !slices.Contains(values, v.Config[key]) {
-			values = append(values, v.Config[key])
-		}
-	}
-	return values
-}
 
 func TestReconnectMustNotOverlapSlowLinks(t *testing.T) {
 	_, err := ParseScript("slow 1 by 1ms at 1s for 1s; reconnect at 3s")

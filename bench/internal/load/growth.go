@@ -45,9 +45,10 @@ func (g *growth) beginOperation(now time.Duration) {
 	}
 }
 
-// isSaturated reports whether the operations of so many clients would queue in the target for more than
-// maxQueueDelay, by Little's law and the throughput so far. More clients would then only move the
-// backlog into the target, where the load can drop it neither after the warm-up nor after the window.
+// isSaturated reports whether the operations of so many clients would queue in the target for more
+// than maxQueueDelay, by Little's law and the throughput so far. More clients would then only move
+// the backlog into the target, where the load can drop it neither after the warm-up nor after the
+// window.
 func (g *growth) isSaturated(clients int64, now time.Duration) bool {
 	unloadedLatency := time.Duration(g.firstResponse.Load())
 	if unloadedLatency == 0 {

@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// ramp keeps WriteKeys from flooding a target whose bandwidth is unknown, much as TCP's slow start does.
-// It admits the keys in rounds, beginning with a single key. Each round has as many bytes as the target
-// carries within roundTime, judging by the previous one. Once the target carries a value of every client
-// in that time, the ramp admits all keys. It is safe for concurrent use, and a nil ramp limits nothing.
+// ramp keeps WriteKeys from flooding a target whose bandwidth is unknown, much as TCP's slow start
+// does. It admits the keys in rounds, beginning with a single key. Each round has as many bytes as
+// the target carries within roundTime, judging by the previous one. Once the target carries a value
+// of every client in that time, the ramp admits all keys. It is safe for concurrent use, and a nil
+// ramp limits nothing.
 type ramp struct {
 	cfg       *Config
 	keySize   int
@@ -23,8 +24,8 @@ type ramp struct {
 	advanced chan struct{} // closed when the next round begins
 }
 
-// newRamp returns a ramp for cfg.BulkQueueDelay, or nil if that is 0. It writes an empty value to the
-// first key, to tell the latency of a put from the time that its bytes take.
+// newRamp returns a ramp for cfg.BulkQueueDelay, or nil if that is 0. It writes an empty value to
+// the first key, to tell the latency of a put from the time that its bytes take.
 func newRamp(ctx context.Context, cfg *Config, target Target) (*ramp, error) {
 	if cfg.BulkQueueDelay == 0 {
 		return nil, nil //nolint:nilnil // a nil ramp is valid
@@ -65,7 +66,8 @@ func (r *ramp) beginRound(budget float64) {
 	}
 }
 
-// admit blocks until a key may be written, or until ctx is done. Keys must be claimed in ascending order.
+// admit blocks until a key may be written, or until ctx is done. Keys must be claimed in ascending
+// order.
 func (r *ramp) admit(ctx context.Context, key int) error {
 	for r != nil {
 		r.mu.Lock()

@@ -90,7 +90,8 @@ func (inj *Injector) selectNode(ctx context.Context, s *step) (*cluster.Node, er
 
 var errNoFollower = errors.New("no follower is running")
 
-// unlessNodeIsStarting returns errNotYet if a step before s has yet to start its node, and err otherwise.
+// unlessNodeIsStarting returns errNotYet if a step before s has yet to start its node, and err
+// otherwise.
 func (inj *Injector) unlessNodeIsStarting(s *step, err error) error {
 	for _, earlier := range inj.steps[:slices.Index(inj.steps, s)] {
 		startsNode := earlier.Action == experiment.ActionRestart || earlier.Action == experiment.ActionJoin
@@ -110,8 +111,9 @@ func (inj *Injector) leader(ctx context.Context) (*cluster.Node, error) {
 	return n, err
 }
 
-// selectFollower returns a running node other than the leader, which may be nil. It prefers a voter to a
-// learner, then a node that no other step affects, and then the lowest ID. It returns nil if there is none.
+// selectFollower returns a running node other than the leader, which may be nil. It prefers a voter
+// to a learner, then a node that no other step affects, and then the lowest ID. It returns nil if
+// there is none.
 func (inj *Injector) selectFollower(leader *cluster.Node) *cluster.Node {
 	followers := slices.DeleteFunc(inj.bed.Nodes.Nodes(), func(n *cluster.Node) bool { return n == leader })
 	voters := slices.DeleteFunc(slices.Clone(followers), func(n *cluster.Node) bool { return n.ID > inj.lastVoter })
