@@ -44,6 +44,7 @@ type Samples struct {
 	halves           sampleTable        // speed in the firstHalf and secondHalf of trials without events
 	timeSeries       [][]results.Point  // of each valid trial
 	shortSliceTrials []*results.Trial   // the valid trials that were measured in short slices
+	emptyTrials      []*results.Trial   // those whose window was too short for any operation
 	censoredMetrics  []string           // metrics for which some trial has only a bound
 	shortWindows     []results.Warning  // one of each trial whose window was too short
 	followerWarnings []results.Warning  // one of each valid trial that ended with a follower behind
@@ -88,6 +89,9 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 		}
 		if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
 			s.UnusableTrials++
+		}
+		if t.Outcome == results.OutcomeEmpty && !t.Superseded {
+			s.emptyTrials = append(s.emptyTrials, t)
 		}
 		if t.Outcome == results.OutcomeOK && t.Operations > 0 && !t.Superseded {
 			s.addTrial(t, metrics)

@@ -170,7 +170,7 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 	baselinePercentileFailed := baseline.PercentileFailed(metric)
 	if !percentileFailed || !baselinePercentileFailed {
 		e.applyLimit(&row, v.Values(metric), baseline.Values(metric))
-		applyWarning(&row, v, baseline)
+		e.applyWarning(&row, v, baseline)
 	}
 
 	// A small slowdown may be acceptable, but failures that the baseline doesn't have are not. A
@@ -243,20 +243,32 @@ func (e *evaluator) applyLimit(row *analysis.Comparison, values, baseline []floa
 }
 
 // applyWarning withdraws a row's ratio if its two sides are not comparable. The row is then
-// inconclusive, unless even the variant's lower bound is a regression.
-func applyWarning(row *analysis.Comparison, v, baseline *analysis.Samples) {
-	row.Warning = analysis.CheckComparable(row.Metric, v, baseline)
-	if row.Warning == nil {
+// inconclusive, unless it is a regression even in the best case for the variant.
+func (e *evaluator) applyWarning(row *analysis.Comparison, v, baseline *analysis.Samples) {
+	warning := analysis.CheckComparable(row.Metric, v, baseline)
+	if warning == nil {
 		return
 	}
-	onlyVariantCensored := v.IsCensored(row.Metric) && !baseline.IsCensored(row.Metric)
-	boundIsRegression := row.Gate == analysis.GateRegression && onlyVariantCensored
-	if !boundIsRegression {
-		row.Gate = analysis.GateInconclusive
-		row.Verdict = stats.Inconclusive
-	}
-	row.Ratio = stats.Estimate{}
+	bestCase := *row
+	ratios := analysis.BestCaseRatios(row.Metric, v, baseline)
+	e.applyLimit(&bestCase, ratios, slices.Repeat([]float64{1}, len(ratios)))
+	isRegression := bestCase.Gate == analysis.GateRegression
+
 	row.MaxLoss = nil
+	if isRegression && !v.IsCensored(row.Metric) {
+		if row.Gate != analysis.GateRegression { // too few trials have completed an operation
+			row.Ratio = bestCase.Ratio
+		}
+	} else {
+		row.Warning = warning
+		row.Ratio = stats.Estimate{}
+	}
+	row.Gate = analysis.GateInconclusive
+	row.Verdict = stats.Inconclusive
+	if isRegression {
+		row.Gate = analysis.GateRegression
+		row.Verdict = stats.Worse
+	}
 }
 
 // failureProblem says how the variant fails: in all trials, in some, or in single operations.

@@ -219,6 +219,46 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 	}
 }
 
+// A warning excuses only as much of a loss as it can explain.
+func TestWarningsDoNotExcuseEveryLoss(t *testing.T) {
+	at := func(speed float64, change func(*results.Trial)) *results.Run {
+		run := runtest.OneLoad(runtest.Scaled(speed, quiet))
+		for i := range run.Trials {
+			change(&run.Trials[i])
+		}
+		return run
+	}
+	steady := func(t *results.Trial) { setHalves(t, 1, 1) }
+	warming := func(t *results.Trial) { setHalves(t, 0.75, 1.25) }
+	slowing := func(t *results.Trial) { setHalves(t, 1.25, 0.75) }
+	lagging := func(t *results.Trial) { t.Warnings.Add(results.WarnFollowerBehind.New()) }
+	for name, tt := range map[string]struct {
+		before, after *results.Run
+		want          analysis.GateStatus
+	}{
+		"as fast once warm":       {before: at(1, steady), after: at(0.8, warming), want: analysis.GateInconclusive},
+		"slower even when warm":   {before: at(1, steady), after: at(0.7, warming), want: analysis.GateRegression},
+		"the baseline slows down": {before: at(1, slowing), after: at(0.8, steady), want: analysis.GateInconclusive},
+		"but not that far":        {before: at(1, slowing), after: at(0.6, steady), want: analysis.GateRegression},
+		"slower, and lagging":     {before: at(1, steady), after: at(0.8, lagging), want: analysis.GateRegression},
+		"as fast, but lagging":    {before: at(1, steady), after: at(1, lagging), want: analysis.GateInconclusive},
+		"the baseline is lagging": {before: at(1, lagging), after: at(0.8, steady), want: analysis.GateInconclusive},
+	} {
+		g := evaluate(runtest.TwoBuilds(tt.before, tt.after), 0.05)
+		assert.Equal(t, tt.want, g.Status, name)
+		assert.Equal(t, tt.want == analysis.GateInconclusive, g.Rows[0].Warning != nil, name)
+	}
+}
+
+// setHalves gives a trial a window of 20 s, with its speed in each half relative to its throughput.
+func setHalves(t *results.Trial, first, second float64) {
+	t.WindowS = 20
+	for i := range 20 {
+		speed := []float64{first, second}[i/10]
+		t.Series = append(t.Series, results.Point{OffsetS: float64(i), Operations: uint64(speed * t.OpsPerS)})
+	}
+}
+
 // simulateGate runs a 2% gate with interim analyses, as the schedule does. speeds is the new build's
 // throughput relative to the old one under each load, and noise is a trial's standard deviation.
 func simulateGate(seed uint64, speeds []float64, noise float64) (status analysis.GateStatus, repetitions int) {

@@ -50,9 +50,31 @@ func TestShortWindowGivesNoVerdict(t *testing.T) {
 		assert.Equal(t, analysis.Inconclusive, o.results[0].Results[0].Kind, o.stdout)
 		assert.Regexp(t, `shorter than 4 times the latency.* Run longer trials .* --duration 27s`, o.report())
 		assert.NotRegexp(t, `failed|(Use|Keep) build`, o.report())
+	}
+}
 
-		o = runCommand(t, truth, 1, args+" --max-regression 5%")
-		assert.Equal(t, analysis.GateInconclusive, o.results[0].Gate, o.stdout)
+// A short window explains one operation per client, and no more. That of 1 s holds no response of a build
+// that takes 2.6 s, and that of 6 s two for each client, as it does if the build takes 2.2 s.
+func TestGateWithAShortWindow(t *testing.T) {
+	const fast, slow, slower = 50 * time.Millisecond, 2200 * time.Millisecond, 2600 * time.Millisecond
+	for _, tt := range []struct {
+		before, after time.Duration
+		flags         string
+		want          analysis.GateStatus
+	}{
+		{before: fast, after: slower, flags: "-d 6s", want: analysis.GateRegression},
+		{before: fast, after: slower, flags: "-d 1s", want: analysis.GateRegression},
+		{before: fast, after: slower, flags: "-d 6s --metric p50", want: analysis.GateRegression},
+		{before: fast, after: slower, flags: "-d 1s --metric p50", want: analysis.GateRegression},
+		{before: slow, after: slower, flags: "-d 6s", want: analysis.GateInconclusive},
+		{before: slow, after: slower, flags: "-d 6s --metric p50", want: analysis.GateInconclusive},
+		{before: slower, after: slower, flags: "-d 1s", want: analysis.GateInconclusive},
+		{before: slower, after: fast, flags: "-d 6s", want: analysis.GateInconclusive},
+	} {
+		args := "--clients 2 --slices off --repetitions 4 --vary build=old,new --max-regression 5% " + tt.flags
+		o := runCommand(t, slowPuts(tt.before, tt.after), 1, args)
+		assert.Equal(t, tt.want, o.results[0].Gate, "%+v\n%s", tt, o.stdout)
+		assert.NotContains(t, o.report(), "REGRESSION: not comparable")
 	}
 }
 
