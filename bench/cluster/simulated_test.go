@@ -117,6 +117,27 @@ func TestSimulatedConcurrentJoins(t *testing.T) {
 	})
 }
 
+// A node that returned without its data would start, and exit once a peer has rejected it.
+func TestRestartRequiresWAL(t *testing.T) {
+	for _, tt := range []struct{ before, after string }{
+		{before: node.StorageMemory, after: node.StorageMemory},
+		{before: node.StorageMemory, after: node.StorageWAL},
+		{before: node.StorageWAL, after: node.StorageMemory},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startSimulated(t, cluster.Config{Nodes: 2}, "storage="+tt.before)
+			require.NoError(t, c.Node(2).Kill())
+			if tt.before == tt.after {
+				_, err := c.Restart(t.Context(), 2)
+				assert.ErrorContains(t, err, "restarting node 2 requires storage=wal")
+			}
+			_, err := c.RestartWith(t.Context(), 2, node.Config{Storage: tt.after})
+			assert.ErrorContains(t, err, "restarting node 2 requires storage=wal", "%+v", tt)
+			assert.True(t, c.Node(2).Exited())
+		})
+	}
+}
+
 func TestSimulatedCloseWhileNodesConnect(t *testing.T) {
 	for _, elapsed := range []time.Duration{time.Millisecond, 150 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {

@@ -18,24 +18,29 @@ const maxStartAttempts = 5
 // Restart restarts a node that has exited, with the same addresses and data directory, and returns
 // the new Node. It does not wait for the node to catch up. The context bounds only the startup.
 //
-// Restart fails if the node is still running or cannot start. It returns [ErrUnsupported] for an
-// unknown ID, for an adopted cluster, and in the [Kubernetes] and [External] topologies.
+// Restart fails without storage=wal, and if the node is still running or cannot start. It returns
+// [ErrUnsupported] for an unknown ID, for an adopted cluster, and in the [Kubernetes] and [External]
+// topologies.
 func (c *Cluster) Restart(ctx context.Context, id uint64) (*Node, error) {
 	return c.RestartWith(ctx, id, c.cfg.Node)
 }
 
 // RestartWith is like [Cluster.Restart], but uses cfg instead of [Config.Node] for this run of the
-// node. [Config.PerNode] still applies.
+// node. [Config.PerNode] still applies. Both must have storage=wal.
 func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (*Node, error) {
+	cfg = cfg.WithDefaults()
 	previous := c.Node(id)
 	switch {
-	case c.cfg.Topology == External || c.cfg.Topology == Kubernetes || previous == nil:
+	case c.cfg.Topology == External || c.cfg.Topology == Kubernetes || c.isAdopted || previous == nil:
 		return nil, ErrUnsupported
+	case c.cfg.Node.Storage != node.StorageWAL || cfg.Storage != node.StorageWAL:
+		return nil, fmt.Errorf("restarting node %d requires storage=wal: with storage=memory, it would return "+
+			"without its data and be rejected; use AddLearner to add a new node instead", id)
 	case !previous.Exited():
 		return nil, fmt.Errorf("node %d is still running", id)
 	}
 
-	n, err := c.startLateNode(ctx, id, previous, cfg.WithDefaults())
+	n, err := c.startLateNode(ctx, id, previous, cfg)
 	if err != nil {
 		return nil, err
 	}
