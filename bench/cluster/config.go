@@ -55,6 +55,9 @@ type Config struct {
 	// ServerBin is the raftkv executable for the [Processes] topology. If it is empty, [FindServer]
 	// searches for one.
 	ServerBin string `setting:"server-bin" evidence:"always" usage:"path to the raftkv executable for topology=processes (default: the raftkv next to raftbench, or else the one on PATH)"`
+	// Explicit names the settings of Node that ServerBin must use even if they have their default value.
+	// Another build may have other defaults, and keeps them for the settings that are not named.
+	Explicit []string
 	// ServerArgs are further arguments for raftkv serve in the [Processes] topology, such as
 	// --log-level=debug.
 	ServerArgs []string

@@ -77,6 +77,18 @@ func (c *Config) NodeConfig(id uint64) node.Config {
 	return cfg
 }
 
+// explicitFor returns [Config.Explicit], and the names of the settings that [Config.NodeConfig] takes from
+// [Config.PerNode].
+func (c *Config) explicitFor(id uint64) []string {
+	names := slices.Clone(c.Explicit)
+	for key := range c.PerNode {
+		if setting.NamesNode(key, id) && !isLinkSetting(key) {
+			names = append(names, setting.NameOf(key))
+		}
+	}
+	return names
+}
+
 // LinkConfig returns [Config.Node] with the link-* settings that apply between two nodes, in either
 // direction.
 func (c *Config) LinkConfig(a, b uint64) node.Config {

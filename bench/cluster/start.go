@@ -147,7 +147,8 @@ func startLocalNode(opts node.Options) (*Node, error) {
 
 func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, error) {
 	cfg.DebugAddr = "127.0.0.1:0"
-	args := slices.Concat([]string{"serve", "--exit-with-stdin"}, serveFlags(cfg, true), c.cfg.ServerArgs)
+	flags := serveFlags(cfg, true, c.cfg.explicitFor(cfg.ID))
+	args := slices.Concat([]string{"serve", "--exit-with-stdin"}, flags, c.cfg.ServerArgs)
 	child, err := startProcess(ctx, server{bin: c.serverBin, args: args, logFile: c.LogFile(cfg.ID)})
 	if err != nil {
 		return nil, err
@@ -165,24 +166,17 @@ func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, e
 
 // ServerFlags returns the flags of raftkv serve for all settings in cfg that differ from the
 // defaults. It omits the settings that identify a node, such as its ID and addresses.
-func ServerFlags(cfg node.Config) []string { return serveFlags(cfg, false) }
+func ServerFlags(cfg node.Config) []string { return serveFlags(cfg, false, nil) }
 
-func serveFlags(cfg node.Config, includeIdentity bool) []string {
-	defaultConfig := node.DefaultConfig()
-	defaults := map[string]string{}
-	for _, s := range setting.List(&defaultConfig) {
-		defaults[s.Name] = s.String()
-	}
-	// Older builds, which server-bin may select, derive the same value but reject the flag.
-	derived := cfg
-	derived.InflightBytes = 0
-	if derived.Effective().InflightBytes == cfg.InflightBytes {
-		cfg = derived
-	}
-
+// serveFlags also passes the explicit settings that have their default value, unless the node would
+// reject them because they have no effect.
+func serveFlags(cfg node.Config, includeIdentity bool, explicit []string) []string {
+	defaults := node.DefaultConfig().Values()
+	lookup := func(name string) (setting.Setting, bool) { return setting.Lookup(&cfg, name) }
 	var flags []string
 	for _, s := range setting.List(&cfg) {
-		if (includeIdentity || !s.IsIdentity) && s.String() != defaults[s.Name] {
+		isExplicit := slices.Contains(explicit, s.Name) && s.UnmetRequirement(lookup) == ""
+		if (includeIdentity || !s.IsIdentity) && (isExplicit || s.String() != defaults[s.Name]) {
 			flags = append(flags, "--"+s.Name+"="+s.String())
 		}
 	}

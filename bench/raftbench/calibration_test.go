@@ -113,7 +113,7 @@ func TestSlowdownIsFound(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for range runs {
 				stdout, code := runBinary(t, "run", "quick",
-					"--set", "op=put", "--set", "calls=unary", "--set", "clients=1", "--set", "codec=zero-copy",
+					"--set", "op=put", "--set", "calls=unary", "--set", "clients=1",
 					"--vary", "server-bin="+baseline+","+tt.binary, "--max-regression", "1.5%",
 					"--repetitions", "340", "--out", newRunPath(t))
 				assert.Equal(t, tt.want, code)

@@ -21,10 +21,9 @@ jobs:
           make build
           git worktree add ../base HEAD^1
           make -C ../base build
-      # The gate measures codec=zero-copy, because that is what raftkv serve uses.
       # Exit code 4 means that the result is inconclusive, which does not fail the job.
       - name: Measure
-        run: bin/raftbench run quick --codec zero-copy --vary server-bin=../base/bin/raftkv,bin/raftkv --max-regression 2% --repetitions 50 --out profiles/gate || test $? = 4
+        run: bin/raftbench run quick --vary server-bin=../base/bin/raftkv,bin/raftkv --max-regression 2% --repetitions 50 --out profiles/gate || test $? = 4
       # The page of the job shows the verdict and the table of changes, also if the gate fails.
       - name: Summary
         if: always()

@@ -173,6 +173,9 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 		return fmt.Errorf("target %s: %w", s.Target, t.startErr)
 	}
 	l.notes.describeServers(&t.variant, t.bed)
+	if err := l.notes.recordDefaults(ctx, &t.variant, t.bed); err != nil {
+		return err
+	}
 	if err := t.unlessServerExits(ctx, t.connect); err != nil {
 		return err
 	}

@@ -1,6 +1,8 @@
 package lab
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
+	"raftlab/kv/setting"
 )
 
 // notebook writes the conditions of the measurements into the record of the run.
@@ -33,6 +36,26 @@ func (n notebook) describeServers(v *experiment.Variant, bed *testbed.Testbed) {
 		n.recordEnvironment(v)
 	}
 	n.recordVersion(v.Settings.Target, bed.Servers.Version)
+}
+
+// recordDefaults corrects the settings of a variant that were left to the build that server-bin selects,
+// whose defaults may differ from those of this program.
+func (n notebook) recordDefaults(ctx context.Context, v *experiment.Variant, bed *testbed.Testbed) error {
+	if v.Settings.Cluster.ServerBin == "" || !v.Settings.StartsServer() {
+		return nil
+	}
+	status, err := bed.Nodes.Status(ctx, bed.Nodes.Node(cluster.FirstLeader))
+	if err != nil {
+		return fmt.Errorf("read the settings of server-bin=%s: %w", v.Settings.Cluster.ServerBin, err)
+	}
+	for name, value := range status.GetConfig() {
+		_, isRecorded := v.Config[name]
+		isSet := slices.Contains(v.Settings.Cluster.Explicit, setting.KeyFor(v.Config, name, cluster.FirstLeader))
+		if isRecorded && !isSet && name != "memory-limit" { // the lab gives each trial its own limit
+			v.Config[name] = value
+		}
+	}
+	return nil
 }
 
 // recordEnvironment records the environment variables that a variant's server processes inherit. It
