@@ -1,0 +1,307 @@
+package labsim
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/raftbench"
+)
+
+// The laws, which docs/methodology.md states in words.
+const (
+	lawLink      = "capacity of the link"
+	lawNIC       = "capacity of the interface"
+	lawDisk      = "capacity of the disk"
+	lawRoundTrip = "round trip of a quorum"
+	lawLittle    = "Little's law"
+	lawStages    = "sum of the stages"
+	lawRemainder = "stage of the client"
+	lawFaults    = "timing of faults"
+)
+
+// fixedSeeds are cheap, and together put every law to the test.
+var fixedSeeds = []uint64{1, 2, 3}
+
+// TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.
+// RAFTLAB_LAWS_SEED replaces the fixed seeds with that one, and RAFTLAB_LAWS with so many from there on.
+func TestLaws(t *testing.T) {
+	seeds := fixedSeeds
+	if first := os.Getenv("RAFTLAB_LAWS_SEED"); first != "" {
+		seed, err := strconv.ParseUint(first, 10, 64)
+		require.NoError(t, err)
+		count, err := strconv.ParseUint(cmp.Or(os.Getenv("RAFTLAB_LAWS"), "1"), 10, 64)
+		require.NoError(t, err)
+		seeds = nil
+		for i := range count {
+			seeds = append(seeds, seed+i)
+		}
+	}
+
+	tested := map[string]int{}
+	ran := 0
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			ran++
+			c := &lawChecker{t: t, scenario: newScenario(seed), tested: tested}
+			defer func() {
+				if t.Failed() {
+					t.Logf("%v\nTo replay it: RAFTLAB_LAWS_SEED=%d go test ./bench/internal/testsupport/labsim -run TestLaws",
+						c.scenario, seed)
+				}
+			}()
+			c.run()
+		})
+	}
+	t.Logf("figures that put each law to the test: %v", tested)
+	if slices.Equal(seeds, fixedSeeds) && ran == len(seeds) || ran >= 100 { // a few others may well miss a law
+		for _, law := range []string{lawLink, lawNIC, lawDisk, lawRoundTrip, lawLittle, lawStages, lawRemainder, lawFaults} {
+			assert.Positive(t, tested[law], "no scenario has put the %s to the test", law)
+		}
+	}
+}
+
+// lawChecker checks the report of one scenario.
+type lawChecker struct {
+	*scenario
+	t      *testing.T
+	tested map[string]int // by law; see within
+	name   string         // of the trial or the variant that is being checked
+}
+
+// within checks that a figure lies in a range. It counts as a test of the law only if an error of 25% in the
+// figure would break it, so neither an idle link nor a wide tolerance passes for one.
+func (c *lawChecker) within(law string, figure, lowest, highest float64) {
+	c.t.Helper()
+	const detectableError = 1.25
+	if figure*detectableError > highest || figure/detectableError < lowest {
+		c.tested[law]++
+	}
+	if !(lowest <= figure && figure <= highest) { // also for NaN
+		c.t.Errorf("%s violates the %s: %.5g is outside [%.5g, %.5g]", c.name, law, figure, lowest, highest)
+	}
+}
+
+func (c *lawChecker) run() {
+	dir := filepath.Join(c.t.TempDir(), "run")
+	var output bytes.Buffer
+	code := raftbench.Run(c.t.Context(), slices.Concat([]string{"raftbench", "run", "--out", dir}, c.flags),
+		&output, &output)
+	run, err := results.ReadRun(dir) // a scenario may well overload its cluster, but it must not be rejected
+	require.NoError(c.t, err, "exit %d\n%s", code, &output)
+	text, err := os.ReadFile(filepath.Join(dir, "results.json"))
+	require.NoError(c.t, err, "exit %d\n%s", code, &output)
+	var report experimentResult
+	require.NoError(c.t, json.Unmarshal(text, &report))
+	assert.Empty(c.t, report.Violations)
+
+	for _, v := range report.Variants {
+		var valid []*results.Trial
+		for _, trial := range run.TrialsOf(v.Variant.ID, results.TrialMeasured) {
+			c.name = "trial " + trial.FilePrefix()
+			c.checkFaults(trial)
+			if trial.Outcome != results.OutcomeOK {
+				c.t.Logf("%s is %s: %s", c.name, trial.Outcome, trial.Problem)
+				continue
+			}
+			valid = append(valid, trial)
+			c.checkCapacity(map[string]float64{results.MetricBytesPerSecond: trial.BytesPerS}, trial)
+			c.checkLittle(trial.OpsPerS, trial.Response[results.AllOperations].MeanNs, 0, trial)
+		}
+		if len(valid) == 0 {
+			continue
+		}
+
+		c.name = "variant " + v.Variant.ID
+		metrics := map[string]float64{}
+		for key, estimate := range v.Metrics {
+			metrics[key] = estimate.Center
+		}
+		c.checkCapacity(metrics, valid...)
+		_, meanNs := v.Latency.Tail(0)
+		c.checkLittle(metrics[results.MetricThroughput], meanNs, results.MaxBucketWidth, valid...)
+		write, get := c.minLatencies()
+		c.checkPath(&v, analysis.WritePath, write, valid)
+		c.checkPath(&v, analysis.GetPath, get, valid)
+	}
+}
+
+// slowest returns the longest time in seconds for which an acknowledged operation of a trial was in flight.
+func slowest(trial *results.Trial) float64 {
+	return time.Duration(trial.Histograms[results.AllOperations].MaxNs).Seconds()
+}
+
+// checkCapacity holds that valid trials carry no more than the hardware can. Every written value crosses the
+// leader's interface once for each follower in a quorum, and the link and the disk of each of them. The
+// interface also carries the values of the gets that the leader serves.
+func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*results.Trial) {
+	bytesOf := func(op string) float64 { // at least
+		small := cmp.Or(metrics["small-"+op+"-ops/s"], metrics[op+"-ops/s"])
+		return small*float64(c.minSize) + metrics["large-"+op+"-ops/s"]*float64(c.largeSize)
+	}
+	written := bytesOf("put") + bytesOf("insert") + bytesOf("rmw")
+	read := bytesOf("get")
+	switch c.readRatio {
+	case 0:
+		written = metrics[results.MetricBytesPerSecond]
+	case 1:
+		read = metrics[results.MetricBytesPerSecond]
+	}
+	if !c.readsAtLeader {
+		read = 0
+	}
+
+	check := func(law string, bytesPerS, bandwidth, copies float64) {
+		if bandwidth == 0 {
+			return
+		}
+		// The operations in flight at an edge of the window may get credit for bytes that were carried outside
+		// it. That is at most one value per client, and at most what the hardware carries in one latency. The lab
+		// warns of a window that is shorter than 4 latencies.
+		var tolerance float64
+		for _, trial := range trials {
+			inFlight := copies * float64(c.clients*max(c.maxSize, c.largeSize))
+			share := min(inFlight/bandwidth, slowest(trial)) / trial.WindowS
+			if !trial.Warnings.Has(results.WarnShortWindow) {
+				share = min(share, 1.0/4)
+			}
+			tolerance = max(tolerance, share)
+		}
+		c.within(law, bytesPerS, 0, bandwidth*(1+tolerance))
+	}
+	check(lawLink, written, c.linkBandwidth, 1)
+	check(lawDisk, written, c.diskBandwidth, 1)
+	check(lawNIC, c.followersInQuorum()*written+read, c.nicBandwidth, max(1, c.followersInQuorum()))
+}
+
+// checkLittle holds that throughput × (mean latency + think time) is the number of clients, in a closed loop
+// without events or errors. resolution is the relative error of meanNs.
+func (c *lawChecker) checkLittle(opsPerS, meanNs, resolution float64, trials ...*results.Trial) {
+	if c.rate > 0 || len(c.events) > 0 || slices.ContainsFunc(trials, func(t *results.Trial) bool { return t.Failed() > 0 }) {
+		return
+	}
+	cycle := meanNs/1e9 + c.thinkTime.Seconds()
+	var tolerance, spread float64
+	for _, trial := range trials {
+		// Each client has one operation in flight at an edge of the window. It adds up to one to the count, and
+		// up to its latency to the time. The mean of n exponential pauses has a relative error of 1/√n.
+		n := float64(trial.Operations)
+		const standardErrors = 5
+		pauses := standardErrors * c.thinkTime.Seconds() / cycle / math.Sqrt(n)
+		tolerance = max(tolerance, (1+float64(c.clients)/n)*(1+slowest(trial)/trial.WindowS)-1+pauses)
+		// A variant's throughput and latency are different kinds of means, and each lies between its trials'.
+		spread = max(spread, trial.OpsPerS/opsPerS-1, opsPerS/trial.OpsPerS-1)
+	}
+	tolerance = (1+tolerance)*(1+spread)*(1+resolution) - 1
+	c.within(lawLittle, opsPerS*cycle/float64(c.clients), 1-tolerance, 1+tolerance)
+}
+
+// checkPath checks the histogram and the stages of a variant's writes or gets.
+func (c *lawChecker) checkPath(v *analysis.VariantSummary, path analysis.Path, minLatency time.Duration,
+	trials []*results.Trial,
+) {
+	operations := []string{"put", "small-put", "large-put", "insert"}
+	isAll := c.readRatio == 0
+	if path == analysis.GetPath {
+		operations = []string{"get", "small-get", "large-get"}
+		isAll = c.readRatio == 1
+	}
+	var parts []*results.Histogram
+	for _, op := range operations {
+		if h := v.OperationLatency[op]; h != nil {
+			parts = append(parts, h)
+		}
+	}
+	if isAll {
+		parts = []*results.Histogram{v.Latency}
+	}
+	if len(parts) == 0 {
+		return
+	}
+	histogram := results.MergeHistograms(parts...)
+	count, meanNs := histogram.Tail(0)
+	if count == 0 {
+		return
+	}
+
+	// This holds for every single operation, so it needs no tolerance.
+	c.within(lawRoundTrip, float64(histogram.Buckets[0].UpperNs), float64(minLatency), math.Inf(1))
+
+	// The report has the stages of the trials in which one node led throughout.
+	lacksStages := func(t *results.Trial) bool { return t.Stages == nil || t.Stages.InvalidReason != "" || t.Failed() > 0 }
+	stages := v.Breakdown(path.Stages(), analysis.AllRequests)
+	if len(c.events) > 0 || slices.ContainsFunc(trials, lacksStages) || stages == nil || stages.ServerOnly {
+		return
+	}
+	// The total is exact, but a bucket of the histogram is not.
+	c.within(lawStages, stages.TotalNs, meanNs*(1-results.MaxBucketWidth), meanNs*(1+results.MaxBucketWidth))
+
+	// The client's stage is what the nodes' stages leave of that total, so they add up only if it holds the
+	// client's round trip. The nodes and the clients may disagree on the operations in flight at both edges.
+	var edgesNs float64
+	for _, trial := range trials {
+		edgesNs += 2 * float64(c.clients) * slowest(trial) * 1e9 / count
+	}
+	onNodes := 0.0
+	for _, part := range stages.Parts {
+		if !part.Stage.IsRemainder() {
+			onNodes += part.MeanNs
+		}
+	}
+	if !slices.Contains(c.flags, "--rmw-ratio") { // the nodes time its parts with the other writes and gets
+		c.within(lawRemainder, onNodes, 0, stages.TotalNs-float64(2*c.clientDelay)+edgesNs)
+	}
+}
+
+// checkFaults holds that each fault in a trial's timeline lasts as long as its event says, unless the window or
+// its node ends first. An event also starts on time, unless it may have had to wait for a leader.
+func (c *lawChecker) checkFaults(trial *results.Trial) {
+	// Injecting a fault takes a few RPCs to each node, which bypass the simulated hardware.
+	const tolerance = 0.010
+	onTime := func(seconds float64, planned time.Duration) {
+		c.t.Helper()
+		c.within(lawFaults, seconds, planned.Seconds()-tolerance, planned.Seconds()+tolerance)
+	}
+	isKillOnTime := false
+	for _, e := range c.events {
+		i := slices.IndexFunc(trial.Events, func(logged results.Event) bool { return logged.Action == e.action })
+		if i < 0 {
+			assert.NotEqual(c.t, results.OutcomeOK, trial.Outcome, "%s lacks the event %s", c.name, e.action)
+			continue
+		}
+		start := trial.Events[i]
+		if namesNode := e.node == "1" || e.node == "2"; namesNode || e.action == "restart" && isKillOnTime {
+			onTime(start.OffsetS, e.at)
+			isKillOnTime = e.action == "kill"
+		}
+
+		isKill := func(logged results.Event) bool { return logged.Action == "kill" && logged.Node == start.Node }
+		if e.duration == 0 || start.OffsetS+e.duration.Seconds() > trial.WindowS || slices.ContainsFunc(trial.Events, isKill) {
+			continue
+		}
+		ending := fmt.Sprintf("the links of node %d ", start.Node)
+		if e.action == "stall-disk" {
+			ending = fmt.Sprintf("the disk of node %d ", start.Node)
+		}
+		j := slices.IndexFunc(trial.Events, func(logged results.Event) bool {
+			return strings.HasPrefix(logged.Description, ending)
+		})
+		if assert.GreaterOrEqual(c.t, j, 0, "%s lacks the end of the event %s", c.name, e.action) {
+			onTime(trial.Events[j].OffsetS-start.OffsetS, e.duration)
+		}
+	}
+}
