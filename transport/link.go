@@ -46,13 +46,13 @@ func newLink(from, to uint64, f Faults) *link {
 func (l *link) setFaults(from, to uint64, f Faults) {
 	const goldenRatio = 0x9e3779b97f4a7c15 // spreads small IDs over all bits
 	pair := from*goldenRatio + bits.RotateLeft64(to*goldenRatio, 32)
-	previous := l.state.Swap(&linkState{
+	state := &linkState{
 		Faults: f,
 		Shaper: shaper.New(f.Delay, f.Jitter, f.Bandwidth, &l.busy),
 		rand:   rand.New(rand.NewPCG(f.Seed, pair)), //nolint:gosec // must be reproducible, not secret
-	})
-	if previous != nil {
-		previous.Retire()
+	}
+	if previous := l.state.Swap(state); previous != nil {
+		previous.Retire(state.Shaper)
 	}
 }
 

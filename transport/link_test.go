@@ -353,6 +353,23 @@ func TestDelayDoesNotLimitThroughput(t *testing.T) {
 	})
 }
 
+// A change of the faults may hasten the bytes in flight, but only to the new delay.
+func TestBytesInFlightTakeTheShorterDelay(t *testing.T) {
+	const short, long = 50 * time.Millisecond, 200 * time.Millisecond
+	for _, delays := range [][2]time.Duration{{short, long}, {long, short}, {short, short}} {
+		withVirtualLink(t, Faults{Delay: delays[0]}, func(l *link, dial func() (net.Conn, net.Conn)) {
+			local, peer := dial()
+			start := time.Now()
+			_, err := local.Write([]byte{1})
+			require.NoError(t, err)
+			l.setFaults(1, 2, Faults{Delay: delays[1]})
+			_, err = peer.Read(make([]byte, 1))
+			require.NoError(t, err)
+			assert.Equal(t, short, time.Since(start), delays)
+		})
+	}
+}
+
 // A receiver that does not read holds up its sender, so the link does not buffer without bound.
 func TestStalledReceiverHoldsUpTheSender(t *testing.T) {
 	withVirtualLink(t, Faults{Bandwidth: 10e6}, func(_ *link, dial func() (net.Conn, net.Conn)) {

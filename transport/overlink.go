@@ -40,7 +40,7 @@ func (t *Transport) OverNIC(conn net.Conn, synchronous bool) net.Conn {
 
 // ReleaseNIC lifts [Config.NICBandwidth] for good. Call it before stopping the servers that use the
 // interface, so that their last responses are not left in its queue.
-func (t *Transport) ReleaseNIC() { t.nic.Retire() }
+func (t *Transport) ReleaseNIC() { t.nic.Retire(shaper.New(0, 0, 0, nil)) }
 
 // linkTo returns the current link to a node.
 func (t *Transport) linkTo(id uint64) *link {

@@ -131,7 +131,7 @@ func (p *pipe) deliverOnArrival(deliver func(*packet) error) error {
 		next := p.packets[0]
 		p.mu.Unlock()
 
-		if next.link.SleepUntil(t, next.arrival) != nil {
+		if next.link.waitForArrival(t, next.lastByte, next.arrival) != nil {
 			return net.ErrClosed
 		}
 		if err := deliver(next); err != nil {

@@ -50,7 +50,7 @@ type Shaper struct {
 	bandwidth     float64
 	busy          *metric.BusyTime
 
-	retired atomic.Bool
+	successor atomic.Pointer[Shaper] // nil until Retire
 
 	mu        sync.Mutex // an interface is locked before a link, and both before a pipe
 	queue     packetHeap
@@ -73,28 +73,33 @@ func New(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime) *S
 	return &Shaper{delay: delay, jitter: jitter, bandwidth: float64(bandwidth), busy: busy}
 }
 
-// Retire ends all waits for the Shaper, so that its packets arrive at once. Call it when the link's
-// properties change and another Shaper takes over.
-func (s *Shaper) Retire() {
-	s.retired.Store(true)
+// Retire hands the Shaper's packets to its successor. Call it when the link's properties change. The
+// queued packets depart at once, and each packet arrives after the shorter of the two delays.
+func (s *Shaper) Retire(successor *Shaper) {
+	s.successor.Store(successor)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.transmitDueLocked()
 }
 
-// SleepUntil waits until the deadline, or until the Shaper is retired. It fails if the timer's
-// context is done first.
-func (s *Shaper) SleepUntil(t *timer.Timer, deadline time.Time) error {
-	for !s.retired.Load() {
-		remaining := time.Until(deadline)
+// waitForArrival waits until a packet that departs at the given time arrives, which is sooner than planned
+// if a faster Shaper takes over. It fails if the timer's context is done first.
+func (s *Shaper) waitForArrival(t *timer.Timer, departure, planned time.Time) error {
+	for {
+		if successor := s.successor.Load(); successor != nil {
+			s = successor
+			departure = earlier(departure, time.Now())
+			planned = earlier(planned, s.ArrivalTime(departure))
+			continue
+		}
+		remaining := time.Until(planned)
 		if remaining <= 0 {
-			break
+			return nil
 		}
 		if err := t.Wait(min(remaining, PollInterval)); err != nil {
 			return err
 		}
 	}
-	return nil
 }
 
 // ArrivalTime adds the propagation delay, with jitter, to a departure time.
@@ -164,7 +169,7 @@ func (s *Shaper) serveQueue(t *timer.Timer) {
 // transmitDueLocked starts the transmissions that are due. It dates them back to when they should
 // have started, so a late call costs no bandwidth.
 func (s *Shaper) transmitDueLocked() {
-	isRetired := s.retired.Load()
+	isRetired := s.successor.Load() != nil
 	for len(s.queue) > 0 && (isRetired || time.Until(s.idleAt) <= 0) {
 		p := heap.Pop(&s.queue).(*queuedPacket)
 		s.round = max(s.round, p.start)
@@ -182,6 +187,13 @@ func (s *Shaper) transmitDueLocked() {
 		s.stopTimer()
 		s.stopTimer = nil
 	}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
 }
 
 func later(a, b time.Time) time.Time {
