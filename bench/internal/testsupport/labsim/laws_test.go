@@ -140,9 +140,9 @@ func (c *lawChecker) run() {
 	}
 }
 
-// slowest returns the longest time in seconds for which an acknowledged operation of a trial was in flight.
+// slowest returns the longest time in seconds for which an operation of a trial was in flight.
 func slowest(trial *results.Trial) float64 {
-	return time.Duration(trial.Histograms[results.AllOperations].MaxNs).Seconds()
+	return time.Duration(trial.Response[results.AllOperations].MaxNs).Seconds()
 }
 
 // checkCapacity holds that valid trials carry no more than the hardware can. Every written value crosses the
@@ -165,27 +165,29 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 		read = 0
 	}
 
-	check := func(law string, bytesPerS, bandwidth, copies float64) {
+	// The operations in flight at the start of the window get credit in it for bytes that were carried before.
+	// Prorating accounts for those that wait for the hardware or are using it, which leaves those that it has
+	// carried already: as many bytes as it carries in the time that the rest of their way takes.
+	check := func(law string, bytesPerS, bandwidth float64, others ...float64) {
 		if bandwidth == 0 {
 			return
 		}
-		// The operations in flight at an edge of the window may get credit for bytes that were carried outside
-		// it. That is at most one value per client, and at most what the hardware carries in one latency. The lab
-		// warns of a window that is shorter than 4 latencies.
+		write, _ := c.minLatencies()
+		rest := (write + 4*c.linkJitter).Seconds()
+		for _, other := range others {
+			if other > 0 {
+				rest += float64(max(c.maxSize, c.largeSize)) / other
+			}
+		}
 		var tolerance float64
 		for _, trial := range trials {
-			inFlight := copies * float64(c.clients*max(c.maxSize, c.largeSize))
-			share := min(inFlight/bandwidth, slowest(trial)) / trial.WindowS
-			if !trial.Warnings.Has(results.WarnShortWindow) {
-				share = min(share, 1.0/4)
-			}
-			tolerance = max(tolerance, share)
+			tolerance = max(tolerance, rest/trial.WindowS)
 		}
 		c.within(law, bytesPerS, 0, bandwidth*(1+tolerance))
 	}
-	check(lawLink, written, c.linkBandwidth, 1)
-	check(lawDisk, written, c.diskBandwidth, 1)
-	check(lawNIC, c.followersInQuorum()*written+read, c.nicBandwidth, max(1, c.followersInQuorum()))
+	check(lawLink, written, c.linkBandwidth, c.diskBandwidth)
+	check(lawDisk, written, c.diskBandwidth)
+	check(lawNIC, c.followersInQuorum()*written+read, c.nicBandwidth, c.linkBandwidth, c.diskBandwidth)
 }
 
 // checkLittle holds that throughput × (mean latency + think time) is the number of clients, in a closed loop
