@@ -9,14 +9,16 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// BestCaseRatios returns the ratio of a variant's metric to its baseline's in each repetition, moved in
-// the variant's favor by all that the warnings of [CheckComparable] can explain. A loss that remains is
-// real. A repetition that lacks a value has NaN. The result is nil if there is no such bound.
+// BestCaseRatios returns the ratio of a variant's metric to its baseline's in each repetition,
+// moved in the variant's favor by all that the warnings of [CheckComparable] can explain. A loss
+// that remains is real. A repetition that lacks a value has NaN. The result is nil if there is no
+// such bound.
 //
-// A short window and an unsteady speed leave a range of throughputs, and are assumed to move any other
-// metric by the same factor, as they do the latency by Little's law. A trial in which nothing completed
-// has no other metric, so it is judged by that range alone. The remaining warnings mean that a side is
-// worse than it looks by an unknown amount, which excuses a variant only if that side is the baseline.
+// A short window and an unsteady speed leave a range of throughputs, and are assumed to move any
+// other metric by the same factor, as they do the latency by Little's law. A trial in which nothing
+// completed has no other metric, so it is judged by that range alone. The remaining warnings mean
+// that a side is worse than it looks by an unknown amount, which excuses a variant only if that
+// side is the baseline.
 func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 	mayBeFarWorse := baseline.IsCensored(metric) || baseline.latentStall != nil ||
 		checkRecurring(baseline, baseline.followerWarnings) != nil
@@ -53,7 +55,8 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 	return ratios[metric]
 }
 
-// throughputRange returns the throughputs, in ops/s, that are consistent with one of the variant's trials.
+// throughputRange returns the throughputs, in ops/s, that are consistent with one of the variant's
+// trials.
 func (s *Samples) throughputRange(t *results.Trial, isUnsteady bool) (lowest, highest float64) {
 	lowest, highest = t.OpsPerS, t.OpsPerS
 	if t.Warnings.Has(results.WarnShortWindow) {

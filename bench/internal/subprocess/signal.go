@@ -5,8 +5,8 @@ import (
 	"syscall"
 )
 
-// SignalGroups sends a signal to the process groups that the given processes lead (see [Attributes]).
-// It is not an error if some of them have exited.
+// SignalGroups sends a signal to the process groups that the given processes lead (see
+// [Attributes]). It is not an error if some of them have exited.
 func SignalGroups(sig syscall.Signal, pids ...int) error {
 	var errs []error
 	for _, pid := range pids {

@@ -34,11 +34,14 @@ const (
 	lawFaults    = "timing of faults"
 )
 
-// fixedSeeds are cheap, and together put every law to the test.
-var fixedSeeds = []uint64{1, 2, 3}
+// fixedSeeds are cheap, and together put every law to the test. They include large values that
+// cross the edges of a window (2559 and 3294), trials with very different numbers of requests
+// (278), and a join during a disk stall (452). A change to newScenario calls for new ones.
+var fixedSeeds = []uint64{278, 281, 452, 1088, 1672, 2559, 3294, 4196}
 
 // TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.
-// RAFTLAB_LAWS_SEED replaces the fixed seeds with that one, and RAFTLAB_LAWS with so many from there on.
+// RAFTLAB_LAWS_SEED replaces the fixed seeds with that one, and RAFTLAB_LAWS with so many from
+// there on.
 func TestLaws(t *testing.T) {
 	seeds := fixedSeeds
 	if first := os.Getenv("RAFTLAB_LAWS_SEED"); first != "" {
@@ -83,8 +86,8 @@ type lawChecker struct {
 	name   string         // of the trial or the variant that is being checked
 }
 
-// within checks that a figure lies in a range. It counts as a test of the law only if an error of 25% in the
-// figure would break it, so neither an idle link nor a wide tolerance passes for one.
+// within checks that a figure lies in a range. It counts as a test of the law only if an error of
+// 25% in the figure would break it, so neither an idle link nor a wide tolerance passes for one.
 func (c *lawChecker) within(law string, figure, lowest, highest float64) {
 	c.t.Helper()
 	const detectableError = 1.25
@@ -134,9 +137,9 @@ func (c *lawChecker) run() {
 		c.checkCapacity(metrics, valid...)
 		_, meanNs := v.Latency.Tail(0)
 		c.checkLittle(metrics[results.MetricThroughput], meanNs, results.MaxBucketWidth, valid...)
-		write, get := c.minLatencies()
-		c.checkPath(&v, analysis.WritePath, write, valid)
-		c.checkPath(&v, analysis.GetPath, get, valid)
+		for _, path := range analysis.Paths {
+			c.checkPath(&v, path, valid)
+		}
 	}
 }
 
@@ -145,9 +148,16 @@ func slowest(trial *results.Trial) float64 {
 	return time.Duration(trial.Response[results.AllOperations].MaxNs).Seconds()
 }
 
-// checkCapacity holds that valid trials carry no more than the hardware can. Every written value crosses the
-// leader's interface once for each follower in a quorum, and the link and the disk of each of them. The
-// interface also carries the values of the gets that the leader serves.
+// isHealthyClosedLoop reports whether trials are of a closed loop with neither events nor failed
+// operations. An open loop times the operations that are due in the window, and its nodes others.
+func (c *lawChecker) isHealthyClosedLoop(trials []*results.Trial) bool {
+	hasFailures := slices.ContainsFunc(trials, func(t *results.Trial) bool { return t.Failed() > 0 })
+	return c.rate == 0 && len(c.events) == 0 && !hasFailures
+}
+
+// checkCapacity holds that valid trials carry no more than the hardware can. Every written value
+// crosses the leader's interface once for each follower in a quorum, and the link and the disk of
+// each of them. The interface also carries the values of the gets that the leader serves.
 func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*results.Trial) {
 	bytesOf := func(op string) float64 { // at least
 		small := cmp.Or(metrics["small-"+op+"-ops/s"], metrics[op+"-ops/s"])
@@ -165,9 +175,10 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 		read = 0
 	}
 
-	// The operations in flight at the start of the window get credit in it for bytes that were carried before.
-	// Prorating accounts for those that wait for the hardware or are using it, which leaves those that it has
-	// carried already: as many bytes as it carries in the time that the rest of their way takes.
+	// The operations in flight at the start of the window get credit in it for bytes that were
+	// carried before. Prorating accounts for those that wait for the hardware or are using it,
+	// which leaves those that it has carried already: as many bytes as it carries in the time that
+	// the rest of their way takes.
 	check := func(law string, bytesPerS, bandwidth float64, others ...float64) {
 		if bandwidth == 0 {
 			return
@@ -190,22 +201,24 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 	check(lawNIC, c.followersInQuorum()*written+read, c.nicBandwidth, c.linkBandwidth, c.diskBandwidth)
 }
 
-// checkLittle holds that throughput × (mean latency + think time) is the number of clients, in a closed loop
-// without events or errors. resolution is the relative error of meanNs.
+// checkLittle holds that throughput × (mean latency + think time) is the number of clients, in a
+// closed loop without events or errors. resolution is the relative error of meanNs.
 func (c *lawChecker) checkLittle(opsPerS, meanNs, resolution float64, trials ...*results.Trial) {
-	if c.rate > 0 || len(c.events) > 0 || slices.ContainsFunc(trials, func(t *results.Trial) bool { return t.Failed() > 0 }) {
+	if !c.isHealthyClosedLoop(trials) {
 		return
 	}
 	cycle := meanNs/1e9 + c.thinkTime.Seconds()
 	var tolerance, spread float64
 	for _, trial := range trials {
-		// Each client has one operation in flight at an edge of the window. It adds up to one to the count, and
-		// up to its latency to the time. The mean of n exponential pauses has a relative error of 1/√n.
+		// Each client has one operation in flight at an edge of the window. It adds up to one to
+		// the count, and up to its latency to the time. The mean of n exponential pauses has a
+		// relative error of 1/√n.
 		n := float64(trial.Operations)
 		const standardErrors = 5
 		pauses := standardErrors * c.thinkTime.Seconds() / cycle / math.Sqrt(n)
 		tolerance = max(tolerance, (1+float64(c.clients)/n)*(1+slowest(trial)/trial.WindowS)-1+pauses)
-		// A variant's throughput and latency are different kinds of means, and each lies between its trials'.
+		// A variant's throughput and latency are different kinds of means, and each lies between
+		// its trials'.
 		spread = max(spread, trial.OpsPerS/opsPerS-1, opsPerS/trial.OpsPerS-1)
 	}
 	tolerance = (1+tolerance)*(1+spread)*(1+resolution) - 1
@@ -213,66 +226,81 @@ func (c *lawChecker) checkLittle(opsPerS, meanNs, resolution float64, trials ...
 }
 
 // checkPath checks the histogram and the stages of a variant's writes or gets.
-func (c *lawChecker) checkPath(v *analysis.VariantSummary, path analysis.Path, minLatency time.Duration,
-	trials []*results.Trial,
-) {
+func (c *lawChecker) checkPath(v *analysis.VariantSummary, path analysis.Path, trials []*results.Trial) {
+	minWrite, minGet := c.minLatencies()
+	minLatency := minWrite
 	operations := []string{"put", "small-put", "large-put", "insert"}
-	isAll := c.readRatio == 0
+	isWholeLoad := c.readRatio == 0
 	if path == analysis.GetPath {
+		minLatency = minGet
 		operations = []string{"get", "small-get", "large-get"}
-		isAll = c.readRatio == 1
+		isWholeLoad = c.readRatio == 1
 	}
-	var parts []*results.Histogram
-	for _, op := range operations {
-		if h := v.OperationLatency[op]; h != nil {
-			parts = append(parts, h)
+	histogram := v.Latency
+	if !isWholeLoad {
+		histogram = results.MergeHistograms()
+		for _, op := range operations {
+			if part := v.OperationLatency[op]; part != nil {
+				histogram = results.MergeHistograms(histogram, part)
+			}
 		}
 	}
-	if isAll {
-		parts = []*results.Histogram{v.Latency}
-	}
-	if len(parts) == 0 {
+	if histogram.Count() == 0 {
 		return
 	}
-	histogram := results.MergeHistograms(parts...)
-	count, meanNs := histogram.Tail(0)
-	if count == 0 {
-		return
-	}
-
 	// This holds for every single operation, so it needs no tolerance.
 	c.within(lawRoundTrip, float64(histogram.Buckets[0].UpperNs), float64(minLatency), math.Inf(1))
+	if c.isHealthyClosedLoop(trials) {
+		c.checkStages(v, path, histogram, trials)
+	}
+}
 
-	// The report has the stages of the trials in which one node led throughout.
-	lacksStages := func(t *results.Trial) bool { return t.Stages == nil || t.Stages.InvalidReason != "" || t.Failed() > 0 }
-	stages := v.Breakdown(path.Stages(), analysis.AllRequests)
-	if len(c.events) > 0 || slices.ContainsFunc(trials, lacksStages) || stages == nil || stages.ServerOnly {
+// checkStages holds that the stages of a path add up to the mean of its histogram. The report has
+// them only for the trials in which one node led throughout, and timed some of these operations.
+func (c *lawChecker) checkStages(
+	v *analysis.VariantSummary, path analysis.Path, histogram *results.Histogram, trials []*results.Trial,
+) {
+	lacksStages := func(t *results.Trial) bool {
+		return t.Stages == nil || path == analysis.GetPath && t.Stages.Gets == nil ||
+			path == analysis.WritePath && t.Stages.Writes == nil
+	}
+	hasRMW := slices.Contains(c.flags, "--rmw-ratio") // the nodes cannot tell its parts from other operations
+	if hasRMW || slices.ContainsFunc(trials, lacksStages) {
 		return
 	}
-	// The total is exact, but a bucket of the histogram is not.
-	c.within(lawStages, stages.TotalNs, meanNs*(1-results.MaxBucketWidth), meanNs*(1+results.MaxBucketWidth))
+	var sumNs, onNodesNs float64
+	for _, stage := range path.Stages() {
+		ns := v.Metrics[stage.Key(analysis.AllRequests)].Center
+		sumNs += ns
+		if !stage.IsRemainder() {
+			onNodesNs += ns
+		}
+	}
 
-	// The client's stage is what the nodes' stages leave of that total, so they add up only if it holds the
-	// client's round trip. The nodes and the clients may disagree on the operations in flight at both edges.
+	// The nodes and the clients may disagree on the operations in flight at both edges of the
+	// window.
+	count, meanNs := histogram.Tail(0)
 	var edgesNs float64
 	for _, trial := range trials {
 		edgesNs += 2 * float64(c.clients) * slowest(trial) * 1e9 / count
 	}
-	onNodes := 0.0
-	for _, part := range stages.Parts {
-		if !part.Stage.IsRemainder() {
-			onNodes += part.MeanNs
-		}
+	// The client's stage is what the others leave, so it absorbs that unless it would be negative.
+	// The sum is then exact, but a bucket of the histogram is not.
+	lowest, highest := meanNs*(1-results.MaxBucketWidth), meanNs*(1+results.MaxBucketWidth)
+	if sumNs == onNodesNs {
+		highest += edgesNs
 	}
-	if !slices.Contains(c.flags, "--rmw-ratio") { // the nodes time its parts with the other writes and gets
-		c.within(lawRemainder, onNodes, 0, stages.TotalNs-float64(2*c.clientDelay)+edgesNs)
-	}
+	c.within(lawStages, sumNs, lowest, highest)
+	// The other stages are right only if they leave the client's round trip.
+	c.within(lawRemainder, onNodesNs, 0, meanNs*(1+results.MaxBucketWidth)-float64(2*c.clientDelay)+edgesNs)
 }
 
-// checkFaults holds that each fault in a trial's timeline lasts as long as its event says, unless the window or
-// its node ends first. An event also starts on time, unless it may have had to wait for a leader.
+// checkFaults holds that each fault in a trial's timeline lasts as long as its event says, unless
+// the window or its node ends first. An event also starts on time, unless it may have had to wait
+// for a leader.
 func (c *lawChecker) checkFaults(trial *results.Trial) {
-	// Injecting a fault takes a few RPCs to each node, which bypass the simulated hardware.
+	// An event waits for no simulated hardware, so this only allows for one poll of the cluster's
+	// state.
 	const tolerance = 0.010
 	onTime := func(seconds float64, planned time.Duration) {
 		c.t.Helper()

@@ -18,8 +18,8 @@ const (
 	maxBytesPerS = 3e6
 )
 
-// scenario is a random run of raftkv in virtual time. The laws take their limits from here, and not from
-// the settings that the run has recorded.
+// scenario is a random run of raftkv in virtual time. The laws take their limits from here, and not
+// from the settings that the run has recorded.
 type scenario struct {
 	nodes, clients int
 	rate           float64 // 0 for a closed loop
@@ -48,7 +48,8 @@ type event struct {
 
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
-// newScenario returns the scenario of a seed. A change to what it draws gives every seed a new scenario.
+// newScenario returns the scenario of a seed. A change to what it draws gives every seed a new
+// scenario.
 func newScenario(seed uint64) *scenario {
 	r := rand.New(rand.NewPCG(seed, 0))
 	for {
@@ -146,7 +147,8 @@ func (s *scenario) drawLoad(r *rand.Rand) {
 	}
 }
 
-// drawEvents gives a third of the scenarios two events that are close enough to get in each other's way.
+// drawEvents gives a third of the scenarios two events that are close enough to get in each other's
+// way.
 func (s *scenario) drawEvents(r *rand.Rand) {
 	if r.IntN(3) > 0 {
 		return
@@ -195,8 +197,8 @@ func (s *scenario) drawEvents(r *rand.Rand) {
 	s.set("events", strings.Join(steps, "; "))
 }
 
-// drawSettings draws what no law depends on. It either fixes the window, or compares two values of a
-// setting, for which the lab sizes the window itself.
+// drawSettings draws what no law depends on. It either fixes the window, or compares two values of
+// a setting, for which the lab sizes the window itself.
 func (s *scenario) drawSettings(r *rand.Rand) {
 	settings := [][]string{
 		{"calls", "unary", "batched"},
@@ -239,8 +241,9 @@ func (s *scenario) drawSettings(r *rand.Rand) {
 // followersInQuorum returns the number of followers that must have a write before it commits.
 func (s *scenario) followersInQuorum() float64 { return float64(s.nodes / 2) }
 
-// minLatencies returns the time that the delays of the hardware add to every write and to every get. A
-// follower writes to its disk before it acknowledges, so a write waits for a link and a disk in sequence.
+// minLatencies returns the time that the delays of the hardware add to every write and to every
+// get. A follower writes to its disk before it acknowledges, so a write waits for a link and a disk
+// in sequence.
 func (s *scenario) minLatencies() (write, get time.Duration) {
 	quorum := 2 * (s.linkDelay - s.linkJitter)
 	write = 2*s.clientDelay + quorum + s.diskDelay
