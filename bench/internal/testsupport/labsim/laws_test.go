@@ -171,7 +171,9 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 	case 1:
 		read = metrics[results.MetricBytesPerSecond]
 	}
-	if !c.readsAtLeader {
+	// A client keeps sending gets to a former leader, so that several interfaces carry them.
+	changesLeader := func(t *results.Trial) bool { return len(t.LeaderChanges) > 0 }
+	if !c.readsAtLeader || slices.ContainsFunc(trials, changesLeader) {
 		read = 0
 	}
 
@@ -320,7 +322,8 @@ func (c *lawChecker) checkFaults(trial *results.Trial) {
 		}
 
 		isKill := func(logged results.Event) bool { return logged.Action == "kill" && logged.Node == start.Node }
-		if e.duration == 0 || start.OffsetS+e.duration.Seconds() > trial.WindowS || slices.ContainsFunc(trial.Events, isKill) {
+		outlastsWindow := start.OffsetS+e.duration.Seconds() > trial.WindowS
+		if e.duration == 0 || outlastsWindow || slices.ContainsFunc(trial.Events, isKill) {
 			continue
 		}
 		ending := fmt.Sprintf("the links of node %d ", start.Node)

@@ -275,12 +275,12 @@ func (s *scenario) isCheap() bool {
 
 // String returns the command line of the scenario.
 func (s *scenario) String() string {
-	line := "raftbench run"
+	words := []string{"raftbench", "run"}
 	for _, flag := range s.flags {
 		if strings.Contains(flag, " ") {
 			flag = "'" + flag + "'"
 		}
-		line += " " + flag
+		words = append(words, flag)
 	}
-	return line
+	return strings.Join(words, " ")
 }
