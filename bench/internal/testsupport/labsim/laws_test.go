@@ -159,22 +159,25 @@ func (c *lawChecker) isHealthyClosedLoop(trials []*results.Trial) bool {
 // crosses the leader's interface once for each follower in a quorum, and the link and the disk of
 // each of them. The interface also carries the values of the gets that the leader serves.
 func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*results.Trial) {
-	bytesOf := func(op string) float64 { // at least
+	// Each class of operations is prorated on its own, so the law is about single figures, and not
+	// about their sums.
+	bytesOf := func(op string) float64 { // of its largest class, at least
 		small := cmp.Or(metrics["small-"+op+"-ops/s"], metrics[op+"-ops/s"])
-		return small*float64(c.minSize) + metrics["large-"+op+"-ops/s"]*float64(c.largeSize)
+		return max(small*float64(c.minSize), metrics["large-"+op+"-ops/s"]*float64(c.largeSize))
 	}
-	written := bytesOf("put") + bytesOf("insert") + bytesOf("rmw")
-	read := bytesOf("get")
-	switch c.readRatio {
-	case 0:
-		written = metrics[results.MetricBytesPerSecond]
-	case 1:
-		read = metrics[results.MetricBytesPerSecond]
+	total := metrics[results.MetricBytesPerSecond]
+	written := max(bytesOf("put"), bytesOf("insert"), bytesOf("rmw"))
+	if c.readRatio == 0 {
+		written = total
 	}
+	sent := c.followersInQuorum() * written
 	// A client keeps sending gets to a former leader, so that several interfaces carry them.
 	changesLeader := func(t *results.Trial) bool { return len(t.LeaderChanges) > 0 }
-	if !c.readsAtLeader || slices.ContainsFunc(trials, changesLeader) {
-		read = 0
+	if c.readsAtLeader && !slices.ContainsFunc(trials, changesLeader) {
+		sent = max(sent, bytesOf("get"))
+		if c.nodes > 1 || c.readRatio == 1 {
+			sent = max(sent, total)
+		}
 	}
 
 	// The operations in flight at the start of the window get credit in it for bytes that were
@@ -187,6 +190,9 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 		}
 		write, _ := c.minLatencies()
 		rest := (write + 4*c.linkJitter).Seconds()
+		for _, e := range c.events {
+			rest += e.duration.Seconds()
+		}
 		for _, other := range others {
 			if other > 0 {
 				rest += float64(max(c.maxSize, c.largeSize)) / other
@@ -200,7 +206,7 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 	}
 	check(lawLink, written, c.linkBandwidth, c.diskBandwidth)
 	check(lawDisk, written, c.diskBandwidth)
-	check(lawNIC, c.followersInQuorum()*written+read, c.nicBandwidth, c.linkBandwidth, c.diskBandwidth)
+	check(lawNIC, sent, c.nicBandwidth, c.linkBandwidth, c.diskBandwidth)
 }
 
 // checkLittle holds that throughput × (mean latency + think time) is the number of clients, in a
