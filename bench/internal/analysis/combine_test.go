@@ -126,3 +126,18 @@ func TestQuotientsAreSumsOverSums(t *testing.T) {
 		assert.InEpsilon(t, want, metrics[metric].Center, 1e-9, metric)
 	}
 }
+
+// Both trials have 100 puts per second, and the longer one has fewer gets.
+func TestThroughputOfATypeIsNotAboveAllTrials(t *testing.T) {
+	run := runtest.OneLoad([]float64{400, 200})
+	run.Variants[0].Config = map[string]string{"op": "mixed", "read-ratio": "0.5"}
+	for i, trial := range runtest.TrialsOf(run, "") {
+		seconds := []uint64{1, 10}[i]
+		trial.Operations *= seconds
+		trial.Response["put"] = results.Latency{Count: 100 * seconds}
+		trial.Response["get"] = results.Latency{Count: trial.Operations - 100*seconds}
+	}
+	puts := analysis.Summarize(run).Variants[0].Metrics["put-ops/s"].Center
+	assert.LessOrEqual(t, puts, 100.0)
+	assert.Greater(t, puts, 90.0)
+}

@@ -219,7 +219,9 @@ func operationThroughput(op operationType) Metric {
 			}
 			// A type that did not occur in a trial has a share of 0.
 			share := (float64(t.Response[op.name].Count) + t.EdgeOperations[op.name]) / all
-			return Sample{Value: share * t.OpsPerS, Weight: all}, true
+			// The whole weighs each trial's rate the same, however long its window is. If the shares
+			// weighed operations, their product could exceed the type's throughput in every trial.
+			return Sample{Value: share * t.OpsPerS, Weight: t.OpsPerS}, true
 		}},
 	}
 }
