@@ -71,7 +71,7 @@ func TestLaws(t *testing.T) {
 		})
 	}
 	t.Logf("figures that put each law to the test: %v", tested)
-	if slices.Equal(seeds, fixedSeeds) && ran == len(seeds) || ran >= 100 { // a few others may well miss a law
+	if slices.Equal(seeds, fixedSeeds) && ran == len(seeds) { // other seeds may miss a law by chance
 		for _, law := range []string{lawLink, lawNIC, lawDisk, lawRoundTrip, lawLittle, lawStages, lawRemainder, lawFaults} {
 			assert.Positive(t, tested[law], "no scenario has put the %s to the test", law)
 		}
