@@ -14,19 +14,18 @@ import (
 // that remains is real. A repetition that lacks a value has NaN. The result is nil if there is no
 // such bound.
 //
-// A short window and an unsteady speed leave a range of throughputs, and are assumed to move any
-// other metric by the same factor, as they do the latency by Little's law. A trial in which nothing
-// completed has no other metric, so it is judged by that range alone. The remaining warnings mean
-// that a side is worse than it looks by an unknown amount, which excuses a variant only if that
-// side is the baseline.
+// A short window leaves a range of throughputs, and is assumed to move any other metric by the same
+// factor, as it does the latency by Little's law. A trial in which nothing completed has no other
+// metric, so it is judged by that range alone. The other warnings have a direction but no size, so
+// they either leave no bound, or cannot excuse the variant at all.
 func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
-	mayBeFarWorse := baseline.IsCensored(metric) || baseline.latentStall != nil ||
-		checkRecurring(baseline, baseline.followerWarnings) != nil
-	if mayBeFarWorse {
+	is := func(w *results.Warning, kind results.WarningKind) bool { return w != nil && w.Kind == kind }
+	variantMayBeBetter := is(checkWarm(v, baseline), results.WarnSpeedup)
+	baselineMayBeWorse := is(checkWarm(baseline, v), results.WarnSlowdown) || baseline.IsCensored(metric) ||
+		baseline.latentStall != nil || checkRecurring(baseline, baseline.followerWarnings) != nil
+	if variantMayBeBetter || baselineMayBeWorse {
 		return nil
 	}
-	isUnsteady := checkWarm(v, baseline) != nil
-	isBaselineUnsteady := checkWarm(baseline, v) != nil
 	exponent := 1.0
 	if Direction(metric) != stats.HigherIsBetter {
 		exponent = -1
@@ -40,8 +39,8 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 			continue
 		}
 		b := baseline.trials[i]
-		_, highest := v.throughputRange(t, isUnsteady)
-		lowest, _ := baseline.throughputRange(b, isBaselineUnsteady)
+		_, highest := v.throughputRange(t)
+		lowest, _ := baseline.throughputRange(b)
 		switch {
 		case lowest <= 0:
 			return nil
@@ -57,19 +56,13 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 
 // throughputRange returns the throughputs, in ops/s, that are consistent with one of the variant's
 // trials.
-func (s *Samples) throughputRange(t *results.Trial, isUnsteady bool) (lowest, highest float64) {
+func (s *Samples) throughputRange(t *results.Trial) (lowest, highest float64) {
 	lowest, highest = t.OpsPerS, t.OpsPerS
 	if t.Warnings.Has(results.WarnShortWindow) {
 		// Where the edges of the window fall changes the count by up to one operation per client.
 		clients, _ := strconv.ParseFloat(s.Variant.Setting("clients"), 64)
 		lowest = min(lowest, (float64(t.Operations)-clients)/t.WindowS)
 		highest = max(highest, (float64(t.Operations)+clients)/t.WindowS)
-	}
-	if isUnsteady && shouldBeSteady(t) {
-		if first, second := speedByHalf(t, &s.Variant); first+second > 0 {
-			lowest *= 2 * min(first, second) / (first + second)
-			highest *= 2 * max(first, second) / (first + second)
-		}
 	}
 	return lowest, highest
 }

@@ -219,7 +219,7 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 	}
 }
 
-// A warning excuses only as much of a loss as it can explain.
+// A warning excuses only a loss that it could have caused.
 func TestWarningsDoNotExcuseEveryLoss(t *testing.T) {
 	at := func(speed float64, change func(*results.Trial)) *results.Run {
 		run := runtest.OneLoad(runtest.Scaled(speed, quiet))
@@ -236,10 +236,10 @@ func TestWarningsDoNotExcuseEveryLoss(t *testing.T) {
 		before, after *results.Run
 		want          analysis.GateStatus
 	}{
-		"as fast once warm":       {before: at(1, steady), after: at(0.8, warming), want: analysis.GateInconclusive},
-		"slower even when warm":   {before: at(1, steady), after: at(0.7, warming), want: analysis.GateRegression},
-		"the baseline slows down": {before: at(1, slowing), after: at(0.8, steady), want: analysis.GateInconclusive},
-		"but not that far":        {before: at(1, slowing), after: at(0.6, steady), want: analysis.GateRegression},
+		"still warming up":        {before: at(1, steady), after: at(0.5, warming), want: analysis.GateInconclusive},
+		"slower, and slowing":     {before: at(1, steady), after: at(0.8, slowing), want: analysis.GateRegression},
+		"the baseline slows down": {before: at(1, slowing), after: at(0.5, steady), want: analysis.GateInconclusive},
+		"the baseline warms up":   {before: at(1, warming), after: at(0.8, steady), want: analysis.GateRegression},
 		"slower, and lagging":     {before: at(1, steady), after: at(0.8, lagging), want: analysis.GateRegression},
 		"as fast, but lagging":    {before: at(1, steady), after: at(1, lagging), want: analysis.GateInconclusive},
 		"the baseline is lagging": {before: at(1, lagging), after: at(0.8, steady), want: analysis.GateInconclusive},
