@@ -87,7 +87,7 @@ func batchingChart(r *report.Report) *chart.Chart {
 		throughput := v.Metrics[results.MetricThroughput]
 		text := phrase.Metric(results.MetricThroughput, throughput)
 		c.Bars = append(c.Bars, chart.Bar{
-			Labels:   []string{label, humanize.Plural(clientsOf(v), "client")},
+			Labels:   []string{label, phrase.Clients(v.Variant.Config["clients"])},
 			Text:     text,
 			Segments: []chart.Segment{{Tooltip: text, Style: style, Length: throughput.Center}},
 		})

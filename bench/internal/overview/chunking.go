@@ -6,7 +6,6 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -50,7 +49,7 @@ func chunkingTable(r *report.Report) doc.Table {
 		if strategy == "none" { // the others work with any append-size
 			strategy += ", " + phrase.Setting("append-size", measured.Config["append-size"])
 		}
-		load := formatValueSize(&v.Variant) + ", " + humanize.Plural(clientsOf(v), "client")
+		load := formatValueSize(&v.Variant) + ", " + phrase.Clients(v.Variant.Config["clients"])
 		if !slices.Contains(strategies, strategy) {
 			strategies = append(strategies, strategy)
 		}

@@ -86,7 +86,7 @@ func describeTopology(v *results.Variant) string {
 
 // describeRow names a row of the throughputTable, as in "put, 8 clients, WAL, 1 ms RTT".
 func describeRow(v *analysis.VariantSummary) string {
-	return phrase.Join(", ", v.Variant.LoadName(), humanize.Plural(clientsOf(v), "client"),
+	return phrase.Join(", ", v.Variant.LoadName(), phrase.Clients(v.Variant.Config["clients"]),
 		describeStorage(&v.Variant), describeLink(&v.Variant))
 }
 
@@ -120,7 +120,7 @@ func describeLoad(r *report.Report) string {
 		text += " of " + formatValueSize(&first.Variant)
 	}
 	if len(r.ValuesOf("clients")) == 1 {
-		text += ", " + humanize.Plural(clientsOf(first), "client")
+		text += ", " + phrase.Clients(first.Variant.Config["clients"])
 	}
 	if first.Variant.Thinks() {
 		text += ", " + phrase.Setting("think-time", first.Variant.Config["think-time"])

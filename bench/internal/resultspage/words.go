@@ -89,9 +89,7 @@ func describeCondition(name, value string) string {
 	case "value-compressibility":
 		return "values that compress by " + formatFraction(value)
 	case "clients":
-		if clients, err := strconv.Atoi(value); err == nil {
-			return humanize.Plural(clients, "client")
-		}
+		return phrase.Clients(value)
 	case "rate":
 		return cmp.Or(phrase.SpecialMeaning(name, value), "open loop at "+value+" ops/s")
 	}

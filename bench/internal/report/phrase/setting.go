@@ -62,6 +62,14 @@ func Settings(params map[string]string, axes []string) string {
 	return strings.Join(settings, " ")
 }
 
+// Clients words a value of the clients setting: "16 clients", or "clients=auto".
+func Clients(value string) string {
+	if count, err := strconv.Atoi(value); err == nil {
+		return humanize.Plural(count, "client")
+	}
+	return Setting("clients", value)
+}
+
 // Label lists a variant's values of the given axes for a legend or a title. It words the size of
 // the load and the cluster as a quantity: "storage=wal, 16 clients".
 func Label(v *results.Variant, axes []string) string {

@@ -91,7 +91,7 @@ func storesHeadline(r *report.Report, result *analysis.Result) string {
 
 	load := "concurrent clients"
 	if clients := cmp.Or(result.Conditions["clients"], baseline.Variant.Config["clients"]); clients != "" {
-		load = clients + " clients"
+		load = phrase.Clients(clients)
 	}
 	isNamed := func(axis string) bool { return axis == "clients" || axis == "op" || axis == "workload" }
 	load = phrase.Join(", ", load, phrase.Settings(result.Conditions, slices.DeleteFunc(r.ConditionAxes(), isNamed)))
