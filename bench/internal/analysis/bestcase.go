@@ -15,9 +15,9 @@ import (
 // such bound.
 //
 // A short window leaves a range of throughputs, and is assumed to move any other metric by the same
-// factor, as it does the latency by Little's law. A trial in which nothing completed has no other
-// metric, so it is judged by that range alone. The other warnings have a direction but no size, so
-// they either leave no bound, or cannot excuse the variant at all.
+// factor, as it does the latency by Little's law. A trial in which nothing completed has only that
+// range, which bounds the throughput and the latency of all operations together. The other warnings
+// have a direction but no size, so they either leave no bound, or cannot excuse the variant at all.
 func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 	is := func(w *results.Warning, kind results.WarningKind) bool { return w != nil && w.Kind == kind }
 	variantMayBeBetter := is(checkWarm(v, baseline), results.WarnSpeedup)
@@ -31,6 +31,8 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 		exponent = -1
 	}
 
+	isOverallLatency := results.IsLatency(metric) && results.MetricByKey(metric).Operation() == results.AllOperations
+	isOverallSpeed := isOverallLatency || slices.Contains(throughputMetrics, metric)
 	measured := divide(v.Values(metric), baseline.Values(metric))
 	ratios := sampleTable{}
 	for _, t := range slices.Concat(v.trials, v.emptyTrials) {
@@ -44,14 +46,43 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 		switch {
 		case lowest <= 0:
 			return nil
-		case t.Operations == 0:
+		case t.Operations == 0 && isOverallSpeed:
 			ratios.set(metric, t.Repetition, math.Pow(highest/lowest, exponent))
+		case t.Operations == 0:
 		case t.Repetition <= len(measured):
 			explained := (highest / t.OpsPerS) * (b.OpsPerS / lowest)
 			ratios.set(metric, t.Repetition, measured[t.Repetition-1]*math.Pow(explained, exponent))
 		}
 	}
 	return ratios[metric]
+}
+
+// boundLoss returns the [Comparison.BestCase] of a comparison that [CheckComparable] rejects, or
+// nil. There is none under a mixed load, in which one operation type may gain, or if a side has not
+// reached the steady state that advice is about.
+func (a *Analyzer) boundLoss(c Comparison, level float64) *Comparison {
+	v := a.samples[c.Variant]
+	baseline := a.samples[c.Baseline]
+	if a.OperationMetrics(&v.Variant) != nil || checkWarm(v, baseline) != nil || checkWarm(baseline, v) != nil {
+		return nil
+	}
+	for _, sides := range [][2]*Samples{{v, baseline}, {baseline, v}} {
+		ratios := BestCaseRatios(c.Metric, sides[0], sides[1])
+		bound := c
+		bound.Warning = nil
+		bound.IsBound = true
+		bound.Ratio = stats.PairedRatio(ratios, slices.Repeat([]float64{1}, len(ratios)), level)
+		bound.Verdict = bound.Ratio.Verdict(Direction(c.Metric))
+		switch {
+		case bound.clearLoss() == nil:
+		case sides[0] == v:
+			return &bound
+		default:
+			bound.Variant, bound.Baseline = c.Baseline, c.Variant
+			return new(bound.inverse(c.Name))
+		}
+	}
+	return nil
 }
 
 // throughputRange returns the throughputs, in ops/s, that are consistent with one of the variant's

@@ -25,6 +25,8 @@ type Comparison struct {
 	Metric string `json:"metric"`
 	// Ratio is the variant's value divided by the baseline's. Its interval is paired by repetition.
 	Ratio stats.Estimate `json:"ratio,omitzero"`
+	// IsBound reports that Ratio is the best case for the side that loses; see [BestCaseRatios].
+	IsBound bool `json:"bound,omitempty"`
 	// Verdict classifies Ratio. It is empty for a variant that fails.
 	Verdict stats.Verdict `json:"verdict"`
 	// Problem says why the variant has no value to compare. In a row of a regression gate, it says
@@ -33,6 +35,9 @@ type Comparison struct {
 	// Warning says why there is no Ratio although both sides have values, for example because one
 	// of them is only a lower bound.
 	Warning *results.Warning `json:"warning,omitempty"`
+	// BestCase is set beside a Warning if one side clearly loses even in its best case. It has that
+	// bound.
+	BestCase *Comparison `json:"best_case,omitempty"`
 	// ByOperation compares each operation type of a mixed load, except the one that Metric covers.
 	ByOperation []Comparison `json:"by_operation,omitempty"`
 
@@ -185,6 +190,9 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 		c.Problem = v.findProblem(metric, baseline)
 		if c.Problem == nil {
 			c.Warning = CheckComparable(metric, v, baseline)
+		}
+		if c.Warning != nil {
+			c.BestCase = a.boundLoss(c, stats.PerComparisonConfidence(level, len(ids)-1))
 		}
 		switch {
 		case c.isValid():

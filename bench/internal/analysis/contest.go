@@ -22,7 +22,7 @@ func (a *Analyzer) advise(r *Result) {
 	var undecided []Judgment
 	var comparable []string
 	for _, id := range candidates {
-		switch j := a.checkCandidate(r, id); {
+		switch j := a.checkCandidate(r, id, len(candidates) == 1); {
 		case len(candidates) == 1 && len(twins) > 0:
 			undecided = append(undecided, Judgment{Variant: id, Reason: ReasonUnexercised})
 		case j != nil:
@@ -78,12 +78,13 @@ func (a *Analyzer) separateFailures(r *Result) (failed []Judgment, others []stri
 }
 
 // checkCandidate returns the judgment of a variant that cannot be compared with any other, or nil.
-func (a *Analyzer) checkCandidate(r *Result, id string) *Judgment {
+// A warning is left to the variant's comparisons, unless it has no rival.
+func (a *Analyzer) checkCandidate(r *Result, id string, isAlone bool) *Judgment {
 	v := a.samples[id]
 	switch warning := cmp.Or(checkCensored(r.Metric, v), checkReliable(v)); {
 	case v.Trials == 0:
 		return &Judgment{Variant: id, Reason: ReasonUnmeasured, Problem: v.ErrorProblem(ProblemUnmeasured)}
-	case warning != nil:
+	case warning != nil && isAlone:
 		return &Judgment{Variant: id, Reason: ReasonNotComparable, Warning: warning}
 	case v.Estimate(r.Metric).N < r.MinRepetitions:
 		return &Judgment{Variant: id, Reason: ReasonFewRepetitions}
@@ -120,6 +121,11 @@ func (a *Analyzer) compareAll(r *Result, ids []string) *contest {
 			}
 		}
 	}
+	for key, comparison := range c.comparisons {
+		if comparison.BestCase != nil {
+			c.comparisons[key] = *comparison.BestCase
+		}
+	}
 	return c
 }
 
@@ -154,9 +160,10 @@ func (a *Analyzer) adviseAcrossLoads(s *Summary) {
 	c := a.newContest(overall.Baseline, []string{overall.Baseline, overall.Variant})
 	c.comparisons[change] = overall
 	for _, r := range s.Results { // the mean hides what a variant loses under a single load
+		rejected := VariantsOf(slices.Concat(r.Advice.Avoid, r.Advice.Failed))
 		for _, row := range r.Comparisons {
-			c.hiddenCosts[change] = c.hiddenCosts[change] || r.Kind == TradeOff || r.Advice.Avoids(row.Variant)
-			c.hiddenCosts[reverse] = c.hiddenCosts[reverse] || r.Kind == TradeOff || r.Advice.Avoids(row.Baseline)
+			c.hiddenCosts[change] = c.hiddenCosts[change] || r.Kind == TradeOff || slices.Contains(rejected, row.Variant)
+			c.hiddenCosts[reverse] = c.hiddenCosts[reverse] || r.Kind == TradeOff || slices.Contains(rejected, row.Baseline)
 		}
 	}
 

@@ -138,10 +138,9 @@ func FormatSetting(name, value string) string {
 }
 
 // nameOf lists the settings that distinguish a variant within its group, leaving out those that it
-// shares with its baseline. The name is empty if there are none.
-func (g *grouping) nameOf(v *results.Variant) string {
+// shares with baseline, which may be nil. The name is empty if there are none.
+func (g *grouping) nameOf(v, baseline *results.Variant) string {
 	group := g.groupOf(v)
-	baseline := g.variants[v.BaselineID]
 	var settings []string
 	for _, axis := range g.run.Experiment.Axes {
 		value, ok := v.Params[axis]

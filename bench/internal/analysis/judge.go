@@ -50,10 +50,12 @@ func (c *contest) judge() (advice Advice, best string) {
 			rivals = append(rivals, id)
 		}
 	}
-	// If a variant beats the baseline at no cost, a faster one that has a cost does not stand in
-	// its way.
+	// If a variant beats the baseline at no cost, a faster one that slows some operation type down
+	// does not stand in its way.
 	unbeaten := slices.Clone(rivals)
-	hasCost := func(id string) bool { return slices.Contains(c.ids, c.baseline) && c.trades(id, c.baseline) }
+	hasCost := func(id string) bool {
+		return slices.Contains(c.ids, c.baseline) && c.trades(id, c.baseline) && !c.hiddenCosts[pair{id, c.baseline}]
+	}
 	if !slices.Contains(rivals, c.baseline) {
 		rivals = slices.DeleteFunc(rivals, hasCost)
 	}
@@ -77,7 +79,7 @@ func (c *contest) judge() (advice Advice, best string) {
 		j.Evidence = c.evidence(id, best)
 		switch {
 		case !isUnbeaten:
-			advice.Avoid = append(advice.Avoid, c.defeat(id, best))
+			advice.Avoid = append(advice.Avoid, c.defeat(id, slices.Concat([]string{best}, unbeaten, c.ids)))
 		case j.Reason != "":
 			advice.Undecided = append(advice.Undecided, j)
 		case id == best:
@@ -188,10 +190,9 @@ func (c *contest) leader(ids []string) string {
 	return ""
 }
 
-// defeat returns the judgment of a variant that is beaten. Its evidence is against the best variant if
-// that beats it, and otherwise against the first that does.
-func (c *contest) defeat(id, best string) Judgment {
-	candidates := slices.Concat([]string{best}, c.ids)
+// defeat returns the judgment of a variant that is beaten. Its evidence is against the first of the
+// candidates that beats it.
+func (c *contest) defeat(id string, candidates []string) Judgment {
 	winner := candidates[slices.IndexFunc(candidates, func(other string) bool { return c.isBeaten(id, other) })]
 	comparison := c.between(id, winner)
 	metric := comparison.clearLoss().Metric

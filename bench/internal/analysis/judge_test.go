@@ -118,7 +118,11 @@ func TestAdvice(t *testing.T) {
 		},
 		"a rival with a warning": {
 			run:  withDoubt("v03", of(speeds{"a=1": times(1), "a=2": times(2), "a=3": times(3)})),
-			want: "avoid: a=1 avoid, a=2 rival-unknown, a=3 not-comparable",
+			want: "avoid: a=1 avoid, a=2 not-comparable, a=3 not-comparable",
+		},
+		"a loser with a warning that flatters it": {
+			run:  withDoubt("v01", of(speeds{"a=1": times(1), "a=2": times(2)})),
+			want: "use: a=2 good, a=1 avoid",
 		},
 		"a variant with errors": {
 			run:  withErrors("v02", of(speeds{"a=1": times(1), "a=2": times(2)})),
@@ -135,6 +139,10 @@ func TestAdvice(t *testing.T) {
 		"a loser among equal guarantees": {
 			run:  of(speeds{"a=1/tls=off": times(3), "a=1/tls=on": times(2), "a=2/tls=on": times(1)}),
 			want: "trade-off: a=2/tls=on avoid, a=1/tls=off trade-off, a=1/tls=on trade-off",
+		},
+		"guarantees beside a baseline that loses": {
+			run:  of(speeds{"a=1/tls=off": times(1), "a=2/tls=off": times(3), "a=2/tls=on": times(2)}),
+			want: "trade-off: a=1/tls=off avoid, a=2/tls=off trade-off, a=2/tls=on trade-off",
 		},
 		"small requests pay for the gain": {
 			run:  withSmallLatencies(of(speeds{"a=1": times(1), "a=2": times(2)}), 1, 10),
@@ -219,4 +227,12 @@ func TestCatchUpIsTheDefaultMetricOfJoins(t *testing.T) {
 	assert.Equal(t, "catch-up-s v02", metricOf("join at 100ms", "kill follower at 1s; join at 2s"))
 	assert.Equal(t, "ops/s v01", metricOf("join at 100ms", "none"))
 	assert.Equal(t, "ops/s v01", metricOf("join at 100ms"), "a single load reports both")
+}
+
+func TestSweepWithAJoinIsAboutItsLoad(t *testing.T) {
+	run := runtest.WithMetric(results.MetricAuto, runtest.TwoLoads(times(1), times(2)))
+	for i := range run.Variants {
+		run.Variants[i].Config["events"] = "join at 100ms"
+	}
+	assert.Equal(t, results.MetricThroughput, firstResult(run).Metric)
 }

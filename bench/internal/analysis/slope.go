@@ -82,11 +82,10 @@ func (s *Samples) addMessages(t *results.Trial) {
 
 // findPeak returns the [Curve.Peak] of a curve through variants of a group, or "" if none of them
 // can be compared.
-func findPeak(c *Curve, group *Result) string {
-	unfit := VariantsOf(slices.Concat(
-		group.Advice.Failed, group.Advice.UndecidedFor(ReasonUnmeasured, ReasonNotComparable)))
+func (a *Analyzer) findPeak(c *Curve, group *Result) string {
 	points := slices.DeleteFunc(slices.Clone(c.Points), func(p CurvePoint) bool {
-		return slices.Contains(unfit, p.Variant) || p.Metrics[c.Metrics[0]].N == 0
+		hasFailed := slices.Contains(VariantsOf(group.Advice.Failed), p.Variant)
+		return hasFailed || !IsExact(c.Metrics[0], p.Metrics[c.Metrics[0]]) || checkReliable(a.samples[p.Variant]) != nil
 	})
 	byValue := func(p, q CurvePoint) int {
 		return cmp.Compare(p.Metrics[c.Metrics[0]].Center, q.Metrics[c.Metrics[0]].Center)
@@ -104,7 +103,7 @@ func findPeak(c *Curve, group *Result) string {
 
 // findSlopes sets the peak of a curve, and explains the largest clear loss on each side of it.
 func (a *Analyzer) findSlopes(c *Curve, group *Result) {
-	c.Peak = findPeak(c, group)
+	c.Peak = a.findPeak(c, group)
 	if c.Peak == "" {
 		return
 	}

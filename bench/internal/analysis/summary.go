@@ -52,6 +52,9 @@ type VariantSummary struct {
 	// Name lists the settings that distinguish the variant within its [Result], such as
 	// "batching=none". It is empty if there are none.
 	Name string `json:"name"`
+	// NameInGroup is like Name, but also has the settings that the variant shares with its baseline
+	// and not with all of its group. Unlike Name, it is unambiguous beside any other variant.
+	NameInGroup string `json:"-"`
 	// Trials is the number of valid trials.
 	Trials int `json:"trials"`
 	// Failed reports whether the run gave up on the variant; see [results.Run.FailedVariants].

@@ -109,6 +109,9 @@ func changeCells(v *analysis.VariantSummary) (change, interval string) {
 	if v.Variant.Baseline {
 		return "", "baseline"
 	}
+	if bound := v.BestCase; bound != nil {
+		return phrase.Delta(bound.Ratio), phrase.Bound(bound)
+	}
 	change = phrase.Verdict(v.Ratio)
 	if v.Ratio.Significant() {
 		change = phrase.Delta(v.Ratio)

@@ -38,6 +38,10 @@ func (r *Report) Recommend(result *analysis.Result) string {
 	return phrase.Capitalize(strings.Join(clauses, "; "))
 }
 
+// nameInAdvice names a variant by all compared settings. "Avoid storage=wal" would blame a setting
+// for what the variant shares with its baseline.
+func (r *Report) nameInAdvice(id string) string { return phrase.OrBaseline(r.Variant(id).NameInGroup) }
+
 // sortAsMeasured puts variant IDs into the order of the experiment.
 func (r *Report) sortAsMeasured(ids []string) {
 	position := func(id string) int {
@@ -51,8 +55,8 @@ func (r *Report) sortAsMeasured(ids []string) {
 func (r *Report) numericValues(ids []string) []string {
 	var values []string
 	for _, id := range ids {
-		setting, _, _ := strings.Cut(r.NameOf(ids[0]), "=")
-		value, hasSetting := strings.CutPrefix(r.NameOf(id), setting+"=")
+		setting, _, _ := strings.Cut(r.nameInAdvice(ids[0]), "=")
+		value, hasSetting := strings.CutPrefix(r.nameInAdvice(id), setting+"=")
 		if !hasSetting || value == "" || !unicode.IsDigit(rune(value[0])) || strings.Contains(value, " ") {
 			return nil
 		}
@@ -70,7 +74,7 @@ func (r *Report) shortNames(ids []string) []string {
 		if i > 0 && values != nil {
 			names = append(names, values[i])
 		} else {
-			names = append(names, r.NameOf(id))
+			names = append(names, r.nameInAdvice(id))
 		}
 	}
 	return names
@@ -80,7 +84,7 @@ func (r *Report) shortNames(ids []string) []string {
 // of full names.
 func listNames(names []string, list func([]string) string) string {
 	if omitted := len(names) - phrase.MaxNamed; omitted > 0 && strings.Contains(names[len(names)-1], "=") {
-		names = append(slices.Clone(names[:phrase.MaxNamed]), fmt.Sprintf("%d more", omitted))
+		names = append(slices.Clone(names[:phrase.MaxNamed]), humanize.Plural(omitted, "other variant"))
 	}
 	return list(names)
 }
@@ -108,11 +112,15 @@ func (r *Report) WhyUndecided(result *analysis.Result) string {
 	for _, c := range result.Unmeasured() {
 		unmeasured = append(unmeasured, phrase.OrBaseline(c.Name))
 	}
+	repetitions := result.Repetitions
+	for _, j := range result.Advice.UndecidedFor(analysis.ReasonFewRepetitions) {
+		repetitions = min(repetitions, r.Variant(j.Variant).Metrics[result.Metric].N)
+	}
 	switch {
 	case result.Warning() != nil:
 		return result.Warning().String()
-	case result.Repetitions < result.MinRepetitions:
-		return phrase.TooFewRepetitions(result.Repetitions, result.MinRepetitions)
+	case repetitions < result.MinRepetitions:
+		return phrase.TooFewRepetitions(repetitions, result.MinRepetitions)
 	case len(unmeasured) > 0:
 		return "there are no valid trials of " + humanize.ShortList(unmeasured, phrase.MaxNamed)
 	}
@@ -148,17 +156,18 @@ func (r *Report) StateEvidence(result *analysis.Result) string {
 		if !slices.Contains(references, c.Baseline) {
 			references = append(references, c.Baseline)
 		}
+		c.Name = r.nameInAdvice(c.Variant)
 		clause := phrase.Comparison(&c)
 		if c.Verdict == stats.Worse && result.Advice.IsGood(c.Variant) {
 			clause = fmt.Sprintf("%s is only slightly worse (%s, %s)",
-				r.NameOf(c.Variant), phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
+				c.Name, phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
 		}
 		clauses[c.Baseline] = append(clauses[c.Baseline], clause)
 	}
 
 	var sentences []string
 	for _, id := range references {
-		sentences = append(sentences, fmt.Sprintf("Compared with %s, %s.", r.NameOf(id), humanize.List(clauses[id])))
+		sentences = append(sentences, fmt.Sprintf("Compared with %s, %s.", r.nameInAdvice(id), humanize.List(clauses[id])))
 	}
 	return strings.Join(sentences, " ")
 }

@@ -242,6 +242,9 @@ func deltaCell(v *analysis.VariantSummary) Cell {
 	if v.Verdict == "" || v.Failed {
 		return Cell{}
 	}
+	if bound := v.BestCase; bound != nil {
+		return Cell{Text: phrase.Delta(bound.Ratio) + " " + phrase.Bound(bound), Tone: verdictTones[bound.Verdict]}
+	}
 	text := string(v.Verdict)
 	if v.Ratio.Significant() {
 		text = phrase.Delta(v.Ratio)

@@ -90,6 +90,7 @@ func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 	return doc.Stat{
 		Name:    "Change in " + results.MetricByKey(c.Metric).Quantity,
 		Value:   phrase.Delta(c.Ratio),
+		Unit:    phrase.Bound(c),
 		Subject: subject,
 		Detail:  phrase.CI(c.Ratio),
 		Tone:    verdictTones[c.Verdict],

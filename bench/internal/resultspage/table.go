@@ -138,6 +138,8 @@ func formatChange(r *report.Report, c *analysis.Comparison) string {
 	switch {
 	case c.Fails():
 		return doc.Missing
+	case c.BestCase != nil:
+		return phrase.Delta(c.BestCase.Ratio) + " " + phrase.Bound(c.BestCase)
 	case c.Ratio.Significant():
 		return size + " " + bounds
 	}

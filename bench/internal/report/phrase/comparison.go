@@ -29,11 +29,20 @@ func Comparison(c *analysis.Comparison) string {
 			verb = "lowers"
 		}
 		quantity := results.MetricByKey(c.Metric).Quantity
-		return fmt.Sprintf("%s %s %s (%s, %s)", name, verb, quantity, Delta(c.Ratio), CI(c.Ratio))
+		return fmt.Sprintf("%s %s %s (%s, %s)", name, verb, quantity, Join(" ", Delta(c.Ratio), Bound(c)), CI(c.Ratio))
 	case c.Ratio.Equivalent():
 		return fmt.Sprintf("%s is %s (%s)", name, Equivalence(c.Ratio), CI(c.Ratio))
 	}
 	return fmt.Sprintf("%s is inconclusive (%s)", name, CI(c.Ratio))
+}
+
+// Bound returns what follows the ratio of a comparison if that is only a bound, such as "or worse",
+// and otherwise "".
+func Bound(c *analysis.Comparison) string {
+	if !c.IsBound {
+		return ""
+	}
+	return "or " + string(c.Verdict)
 }
 
 // Comparisons states the first few comparisons and counts the rest.

@@ -151,3 +151,11 @@ func TestCopyOfWinnerWithdrawsNoAdvice(t *testing.T) {
 		}
 	})
 }
+
+// The table must not call a comparison inconclusive from which the conclusion advises.
+func TestTableHasTheBoundOfTheAdvice(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.Scaled(2, runtest.Quiet)})
+	runtest.EditTrials(run, "v01", func(t *results.Trial) { t.Warnings.Add(results.WarnFollowerBehind.New()) })
+	text := strings.Join(strings.Fields(report.Digest(all.NewReport("", run)).Text()), " ")
+	require.Regexp(t, `Use codec=b; avoid codec=a\. .*\(2.0x or better, .* codec=b 2k \S+ 2.0x or better`, text)
+}

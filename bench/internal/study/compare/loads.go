@@ -41,7 +41,8 @@ func LoadsTable(r *report.Report, explained string) doc.Table {
 			shown[detail] = true
 			t.Notes = append(t.Notes, load+": "+phrase.Problem(row)+".")
 		}
-		t.AddRow(load, value(row.Variant), value(row.Baseline), formatPreciseDelta(row.Ratio), verdict)
+		change := phrase.Join(" ", formatPreciseDelta(row.Ratio), phrase.Bound(row))
+		t.AddRow(load, value(row.Variant), value(row.Baseline), change, verdict)
 	}
 	return t
 }

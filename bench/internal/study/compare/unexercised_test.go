@@ -128,7 +128,8 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			slow: "compression=zstd", want: "^No advice on compression: .* Try value-compressibility",
 		},
 		{
-			name: "compressible values", source: zstd, counters: counters{results.CounterCompressionSaved: 200e3}, want: exercised,
+			name: "compressible values", source: zstd, counters: counters{results.CounterCompressionSaved: 200e3},
+			want: exercised,
 		},
 		{
 			name: "one of two settings", slow: "batching=none",

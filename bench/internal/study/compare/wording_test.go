@@ -40,13 +40,18 @@ measure: {duration: 5s, repetitions: 4}
 	return studytest.Simulate(t, e, 3)
 }
 
+// slowerOnAverage compares two builds under six loads, of which the old one is faster.
+func slowerOnAverage() *results.Run {
+	return runtest.EditTrials(runtest.SixLoads(nil), "", func(t *results.Trial) { t.OpsPerS = 1e6 / t.OpsPerS })
+}
+
 func TestWording(t *testing.T) {
 	twice := runtest.Scaled(2, runtest.Quiet)
 	half := runtest.Scaled(0.5, runtest.Quiet)
 	mayGainALittle := []float64{1070, 990, 1070, 990, 1070, 990}
 	runs := map[string]*results.Run{
 		"use": pair(runtest.Quiet, twice),
-		"use, with a contender and a failure": runtest.FailVariant(runtest.Comparison(runtest.Throughputs{
+		"use, with two good variants and a failure": runtest.FailVariant(runtest.Comparison(runtest.Throughputs{
 			"a=w": runtest.Quiet, "a=x": twice, "a=y": twice, "a=z": runtest.Quiet,
 		}), "v04", "message too large"),
 		"inconclusive, with a stall": runtest.EditTrials(runtest.FailVariant(runtest.Comparison(runtest.Throughputs{
@@ -70,7 +75,7 @@ func TestWording(t *testing.T) {
 		"inconclusive: ahead, but undecided":       pair(runtest.Quiet, mayGainALittle),
 		"inconclusive: too few repetitions":        pair(runtest.Quiet[:3], twice[:3]),
 		"inconclusive: a variant was not measured": pair(runtest.Quiet, nil),
-		"inconclusive: a lower bound": runtest.TwoBuilds(
+		"keep, despite a lower bound": runtest.TwoBuilds(
 			runtest.Downtime(time.Second, false), runtest.Downtime(time.Minute, true)),
 		"inconclusive: only one size class differs": runtest.EditTrials(runtest.WithSizes(results.MetricP99), "v02",
 			func(t *results.Trial) {
@@ -85,14 +90,17 @@ func TestWording(t *testing.T) {
 		"load sweep: latency":      runtest.WithMetric(results.MetricP99, runtest.TwoLoads(runtest.Quiet, half)),
 		"loads":                    runtest.SixLoads(nil),
 		"loads: the average must not hide a loss": runtest.SixLoads(runtest.Scaled(0.8, runtest.Quiet)),
-		"loads: slower on average": runtest.EditTrials(runtest.SixLoads(nil), "", func(t *results.Trial) {
-			t.OpsPerS = 1e6 / t.OpsPerS
-		}),
+		"loads: slower on average":                slowerOnAverage(),
 		"loads: ahead, but undecided": runtest.EditTrials(runtest.SixLoads(nil), "", func(t *results.Trial) {
 			t.OpsPerS = runtest.Quiet[t.Repetition-1]
 			if strings.HasSuffix(t.Variant, "-new") {
 				t.OpsPerS = mayGainALittle[t.Repetition-1]
 			}
+		}),
+		"loads: the faster build fails under one": runtest.EditTrials(slowerOnAverage(), "v01-old",
+			func(t *results.Trial) { t.Errors = t.Operations / 30 }),
+		"use, with two settings": runtest.Comparison(runtest.Throughputs{
+			"a=1/b=1": half, "a=1/b=2": half, "a=2/b=1": runtest.Quiet, "a=2/b=2": half,
 		}),
 		"curve":            runtest.Curve(1, 0.01, map[string]float64{"tick=1ms": 500, "tick=2ms": 1000, "tick=4ms": 700}),
 		"curve: too noisy": runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000}),

@@ -61,6 +61,7 @@ type evaluator struct {
 func newEvaluator(a *analysis.Analyzer) *evaluator {
 	info := &a.Run.Experiment
 	e := &evaluator{analyzer: a, limit: info.MaxRegression, uncorrected: cmp.Or(info.Confidence, stats.Confidence)}
+	a.IgnoresJoins = true
 	a.Confidence = stats.PerComparisonConfidence(e.uncorrected, e.countRows())
 	a.IgnoresOutliers = true
 	return e
@@ -258,6 +259,7 @@ func (e *evaluator) applyWarning(row *analysis.Comparison, v, baseline *analysis
 	if isRegression && !v.IsCensored(row.Metric) {
 		if row.Gate != analysis.GateRegression { // too few trials have completed an operation
 			row.Ratio = bestCase.Ratio
+			row.IsBound = true
 		}
 	} else {
 		row.Warning = warning

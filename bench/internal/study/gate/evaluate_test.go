@@ -208,7 +208,7 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 	} {
 		run := runtest.TwoBuilds(tt.before, tt.after)
 		result := analysis.Summarize(run).Results[0]
-		assert.Equal(t, analysis.Inconclusive, result.Kind, name)
+		assert.Equal(t, tt.want == analysis.GateInconclusive, result.Kind == analysis.Inconclusive, name)
 		assert.Equal(t, results.WarnCensored, result.Warning().Kind, name)
 		assert.Zero(t, result.Comparisons[0].Ratio, name)
 
@@ -375,4 +375,15 @@ func TestGateKeepsItsStatistics(t *testing.T) {
 	assert.Equal(t, stats.Worse, row.Verdict)
 	assert.InDelta(t, 0.985, row.Ratio.Center, 1e-9)
 	assert.InDelta(t, 0.985, value(row.Variant)/value(row.Baseline), 1e-9)
+}
+
+// An equal catch-up time must not pass a build whose throughput has halved.
+func TestJoinDoesNotHideASlowerLoad(t *testing.T) {
+	run := runtest.TwoBuilds(runtest.OneLoad(quiet), runtest.OneLoad(runtest.Scaled(0.5, quiet)))
+	run.Experiment.Metric = results.MetricAuto
+	for i := range run.Variants {
+		run.Variants[i].Config["events"] = "join at 100ms"
+	}
+	runtest.EditTrials(run, "", func(t *results.Trial) { t.CatchUpS = 1 })
+	assert.Equal(t, analysis.GateRegression, evaluate(run, 0.05).Status)
 }

@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -41,15 +42,18 @@ func TestSlowVariantIsMeasured(t *testing.T) {
 	}
 }
 
-// The window of 1 s holds no response, and that of 6 s two for each client.
-func TestShortWindowGivesNoVerdict(t *testing.T) {
+// The window of 1 s holds no response, and that of 6 s two for each client, which bounds the loss.
+func TestShortWindowGivesAtMostABound(t *testing.T) {
 	truth := slowPuts(70*time.Millisecond, 2600*time.Millisecond)
 	for _, flags := range []string{"old,new -d 1s", "new,old -d 1s", "old,new -d 6s", "new,old -d 6s"} {
 		args := "--clients 2 --slices off --repetitions 4 --vary build=" + flags
 		o := runCommand(t, truth, 1, args)
-		assert.Equal(t, analysis.Inconclusive, o.results[0].Results[0].Kind, o.stdout)
-		assert.Regexp(t, `shorter than 4 times the latency.* Run longer trials .* --duration 27s`, o.report())
-		assert.NotRegexp(t, `failed|(Use|Keep) build`, o.report())
+		want := `=> (Use|Keep) build=old; avoid build=new\. .* or (worse|better), `
+		if strings.HasSuffix(flags, "1s") {
+			want = `=> Inconclusive: `
+		}
+		assert.Regexp(t, want+`.*shorter than 4 times the latency.* Run longer trials .* --duration 27s`, o.report())
+		assert.NotContains(t, o.report(), "failed")
 	}
 }
 
@@ -75,6 +79,9 @@ func TestGateWithAShortWindow(t *testing.T) {
 		o := runCommand(t, slowPuts(tt.before, tt.after), 1, args)
 		assert.Equal(t, tt.want, o.results[0].Gate, "%+v\n%s", tt, o.stdout)
 		assert.NotContains(t, o.report(), "REGRESSION: not comparable")
+		if tt.want == analysis.GateRegression { // the figure is a bound if nothing has completed
+			assert.Equal(t, strings.HasPrefix(tt.flags, "-d 1s"), strings.Contains(o.report(), " or worse"), o.stdout)
+		}
 	}
 }
 
