@@ -43,7 +43,7 @@ func mixedSizesTable(r *report.Report) doc.Table {
 	}
 	first := &variants[0].Variant
 	ratio, _ := strconv.ParseFloat(first.Config["large-value-ratio"], 64)
-	small := report.PrimaryMetric(r)
+	small := "small-" + results.MetricP99
 	large := results.CostToLarge(small)
 	t := doc.Table{
 		Title: fmt.Sprintf("%s but %s with %s, %s, %s", formatValueSize(first),
