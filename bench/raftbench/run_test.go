@@ -366,7 +366,8 @@ func TestExternalClusterWithoutQuorum(t *testing.T) {
 	for _, trial := range run.Trials {
 		assert.Equal(t, results.OutcomeFailed, trial.Outcome)
 		assert.Zero(t, trial.Operations)
-		assert.Zero(t, trial.Response[results.AllOperations])
+		assert.Zero(t, trial.Response[results.AllOperations].Count)
+		assert.Equal(t, results.FailedLatencyNs, trial.Response[results.AllOperations].P50Ns)
 		assert.Empty(t, trial.Hlog)
 	}
 	benchfmt, err := os.ReadFile(filepath.Join(dir, results.ResultsFile))
