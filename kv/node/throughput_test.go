@@ -232,9 +232,8 @@ func TestAdaptiveBatchingDoesNotWaitOnASlowLink(t *testing.T) {
 }
 
 func diskBandwidthCases() []arithmeticCase {
-	const size = 1 << 20
-	puts := func(name string, bandwidth, clients int, delay time.Duration) arithmeticCase {
-		period := size*time.Second/time.Duration(bandwidth) + delay
+	puts := func(name string, size, bandwidth, clients int, delay time.Duration) arithmeticCase {
+		period := time.Duration(size)*time.Second/time.Duration(bandwidth) + delay
 		settings := fmt.Sprintf("storage=wal disk-bandwidth=%d/s disk-delay=%v", bandwidth, delay)
 		c := singleFlow(name, settings, flow{op: putOp(size), clients: clients}, func(t *testing.T, r flowResult) {
 			t.Helper()
@@ -243,15 +242,17 @@ func diskBandwidthCases() []arithmeticCase {
 			assert.LessOrEqual(t, shareOfIdeal, 1.01)
 		})
 		c.load.warmup = 3 * period
-		c.load.duration = 4 * period
+		c.load.duration = time.Duration(4<<20/size) * period
 		return c
 	}
 	return []arithmeticCase{
 		// One put is replicated while the other is written, so the disks are never idle.
-		puts("slow disk", 10e6, 2, 0),
-		puts("fast disk", 250e6, 2, 0),
+		puts("slow disk", 1<<20, 10e6, 2, 0),
+		puts("fast disk", 1<<20, 250e6, 2, 0),
+		// Writes of this size make a new WAL preallocate space. Each takes 33 pages for its 32.
+		puts("new WAL", 128<<10, 10e6, 2, 0),
 		// Each fsync takes the transfer and then the delay.
-		puts("with a delay", 10e6, 1, diskFsync),
+		puts("with a delay", 1<<20, 10e6, 1, diskFsync),
 	}
 }
 

@@ -23,6 +23,16 @@ func (f *limitedFile) WriteAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
+// exemptPreallocation keeps the zeros that follow the page of a segment's last record from using any
+// simulated bandwidth. A WAL writes them only until it has segments to recycle, which takes longer than
+// most measurements, so they would halve a throughput that a node in service sustains. The real file
+// still gets them, because its fsyncs would otherwise be slower than those of a recycled segment.
+func exemptPreallocation(file File, recordsEnd int64) {
+	if f, ok := file.(*limitedFile); ok {
+		f.dirtyEnd = min(f.dirtyEnd, roundUpToPage(recordsEnd))
+	}
+}
+
 func (f *limitedFile) Sync() error { return f.sync(f.File.Sync) }
 
 func (f *limitedFile) WriteBack() error { return f.sync(f.File.WriteBack) }

@@ -36,7 +36,7 @@ func timeEntry(t *testing.T, d *storage.Disk, index uint64, size int) time.Durat
 func TestFsyncTransfersTheDirtyPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := openLimited(t, newTestDir(t))
-		assert.Equal(t, 257*pageTime, timeEntry(t, d, 1, 10), "the zeros that preallocate 1 MiB count")
+		assert.Equal(t, pageTime, timeEntry(t, d, 1, 10), "the zeros that preallocate 1 MiB are free")
 		assert.Equal(t, pageTime, timeEntry(t, d, 2, 10), "a small write takes a whole page")
 
 		time.Sleep(time.Minute)
@@ -55,6 +55,19 @@ func TestFsyncTransfersTheDirtyPages(t *testing.T) {
 
 		time.AfterFunc(pageTime, d.StopWaiting)
 		assert.Equal(t, pageTime, timeEntry(t, d, 6, 100*pageBytes), "a shutdown ends the wait")
+	})
+}
+
+func TestNewSegmentCostsOnlyItsRecords(t *testing.T) {
+	const entries, entryPages = 24, 32 // which take several steps of preallocation
+	synctest.Test(t, func(t *testing.T) {
+		d := openLimited(t, newTestDir(t))
+		before := d.Stats()
+		for i := range uint64(entries) {
+			// An entry shares its first page with the previous one.
+			assert.Equal(t, (entryPages+1)*pageTime, timeEntry(t, d, i+1, entryPages*pageBytes), "entry %d", i+1)
+		}
+		assert.EqualValues(t, entries, d.Stats().Fsyncs-before.Fsyncs)
 	})
 }
 

@@ -30,7 +30,8 @@ type Options struct {
 	// Faults slow FS down until [Disk.SetFaults] replaces them.
 	Faults Faults
 	// Bandwidth, if positive, simulates a device that writes so many bytes per second. The fsync of a
-	// file waits for its dirty pages, and for those that other files have queued before them.
+	// file waits for its dirty pages, and for those that other files have queued before them. The zeros
+	// with which the WAL preallocates a new segment are free, as if it had recycled one.
 	Bandwidth int64
 	// Sync is the fsync policy: SyncBatched, which is the default, or SyncNever.
 	Sync string

@@ -212,6 +212,7 @@ func (w *wal) flush() error {
 
 	seg.fileSize = max(seg.fileSize, seg.size+int64(len(w.buf)))
 	seg.size += recordBytes
+	exemptPreallocation(w.file, seg.size)
 	w.bytesWritten.Add(uint64(recordBytes))
 	w.buf = w.buf[:0]
 	if cap(w.buf) > maxRetainedBuffer {
