@@ -8,6 +8,18 @@ import (
 	"raftlab/kv/setting"
 )
 
+// simulatedDiskDelay is the default of disk-delay with topology=simulated. No fsync reaches a real disk
+// there, so without a delay a WAL would seem to cost nothing.
+const simulatedDiskDelay = time.Millisecond
+
+// defaultDiskDelay applies simulatedDiskDelay, unless the given fields set disk-delay for all nodes.
+// sync=never has the same disk, on which it still syncs its snapshots.
+func (s *Settings) defaultDiskDelay(given Fields) {
+	if s.IsSimulated() && s.Uses(results.DiskDelayKey) && !given.has(results.DiskDelayKey) {
+		s.Node.DiskDelay = simulatedDiskDelay
+	}
+}
+
 // SimulatesHardware reports whether any of [results.HardwareSettings] is turned on anywhere.
 func (s *Settings) SimulatesHardware() bool {
 	return slices.ContainsFunc(results.HardwareSettings, s.isOn)

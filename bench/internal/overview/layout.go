@@ -143,7 +143,7 @@ func profileSections(r *report.Report) []doc.Section {
 }
 
 // header has a line that names the build, the cluster and the machine of the first run, and one with
-// the settings that the user gave to all runs, if there are any.
+// the settings that the user gave to all runs, if there are any. A simulation also names its disk.
 func header(first *report.Report) []string {
 	run := first.Run
 	setup := ""
@@ -156,6 +156,9 @@ func header(first *report.Report) []string {
 	lines := []string{phrase.Join(" · ", report.FormatBuild(run.Environment), setup, hardware)}
 	if explicit := run.Experiment.Explicit; len(explicit) > 0 {
 		lines = append(lines, "All parts with "+phrase.Settings(explicit, slices.Sorted(maps.Keys(explicit))))
+	}
+	if disk := report.DefaultDisk(first); disk != "" {
+		lines = append(lines, disk)
 	}
 	return lines
 }

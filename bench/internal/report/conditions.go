@@ -24,6 +24,8 @@ type Conditions struct {
 	Settings []doc.Property
 	// Defaults holds what the user set for the variants that don't vary it.
 	Defaults []doc.Property
+	// SimulatedDisk is the result of [DefaultDisk], unless Settings has that value.
+	SimulatedDisk string
 	// Trials counts the valid trials of a variant, and gives their window as it was measured:
 	// "4 repetitions × 0.2 s".
 	Trials string
@@ -37,6 +39,9 @@ type Conditions struct {
 func (r *Report) Conditions() Conditions {
 	c := Conditions{Settings: FixedSettings(r), Trials: describeTrials(r.Run, "")}
 	c.addChosenSettings(r)
+	if len(r.ValuesOf(results.DiskDelayKey)) > 1 {
+		c.SimulatedDisk = DefaultDisk(r)
+	}
 	var total string
 	var times []float64
 	for _, v := range r.Run.MeasuredVariants() {
@@ -58,7 +63,7 @@ func (c Conditions) Lines() []string {
 	if len(c.Defaults) > 0 {
 		settings = phrase.Join(" · ", settings, formatProperties(c.Defaults)+" unless varied")
 	}
-	lines := []string{settings, c.TrialsWithWarmup}
+	lines := []string{settings, c.SimulatedDisk, c.TrialsWithWarmup}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 
@@ -74,8 +79,22 @@ func (c Conditions) Properties() []doc.Property {
 		add(s.Name, phrase.SettingValue(s.Name, s.Value))
 	}
 	add("unless varied", formatProperties(c.Defaults))
+	add("disk", c.SimulatedDisk)
 	add("measured", c.TrialsWithWarmup)
 	return list
+}
+
+// DefaultDisk states the disk-delay of the simulated variants for which the user chose none and whose
+// names give none. It returns "" if there is no such variant with a WAL.
+func DefaultDisk(r *Report) string {
+	const key = results.DiskDelayKey
+	for _, v := range r.Run.MeasuredVariants() {
+		isChosen := v.Params[key] != "" || r.Run.Experiment.Explicit[key] != ""
+		if v.IsSimulated() && !isChosen && cmp.Or(v.Config[key], "0s") != "0s" {
+			return phrase.Setting(key, v.Config[key]) + " by default for a simulated WAL"
+		}
+	}
+	return ""
 }
 
 // addChosenSettings adds the settings that the user fixed, and the axes that have only one value.

@@ -45,6 +45,28 @@ func TestConditionsNameDistantNodes(t *testing.T) {
 	assert.Contains(t, renderText(t, newReport(run)), " link-delay@2+3=40ms")
 }
 
+func TestConditionsNameTheSimulatedDiskOnce(t *testing.T) {
+	for _, tt := range []struct{ first, second, explicit, want string }{
+		{first: "1ms", second: "1ms", want: "disk-delay=1ms"},
+		{first: "0s", second: "1ms", want: "disk-delay=1ms by default for a simulated WAL"},
+		{first: "0s", second: "2ms", explicit: "2ms", want: "disk-delay=2ms"},
+		{first: "0s", second: "0s", explicit: "0s", want: "disk-delay=0"},
+	} {
+		run := runAt(1000)
+		run.Experiment.Explicit = map[string]string{}
+		if tt.explicit != "" {
+			run.Experiment.Explicit["disk-delay"] = tt.explicit
+		}
+		for i, delay := range []string{tt.first, tt.second} {
+			run.Variants[i].Config["topology"] = "simulated"
+			run.Variants[i].Config["disk-delay"] = delay
+		}
+		text := renderText(t, newReport(run))
+		assert.Contains(t, text, tt.want)
+		assert.Equal(t, 1, strings.Count(text, "disk-delay"), text)
+	}
+}
+
 func TestConditionsNameClientSideBatching(t *testing.T) {
 	run := runAt(1000)
 	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {

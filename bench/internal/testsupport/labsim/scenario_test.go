@@ -85,13 +85,13 @@ func (s *scenario) drawHardware(r *rand.Rand) {
 	if s.hasWAL = r.IntN(2) == 0; s.hasWAL {
 		s.set("storage", "wal")
 		s.diskDelay = oneOf(r, 0, 2*ms, 10*ms)
+		s.flags = append(s.flags, "--disk-delay", s.diskDelay.String()) // 0 is not the default
 		s.diskBandwidth = oneOf[float64](r, 0, 1e6)
 	}
 	s.set("nodes", s.nodes)
 	s.set("client-delay", s.clientDelay)
 	s.set("link-delay", s.linkDelay)
 	s.set("link-jitter", s.linkJitter)
-	s.set("disk-delay", s.diskDelay)
 	s.set("link-bandwidth", fmt.Sprintf("%.0fB/s", s.linkBandwidth))
 	s.set("nic-bandwidth", fmt.Sprintf("%.0fB/s", s.nicBandwidth))
 	s.set("disk-bandwidth", fmt.Sprintf("%.0fB/s", s.diskBandwidth))
