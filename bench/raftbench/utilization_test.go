@@ -18,12 +18,12 @@ func TestTrialsRecordUtilization(t *testing.T) {
 	}{
 		"whole trial": {
 			variants: "{topology: in-process, storage: wal, link-bandwidth@3: 100MB/s}",
-			want:     []results.ResourceKind{results.ResourceCPU, results.ResourceLink, results.ResourceDisk},
+			want:     []results.ResourceKind{results.ResourceCPU, results.ResourceLink},
 		},
 		"time slices": {
 			variants: "{topology: processes, storage: wal, batching: [greedy, none]}",
 			isSliced: true,
-			want:     []results.ResourceKind{results.ResourceCPU, results.ResourceDisk},
+			want:     []results.ResourceKind{results.ResourceCPU},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -48,6 +48,9 @@ func TestTrialsRecordUtilization(t *testing.T) {
 						assert.LessOrEqual(t, u.Busy, 1.0, u.Kind)
 					}
 					assert.Equal(try, tt.want, got)
+
+					writes, _ := results.MetricByKey(results.MetricWritesPerFsync).Value(&trial)
+					assert.InDelta(try, 1, writes, 0.5, "a single client shares hardly any fsync")
 				}
 			})
 		})

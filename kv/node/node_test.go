@@ -210,6 +210,7 @@ func TestStatus(t *testing.T) {
 	want.Version = process.CurrentBuild().Label()
 	want.Counters["elections_won"] = 1
 	want.Counters["commands_proposed"] = 1
+	want.Counters["commands_applied"] = 1
 	want.Config["max-message-size"] = "64KiB"
 	testutil.Equal(t, want, s)
 	assert.NotZero(t, s.GetTerm())

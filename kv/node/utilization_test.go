@@ -33,12 +33,11 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 			nic:      0.4,
 			link:     1,
 		},
-		"saturated disk": {settings: slowDisk, flow: flow{op: putOp(10), clients: 8}, disk: 1},
-		"link and disk": {
+		"saturated disk": {settings: "storage=wal disk-bandwidth=1MB/s", flow: flow{op: putOp(10), clients: 8}, disk: 1},
+		"link and disk of unlimited bandwidth": {
 			settings: slowLink + longLink + slowDisk,
 			flow:     flow{op: putOp(size), clients: 1},
 			link:     0.25,
-			disk:     0.5,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -59,7 +58,7 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 			}
 			check("nic_busy_nanos", 1, tt.nic)
 			check("link_busy_nanos", 2, tt.link)
-			check("disk_busy_nanos", 1, tt.disk)
+			check("disk_bandwidth_busy_nanos", 1, tt.disk)
 		})
 	}
 }

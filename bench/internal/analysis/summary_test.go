@@ -121,7 +121,7 @@ func TestCPUMetrics(t *testing.T) {
 func TestResourcesOfValidTrials(t *testing.T) {
 	run := runtest.Of(runtest.Throughputs{"n=1": {1e6, 1e6, 1e6, 1e6}})
 	for i, busy := range []float64{0.9, 0.2, 0.5, 0.1} {
-		disk := results.Resource{Kind: results.ResourceDisk, Node: uint64(i) + 1}
+		disk := results.Resource{Kind: results.ResourceDiskBandwidth, Node: uint64(i) + 1}
 		run.Trials[i].Utilization = results.Utilizations{{Resource: disk, Busy: busy}}
 		run.Trials[i].Counters = map[string]uint64{"append_size_reached": 10, "merged_append_size_reached": 1}
 	}

@@ -86,6 +86,21 @@ measure: {warmup: 100ms, duration: 2s, repetitions: 1}`, func(*options) {})
 	}
 }
 
+func TestWritesPerFsyncMatchArithmetic(t *testing.T) {
+	run, _, err := tryExecute(t, `
+fixed: {topology: simulated, storage: wal, keys: 8, clients: 4, link-delay: 2ms,
+  batching: linger, linger: 100ms, batch-count: 4}
+include: [{nodes: 3}, {nodes: 5, op: mixed}]
+measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(*options) {})
+	require.NoError(t, err)
+	require.Len(t, run.Trials, 2)
+	for _, trial := range run.Trials {
+		// Each batch waits for a write of every client, and each node syncs it once.
+		writes, _ := results.MetricByKey(results.MetricWritesPerFsync).Value(&trial)
+		assert.InEpsilon(t, 4, writes, 0.05, trial.Variant)
+	}
+}
+
 func TestRealTrialHasNoSimulationBesideIt(t *testing.T) {
 	run, _, err := tryExecute(t, `
 fixed: {rate: 100, clients: 2}

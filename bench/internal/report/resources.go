@@ -16,6 +16,8 @@ import (
 const (
 	// minUtilizationSpread is the difference in utilization from which variants get a row each.
 	minUtilizationSpread = 0.1
+	// minGroupCommitRatio is the ratio of their writes per fsync from which they do.
+	minGroupCommitRatio = 1.25
 	// maxResourceRows limits these rows in the brief report, over all runs.
 	maxResourceRows = 10
 )
@@ -51,7 +53,8 @@ func briefResources(r *Report, maxRows int) []doc.Block {
 	return []doc.Block{Resources(variants...)}
 }
 
-// utilizationTable has a row for each variant, and a column for each kind of resource.
+// utilizationTable has a row for each variant, a column for each kind of resource, and one for the
+// writes per fsync if there were any.
 func utilizationTable(r *Report, variants []*analysis.VariantSummary) doc.Table {
 	kinds := utilizationByKind(variants)
 	t := doc.Table{Columns: doc.TextColumns("Utilization")}
@@ -64,6 +67,12 @@ func utilizationTable(r *Report, variants []*analysis.VariantSummary) doc.Table 
 			row = append(row, formatBusy(variants[i].Utilization.Of(ofKind[0].Kind)))
 		}
 		t.AddRow(row...)
+	}
+	if len(writesPerFsync(variants...)) > 0 {
+		t.Columns = append(t.Columns, doc.NumberColumns(results.MetricWritesPerFsync)...)
+		for i, v := range variants {
+			t.Rows[i] = append(t.Rows[i], formatWritesPerFsync(writesPerFsync(v)))
+		}
 	}
 	return t
 }
@@ -93,17 +102,53 @@ func differInResources(variants []*analysis.VariantSummary) bool {
 			return true
 		}
 	}
-	return false
+	writes := writesPerFsync(variants...)
+	if len(writes) == 0 {
+		return false
+	}
+	return len(writes) < len(variants) || slices.Max(writes) >= minGroupCommitRatio*slices.Min(writes)
 }
 
-// Resources summarizes some variants in up to two lines: the utilization of their resources, and the
-// limits that they hit.
+// Resources summarizes some variants in up to three lines: the utilization of their resources, their
+// writes per fsync, and the limits that they hit.
 func Resources(variants ...*analysis.VariantSummary) doc.Properties {
 	var parts []string
 	for _, ofKind := range utilizationByKind(variants) {
 		parts = append(parts, resourceName(ofKind)+" "+formatBusy(ofKind)+inSomeVariants(len(ofKind), len(variants)))
 	}
-	return alignedLines(doc.Property{Name: "Utilization", Value: strings.Join(parts, ", ")}, limitsHit(variants))
+	utilization := doc.Property{Name: "Utilization", Value: strings.Join(parts, ", ")}
+	return alignedLines(utilization, groupCommit(variants), limitsHit(variants))
+}
+
+func groupCommit(variants []*analysis.VariantSummary) doc.Property {
+	writes := writesPerFsync(variants...)
+	if len(writes) == 0 {
+		return doc.Property{}
+	}
+	count := formatWritesPerFsync(writes)
+	unit := " writes per fsync"
+	if count == "1" {
+		unit = " write per fsync"
+	}
+	return doc.Property{Name: "WAL", Value: count + unit + inSomeVariants(len(writes), len(variants))}
+}
+
+// writesPerFsync returns the value of each variant that has one.
+func writesPerFsync(variants ...*analysis.VariantSummary) []float64 {
+	var writes []float64
+	for _, v := range variants {
+		if e, ok := Stated(v, results.MetricWritesPerFsync); ok {
+			writes = append(writes, e.Center)
+		}
+	}
+	return writes
+}
+
+func formatWritesPerFsync(writes []float64) string {
+	if len(writes) == 0 {
+		return doc.Missing
+	}
+	return formatSpan(writes, humanize.Number)
 }
 
 func limitsHit(variants []*analysis.VariantSummary) doc.Property {

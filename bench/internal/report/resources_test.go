@@ -14,10 +14,11 @@ import (
 type resourceUse struct {
 	cpu, link    float64
 	peer, splits uint64 // without a peer, there is no link
+	fsyncs       uint64 // for 120 writes
 }
 
 func (u resourceUse) record(t *results.Trial) {
-	t.Counters = map[string]uint64{"chunk_size_reached": u.splits}
+	t.Counters = map[string]uint64{"chunk_size_reached": u.splits, "commands_applied": 120, "wal_fsyncs": u.fsyncs}
 	t.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceCPU}, Busy: u.cpu}}
 	if u.peer != 0 {
 		link := results.Resource{Kind: results.ResourceLink, Node: 1, Peer: u.peer}
@@ -59,6 +60,21 @@ func TestComparisonShowsResources(t *testing.T) {
 			greedy: resourceUse{cpu: 0.5},
 			none:   resourceUse{cpu: 0.5, link: 0.09, peer: 2},
 			want:   "Utilization CPU link 1→2 batching=greedy 50% – batching=none 50% 9%",
+		},
+		"similar group commits": {
+			greedy: resourceUse{cpu: 0.5, fsyncs: 10},
+			none:   resourceUse{cpu: 0.5, fsyncs: 12},
+			want:   "Utilization CPU 50% WAL 10–12 writes per fsync",
+		},
+		"group commits differ": {
+			greedy: resourceUse{cpu: 0.5, fsyncs: 10},
+			none:   resourceUse{cpu: 0.5, fsyncs: 120},
+			want:   "Utilization CPU writes/fsync batching=greedy 50% 12 batching=none 50% 1",
+		},
+		"one has no fsyncs": {
+			greedy: resourceUse{cpu: 0.5, fsyncs: 10},
+			none:   resourceUse{cpu: 0.5},
+			want:   "Utilization CPU writes/fsync batching=greedy 50% 12 batching=none 50% –",
 		},
 		"one hits a limit": {
 			greedy: resourceUse{cpu: 0.5, splits: 500},

@@ -29,6 +29,16 @@ func counterPerOp(counter string) Rule {
 	})
 }
 
+// writesAndFsyncs returns the writes and the WAL fsyncs of all nodes. Each node counts both, so their
+// quotient depends neither on the number of nodes nor on the share of reads.
+func writesAndFsyncs(t *Trial) (writes, fsyncs float64) {
+	applied := t.Counters["commands_applied"]
+	if applied == 0 { // there were no writes, or the servers do not count them
+		return 0, 0
+	}
+	return float64(applied), float64(t.Counters["wal_fsyncs"])
+}
+
 // leaderCPUPerOp returns the leader's CPU time per operation in nanoseconds. It is unknown if the
 // leader changed during the trial.
 func leaderCPUPerOp(t *Trial) (float64, bool) {

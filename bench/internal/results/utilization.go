@@ -19,15 +19,14 @@ const (
 	ResourceNIC ResourceKind = "nic"
 	// ResourceLink is one direction of a simulated link that has a bandwidth.
 	ResourceLink ResourceKind = "link"
-	// ResourceDisk is a node's disk, which is busy while the node has an fsync in progress.
-	ResourceDisk ResourceKind = "disk"
-	// ResourceDiskBandwidth is the bandwidth of a node's simulated disk.
+	// ResourceDiskBandwidth is the bandwidth of a node's simulated disk. Its fsyncs have no utilization,
+	// because group commit keeps any disk busy; see [MetricWritesPerFsync].
 	ResourceDiskBandwidth ResourceKind = "disk_bandwidth"
 )
 
 // ResourceKinds lists the kinds in the order of a report.
 var ResourceKinds = []ResourceKind{
-	ResourceCPU, ResourceGeneratorCPU, ResourceNIC, ResourceLink, ResourceDisk, ResourceDiskBandwidth,
+	ResourceCPU, ResourceGeneratorCPU, ResourceNIC, ResourceLink, ResourceDiskBandwidth,
 }
 
 // Resource identifies a resource of a trial.

@@ -122,6 +122,7 @@ func (r *Replica) applyEntries(task *applyTask, results []kv.Result) ([]kv.Resul
 			return results, fmt.Errorf("applying entry %d: %w", e.GetIndex(), err)
 		}
 		r.applied.Store(e.GetIndex())
+		r.commandsApplied.Add(uint64(len(results)))
 		if task.pending != nil && task.pending[i] != nil {
 			r.respondToWrites(task, i, results)
 		}

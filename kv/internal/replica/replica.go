@@ -49,6 +49,7 @@ type Replica struct {
 	sendsOldView atomic.Bool // see snapshotStorage.isSendingOutdated
 
 	applied           atomic.Uint64 // last index that the store has applied
+	commandsApplied   atomic.Uint64 // see Counters
 	leaseRequested    atomic.Bool   // whether a read has used the lease since the last tick
 	leaseReads        atomic.Uint64 // lease reads served on the fast path, without the core
 	maxEntrySize      atomic.Uint64 // largest encoded entry that all peers accept
@@ -405,6 +406,7 @@ func (r *Replica) Status(ctx context.Context) (Status, error) {
 	s.AdmittedBytes = uint64(max(0, r.admittedBytes.Load()))
 	s.Counters.AdmissionBytesReached = r.bytesRejections.Load()
 	s.Overloaded = r.overloaded.Occurred()
+	s.Counters.CommandsApplied = r.commandsApplied.Load()
 	s.Counters.LeaseReads += r.leaseReads.Load()
 	s.Counters.SnapshotsSaved = r.saved.count.Load()
 	return s, err

@@ -71,6 +71,7 @@ type Counters struct {
 	ElectionsWon       uint64 `counter:"elections_won" usage:"times this node became leader"`
 	LeadersSuspected   uint64 `counter:"leaders_suspected" usage:"times the leader's connections ended and a new one was refused"`
 	Commands           uint64 `counter:"commands_proposed" usage:"commands accepted for proposal"`
+	CommandsApplied    uint64 `counter:"commands_applied" usage:"commands from the log that this node has applied to its store"`
 	Proposals          uint64 `counter:"proposals" usage:"MsgProp messages passed to Raft"`
 	Entries            uint64 `counter:"entries_proposed" usage:"log entries proposed"`
 	ChunkEntries       uint64 `counter:"chunk_entries_proposed" usage:"log entries proposed that hold a chunk of a large command"`

@@ -45,8 +45,6 @@ func (f *limitedFile) StartWriteBack() error {
 // sync waits for the dirty pages and for all that are queued before them, and then for the
 // current faults.
 func (f *limitedFile) sync(fsync func() error) error {
-	f.fs.busy.Begin()
-	defer f.fs.busy.End()
 	transferredAt := f.enqueueDirtyPages()
 	// This runs during the simulated transfer, so that the real device does not add to it.
 	err := fsync()

@@ -50,7 +50,6 @@ func TestFsyncTransfersTheDirtyPages(t *testing.T) {
 		d.SetFaults(storage.Faults{Delay: time.Second})
 		before := d.Stats()
 		assert.Equal(t, time.Second+pageTime, timeEntry(t, d, 5, 10), "the delay adds to the transfer")
-		assert.EqualValues(t, time.Second+pageTime, d.Stats().Busy-before.Busy)
 		assert.EqualValues(t, pageTime, d.Stats().Transfers-before.Transfers)
 
 		time.AfterFunc(pageTime, d.StopWaiting)

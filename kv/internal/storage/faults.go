@@ -24,14 +24,12 @@ type Faults struct {
 // concurrent use.
 func (d *Disk) SetFaults(faults Faults) { d.faultyFS.set(faults) }
 
-// faultyFS injects Faults into another FS and limits its bandwidth. It measures the time that its
-// fsyncs take with both.
+// faultyFS injects Faults into another FS and limits its bandwidth.
 type faultyFS struct {
 	FS
 
 	ctx   context.Context // ends all faults for good when it is canceled
 	state atomic.Pointer[faultState]
-	busy  metric.BusyTime
 
 	queue     *shaper.FIFO    // nil if the bandwidth is unlimited
 	transfers metric.BusyTime // of queue
@@ -64,8 +62,6 @@ func (f *faultyFS) set(faults Faults) {
 
 // sync calls fsync under the current faults.
 func (f *faultyFS) sync(fsync func() error) error {
-	f.busy.Begin()
-	defer f.busy.End()
 	f.wait() // comes first, so that a power failure in the meantime can lose the data
 	return fsync()
 }

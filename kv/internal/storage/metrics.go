@@ -13,7 +13,6 @@ import (
 type Counters struct {
 	Bytes       uint64 `counter:"wal_written_bytes" usage:"bytes written to the WAL, including headers but not preallocated space"`
 	Fsyncs      uint64 `counter:"wal_fsyncs" usage:"number of fsyncs of WAL segments"`
-	Busy        uint64 `counter:"disk_busy_nanos" usage:"time for which at least one fsync of the WAL, a snapshot or a directory was in progress"`
 	Transfers   uint64 `counter:"disk_bandwidth_busy_nanos" usage:"time for which the simulated disk was transferring bytes at its disk-bandwidth"`
 	Free        uint64 `gauge:"disk_free_bytes" usage:"free space on the data directory's file system, including the space held for the WAL and for a snapshot in progress"`
 	Reserve     uint64 `gauge:"disk_reserve_bytes" usage:"free space below which the leader rejects writes, to leave room for deletes and the next snapshot"`
@@ -28,7 +27,6 @@ func (d *Disk) Stats() Counters {
 	return Counters{
 		Bytes:         d.wal.bytesWritten.Load(),
 		Fsyncs:        d.wal.fsyncLatency.Snapshot().Count(),
-		Busy:          uint64(d.faultyFS.busy.Total()),
 		Transfers:     uint64(d.faultyFS.transfers.Total()),
 		Free:          uint64(d.free.Load()),
 		Reserve:       uint64(d.reserve.Load()),

@@ -18,7 +18,7 @@ import (
 // busyStatus returns the status of a node whose disk, and whose links to nodes 2, 3 and so on, have
 // been busy for the given numbers of seconds.
 func busyStatus(disk uint64, links ...uint64) *clusterv1.StatusResponse {
-	st := &clusterv1.StatusResponse{Counters: map[string]uint64{"disk_busy_nanos": disk * 1e9}}
+	st := &clusterv1.StatusResponse{Counters: map[string]uint64{"disk_bandwidth_busy_nanos": disk * 1e9}}
 	for i, link := range links {
 		counters := map[string]uint64{"link_busy_nanos": link * 1e9}
 		st.Transport = append(st.Transport, &clusterv1.PeerTransport{Id: uint64(i) + 2, Counters: counters})
@@ -44,7 +44,8 @@ func TestBusiestResources(t *testing.T) {
 	two := &cluster.Node{ID: 2}
 	restarted := &cluster.Node{ID: 2}
 	disk := func(node uint64, busy float64) results.Utilization {
-		return results.Utilization{Resource: results.Resource{Kind: results.ResourceDisk, Node: node}, Busy: busy}
+		resource := results.Resource{Kind: results.ResourceDiskBandwidth, Node: node}
+		return results.Utilization{Resource: resource, Busy: busy}
 	}
 	linkTo := func(peer uint64, busy float64) results.Utilization {
 		return results.Utilization{Resource: results.Resource{Kind: results.ResourceLink, Node: 1, Peer: peer}, Busy: busy}

@@ -114,10 +114,12 @@ func TestResources(t *testing.T) {
 	trial.Utilization = results.Utilizations{
 		{Resource: results.Resource{Kind: results.ResourceCPU}, Busy: 0.97},
 		{Resource: results.Resource{Kind: results.ResourceLink, Node: 1, Peer: 2}, Busy: 0.09},
-		{Resource: results.Resource{Kind: results.ResourceDisk, Node: 3}, Busy: 0.41},
+		{Resource: results.Resource{Kind: results.ResourceDiskBandwidth, Node: 3}, Busy: 0.41},
 	}
 	trial.Counters["inflight_messages_reached"] = 286
 	trial.Counters["client_window_reached"] = 1
-	assert.Contains(t, digest(t, run), "Utilization CPU 97%, link 1→2 9%, disk of node 3 41% "+
-		"Limits hit grpc-window (once), inflight-messages (286 times)")
+	trial.Counters["commands_applied"] = 960
+	trial.Counters["wal_fsyncs"] = 30
+	assert.Contains(t, digest(t, run), "Utilization CPU 97%, link 1→2 9%, disk bandwidth of node 3 41% "+
+		"WAL 32 writes per fsync Limits hit grpc-window (once), inflight-messages (286 times)")
 }
