@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+
+	"raftlab/internal/gcpolicy"
 )
 
 // Stats describes these counters.
@@ -64,26 +66,13 @@ func (t *tuner) tune() {
 	runtime.AddCleanup(new([64]byte), (*tuner).afterCollection, t)
 }
 
-// The headroom is the garbage that may accumulate between two collections, in addition to a quarter
-// of the live heap.
-const (
-	minHeadroom = 32 << 20
-	maxHeadroom = 256 << 20
-	// headroomPerScannedByte keeps the collector's share of the CPU time small.
-	headroomPerScannedByte = 16
-)
-
-// gcPercent returns GOGC for a live heap of the given size in bytes. scanned is the number of bytes
-// that may hold pointers, which is what a collection takes time for. Large values hold none, so a
-// heap that consists of them is cheap to collect often, and gets little headroom. A small heap never
-// gets more garbage than four times its size.
+// gcPercent returns GOGC for a heap that [gcpolicy.MaxGarbage] describes, under a memory limit in bytes.
 //
 // Only a collection reveals memory pressure. The next one is therefore due before the heap can grow
 // from no pressure to the critical size, at which writes are rejected before anything is released.
 func gcPercent(live, scanned, limit int64) int {
 	live = max(live, 1<<20)
-	headroom := min(minHeadroom+headroomPerScannedByte*scanned, maxHeadroom)
-	garbage := min(4*live, headroom+live/4)
+	garbage := gcpolicy.MaxGarbage(live, scanned)
 	if live <= maxLiveBytes(limit) {
 		garbage = min(garbage, int64(criticalLiveFraction*float64(limit))-live)
 	}
