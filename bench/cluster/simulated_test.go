@@ -64,7 +64,8 @@ func TestSimulatedRejects(t *testing.T) {
 	})
 }
 
-// A write takes a round trip to the nearer follower, one fsync there, and four random hops.
+// A write takes a round trip to the nearer follower, one fsync there, and four random hops, of which two
+// are part of that round trip.
 func TestSimulatedLatencyMatchesArithmetic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := cluster.Config{PerNode: map[string]string{"link-delay@2": "40ms"}}
@@ -78,7 +79,7 @@ func TestSimulatedLatencyMatchesArithmetic(t *testing.T) {
 		}
 		put() // connects
 		for range 5 {
-			hops := put() - 13*time.Millisecond
+			hops := put() - 13*time.Millisecond + 2*simnet.MeanHopDelay
 			assert.GreaterOrEqual(t, hops, 4*simnet.MinHopDelay)
 			assert.LessOrEqual(t, hops, 4*simnet.MaxHopDelay)
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/internal/simcpu"
 	"raftlab/internal/timer"
 )
 
@@ -31,6 +32,17 @@ type Route struct {
 	MaxInFlight int
 }
 
+// VirtualConn is a connection of a network in virtual time, whose hosts may have a CPU, and in which all
+// bytes take a short, random hop.
+type VirtualConn interface {
+	// Split returns the CPU of this end's host, which may be nil, and the connection without it. A [Route]
+	// lies between the two.
+	Split() (*simcpu.CPU, io.ReadWriter)
+	// FitHop makes the hop of the written bytes, or of both directions, a part of a positive delay. It
+	// returns the mean of that part. A delay of 0 restores the network's own hop.
+	FitHop(delay time.Duration, bothWays bool) time.Duration
+}
+
 // Conn is a connection whose bytes take a simulated [Route]. It supports one writer and one reader at
 // a time. Until the route holds up bytes, it passes all calls through and starts no goroutines. After
 // that, deadlines apply only to the underlying connection, and one that expires ends its direction.
@@ -41,12 +53,16 @@ type Conn struct {
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 
+	cpu  *simcpu.CPU   // nil unless Conn is a VirtualConn
+	wire io.ReadWriter // Conn without cpu
+
 	hasWriteDeadline atomic.Bool
 
 	// These fields belong to the writer.
-	outgoing *pipe   // nil until a write is delayed
-	link     *Shaper // for which flows was made
-	flows    []*flow // one for each Shaper of the route that has a bandwidth
+	outgoing *pipe         // nil until a write is delayed
+	link     *Shaper       // for which flows was made
+	hop      time.Duration // the part of its delay that Conn adds
+	flows    []*flow       // one for each Shaper of the route that has a bandwidth
 
 	incoming *io.PipeReader // nil until a read is delayed; belongs to the reader
 }
@@ -54,7 +70,11 @@ type Conn struct {
 // NewConn puts conn on a route. The caller must close the result, which closes conn.
 func NewConn(conn net.Conn, route Route) *Conn {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Conn{Conn: conn, route: route, ctx: ctx, cancel: cancel}
+	c := &Conn{Conn: conn, wire: conn, route: route, ctx: ctx, cancel: cancel}
+	if virtual, ok := conn.(VirtualConn); ok {
+		c.cpu, c.wire = virtual.Split()
+	}
+	return c
 }
 
 // Delay is like [NewConn] for a route that only delays both directions, each by the given time.
@@ -79,7 +99,7 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 func (c *Conn) Write(b []byte) (int, error) {
 	for written := 0; written < len(b); {
 		c.updateFlows()
-		isHeldUp := len(c.flows) > 0 || c.link.delay > 0 || c.isPartitioned()
+		isHeldUp := len(c.flows) > 0 || c.link.delaysBeyond(c.hop) || c.isPartitioned()
 		if !isHeldUp && (c.outgoing == nil || c.outgoing.isEmpty()) {
 			n, err := c.Conn.Write(b[written:])
 			return written + n, err
@@ -108,6 +128,15 @@ func (c *Conn) currentLink() *Shaper {
 
 func (c *Conn) isPartitioned() bool { return c.route.IsPartitioned != nil && c.route.IsPartitioned() }
 
+// fitHop returns the part of a link's delay that the underlying connection adds.
+func (c *Conn) fitHop(link *Shaper) time.Duration {
+	virtual, ok := c.Conn.(VirtualConn)
+	if !ok || c.route.Link == nil { // without a link, the other end decides
+		return 0
+	}
+	return virtual.FitHop(link.delay, c.route.DelaysReads)
+}
+
 // updateFlows follows a change of the link.
 func (c *Conn) updateFlows() {
 	link := c.currentLink()
@@ -115,6 +144,7 @@ func (c *Conn) updateFlows() {
 		return
 	}
 	c.link = link
+	c.hop = c.fitHop(link)
 	c.flows = nil
 	if nic := c.route.NIC; nic != nil && nic != link && nic.bandwidth > 0 {
 		c.flows = append(c.flows, &flow{shaper: nic})
@@ -129,6 +159,7 @@ func (c *Conn) sendPacket(b []byte) (n int, err error) {
 	if c.outgoing == nil {
 		c.outgoing = startPipe(c.ctx, c.writeToSocket)
 	}
+	c.cpu.Charge() // before the instant ends in a wait
 	size := len(b)
 	sendBuffer := math.MaxInt32
 	for _, f := range c.flows {
@@ -143,9 +174,10 @@ func (c *Conn) sendPacket(b []byte) (n int, err error) {
 		if err != nil {
 			return 0, err
 		}
+		c.cpu.Wake()
 		size = min(size, room)
 	}
-	c.outgoing.send(&packet{flows: c.flows, link: c.link}, b[:size])
+	c.outgoing.send(&packet{flows: c.flows, link: c.link, hop: c.hop}, b[:size], c.cpu)
 	return size, nil
 }
 
@@ -155,19 +187,28 @@ func (c *Conn) writeToSocket(p *packet) error {
 			return net.ErrClosed
 		}
 	}
-	_, err := c.Conn.Write(*p.data)
+	_, err := c.wire.Write(*p.data)
 	return err
 }
 
 // Read returns the bytes of the other end, after the link's delay if the route delays reads.
 func (c *Conn) Read(b []byte) (int, error) {
 	if c.incoming == nil {
-		if !c.route.DelaysReads || c.currentLink().delay == 0 {
+		if !c.route.DelaysReads || !c.hasDelay() {
 			return c.Conn.Read(b)
 		}
 		c.startDelayingReads()
 	}
-	return c.incoming.Read(b)
+	n, err := c.incoming.Read(b)
+	if n > 0 {
+		c.cpu.AwaitRound()
+	}
+	return n, err
+}
+
+func (c *Conn) hasDelay() bool {
+	link := c.currentLink()
+	return link.delaysBeyond(c.fitHop(link))
 }
 
 func (c *Conn) startDelayingReads() {
@@ -192,8 +233,9 @@ func (c *Conn) readAhead(to *pipe) {
 		if _, err := to.waitForRoom(math.MaxInt, math.MaxInt); err != nil {
 			return
 		}
-		n, err := c.Conn.Read(buf)
-		to.send(&packet{readErr: err, link: c.currentLink()}, buf[:n])
+		n, err := c.wire.Read(buf)
+		link := c.currentLink()
+		to.send(&packet{readErr: err, link: link, hop: c.fitHop(link)}, buf[:n], nil)
 		if err != nil {
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/internal/bufpool"
+	"raftlab/internal/simcpu"
 	"raftlab/internal/timer"
 )
 
@@ -15,10 +16,11 @@ const receiveBuffer = 256 << 10
 
 // packet is data on its way through a pipe.
 type packet struct {
-	data    *[]byte // from bufpool.Shared
-	readErr error   // follows the data of an incoming packet
-	flows   []*flow // in the Shapers that must transmit it, in order
-	link    *Shaper // adds the delay
+	data    *[]byte       // from bufpool.Shared
+	readErr error         // follows the data of an incoming packet
+	flows   []*flow       // in the Shapers that must transmit it, in order
+	link    *Shaper       // adds the delay
+	hop     time.Duration // the part of that delay which the underlying connection adds
 	pipe    *pipe
 
 	// These fields belong to the Shaper that has the packet. The next one may begin with the first byte,
@@ -27,6 +29,12 @@ type packet struct {
 	firstByte, lastByte time.Time
 
 	arrival time.Time // zero until the last transmission has begun; guarded by pipe.mu
+}
+
+func (p *packet) start() {
+	p.firstByte = time.Now()
+	p.lastByte = p.firstByte
+	p.forward()
 }
 
 // forward passes the packet to its next Shaper, or lets it propagate after the last one.
@@ -39,7 +47,7 @@ func (p *packet) forward() {
 	}
 	p.pipe.mu.Lock()
 	defer p.pipe.mu.Unlock()
-	p.arrival = p.link.ArrivalTime(p.lastByte)
+	p.arrival = p.link.ArrivalTime(p.lastByte.Add(-p.hop))
 	p.pipe.unsent -= len(*p.data)
 	p.pipe.changed.Broadcast()
 }
@@ -70,20 +78,23 @@ func startPipe(ctx context.Context, deliver func(*packet) error) *pipe {
 	return p
 }
 
-// send fills a packet with a copy of data, and starts it on its way. It does not block.
-func (p *pipe) send(next *packet, data []byte) {
+// send fills a packet with a copy of data, and starts it on its way once the sender's CPU, if it has
+// one, has done the work so far. It does not block.
+func (p *pipe) send(next *packet, data []byte, cpu *simcpu.CPU) {
 	next.data = bufpool.Shared.Get(len(data))
 	copy(*next.data, data)
 	next.pipe = p
-	next.firstByte = time.Now()
-	next.lastByte = next.firstByte
 
 	p.mu.Lock()
 	p.packets = append(p.packets, next)
 	p.inFlight += len(*next.data)
 	p.unsent += len(*next.data)
 	p.mu.Unlock()
-	next.forward()
+	if cpu == nil { // saves an allocation in real time
+		next.start()
+		return
+	}
+	cpu.AfterWork(next.start)
 }
 
 // waitUntil waits for a condition, which it evaluates with mu held. It fails if the pipe has ended.
@@ -131,7 +142,7 @@ func (p *pipe) deliverOnArrival(deliver func(*packet) error) error {
 		next := p.packets[0]
 		p.mu.Unlock()
 
-		if next.link.waitForArrival(t, next.lastByte, next.arrival) != nil {
+		if next.link.waitForArrival(t, next.lastByte.Add(-next.hop), next.arrival) != nil {
 			return net.ErrClosed
 		}
 		if err := deliver(next); err != nil {

@@ -111,6 +111,9 @@ func (s *Shaper) ArrivalTime(departure time.Time) time.Time {
 	return departure.Add(delay)
 }
 
+// delaysBeyond reports whether a packet may have to propagate for longer than d.
+func (s *Shaper) delaysBeyond(d time.Duration) bool { return s.delay+s.jitter > d }
+
 // packetSize returns the size in bytes of a full packet.
 func (s *Shaper) packetSize() int {
 	return int(min(max(s.bandwidth*Quantum.Seconds(), minPacketSize), maxPacketSize))

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/internal/bufpool"
 	"raftlab/internal/dial"
+	"raftlab/internal/simcpu"
 )
 
 const (
@@ -29,6 +30,7 @@ type conn struct {
 	peer        *conn
 	route       Route // to the peer
 	openedAlong Route
+	cpu         *simcpu.CPU // of this end's host, or nil
 
 	err error // why this end is no longer usable
 
@@ -39,9 +41,11 @@ type conn struct {
 
 	writable      alarm
 	writeDeadline time.Time
-	isWriting     bool      // keeps concurrent writes from interleaving
-	lastDeparture time.Time // when the link has transmitted the latest outgoing packet
-	lastArrival   time.Time // when that packet arrives
+	isWriting     bool          // keeps concurrent writes from interleaving
+	hop           time.Duration // mean delay of the outgoing packets
+	idleAt        time.Time     // when a link with limited bandwidth takes the next packet
+	lastDeparture time.Time     // when the latest outgoing packet has left the host
+	lastArrival   time.Time     // when that packet arrives
 }
 
 // packet is a part of a write, or the end of the stream.
@@ -55,6 +59,8 @@ type packet struct {
 
 func (n *Network) newConnLocked(local addr, route, openedAlong Route) *conn {
 	c := &conn{network: n, addr: local, route: route, openedAlong: openedAlong}
+	c.cpu = n.cpus[route.From]
+	c.hop = MeanHopDelay
 	c.readable.L = &n.mu
 	c.writable.L = &n.mu
 	n.conns[c] = true
@@ -64,7 +70,11 @@ func (n *Network) newConnLocked(local addr, route, openedAlong Route) *conn {
 func (c *conn) LocalAddr() net.Addr  { return c.addr }
 func (c *conn) RemoteAddr() net.Addr { return c.peer.addr }
 
-func (c *conn) Read(b []byte) (int, error) {
+func (c *conn) Read(b []byte) (int, error)  { return c.read(b, c.cpu) }
+func (c *conn) Write(b []byte) (int, error) { return c.write(b, c.cpu) }
+
+// read waits for cpu as it does for a packet, so no caller can tell a busy host from a slow network.
+func (c *conn) read(b []byte, cpu *simcpu.CPU) (int, error) {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
 	for {
@@ -77,8 +87,14 @@ func (c *conn) Read(b []byte) (int, error) {
 			return 0, opError("read", c.peer.addr, os.ErrDeadlineExceeded)
 		case hasArrived && c.first.buffer == nil:
 			return 0, io.EOF
-		case hasArrived || len(b) == 0:
-			return c.consumeLocked(b, now), nil
+		case len(b) == 0:
+			return 0, nil
+		case hasArrived:
+			round := cpu.NextRound()
+			if time.Until(round) <= 0 {
+				return c.consumeLocked(b, now), nil
+			}
+			c.readable.wakeBy(round)
 		case c.first != nil:
 			c.readable.wakeBy(c.first.arrival)
 		}
@@ -126,7 +142,9 @@ func (c *conn) consumeLocked(b []byte, now time.Time) (n int) {
 	return n
 }
 
-func (c *conn) Write(b []byte) (n int, err error) {
+// write never waits for cpu, because TLS and gRPC may hold a mutex. Its packets leave later instead.
+func (c *conn) write(b []byte, cpu *simcpu.CPU) (n int, err error) {
+	ready := cpu.Charge()
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
 	for c.isWriting {
@@ -148,16 +166,16 @@ func (c *conn) Write(b []byte) (n int, err error) {
 		case c.knowsPeerClosedLocked(now):
 			return n, opError("write", c.peer.addr, syscall.EPIPE)
 		}
-		for n < len(b) && c.peer.buffered < maxBuffered && !now.Before(c.lastDeparture) {
+		for n < len(b) && c.peer.buffered < maxBuffered && !now.Before(c.idleAt) {
 			buffer := bufpool.Shared.Get(min(len(b)-n, maxPacketSize))
 			n += copy(*buffer, b[n:])
-			c.sendLocked(&packet{buffer: buffer, unread: *buffer}, now)
+			c.sendLocked(&packet{buffer: buffer, unread: *buffer}, now, ready)
 		}
 		if n == len(b) {
 			return n, nil
 		}
-		if now.Before(c.lastDeparture) {
-			c.writable.wakeBy(c.lastDeparture)
+		if now.Before(c.idleAt) {
+			c.writable.wakeBy(c.idleAt)
 		}
 		c.writable.wakeBy(c.writeDeadline)
 		c.writable.Wait()
@@ -169,16 +187,21 @@ func (c *conn) knowsPeerClosedLocked(now time.Time) bool {
 	return c.peer.err != nil && !now.Before(c.peer.lastArrival) && !c.network.isPartitionedLocked(c.peer.route)
 }
 
-// sendLocked gives a packet its time of arrival, and adds it to the peer's queue.
-func (c *conn) sendLocked(p *packet, now time.Time) {
-	departure := now
+// sendLocked gives a packet its time of arrival, and adds it to the peer's queue. The packet leaves no
+// earlier than ready.
+func (c *conn) sendLocked(p *packet, now, ready time.Time) {
+	c.idleAt = now
 	if bandwidth := c.network.links[c.route].Bandwidth; bandwidth > 0 {
-		departure = now.Add(time.Duration(len(p.unread)) * time.Second / time.Duration(bandwidth))
+		c.idleAt = now.Add(time.Duration(len(p.unread)) * time.Second / time.Duration(bandwidth))
+	}
+	departure := c.idleAt
+	if ready.After(departure) {
+		departure = ready
 	}
 	// Packets that leave together share one delay, or a large write would always get the longest.
 	if !departure.Equal(c.lastDeparture) {
 		c.lastDeparture = departure
-		c.lastArrival = departure.Add(c.network.delayLocked(c.route))
+		c.lastArrival = departure.Add(c.network.delayLocked(c.route, c.hop))
 	}
 	p.arrival = c.lastArrival
 
@@ -208,7 +231,7 @@ func (c *conn) Close() error {
 }
 
 func (c *conn) closeLocked() {
-	c.sendLocked(new(packet), time.Now())
+	c.sendLocked(new(packet), time.Now(), c.lastDeparture)
 	c.failLocked(net.ErrClosed)
 	delete(c.network.conns, c)
 }

@@ -19,15 +19,17 @@ import (
 	"time"
 
 	"raftlab/internal/dial"
+	"raftlab/internal/simcpu"
 	"raftlab/internal/timer"
 )
 
-// Bytes take a uniformly random time between MinHopDelay and MaxHopDelay to reach another host.
-// Without a delay, a closed loop would never let virtual time advance, and with a constant one, its
-// clients would stay in step.
+// Bytes take a uniformly random time between MinHopDelay and MaxHopDelay to reach another host, unless
+// package shaper asks for a shorter hop. Without a delay, a closed loop would never let virtual time
+// advance, and with a constant one, several hosts would work in the same instant.
 const (
-	MinHopDelay = 25 * time.Microsecond
-	MaxHopDelay = 75 * time.Microsecond
+	MeanHopDelay = 50 * time.Microsecond
+	MinHopDelay  = MeanHopDelay / 2
+	MaxHopDelay  = MeanHopDelay + MinHopDelay
 )
 
 // Network connects hosts, which need only a name. It is safe for concurrent use within one bubble.
@@ -40,6 +42,7 @@ type Network struct {
 	listeners map[addr]*listener
 	links     map[Route]Link
 	hosts     map[string]host
+	cpus      map[string]*simcpu.CPU
 	conns     map[*conn]bool // the ends that have not been closed
 	dials     int
 }
@@ -85,8 +88,17 @@ func New(seed uint64) *Network {
 		listeners: map[addr]*listener{},
 		links:     map[Route]Link{},
 		hosts:     map[string]host{},
+		cpus:      map[string]*simcpu.CPU{},
 		conns:     map[*conn]bool{},
 	}
+}
+
+// SetCPU gives a host a CPU for the connections that are opened from now on. What the host writes leaves
+// when its work is done, and it reads only between two rounds of work. By default, computing takes no time.
+func (n *Network) SetCPU(host string, cpu *simcpu.CPU) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cpus[host] = cpu
 }
 
 // SetLinks replaces the links of the given routes.
@@ -109,9 +121,9 @@ func (n *Network) isPartitionedLocked(route Route) bool {
 	return n.links[route].Partitioned || n.hosts[route.From].poweredOff || n.hosts[route.To].poweredOff
 }
 
-// delayLocked draws the time that a packet takes along a route.
-func (n *Network) delayLocked(route Route) time.Duration {
-	return n.Delay + n.links[route].Delay + n.randomLocked(MinHopDelay, MaxHopDelay)
+// delayLocked draws the time that a packet takes along a route whose hop has the given mean.
+func (n *Network) delayLocked(route Route, hop time.Duration) time.Duration {
+	return n.Delay + n.links[route].Delay + n.randomLocked(hop/2, hop+hop/2)
 }
 
 func (n *Network) randomLocked(low, high time.Duration) time.Duration {
@@ -171,7 +183,7 @@ func (n *Network) attempt(route Route) (duration time.Duration, isAnswered bool)
 	if n.isPartitionedLocked(route) || n.isPartitionedLocked(route.reverse()) {
 		return time.Second, false // TCP retransmits the SYN
 	}
-	return n.delayLocked(route) + n.delayLocked(route.reverse()), true
+	return n.delayLocked(route, MeanHopDelay) + n.delayLocked(route.reverse(), MeanHopDelay), true
 }
 
 func (n *Network) connect(route Route, incarnation int, to addr) (net.Conn, error) {

@@ -1,0 +1,113 @@
+// Package simcpu gives the hosts of a simulation a CPU. It measures the CPU time that their work really
+// takes, and makes them wait for as long in the virtual time of testing/synctest.
+//
+// Go has no CPU clock for a goroutine, so the package divides that of the process by virtual instants.
+// Hosts affect each other only after a random delay, and nearly all work of one instant therefore belongs
+// to the host that reads, writes or syncs in it:
+//
+//	CPU clock    ··|== read, decode, append ==|== apply ==|·······|== next host ==
+//	               Wake                       Charge      end of the instant
+//
+// The process must have GOMAXPROCS=1, and must run nothing but the simulation. An instant in which no host
+// reads, writes or syncs is free, unless it directly precedes one that begins with [CPU.Charge].
+package simcpu
+
+import (
+	"sync"
+	"time"
+)
+
+// collectInterval is the CPU time between two calls of [Process.Collect].
+const collectInterval = time.Millisecond
+
+// Process is the real process in which a simulation runs.
+type Process interface {
+	// CPUTime returns the CPU time that the process has used so far.
+	CPUTime() time.Duration
+	// Collect collects garbage if that is due, and returns the CPU time that the collection took, or 0.
+	// Any other time that it takes is free.
+	Collect() time.Duration
+}
+
+// Meter divides the CPU time of a process among the CPUs of its hosts. It is safe for concurrent use
+// within one bubble. A nil Meter measures nothing.
+type Meter struct {
+	process Process
+
+	mu      sync.Mutex    // also guards the CPUs
+	reading time.Duration // of the CPU clock; all time before it has been charged or skipped
+	owner   *CPU          // of the current instant, or nil
+	instant time.Time     // valid if there is an owner
+	end     *time.Timer   // fires right after that instant
+
+	// All hosts share one heap, so a collection would stall whichever of them it happened to hit. It runs
+	// between two instants instead, and all work pays a surcharge for it.
+	surcharge   float64       // CPU time of the latest collection, per CPU time since the one before
+	collectedAt time.Duration // reading after the latest collection
+	checkedAt   time.Duration // reading at the latest call of Process.Collect
+}
+
+// NewMeter returns a meter for the work that a process does from now on.
+func NewMeter(process Process) *Meter {
+	m := &Meter{process: process, reading: process.CPUTime()}
+	m.collectedAt = m.reading
+	m.checkedAt = m.reading
+	m.end = time.AfterFunc(time.Hour, m.endInstant)
+	m.end.Stop()
+	return m
+}
+
+// Skip declares the work that has just been done to be no host's. It has no effect in an instant that
+// belongs to a host.
+func (m *Meter) Skip() {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.owner == nil {
+		m.chargeOwnerLocked()
+	}
+}
+
+// assignLocked gives the rest of the current instant to a CPU.
+func (m *Meter) assignLocked(c *CPU, now time.Time) {
+	if m.owner == nil || !m.instant.Equal(now) {
+		m.end.Reset(time.Nanosecond) // the clock advances only once all work is done
+	}
+	m.owner = c
+	m.instant = now
+}
+
+// chargeOwnerLocked reads the clock, and charges the time since the last reading to the owner, if any.
+func (m *Meter) chargeOwnerLocked() {
+	previous := m.reading
+	m.reading = m.process.CPUTime()
+	if m.owner != nil {
+		m.owner.addLocked(m.instant, float64(m.reading-previous)*(1+m.surcharge))
+	}
+}
+
+func (m *Meter) endInstant() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.instant.Equal(time.Now()) {
+		return // a host has already taken this instant, and has set the timer again
+	}
+	m.chargeOwnerLocked()
+	m.owner = nil
+	if m.reading-m.checkedAt >= collectInterval {
+		m.collectLocked()
+	}
+}
+
+func (m *Meter) collectLocked() {
+	work := m.reading - m.collectedAt
+	collection := m.process.Collect()
+	m.reading = m.process.CPUTime()
+	m.checkedAt = m.reading
+	if collection > 0 {
+		m.surcharge = float64(collection) / float64(work)
+		m.collectedAt = m.reading
+	}
+}

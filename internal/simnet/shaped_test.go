@@ -1,0 +1,37 @@
+package simnet
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/shaper"
+)
+
+func TestHopIsPartOfAGivenDelay(t *testing.T) {
+	const us = time.Microsecond
+	for delay, want := range map[time.Duration]time.Duration{
+		0:               2 * MeanHopDelay,
+		time.Nanosecond: 2 * minMeanHopDelay,
+		10 * us:         20 * us,
+		90 * us:         180 * us,
+		500 * us:        1000 * us,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := connect(t, New(1))
+			a = shaper.Delay(a, delay)
+			var roundTrips []time.Duration
+			start := time.Now()
+			for range 500 {
+				roundTrips = append(roundTrips, transfer(t, a, b, 1)+transfer(t, b, a, 1))
+			}
+			assert.InEpsilon(t, want, time.Since(start)/500, 0.03, delay)
+			assert.GreaterOrEqual(t, slices.Min(roundTrips), want/2, delay)
+			assert.Greater(t, len(slices.Compact(roundTrips)), 450, "the hop of %v must stay random", delay)
+			assert.NoError(t, a.Close())
+		})
+	}
+}
