@@ -17,7 +17,7 @@ import (
 
 // recoverState opens the data directory, restores the store from the latest snapshot and returns
 // the Raft log that follows it. With storage=memory it returns an empty log.
-func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
+func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 	if n.cfg.Storage != StorageWAL {
 		return storage.NewMemory(), nil
 	}
@@ -35,7 +35,7 @@ func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
 	var err error
 	n.disk, err = storage.Open(storage.Options{
 		Dir:    n.cfg.DataDir,
-		FS:     fs,
+		FS:     opts.fs,
 		Faults: storage.Faults{Delay: n.cfg.DiskDelay},
 		Sync:   n.cfg.Sync,
 		Node:   n.cfg.ID,
@@ -43,6 +43,7 @@ func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
 		Load:   loadSnapshot,
 
 		Bandwidth:         int64(n.cfg.DiskBandwidth),
+		WrapWait:          opts.WrapDiskWait,
 		SnapshotThreshold: int64(n.cfg.SnapshotThresholdSize),
 	})
 	if err != nil {

@@ -82,7 +82,7 @@ func Open(opts Options) (*Disk, error) {
 
 	d := &Disk{opts: opts, dirLock: dirLock, writeMu: newChanMutex(), reclaimMu: newChanMutex()}
 	d.waitCtx, d.cancelWaits = context.WithCancel(context.Background())
-	d.faultyFS = newFaultyFS(d.waitCtx, opts.FS, opts.Faults, opts.Bandwidth)
+	d.faultyFS = newFaultyFS(d.waitCtx, &opts)
 	d.opts.FS = d.faultyFS
 	if err := d.recover(); err != nil {
 		d.cancelWaits()

@@ -28,8 +28,9 @@ func (d *Disk) SetFaults(faults Faults) { d.faultyFS.set(faults) }
 type faultyFS struct {
 	FS
 
-	ctx   context.Context // ends all faults for good when it is canceled
-	state atomic.Pointer[faultState]
+	ctx      context.Context // ends all faults for good when it is canceled
+	state    atomic.Pointer[faultState]
+	wrapWait func(wait func())
 
 	queue     *shaper.FIFO    // nil if the bandwidth is unlimited
 	transfers metric.BusyTime // of queue
@@ -43,12 +44,15 @@ type faultState struct {
 	end context.CancelFunc
 }
 
-func newFaultyFS(ctx context.Context, fsys FS, faults Faults, bandwidth int64) *faultyFS {
-	f := &faultyFS{FS: fsys, ctx: ctx}
-	if bandwidth > 0 {
-		f.queue = shaper.NewFIFO(bandwidth, &f.transfers)
+func newFaultyFS(ctx context.Context, opts *Options) *faultyFS {
+	f := &faultyFS{FS: opts.FS, ctx: ctx, wrapWait: opts.WrapWait}
+	if opts.Bandwidth > 0 {
+		f.queue = shaper.NewFIFO(opts.Bandwidth, &f.transfers)
 	}
-	f.set(faults)
+	if f.wrapWait == nil {
+		f.wrapWait = func(wait func()) { wait() }
+	}
+	f.set(opts.Faults)
 	return f
 }
 
@@ -62,7 +66,7 @@ func (f *faultyFS) set(faults Faults) {
 
 // sync calls fsync under the current faults.
 func (f *faultyFS) sync(fsync func() error) error {
-	f.wait() // comes first, so that a power failure in the meantime can lose the data
+	f.wrapWait(f.wait) // comes first, so that a power failure in the meantime can lose the data
 	return fsync()
 }
 

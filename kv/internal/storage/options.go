@@ -33,6 +33,8 @@ type Options struct {
 	// file waits for its dirty pages, and for those that other files have queued before them. The zeros
 	// with which the WAL preallocates a new segment are free, as if it had recycled one.
 	Bandwidth int64
+	// WrapWait, if not nil, is given each wait for Faults and Bandwidth, and must call it once.
+	WrapWait func(wait func())
 	// Sync is the fsync policy: SyncBatched, which is the default, or SyncNever.
 	Sync string
 	// SegmentSize is the size in bytes at which the WAL starts a new segment. The default is 64 MiB.
