@@ -27,6 +27,7 @@ func (c *Cluster) bootstrap(ctx context.Context) (err error) {
 	}
 	if c.cfg.Topology == Simulated {
 		c.network = simnet.New(c.cfg.Seed)
+		c.network.SetCPU(simulatedClientHost, c.cfg.Meter.NewCPU(0))
 	}
 	if c.cfg.TLS != TLSOff {
 		if err := c.createCA(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 
+	"raftlab/internal/simcpu"
 	"raftlab/internal/timer"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -35,9 +36,15 @@ const maxBasePort = 64_500
 // Config describes a cluster. The zero value describes three nodes in this process.
 type Config struct {
 	// Topology determines where the nodes run. The default is [InProcess].
-	Topology string `setting:"topology" values:"in-process,processes,simulated,kubernetes,external" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; processes: in child processes; simulated: in virtual time, in which computing takes no time; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
+	Topology string `setting:"topology" values:"in-process,processes,simulated,kubernetes,external" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; processes: in child processes; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
 	// Nodes is the number of nodes. The default is 3.
 	Nodes int `setting:"nodes" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
+	// Cores is the number of this machine's cores that each node of the [Simulated] topology has. It can
+	// also be a key of PerNode. With the default of 0, computing takes no time. Other values require Meter.
+	Cores float64 `setting:"cores" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each simulated node, which are as fast as those of this machine; fractions are allowed, and with 0, computing takes no time (default: 2)"`
+	// Meter measures the CPU time for Cores, which takes a process that runs nothing else. raftbench
+	// provides it.
+	Meter *simcpu.Meter
 	// Node has the settings that all nodes share. Unset fields take the defaults of raftkv serve.
 	// [Start] assigns the IDs, addresses, data directories and certificates.
 	Node node.Config
@@ -121,6 +128,8 @@ func (c *Config) validate() error {
 		return setting.Errorf("topology", c.Topology, "would stop the clock of synctest.Test; use topology=simulated")
 	case c.Topology == Simulated && c.BasePort != 0:
 		return setting.Errorf("base-port", c.BasePort, "has no effect with topology=simulated, which opens no ports")
+	case c.HasCPUs() && (c.Topology != Simulated || c.Meter == nil):
+		return errors.New("cores requires topology=simulated and Config.Meter, which only raftbench run provides")
 	case c.BasePort < 0 || c.BasePort > maxBasePort:
 		return setting.Errorf("base-port", c.BasePort, "must be between 0 and %d", maxBasePort)
 	case c.Topology != Processes && (c.LogDir != "" || len(c.ServerArgs) > 0):

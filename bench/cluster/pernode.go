@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/kv/node"
@@ -31,14 +32,20 @@ var uniformSettings = map[string]string{
 // processSettings configure the Go runtime, which the nodes of one process share.
 var processSettings = []string{"memory-limit", "gomaxprocs", "gogc"}
 
+// coresSetting is the name of Config.Cores, which describes a node's host and is unknown to the node.
+const coresSetting = "cores"
+
 func isLinkSetting(key string) bool { return strings.HasPrefix(key, "link-") }
 
 // PerNodeSetting returns the setting that a key of [Config.PerNode] refers to, bound to its field of
 // cfg and with the key as its name. It returns a *setting.Error if the key is malformed, or if the
-// setting cannot differ between nodes.
+// setting cannot differ between nodes. cores is no field of cfg, and is bound to a new variable.
 func PerNodeSetting(cfg *node.Config, key string) (setting.Setting, error) {
 	name := setting.NameOf(key)
 	field, ok := setting.Lookup(cfg, name)
+	if name == coresSetting {
+		field, ok = setting.Lookup(new(Config), name)
+	}
 	switch {
 	case !ok:
 		return field, setting.Errorf(key, "", "cannot name nodes, because %s is not a setting of a raftkv node", name)
@@ -61,7 +68,7 @@ func (c *Config) NodeConfig(id uint64) node.Config {
 		return cfg
 	}
 	for key, value := range c.PerNode {
-		if setting.NamesNode(key, id) && !isLinkSetting(key) {
+		if setting.NamesNode(key, id) && !isLinkSetting(key) && setting.NameOf(key) != coresSetting {
 			_ = cfg.Set(setting.NameOf(key), value) // ValidatePerNode reports the error
 		}
 	}
@@ -75,6 +82,21 @@ func (c *Config) NodeConfig(id uint64) node.Config {
 		}
 	}
 	return cfg
+}
+
+// CoresOf returns [Config.Cores], or the value of [Config.PerNode] that replaces it for a node.
+func (c *Config) CoresOf(id uint64) float64 {
+	value, ok := c.PerNode[setting.KeyFor(c.PerNode, coresSetting, id)]
+	if !ok {
+		return c.Cores
+	}
+	cores, _ := strconv.ParseFloat(value, 64) // ValidatePerNode reports the error
+	return cores
+}
+
+// HasCPUs reports whether [Config.CoresOf] is positive for any node.
+func (c *Config) HasCPUs() bool {
+	return c.Cores > 0 || slices.ContainsFunc(c.ids(), func(id uint64) bool { return c.CoresOf(id) > 0 })
 }
 
 // explicitFor returns [Config.Explicit], and the names of the settings that [Config.NodeConfig] takes from
@@ -207,6 +229,11 @@ func (c *Config) validateKey(key string, others []string) error {
 	value := c.PerNode[key]
 	if err := field.Set(value); err != nil {
 		return err
+	}
+	if setting.NameOf(key) == coresSetting { // validateNode does not see it
+		if err := field.Validate(); err != nil {
+			return err
+		}
 	}
 
 	name := setting.NameOf(key)

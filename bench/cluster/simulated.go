@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/internal/simcpu"
 	"raftlab/internal/simnet"
 	"raftlab/kv/node"
 )
@@ -22,8 +23,9 @@ const (
 
 // startSimulatedNode starts a node on a host of its own. The host's name is an IP address, because
 // clients and nodes would ask the real DNS about any other.
-func startSimulatedNode(network *simnet.Network, cfg node.Config) (*Node, error) {
+func startSimulatedNode(network *simnet.Network, cpu *simcpu.CPU, cfg node.Config) (*Node, error) {
 	host := fmt.Sprintf("127.1.%d.%d", cfg.ID/256, cfg.ID%256)
+	network.SetCPU(host, cpu)
 	cfg.Addr = host + ":1"
 	cfg.PeerAddr = host + ":2"
 	cfg.MemoryLimit = cmp.Or(cfg.MemoryLimit, simulatedMemoryLimit)
@@ -34,6 +36,7 @@ func startSimulatedNode(network *simnet.Network, cfg node.Config) (*Node, error)
 		ClientDial:     network.Dialer(host),
 		PeerDial:       network.Dialer(host),
 		UnsafeNoFsync:  true,
+		WrapDiskWait:   cpu.Block,
 	}
 	if cfg.HTTPAddr != "" {
 		opts.Config.HTTPAddr = host + ":3"
@@ -47,5 +50,6 @@ func startSimulatedNode(network *simnet.Network, cfg node.Config) (*Node, error)
 		return nil, err
 	}
 	n.disconnect = disconnect
+	n.cpu = cpu
 	return n, nil
 }

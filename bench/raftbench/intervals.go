@@ -65,7 +65,7 @@ func formatInterval(iv *load.Interval) string {
 		return fmt.Sprintf("%.2f", float64(latency)/float64(time.Millisecond))
 	}
 	return fmt.Sprintf(intervalColumns,
-		(iv.Offset + iv.Length).Round(10*time.Millisecond),
+		(iv.Offset + iv.Length).Round(time.Millisecond),
 		humanize.Count(float64(iv.Operations)/iv.Length.Seconds()),
 		milliseconds(iv.P50, analysis.HasSamplesFor(0.5, iv.Operations)),
 		milliseconds(iv.P99, analysis.HasSamplesFor(0.99, iv.Operations)),

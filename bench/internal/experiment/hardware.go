@@ -4,17 +4,23 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
 
-// simulatedDiskDelay is the default of disk-delay with topology=simulated. No fsync reaches a real disk
-// there, so without a delay a WAL would seem to cost nothing.
-const simulatedDiskDelay = time.Millisecond
+// The defaults of topology=simulated. Without them, computing and a WAL would seem to cost nothing.
+const (
+	simulatedCores     = 2 // the help of cores states it
+	simulatedDiskDelay = time.Millisecond
+)
 
-// defaultDiskDelay applies simulatedDiskDelay, unless the given fields set disk-delay for all nodes.
+// setDefaultHardware applies these defaults, except where the given fields have a value for all nodes.
 // sync=never has the same disk, on which it still syncs its snapshots.
-func (s *Settings) defaultDiskDelay(given Fields) {
+func (s *Settings) setDefaultHardware(given Fields) {
+	if s.IsSimulated() && !given.has(results.CoresKey) {
+		s.Cluster.Cores = simulatedCores
+	}
 	if s.IsSimulated() && s.Uses(results.DiskDelayKey) && !given.has(results.DiskDelayKey) {
 		s.Node.DiskDelay = simulatedDiskDelay
 	}
@@ -49,4 +55,23 @@ func timeAt(bandwidth setting.Rate, bytes float64) time.Duration {
 		return 0
 	}
 	return time.Duration(bytes / float64(bandwidth) * float64(time.Second))
+}
+
+// Sizing returns what a simulated load needs to know in order to choose its lengths.
+func (s *Settings) Sizing() *load.Sizing {
+	f := s.footprint()
+	path := s.WritePath()
+	scannedKeys := f.load.ScanRatio * float64(f.load.ScanLength.Min+f.load.ScanLength.Max) / 2
+	sizing := &load.Sizing{
+		// It takes seconds to see a follower fall behind, and to recover from several losses.
+		EndsEarly:         len(s.Cluster.PerNode) == 0 && path.LinkDrop == 0,
+		BytesPerOperation: float64(f.meanValueSize()) * (1 - f.load.ScanRatio + scannedKeys),
+	}
+	if writes := 1 - f.load.ReadRatio - f.load.ScanRatio; writes > 0 {
+		snapshot := f.dataSize() + setting.Size(f.finalKeys())*f.load.KeySize
+		written := writes * float64(setting.Size(f.meanValueSize())+f.load.KeySize)
+		sizing.SnapshotOperations = float64(max(path.SnapshotThresholdSize, snapshot)) / written
+		sizing.SnapshotTime = timeAt(path.DiskBandwidth, float64(snapshot))
+	}
+	return sizing
 }

@@ -100,6 +100,8 @@ func (s *Settings) lookupPerNode(key string) (setting.Setting, error) {
 	}
 	if value, isSet := s.Cluster.PerNode[key]; isSet {
 		err = field.Set(value)
+	} else if shared, ok := setting.Lookup(&s.Cluster, setting.NameOf(key)); ok {
+		err = field.Set(shared.String())
 	}
 	if field.AllowsAuto && field.String() == "0" && s.underived != nil {
 		cfg = s.ClusterConfig().ConfigsWith(key)[0].Effective()

@@ -12,7 +12,8 @@ import (
 	"raftlab/kv/setting"
 )
 
-// With topology=simulated, computing takes no time. This file rejects what would then measure nothing.
+// This file rejects what a simulation cannot measure. Most of that concerns cores=0, with which computing
+// takes no time.
 
 // groupBySimulation makes the topology a condition if only some variants are simulated. A simulation would
 // win every comparison with a real cluster, but nobody can deploy it.
@@ -45,7 +46,7 @@ func (m *Matrix) checkSimulation(candidates []candidate) error {
 }
 
 // unlimited stands between what a simulation cannot measure and the settings that would help.
-const unlimited = " has no limit if computing takes no time; add "
+const unlimited = " has no limit with cores=0; add "
 
 // unsimulatedReason says why a simulation with these settings cannot measure a metric. It returns "" if it
 // can, or if the variant runs in real time.
@@ -54,8 +55,12 @@ func (s *Settings) unsimulatedReason(metric string) string {
 	switch {
 	case !s.IsSimulated():
 		return ""
-	case isProcessMetric(metric):
+	case metric == results.MetricPeakMemory:
 		return fmt.Sprintf("metric %s requires topology=processes", results.MetricByKey(metric).FlagValue())
+	case s.Cluster.CoresOf(cluster.FirstLeader) > 0:
+		return ""
+	case metric == results.MetricLeaderCPU:
+		return "metric leader-cpu has no value with cores=0"
 	case timesCatchUp && !s.limitsCatchUp():
 		return "the speed of a catch-up" + unlimited + "link-bandwidth or link-delay"
 	case s.Load.Rate > 0, s.Load.ThinkTime > 0, s.Client.Delay > 0:
@@ -78,10 +83,9 @@ const anyBandwidth maxBandwidth = math.MaxFloat64
 // fillableBandwidth returns the bandwidth that carries an operation of every client within one hop. Above
 // it, a closed loop would measure little but the delay of the hops, which stands for no hardware.
 func (s *Settings) fillableBandwidth() maxBandwidth {
-	const meanHopDelay = (simnet.MinHopDelay + simnet.MaxHopDelay) / 2
 	cfg := s.LoadConfig()
 	keysInFlight := float64(cfg.Clients) * max(1, cfg.ScanRatio*float64(cfg.ScanLength.Max))
-	return maxBandwidth(keysInFlight * float64(s.MeanValueSize()+entryOverhead) / meanHopDelay.Seconds())
+	return maxBandwidth(keysInFlight * float64(s.MeanValueSize()+entryOverhead) / simnet.MeanHopDelay.Seconds())
 }
 
 // unlimitedLoopReason says why nothing limits a closed loop, or returns "".

@@ -111,6 +111,7 @@ func TestAuditTrial(t *testing.T) {
 		tr.result = c.seen
 		measured := &tr.result
 		tr.audit(&load.Recording{
+			Config:   load.Config{BacklogTimeout: backlogTimeout},
 			NotFound: c.missing, CountSliceErrors: c.shortErrors, Backlog: c.backlog, FirstError: "a bug",
 		})
 		assertWarning(t, c.want, name, measured.Warnings.String())

@@ -6,6 +6,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/load"
 	"raftlab/transport"
 )
 
@@ -148,7 +149,8 @@ func (p *Planner) extensionCost(b *Batch, j Job) time.Duration {
 	latency := estimateLatency(s)
 	drain := min(latency, drainTimeout)
 	cycle := estimateCycle(s)
-	return cfg.WarmupFor(cycle) - cfg.Warmup + cfg.WindowFor(cycle) - cfg.Duration + drain
+	warmup, window := cfg.LengthsFor(load.Pace{Latency: cycle, Throughput: float64(cfg.Clients) / cycle.Seconds()})
+	return warmup - cfg.Warmup + window - cfg.Duration + drain
 }
 
 // interleavingCost returns the time that an interleaved trial takes in addition to its TrialTime.

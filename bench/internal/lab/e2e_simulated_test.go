@@ -127,7 +127,7 @@ measure: {warmup: 100ms, duration: 50ms, repetitions: 1}`, func(o *options) {
 	})
 	require.NoError(t, err)
 	require.Len(t, run.Trials, 2)
-	assert.Positive(t, run.Trials[0].ExtendedWindowS)
+	assert.Positive(t, run.Trials[0].AdaptedWindowS)
 	assert.Equal(t, run.Trials[0].WindowS, run.Trials[1].WindowS)
 }
 

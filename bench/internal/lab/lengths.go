@@ -12,20 +12,41 @@ import (
 // minWindowLatencies is the number of mean latencies below which a window is too short for a verdict.
 const minWindowLatencies = 4
 
-// planLoad returns a variant's load with its planned lengths, and says which of them slow operations
-// may extend.
+// planLoad returns a variant's load with its planned lengths, and says which of them may still
+// change.
 func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Duration) load.Config {
 	measure := &p.experiment.Measure
-	// An open loop counts its operations however late they complete, and under overload its latency
-	// grows with the window. Events are timed for the planned lengths.
-	isExtensible := s.Load.Rate == 0 && !p.hasEvents
-
 	cfg := s.LoadConfig()
 	cfg.Warmup = measure.Warmup
 	cfg.Duration = window
-	cfg.ExtendsWarmup = isExtensible && !measure.FixedWarmup
-	cfg.ExtendsWindow = isExtensible && !measure.FixedDuration && kind != results.TrialProfile
+	if p.hasEvents { // they are timed for the planned lengths
+		return cfg
+	}
+
+	cfg.ExtendsWarmup = !measure.FixedWarmup
+	cfg.ExtendsWindow = !measure.FixedDuration && kind != results.TrialProfile
+	if s.IsSimulated() {
+		cfg.Sizing = s.Sizing()
+		cfg.Sizing.SetsInterval = cfg.ExtendsWindow && !p.experiment.IsExplicit("interval")
+	}
+	if cfg.Rate > 0 {
+		fixOpenLoopLengths(&cfg)
+	}
 	return cfg
+}
+
+// fixOpenLoopLengths decides the lengths of an open loop in advance. It counts its operations however late
+// they complete, and under overload its latency grows with the window.
+func fixOpenLoopLengths(cfg *load.Config) {
+	if cfg.Sizing != nil {
+		// In a shorter window, a slight overload would not build a queue that can be told from a stall.
+		const minWindow = overloadDivisor * minOverloadDelay
+		warmup, window := cfg.LengthsFor(load.Pace{Throughput: cfg.Rate})
+		cfg.Warmup = max(warmup, cfg.Warmup)
+		cfg.Duration = max(window, min(cfg.Duration, minWindow))
+	}
+	cfg.ExtendsWarmup = false
+	cfg.ExtendsWindow = false
 }
 
 // lengths holds the warm-up and the window that a trial has got.
@@ -49,8 +70,8 @@ func (t *trial) recordLengths(l lengths) {
 	if t.job.Kind != results.TrialMeasured {
 		return
 	}
-	if l.Window > t.batch.Window {
-		t.result.ExtendedWindowS = l.Window.Seconds()
+	if l.Window != t.batch.Window {
+		t.result.AdaptedWindowS = l.Window.Seconds()
 	}
 	if t.batch.Policy.EqualLengths {
 		t.pairedLengths[t.job.pairing()] = l

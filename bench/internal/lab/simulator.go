@@ -22,7 +22,8 @@ var simulator = bubble.Program[simulatorRequest, simulatorMessage]{
 	MaxSilence:    2 * time.Hour, // a load reports each interval, and the longest is an hour
 }
 
-// simulatorGOGC balances the time for garbage collection against that for touching new pages.
+// simulatorGOGC balances the time for garbage collection against that for touching new pages. It
+// applies if computing is free.
 const simulatorGOGC = 200
 
 func init() { simulator.Serve() }
@@ -79,6 +80,9 @@ func (r *simulatorRequest) measure(ctx context.Context, host *bubble.Host[simula
 	planner.hasEvents = r.HasEvents
 	cfg := Config{Verify: r.Verify}
 	cfg.Dir = &results.RunDir{Path: r.Dir}
+	if c := &job.Variant.Settings.Cluster; c.HasCPUs() {
+		cfg.Meter = host.StartMeter(c.Nodes)
+	}
 	run := &results.Run{Variants: []results.Variant{r.Excerpt.Variant}}
 	l := New(cfg, planner, run, nil) // only an external store has notices
 	l.inRealTime = host.InRealTime

@@ -248,9 +248,9 @@ func (t *trial) unlessServerExits(ctx context.Context, fn func(context.Context) 
 // selfName returns the name of this process in the results, or "" if it has no part in the trial.
 func (t *trial) selfName() string {
 	switch {
-	case t.variant.Settings.InProcess(), t.variant.Settings.IsSimulated():
+	case t.variant.Settings.InProcess():
 		return results.ProcessShared
-	case t.generator.addr != "":
+	case t.generator.addr != "", t.variant.Settings.IsSimulated():
 		return ""
 	}
 	return results.ProcessGenerator

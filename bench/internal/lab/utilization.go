@@ -11,12 +11,8 @@ import (
 // recordUtilization sets the utilization of a trial whose processes have used their recorded CPU time
 // within the given time.
 func (t *trial) recordUtilization(elapsed time.Duration, busy *testbed.BusyPeriods) {
-	if r := &t.result; t.variant.Settings.IsSimulated() { // its CPU time and memory are the simulation's
-		if elapsed > 0 {
-			r.CPUPerSimulatedS = r.Processes[results.ProcessShared].CPUS / elapsed.Seconds()
-		}
-		r.Processes = nil
-		r.Utilization = busy.Busiest()
+	if t.variant.Settings.IsSimulated() { // its nodes share no cores
+		t.result.Utilization = busy.Busiest()
 		return
 	}
 	topology := t.variant.Settings.Cluster.Topology

@@ -88,6 +88,8 @@ type Config struct {
 	// ExtendsWarmup and ExtendsWindow let Run extend Warmup and Duration for slow operations. They
 	// require a closed loop.
 	ExtendsWarmup, ExtendsWindow bool
+	// Sizing, if not nil, changes the rules by which these two choose the lengths.
+	Sizing *Sizing `json:",omitempty"`
 	// Interrupt, if it is closed during the window, ends the window at once and without a drain. The
 	// operations in flight then count neither as acknowledged nor as failed. Only Run uses it.
 	Interrupt <-chan struct{} `json:"-"`

@@ -61,7 +61,13 @@
 //
 // With Config.ExtendsWarmup, the warm-up of a closed loop continues until it has lasted 3 times the
 // mean latency of its slowest [Class], up to 10 s. With Config.ExtendsWindow, the window lasts at
-// least 10 times that latency, up to 20 s. Neither interrupts the load.
+// least 10 times that latency, up to 20 s. Neither interrupts the load. With Config.Sizing, both may
+// last minutes, or end early once they have enough operations; see [Config.LengthsFor].
+//
+// # Staggered starts
+//
+// In [Run], each client of a closed loop without a think time pauses once after its first response, for a
+// random time of up to twice that latency. A warm-up that cannot be extended shortens these pauses.
 //
 // # Accounting
 //

@@ -53,6 +53,7 @@ type execution struct {
 	warmupTimes classTimes
 	lastOverrun atomic.Uint64 // when the last operation in maxOverrun completed
 	growth      growth
+	stagger     stagger
 
 	maxOverrun [numClasses]atomic.Uint64 // see Recording.MaxOverrun
 	probing    atomic.Bool               // one of the clients is running probe
@@ -181,7 +182,11 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 	}
 	// A closed loop may have queued more than a thin link carries within the timeout. That is no
 	// stall as long as the responses keep coming.
-	for e.sleepUntil(ctx, drainStart+e.cfg.DrainTimeout, nil) {
+	timeout := e.cfg.DrainTimeout
+	if e.cfg.Sizing != nil && e.pacer == nil { // a single operation may take longer
+		timeout = max(timeout, min(e.window.Load().length(), MaxLatency))
+	}
+	for e.sleepUntil(ctx, drainStart+timeout, nil) {
 		last := time.Duration(e.lastOverrun.Load())
 		if last <= drainStart {
 			return true
@@ -257,7 +262,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	var firstStart, lastEnd time.Duration // of this client's counted operations
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
 
-	for !e.stopped.Load() {
+	for isFirst := true; !e.stopped.Load(); isFirst = false {
 		if think != nil && think.pause() != nil {
 			return
 		}
@@ -342,6 +347,9 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 
 		if result.Err == nil {
 			backoff = 0
+			if isFirst && clock.Wait(e.staggerPause(client, start, end)) != nil {
+				return
+			}
 			continue
 		}
 		// Without a backoff, a closed loop would send a million operations per second to a dead target.

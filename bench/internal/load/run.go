@@ -102,7 +102,7 @@ func (e *execution) recordIntervals(ctx context.Context, onInterval func(Interva
 	e.recording.Start = e.base.Add(w.start)
 	start := w.start
 	for start < w.end {
-		end := min(start+e.cfg.Interval, w.end)
+		end := min(start+e.cfg.intervalIn(w), w.end)
 		if !e.sleepUntil(ctx, end, e.cfg.Interrupt) {
 			e.interruptedAt.Store(int64(e.now()))
 			return start, cmp.Or(ctx.Err(), errInterrupted)

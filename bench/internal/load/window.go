@@ -18,20 +18,27 @@ const (
 	extensionStep = 100 * time.Millisecond
 )
 
-// WarmupFor returns the length of the warm-up for operations with the given mean latency.
-func (c *Config) WarmupFor(latency time.Duration) time.Duration {
+// warmupFor returns the length of the warm-up for operations with the given mean latency.
+func (c *Config) warmupFor(latency time.Duration) time.Duration {
 	if !c.ExtendsWarmup {
 		return c.Warmup
 	}
 	return extend(c.Warmup, min(warmupLatencies*latency, maxExtendedWarmup))
 }
 
-// WindowFor returns the length of the window for operations with the given mean latency.
+// WindowFor returns the length of the window for operations with the given mean latency. Unlike
+// [Config.LengthsFor], it ignores Config.Sizing.
 func (c *Config) WindowFor(latency time.Duration) time.Duration {
 	if !c.ExtendsWindow {
 		return c.Duration
 	}
 	return extend(c.Duration, min(WindowLatencies*latency, maxExtendedWindow))
+}
+
+// maxWarmup returns the longest that the warm-up can last.
+func (c *Config) maxWarmup() time.Duration {
+	warmup, _ := c.LengthsFor(Pace{Latency: maxSizedWarmup})
+	return warmup
 }
 
 // extend returns the planned length if that suffices, and otherwise the needed one, rounded up.
@@ -63,7 +70,7 @@ func (e *execution) setWindow(start, length time.Duration) {
 func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error {
 	var start time.Duration
 	var responses uint64 // including errors, because a target that fails needs no more time
-	for length := e.cfg.Warmup; ; {
+	for length := e.nextWarmupEnd(0, e.cfg.Warmup); ; {
 		end := min(start+e.cfg.Interval, length)
 		if !e.sleepUntil(ctx, end, nil) {
 			return ctx.Err()
@@ -71,12 +78,9 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error
 		iv := e.endInterval(Interval{Length: end - start, Warmup: true})
 		responses += iv.Operations + iv.Errors
 
-		// This is Little's law, except that no operation can have taken longer than the load so far.
-		clients := float64(e.cfg.Clients)
-		latency := time.Duration(float64(e.now()) * clients / max(clients, float64(responses)))
-		latency = max(latency, e.warmupTimes.slowest(e.now()))
-		if needed := e.cfg.WarmupFor(latency); end == length && needed > length {
-			length = min(needed, length+extensionStep)
+		warmup, window := e.neededLengths(responses)
+		if end == length && warmup > length {
+			length = e.nextWarmupEnd(length, warmup)
 		}
 		iv.Offset = start - length
 		if end < length {
@@ -87,7 +91,7 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error
 
 		iv.Window = e.cfg.Duration
 		if responses > 0 { // a longer window would only delay the news of a stall
-			iv.Window = e.cfg.WindowFor(latency)
+			iv.Window = window
 		}
 		if e.cfg.isExtensible() {
 			// An operation that has ended at this very moment may already have counted as warm-up.
@@ -98,6 +102,32 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error
 		onInterval(iv)
 		return nil
 	}
+}
+
+// nextWarmupEnd returns when to decide again whether a warm-up that has lasted for elapsed is over.
+func (e *execution) nextWarmupEnd(elapsed, needed time.Duration) time.Duration {
+	if e.cfg.Sizing != nil && e.cfg.ExtendsWarmup { // it may last milliseconds or minutes
+		return min(needed, roundUp(max(elapsed+elapsed/4, minSizedLength)))
+	}
+	return min(needed, max(e.cfg.Warmup, elapsed+extensionStep))
+}
+
+// neededLengths returns the lengths that the pace of the warm-up so far calls for.
+func (e *execution) neededLengths(responses uint64) (warmup, window time.Duration) {
+	now := e.now()
+	paused, staggeredAt := e.stagger.progress(now)
+	active := now - paused/time.Duration(e.cfg.Clients)
+
+	// This is Little's law, except that no operation can have taken longer than the load so far.
+	clients := float64(e.cfg.Clients)
+	latency := time.Duration(float64(active) * clients / max(clients, float64(responses)))
+	pace := Pace{Latency: max(latency, e.warmupTimes.slowest(now))}
+	if responses > 0 {
+		pace.Throughput = float64(responses) / active.Seconds()
+	}
+
+	warmup, window = e.cfg.LengthsFor(pace)
+	return min(extend(warmup, staggeredAt+pace.Latency), e.cfg.maxWarmup()), window
 }
 
 // classTimes measures the mean latency of each class during the warm-up of a closed loop. It is

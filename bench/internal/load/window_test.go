@@ -98,10 +98,10 @@ func TestSlowOperationsExtendTheLengths(t *testing.T) {
 		warmup, window           time.Duration
 	}{
 		"fast":          {handle: fixedLatency(7 * ms), warmup: 300 * ms, window: time.Second},
-		"slow":          {handle: fixedLatency(290 * ms), warmup: 900 * ms, window: 3 * time.Second},
+		"slow":          {handle: fixedLatency(290 * ms), warmup: 1200 * ms, window: 3200 * ms},
 		"at the caps":   {handle: fixedLatency(4100 * ms), warmup: 10 * time.Second, window: 20 * time.Second},
 		"fixed warm-up": {handle: fixedLatency(290 * ms), fixedWarmup: true, warmup: 300 * ms, window: 3 * time.Second},
-		"fixed window":  {handle: fixedLatency(290 * ms), fixedWindow: true, warmup: 900 * ms, window: time.Second},
+		"fixed window":  {handle: fixedLatency(290 * ms), fixedWindow: true, warmup: 1200 * ms, window: time.Second},
 		"failing":       {handle: failing, warmup: 300 * ms, window: time.Second},
 		"stalled":       {handle: fixedLatency(time.Hour), warmup: 10 * time.Second, window: time.Second},
 	} {

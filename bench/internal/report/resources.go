@@ -173,6 +173,9 @@ func utilizationByKind(variants []*analysis.VariantSummary) []results.Utilizatio
 func resourceName(ofKind results.Utilizations) string {
 	first := ofKind[0].Resource
 	kind := strings.ReplaceAll(string(first.Kind), "_", " ")
+	if first.Kind == results.ResourceNodeCPU {
+		kind = "CPU"
+	}
 	switch {
 	case first.Kind == results.ResourceCPU:
 		return "CPU"

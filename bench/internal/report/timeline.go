@@ -211,9 +211,9 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 		return len(analysis.Window(t)) < minChartPoints
 	})
 	var throughputs []chart.Series
-	window := run.Experiment.DurationS
+	window := 0.0
 	for _, t := range trials {
-		window = max(window, t.ExtendedWindowS)
+		window = max(window, run.WindowS(t))
 		throughputs = append(throughputs, newTrialSeries(t).throughput)
 	}
 	if len(throughputs) == 0 {

@@ -70,8 +70,9 @@ type Trial struct {
 
 	// WindowS is the length of the measurement window in seconds.
 	WindowS float64 `json:"window_s"`
-	// ExtendedWindowS is the length to which slow operations have extended the planned window, or 0.
-	ExtendedWindowS float64 `json:"extended_window_s,omitempty"`
+	// AdaptedWindowS is the length that has replaced the planned window, or 0. Slow operations extend a
+	// window, and a simulation also shortens it.
+	AdaptedWindowS float64 `json:"extended_window_s,omitempty"`
 	// Operations is the number of acknowledged operations.
 	Operations uint64 `json:"operations"`
 	// Errors is the number of operations that returned an error.

@@ -15,6 +15,8 @@ const (
 	ResourceCPU ResourceKind = "cpu"
 	// ResourceGeneratorCPU is the load generator's cores, if the nodes may have others.
 	ResourceGeneratorCPU ResourceKind = "generator-cpu"
+	// ResourceNodeCPU is the cores of one simulated node.
+	ResourceNodeCPU ResourceKind = "node-cpu"
 	// ResourceNIC is the sending side of a node's simulated network interface.
 	ResourceNIC ResourceKind = "nic"
 	// ResourceLink is one direction of a simulated link that has a bandwidth.
@@ -26,13 +28,13 @@ const (
 
 // ResourceKinds lists the kinds in the order of a report.
 var ResourceKinds = []ResourceKind{
-	ResourceCPU, ResourceGeneratorCPU, ResourceNIC, ResourceLink, ResourceDiskBandwidth,
+	ResourceCPU, ResourceGeneratorCPU, ResourceNodeCPU, ResourceNIC, ResourceLink, ResourceDiskBandwidth,
 }
 
 // Resource identifies a resource of a trial.
 type Resource struct {
 	Kind ResourceKind `json:"kind"`
-	Node uint64       `json:"node,omitempty"` // the node that has it, or 0 for a CPU
+	Node uint64       `json:"node,omitempty"` // the node that has it, or 0 for the cores of a machine
 	Peer uint64       `json:"peer,omitempty"` // the node to which a link leads
 }
 

@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"io"
 	"os"
-	"runtime/metrics"
 	"runtime/pprof"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"raftlab/internal/simcpu"
 )
 
 const (
@@ -33,6 +33,7 @@ type Host[Message any] struct {
 	hasAdvanced   atomic.Bool  // the clock has, since the watchdog last looked
 	silence       atomic.Int64 // virtual nanoseconds since the last message
 	isInterrupted atomic.Bool
+	meter         atomic.Pointer[simcpu.Meter] // nil until StartMeter
 }
 
 // Serve returns at once, unless this process is a child that [Program.Run] has started for p. It then
@@ -76,6 +77,14 @@ func runInBubble(fn func()) {
 func (h *Host[Message]) InRealTime(fn func()) {
 	h.calls <- fn
 	<-h.returns
+	h.meter.Load().Skip()
+}
+
+// StartMeter returns a meter for the CPU time of the child, whose garbage it collects from then on as often
+// as the given number of raftkv nodes would. The host's own work is free. Call it at most once.
+func (h *Host[Message]) StartMeter(nodes int) *simcpu.Meter {
+	h.meter.Store(simcpu.NewMeter(&process{nodes: int64(nodes)}))
+	return h.meter.Load()
 }
 
 // Send passes a message to the parent. It panics if the parent is gone.
@@ -93,6 +102,7 @@ func (h *Host[Message]) beat(maxSilence time.Duration, interrupt func()) {
 	for time.Duration(h.silence.Add(int64(beatInterval))) <= maxSilence {
 		time.Sleep(beatInterval)
 		h.hasAdvanced.Store(true)
+		h.meter.Load().Skip()
 		if h.isInterrupted.Load() {
 			interrupt()
 		}
@@ -144,24 +154,12 @@ func (h *Host[Message]) watchClock(maxStandstill time.Duration) {
 }
 
 // hasRunnableGoroutines reports whether any other goroutine has work to do, given GOMAXPROCS=1.
-func hasRunnableGoroutines() bool {
-	samples := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
-	metrics.Read(samples)
-	return samples[0].Value.Uint64() > 0
-}
+func hasRunnableGoroutines() bool { return readMetric("/sched/goroutines/runnable:goroutines") > 0 }
 
 // isOutOfMemory reports whether the garbage collector can no longer keep the memory limit. That limit is
 // soft, so the process would go on until it had filled the machine.
 func isOutOfMemory() bool {
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
-	metrics.Read(samples)
-	return samples[0].Value.Uint64() > samples[1].Value.Uint64()
-}
-
-func cpuTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for invalid arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	return readMetric("/gc/heap/live:bytes") > readMetric("/gc/gomemlimit:bytes")
 }
 
 func exitWithStacks(code int) {

@@ -19,6 +19,9 @@ const (
 	observeTimeout = 2 * time.Second
 	// minPollInterval is the shortest pause between two requests to a node that is being awaited.
 	minPollInterval = 2 * time.Millisecond
+	// maxResolution thins out the samples of a load that lasts far longer than planned. The time between two
+	// of them is at least its age divided by this.
+	maxResolution = 100
 	// maxPreloadWait is how long a load waits for the followers to apply what was written before it.
 	maxPreloadWait = 5 * time.Second
 )
@@ -156,7 +159,8 @@ func (m *Monitor) EndLoad(ctx context.Context) {
 func (m *Monitor) Run(ctx context.Context) {
 	var samples sync.WaitGroup // they overlap if a node does not respond
 	defer samples.Wait()
-	for m.IsActive() && timer.Sleep(ctx, m.cfg.Interval) == nil {
+	start := time.Now()
+	for m.IsActive() && timer.Sleep(ctx, max(m.cfg.Interval, time.Since(start)/maxResolution)) == nil {
 		samples.Go(func() { m.sample(ctx, func(*track) bool { return true }) })
 	}
 }

@@ -13,8 +13,8 @@ import (
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
-// BusyTimes is a reading of the cumulative busy times of the nodes' links and disks. The zero value
-// means that they are unknown.
+// BusyTimes is a reading of the cumulative busy times of the nodes' links, disks and simulated CPUs. The
+// zero value means that they are unknown.
 type BusyTimes struct {
 	requested time.Time
 	nodes     map[*cluster.Node]nodeBusyTimes // a restarted node has a different key
@@ -48,6 +48,9 @@ func readBusyTimes(nodes []*cluster.Node, status func(*cluster.Node) (*clusterv1
 			defer mu.Unlock()
 			errs = errors.Join(errs, err)
 			times.nodes[n] = nodeBusyTimes{received: time.Now(), nanos: busyNanos(n.ID, st)}
+			if busy, _ := n.CPUUsage(); busy > 0 {
+				times.nodes[n].nanos[results.Resource{Kind: results.ResourceNodeCPU, Node: n.ID}] = uint64(busy)
+			}
 		})
 	}
 	wg.Wait()

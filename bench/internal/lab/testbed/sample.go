@@ -41,6 +41,11 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 		stages:   map[uint64]*nodeStages{},
 	}
 	if b.Observe != nil {
+		for _, n := range b.Nodes.Nodes() {
+			if _, cpuTime := n.CPUUsage(); cpuTime > 0 { // it is simulated
+				s.Usage[NodeName(n.ID)] = &labv1.UsageResponse{CpuUserNanos: uint64(cpuTime)}
+			}
+		}
 		var mu sync.Mutex
 		var wg sync.WaitGroup
 		for _, n := range b.Nodes.Nodes() {

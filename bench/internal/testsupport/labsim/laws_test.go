@@ -300,7 +300,7 @@ func (c *lawChecker) checkStages(
 	}
 	c.within(lawStages, sumNs, lowest, highest)
 	// The other stages are right only if they leave the client's round trip.
-	c.within(lawRemainder, onNodesNs, 0, meanNs*(1+results.MaxBucketWidth)-float64(2*c.clientDelay)+edgesNs)
+	c.within(lawRemainder, onNodesNs, 0, meanNs*(1+results.MaxBucketWidth)-float64(minRoundTrip(c.clientDelay))+edgesNs)
 }
 
 // checkFaults holds that each fault in a trial's timeline lasts as long as its event says, unless

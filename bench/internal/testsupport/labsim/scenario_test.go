@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"raftlab/internal/simnet"
 )
 
 const (
@@ -61,6 +63,11 @@ func newScenario(seed uint64) *scenario {
 		s.drawEvents(r)
 		s.drawSettings(r)
 		if s.isCheap() {
+			cores := oneOf(r, "0", "0.5", "2")
+			if slices.Contains(fixedSeeds, seed) { // their results must not depend on the machine
+				cores = "0"
+			}
+			s.flags = append(s.flags, "--cores", cores)
 			return s
 		}
 	}
@@ -245,13 +252,18 @@ func (s *scenario) followersInQuorum() float64 { return float64(s.nodes / 2) }
 // get. A follower writes to its disk before it acknowledges, so a write waits for a link and a disk
 // in sequence.
 func (s *scenario) minLatencies() (write, get time.Duration) {
-	quorum := 2 * (s.linkDelay - s.linkJitter)
-	write = 2*s.clientDelay + quorum + s.diskDelay
-	get = 2 * s.clientDelay
+	quorum := minRoundTrip(s.linkDelay - s.linkJitter)
+	write = minRoundTrip(s.clientDelay) + quorum + s.diskDelay
+	get = minRoundTrip(s.clientDelay)
 	if s.readsAskQuorum {
 		get += quorum
 	}
 	return write, get
+}
+
+// minRoundTrip allows for the random hop, whose mean is part of a delay.
+func minRoundTrip(delay time.Duration) time.Duration {
+	return 2 * max(0, delay-(simnet.MeanHopDelay-simnet.MinHopDelay))
 }
 
 // isCheap reports whether something keeps the throughput low.

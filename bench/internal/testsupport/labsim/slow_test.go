@@ -31,7 +31,7 @@ func TestSlowVariantIsMeasured(t *testing.T) {
 			assert.Equal(t, results.OutcomeOK, trial.Outcome, args)
 			assert.False(t, trial.Warnings.Has(results.WarnShortWindow), args)
 			if run.Variant(trial.Variant).Setting("build") == "old" {
-				assert.Zero(t, trial.ExtendedWindowS, args)
+				assert.Zero(t, trial.AdaptedWindowS, args)
 				continue
 			}
 			assert.InEpsilon(t, 2/2.6, trial.OpsPerS, 0.001, args)
@@ -103,8 +103,8 @@ func TestSlowBuildsOfAGateGetTheSameDurations(t *testing.T) {
 		run := record(t, truth, twoBuilds+" --max-regression 5% --repetitions 4 --slices "+slices)
 		for _, trial := range run.Trials {
 			first := run.Trials[2*(trial.Repetition-1)]
-			assert.Greater(t, trial.ExtendedWindowS, 2.9)
-			assert.InDelta(t, first.ExtendedWindowS, trial.ExtendedWindowS, 1e-9)
+			assert.Greater(t, trial.AdaptedWindowS, 2.9)
+			assert.InDelta(t, first.AdaptedWindowS, trial.AdaptedWindowS, 1e-9)
 			if slices == "off" {
 				assert.InDelta(t, first.LoadS, trial.LoadS, 1e-9)
 			}
