@@ -37,7 +37,7 @@ func (f *runFlags) checkSimulated(measure *experiment.Measure, m *experiment.Mat
 	for _, v := range m.Measured() {
 		if baseline := m.Variant(v.BaselineID); baseline != nil && baseline.IsSimulated() != v.IsSimulated() {
 			return cli.Usagef("--max-regression cannot compare topology=simulated with another topology, " +
-				"because it leaves out CPU time; vary another setting first")
+				"because their hardware differs; vary another setting first")
 		}
 	}
 
@@ -57,8 +57,7 @@ func (f *runFlags) checkSimulated(measure *experiment.Measure, m *experiment.Mat
 	if request == "" {
 		return nil
 	}
-	return cli.Usagef("%s has no effect with topology=simulated, in which computing takes no time; "+
-		"take profiles with topology=processes", request)
+	return cli.Usagef("%s has no effect with topology=simulated; take profiles with topology=processes", request)
 }
 
 // checkEndpoints checks that each endpoint is host:port. It rejects endpoints that contain credentials,

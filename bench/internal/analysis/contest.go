@@ -138,7 +138,7 @@ func (a *Analyzer) differInGuarantees(v, w *Samples) bool {
 // adviseAcrossLoads sets the Loads of a summary and its Overall result, if the run measures one
 // change, such as a new build, under more than MaxDetailedResults loads.
 func (a *Analyzer) adviseAcrossLoads(s *Summary) {
-	if note := results.SimulationNote(a.Run); note != "" && note != results.SimulatedLabel {
+	if results.SimulationOf(a.Run).IsPartial() {
 		return // a mean of real and virtual time describes neither
 	}
 	var rows []Comparison

@@ -178,6 +178,11 @@ func TestCausesOfSlopes(t *testing.T) {
 			worst: writes{messages: 8, leaderCPU: 2e6, extraBytes: 3000, linkBusy: 1},
 			want:  analysis.CauseWireBytes,
 		},
+		"many cores": {
+			config: map[string]string{"topology": "simulated", "cores": "8"},
+			worst:  writes{messages: 2, leaderCPU: 2e6},
+			want:   analysis.CauseStage,
+		},
 		"saturated disk":         {worst: writes{messages: 2, leaderCPU: 2e6, diskBusy: 1}, want: analysis.CauseStage},
 		"unary":                  {config: unary, worst: writes{messages: 8}, want: analysis.CauseRoundTrips},
 		"unary, slower messages": {config: unary, worst: writes{messages: 3}, want: analysis.CauseStage},

@@ -27,11 +27,3 @@ func medianUtilization(trials []*results.Trial) results.Utilizations {
 	}
 	return medians
 }
-
-func meanCPUPerSimulatedS(trials []*results.Trial) float64 {
-	mean := 0.0
-	for _, t := range trials {
-		mean += t.CPUPerSimulatedS / float64(len(trials))
-	}
-	return mean
-}

@@ -100,7 +100,6 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	s.mergeHistograms()
 	s.Utilization = medianUtilization(s.trials)
 	s.LimitsHit = limitsHit(s.trials)
-	s.CPUPerSimulatedS = meanCPUPerSimulatedS(s.trials)
 	for _, path := range Paths {
 		s.estimateSlowest(path)
 	}

@@ -147,8 +147,12 @@ func (a *Analyzer) explainSlope(metric string, loss Comparison) Slope {
 	isPaced := isLinkBound || isDiskBound || slower.Variant.Rate() > 0
 	fillsLink := isLinkBound && best.WireBytes > 0 &&
 		worst.WireBytes/best.WireBytes-1 > max(0, worst.intervalNs/best.intervalNs-1)/2
+	extraCPUNs := worst.leaderCPUNs - best.leaderCPUNs
+	if cores := slower.Variant.Cores(); len(cores) > 0 && cores[0] > 0 { // they share all work evenly
+		extraCPUNs /= cores[0]
+	}
 	costsCPU := !isPaced && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
-		worst.leaderCPUNs-best.leaderCPUNs >= minCPUShare*(worst.intervalNs-best.intervalNs)
+		extraCPUNs >= minCPUShare*(worst.intervalNs-best.intervalNs)
 
 	switch {
 	case fillsLink:

@@ -53,7 +53,6 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 		require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
 		assert.InEpsilon(t, map[string]float64{"v01": 200, "v02": 100}[trial.Variant], trial.OpsPerS, 0.05)
 		assert.WithinRange(t, trial.Started, run.Started, run.Ended)
-		assert.Positive(t, trial.CPUPerSimulatedS)
 		assert.Empty(t, trial.Processes)
 		assert.Empty(t, trial.Warnings)
 		assert.Len(t, trial.Activity, 3, "the process has no garbage collections")

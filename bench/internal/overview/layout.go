@@ -50,8 +50,7 @@ func (o *Overview) Page() doc.Document {
 // checks that cover all parts, and the paths of the report and the profile.
 func (o *Overview) Digest() doc.Document {
 	d := o.Progress()
-	simulation := doc.Section{Blocks: []doc.Block{report.SimulationBanner(o.Reports()...)}}
-	d.Sections = append(d.Sections, simulation, briefChecks(o))
+	d.Sections = append(d.Sections, briefChecks(o))
 	return d
 }
 
@@ -143,22 +142,25 @@ func profileSections(r *report.Report) []doc.Section {
 }
 
 // header has a line that names the build, the cluster and the machine of the first run, and one with
-// the settings that the user gave to all runs, if there are any. A simulation also names its disk.
+// the settings that the user gave to all runs, if there are any. A simulation also names its hardware.
 func header(first *report.Report) []string {
 	run := first.Run
 	setup := ""
 	if variants := run.MeasuredVariants(); len(variants) > 0 {
 		config := variants[0].Config
 		nodes, _ := strconv.Atoi(config["nodes"])
-		setup = phrase.Join(", ", humanize.Plural(nodes, "node"), describeTopology(variants[0]))
+		setup = humanize.Plural(nodes, "node")
+		if !variants[0].IsSimulated() { // the hardware says so
+			setup = phrase.Join(", ", setup, describeTopology(variants[0]))
+		}
 	}
-	hardware := cmp.Or(results.SimulationNote(run), humanize.Plural(run.Environment.Cores, "core"))
+	hardware := cmp.Or(results.SimulationOf(run).Note(), humanize.Plural(run.Environment.Cores, "core"))
 	lines := []string{phrase.Join(" · ", report.FormatBuild(run.Environment), setup, hardware)}
 	if explicit := run.Experiment.Explicit; len(explicit) > 0 {
 		lines = append(lines, "All parts with "+phrase.Settings(explicit, slices.Sorted(maps.Keys(explicit))))
 	}
-	if disk := report.DefaultDisk(first); disk != "" {
-		lines = append(lines, disk)
+	if defaults := phrase.Join(" · ", report.SimulatedCores(first), report.DefaultDisk(first)); defaults != "" {
+		lines = append(lines, defaults)
 	}
 	return lines
 }

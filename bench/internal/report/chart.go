@@ -144,15 +144,15 @@ func ErrorBarCaption(all []chart.Series) string {
 //
 // It omits a chart that is nil, or that has a single bar and so compares nothing.
 func Figures(run *results.Run, charts []*chart.Chart) doc.Charts {
-	note := results.SimulationNote(run)
+	simulation := results.SimulationOf(run)
 	var list doc.Charts
 	for _, c := range charts {
 		if c == nil || len(c.Bars)+len(c.Bins) == 1 {
 			continue
 		}
 		labeled := *c
-		if note == results.SimulatedLabel {
-			labeled.AddCaption("(" + note + ")")
+		if simulation.IsTotal() {
+			labeled.AddCaption("(" + simulation.Label() + ")")
 		}
 		list = append(list, &labeled)
 	}

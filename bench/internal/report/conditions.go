@@ -24,6 +24,8 @@ type Conditions struct {
 	Settings []doc.Property
 	// Defaults holds what the user set for the variants that don't vary it.
 	Defaults []doc.Property
+	// SimulatedCores is the result of [SimulatedCores], unless Settings has that value.
+	SimulatedCores string
 	// SimulatedDisk is the result of [DefaultDisk], unless Settings has that value.
 	SimulatedDisk string
 	// Trials counts the valid trials of a variant, and gives their window as it was measured:
@@ -41,6 +43,9 @@ func (r *Report) Conditions() Conditions {
 	c.addChosenSettings(r)
 	if len(r.ValuesOf(results.DiskDelayKey)) > 1 {
 		c.SimulatedDisk = DefaultDisk(r)
+	}
+	if len(r.ValuesOf(results.CoresKey)) > 1 {
+		c.SimulatedCores = SimulatedCores(r)
 	}
 	var total string
 	var times []float64
@@ -63,7 +68,7 @@ func (c Conditions) Lines() []string {
 	if len(c.Defaults) > 0 {
 		settings = phrase.Join(" · ", settings, formatProperties(c.Defaults)+" unless varied")
 	}
-	lines := []string{settings, c.SimulatedDisk, c.TrialsWithWarmup}
+	lines := []string{settings, phrase.Join(" · ", c.SimulatedCores, c.SimulatedDisk), c.TrialsWithWarmup}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 
@@ -79,9 +84,22 @@ func (c Conditions) Properties() []doc.Property {
 		add(s.Name, phrase.SettingValue(s.Name, s.Value))
 	}
 	add("unless varied", formatProperties(c.Defaults))
+	add("CPU", c.SimulatedCores)
 	add("disk", c.SimulatedDisk)
 	add("measured", c.TrialsWithWarmup)
 	return list
+}
+
+// SimulatedCores states the cores of the simulated variants for which neither the user's flags nor their
+// names give any. It returns "" if there is no such variant.
+func SimulatedCores(r *Report) string {
+	const key = results.CoresKey
+	for _, v := range r.Run.MeasuredVariants() {
+		if v.Config[key] != "" && v.Params[key] == "" && r.Run.Experiment.Explicit[key] == "" {
+			return phrase.Setting(key, v.Config[key]) + " for a simulated node"
+		}
+	}
+	return ""
 }
 
 // DefaultDisk states the disk-delay of the simulated variants for which the user chose none and whose

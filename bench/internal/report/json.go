@@ -23,7 +23,7 @@ type jsonDocument struct {
 	Run        string              `json:"run"`
 	Experiment string              `json:"experiment"`
 	Question   string              `json:"question"`
-	Note       string              `json:"note,omitempty"`  // see results.SimulationNote
+	Note       string              `json:"note,omitempty"`  // see results.Simulation.Note
 	Conclusion string              `json:"conclusion"`      // as in the report, one line per set of conditions
 	Reach      string              `json:"reach,omitempty"` // the time under load that it covers, in words
 	Conditions string              `json:"conditions"`      // as in the report
@@ -85,7 +85,7 @@ func newJSONDocument(r *Report) jsonDocument {
 		Run:        r.Run.ID,
 		Experiment: r.Run.Experiment.Name,
 		Question:   r.Run.Experiment.Question,
-		Note:       results.SimulationNote(r.Run),
+		Note:       results.SimulationOf(r.Run).Note(),
 		Conclusion: strings.Join(conclusions, "\n"),
 		Reach:      conditions.TimeUnderLoad,
 		Conditions: strings.Join(conditions.Lines(), "\n"),

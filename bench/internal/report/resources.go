@@ -34,9 +34,7 @@ func resourcesSection(r *Report) doc.Section {
 
 // briefResourcesSection is the resourcesSection of one of numRuns runs in the brief report.
 func briefResourcesSection(r *Report, numRuns int) doc.Section {
-	blocks := briefResources(r, maxResourceRows/numRuns)
-	blocks = append(blocks, alignedLines(SimulationCPU(WorkingVariants(r)...)))
-	return doc.Section{Detail: doc.Brief, Blocks: blocks}
+	return doc.Section{Detail: doc.Brief, Blocks: briefResources(r, maxResourceRows/numRuns)}
 }
 
 // briefResources gives variants that differ a row each, and summarizes what the terminal has no room for.

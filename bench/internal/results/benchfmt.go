@@ -46,7 +46,7 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 	if env.CPU != Unavailable {
 		fmt.Fprintf(b, "cpu: %s\n", env.CPU)
 	}
-	if note := SimulationNote(run); note != "" {
+	if note := SimulationOf(run).Note(); note != "" {
 		fmt.Fprintf(b, "note: %s\n", note)
 	}
 	writeBenchfmtSettings(b, run)

@@ -72,7 +72,9 @@ func (t *Trial) CPUSeconds() (float64, bool) {
 	for _, name := range slices.Sorted(maps.Keys(t.Processes)) {
 		seconds += t.Processes[name].CPUS
 	}
-	return seconds, seconds > 0 && t.hasCompleteUsage()
+	_, hasGenerator := t.Processes[ProcessGenerator] // a simulation does not measure it
+	_, isShared := t.Processes[ProcessShared]
+	return seconds, seconds > 0 && (hasGenerator || isShared) && t.hasCompleteUsage()
 }
 
 // usagePerOp returns the rule for a resource of all processes per operation. A trial has no value

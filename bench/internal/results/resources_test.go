@@ -59,6 +59,10 @@ func TestResourceMetrics(t *testing.T) {
 			cpuKnown:  true,
 		},
 		{
+			name:      "a simulation does not measure the load generator",
+			processes: map[string]Process{"node1": {CPUS: 1}},
+		},
+		{
 			name:      "the nodes are external",
 			processes: map[string]Process{ProcessGenerator: allocating},
 		},

@@ -1,26 +1,83 @@
 package results
 
-// SimulatedLabel is what every report and file says about results from virtual time.
-const SimulatedLabel = "simulated: computing takes no time"
+import (
+	"slices"
+	"strconv"
+
+	"raftlab/kv/setting"
+)
 
 // IsSimulated reports whether the variant's trials ran in virtual time.
 func (v *Variant) IsSimulated() bool { return v.Config["topology"] == "simulated" }
 
-// SimulationNote returns [SimulatedLabel] if all variants of the runs are simulated, and "" if none is.
-// Otherwise it restricts the label to topology=simulated.
-func SimulationNote(runs ...*Run) string {
-	var hasSimulated, hasReal bool
+// Cores returns the cores of each simulated node, beginning with the first leader. A node with 0 computes
+// for free, as all do in a run that has not recorded the setting. It returns nil for a variant in real time.
+func (v *Variant) Cores() []float64 {
+	if !v.IsSimulated() {
+		return nil
+	}
+	nodes, _ := strconv.ParseUint(v.Config["nodes"], 10, 8)
+	var all []float64
+	for i := range max(1, nodes) {
+		cores, _ := strconv.ParseFloat(v.Config[setting.KeyFor(v.Config, CoresKey, i+1)], 64)
+		all = append(all, cores)
+	}
+	return all
+}
+
+// HasFreeCPU reports whether the variant is simulated, and computing takes no time on any of its nodes.
+func (v *Variant) HasFreeCPU() bool { return v.IsSimulated() && slices.Max(v.Cores()) == 0 }
+
+// Simulation says which kinds of time and CPU some variants have.
+type Simulation struct {
+	hasReal, hasSimulated bool
+	hasFreeNode           bool
+	hasCPUTime            bool // in real time, or on a node with cores
+}
+
+// SimulationOf describes the measured variants of some runs.
+func SimulationOf(runs ...*Run) *Simulation {
+	s := &Simulation{}
 	for _, run := range runs {
 		for _, v := range run.MeasuredVariants() {
-			hasSimulated = hasSimulated || v.IsSimulated()
-			hasReal = hasReal || !v.IsSimulated()
+			s.Add(v)
 		}
 	}
+	return s
+}
+
+// Add includes a variant.
+func (s *Simulation) Add(v *Variant) {
+	s.hasReal = s.hasReal || !v.IsSimulated()
+	s.hasSimulated = s.hasSimulated || v.IsSimulated()
+	s.hasFreeNode = s.hasFreeNode || slices.Contains(v.Cores(), 0)
+	s.hasCPUTime = s.hasCPUTime || !v.HasFreeCPU()
+}
+
+// IsTotal reports whether there are only simulated variants.
+func (s *Simulation) IsTotal() bool { return s.hasSimulated && !s.hasReal }
+
+// IsPartial reports whether there are variants in both real and virtual time.
+func (s *Simulation) IsPartial() bool { return s.hasSimulated && s.hasReal }
+
+// Label returns "simulated", "partly simulated" or "".
+func (s *Simulation) Label() string {
 	switch {
-	case !hasSimulated:
-		return ""
-	case hasReal:
-		return "topology=" + SimulatedLabel
+	case s.IsTotal():
+		return "simulated"
+	case s.IsPartial():
+		return "partly simulated"
 	}
-	return SimulatedLabel
+	return ""
+}
+
+// Note is what the heading of a report and every file say: the label, and whether computing is free.
+func (s *Simulation) Note() string {
+	switch {
+	case !s.hasFreeNode:
+		return s.Label()
+	case s.hasCPUTime:
+		return s.Label() + ": computing takes no time with cores=0"
+	}
+	return s.Label() + ": computing takes no time"
 }

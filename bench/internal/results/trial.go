@@ -182,11 +182,8 @@ type Trial struct {
 	Violations []string `json:"violations,omitempty"`
 
 	// Processes holds the resource usage of each process. The keys are "node1", "node2" and so on;
-	// ProcessGenerator; or ProcessShared. A simulated trial has none.
+	// ProcessGenerator; or ProcessShared. A simulated trial has only the CPU time of the nodes with cores.
 	Processes map[string]Process `json:"processes,omitempty"`
-	// CPUPerSimulatedS is the real CPU time, in seconds, that all nodes and clients together used for each
-	// second of a simulated trial's window. It is 0 for other trials.
-	CPUPerSimulatedS float64 `json:"cpu_s_per_simulated_s,omitempty"`
 	// Counters holds the increase of each counter, summed over all nodes.
 	Counters map[string]uint64 `json:"counters,omitempty"`
 	// Utilization has the busiest resource of each kind, as far as that is known.

@@ -18,7 +18,7 @@ var errNoResults = errors.New("the run has no such results")
 // footer says how the results were obtained, and ends with notes.
 func footer(r *report.Report, notes ...string) string {
 	method := "Nodes and load generator share " + humanize.Plural(r.Run.Environment.Cores, "core")
-	method = capitalize(cmp.Or(results.SimulationNote(r.Run), method)) + "."
+	method = capitalize(cmp.Or(results.SimulationOf(r.Run).Note(), method)) + "."
 	return phrase.Join(" ", method, storageNote(r), phrase.Join(" ", notes...))
 }
 

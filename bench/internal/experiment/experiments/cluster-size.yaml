@@ -4,8 +4,8 @@
 #
 # The leader sends each value once per follower through its one interface, so large values get
 # 125 MB/s / (nodes - 1). Small values wait for a round trip whatever the size, until enough clients
-# fill the interface too. The simulation leaves out the CPU time that the leader spends on each
-# follower, which usually limits small values first.
+# fill the interface too. The CPU time that the leader spends on each follower may limit them first;
+# add --cores 0 to leave it out.
 name: cluster-size
 question: What does it cost to survive two or three failures, with five or seven nodes?
 subject: nodes

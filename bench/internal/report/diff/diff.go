@@ -55,7 +55,7 @@ func Digest(a, b Side) (doc.Document, error) {
 	d := doc.Document{Compact: true}
 	for i, s := range sides {
 		text := fmt.Sprintf("%s  %s · %s", labels[i], s.Dir, phrase.Time(s.Reports[0].Run.Started))
-		text = phrase.Join(" · ", text, results.SimulationNote(s.Reports[0].Run))
+		text = phrase.Join(" · ", text, results.SimulationOf(s.Reports[0].Run).Note())
 		d.Preface = append(d.Preface, doc.Paragraph{Text: text})
 	}
 	d.Sections = append(d.Sections, differencesSection(pairs))

@@ -39,9 +39,9 @@ func qualify(r *report.Report, result *analysis.Result, text string) string {
 		text += " By operation type: " + phrase.Comparisons(differences) + "."
 	}
 	if result.Kind == analysis.Inconclusive { // lead with what is certain
-		return phrase.Join(" ", concludeLimits(r, result), text, r.Caveat(result))
+		return phrase.Join(" ", concludeLimits(r, result), text)
 	}
-	return phrase.Join(" ", text, concludeLimits(r, result), r.Caveat(result))
+	return phrase.Join(" ", text, concludeLimits(r, result))
 }
 
 // unstatedDifferences returns the differences in single operation types that are not the evidence

@@ -32,39 +32,37 @@ func TestSimulatedVerdicts(t *testing.T) {
 	for _, tt := range []struct {
 		opsPerS map[string]float64
 		want    string
-		isOpen  bool
 	}{
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 2000}, want: "Use a=y"},
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 500}, want: "Keep a=x"},
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000, "a=z": 2000}, want: "Use a=z"},
 		{opsPerS: map[string]float64{"a=1": 1000, "a=2": 2000, "a=3": 1000}, want: "Use a=2; avoid 1 and 3"},
 		{opsPerS: map[string]float64{"clients=1": 1000, "clients=2": 1000}, want: "Throughput saturates"},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000}, want: "Use a=x or a=y", isOpen: true},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1060}, want: "Use a=y or a=x", isOpen: true},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 970}, want: "Use a=x or a=y.* only slightly worse", isOpen: true},
-		{opsPerS: map[string]float64{"tls=off": 1000, "tls=on": 1000}, want: "Trade-off", isOpen: true},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000}, want: "Use a=x or a=y"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1060}, want: "Use a=y or a=x"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 970}, want: "Use a=x or a=y.* only slightly worse"},
+		{opsPerS: map[string]float64{"tls=off": 1000, "tls=on": 1000}, want: "Trade-off"},
 		{
 			opsPerS: map[string]float64{"a=w": 1000, "a=x": 1000, "a=y": 2000, "a=z": 2001},
 			want:    "Use a=y or a=z; avoid a=w and a=x",
-			isOpen:  true,
 		},
 		{
 			opsPerS: map[string]float64{"a=1": 500, "a=2": 1000, "a=3": 1000, "a=4": 1000},
 			want:    "Use a=2, 3 or 4; avoid 1",
-			isOpen:  true,
 		},
 	} {
 		r := all.NewReport("", simulated(tt.opsPerS))
 		conclusion := r.Conclusions()[0].Text
 		assert.Regexp(t, "^"+tt.want, conclusion)
-		assert.Equal(t, 1, strings.Count(conclusion, "leaves out CPU time"), conclusion)
-		assert.Equal(t, tt.isOpen, strings.Contains(conclusion, "topology=processes"), conclusion)
+		assert.NotContains(t, conclusion, "CPU")
+		assert.Equal(t, 1, strings.Count(report.Digest(r).Text(), "computing takes no time"), conclusion)
 		assert.Zero(t, r.Findings.Repetitions, conclusion)
 
 		var output strings.Builder
 		require.NoError(t, report.WriteJSON(&output, []*report.Report{r}), conclusion)
 		require.NoError(t, report.Page(r).WriteHTML(&output), conclusion)
 		assert.NotRegexp(t, `NaN|Inf\b`, output.String(), conclusion)
+		assert.Equal(t, 2, strings.Count(output.String(), "computing takes no time"), "once in each format")
 	}
 }
 
@@ -74,15 +72,25 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 	require.NoError(t, e.Set("link-delay", "1ms"))
 	require.NoError(t, e.SetVary("topology", []string{"processes", "simulated"}))
 	require.NoError(t, e.SetVary("batching", []string{"greedy", "none"}))
-	opsPerS := map[string]float64{"v01": 200, "v02": 100, "v03": 400, "v04": 400, "v05": 200}
+	opsPerS := map[string]float64{"v01": 200, "v02": 100, "v03": 400, "v04": 400, "v05": 200, "v06": 400}
 	run := runtest.EditTrials(studytest.Simulate(t, e, 1), "", func(t *results.Trial) { t.OpsPerS = opsPerS[t.Variant] })
 
 	text := strings.Join(strings.Fields(report.Digest(all.NewReport("", run)).Text()), " ")
 	assert.Contains(t, text, "topology=processes: Keep batching=greedy")
 	assert.Contains(t, text, "topology=simulated: Use batching=greedy or batching=none")
-	assert.Equal(t, 1, strings.Count(text, "leaves out CPU time"), text)
+	assert.Contains(t, text, "cores=2 for a simulated node")
+	assert.NotContains(t, text, "computing")
 	assert.Contains(t, text, "batching=greedy 200 ops/s 400 ops/s -50%")
 	assert.Contains(t, text, "batching=none 100 ops/s 400 ops/s -75%")
+}
+
+func TestMeasurementIsShownBesideEachNumberOfCores(t *testing.T) {
+	e := studytest.LoadExperiment(t, "load")
+	require.NoError(t, e.Set("link-delay", "1ms"))
+	require.NoError(t, e.SetVary("topology", []string{"processes", "simulated"}))
+	require.NoError(t, e.SetVary("cores", []string{"0", "2"}))
+	text := report.Digest(all.NewReport("", studytest.Simulate(t, e, 1))).Text()
+	assert.Regexp(t, `gap\n.*cores=0 .*\n.*cores=2 `, text)
 }
 
 func TestPageOfBatching(t *testing.T) {

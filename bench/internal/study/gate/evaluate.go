@@ -74,7 +74,7 @@ func (e *evaluator) evaluate() *Result {
 		return nil
 	}
 
-	g := &Result{MaxRegression: e.limit, Incomplete: !run.Complete, Simulated: results.SimulationNote(run) != ""}
+	g := &Result{MaxRegression: e.limit, Incomplete: !run.Complete, Simulated: results.SimulationOf(run).Note() != ""}
 	statuses := map[analysis.GateStatus]bool{}
 	var loads []analysis.Comparison // the rows, without those of single operation types
 	for _, variant := range variants {

@@ -93,13 +93,6 @@ func rowsTable(r *report.Report, g *Result) doc.Table {
 // formatVerdict states the outcome of a regression gate. The text begins with PASSED, REGRESSION,
 // INCONCLUSIVE or NOT COMPARED.
 func formatVerdict(g *Result) string {
-	if g.Simulated {
-		return formatStatus(g) + " A simulation leaves out CPU time, which a gate with topology=processes covers."
-	}
-	return formatStatus(g)
-}
-
-func formatStatus(g *Result) string {
 	loss := "a loss of more than " + humanize.Percent(g.MaxRegression)
 	row := decisiveRow(g)
 	switch {

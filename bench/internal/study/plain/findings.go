@@ -60,7 +60,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	}
 	belowStages := []doc.Property{missingStages(r.Run)}
 	belowStages = append(belowStages, report.Resources(m.VariantSummary).Items...)
-	belowStages = append(belowStages, m.cpu(r), report.SimulationCPU(m.VariantSummary))
+	belowStages = append(belowStages, m.cpu(r))
 	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(belowStages...)}})
 	return f
 }
