@@ -41,7 +41,7 @@ func (e excerpt) Where(selector string) (excerpt, error) {
 }
 
 // WithCeiling pairs each variant with the one of the same name in a simulation of the experiment. It
-// fails if there is none.
+// fails if there is none with cores=0.
 func (e excerpt) WithCeiling(simulation excerpt) (excerpt, error) {
 	twins := allRows(simulation.groups)
 	e.groups = slices.Clone(e.groups)
@@ -50,10 +50,10 @@ func (e excerpt) WithCeiling(simulation excerpt) (excerpt, error) {
 		for j := range rows {
 			name := rows[j].Variant.Name
 			k := slices.IndexFunc(twins, func(twin variantRow) bool {
-				return twin.Variant.Name == name && twin.Variant.IsSimulated()
+				return twin.Variant.Name == name && twin.Variant.HasFreeCPU()
 			})
 			if k < 0 {
-				return e, fmt.Errorf("%s has no simulation of %s", simulation.r.Dir, name)
+				return e, fmt.Errorf("%s has no simulation of %s with cores=0", simulation.r.Dir, name)
 			}
 			rows[j].ceiling = &twins[k]
 		}

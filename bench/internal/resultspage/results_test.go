@@ -41,6 +41,9 @@ func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 	if isCeiling || command[1] == "simulate" {
 		require.NoError(t, e.Set("topology", "simulated"))
 	}
+	if regexp.MustCompile(`(?m)^\w+ ` + run + ` .*--cores 0`).MatchString(script) {
+		require.NoError(t, e.Set("cores", "0"))
+	}
 	return e
 }
 
@@ -69,7 +72,7 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 	assert.Regexp(t, "\\| raftkv, `calls=unary` \\|.*\\| baseline \\|", page)
 	assert.Contains(t, page, "| raftkv, `calls=batched` |")
 
-	assert.Regexp(t, `## Cluster size\n[^#]+\n\*\*Simulated\*\*`, page)
+	assert.Regexp(t, `## Cluster size\n[^#]+\n\*\*Simulated\*\*: .*2-core nodes`, page)
 	assert.Regexp(t, `## Reads\n[^#]+\n\*\*Measured\*\*[^#]+\n\*\*Simulated\*\*`, page)
 	assert.Contains(t, readFile(t, out, "images", "results-failover.svg"), "Simulated")
 	assert.Contains(t, readFile(t, out, "images", "results-cliff.svg"), "above 32 KiB")

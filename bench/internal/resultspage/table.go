@@ -187,7 +187,10 @@ func (e excerpt) Table(metrics ...string) (string, error) {
 func caption(groups []variantGroup) string {
 	method := "**Measured**"
 	if groups[0].isSimulated() {
-		method = "**Simulated**, without CPU time"
+		method = "**Simulated**"
+	}
+	if !slices.ContainsFunc(allRows(groups), func(row variantRow) bool { return !row.Variant.HasFreeCPU() }) {
+		method += ", without CPU time"
 	}
 	return phrase.Join(": ", method, doc.EscapeMarkdown(strings.Join(sharedConditions(groups), ", "))) + "."
 }

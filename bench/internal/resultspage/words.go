@@ -72,6 +72,8 @@ func describeCondition(name, value string) string {
 		return cmp.Or(phrase.Calls(value).Noun, phrase.Setting(name, value))
 	case "max-message-size":
 		return quantity + " limit"
+	case results.CoresKey:
+		return value + "-core nodes"
 	case "disk-delay":
 		return quantity + " fsync delay"
 	case "disk-bandwidth":
