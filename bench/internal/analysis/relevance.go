@@ -119,6 +119,10 @@ func (a *Analyzer) verdictsOf(s *Summary) []Comparison {
 // couldChange reports whether the cause of a warning could change one of the verdicts, or a result that
 // consists of absolute values.
 func (a *Analyzer) couldChange(w *results.Warning, s *Summary, verdicts []Comparison) bool {
+	if w.Kind == results.WarnSteal || w.Kind == results.WarnBusyMachine {
+		w = new(*w)
+		w.Variants = a.Run.MachineDependentVariants()
+	}
 	distort := a.distortionOf(w)
 	if distort == nil {
 		return true

@@ -161,3 +161,19 @@ func TestFewRepetitionsWarnOnlyIfVariantsAreCompared(t *testing.T) {
 		assert.Equal(t, isWarning, analysis.Summarize(run).Warnings.Has(results.WarnFewRepetitions), setting)
 	}
 }
+
+func TestBusyMachineConcernsOnlyVariantsThatDependOnIt(t *testing.T) {
+	for cores, isWarning := range map[string]bool{"0": false, "2": true} {
+		run := runtest.New([]results.Variant{
+			runtest.Baseline("v01", "clients=1/a=1"), runtest.Variant("v02", "clients=1/a=2", "v01"),
+			runtest.Baseline("v03", "clients=2/a=1"), runtest.Variant("v04", "clients=2/a=2", "v03"),
+		}, runtest.Throughputs{
+			"v01": runtest.Quiet, "v02": runtest.Scaled(3, runtest.Quiet), "v03": runtest.Quiet, "v04": runtest.Quiet,
+		})
+		for _, id := range []string{"v03", "v04"} {
+			run.Variant(id).Config = map[string]string{"topology": "simulated", "cores": cores}
+		}
+		run.Warnings.Add(results.Warning{Kind: results.WarnBusyMachine, Estimate: stats.Estimate{Center: 0.2}})
+		assertWeighed(t, run, results.WarnBusyMachine, isWarning)
+	}
+}

@@ -95,7 +95,7 @@ func (m *Matrix) isComparable(v, baseline *Variant) bool {
 
 // addAAControls duplicates one baseline in each group of the experiment's group-by axes. If the
 // experiment compares anything, only baselines that take part in a comparison are eligible. A control
-// shows the noise of the machine, so a simulated variant gets none.
+// shows the noise of the machine, so a simulation with cores=0 gets none.
 func (m *Matrix) addAAControls() {
 	isCompared := map[string]bool{}
 	for _, v := range m.Variants {
@@ -106,7 +106,7 @@ func (m *Matrix) addAAControls() {
 
 	hasControl := map[string]bool{}
 	for _, v := range slices.Clone(m.Variants) {
-		eligible := v.Baseline && !v.IsSimulated() && (len(isCompared) == 0 || isCompared[v.ID])
+		eligible := v.Baseline && !v.HasFreeCPU() && (len(isCompared) == 0 || isCompared[v.ID])
 		group := m.groupOf(&v)
 		if !eligible || hasControl[group] {
 			continue

@@ -33,7 +33,7 @@ func TestSimulatedTrialsMatchArithmetic(t *testing.T) {
 	var maxInProgress int
 	run := execute(t, `
 name: x
-fixed: {topology: simulated, clients: 4, keys: 8, compression@1: zstd}
+fixed: {topology: simulated, cores: 0, clients: 4, keys: 8, compression@1: zstd}
 vary: {link-delay: [10ms, 20ms]}
 measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 		dir = o.Dir.Path

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
+	"slices"
 	"time"
 
 	"raftlab/bench/internal/lab/external"
@@ -42,8 +44,8 @@ type Lab struct {
 
 	pairedLengths     map[pairing]lengths // see Policy.EqualLengths
 	cpuAtStart        cpuTimes
-	hasRealTrials     bool // only they depend on how busy the machine is
-	shortSliceBatches int  // so far
+	dependsOnMachine  map[string]bool // in any trial so far, by the ID of each variant that has had one
+	shortSliceBatches int             // so far
 
 	simulations    map[simulationKey]*simulation
 	maxSimulations int             // that run at once
@@ -67,7 +69,8 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 		failures: failures{matrix: planner.matrix, permanent: map[string]string{}},
 		store:    external.NewStore(run.ID, cfg.Endpoints, notify),
 
-		pairedLengths: map[pairing]lengths{},
+		pairedLengths:    map[pairing]lengths{},
+		dependsOnMachine: map[string]bool{},
 
 		simulations:    map[simulationKey]*simulation{},
 		maxSimulations: planner.maxSimulations(runtime.GOMAXPROCS(0)),
@@ -94,7 +97,7 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 func (l *Lab) Close(ctx context.Context) {
 	l.discardSimulations()
 	l.notes.warn(l.store.CleanUp(ctx)...)
-	if l.config.Pods == nil && l.hasRealTrials {
+	if l.config.Pods == nil && slices.Contains(slices.Collect(maps.Values(l.dependsOnMachine)), true) {
 		auditMachine(l.notes, l.cpuAtStart, len(l.config.Endpoints) > 0)
 	}
 }
@@ -111,13 +114,20 @@ func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 		measure = l.measureSimulated
 	}
 	trials, err := measure(ctx, &b)
+	for i := range trials {
+		l.noteDependence(&b.Jobs[i].Variant.Variant, &trials[i])
+	}
 	return trials, cmp.Or(err, l.failures.checkAll())
+}
+
+// noteDependence records whether a trial has depended on the machine.
+func (l *Lab) noteDependence(v *results.Variant, t *results.Trial) {
+	l.dependsOnMachine[v.ID] = l.dependsOnMachine[v.ID] || v.DependsOnMachine(t, l.notes.run.Experiment.Metric)
 }
 
 // measureReal measures a batch in real time, with the machine to itself.
 func (l *Lab) measureReal(ctx context.Context, b *Batch) ([]results.Trial, error) {
 	l.discardSimulations()
-	l.hasRealTrials = true
 	defer configureRuntime(b.Jobs)()
 	if len(b.Jobs) == 1 {
 		return l.measureWhole(ctx, b)

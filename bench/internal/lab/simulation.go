@@ -16,8 +16,9 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// Simulated trials cannot disturb each other, and each uses one core. So while the lab waits for one, it
-// already runs those of Batch.Next. Such a trial leaves no trace in the run until the study asks for it.
+// Each simulated trial uses one core. So while the lab waits for one, it already runs those of Batch.Next,
+// unless they could disturb each other; see runsAlone. Such a trial leaves no trace in the run until the
+// study asks for it.
 
 // simulation is a simulated trial that has been started.
 type simulation struct {
@@ -80,7 +81,7 @@ func (l *Lab) measureSimulated(ctx context.Context, b *Batch) ([]results.Trial, 
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
-			continue // later trials occupy all cores
+			continue // later trials occupy the cores that it needs
 		}
 		isDone := s.isDone() // only then are the following activities the last ones
 		for _, a := range s.takeActivities() {
@@ -102,9 +103,12 @@ func (l *Lab) startSimulations(ctx context.Context, b *Batch) error {
 			free--
 		}
 	}
+	if l.runsAlone(b.Jobs[0]) && free < l.maxSimulations {
+		return nil
+	}
 	awaitsLengths := map[pairing]bool{}
-	for i, job := range slices.Concat(b.Jobs, b.Next) {
-		if free == 0 || !job.Variant.Settings.IsSimulated() {
+	for i, job := range l.concurrentJobs(b) {
+		if free == 0 {
 			break
 		}
 		key := keyOf(job, 0)
@@ -126,6 +130,22 @@ func (l *Lab) startSimulations(ctx context.Context, b *Batch) error {
 		free--
 	}
 	return nil
+}
+
+// concurrentJobs returns the job of a batch, and those after it that may run at the same time.
+func (l *Lab) concurrentJobs(b *Batch) []Job {
+	jobs := slices.Concat(b.Jobs, b.Next)
+	if i := slices.IndexFunc(jobs, l.runsAlone); i >= 0 {
+		return jobs[:max(1, i)]
+	}
+	return jobs
+}
+
+// runsAlone reports whether a trial needs the machine to itself. Processes slow each other down through
+// shared caches and hyperthreads, so a variant with cores does until its trials have shown otherwise.
+func (l *Lab) runsAlone(j Job) bool {
+	depends, isKnown := l.dependsOnMachine[j.Variant.ID]
+	return depends || !isKnown && !j.Variant.HasFreeCPU()
 }
 
 // startSimulation starts a trial with the window, the policy and the seed of b.

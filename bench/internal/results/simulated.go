@@ -81,3 +81,38 @@ func (s *Simulation) Note() string {
 	}
 	return s.Label() + ": computing takes no time"
 }
+
+// minCPUShare is the share of the time from which the CPU matters to a simulated result. A machine that is
+// 40% slower then moves the result by 10%, which is the margin of a verdict.
+const minCPUShare = 0.25
+
+// DependsOnMachine reports whether the speed and the load of the machine may have affected a trial of the
+// variant, in a run with the given primary metric. In a simulation, they act only through the nodes' cores.
+func (v *Variant) DependsOnMachine(t *Trial, metric string) bool {
+	if v.HasFreeCPU() {
+		return false
+	}
+	cpus := t.Utilization.Of(ResourceNodeCPU)
+	// A catch-up may saturate a CPU for too short a time to show in the utilization.
+	if !v.IsSimulated() || len(cpus) == 0 || metric == MetricLeaderCPU || metric == MetricCatchUp {
+		return true
+	}
+	// A light load leaves the CPU idle even if its latency is all computing. So only the share of the time
+	// with an operation in flight counts, which follows from Little's law.
+	inFlight := t.OpsPerS * float64(t.Response[AllOperations].P50Ns) / 1e9
+	return cpus[0].Busy >= minCPUShare*min(1, inFlight)
+}
+
+// MachineDependentVariants returns the IDs of the variants for which [Variant.DependsOnMachine] holds in
+// any measured trial.
+func (r *Run) MachineDependentVariants() []string {
+	var ids []string
+	for i := range r.Variants {
+		v := &r.Variants[i]
+		depends := func(t *Trial) bool { return v.DependsOnMachine(t, r.Experiment.Metric) }
+		if slices.ContainsFunc(r.TrialsOf(v.ID, TrialMeasured), depends) {
+			ids = append(ids, v.ID)
+		}
+	}
+	return ids
+}

@@ -245,3 +245,17 @@ func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 		assert.Empty(t, s.Plan().Warnings, name)
 	}
 }
+
+func TestSimulationIsRetriedOnlyIfItDependsOnTheMachine(t *testing.T) {
+	for cores, attempts := range map[string]int{"0": 1, "2": 2} {
+		s := newRunner(t, twoVariants+"fixed: {topology: simulated, link-delay: 1ms, cores: "+cores+"}\n"+
+			"measure: {repetitions: 1}")
+		l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+			if j.Variant.ID == "v02" {
+				trial.Outcome = results.OutcomeInvalid
+			}
+		}}
+		l.Run(t, s)
+		assert.Len(t, s.Run.AttemptsOf("v02", results.TrialMeasured), attempts, cores)
+	}
+}

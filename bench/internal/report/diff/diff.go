@@ -66,13 +66,19 @@ func Digest(a, b Side) (doc.Document, error) {
 		}
 	}
 	notes := slices.Concat(caveats(a, 0, pairs), caveats(b, 1, pairs))
-	if !slices.ContainsFunc(pairs, pair.isInRealTime) { // the machine's drift and profiles do not apply
-		d.Sections = append(d.Sections, doc.Section{Blocks: notes})
-		return d, nil
+	mayDrift := func(p pair) bool { return slices.ContainsFunc(p.variants[:], variant.dependsOnMachine) }
+	if slices.ContainsFunc(pairs, mayDrift) {
+		notes = append(notes, doc.Paragraph{Text: driftNote})
 	}
-	notes = append(notes, doc.Paragraph{Text: driftNote})
-	d.Sections = append(d.Sections, doc.Section{Blocks: notes}, profilesSection(pairs))
+	d.Sections = append(d.Sections, doc.Section{Blocks: notes})
+	if slices.ContainsFunc(pairs, pair.isInRealTime) {
+		d.Sections = append(d.Sections, profilesSection(pairs))
+	}
 	return d, nil
+}
+
+func (v variant) dependsOnMachine() bool {
+	return slices.Contains(v.report.Run.MachineDependentVariants(), v.Variant.ID)
 }
 
 func (p pair) isInRealTime() bool {
@@ -112,7 +118,7 @@ func caveats(s Side, index int, pairs []pair) []doc.Block {
 			background = max(background, r.Run.BackgroundCPU)
 		}
 	}
-	usedMachine := func(p pair) bool { return !p.variants[index].Variant.IsSimulated() }
+	usedMachine := func(p pair) bool { return p.variants[index].dependsOnMachine() }
 	if background > 0 && slices.ContainsFunc(pairs, usedMachine) {
 		warn(fmt.Sprintf("Other programs used %s of the CPU time during %s.", humanize.Percent(background), label))
 	}

@@ -177,3 +177,19 @@ func TestChangeInErrors(t *testing.T) {
 	b.Trials[1].Repetition = 2
 	assert.Regexp(t, `errors +100 +200 +2\.0x`, text(t, side("a", a), side("b", b)))
 }
+
+func TestMachineMattersToASimulationWithABusyCPU(t *testing.T) {
+	for busy, matters := range map[float64]bool{0.1: false, 0.9: true} {
+		run := newRun("load", 1000, 16)
+		run.BackgroundCPU = 0.5
+		run.Variants[0].Config["topology"] = "simulated"
+		run.Variants[0].Config["cores"] = "2"
+		cpu := results.Resource{Kind: results.ResourceNodeCPU, Node: 1}
+		run.Trials[0].Utilization = results.Utilizations{{Resource: cpu, Busy: busy}}
+
+		got := text(t, side("a", run), side("b", run))
+		assert.Equal(t, matters, strings.Contains(got, "machine's drift"), got)
+		assert.Equal(t, matters, strings.Contains(got, "Other programs"), got)
+		assert.NotContains(t, got, "profiles")
+	}
+}

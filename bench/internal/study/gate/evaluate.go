@@ -25,8 +25,8 @@ type Result struct {
 	Violations []string
 	// Incomplete reports whether the run was interrupted or is still in progress.
 	Incomplete bool
-	// Simulated reports whether any variant ran in virtual time.
-	Simulated bool
+	// DependsOnMachine reports whether the load of the machine may have affected any variant.
+	DependsOnMachine bool
 	// SlowStarts counts, over all loads, the freshly started clusters that were outliers. Like the
 	// geometric mean, it can fail a build but not pass it.
 	SlowStarts stats.OutlierCounts
@@ -74,7 +74,8 @@ func (e *evaluator) evaluate() *Result {
 		return nil
 	}
 
-	g := &Result{MaxRegression: e.limit, Incomplete: !run.Complete, Simulated: results.SimulationOf(run).Note() != ""}
+	g := &Result{MaxRegression: e.limit, Incomplete: !run.Complete}
+	g.DependsOnMachine = len(run.MachineDependentVariants()) > 0
 	statuses := map[analysis.GateStatus]bool{}
 	var loads []analysis.Comparison // the rows, without those of single operation types
 	for _, variant := range variants {

@@ -121,7 +121,7 @@ func formatVerdict(g *Result) string {
 	switch {
 	case g.Incomplete:
 		return text + "Let the run finish."
-	case g.Simulated:
+	case !g.DependsOnMachine:
 		return text + "Raise --repetitions."
 	}
 	return text + "Raise --repetitions or use a quieter machine."
