@@ -51,6 +51,17 @@ func (f nodeFlag) Set(value string) error {
 	return nil
 }
 
+// coresFlag rejects --cores with a better hint than an unknown flag would get.
+type coresFlag struct{}
+
+func (coresFlag) String() string                { return "" }
+func (coresFlag) Type() string                  { return "float" }
+func (f coresFlag) forNodes(string) pflag.Value { return f }
+
+func (coresFlag) Set(string) error {
+	return errors.New(`only simulated nodes have cores; use --gomaxprocs, or "raftbench run --topology simulated"`)
+}
+
 func newClusterCommand() *cobra.Command {
 	cfg := cluster.Config{Topology: cluster.Processes, Nodes: 3, Node: node.DefaultConfig(), PerNode: map[string]string{}}
 	cmd := &cobra.Command{
@@ -78,6 +89,7 @@ func newClusterCommand() *cobra.Command {
 		nodeFlags.Flags = append(nodeFlags.Flags, s.Name)
 	}
 	flags.Lookup("data-dir").Usage = "directory in which each node gets a temporary one, with storage=wal"
+	flags.VarPF(coresFlag{}, "cores", "", "applies only to simulations").Hidden = true
 	for _, name := range logFlags {
 		flags.Func(name, "pass `VALUE` on to this flag of raftkv serve", func(value string) error {
 			cfg.ServerArgs = append(cfg.ServerArgs, "--"+name+"="+value)

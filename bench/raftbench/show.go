@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
@@ -67,7 +68,11 @@ func listSettings(out io.Writer, settings []setting.Setting) error {
 		if s.AffectsGuarantee {
 			s.Usage += " (affects a guarantee)"
 		}
-		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", s.Name, s.Type(), s.String(), s.Usage)
+		value := s.String()
+		if s.Name == results.CoresKey { // only a simulation has its default, which the usage states
+			value = ""
+		}
+		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", s.Name, s.Type(), value, s.Usage)
 	}
 	return table.Flush()
 }

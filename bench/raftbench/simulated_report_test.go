@@ -13,7 +13,6 @@ import (
 
 	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/view"
 	"raftlab/internal/testutil"
@@ -30,7 +29,7 @@ func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
 		{file: "fixed: {target: etcd}", flags: "--target etcd", want: "does not support topology=simulated"},
 		{file: "fixed: {events: pause leader at 1s for 100ms}", want: "pausing a node requires topology=processes"},
 		{file: "metric: memory", flags: "--metric memory", want: "metric memory requires topology=processes"},
-		{file: "metric: leader-cpu", flags: "--metric leader-cpu", want: "leader-cpu requires topology=processes"},
+		{flags: "--cores 0 --metric leader-cpu", want: "leader-cpu has no value with cores=0"},
 		{file: "measure: {slices: long}", flags: "--slices long", want: "slices=long has no effect"},
 		{file: "measure: {profile-kind: cpu}", flags: "--profile-kind cpu", want: "profile-kind=cpu" + noProfiles},
 		{file: "measure: {profile-duration: 2s}", flags: "--profile-duration 2s", want: "duration=2s" + noProfiles},
@@ -50,15 +49,39 @@ func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
 	const both = "--topology processes,simulated "
 	_, _, err := expandWith(t, "", both+"--link-delay 1ms --gogc 50 --profile-kind mutex")
 	assert.NoError(t, err, "these apply to the variant in real time")
-	_, _, err = expandWith(t, "", both)
+	_, _, err = expandWith(t, "", both+"--cores 0")
 	assert.ErrorContains(t, err, "no variant can run with topology=simulated: a closed loop")
 	_, _, err = expandWith(t, "", both+"--link-delay 1ms --max-regression 2%")
 	assert.ErrorContains(t, err, "--max-regression cannot compare topology=simulated")
 }
 
+func TestCoresAreRejected(t *testing.T) {
+	const simulated = "--topology simulated "
+	for _, tt := range []struct{ file, flags, want string }{
+		{flags: "--cores 2", want: "topology=simulated"},
+		{flags: "--cores 0", want: "topology=simulated"},
+		{flags: "--topology in-process --cores 1,2", want: "topology=simulated"},
+		{flags: "--set cores@3=0", want: "topology=simulated"},
+		{file: "fixed: {cores: 0}", want: "topology=simulated"},
+		{file: "fixed: {cores@3: 1}", want: "topology=simulated"},
+		{file: "include: [{cores: 2}]", want: "topology=simulated"},
+		{flags: simulated + "--cores 0.01", want: "0.1"},
+		{flags: simulated + "--cores NaN", want: "cores"},
+		{flags: simulated + "--set cores@3=257", want: "256"},
+		{flags: simulated + "--set cores@4=1", want: "cores@4"},
+	} {
+		_, _, err := expandWith(t, tt.file, tt.flags)
+		assert.ErrorContains(t, err, tt.want, tt)
+	}
+	for _, flag := range []string{"--cores=0", "--cores@3=1"} {
+		_, _, stderr := raftbench(t.Context(), "cluster", flag)
+		assert.Contains(t, unwrap(stderr), "raftbench run --topology simulated", flag)
+	}
+}
+
 func TestEveryOutputSaysThatItIsSimulated(t *testing.T) {
 	testutil.SkipIfShort(t)
-	const load = "--topology simulated --link-delay 10ms -c 2 --keys 4 -d 300ms --warmup 50ms "
+	const load = "--topology simulated --cores 0 --link-delay 10ms -c 2 --keys 4 -d 300ms --warmup 50ms "
 	root := t.TempDir()
 	outputs := map[string]string{}
 	for name, flags := range map[string]string{
@@ -71,17 +94,16 @@ func TestEveryOutputSaysThatItIsSimulated(t *testing.T) {
 		code, stdout, stderr := raftbench(t.Context(), append(strings.Fields("run "+load+flags), "--out", dir)...)
 		require.Contains(t, []int{exitDone, exitInconclusive}, code, stderr)
 		outputs[name+" run"] = stderr + stdout
-		assert.Equal(t, 1, strings.Count(stdout, "per simulated second"), stdout)
+		assert.Equal(t, 1, strings.Count(unwrap(stdout), "computing takes no time"), stdout)
 		assert.NotRegexp(t, "(?i)machine|A/A|leader CPU|profile", stdout)
 
 		for format := range reportWriters {
 			_, outputs[name+" "+format], _ = raftbench(t.Context(), "report", dir, "--format", format)
 		}
-		assert.Contains(t, outputs[name+" json"], "leaves out CPU time", name)
 		assert.NotRegexp(t, "CPU|memory|allocs", outputs[name+" csv"])
 		for _, rest := range strings.Split(outputs[name+" html"], "<figure")[1:] {
 			chart, _, _ := strings.Cut(rest, "</figure>")
-			assert.Contains(t, chart, results.SimulatedLabel, name)
+			assert.Contains(t, chart, "(simulated)", name)
 		}
 
 		files, err := os.ReadDir(dir)
@@ -110,6 +132,10 @@ func TestEveryOutputSaysThatItIsSimulated(t *testing.T) {
 	}
 
 	for name, output := range outputs {
-		assert.Contains(t, unwrap(output), "simulated: computing takes no time", name)
+		want := "simulated: computing takes no time"
+		if name == "index" || name == "progress" {
+			want = "This run is simulated."
+		}
+		assert.Contains(t, unwrap(output), want, name)
 	}
 }

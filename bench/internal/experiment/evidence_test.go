@@ -36,6 +36,7 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 	const isCondition = "it is a condition of the measurement, on which no report advises"
 	reasons := map[string]string{
 		"nodes":          isCondition,
+		"cores":          isCondition,
 		"disk-bandwidth": isCondition,
 		"disk-delay":     isCondition,
 		"link-delay":     isCondition,

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -64,12 +65,12 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		"storage=wal disk-delay=0 disk-delay@2=1ms":                  "no quorum avoids it",
 		"storage=wal disk-delay=0 disk-delay@2=1ms link-delay@3=1ms": "",
 	} {
-		_, err := expandWith(t, "load", strings.Fields("topology=simulated "+settings)...)
+		_, err := expandWith(t, "load", strings.Fields("topology=simulated cores=0 "+settings)...)
 		if wantHint == "" {
 			assert.NoError(t, err, settings)
 			continue
 		}
-		assert.ErrorContains(t, err, "has no limit if computing takes no time; add a rate", settings)
+		assert.ErrorContains(t, err, "has no limit with cores=0; add a rate", settings)
 		assert.ErrorContains(t, err, wantHint, settings)
 		assert.ErrorAs(t, err, new(*results.UsageError), settings)
 	}
@@ -78,9 +79,9 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 // A report states the speed of a join whatever its metric is.
 func TestSimulatedJoinNeedsALimit(t *testing.T) {
 	for _, events := range []string{"events=join at 1s", "events=reconnect at 1s"} {
-		_, err := expandWith(t, "load", "topology=simulated", "rate=100", events)
+		_, err := expandWith(t, "load", "topology=simulated", "cores=0", "rate=100", events)
 		assert.ErrorContains(t, err, "the speed of a catch-up has no limit", events)
-		_, err = expandWith(t, "load", "topology=simulated", "rate=100", events, "nic-bandwidth=1Gbps")
+		_, err = expandWith(t, "load", "topology=simulated", "cores=0", "rate=100", events, "nic-bandwidth=1Gbps")
 		assert.NoError(t, err, events)
 	}
 }
@@ -108,14 +109,15 @@ baseline: {topology: processes, batching: greedy}`)),
 			}
 		}
 		assert.ElementsMatch(t, []string{
-			"measured processes with processes", "aa processes with processes", "measured simulated with simulated",
+			"measured processes with processes", "aa processes with processes",
+			"measured simulated with simulated", "aa simulated with simulated",
 		}, pairs, name)
 	}
 }
 
 // Each built-in experiment either runs in a simulation and says what it skips, or says why it cannot.
 func TestBuiltInExperimentsInSimulation(t *testing.T) {
-	const unlimited = "has no limit if computing takes no time"
+	const unlimited = "has no limit with cores=0"
 	rejections := map[string]string{"memory": "metric memory requires topology=processes"}
 	for _, name := range []string{
 		"chunk-size-short", "chunking-short", "concurrency", "load", "quick", "storage",
@@ -124,7 +126,10 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 		rejections[name] = unlimited
 	}
 	for _, name := range Names() {
-		m, err := expandWith(t, name, "topology=simulated")
+		_, err := expandWith(t, name, "topology=simulated")
+		assert.Equal(t, name == "memory", err != nil, "%s with cores: %v", name, err)
+
+		m, err := expandWith(t, name, "topology=simulated", "cores=0")
 		if want := rejections[name]; want != "" {
 			assert.ErrorContains(t, err, want, name)
 			continue
@@ -134,5 +139,37 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 		for _, skipped := range m.Skipped {
 			assert.Regexp(t, unlimited+"|^pausing a node|^no effect|^nothing is compared", skipped.Reason, name)
 		}
+	}
+}
+
+func TestCores(t *testing.T) {
+	for flags, want := range map[string]string{
+		"":                                       "[[2 2 2]]",
+		"cores=0.5":                              "[[0.5 0.5 0.5]]",
+		"cores=0,2":                              "[[0 0 0] [2 2 2]]",
+		"cores@3=0,2":                            "[[2 2 0] [2 2 2]]",
+		"cores=0 cores@1+2=4":                    "[[4 4 0]]",
+		"topology=processes,simulated":           "[[] [2 2 2]]",
+		"topology=processes,simulated cores=0,1": "[[] [0 0 0] [1 1 1]]",
+		"topology=processes,simulated cores@3=1": "[[] [2 2 1]]",
+	} {
+		if !strings.Contains(flags, "topology") {
+			flags += " topology=simulated"
+		}
+		m, err := expandWith(t, "load", strings.Fields("link-delay=1ms "+flags)...)
+		require.NoError(t, err, flags)
+		var recorded [][]float64
+		for _, v := range m.Measured() {
+			recorded = append(recorded, v.Cores())
+			if !v.IsSimulated() {
+				assert.False(t, v.Settings.Cluster.HasCPUs(), flags)
+				assert.NotContains(t, v.Config, "cores", flags)
+				continue
+			}
+			child, err := new(m.Excerpt(v)).Matrix()
+			require.NoError(t, err, flags)
+			assert.InDelta(t, v.Cores()[2], child.Variants[0].Settings.Cluster.CoresOf(3), 0, flags)
+		}
+		assert.Equal(t, want, fmt.Sprint(recorded), flags)
 	}
 }

@@ -16,7 +16,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	}
 
 	for _, f := range m.experiment.Fixed {
-		if f.isDefault(m.experiment.targets) {
+		if f.isDefault(m.experiment.targets) && f.Key != results.CoresKey { // cores=0 asks for a free CPU
 			continue
 		}
 		if err := m.checkUsed(candidates, f.Key, f.Value); err != nil {
