@@ -6,7 +6,6 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/load"
 	"raftlab/transport"
 )
 
@@ -23,6 +22,7 @@ const startupFsyncs = 25
 
 // The typical speed of three raftkv processes and their load on two cores.
 const (
+	typicalCores               = 2
 	typicalOpsPerSecond        = 50e3
 	typicalBatchedOpsPerSecond = 150e3
 	typicalBytesPerSecond      = 200e6
@@ -62,6 +62,10 @@ func (p *Planner) batchCost(b *Batch) time.Duration {
 			if j.Repetition == 1 {
 				total += ProcessOverhead + 2*testbed.StallPollInterval
 			}
+			continue
+		}
+		if j.Variant.Settings.IsSimulated() {
+			total += p.simulationCost(b, j)
 			continue
 		}
 		total += p.TrialTime(j.Variant, b.Window)
@@ -148,8 +152,7 @@ func (p *Planner) extensionCost(b *Batch, j Job) time.Duration {
 	cfg := p.planLoad(s, j.Kind, b.Window)
 	latency := estimateLatency(s)
 	drain := min(latency, drainTimeout)
-	cycle := estimateCycle(s)
-	warmup, window := cfg.LengthsFor(load.Pace{Latency: cycle, Throughput: float64(cfg.Clients) / cycle.Seconds()})
+	warmup, window := cfg.LengthsFor(estimatePace(s))
 	return warmup - cfg.Warmup + window - cfg.Duration + drain
 }
 
@@ -182,12 +185,17 @@ func estimateCycle(s *experiment.Settings) time.Duration {
 	return estimateLatency(s) + s.Load.ThinkTime
 }
 
-// estimateLatency returns a rough estimate of a variant's mean latency in a closed loop, on two cores.
+// estimateLatency returns a rough estimate of a variant's mean latency in a closed loop.
 func estimateLatency(s *experiment.Settings) time.Duration {
 	path := s.WritePath()
 	clients := float64(s.Load.Clients)
 	bytesInFlight := clients * float64(s.MeanValueSize())
 	seconds := max(clients/typicalOpsPerSecond, bytesInFlight/typicalBytesPerSecond)
+	if cores := s.Cluster.Cores; cores > 0 {
+		seconds *= typicalCores / cores
+	} else if s.IsSimulated() { // computing is free
+		seconds = 0
+	}
 	cfg := s.LoadConfig()
 	replicatedBytes := bytesInFlight * (1 - cfg.ReadRatio - cfg.ScanRatio)
 	seconds = max(seconds, s.TransferTime(replicatedBytes, bytesInFlight-replicatedBytes).Seconds())

@@ -150,3 +150,15 @@ func TestEstimatesFollowTheDiskBandwidth(t *testing.T) {
 	assert.Equal(t, 5*time.Second, snapshotTime(s))
 	assert.Equal(t, 20*time.Second, diskBacklogTime(s))
 }
+
+func TestCostOfASimulationFollowsItsWork(t *testing.T) {
+	cost := func(settings string) time.Duration {
+		p := newTestPlanner(t, "measure: {duration: 1m}\nfixed: {topology: simulated, "+settings+"}")
+		return p.Cost([]Batch{{Jobs: []Job{{Variant: &p.matrix.Variants[0], Repetition: 1}}, Window: time.Minute}})
+	}
+	light := cost("rate: 100")
+	assert.Less(t, light, time.Minute/4)
+	for _, heavy := range []string{"rate: 10000", "rate: 100, value-size: 1MiB", "rate: 100, keys: 5000000"} {
+		assert.Greater(t, cost(heavy), 4*light, heavy)
+	}
+}
