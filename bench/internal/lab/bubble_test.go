@@ -46,6 +46,12 @@ func behave(ctx context.Context, behavior string, host *bubble.Host[int]) {
 		}
 	case "wait":
 		<-ctx.Done()
+	case "wait with a pulse":
+		host.StartPulse(time.Microsecond, func() int { return 0 })
+		for ctx.Err() == nil {
+			host.InRealTime(func() { time.Sleep(time.Millisecond) })
+			time.Sleep(100 * time.Millisecond)
+		}
 	case "hoard memory":
 		const limit = 8 << 20
 		hoard := make([]byte, 2*limit)
@@ -76,6 +82,12 @@ func TestBubbleThatCannotFinishEndsWithItsStacks(t *testing.T) {
 		assert.ErrorContains(t, exit, want, behavior)
 		assert.Contains(t, string(exit.Output), "lab_test.behave", behavior)
 	}
+}
+
+func TestPulseDoesNotHideThatABubbleIsStuck(t *testing.T) {
+	messages := 0
+	assert.ErrorIs(t, impatient.Run(t.Context(), "wait with a pulse", nil, func(int) { messages++ }), bubble.ErrStuck)
+	assert.Greater(t, messages, 1)
 }
 
 func TestBubbleIsNotBlamedForRealTime(t *testing.T) {

@@ -17,6 +17,9 @@ import (
 const (
 	// beatInterval is the virtual time between two signs that the clock is running.
 	beatInterval = time.Millisecond
+	// pulseDelay moves a pulse away from the instant of its beat. The timers of a node may share that
+	// instant, and the node would then be charged for the pulse.
+	pulseDelay = 137 * time.Nanosecond
 	// checksPerStandstill is how often the watchdog looks at the clock within Program.MaxStandstill.
 	checksPerStandstill = 100
 	// An interrupted child must finish within Program.MaxStandstill divided by interruptDivisor.
@@ -33,7 +36,8 @@ type Host[Message any] struct {
 	hasAdvanced   atomic.Bool  // the clock has, since the watchdog last looked
 	silence       atomic.Int64 // virtual nanoseconds since the last message
 	isInterrupted atomic.Bool
-	meter         atomic.Pointer[simcpu.Meter] // nil until StartMeter
+	meter         atomic.Pointer[simcpu.Meter]   // nil until StartMeter
+	duePulse      atomic.Pointer[func() Message] // nil unless the next beat has to send a pulse
 }
 
 // Serve returns at once, unless this process is a child that [Program.Run] has started for p. It then
@@ -90,6 +94,23 @@ func (h *Host[Message]) StartMeter(nodes int) *simcpu.Meter {
 // Send passes a message to the parent. It panics if the parent is gone.
 func (h *Host[Message]) Send(m Message) {
 	h.silence.Store(0)
+	h.write(m)
+}
+
+// StartPulse sends the result of pulse to the parent once per interval of real time, as long as the clock
+// advances. pulse runs in the bubble, and no node is charged for it. These messages are no sign of progress,
+// so [Program.MaxSilence] ignores them. Call it at most once.
+func (h *Host[Message]) StartPulse(interval time.Duration, pulse func() Message) {
+	h.InRealTime(func() {
+		go func() {
+			for range time.Tick(interval) {
+				h.duePulse.Store(&pulse)
+			}
+		}()
+	})
+}
+
+func (h *Host[Message]) write(m Message) {
 	h.InRealTime(func() { // the write blocks if the parent is suspended
 		if err := h.messages.Encode(m); err != nil {
 			panic(err)
@@ -103,6 +124,9 @@ func (h *Host[Message]) beat(maxSilence time.Duration, interrupt func()) {
 		time.Sleep(beatInterval)
 		h.hasAdvanced.Store(true)
 		h.meter.Load().Skip()
+		if pulse := h.duePulse.Swap(nil); pulse != nil {
+			time.AfterFunc(pulseDelay, func() { h.write((*pulse)()) })
+		}
 		if h.isInterrupted.Load() {
 			interrupt()
 		}
