@@ -19,7 +19,7 @@ import (
 const intervalColumns = "%7s %8s %9s %9s %9s %8s"
 
 // intervalPrinter displays the progress of a plain load as a table with a permanent row for each
-// interval, whether or not its output is a terminal. Outside of the measurement windows, it behaves like
+// interval, whether or not its output is a terminal. Before and between these rows, it behaves like
 // its progressPrinter.
 type intervalPrinter struct {
 	*progressPrinter
@@ -31,7 +31,7 @@ type intervalPrinter struct {
 // Show implements [study.Observer].
 func (ip *intervalPrinter) Show(p *study.Progress) {
 	iv := &p.Interval
-	switch isMeasured := p.Job.Kind == results.TrialMeasured && p.Keys == nil; {
+	switch isMeasured := p.Job.Kind == results.TrialMeasured && p.Keys == nil && p.Interim == nil; {
 	case isMeasured && iv.BeginsWindow():
 		ip.printHeading(p.Job.Repetition)
 	case isMeasured && iv.Drain:

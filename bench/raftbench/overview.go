@@ -85,8 +85,8 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 	}
 	stdout := &continuation{out: cmd.OutOrStdout()}
 	stderr := cmd.ErrOrStderr()
-	_, _ = fmt.Fprintf(stderr, "Running %s%s, into %s\n",
-		humanize.Plural(len(parts), "experiment"), formatEstimate(" in about %v", remaining), o.Dir)
+	_, _ = fmt.Fprintf(stderr, "Running %s in about %v, into %s\n",
+		humanize.Plural(len(parts), "experiment"), remaining, o.Dir)
 
 	var errs []error
 	for i, p := range parts {

@@ -80,13 +80,26 @@ func TestStatusLineShowsThatItIsCut(t *testing.T) {
 	assert.Equal(t, "p50 1 µs  variant clients=…", statusLine(fields, 27))
 }
 
-func TestSimulationAnnouncesNoDuration(t *testing.T) {
+func TestSimulationAnnouncesItsDuration(t *testing.T) {
 	code, stdout, stderr := raftbench(t.Context(), "list", "--set", "topology=simulated")
 	require.Equal(t, exitDone, code, stderr)
-	assert.Contains(t, unwrap(stdout), "mixed-sizes Do small requests")
+	assert.Regexp(t, `mixed-sizes \w+s Do small requests`, unwrap(stdout))
+}
 
-	var out strings.Builder
-	printer := &progressPrinter{out: &out, terminal: &strings.Builder{}}
-	printer.log(&study.Progress{Status: study.Status{Done: 1, Planned: 8, IsUnpredictable: true}})
-	assert.Equal(t, "1 of 8 trials done\n", out.String())
+func TestStatusLineAppearsBetweenRows(t *testing.T) {
+	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	require.NoError(t, err)
+	defer dir.Close()
+
+	var rows, terminal strings.Builder
+	printer := &intervalPrinter{progressPrinter: newProgressPrinter(&rows, dir)}
+	printer.terminal = &terminal
+	p := &study.Progress{Status: study.Status{Planned: 1, Remaining: time.Minute}}
+	p.Job = lab.Job{Variant: &experiment.Variant{}, Kind: results.TrialMeasured}
+	p.Interval = load.Interval{Length: time.Second, Operations: 1000}
+	for _, p.Interim = range []*lab.Interim{nil, {Throughput: 2000}, nil, {Throughput: 3000}} {
+		printer.Show(p)
+	}
+	assert.Equal(t, 2, strings.Count(rows.String(), "\n"))
+	assert.Regexp(t, "ETA 1m0s  ops/s 2k.*ETA 1m0s  ops/s 3k", terminal.String())
 }

@@ -104,7 +104,20 @@ type Activity struct {
 	Interval load.Interval
 	// Keys is set while the trial loads or deletes its keys. Interval then counts keys.
 	Keys *KeyProgress
+	// Interim is set instead of Interval in the reports that a simulated trial makes between its intervals.
+	Interim *Interim
+	// Completed is the part of the batch's [Planner.Cost] that is done, plus that of the later trials that have
+	// begun early. It is 0 if only the clock can tell, as in real time.
+	Completed time.Duration
 }
+
+// Interim is the state of a trial between two intervals.
+type Interim struct {
+	// Throughput is the recent number of operations or keys per virtual second.
+	Throughput float64
+}
+
+const actionLoading = "loading"
 
 // KeyProgress is the progress of loading or deleting a trial's keys.
 type KeyProgress struct {
@@ -112,7 +125,7 @@ type KeyProgress struct {
 	Action string
 	// Done and Total are numbers of keys.
 	Done, Total int
-	// Elapsed is the time since the action started.
+	// Elapsed is the real time since the action started, or since the simulation did.
 	Elapsed time.Duration
 }
 

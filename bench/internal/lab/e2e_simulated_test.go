@@ -41,7 +41,6 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 		o.run.Environment.MemoryBytes = 0
 		o.show = func(p *study.Progress) {
 			maxInProgress = max(maxInProgress, trialsInProgress(t, dir))
-			assert.Zero(t, p.Remaining)
 		}
 	})
 	assert.Equal(t, 2, maxInProgress)

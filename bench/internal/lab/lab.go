@@ -30,6 +30,8 @@ type Config struct {
 	// Verify records the histories of a sample of keys in each measured trial, and checks them for
 	// linearizability.
 	Verify bool
+
+	tracker *tracker // nil except in the child process of a simulation
 }
 
 // Lab measures the batches of one run. Call Close after the last one. It is not safe for concurrent

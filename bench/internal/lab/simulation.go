@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"raftlab/bench/internal/lab/bubble"
 	"raftlab/bench/internal/results"
@@ -31,6 +32,7 @@ type simulation struct {
 
 	mu         sync.Mutex
 	unreported []Activity
+	completed  time.Duration // part of its Planner.Cost
 }
 
 // simulationKey identifies a trial within its run.
@@ -61,6 +63,17 @@ func (s *simulation) takeActivities() []Activity {
 	return activities
 }
 
+// completedCost returns the value for Activity.Completed.
+func (l *Lab) completedCost() time.Duration {
+	var total time.Duration
+	for _, s := range l.simulations {
+		s.mu.Lock()
+		total += s.completed
+		s.mu.Unlock()
+	}
+	return total
+}
+
 // measureSimulated measures the only job of a batch in virtual time.
 func (l *Lab) measureSimulated(ctx context.Context, b *Batch) ([]results.Trial, error) {
 	job := b.Jobs[0]
@@ -86,6 +99,7 @@ func (l *Lab) measureSimulated(ctx context.Context, b *Batch) ([]results.Trial, 
 		isDone := s.isDone() // only then are the following activities the last ones
 		for _, a := range s.takeActivities() {
 			if b.Report != nil {
+				a.Completed = l.completedCost()
 				b.Report(a)
 			}
 		}
@@ -171,14 +185,26 @@ func (l *Lab) startSimulation(ctx context.Context, b *Batch, job Job, attempt in
 	ctx, kill := context.WithCancel(ctx)
 	s := &simulation{dir: dir, kill: kill, done: make(chan struct{})}
 
+	cost := l.planner.batchCost(&Batch{Jobs: []Job{job}, Window: b.Window})
+	started := time.Now()
 	receive := func(m simulatorMessage) {
-		if m.Result != nil {
-			s.result = *m.Result
-			return
-		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.unreported = append(s.unreported, Activity{Job: job, Interval: m.Interval, Keys: m.Keys})
+		if m.Result != nil {
+			s.result = *m.Result
+			s.completed = cost
+			return
+		}
+		if m.Interim != nil {
+			s.completed = scale(cost, m.Fraction)
+		}
+		if m.Keys != nil {
+			m.Keys.Elapsed = time.Since(started)
+		}
+		if last := len(s.unreported) - 1; last >= 0 && s.unreported[last].Interim != nil { // it is out of date
+			s.unreported = s.unreported[:last]
+		}
+		s.unreported = append(s.unreported, Activity{Job: job, Interval: m.Interval, Keys: m.Keys, Interim: m.Interim})
 		l.announceSimulationNews()
 	}
 	go func() {

@@ -26,6 +26,10 @@ var simulator = bubble.Program[simulatorRequest, simulatorMessage]{
 // applies if computing is free.
 const simulatorGOGC = 200
 
+// pulseInterval is the real time between two interim reports. It is well below the second after which the
+// status line is due.
+const pulseInterval = 250 * time.Millisecond
+
 func init() { simulator.Serve() }
 
 // simulatorRequest describes a trial, and what it needs to know about its run.
@@ -43,6 +47,8 @@ type simulatorRequest struct {
 type simulatorMessage struct {
 	Interval load.Interval
 	Keys     *KeyProgress
+	Interim  *Interim
+	Fraction float64 // of the trial's real time that has passed; valid with Interim
 	Result   *simulatorResult
 }
 
@@ -74,11 +80,18 @@ func (r *simulatorRequest) measure(ctx context.Context, host *bubble.Host[simula
 	}
 	job := &r.Batch.Jobs[0]
 	job.Variant = &matrix.Variants[0]
-	r.Batch.Report = func(a Activity) { host.Send(simulatorMessage{Interval: a.Interval, Keys: a.Keys}) }
 
 	planner := NewPlanner(&r.Excerpt.Experiment, matrix, 0)
 	planner.hasEvents = r.HasEvents
-	cfg := Config{Verify: r.Verify}
+	settings := job.Variant.Settings // a copy, because the lab may correct them during a pulse
+	progress := &tracker{settings: &settings, config: planner.planLoad(&settings, job.Kind, r.Batch.Window)}
+	host.StartPulse(pulseInterval, progress.pulse)
+	r.Batch.Report = func(a Activity) {
+		progress.observe(a.Interval)
+		host.Send(simulatorMessage{Interval: a.Interval, Keys: a.Keys})
+	}
+
+	cfg := Config{Verify: r.Verify, tracker: progress}
 	cfg.Dir = &results.RunDir{Path: r.Dir}
 	if c := &job.Variant.Settings.Cluster; c.HasCPUs() {
 		cfg.Meter = host.StartMeter(c.Nodes)

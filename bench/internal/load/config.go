@@ -124,8 +124,8 @@ type Config struct {
 	// StallTimeout is how long WriteKeys and ReadBack continue without any acknowledged operation.
 	// If it is 0, there is no such limit.
 	StallTimeout time.Duration
-	// Completed, if not nil, counts the keys that WriteKeys and ReadBack have finished. It may be
-	// read while they run.
+	// Completed, if not nil, counts the keys that WriteKeys and ReadBack have finished, or the operations
+	// of Run that were acknowledged. It may be read while they run.
 	Completed *atomic.Int64 `json:"-"`
 }
 

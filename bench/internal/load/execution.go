@@ -346,6 +346,9 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		}
 
 		if result.Err == nil {
+			if e.cfg.Completed != nil {
+				e.cfg.Completed.Add(1)
+			}
 			backoff = 0
 			if isFirst && clock.Wait(e.staggerPause(client, start, end)) != nil {
 				return

@@ -149,6 +149,7 @@ func profileDir(v *analysis.VariantSummary) string {
 func (r *Repetitions) Profile(ctx context.Context) error {
 	runner := r.Runner
 	jobs := r.profileJobs()
+	runner.clock.cost = runner.clock.ended // the repetitions may have ended early
 	runner.clock.profiles = nil
 	for _, j := range jobs {
 		runner.clock.profiles = append(runner.clock.profiles, runner.Planner.TrialTime(j.Variant, j.Profile.Window))

@@ -218,6 +218,17 @@ func TestTimeLeft(t *testing.T) {
 	assert.InDelta(t, time.Minute+estimate/time.Duration(trials), last.Remaining, float64(time.Second))
 }
 
+// The fake lab takes as long as estimated, so a cheap trial must not make the costly ones seem cheap.
+func TestTimeLeftWeighsVariantsByTheirCost(t *testing.T) {
+	s := newRunner(t, "fixed: {topology: simulated, link-delay: 1ms}\nvary: {clients: [1, 256]}\n"+
+		"measure: {duration: 10s, repetitions: 2}")
+	var l labtest.Lab
+	l.Run(t, s)
+	for i, p := range l.Progress {
+		assert.InDelta(t, s.Planner.Cost(l.Batches[i:]), p.Remaining, float64(time.Second))
+	}
+}
+
 func TestEstimateIncludesPreload(t *testing.T) {
 	estimateWith := func(keys string) (int, time.Duration) {
 		e, m := expandWith(t, "throughput", "value-size=256", "keys="+keys)

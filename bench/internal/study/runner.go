@@ -165,6 +165,7 @@ func (r *Runner) end(err error) error {
 func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch, []results.Trial) bool) error {
 	hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
 	b.Next = r.jobsAfter(b.Jobs[len(b.Jobs)-1])
+	cost := r.Planner.Cost([]lab.Batch{b})
 	for attempt := 0; ; attempt++ {
 		if err := r.dir.Err(); err != nil {
 			return err
@@ -173,8 +174,8 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch,
 		b.Seed = r.Run.Seed
 		b.Position = len(r.Run.Trials)
 		b.Report = r.reporter(len(b.Jobs))
-		r.clock.batchStart = time.Now()
 		trials, err := r.lab.Measure(ctx, b)
+		r.clock.endBatch(cost)
 
 		if err != nil || retry == nil || slices.ContainsFunc(trials, hasViolations) || !retry(b, trials) {
 			r.record(trials)
@@ -185,6 +186,7 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch,
 			trials[i].Superseded = true
 		}
 		r.Run.TrialsPlanned += len(trials)
+		r.clock.cost += cost
 		r.record(trials)
 	}
 }

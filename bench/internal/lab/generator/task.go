@@ -131,7 +131,9 @@ func (t *Task) reportProgress() (cfg load.Config, stop func()) {
 	if t.OnInterval == nil {
 		return cfg, func() {}
 	}
-	cfg.Completed = new(atomic.Int64)
+	if cfg.Completed == nil {
+		cfg.Completed = new(atomic.Int64)
+	}
 
 	stopped := make(chan struct{})
 	var reporter sync.WaitGroup

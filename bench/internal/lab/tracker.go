@@ -1,0 +1,102 @@
+package lab
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab/generator"
+	"raftlab/bench/internal/load"
+)
+
+// tracker tells at any moment how far a simulated trial has got, because a single interval of virtual time
+// may take minutes. It is safe for concurrent use.
+type tracker struct {
+	settings *experiment.Settings
+
+	keys       atomic.Int64 // that have been preloaded
+	operations atomic.Int64 // that the load has completed
+
+	mu        sync.Mutex
+	totalKeys int
+	config    load.Config
+	loadStart time.Time // zero until the warm-up begins
+	loadEnd   time.Time // zero until the window begins
+
+	countedAt  time.Time // when the throughput was last computed
+	counted    int64     // keys and operations at that time
+	throughput float64
+}
+
+// follow attaches the tracker to a task that is about to run.
+func (t *tracker) follow(task *generator.Task) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch task.Kind {
+	case generator.Preload:
+		task.Load.Completed = &t.keys
+		t.totalKeys = task.Load.Keys
+	case generator.Measure:
+		task.Load.Completed = &t.operations
+		t.config = task.Load
+		t.loadStart = time.Now()
+	default:
+		task.Load.Completed = nil // a read-back copies the configuration of the load
+		return
+	}
+	t.countedAt = time.Now()
+	t.counted = t.keys.Load()
+}
+
+// observe takes note of an interval of the trial.
+func (t *tracker) observe(iv load.Interval) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if iv.BeginsWindow() {
+		t.loadEnd = time.Now().Add(iv.Window)
+	}
+}
+
+// pulse returns the trial's progress, with its throughput since the previous call.
+func (t *tracker) pulse() simulatorMessage {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.countedAt.IsZero() { // the servers are starting
+		return simulatorMessage{Interim: &Interim{}}
+	}
+	now := time.Now()
+	if hasEnded := !t.loadEnd.IsZero() && now.After(t.loadEnd); !hasEnded && now.After(t.countedAt) {
+		count := t.keys.Load() + t.operations.Load()
+		t.throughput = float64(count-t.counted) / now.Sub(t.countedAt).Seconds()
+		t.counted = count
+		t.countedAt = now
+	}
+
+	m := simulatorMessage{Interim: &Interim{Throughput: t.throughput}, Fraction: t.fractionLocked(now)}
+	if t.loadStart.IsZero() {
+		m.Keys = &KeyProgress{Action: actionLoading, Done: int(t.keys.Load()), Total: t.totalKeys}
+	}
+	return m
+}
+
+// fractionLocked returns the part of the trial's cost that is behind it, at the pace of the load so far.
+func (t *tracker) fractionLocked(now time.Time) float64 {
+	s := t.settings
+	pace := estimatePace(s)
+	var elapsed time.Duration
+	if operations := t.operations.Load(); operations > 0 && now.After(t.loadStart) {
+		elapsed = now.Sub(t.loadStart)
+		pace = paceAt(s, float64(operations)/elapsed.Seconds())
+	}
+	length := t.loadEnd.Sub(t.loadStart)
+	if t.loadEnd.IsZero() {
+		warmup, window := t.config.LengthsFor(pace)
+		length = max(warmup, elapsed) + window
+	}
+
+	cost := func(keys int, length time.Duration) float64 {
+		return float64(simulatedStartCost + simulatedPreloadCost(s, keys) + simulatedLoadCost(s, pace, length))
+	}
+	return min(1, cost(int(t.keys.Load()), elapsed)/cost(t.totalKeys, length))
+}

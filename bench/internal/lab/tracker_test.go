@@ -1,0 +1,55 @@
+package lab
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/lab/generator"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// steadyTarget takes 10 ms for each operation.
+type steadyTarget struct{ load.Target }
+
+func (steadyTarget) Open(context.Context, int) (load.Sender, error) {
+	return func(context.Context, *load.Op) load.Result {
+		time.Sleep(10 * time.Millisecond)
+		return load.Result{}
+	}, nil
+}
+
+// The preload, the warm-up and the window take a second each, which is a single interval.
+func TestTrackerSeesProgressWithinIntervals(t *testing.T) {
+	p := newTestPlanner(t, "fixed: {topology: simulated, clients: 4, keys: 400}\nmeasure: {warmup: 1s, duration: 1s}")
+	s := &p.matrix.Variants[0].Settings
+	cfg := p.planLoad(s, results.TrialMeasured, time.Second)
+	synctest.Test(t, func(t *testing.T) {
+		progress := &tracker{settings: s, config: cfg}
+		go func() {
+			for _, kind := range []generator.Kind{generator.Preload, generator.Measure} {
+				task := &generator.Task{Kind: kind, Load: cfg, OnInterval: progress.observe}
+				progress.follow(task)
+				_, err := task.Run(t.Context(), steadyTarget{})
+				assert.NoError(t, err)
+			}
+		}()
+
+		fraction := 0.0
+		for i := range 6 {
+			time.Sleep(451 * time.Millisecond)
+			m := progress.pulse()
+			assert.Equal(t, i < 2, m.Keys != nil, i)
+			assert.InEpsilon(t, 400, m.Interim.Throughput, 0.2, i)
+			assert.Greater(t, m.Fraction, fraction, i)
+			fraction = m.Fraction
+		}
+		assert.Less(t, fraction, 1.0)
+		time.Sleep(time.Second)
+		assert.InDelta(t, 1, progress.pulse().Fraction, 0)
+	})
+}
