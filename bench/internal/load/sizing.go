@@ -18,6 +18,9 @@ const (
 	minRare       = 12
 	minSnapshots  = 3
 	maxOperations = 1_000_000
+	// The throughput of a closed loop depends on how many rare operations it draws. rareError limits the
+	// relative standard error of that number.
+	rareError = 0.1
 	// A warm-up needs these amounts divided by warmupDivisor.
 	warmupDivisor = 4
 	// snapshotError is the fraction of the throughput that one snapshot more or less may make up. It is half
@@ -95,7 +98,12 @@ func (s *Sizing) choose(planned, needed, enough time.Duration) time.Duration {
 
 // minLengths returns the lengths below which the result would depend on where the window falls.
 func (c *Config) minLengths(p Pace) (warmup, window time.Duration) {
-	rare := p.timeFor(min(minRare/c.rarestShare(), maxOperations))
+	share := c.rarestShare()
+	count := float64(minRare)
+	if !c.isOpenLoop() {
+		count = max(count, (1-share)/(rareError*rareError)) // it is binomial
+	}
+	rare := p.timeFor(min(count/share, maxOperations))
 	warmup = max(warmupLatencies*p.Latency, rare/warmupDivisor)
 	window = max(WindowLatencies*p.Latency, rare)
 

@@ -55,9 +55,9 @@ func TestSizedLengths(t *testing.T) {
 		"uneven": {pace: fast, change: func(c *Config) { c.Sizing.EndsEarly = false }, warmup: 500 * ms, window: 10 * s},
 
 		"200 large values": {pace: fast, change: large(0.004), warmup: 250 * ms, window: s},
-		"12 large values":  {pace: slow, change: large(0.001), warmup: 30 * s, window: 120 * s},
-		"12 of a mix": {
-			pace: slow, change: func(c *Config) { c.ValueSizes = SizeMix{{Weight: 999}, {Weight: 1}} },
+		"100 large values": {pace: slow, change: large(0.004), warmup: 63 * s, window: 250 * s},
+		"12 of a mix in an open loop": {
+			pace: slow, change: func(c *Config) { c.Rate = 100; c.ValueSizes = SizeMix{{Weight: 999}, {Weight: 1}} },
 			warmup: 30 * s, window: 120 * s,
 		},
 		"negligible snapshots": {pace: fast, change: snapshots(200_000, 10*ms), warmup: 100 * ms, window: 400 * ms},
