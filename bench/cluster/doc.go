@@ -47,7 +47,7 @@
 //		require.NotEqual(t, old.ID, leader.ID)
 //	})
 //
-// Computing takes no time there. Each hop takes a random 25 to 75 µs, plus what the settings simulate.
+// Computing takes no time there. Each hop takes a random 25 to 75 µs, which is part of any link-delay.
 // A WAL consists of real files, but its fsyncs do not reach the disk. By default, the nodes size their
 // buffers for memory-limit=16GiB, whatever the machine has.
 //

@@ -32,11 +32,11 @@ const maxProfileDuration = 20 * time.Second
 type Measure struct {
 	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
 	// a trial with large values first warms up the heaps of its nodes.
-	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, a closed loop extends it to 3 latencies (up to 10s), it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes"`
+	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, a closed loop extends it to 3 latencies (up to 10s), it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes; a simulation ends it when it has enough operations and latencies"`
 	// FixedWarmup reports that the user chose Warmup.
 	FixedWarmup bool
 	// Duration is the length of the measurement window.
-	Duration time.Duration `setting:"duration" min:"50ms" max:"1h" usage:"length of the measurement window of each trial; unless it is set explicitly, a closed loop extends it to 10 latencies (up to 20s)"`
+	Duration time.Duration `setting:"duration" min:"50ms" max:"1h" usage:"length of the measurement window of each trial; unless it is set explicitly, a closed loop extends it to 10 latencies (up to 20s), and a simulation ends it when it has enough operations and latencies"`
 	// Repetitions is the number of times that each variant is measured.
 	Repetitions int `setting:"repetitions" min:"1" max:"1000" usage:"number of times to measure each variant; most comparisons need at least 4 for a confidence interval"`
 	// FixedDuration and FixedRepetitions report that the user chose Duration and Repetitions.
