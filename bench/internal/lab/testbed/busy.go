@@ -31,24 +31,28 @@ func (b *Testbed) BusyTimes(ctx context.Context) BusyTimes {
 	if !b.HasStatus || b.isExternal {
 		return BusyTimes{}
 	}
-	return readBusyTimes(b.Nodes.Nodes(), func(n *cluster.Node) (*clusterv1.StatusResponse, error) {
-		return b.Nodes.Status(ctx, n)
-	})
+	status := func(n *cluster.Node) (*clusterv1.StatusResponse, error) { return b.Nodes.Status(ctx, n) }
+	return readBusyTimes(b.Nodes.Nodes(), status, (*cluster.Node).CPUUsage)
 }
 
-func readBusyTimes(nodes []*cluster.Node, status func(*cluster.Node) (*clusterv1.StatusResponse, error)) BusyTimes {
+func readBusyTimes(
+	nodes []*cluster.Node,
+	status func(*cluster.Node) (*clusterv1.StatusResponse, error),
+	cpuUsage func(*cluster.Node) (busy, cpuTime time.Duration),
+) BusyTimes {
 	times := BusyTimes{requested: time.Now(), nodes: map[*cluster.Node]nodeBusyTimes{}}
 	var errs error
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		wg.Go(func() {
+			busy, _ := cpuUsage(n) // comes first, because an overloaded node responds late
 			st, err := status(n)
 			mu.Lock()
 			defer mu.Unlock()
 			errs = errors.Join(errs, err)
 			times.nodes[n] = nodeBusyTimes{received: time.Now(), nanos: busyNanos(n.ID, st)}
-			if busy, _ := n.CPUUsage(); busy > 0 {
+			if busy > 0 {
 				times.nodes[n].nanos[results.Resource{Kind: results.ResourceNodeCPU, Node: n.ID}] = uint64(busy)
 			}
 		})
@@ -103,7 +107,11 @@ func (p *BusyPeriods) Add(before, after BusyTimes) {
 		for resource, nanos := range end.nanos {
 			p.busy[resource] += time.Duration(CounterDelta(nanos, before.nodes[n].nanos[resource]))
 			// The node took both readings within this time, so it cannot have been busy for longer.
-			p.elapsed[resource] += end.received.Sub(before.requested)
+			elapsed := end.received.Sub(before.requested)
+			if resource.Kind == results.ResourceNodeCPU { // it is read without a request
+				elapsed = after.requested.Sub(before.requested)
+			}
+			p.elapsed[resource] += elapsed
 		}
 	}
 }

@@ -36,6 +36,23 @@ func (s statuses) read(latency time.Duration) BusyTimes {
 			return nil, errors.New("unavailable")
 		}
 		return s[n], nil
+	}, (*cluster.Node).CPUUsage)
+}
+
+func TestSaturatedCPUIsFullyUtilizedHoweverLateItResponds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		nodes := []*cluster.Node{{ID: 1}}
+		status := func(*cluster.Node) (*clusterv1.StatusResponse, error) {
+			time.Sleep(time.Second)
+			return &clusterv1.StatusResponse{}, nil
+		}
+		usage := func(*cluster.Node) (busy, cpuTime time.Duration) { return time.Since(start), 0 }
+
+		var periods BusyPeriods
+		periods.Add(readBusyTimes(nodes, status, usage), readBusyTimes(nodes, status, usage))
+		cpu := results.Resource{Kind: results.ResourceNodeCPU, Node: 1}
+		assert.Equal(t, results.Utilizations{{Resource: cpu, Busy: 1}}, periods.Busiest())
 	})
 }
 
