@@ -65,9 +65,22 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 	}
 }
 
+// The figures depend on the machine, so this only checks that they exist and that the clock never stops.
+func TestSimulatedNodesAreChargedWithTLSAndAWAL(t *testing.T) {
+	run, _, err := tryExecute(t, `
+fixed: {topology: simulated, cores@3: 0, tls: on, storage: wal, link-delay: 5ms, clients: 2, keys: 4}
+measure: {warmup: 100ms, duration: 500ms, repetitions: 1}`, nil)
+	require.NoError(t, err)
+	require.NotEmpty(t, run.Trials)
+	trial := &run.Trials[0]
+	assert.Positive(t, trial.Processes["node1"].CPUS)
+	assert.NotContains(t, trial.Processes, "node3")
+	assert.Len(t, trial.Utilization.Of(results.ResourceNodeCPU), 1)
+}
+
 func TestThinkTimeAndAppendSizeMatchArithmetic(t *testing.T) {
 	run, _, err := tryExecute(t, `
-fixed: {topology: simulated, clients: 8, keys: 8}
+fixed: {topology: simulated, cores: 0, clients: 8, keys: 8}
 include:
   - {link-delay: 5ms, think-time: 10ms, calls: [unary, batched]}
   - {storage: wal, disk-delay: 10ms, packing: entry, inflight-messages: 1, append-size: 1220}
@@ -86,7 +99,7 @@ measure: {warmup: 100ms, duration: 2s, repetitions: 1}`, func(*options) {})
 
 func TestWritesPerFsyncMatchArithmetic(t *testing.T) {
 	run, _, err := tryExecute(t, `
-fixed: {topology: simulated, storage: wal, keys: 8, clients: 4, link-delay: 2ms,
+fixed: {topology: simulated, cores: 0, storage: wal, keys: 8, clients: 4, link-delay: 2ms,
   batching: linger, linger: 100ms, batch-count: 4}
 include: [{nodes: 3}, {nodes: 5, op: mixed}]
 measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(*options) {})
@@ -101,7 +114,7 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(*options) {})
 
 func TestRealTrialHasNoSimulationBesideIt(t *testing.T) {
 	run, _, err := tryExecute(t, `
-fixed: {rate: 100, clients: 2}
+fixed: {rate: 100, clients: 2, cores: 0}
 vary: {topology: [in-process, simulated]}
 measure: {warmup: 0s, duration: 100ms, repetitions: 2}`, func(o *options) {
 		o.show = func(p *study.Progress) {
@@ -116,7 +129,7 @@ measure: {warmup: 0s, duration: 100ms, repetitions: 2}`, func(o *options) {
 
 func TestSimulatedGateHasEqualLengths(t *testing.T) {
 	run, _, err := tryExecute(t, `
-fixed: {topology: simulated, clients: 1}
+fixed: {topology: simulated, cores: 0, clients: 1}
 vary: {link-delay: [10ms, 20ms]}
 baseline: {link-delay: 10ms}
 measure: {warmup: 100ms, duration: 50ms, repetitions: 1}`, func(o *options) {
@@ -136,7 +149,7 @@ func TestInterruptEndsAllSimulations(t *testing.T) {
 			defer cancel()
 			var dir string
 			run, _, err := tryExecute(t, `
-fixed: {topology: simulated, clients: 1, link-delay: 5ms}
+fixed: {topology: simulated, cores: 0, clients: 1, link-delay: 5ms}
 measure: {warmup: 0s, duration: 1h, interval: 100ms, repetitions: 2}`, func(o *options) {
 				dir = o.Dir.Path
 				o.ctx = ctx
@@ -156,7 +169,7 @@ measure: {warmup: 0s, duration: 1h, interval: 100ms, repetitions: 2}`, func(o *o
 
 func TestSimulatedVariantsShareTheRequestsOfARepetition(t *testing.T) {
 	run, _, err := tryExecute(t, `
-fixed: {topology: simulated, rate: 200, clients: 16, op: mixed, keys: 16}
+fixed: {topology: simulated, cores: 0, rate: 200, clients: 16, op: mixed, keys: 16}
 vary: {link-delay: [1ms, 10ms]}
 measure: {warmup: 0s, duration: 300ms, repetitions: 2}`, nil)
 	require.NoError(t, err)
@@ -201,7 +214,7 @@ measure: {duration: 1h, repetitions: 1}`, func(o *options) {
 func TestNodeThatIsSlowerThanTheWritesDoesNotCatchUp(t *testing.T) {
 	for _, rate := range []string{"50kB/s", "1KiB/s"} {
 		run, _, err := tryExecute(t, fmt.Sprintf(`
-fixed: {topology: simulated, nodes: 1, rate: 50, clients: 4, keys: 40, value-size: 4KiB, log-retention: 8KiB,
+fixed: {topology: simulated, cores: 0, nodes: 1, rate: 50, clients: 4, keys: 40, value-size: 4KiB, log-retention: 8KiB,
   chunk-size: 8KiB, snapshot-rate: %s, events: join at 1ms}
 measure: {warmup: 0s, duration: 3s, repetitions: 1}`, rate), nil)
 		require.ErrorContains(t, err, "snapshots in a row", rate)
@@ -212,7 +225,7 @@ measure: {warmup: 0s, duration: 3s, repetitions: 1}`, rate), nil)
 func TestOpenLoopKeepsItsRateOverALongLink(t *testing.T) {
 	run := execute(t, `
 name: x
-fixed: {topology: simulated, rate: 1000, link-delay: 100ms}
+fixed: {topology: simulated, cores: 0, rate: 1000, link-delay: 100ms}
 measure: {warmup: 300ms, duration: 500ms, repetitions: 1}`, nil)
 	trial := &run.Trials[0]
 	require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
@@ -223,7 +236,7 @@ measure: {warmup: 300ms, duration: 500ms, repetitions: 1}`, nil)
 func TestPreloadSucceedsWhereTheLoadCanRun(t *testing.T) {
 	run := execute(t, `
 name: x
-fixed: {topology: simulated, rate: 1, arrivals: even}
+fixed: {topology: simulated, cores: 0, rate: 1, arrivals: even}
 include:
   - {keys: 8, value-size: 70kB, link-bandwidth: 100kB/s, lanes: shared}
   - {keys: 40, storage: wal, disk-delay: 20ms, packing: entry, append-size: 300, inflight-messages: 1,
