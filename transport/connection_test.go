@@ -16,14 +16,15 @@ import (
 func TestConcurrentResetsOnASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := simnet.New(1)
-		a := startServerOn(t, newFakeNode(1), Config{Dial: network.Dialer("a")}, network.Listen("a:1"))
+		dialer, throttle := network.ThrottledDialer("a")
+		a := startServerOn(t, newFakeNode(1), Config{Dial: dialer}, network.Listen("a:1"))
 		b := startServerOn(t, newFakeNode(2), Config{Dial: network.Dialer("b")}, network.Listen("b:1"))
 		connect(t, a, b)
 		c := &connection{remoteNode: (*a.transport.peers.Load())[2].remoteNode}
 		_, err := c.handshake(t.Context(), 1)
 		require.NoError(t, err)
 
-		network.SetLinks(simnet.Link{Bandwidth: 1}, simnet.Route{From: "a", To: "b"})
+		throttle(1)
 		var users sync.WaitGroup
 		users.Go(func() { _, _ = c.handshake(t.Context(), 1) }) // occupies the link
 		time.Sleep(time.Millisecond)

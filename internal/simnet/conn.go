@@ -17,7 +17,7 @@ const (
 	// maxBuffered is the memory in bytes of unread packets at which a write waits. Over one hop, it
 	// allows more than 1 Tbit/s.
 	maxBuffered = 16 << 20
-	// maxPacketSize is the largest number of bytes that a link with limited bandwidth delivers at once.
+	// maxPacketSize is the largest number of bytes in one buffer.
 	maxPacketSize = 16 << 10
 	// maxRetransmitDelay is the longest that a packet takes to arrive after a partition has ended.
 	maxRetransmitDelay = 200 * time.Millisecond
@@ -43,7 +43,6 @@ type conn struct {
 	writeDeadline time.Time
 	isWriting     bool          // keeps concurrent writes from interleaving
 	hop           time.Duration // mean delay of the outgoing packets
-	idleAt        time.Time     // when a link with limited bandwidth takes the next packet
 	lastDeparture time.Time     // when the latest outgoing packet has left the host
 	lastArrival   time.Time     // when that packet arrives
 }
@@ -166,16 +165,13 @@ func (c *conn) write(b []byte, cpu *simcpu.CPU) (n int, err error) {
 		case c.knowsPeerClosedLocked(now):
 			return n, opError("write", c.peer.addr, syscall.EPIPE)
 		}
-		for n < len(b) && c.peer.buffered < maxBuffered && !now.Before(c.idleAt) {
+		for n < len(b) && c.peer.buffered < maxBuffered {
 			buffer := bufpool.Shared.Get(min(len(b)-n, maxPacketSize))
 			n += copy(*buffer, b[n:])
-			c.sendLocked(&packet{buffer: buffer, unread: *buffer}, now, ready)
+			c.sendLocked(&packet{buffer: buffer, unread: *buffer}, ready)
 		}
 		if n == len(b) {
 			return n, nil
-		}
-		if now.Before(c.idleAt) {
-			c.writable.wakeBy(c.idleAt)
 		}
 		c.writable.wakeBy(c.writeDeadline)
 		c.writable.Wait()
@@ -187,17 +183,8 @@ func (c *conn) knowsPeerClosedLocked(now time.Time) bool {
 	return c.peer.err != nil && !now.Before(c.peer.lastArrival) && !c.network.isPartitionedLocked(c.peer.route)
 }
 
-// sendLocked gives a packet its time of arrival, and adds it to the peer's queue. The packet leaves no
-// earlier than ready.
-func (c *conn) sendLocked(p *packet, now, ready time.Time) {
-	c.idleAt = now
-	if bandwidth := c.network.links[c.route].Bandwidth; bandwidth > 0 {
-		c.idleAt = now.Add(time.Duration(len(p.unread)) * time.Second / time.Duration(bandwidth))
-	}
-	departure := c.idleAt
-	if ready.After(departure) {
-		departure = ready
-	}
+// sendLocked gives a packet its time of arrival, and adds it to the peer's queue.
+func (c *conn) sendLocked(p *packet, departure time.Time) {
 	// Packets that leave together share one delay, or a large write would always get the longest.
 	if !departure.Equal(c.lastDeparture) {
 		c.lastDeparture = departure
@@ -231,7 +218,7 @@ func (c *conn) Close() error {
 }
 
 func (c *conn) closeLocked() {
-	c.sendLocked(new(packet), time.Now(), c.lastDeparture)
+	c.sendLocked(new(packet), time.Now())
 	c.failLocked(net.ErrClosed)
 	delete(c.network.conns, c)
 }

@@ -5,7 +5,8 @@
 //	conn, err := network.Dialer("client")(ctx, "server:1")
 //
 // It keeps TCP's guarantee that the bytes of a connection arrive once and in order, so a partition
-// delays them but loses nothing. It has no congestion control and no long-lived goroutines.
+// delays them but loses nothing. It has no long-lived goroutines. Package shaper adds bandwidth and
+// congestion control.
 package simnet
 
 import (
@@ -55,7 +56,6 @@ func (r Route) reverse() Route { return Route{From: r.To, To: r.From} }
 // Link describes the quality of a route. The zero Link is fast and reliable.
 type Link struct {
 	Delay       time.Duration
-	Bandwidth   int64 // bytes per second for each connection; 0 is unlimited
 	Partitioned bool
 	// Refusing makes dials along the route fail as if nothing were listening. It does not affect
 	// established connections; see [Network.Reset].

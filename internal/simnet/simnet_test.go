@@ -101,8 +101,8 @@ func TestLinks(t *testing.T) {
 		route := Route{From: "a", To: "b"}
 		assert.Less(t, transfer(t, a, b, 25e6), 200*time.Microsecond, "1 Tbit/s")
 
-		n.SetLinks(Link{Delay: time.Second, Bandwidth: 1e6}, route)
-		assert.InEpsilon(t, 3*time.Second, transfer(t, a, b, 2e6), 0.001)
+		n.SetLinks(Link{Delay: time.Second}, route)
+		assert.InEpsilon(t, time.Second, transfer(t, a, b, 2e6), 0.001)
 
 		n.SetLinks(Link{Partitioned: true}, route)
 		time.AfterFunc(time.Minute, n.Heal)

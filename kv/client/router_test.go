@@ -103,15 +103,16 @@ func TestRouterIsNotLockedWhileItCloses(t *testing.T) {
 		server := grpc.NewServer()
 		go server.Serve(network.Listen("127.0.0.1:1")) //nolint:errcheck // ends with Stop
 		defer server.Stop()
+		dialer, throttle := network.ThrottledDialer("client")
 		c, err := New(Config{
 			Endpoints:   []string{"127.0.0.1:1"},
-			DialOptions: []grpc.DialOption{grpc.WithContextDialer(network.Dialer("client"))},
+			DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialer)},
 		})
 		require.NoError(t, err)
 		c.router.target.Load().conns[0].Connect()
 		time.Sleep(time.Second)
 
-		network.SetLinks(simnet.Link{Bandwidth: 1}, simnet.Route{From: "client", To: "127.0.0.1"})
+		throttle(1)
 		go c.Status(t.Context(), "127.0.0.1:1", false) //nolint:errcheck // only occupies the link
 		time.Sleep(time.Millisecond)
 		lookup := make(chan error)

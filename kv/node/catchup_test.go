@@ -16,6 +16,7 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	"raftlab/transport"
 )
 
 // The sizes and rates of these tests are about a thousandth of real ones, which leaves the times as
@@ -72,7 +73,8 @@ func (c *catchUpCluster) load(rate float64) (stop func()) {
 
 // connect gives a follower a link of the given bandwidth in bytes per second.
 func (c *catchUpCluster) connect(id uint64, bandwidth int64) {
-	c.SetLinks(simnet.Link{Bandwidth: bandwidth}, simnet.Route{From: hostOf(1), To: hostOf(id)})
+	require.NoError(c.t, c.members[0].SetFaults([]uint64{id}, transport.Faults{Bandwidth: bandwidth}))
+	c.SetLinks(simnet.Link{}, simnet.Route{From: hostOf(1), To: hostOf(id)})
 	c.SetLinks(simnet.Link{}, simnet.Route{From: hostOf(id), To: hostOf(1)})
 }
 
@@ -247,7 +249,7 @@ func TestFormerLeaderStopsSendingItsSnapshot(t *testing.T) {
 		stop := c.load(catchUpLink)
 		stop()
 		m := c.join(3, catchUpLink)
-		c.SetLinks(simnet.Link{Bandwidth: catchUpLink}, simnet.Route{From: hostOf(2), To: hostOf(3)})
+		require.NoError(t, c.members[1].SetFaults([]uint64{3}, transport.Faults{Bandwidth: catchUpLink}))
 		time.Sleep(time.Second)
 		_, err := c.client.TransferLeadership(t.Context(), 2)
 		require.NoError(t, err)

@@ -24,7 +24,9 @@ func (c *virtualCluster) newRoutingClient(t *testing.T, cfg client.Config) *clie
 	for _, m := range c.members {
 		cfg.Endpoints = append(cfg.Endpoints, hostOf(m.ID())+":1")
 	}
-	cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(c.Dialer(routingClientHost))}
+	if cfg.DialOptions == nil {
+		cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(c.Dialer(routingClientHost))}
+	}
 	cl, err := client.New(cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = cl.Close() })
@@ -148,8 +150,10 @@ func TestClientAvoidsUnreachableLeader(t *testing.T) {
 func TestClientStaysWithSlowLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startVirtualCluster(t, 3)
-		cl := c.newRoutingClient(t, client.Config{RefreshInterval: -1})
-		c.SetLinks(simnet.Link{Bandwidth: 256 << 10}, simnet.Route{From: routingClientHost, To: hostOf(1)})
+		dialer, throttle := c.ThrottledDialer(routingClientHost)
+		options := []grpc.DialOption{grpc.WithContextDialer(dialer)}
+		cl := c.newRoutingClient(t, client.Config{RefreshInterval: -1, DialOptions: options})
+		throttle(256 << 10)
 		time.AfterFunc(100*time.Millisecond, func() {
 			assert.ErrorIs(t, clientPut(testutil.ContextWithTimeout(t, time.Millisecond), cl), context.DeadlineExceeded)
 		})

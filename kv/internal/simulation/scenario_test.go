@@ -13,6 +13,7 @@ import (
 	"raftlab/internal/timer"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
+	"raftlab/transport"
 )
 
 // settingChoices lists the non-default values that a simulation may choose for each setting.
@@ -401,14 +402,13 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 		fault = "loses its connections to " + oneInbound.From
 		s.net.Reset(oneInbound)
 	case 6:
-		slow := simnet.Link{
-			Delay:     time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))),
-			Bandwidth: int64(10_000 + s.rng.IntN(1_000_000)),
-		}
+		slow := simnet.Link{Delay: time.Duration(s.rng.Int64N(int64(200 * time.Millisecond)))}
+		bandwidth := int64(10_000 + s.rng.IntN(1_000_000))
 		if s.settings["peer-transport"] != "" { // with unary RPCs, each chunk waits for the previous response
 			slow.Delay /= 20
 		}
-		fault = fmt.Sprintf("has slow links: %+v", slow)
+		fault = fmt.Sprintf("has slow links: %v, %d B/s", slow.Delay, bandwidth)
+		s.limitBandwidth(m, bandwidth)
 		s.net.SetLinks(slow, append(in, out...)...)
 	case 7:
 		m.syncDelay.Store(s.rng.Int64N(int64(2 * time.Second)))
@@ -432,11 +432,25 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 	return fault
 }
 
+// limitBandwidth limits the links between a running node and the others, until they restart or heal.
+func (s *simulation) limitBandwidth(m *machine, bandwidth int64) {
+	faults := transport.Faults{Bandwidth: bandwidth}
+	for _, other := range s.allMachines() {
+		if a, b := m.node(), other.node(); a != nil && b != nil && a.ID() != b.ID() {
+			_ = a.SetFaults([]uint64{b.ID()}, faults) // the arguments are valid
+			_ = b.SetFaults([]uint64{a.ID()}, faults)
+		}
+	}
+}
+
 // heal removes all faults and restarts the nodes that are down.
 func (s *simulation) heal() {
 	s.logf("healing all faults")
 	s.net.Heal()
 	for _, m := range s.allMachines() {
+		if n := m.node(); n != nil {
+			_ = n.SetFaults(nil, transport.Faults{}) // the arguments are valid
+		}
 		m.syncDelay.Store(0)
 		m.opsUntilPowerLoss.Store(0)
 		m.failSync.Store(false)
