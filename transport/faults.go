@@ -12,8 +12,11 @@ import (
 // of [Transport.OverLink], as a real network does: flow-control windows fill up, and bytes stay in
 // order. The acknowledgments of Raft frames and snapshots are delayed too.
 //
+// With a Delay, each connection also has the congestion window of TCP: slow start, the restart after an
+// idle period, and CUBIC. Loss and TCPBuffer act on that.
+//
 // Drop and Partition discard whole Raft messages before they are queued, without telling Raft. They
-// do not simulate packet loss, to which TCP would react by retransmitting and slowing down.
+// test how Raft recovers. Unlike Loss, they do not slow TCP down.
 type Faults struct {
 	// Delay is the one-way latency, which is half of what ping shows. It must not exceed 500 ms.
 	Delay time.Duration
@@ -23,6 +26,11 @@ type Faults struct {
 	Jitter time.Duration
 	// Bandwidth is the link's capacity in bytes per second. Zero means unlimited.
 	Bandwidth int64
+	// Loss is the share of the packets that TCP has to retransmit, from 0 to 0.1. It requires a Delay.
+	Loss float64
+	// TCPBuffer is the size in bytes of each connection's send buffer, like the maximum of tcp_wmem on
+	// Linux. Seven eighths of it can be in flight. It is at least 64 KiB, or zero for no limit.
+	TCPBuffer int64
 	// Drop is the probability, from 0 to 1, that a message is lost or that a snapshot transfer fails
 	// before it starts.
 	Drop float64
@@ -34,8 +42,13 @@ type Faults struct {
 	Seed uint64
 }
 
-// maxLinkDelay bounds Faults.Delay. With a longer delay, handshakes would time out.
-const maxLinkDelay = 500 * time.Millisecond
+const (
+	// maxLinkDelay bounds Faults.Delay. With a longer delay, handshakes would time out.
+	maxLinkDelay = 500 * time.Millisecond
+	// maxLinkLoss bounds Faults.Loss. Beyond it, TCP mostly waits for timeouts, which the link does not model.
+	maxLinkLoss  = 0.1
+	minTCPBuffer = 64 << 10
+)
 
 // Validate returns a [*FaultsError] for the first field that is out of range, or nil.
 func (f Faults) Validate() error {
@@ -43,6 +56,7 @@ func (f Faults) Validate() error {
 		return &FaultsError{Field: field, Value: fmt.Sprint(value), Problem: problem}
 	}
 	isProbability := f.Drop >= 0 && f.Drop <= 1 // false for NaN
+	isLossInRange := f.Loss >= 0 && f.Loss <= maxLinkLoss
 
 	switch {
 	case f.Delay < 0:
@@ -55,6 +69,12 @@ func (f Faults) Validate() error {
 		return invalid("jitter", f.Jitter, fmt.Sprintf("exceeds the delay of %v", f.Delay))
 	case f.Bandwidth < 0:
 		return invalid("bandwidth", f.Bandwidth, "must not be negative")
+	case !isLossInRange:
+		return invalid("loss", f.Loss, fmt.Sprintf("must be between 0 and %v", maxLinkLoss))
+	case f.Loss > 0 && f.Delay == 0:
+		return invalid("loss", f.Loss, "has no effect without link-delay")
+	case f.TCPBuffer != 0 && f.TCPBuffer < minTCPBuffer:
+		return invalid("tcp-buffer", f.TCPBuffer, "must be 0 or at least 64KiB")
 	case !isProbability:
 		return invalid("drop", f.Drop, "is not a probability from 0 to 1")
 	}

@@ -16,11 +16,12 @@ import (
 
 // link simulates the network to one peer; see package shaper. It sits below gRPC and TLS, so
 // flow-control windows fill up as they do on a real network. All connections to the peer share the
-// link. The acknowledgments from its peer port are delayed too, but they are small, so their
-// bandwidth is not limited.
+// link. The acknowledgments from its peer port are delayed too, but they are small, so they
+// have no bandwidth, congestion window or loss.
 type link struct {
 	state atomic.Pointer[linkState]
 	busy  metric.BusyTime // under all states so far
+	waits shaper.TCPWaits // likewise
 }
 
 // linkState is the state of a link under one fixed set of faults. setFaults replaces it.
@@ -46,9 +47,10 @@ func newLink(from, to uint64, f Faults) *link {
 func (l *link) setFaults(from, to uint64, f Faults) {
 	const goldenRatio = 0x9e3779b97f4a7c15 // spreads small IDs over all bits
 	pair := from*goldenRatio + bits.RotateLeft64(to*goldenRatio, 32)
+	tcp := shaper.TCP{Loss: f.Loss, Buffer: f.TCPBuffer, Random: rand.Float64, Waits: &l.waits}
 	state := &linkState{
 		Faults: f,
-		Shaper: shaper.New(f.Delay, f.Jitter, f.Bandwidth, &l.busy),
+		Shaper: shaper.NewLink(f.Delay, f.Jitter, f.Bandwidth, &l.busy, tcp),
 		rand:   rand.New(rand.NewPCG(f.Seed, pair)), //nolint:gosec // must be reproducible, not secret
 	}
 	if previous := l.state.Swap(state); previous != nil {

@@ -337,19 +337,25 @@ func TestSharesDoNotDependOnTheSizeOfWrites(t *testing.T) {
 	})
 }
 
-// A delay holds any number of packets, in both directions.
+// After slow start, a delay holds any number of packets, in both directions.
 func TestDelayDoesNotLimitThroughput(t *testing.T) {
 	const delay, writes, size = 10 * time.Millisecond, 5000, 100
 	withVirtualLink(t, Faults{Delay: delay}, func(_ *link, dial func() (net.Conn, net.Conn)) {
 		local, peer := dial()
 		go func() { _, _ = io.Copy(peer, peer) }()
-		start := time.Now()
-		for range writes {
-			_, _ = local.Write(make([]byte, size))
+		echo := func() time.Duration {
+			start := time.Now()
+			go func() {
+				for range writes {
+					_, _ = local.Write(make([]byte, size))
+				}
+			}()
+			_, err := io.CopyN(io.Discard, local, writes*size)
+			assert.NoError(t, err)
+			return time.Since(start)
 		}
-		_, err := io.CopyN(io.Discard, local, writes*size)
-		assert.NoError(t, err)
-		assert.Equal(t, 2*delay, time.Since(start))
+		assert.Equal(t, 9*2*delay, echo())
+		assert.Equal(t, 2*delay, echo())
 	})
 }
 

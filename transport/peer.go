@@ -91,7 +91,10 @@ func (p *peer) stats() PeerStats {
 		Connected: true,
 		LinkDelay: faults.Delay,
 		LinkBusy:  p.link.busy.Total(),
-		Counters:  &p.counters.Counters,
+
+		TCPBufferReached:        p.link.waits.Buffer.Load(),
+		CongestionWindowReached: p.link.waits.CongestionWindow.Load(),
+		Counters:                &p.counters.Counters,
 	}
 
 	var connProblem, sizeProblem *string

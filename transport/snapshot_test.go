@@ -319,7 +319,8 @@ func TestUnarySnapshotTakesARoundTripPerChunk(t *testing.T) {
 	}{
 		{sender: PeerTransportUnary, receiver: PeerTransportUnary, roundTrips: chunks},
 		{sender: PeerTransportUnary, receiver: PeerTransportStream, roundTrips: chunks},
-		{sender: PeerTransportStream, receiver: PeerTransportUnary, roundTrips: 1},
+		// Slow start allows 10, 20, 40 and 80 segments.
+		{sender: PeerTransportStream, receiver: PeerTransportUnary, roundTrips: 4},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			sender := Config{PeerTransport: tt.sender, ChunkSize: chunkSize, Faults: Faults{Delay: roundTrip / 2}}

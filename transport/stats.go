@@ -38,6 +38,10 @@ type PeerStats struct {
 	LinkDelay time.Duration `gauge:"link_delay_nanos" usage:"simulated one-way delay of the link to the peer"`
 	// LinkBusy is the total time for which the link has been transmitting at its Faults.Bandwidth.
 	LinkBusy time.Duration `counter:"link_busy_nanos" usage:"time for which the simulated link to the peer was transmitting; 0 if its bandwidth is unlimited"`
+	// TCPBufferReached counts the writes that Faults.TCPBuffer held back.
+	TCPBufferReached uint64 `counter:"tcp_buffer_reached" usage:"writes to a simulated link that waited because tcp-buffer was full"`
+	// CongestionWindowReached counts the writes that the congestion window of a simulated link held back.
+	CongestionWindowReached uint64 `counter:"congestion_window_reached" usage:"writes to a simulated link that waited for TCP's congestion window"`
 	// QueueBytes is the size of the messages that are queued or being sent, in all lanes.
 	QueueBytes uint64 `gauge:"queue_bytes" usage:"bytes of messages that are queued for the peer or being sent"`
 

@@ -54,7 +54,7 @@ type Config struct {
 	//
 	// A link-* setting applies to the links between the named nodes and the rest, in both directions,
 	// once the cluster has formed. Between two such groups, the worse value applies. The [Kubernetes]
-	// topology supports only these settings, and the [External] topology none.
+	// topology supports only these settings, and the [External] topology none. tcp-buffer is one of them.
 	PerNode map[string]string
 	// Seed seeds the random delays of the network in the [Simulated] topology. It does not make a run
 	// reproducible, because goroutine scheduling and election timeouts remain random.

@@ -64,7 +64,7 @@ func waitForSameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 func TestLossyNetwork(t *testing.T) {
 	testutil.SkipIfShort(t)
 	faults := transport.Faults{
-		Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond, Drop: 0.1, Seed: 11,
+		Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond, Loss: 0.001, Drop: 0.1, Seed: 11,
 	}
 	all := map[string]cluster.Config{}
 	for name, cfg := range topologies() {
@@ -78,8 +78,7 @@ func TestLossyNetwork(t *testing.T) {
 		preset := withFastElections(cluster.Config{Topology: topology, ServerBin: serverBin})
 		preset.Node.LinkDelay = faults.Delay
 		preset.Node.LinkJitter = faults.Jitter
-		preset.Node.LinkSeed = faults.Seed
-		preset.Node.LinkDrop = setting.Probability(faults.Drop)
+		preset.Node.LinkLoss = setting.Probability(faults.Loss)
 		all[topology+" from the start"] = preset
 	}
 	for name, cfg := range all {
@@ -93,10 +92,8 @@ func TestLossyNetwork(t *testing.T) {
 				faults.Delay = 500 * time.Microsecond
 				faults.Jitter = 500 * time.Microsecond
 			}
-			if cfg.Node.Faults() != faults {
-				for _, n := range c.Nodes() {
-					require.NoError(t, c.SetFaults(ctx, n, nil, faults))
-				}
+			for _, n := range c.Nodes() {
+				require.NoError(t, c.SetFaults(ctx, n, nil, faults))
 			}
 			w := startWriters(ctx, t, c)
 			waitForDroppedMessages(ctx, t, c, faults)

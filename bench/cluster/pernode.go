@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -35,7 +36,9 @@ var processSettings = []string{"memory-limit", "gomaxprocs", "gogc"}
 // coresSetting is the name of Config.Cores, which describes a node's host and is unknown to the node.
 const coresSetting = "cores"
 
-func isLinkSetting(key string) bool { return strings.HasPrefix(key, "link-") }
+func isLinkSetting(key string) bool {
+	return strings.HasPrefix(key, "link-") || setting.NameOf(key) == "tcp-buffer"
+}
 
 // PerNodeSetting returns the setting that a key of [Config.PerNode] refers to, bound to its field of
 // cfg and with the key as its name. It returns a *setting.Error if the key is malformed, or if the
@@ -147,13 +150,14 @@ func (c *Config) WorstLink() node.Config {
 func worseLink(a, b node.Config) node.Config {
 	a.LinkDelay = max(a.LinkDelay, b.LinkDelay)
 	a.LinkJitter = max(a.LinkJitter, b.LinkJitter)
-	a.LinkDrop = max(a.LinkDrop, b.LinkDrop)
-	a.LinkSeed = max(a.LinkSeed, b.LinkSeed)
-	if a.LinkBandwidth == 0 || b.LinkBandwidth > 0 && b.LinkBandwidth < a.LinkBandwidth {
-		a.LinkBandwidth = b.LinkBandwidth
-	}
+	a.LinkLoss = max(a.LinkLoss, b.LinkLoss)
+	a.LinkBandwidth = lowerLimit(a.LinkBandwidth, b.LinkBandwidth)
+	a.TCPBuffer = lowerLimit(a.TCPBuffer, b.TCPBuffer)
 	return a
 }
+
+// lowerLimit returns the lower of two limits, of which 0 is none.
+func lowerLimit[T setting.Rate | setting.Size](a, b T) T { return cmp.Or(min(a, b), a, b) }
 
 // ConfigsWith returns the settings of each node or link to which a key applies. The key may be the
 // name of a setting of [Config.Node], or have the form of those in [Config.PerNode]. If it applies

@@ -99,7 +99,7 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 func (c *Conn) Write(b []byte) (int, error) {
 	for written := 0; written < len(b); {
 		c.updateFlows()
-		isHeldUp := len(c.flows) > 0 || c.link.delaysBeyond(c.hop) || c.isPartitioned()
+		isHeldUp := len(c.flows) > 0 || c.link.delaysBeyond(c.hop) || c.link.tcp != nil || c.isPartitioned()
 		if !isHeldUp && (c.outgoing == nil || c.outgoing.isEmpty()) {
 			n, err := c.Conn.Write(b[written:])
 			return written + n, err
@@ -145,6 +145,9 @@ func (c *Conn) updateFlows() {
 	}
 	c.link = link
 	c.hop = c.fitHop(link)
+	if c.outgoing != nil {
+		c.outgoing.changeLink(link)
+	}
 	c.flows = nil
 	if nic := c.route.NIC; nic != nil && nic != link && nic.bandwidth > 0 {
 		c.flows = append(c.flows, &flow{shaper: nic})
@@ -154,7 +157,8 @@ func (c *Conn) updateFlows() {
 	}
 }
 
-// sendPacket waits for room in the send buffer, and sends the first n bytes of b.
+// sendPacket waits for room in the send buffer, and sends the first n bytes of b. n may be 0 if the
+// link has changed.
 func (c *Conn) sendPacket(b []byte) (n int, err error) {
 	if c.outgoing == nil {
 		c.outgoing = startPipe(c.ctx, c.writeToSocket)
@@ -166,6 +170,7 @@ func (c *Conn) sendPacket(b []byte) (n int, err error) {
 		size = min(size, f.shaper.packetSize())
 		sendBuffer = int(min(float64(sendBuffer), math.Ceil(f.shaper.bandwidth*MaxBacklog.Seconds())))
 	}
+	next := &packet{flows: c.flows, link: c.link, hop: c.hop}
 	// TLS sets a deadline and sends an alert when it closes. A gRPC server holds a mutex meanwhile, so a
 	// wait would stop a virtual clock.
 	const maxAlertSize = 64
@@ -174,10 +179,15 @@ func (c *Conn) sendPacket(b []byte) (n int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		c.cpu.Wake()
 		size = min(size, room)
+		if next.isAdmitted = c.link.tcp != nil; next.isAdmitted {
+			if size, err = c.outgoing.waitForWindow(c.link, size); size == 0 {
+				return 0, err
+			}
+		}
+		c.cpu.Wake()
 	}
-	c.outgoing.send(&packet{flows: c.flows, link: c.link, hop: c.hop}, b[:size], c.cpu)
+	c.outgoing.send(next, b[:size], c.cpu)
 	return size, nil
 }
 

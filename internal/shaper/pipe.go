@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftlab/internal/bufpool"
@@ -16,19 +17,22 @@ const receiveBuffer = 256 << 10
 
 // packet is data on its way through a pipe.
 type packet struct {
-	data    *[]byte       // from bufpool.Shared
-	readErr error         // follows the data of an incoming packet
-	flows   []*flow       // in the Shapers that must transmit it, in order
-	link    *Shaper       // adds the delay
-	hop     time.Duration // the part of that delay which the underlying connection adds
-	pipe    *pipe
+	data       *[]byte       // from bufpool.Shared
+	readErr    error         // follows the data of an incoming packet
+	flows      []*flow       // in the Shapers that must transmit it, in order
+	link       *Shaper       // adds the delay
+	hop        time.Duration // the part of that delay which the underlying connection adds
+	pipe       *pipe
+	isAdmitted bool // it takes room in the congestion window
 
 	// These fields belong to the Shaper that has the packet. The next one may begin with the first byte,
 	// so a packet takes as long as the slower of them needs, and not the sum.
 	hops                int
 	firstByte, lastByte time.Time
 
-	arrival time.Time // zero until the last transmission has begun; guarded by pipe.mu
+	// These fields are guarded by pipe.mu.
+	arrival time.Time // zero until the last transmission has begun
+	isLost  bool      // arrival is that of a retransmission, which later packets may bring forward
 }
 
 func (p *packet) start() {
@@ -48,6 +52,9 @@ func (p *packet) forward() {
 	p.pipe.mu.Lock()
 	defer p.pipe.mu.Unlock()
 	p.arrival = p.link.ArrivalTime(p.lastByte.Add(-p.hop))
+	if p.isAdmitted {
+		p.pipe.tcp.depart(p)
+	}
 	p.pipe.unsent -= len(*p.data)
 	p.pipe.changed.Broadcast()
 }
@@ -62,13 +69,14 @@ type pipe struct {
 	packets  []*packet // not delivered yet, with the oldest first
 	inFlight int       // bytes in packets
 	unsent   int       // the part of inFlight that waits for a Shaper
-	err      error     // why the pipe has ended
+	tcp      sender
+	err      error // why the pipe has ended
 }
 
 // startPipe returns a pipe that calls deliver for each packet, until that fails or ctx is done.
 func startPipe(ctx context.Context, deliver func(*packet) error) *pipe {
 	ctx, cancel := context.WithCancel(ctx)
-	p := &pipe{ctx: ctx}
+	p := &pipe{ctx: ctx, tcp: sender{cubic: newCubic()}}
 	p.changed.L = &p.mu
 	context.AfterFunc(ctx, p.discard)
 	go func() {
@@ -119,6 +127,43 @@ func (p *pipe) waitForRoom(maxUnsent, maxInFlight int) (room int, err error) {
 	return room, err
 }
 
+// waitForWindow waits until TCP lets the pipe send over a link, and takes room for n of size bytes. n is 0
+// if the link has been retired in the meantime.
+func (p *pipe) waitForWindow(link *Shaper, size int) (n int, err error) {
+	var t *timer.Timer
+	for !link.isRetired() {
+		var reason *atomic.Uint64
+		var nextAck time.Time
+		err = p.waitUntil(func() bool {
+			n, reason = p.tcp.admit(size, link, time.Now())
+			if len(p.tcp.acks) > 0 {
+				nextAck = p.tcp.acks[0].at
+			}
+			// While packets are queued, it is not the window that holds the link back.
+			return n > 0 || !nextAck.IsZero() && p.unsent == 0
+		})
+		if n > 0 || err != nil {
+			break
+		}
+		if t == nil {
+			reason.Add(1)
+			t = timer.New(p.ctx, true)
+			defer t.Close()
+		}
+		if t.Wait(min(time.Until(nextAck), PollInterval)) != nil {
+			return 0, net.ErrClosed
+		}
+	}
+	return n, err
+}
+
+// changeLink tells TCP that its next packets take another link.
+func (p *pipe) changeLink(link *Shaper) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.tcp.hastenAcks(time.Now().Add(link.roundTrip()))
+}
+
 // flush waits until all packets have been delivered.
 func (p *pipe) flush() error { return p.waitUntil(func() bool { return len(p.packets) == 0 }) }
 
@@ -140,9 +185,17 @@ func (p *pipe) deliverOnArrival(deliver func(*packet) error) error {
 		}
 		p.mu.Lock()
 		next := p.packets[0]
+		arrival := next.arrival
 		p.mu.Unlock()
 
-		if next.link.waitForArrival(t, next.lastByte.Add(-next.hop), next.arrival) != nil {
+		// A packet that departs later brings a retransmission forward to more than a round trip after itself.
+		if rtt := next.link.roundTrip(); next.isLost && time.Until(arrival) > rtt && !next.link.isRetired() {
+			if t.Wait(min(rtt, PollInterval)) != nil {
+				return net.ErrClosed
+			}
+			continue
+		}
+		if next.link.waitForArrival(t, next.lastByte.Add(-next.hop), arrival) != nil {
 			return net.ErrClosed
 		}
 		if err := deliver(next); err != nil {

@@ -10,7 +10,7 @@
 //
 // A [Conn] sends its bytes through the interface of its host and then over a link. The connections
 // that have something to send get equal shares of a Shaper's bytes, so a heartbeat does not wait for
-// the backlog of the others.
+// the backlog of the others. On a link with a delay, each of them also follows [TCP].
 package shaper
 
 import (
@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// MaxBacklog is the size of a connection's send buffer, as the time that it takes to transmit. The
+	// MaxBacklog is how much a connection may queue in a Shaper, as the time that it takes to transmit. The
 	// backlog keeps a Shaper busy when a goroutine wakes up late.
 	MaxBacklog = 4 * time.Millisecond
 	// Quantum is how long it takes to transmit a full packet, as far as the limits on its size allow.
@@ -36,7 +36,6 @@ const (
 	// PollInterval is the longest that a waiting goroutine takes to notice [Shaper.Retire].
 	PollInterval = 20 * time.Millisecond
 
-	minPacketSize = 1500     // an Ethernet frame
 	maxPacketSize = 64 << 10 // what a kernel passes to an interface with segmentation offload
 )
 
@@ -49,6 +48,7 @@ type Shaper struct {
 	delay, jitter time.Duration
 	bandwidth     float64
 	busy          *metric.BusyTime
+	tcp           *TCP // nil unless connections have a congestion window
 
 	successor atomic.Pointer[Shaper] // nil until Retire
 
@@ -72,6 +72,19 @@ type flow struct {
 func New(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime) *Shaper {
 	return &Shaper{delay: delay, jitter: jitter, bandwidth: float64(bandwidth), busy: busy}
 }
+
+// NewLink is like [New] for a link whose connections follow tcp. Without a delay, tcp has no effect.
+func NewLink(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime, tcp TCP) *Shaper {
+	s := New(delay, jitter, bandwidth, busy)
+	if delay > 0 {
+		s.tcp = &tcp
+	}
+	return s
+}
+
+func (s *Shaper) roundTrip() time.Duration { return 2 * s.delay }
+
+func (s *Shaper) isRetired() bool { return s.successor.Load() != nil }
 
 // Retire hands the Shaper's packets to its successor. Call it when the link's properties change. The
 // queued packets depart at once, and each packet arrives after the shorter of the two delays.
@@ -114,9 +127,9 @@ func (s *Shaper) ArrivalTime(departure time.Time) time.Time {
 // delaysBeyond reports whether a packet may have to propagate for longer than d.
 func (s *Shaper) delaysBeyond(d time.Duration) bool { return s.delay+s.jitter > d }
 
-// packetSize returns the size in bytes of a full packet.
+// packetSize returns the size in bytes of a full packet, which consists of full segments.
 func (s *Shaper) packetSize() int {
-	return int(min(max(s.bandwidth*Quantum.Seconds(), minPacketSize), maxPacketSize))
+	return int(min(max(s.bandwidth*Quantum.Seconds(), SegmentSize), maxPacketSize)) / SegmentSize * SegmentSize
 }
 
 // enqueue queues a packet of a flow for transmission. It does not block.
@@ -172,7 +185,7 @@ func (s *Shaper) serveQueue(t *timer.Timer) {
 // transmitDueLocked starts the transmissions that are due. It dates them back to when they should
 // have started, so a late call costs no bandwidth.
 func (s *Shaper) transmitDueLocked() {
-	isRetired := s.successor.Load() != nil
+	isRetired := s.isRetired()
 	for len(s.queue) > 0 && (isRetired || time.Until(s.idleAt) <= 0) {
 		p := heap.Pop(&s.queue).(*queuedPacket)
 		s.round = max(s.round, p.start)

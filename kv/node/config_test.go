@@ -129,10 +129,11 @@ func TestBadSettings(t *testing.T) {
 		{"link-delay=2s", "link-delay=2s exceeds the maximum 500ms"},
 		{"link-jitter=1ms", "link-jitter=1ms exceeds the delay of 0s"},
 		{"link-jitter=-1ms", "link-jitter=-1ms must not be negative"},
-		{"link-drop=5%", `link-drop="5%" is not a probability from 0 to 1, such as 0.05`},
-		{"link-drop=1.01", `link-drop="1.01" is not a probability from 0 to 1, such as 0.05`},
-		{"link-drop=NaN", `link-drop="NaN" is not a probability from 0 to 1, such as 0.05`},
-		{"link-seed=-1", `link-seed="-1" is not an integer from 0 to 18446744073709551615`},
+		{"link-loss=5%", `link-loss="5%" is not a probability from 0 to 1, such as 0.05`},
+		{"link-loss=1.01", `link-loss="1.01" is not a probability from 0 to 1, such as 0.05`},
+		{"link-loss=NaN", `link-loss="NaN" is not a probability from 0 to 1, such as 0.05`},
+		{"link-loss=0.2 link-delay=1ms", "link-loss=0.2 must be between 0 and 0.1"},
+		{"link-loss=0.01", "link-loss=0.01 has no effect without link-delay"},
 		{"link-bandwidth=fast", `link-bandwidth="fast" is not a rate in bytes, such as 200MB/s or 1GiB/s, ` +
 			"or in bits, such as 10Gbit/s or 10Gbps"},
 		{"batch-count=0", "batch-count=0 must be at least 1"},
@@ -217,8 +218,8 @@ func TestValidateExplicit(t *testing.T) {
 		},
 		{"disk-delay=1ms", "disk-delay=1ms has no effect without storage=wal"},
 		{"disk-bandwidth=10MB/s", "disk-bandwidth=10MB/s has no effect without storage=wal"},
-		{"link-seed=7", "link-seed=7 has no effect without link-drop"},
-		{"link-seed=7 link-drop=0.1", ""},
+		{"tcp-buffer=1MiB", "tcp-buffer=1MiB has no effect without link-delay"},
+		{"tcp-buffer=0 link-delay=1ms", ""},
 	} {
 		c, err := parseConfig(test.set)
 		require.NoError(t, err)

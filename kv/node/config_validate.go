@@ -43,10 +43,14 @@ func (c Config) Validate() error {
 	return c.ValidateLinks()
 }
 
-// ValidateLinks is the part of [Config.Validate] that checks the link-* settings.
+// ValidateLinks is the part of [Config.Validate] that checks the link-* settings and tcp-buffer.
 func (c Config) ValidateLinks() error {
 	if invalid, ok := errors.AsType[*transport.FaultsError](c.Faults().Validate()); ok {
-		return setting.Errorf("link-"+invalid.Field, invalid.Value, "%s", invalid.Problem)
+		name := invalid.Field
+		if name != "tcp-buffer" {
+			name = "link-" + name
+		}
+		return setting.Errorf(name, invalid.Value, "%s", invalid.Problem)
 	}
 	return nil
 }

@@ -11,14 +11,14 @@ import (
 	"raftlab/transport"
 )
 
-// Faults returns the simulated network faults that the link-* settings apply to all peers.
+// Faults returns the simulated network faults that the link-* settings and tcp-buffer apply to all peers.
 func (c Config) Faults() transport.Faults {
 	return transport.Faults{
 		Delay:     c.LinkDelay,
 		Jitter:    c.LinkJitter,
 		Bandwidth: int64(c.LinkBandwidth),
-		Drop:      float64(c.LinkDrop),
-		Seed:      c.LinkSeed,
+		Loss:      float64(c.LinkLoss),
+		TCPBuffer: int64(c.TCPBuffer),
 	}
 }
 
@@ -47,6 +47,8 @@ func FaultsToProto(faults transport.Faults) *labv1.Faults {
 		DelayNanos:              int64(faults.Delay),
 		JitterNanos:             int64(faults.Jitter),
 		BandwidthBytesPerSecond: faults.Bandwidth,
+		Loss:                    faults.Loss,
+		TcpBufferBytes:          faults.TCPBuffer,
 		Drop:                    faults.Drop,
 		Partition:               faults.Partition,
 		Seed:                    faults.Seed,
@@ -59,6 +61,8 @@ func faultsFromProto(m *labv1.Faults) transport.Faults {
 		Delay:     time.Duration(m.GetDelayNanos()),
 		Jitter:    time.Duration(m.GetJitterNanos()),
 		Bandwidth: m.GetBandwidthBytesPerSecond(),
+		Loss:      m.GetLoss(),
+		TCPBuffer: m.GetTcpBufferBytes(),
 		Drop:      m.GetDrop(),
 		Partition: m.GetPartition(),
 		Seed:      m.GetSeed(),

@@ -25,6 +25,7 @@ func TestFaultsProtoRoundTrip(t *testing.T) {
 			Jitter:    time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "jitter")),
 			Bandwidth: rapid.Int64Range(0, math.MaxInt64).Draw(t, "rate"), Drop: rapid.Float64Range(0, 1).Draw(t, "drop"),
 			Partition: rapid.Bool().Draw(t, "partition"), Seed: rapid.Uint64().Draw(t, "seed"),
+			Loss: rapid.Float64Range(0, 1).Draw(t, "loss"), TCPBuffer: rapid.Int64().Draw(t, "buffer"),
 		}
 		require.Equal(t, f, faultsFromProto(FaultsToProto(f)))
 	})
@@ -35,7 +36,6 @@ func TestFaultsProtoRoundTrip(t *testing.T) {
 func TestLabFaults(t *testing.T) {
 	members := startStableCluster(t, 2, func(o *Options) {
 		o.Config.DebugAddr = "127.0.0.1:0"
-		o.Config.LinkSeed = 3
 	})
 	ctx := testutil.Context(t)
 	lab := dialLab(t, members[0])

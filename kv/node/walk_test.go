@@ -33,6 +33,7 @@ func TestWalk(t *testing.T) {
 		stalls   bool
 	}{
 		"compressed": {settings: onAllNodes("compression=zstd max-message-size=4KiB chunking=paced")},
+		"lossy":      {settings: onAllNodes("max-message-size=4KiB link-delay=1ms link-loss=0.02")},
 		"smallest limit": {
 			settings: onAllNodes("max-message-size=512 compression=zstd chunking=raft peer-transport=unary storage=wal"),
 		},
@@ -134,6 +135,8 @@ func walkAxes() [][]string {
 		axis("packing", "packed", "entry"),
 		axis("inflight-bytes", "0", "1", "4KiB", "64KiB"),
 		axis("inflight-messages", "1", "256"),
+		axis("link-delay", "0s", "1ms"),
+		axis("link-loss", "0", "0.02"),
 		axis("storage", "memory", "wal"),
 	}
 }

@@ -8,7 +8,7 @@ import "strings"
 // The requirement comes from the needs tag, which has one of two forms:
 //
 //	needs:"batching=greedy,linger"  the named setting must have one of these values
-//	needs:"link-delay,link-drop"    at least one of the named settings must not be zero
+//	needs:"link-delay,link-loss"    at least one of the named settings must not be zero
 //
 // lookup finds the settings that the tag names, which may belong to other structs. It must find all
 // of them.

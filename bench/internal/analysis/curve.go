@@ -119,9 +119,6 @@ func differIn(axis string, v, w *results.Variant) bool {
 
 // sortedPoints sorts variants by their value of an axis. It returns nil if the setting has no order.
 func sortedPoints(axis string, variants []*results.Variant) []CurvePoint {
-	if strings.HasSuffix(setting.NameOf(axis), "-seed") {
-		return nil
-	}
 	var points []CurvePoint
 	for _, v := range variants {
 		value := settingOf(v, axis)

@@ -35,7 +35,7 @@ func TestCurvesFollowTheOrderOfTheSetting(t *testing.T) {
 	}{
 		{setting: "chunk-size", values: []string{"1MiB", "512", "64KiB"}, want: []string{"512", "64KiB", "1MiB"}},
 		{setting: "linger", values: []string{"1ms", "0s", "200µs"}, want: []string{"0s", "200µs", "1ms"}},
-		{setting: "link-drop", values: []string{"0.1", "0", "0.02"}, want: []string{"0", "0.02", "0.1"}},
+		{setting: "link-loss", values: []string{"0.1", "0", "0.02"}, want: []string{"0", "0.02", "0.1"}},
 		{
 			setting: "link-bandwidth",
 			values:  []string{"0", "1GB", "20MB", "5MB"},
@@ -43,7 +43,7 @@ func TestCurvesFollowTheOrderOfTheSetting(t *testing.T) {
 		},
 		{setting: "grpc-window", values: []string{"0", "64KiB", "1MiB"}},
 		{setting: "chunk-size", values: []string{"1MiB", "64KiB"}},
-		{setting: "link-seed", values: []string{"1", "2", "3"}},
+		{setting: "tcp-buffer", values: []string{"0", "4MiB", "1MiB", "2MiB"}, want: []string{"1MiB", "2MiB", "4MiB"}},
 		{setting: "compression", values: []string{"none", "gzip", "zstd"}},
 	} {
 		byName := runtest.Throughputs{}

@@ -42,10 +42,9 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 		"link-delay":     isCondition,
 		"link-jitter":    isCondition,
 		"link-bandwidth": isCondition,
-		"link-drop":      isCondition,
+		"link-loss":      isCondition,
 		"nic-bandwidth":  isCondition,
 		"client-delay":   isCondition,
-		"link-seed":      isCondition,
 
 		"topology":      "it decides which processes share a runtime and a machine",
 		"server-bin":    "two builds can differ in anything",
@@ -76,6 +75,7 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 // A report can name the setting behind each limit that the nodes count.
 func TestEvidenceOfLimits(t *testing.T) {
 	evidence := new(Matrix).Evidence()
+	evidence["congestion window"] = []string{"congestion_window_reached"} // the limit without a setting
 	for counter := range node.MetricNames() {
 		if strings.HasSuffix(counter, "_reached") && counter != "log_retention_reached" {
 			assert.Contains(t, evidence[results.LimitCountedBy(counter)], counter, "add it to limitByCounter in results")

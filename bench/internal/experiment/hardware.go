@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/shaper"
 	"raftlab/kv/setting"
 )
 
@@ -45,7 +46,7 @@ func (s *Settings) TransferTime(written, read float64) time.Duration {
 	followers := float64(s.Cluster.Nodes - 1)
 	return max(
 		timeAt(path.NICBandwidth, followers*written+read),
-		timeAt(path.LinkBandwidth, written),
+		timeAt(LinkCapacity(path), written),
 		timeAt(path.DiskBandwidth, written),
 	)
 }
@@ -63,11 +64,15 @@ func (s *Settings) Sizing() *load.Sizing {
 	path := s.WritePath()
 	scannedKeys := f.load.ScanRatio * float64(f.load.ScanLength.Min+f.load.ScanLength.Max) / 2
 	sizing := &load.Sizing{
-		// It takes seconds to see a follower fall behind, and to recover from several losses.
-		EndsEarly:         len(s.Cluster.PerNode) == 0 && path.LinkDrop == 0,
+		// It takes seconds to see a follower fall behind.
+		EndsEarly:         len(s.Cluster.PerNode) == 0,
+		MinWarmup:         s.SlowStartTime(),
 		BytesPerOperation: float64(f.meanValueSize()) * (1 - f.load.ScanRatio + scannedKeys),
 	}
-	if writes := 1 - f.load.ReadRatio - f.load.ScanRatio; writes > 0 {
+	writes := 1 - f.load.ReadRatio - f.load.ScanRatio
+	packets := max(1, writes*float64(f.meanValueSize())/shaper.SegmentSize)
+	sizing.LossesPerOperation = packets * float64(path.LinkLoss)
+	if writes > 0 {
 		snapshot := f.dataSize() + setting.Size(f.finalKeys())*f.load.KeySize
 		written := writes * float64(setting.Size(f.meanValueSize())+f.load.KeySize)
 		sizing.SnapshotOperations = float64(max(path.SnapshotThresholdSize, snapshot)) / written

@@ -1,9 +1,15 @@
 package experiment
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/internal/shaper"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
 )
 
 // waitsForLinks reports whether a put has to wait for a round trip over links that the run simulates.
@@ -42,4 +48,40 @@ func (s *Settings) excessiveDelayReason() string {
 		}
 	}
 	return ""
+}
+
+func tcpOf(link node.Config) *shaper.TCP {
+	return &shaper.TCP{Loss: float64(link.LinkLoss), Buffer: int64(link.TCPBuffer)}
+}
+
+// LinkCapacity estimates what one connection carries over a link, given its bandwidth and TCP. It returns 0
+// if there is no limit.
+func LinkCapacity(link node.Config) setting.Rate {
+	if link.LinkDelay == 0 {
+		return link.LinkBandwidth
+	}
+	capacity := setting.Rate(tcpOf(link).MaxThroughput(2 * link.LinkDelay))
+	return min(capacity, cmp.Or(link.LinkBandwidth, capacity))
+}
+
+// SlowStartTime returns how long the load takes to open the congestion window on the longest link, and to
+// complete the operations that have waited for that.
+func (s *Settings) SlowStartTime() time.Duration {
+	const completionRounds = 2
+	link := s.ClusterConfig().WorstLink()
+	rtt := 2 * (link.LinkDelay + link.LinkJitter)
+	inFlight := max(s.Load.Clients, int(s.Load.Rate*rtt.Seconds()))
+	// However small an operation is, it may take a segment.
+	size := int(s.footprint().bytesInFlight(inFlight)) + inFlight*shaper.SegmentSize
+	return time.Duration(tcpOf(link).SlowStartRounds(size)+completionRounds) * rtt
+}
+
+// TrailsByChance reports whether a follower has the same lossy link as the one that completes the first
+// leader's quorum. Each connection draws its own losses and the luckier ones set the pace, so the lag of the
+// others wanders without bound, although they are just as fast.
+func (s *Settings) TrailsByChance(follower uint64) bool {
+	c := s.ClusterConfig()
+	link := c.LinkConfig(cluster.FirstLeader, follower)
+	hasOwnSettings := c.NodeConfig(follower) != c.NodeConfig(0) || c.CoresOf(follower) != c.Cores // no key names node 0
+	return link.LinkLoss > 0 && link.Faults() == s.WritePath().Faults() && !hasOwnSettings
 }

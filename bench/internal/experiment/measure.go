@@ -32,7 +32,7 @@ const maxProfileDuration = 20 * time.Second
 type Measure struct {
 	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
 	// a trial with large values first warms up the heaps of its nodes.
-	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, a closed loop extends it to 3 latencies (up to 10s), it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes; a simulation ends it when it has enough operations and latencies"`
+	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, a closed loop extends it to 3 latencies (up to 10s), it outlasts TCP's slow start on a link-delay, it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes; a simulation ends it when it has enough operations and latencies"`
 	// FixedWarmup reports that the user chose Warmup.
 	FixedWarmup bool
 	// Duration is the length of the measurement window.

@@ -21,7 +21,7 @@ func TestOtherStoresRejectWhatOnlyRaftkvSupports(t *testing.T) {
 		{flags: []string{"link-delay=5ms"}, file: "fixed: {link-delay: 5ms}", want: "link-delay=5ms"},
 		{flags: []string{"link-jitter=1ms"}, file: "fixed: {link-jitter: 1ms}", want: "link-jitter=1ms"},
 		{flags: []string{"link-bandwidth=10MB/s"}, file: "fixed: {link-bandwidth: 10MB/s}", want: "link-bandwidth=10MB/s"},
-		{flags: []string{"link-drop=0.1"}, file: "fixed: {link-drop: 0.1}", want: "link-drop=0.1"},
+		{flags: []string{"link-loss=0.1"}, file: "fixed: {link-loss: 0.1}", want: "link-loss=0.1"},
 		{flags: []string{"disk-delay=1ms"}, file: "fixed: {disk-delay: 1ms}", want: "disk-delay=1ms"},
 		{flags: []string{"tls=on"}, file: "fixed: {tls: on}", want: "tls=on"},
 		{flags: []string{"gogc@3=50"}, file: "fixed: {gogc@3: 50}", want: "gogc@3=50"},

@@ -66,7 +66,7 @@ func (s *Settings) WritePath() node.Config {
 	}
 
 	slices.SortFunc(links, func(a, b node.Config) int {
-		return cmp.Or(cmp.Compare(a.LinkDelay, b.LinkDelay), fastestFirst(a.LinkBandwidth, b.LinkBandwidth))
+		return cmp.Or(cmp.Compare(a.LinkDelay, b.LinkDelay), fastestFirst(LinkCapacity(a), LinkCapacity(b)))
 	})
 	slices.Sort(diskDelays)
 	slices.SortFunc(diskBandwidths, fastestFirst)
@@ -76,6 +76,8 @@ func (s *Settings) WritePath() node.Config {
 	path.LinkDelay = links[last].LinkDelay
 	path.LinkJitter = links[last].LinkJitter
 	path.LinkBandwidth = links[last].LinkBandwidth
+	path.LinkLoss = links[last].LinkLoss
+	path.TCPBuffer = links[last].TCPBuffer
 	return path
 }
 

@@ -54,7 +54,7 @@ func TestPerNodeSettingsAreRecorded(t *testing.T) {
 	for _, fixed := range []string{
 		"link-delay@2+3: 1ms, topology: kubernetes",
 		"linger: 5ms, batching@1: linger",
-		"link-seed: 7, link-drop@3: 0.1",
+		"tcp-buffer: 1MiB, link-delay@3: 1ms, link-loss@3: 0.1",
 		"batching@2: none, events: transfer-leadership at 1s",
 		"chunk-size: 1MiB, chunk-size@3: 1KiB, max-message-size@3: 1KiB",
 	} {

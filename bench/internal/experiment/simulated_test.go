@@ -18,7 +18,6 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		"think-time=10ms":        "",
 		"link-delay=1ms":         "",
 		"link-bandwidth=10MB/s":  "",
-		"link-drop=0.1":          "link-delay",
 		"nodes=1 link-delay=1ms": "on one node",
 
 		"storage=wal":              "",

@@ -51,7 +51,7 @@ func (p *Planner) TrialTime(v *experiment.Variant, window time.Duration) time.Du
 		overhead = storeOverhead
 	}
 	overhead += p.diskDelayCost(&v.Settings) + p.preloadTransferCost(&v.Settings) + p.heapWarmupCost(&v.Settings)
-	return p.experiment.Measure.Warmup + window + overhead + p.preloadCost(&v.Settings)
+	return p.plannedWarmup(&v.Settings) + window + overhead + p.preloadCost(&v.Settings)
 }
 
 // batchCost returns the time that the trials of a batch take.

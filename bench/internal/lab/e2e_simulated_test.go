@@ -248,3 +248,36 @@ measure: {warmup: 0s, duration: 1s, repetitions: 1}`, nil)
 		assert.Empty(t, trial.LeaderChanges)
 	}
 }
+
+// A connection carries 7/8 of its buffer per round trip. The planned warm-up is shorter than slow start.
+func TestTCPBufferMatchesArithmetic(t *testing.T) {
+	run, _, err := tryExecute(t, `
+fixed: {topology: simulated, cores: 0, link-delay: 100ms, value-size: 64KiB, keys: 1}
+include: [{tcp-buffer: 256KiB, clients: 8}, {rate: 50, arrivals: even}]
+measure: {warmup: 10ms, duration: 2s, repetitions: 1}`, func(o *options) { o.experiment.Measure.FixedWarmup = false })
+	require.NoError(t, err)
+	require.Len(t, run.Trials, 2)
+	for _, trial := range run.Trials {
+		assert.Zero(t, trial.Counters["congestion_window_reached"], trial.Variant)
+		if run.Variant(trial.Variant).Rate() == 0 {
+			assert.InEpsilon(t, (224<<10)/0.2, trial.BytesPerS, 0.05)
+			assert.Positive(t, trial.Counters["tcp_buffer_reached"])
+		} else {
+			assert.InEpsilon(t, 200*time.Millisecond, trial.Response[results.AllOperations].P99Ns, 0.01)
+		}
+	}
+}
+
+func TestLossSlowsTCPDownAndFailsNoTrial(t *testing.T) {
+	run, _, err := tryExecute(t, `
+fixed: {topology: simulated, cores: 0, link-delay: 50ms, link-loss: 0.02, value-size: 16KiB, keys: 1, clients: 4}
+measure: {warmup: 5s, duration: 20s, repetitions: 2}`, func(*options) {})
+	require.NoError(t, err)
+	require.Len(t, run.Trials, 2)
+	for _, trial := range run.Trials {
+		require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+		assert.Less(t, trial.BytesPerS, 300e3, "about 120 kB/s, where the clients allow 655")
+		assert.Positive(t, trial.Counters["congestion_window_reached"])
+		assert.False(t, trial.LeftFollowerBehind())
+	}
+}

@@ -12,12 +12,21 @@ import (
 // minWindowLatencies is the number of mean latencies below which a window is too short for a verdict.
 const minWindowLatencies = 4
 
+// plannedWarmup returns a variant's warm-up before its pace is known.
+func (p *Planner) plannedWarmup(s *experiment.Settings) time.Duration {
+	measure := &p.experiment.Measure
+	if measure.FixedWarmup || measure.Warmup == 0 {
+		return measure.Warmup
+	}
+	return max(measure.Warmup, s.SlowStartTime())
+}
+
 // planLoad returns a variant's load with its planned lengths, and says which of them may still
 // change.
 func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Duration) load.Config {
 	measure := &p.experiment.Measure
 	cfg := s.LoadConfig()
-	cfg.Warmup = measure.Warmup
+	cfg.Warmup = p.plannedWarmup(s)
 	cfg.Duration = window
 	if p.hasEvents { // they are timed for the planned lengths
 		return cfg

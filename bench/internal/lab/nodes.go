@@ -55,7 +55,7 @@ func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder) *la
 	s := &t.variant.Settings
 	bed := t.bed
 	interval := max(minLagInterval, t.batch.Window/lagSamples)
-	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: simulatedLag(s)}
+	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: simulatedLag(s), TrailsByChance: s.TrailsByChance}
 	if bed.Observe != nil && s.Cluster.Topology != cluster.External {
 		cfg.Observe = bed.ObserveProgress
 		if recorder != nil {
@@ -99,6 +99,9 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 
 	// The applied index stands still while a follower receives a snapshot, or writes its backlog.
 	transfer := max(snapshotTime(&t.variant.Settings), diskBacklogTime(&t.variant.Settings))
+	if t.variant.Settings.ClusterConfig().WorstLink().LinkLoss > 0 { // one append may hold all that it has missed
+		transfer = max(transfer, maxSnapshotTime)
+	}
 	patience := followerPatience
 	if transfer <= maxSnapshotTime {
 		patience += transfer
@@ -124,7 +127,7 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 // snapshotTime returns how long a follower may take to receive all the data of a variant.
 func snapshotTime(s *experiment.Settings) time.Duration {
 	rate := slowSnapshotRate
-	limits := []float64{float64(s.ClusterConfig().WorstLink().LinkBandwidth)}
+	limits := []float64{float64(experiment.LinkCapacity(s.ClusterConfig().WorstLink()))}
 	for _, cfg := range s.NodeConfigs() {
 		limits = append(limits, float64(cfg.SnapshotRate), float64(cfg.DiskBandwidth),
 			float64(cfg.NICBandwidth)/float64(s.Cluster.Nodes))

@@ -21,7 +21,10 @@ const (
 	// The throughput of a closed loop depends on how many rare operations it draws. rareError limits the
 	// relative standard error of that number.
 	rareError = 0.1
-	// A warm-up needs these amounts divided by warmupDivisor.
+	// TCP's throughput follows the square root of the losses, so minLosses keep its error below 10%. The
+	// warm-up needs as many, because slow start overshoots and each loss takes back only a part of that.
+	minLosses = 40
+	// A warm-up needs the other amounts divided by warmupDivisor.
 	warmupDivisor = 4
 	// snapshotError is the fraction of the throughput that one snapshot more or less may make up. It is half
 	// of the margin within which two variants are equivalent.
@@ -43,6 +46,10 @@ type Sizing struct {
 	EndsEarly bool
 	// SetsInterval replaces Config.Interval by a tenth of the window.
 	SetsInterval bool
+	// MinWarmup is the time before which the warm-up does not end early.
+	MinWarmup time.Duration
+	// LossesPerOperation is the mean number of packets that an operation loses on one link.
+	LossesPerOperation float64
 	// BytesPerOperation is the mean size of the values that an operation writes or reads.
 	BytesPerOperation float64
 	// The target saves a snapshot after every SnapshotOperations, which occupies it for SnapshotTime. Both
@@ -104,10 +111,14 @@ func (c *Config) minLengths(p Pace) (warmup, window time.Duration) {
 		count = max(count, (1-share)/(rareError*rareError)) // it is binomial
 	}
 	rare := p.timeFor(min(count/share, maxOperations))
-	warmup = max(warmupLatencies*p.Latency, rare/warmupDivisor)
-	window = max(WindowLatencies*p.Latency, rare)
-
 	s := c.Sizing
+	var losses time.Duration
+	if s.LossesPerOperation > 0 {
+		losses = p.timeFor(min(minLosses/s.LossesPerOperation, s.enoughOperations()))
+	}
+	warmup = max(warmupLatencies*p.Latency, rare/warmupDivisor, losses, s.MinWarmup)
+	window = max(WindowLatencies*p.Latency, rare, losses)
+
 	period := p.timeFor(s.SnapshotOperations)
 	if precise := time.Duration(float64(s.SnapshotTime) / snapshotError); precise > period {
 		// Before its first snapshot, a target is faster than it will ever be again.
@@ -117,9 +128,13 @@ func (c *Config) minLengths(p Pace) (warmup, window time.Duration) {
 	return warmup, window
 }
 
+func (s *Sizing) enoughOperations() float64 {
+	return min(enoughOperations, enoughBytes/max(1, s.BytesPerOperation))
+}
+
 // enoughTime returns the window beyond which the result gains little.
 func (c *Config) enoughTime(p Pace) time.Duration {
-	operations := min(enoughOperations, enoughBytes/max(1, c.Sizing.BytesPerOperation))
+	operations := c.Sizing.enoughOperations()
 	return max(p.timeFor(max(operations, enoughRare/c.rarestShare())), enoughLatencies*p.Latency)
 }
 

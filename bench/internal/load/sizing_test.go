@@ -60,6 +60,10 @@ func TestSizedLengths(t *testing.T) {
 			pace: slow, change: func(c *Config) { c.Rate = 100; c.ValueSizes = SizeMix{{Weight: 999}, {Weight: 1}} },
 			warmup: 30 * s, window: 120 * s,
 		},
+		"40 losses": {
+			pace: slow, change: func(c *Config) { c.Sizing.LossesPerOperation = 0.01 }, warmup: 40 * s, window: 40 * s,
+		},
+		"slow start":           {pace: fast, change: func(c *Config) { c.Sizing.MinWarmup = s }, warmup: s, window: 400 * ms},
 		"negligible snapshots": {pace: fast, change: snapshots(200_000, 10*ms), warmup: 100 * ms, window: 400 * ms},
 		"3 snapshots":          {pace: slow, change: snapshots(1000, s), warmup: 11 * s, window: 30 * s},
 		"long snapshots":       {pace: slow, change: snapshots(1000, 5*s), warmup: 15 * s, window: 100 * s},

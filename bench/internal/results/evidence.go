@@ -32,6 +32,10 @@ var evidenceByCounter = map[string]Evidence{
 	"grpc_window_reached": {
 		Observed: "the data in flight never filled the window", Load: "a link-delay", SizeSetting: "grpc-window",
 	},
+	"tcp_buffer_reached": {
+		Observed: "the data in flight never filled the buffer", Load: "larger values and a longer link-delay",
+		NeedsWrites: true,
+	},
 	"chunk_size_reached": {
 		Observed: "no append was split", SizeSetting: "chunk-size", NeedsWrites: true,
 	},

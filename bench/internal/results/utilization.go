@@ -69,7 +69,8 @@ func (all Utilizations) ByKind() []Utilizations {
 }
 
 // limitByCounter names the setting behind each counter of a limit that makes something wait, splits it
-// or rejects it. log-retention does none of these, and every log reaches it sooner or later.
+// or rejects it. log-retention does none of these, and every log reaches it sooner or later. TCP's
+// congestion window is the only limit without a setting.
 var limitByCounter = map[string]string{
 	"admission_size_reached":       "admission-bytes",
 	"append_size_reached":          "append-size",
@@ -81,6 +82,7 @@ var limitByCounter = map[string]string{
 	"chunk_entries_proposed":       "chunk-size",
 	"snapshot_chunk_size_reached":  "chunk-size",
 	"client_window_reached":        "grpc-window",
+	"congestion_window_reached":    "congestion window",
 	"grpc_window_reached":          "grpc-window",
 	"inflight_size_reached":        "inflight-bytes",
 	"inflight_messages_reached":    "inflight-messages",
@@ -89,6 +91,7 @@ var limitByCounter = map[string]string{
 	"max_message_size_reached":     "max-message-size",
 	"response_size_reached":        "max-request-size",
 	"snapshot_rate_reached":        "snapshot-rate",
+	"tcp_buffer_reached":           "tcp-buffer",
 }
 
 // LimitCountedBy returns the name of the setting whose limit one of [Trial.Counters] counts, or "".

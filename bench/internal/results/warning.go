@@ -29,7 +29,7 @@ type Warning struct {
 	// Estimate is the evidence for a warning, if it has any: the ratio of an A/A control
 	// to its baseline, or of the second half of the trials to the first; the fraction or the bound that
 	// the text states; for WarnCoordinatedOmission, the lowest throughput of any trial; or, for
-	// WarnShortWindow, the seconds that the window should last.
+	// WarnShortWindow, the seconds that the window should last, and for WarnFollowerTrails those of the lag.
 	Estimate stats.Estimate `json:"estimate,omitzero"`
 }
 
@@ -101,10 +101,11 @@ func (w Warning) withSubject(text string) string {
 func (w Warning) expand(text string) string {
 	e := w.Estimate
 	t := template.New("").Option("missingkey=zero").Funcs(template.FuncMap{
-		"kind":   func() WarningKind { return w.Kind },
-		"fact":   w.Fact,
-		"delta":  func() string { return humanize.Delta(e.Center) },
-		"bounds": func() string { return humanize.DeltaBounds(e.Center, e.Lo, e.Hi) },
+		"kind":    func() WarningKind { return w.Kind },
+		"fact":    w.Fact,
+		"seconds": func() string { return humanize.Seconds(e.Center) },
+		"delta":   func() string { return humanize.Delta(e.Center) },
+		"bounds":  func() string { return humanize.DeltaBounds(e.Center, e.Lo, e.Hi) },
 	})
 	var out strings.Builder
 	if err := template.Must(t.Parse(text)).Execute(&out, w.Values); err != nil {

@@ -30,6 +30,7 @@ const (
 	WarnShortWindow        WarningKind = "short-window"
 	WarnInaccurateLatency  WarningKind = "inaccurate-latency"
 	WarnFollowerStalled    WarningKind = "follower-stalled"
+	WarnFollowerTrails     WarningKind = "follower-trails"
 	WarnFollowerBehind     WarningKind = "follower-behind"
 	WarnRepeatedSnapshots  WarningKind = "repeated-snapshots"
 	WarnUncheckedHistories WarningKind = "unchecked-histories"
@@ -155,6 +156,10 @@ var wordings = []wording{
 		kind:   WarnFollowerBehind,
 		fact:   "node {{.node}} ended more than {{.lag}} behind the leader, and may not keep up",
 		remedy: "use a longer --duration",
+	},
+	{
+		kind: WarnFollowerTrails,
+		fact: "a follower ended up to {{seconds}} behind the leader, as one does by chance under link-loss",
 	},
 	{
 		kind:   WarnRepeatedSnapshots,

@@ -40,7 +40,7 @@ var conditionOrder = []string{
 }
 
 // linkSettings are the settings that describeLink covers.
-var linkSettings = []string{"link-delay", "link-bandwidth", "link-jitter", "link-drop"}
+var linkSettings = []string{"link-delay", "link-bandwidth", "link-jitter", "link-loss"}
 
 // inWords returns a phrase for each setting, and one for all settings of the link.
 func inWords(settings map[string]string) []string {
@@ -111,8 +111,8 @@ func describeLink(settings map[string]string) string {
 	if isSet("link-jitter") {
 		properties = append(properties, spaceUnit(settings["link-jitter"])+" jitter")
 	}
-	if isSet("link-drop") {
-		properties = append(properties, formatFraction(settings["link-drop"])+" message loss")
+	if isSet("link-loss") {
+		properties = append(properties, formatFraction(settings["link-loss"])+" packet loss")
 	}
 	if len(properties) == 0 {
 		return "loopback"

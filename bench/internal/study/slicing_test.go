@@ -41,7 +41,7 @@ func TestSlicingRule(t *testing.T) {
 		sizes + "fixed: {link-bandwidth@3: 10MB/s}":            lab.Whole,
 		sizes + "fixed: {nic-bandwidth@3: 1Gbps}":              lab.Whole,
 		sizes + "fixed: {client-delay: 1ms}":                   lab.Whole,
-		sizes + "fixed: {link-drop: 0.01}":                     lab.Whole,
+		sizes + "fixed: {link-delay: 1ms, link-loss: 0.01}":    lab.Whole,
 		sizes + "fixed: {storage: wal, disk-delay: 1ms}":       lab.Whole,
 		sizes + "fixed: {storage: wal, disk-bandwidth: 1GB/s}": lab.Whole,
 		sizes + "fixed: {storage: wal, disk-delay@3: 1ms}":     lab.Whole,

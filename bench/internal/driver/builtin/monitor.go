@@ -130,7 +130,7 @@ func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 			if total, ok := chunkingTotals[name]; ok {
 				counters[total] += n
 			}
-			if isEvidence()[name] {
+			if isEvidence()[name] || results.LimitCountedBy(name) != "" {
 				counters[name] += n
 			}
 		}

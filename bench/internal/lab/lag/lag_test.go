@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -80,7 +81,7 @@ func emptyUntil(end float64, then follower) follower {
 }
 
 // newMonitor watches a leader, a follower that keeps up, and a third node.
-func newMonitor(third follower, clock func() float64) (*lag.Monitor, *cluster.Node) {
+func newMonitor(third follower, clock func() float64, trailByChance ...uint64) (*lag.Monitor, *cluster.Node) {
 	nodes := cluster.Adopt([]string{"a", "b", "c"}, nil, nil)
 	observe := func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
 		o := asOf(clock())
@@ -93,7 +94,9 @@ func newMonitor(third follower, clock func() float64) (*lag.Monitor, *cluster.No
 		}
 		return o, nil
 	}
-	return lag.New(lag.Config{Nodes: nodes, Observe: observe, Interval: 200 * time.Millisecond}), nodes.Node(3)
+	cfg := lag.Config{Nodes: nodes, Observe: observe, Interval: 200 * time.Millisecond}
+	cfg.TrailsByChance = func(id uint64) bool { return slices.Contains(trailByChance, id) }
+	return lag.New(cfg), nodes.Node(3)
 }
 
 func stopwatch() func() float64 {
@@ -290,6 +293,17 @@ func TestFaultIsExcused(t *testing.T) {
 		require.Len(t, series, 2, "the leader has no series")
 		assert.InDeltaSlice(t, series[1].OffsetsS, series[1].LagsS, 0.002)
 	})
+}
+
+func TestTrailingByChanceIsNoFailure(t *testing.T) {
+	halfAsFast := func(s float64) *driver.Observation { return asOf(s / 2) }
+	for id, want := range map[uint64]string{2: "still growing$", 3: `^warning: a follower ended up to [\d.]+ s behind`} {
+		synctest.Test(t, func(t *testing.T) {
+			m, _ := newMonitor(halfAsFast, stopwatch(), id)
+			runLoad(t, m, func(context.Context) {})
+			assert.Regexp(t, want, verdict(t, m))
+		})
+	}
 }
 
 // A lag is harmless if the quorum is about as slow.

@@ -133,6 +133,12 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 		err.evidence = fmt.Sprintf("needed %d snapshots in a row, and was %s behind the leader when the load ended",
 			snapshots, humanize.Latency(finalLag))
 		return err
+	case !isCatchingUp && m.cfg.TrailsByChance != nil && m.cfg.TrailsByChance(id):
+		if finalLag > m.tolerance() {
+			w := results.WarnFollowerTrails.New()
+			w.Estimate.Center = finalLag.Seconds()
+			warnings.Add(w)
+		}
 	case isTooSlow && finalLag <= maxLag && snapshots > 0:
 		err.evidence = "needed a snapshot, because its lag kept growing"
 		return err

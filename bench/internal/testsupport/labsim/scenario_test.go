@@ -68,6 +68,10 @@ func newScenario(seed uint64) *scenario {
 				cores = "0"
 			}
 			s.flags = append(s.flags, "--cores", cores)
+			if s.linkDelay > 0 {
+				s.set("link-loss", oneOf(r, 0, 0, 0.001, 0.01))
+				s.set("tcp-buffer", oneOf(r, "", "", "64KiB"))
+			}
 			return s
 		}
 	}

@@ -167,9 +167,13 @@ type Faults struct {
 	// All messages to the peer are dropped. Messages from the peer still arrive.
 	Partition bool `protobuf:"varint,7,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Seed of the random number generator that decides which messages are dropped.
-	Seed          uint64 `protobuf:"varint,8,opt,name=seed,proto3" json:"seed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Seed uint64 `protobuf:"varint,8,opt,name=seed,proto3" json:"seed,omitempty"`
+	// Share of the packets that TCP has to retransmit, at most 0.1. It requires a delay.
+	Loss float64 `protobuf:"fixed64,9,opt,name=loss,proto3" json:"loss,omitempty"`
+	// Send buffer of each connection over a link with a delay; at least 64 KiB, or 0 for no limit.
+	TcpBufferBytes int64 `protobuf:"varint,10,opt,name=tcp_buffer_bytes,json=tcpBufferBytes,proto3" json:"tcp_buffer_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Faults) Reset() {
@@ -240,6 +244,20 @@ func (x *Faults) GetPartition() bool {
 func (x *Faults) GetSeed() uint64 {
 	if x != nil {
 		return x.Seed
+	}
+	return 0
+}
+
+func (x *Faults) GetLoss() float64 {
+	if x != nil {
+		return x.Loss
+	}
+	return 0
+}
+
+func (x *Faults) GetTcpBufferBytes() int64 {
+	if x != nil {
+		return x.TcpBufferBytes
 	}
 	return 0
 }
@@ -786,7 +804,7 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\rDriveResponse\x12\x18\n" +
 	"\x06result\x18\x03 \x01(\fH\x00R\x06result\x12\x1c\n" +
 	"\binterval\x18\x04 \x01(\fH\x00R\bintervalB\a\n" +
-	"\x05event\"\xcf\x01\n" +
+	"\x05event\"\x8d\x02\n" +
 	"\x06Faults\x12\x1f\n" +
 	"\vdelay_nanos\x18\x01 \x01(\x03R\n" +
 	"delayNanos\x12!\n" +
@@ -794,7 +812,10 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\x1abandwidth_bytes_per_second\x18\x03 \x01(\x03R\x17bandwidthBytesPerSecond\x12\x12\n" +
 	"\x04drop\x18\x04 \x01(\x01R\x04drop\x12\x1c\n" +
 	"\tpartition\x18\a \x01(\bR\tpartition\x12\x12\n" +
-	"\x04seed\x18\b \x01(\x04R\x04seed\"]\n" +
+	"\x04seed\x18\b \x01(\x04R\x04seed\x12\x12\n" +
+	"\x04loss\x18\t \x01(\x01R\x04loss\x12(\n" +
+	"\x10tcp_buffer_bytes\x18\n" +
+	" \x01(\x03R\x0etcpBufferBytes\"]\n" +
 	"\x10SetFaultsRequest\x12\x19\n" +
 	"\bpeer_ids\x18\x01 \x03(\x04R\apeerIds\x12.\n" +
 	"\x06faults\x18\x02 \x01(\v2\x16.raftlab.lab.v1.FaultsR\x06faults\"\x13\n" +

@@ -1,0 +1,167 @@
+package shaper
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// SegmentSize is the payload in bytes of a full TCP segment on Ethernet, with timestamps.
+	SegmentSize = 1448
+	// payloadShare is the part of a socket's buffer that Linux has in flight. The buffer also holds the
+	// kernel's own structures, and the writer refills it only in steps.
+	payloadShare = 3.5 / 4
+)
+
+// TCP describes how each connection over a link sends. The model has neither BBR nor the queues of routers,
+// so a packet is lost only at random. It recovers from each loss without a retransmission timeout, which
+// makes it optimistic above a few percent.
+type TCP struct {
+	// Loss is the probability, from 0 to below 1, that a segment is lost.
+	Loss float64
+	// Buffer is the size in bytes of a send buffer, which is the maximum of tcp_wmem on Linux, or 0 for no
+	// limit. It must have room for a segment.
+	Buffer int64
+	// Random returns a number from 0 to below 1, and must be safe for concurrent use. Loss requires it.
+	Random func() float64
+	// Waits must not be nil on a link.
+	Waits *TCPWaits
+}
+
+// TCPWaits counts the writes that TCP has held back, by their reason.
+type TCPWaits struct{ Buffer, CongestionWindow atomic.Uint64 }
+
+// maxInFlight returns the bytes that the buffer lets a connection have unacknowledged.
+func (t *TCP) maxInFlight() int {
+	if t.Buffer == 0 {
+		return math.MaxInt32
+	}
+	return int(payloadShare * float64(t.Buffer))
+}
+
+// MaxThroughput estimates the bytes per second that one connection carries with a positive round trip. The
+// bound under loss is that of Mathis, Semke, Mahdavi and Ott (1997).
+func (t *TCP) MaxThroughput(rtt time.Duration) float64 {
+	return min(float64(t.maxInFlight()), SegmentSize*math.Sqrt(1.5/t.Loss)) / rtt.Seconds()
+}
+
+// SlowStartRounds returns the round trips after which a new connection can have size bytes in flight, or
+// as many as its buffer allows.
+func (t *TCP) SlowStartRounds(size int) int {
+	return int(math.Ceil(math.Log2(max(1, segmentsOf(min(size, t.maxInFlight()))/initialWindow))))
+}
+
+func segmentsOf(size int) float64 { return math.Ceil(float64(size) / SegmentSize) }
+
+// sender is the TCP state of a pipe, whose mutex guards it. Acknowledgments are not packets and take no
+// timers: their times are known when a packet departs, and the next write catches up with them.
+type sender struct {
+	cubic
+
+	segments float64 // in flight
+	bytes    int     // in flight
+	acks     []ack   // of the packets in flight that have departed, in order
+
+	lastSend  time.Time
+	used      float64   // the most segments in flight since usedSince
+	usedSince time.Time // at most a round trip before lastSend
+	reducedAt time.Time // what has departed until then neither grows nor reduces the window again
+
+	undetected []*packet // are lost, and no later segment has departed that would reveal it
+}
+
+// ack is what the sender is going to learn about a packet.
+type ack struct {
+	departure, at time.Time
+	size          int
+	hasLoss       bool
+}
+
+// admit takes room for up to size bytes, and returns how many. If there is none, it returns 0 and the
+// counter of the reason.
+func (s *sender) admit(size int, link *Shaper, now time.Time) (int, *atomic.Uint64) {
+	rtt := link.roundTrip()
+	s.receiveAcks(now, rtt)
+	if s.bytes == 0 {
+		s.restart(now.Sub(s.lastSend), rtt)
+	}
+
+	buffer := (link.tcp.maxInFlight() - s.bytes) / SegmentSize
+	window := int(s.window - s.segments)
+	switch {
+	case buffer <= 0:
+		return 0, &link.tcp.Waits.Buffer
+	case window <= 0:
+		return 0, &link.tcp.Waits.CongestionWindow
+	}
+
+	size = min(size, min(buffer, window, maxPacketSize/SegmentSize)*SegmentSize)
+	s.bytes += size
+	s.segments += segmentsOf(size)
+	s.lastSend = now
+	if s.segments >= s.used || now.Sub(s.usedSince) > rtt {
+		s.used = s.segments
+		s.usedSince = now
+	}
+	return size, nil
+}
+
+// receiveAcks applies the acknowledgments that have arrived, each as of its own time.
+func (s *sender) receiveAcks(now time.Time, rtt time.Duration) {
+	for ; len(s.acks) > 0 && !s.acks[0].at.After(now); s.acks = s.acks[1:] {
+		a := &s.acks[0]
+		s.bytes -= a.size
+		s.segments -= segmentsOf(a.size)
+		switch {
+		case a.departure.Before(s.reducedAt):
+		case a.hasLoss:
+			s.reduce()
+			s.reducedAt = a.at
+		default:
+			s.grow(segmentsOf(a.size), s.used, a.at, rtt)
+		}
+	}
+}
+
+// hastenAcks lets all acknowledgments arrive by the given time, as their packets do if a link gets faster.
+func (s *sender) hastenAcks(by time.Time) {
+	for i := range s.acks {
+		s.acks[i].at = earlier(s.acks[i].at, by)
+	}
+}
+
+// depart schedules the acknowledgment of an admitted packet that has just got its arrival time. If one of
+// its segments is lost, it postpones the arrival to that of the retransmission, and the packets behind it
+// wait. Losses are detected as in RFC 8985.
+func (s *sender) depart(p *packet) {
+	link := p.link
+	segments := segmentsOf(len(*p.data))
+	isLost := func(segments float64) bool {
+		return link.tcp.Loss > 0 && link.tcp.Random() >= math.Pow(1-link.tcp.Loss, segments)
+	}
+	losesTail := isLost(1)
+	p.isLost = losesTail || isLost(segments-1)
+
+	a := ack{departure: p.lastByte, at: p.arrival.Add(p.hop + link.delay), size: len(*p.data), hasLoss: p.isLost}
+	if n := len(s.acks); n > 0 { // jitter does not reorder
+		a.at = later(a.at, s.acks[n-1].at)
+	}
+	s.acks = append(s.acks, a)
+
+	rtt := link.roundTrip()
+	if p.isLost { // if nothing follows, it takes a tail loss probe, which allows for a delayed acknowledgment
+		p.arrival = p.arrival.Add(2 * rtt)
+		if s.segments == 1 {
+			p.arrival = p.arrival.Add(max(0, minTimeout-rtt))
+		}
+		s.undetected = append(s.undetected, p)
+	}
+	if !losesTail { // its acknowledgment shows the gaps, which may be reordering for a quarter of a round trip
+		for _, lost := range s.undetected {
+			retransmission := later(a.at, lost.lastByte.Add(rtt+rtt/4))
+			lost.arrival = earlier(lost.arrival, retransmission.Add(link.delay-p.hop))
+		}
+		s.undetected = nil
+	}
+}
