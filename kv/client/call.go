@@ -19,7 +19,8 @@ import (
 // A destination selects the node for a call. The zero value selects the presumed leader.
 type destination struct {
 	pinned       *node  // if not nil, every attempt goes to this node
-	loadBalanced bool   // attempts go to all nodes round-robin
+	loadBalanced bool   // attempts go to the nearest nodes round-robin
+	anyDistance  bool   // load-balanced attempts also go to the other nodes
 	minHealth    health // of the nodes that load-balanced attempts go to
 	err          error  // the address to pin the call to cannot be dialed
 }
@@ -46,7 +47,7 @@ func (c *Client) pick(dest destination) *node {
 	case dest.pinned != nil:
 		return dest.pinned
 	case dest.loadBalanced:
-		return c.router.roundRobin(dest.minHealth)
+		return c.router.roundRobin(dest)
 	}
 	return c.router.target.Load()
 }
@@ -137,6 +138,7 @@ func (c *Client) invokeWithRetries(
 			return nil, e
 		}
 
+		dest.anyDistance = true // the nearest nodes may be overloaded, which does not count against their health
 		if previous == nil || !e.Unreachable {
 			previous = e
 		}

@@ -33,6 +33,12 @@ type Config struct {
 	// it detects a proxy or a forwarded port.
 	EndpointsOnly bool
 
+	// Distance returns the network latency to the node at a client address, or any value that orders the
+	// nodes in the same way. [ReadFollower] and [ReadStale] then use only the nearest of the available
+	// nodes, and all of them for retries. The client calls Distance once for each address, possibly from
+	// different goroutines. It must neither block nor use the client. By default, all nodes are equally near.
+	Distance func(address string) time.Duration
+
 	// Conns is the number of connections to each node, which calls use round-robin. The default is 1.
 	Conns int
 

@@ -24,11 +24,11 @@ const (
 	// CONSISTENCY_LEASE in kv.proto.
 	ReadLease
 
-	// ReadFollower is load-balanced round-robin over all nodes. The node obtains a read index from the
-	// leader and serves the read when it has applied that index.
+	// ReadFollower is load-balanced round-robin over all nodes, or the nearest by [Config.Distance]. The
+	// node obtains a read index from the leader and serves the read when it has applied that index.
 	ReadFollower
 
-	// ReadStale is load-balanced round-robin over all nodes. The node serves the read from its local
+	// ReadStale is load-balanced like ReadFollower. The node serves the read from its local
 	// state, which may be arbitrarily out of date.
 	ReadStale
 )

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
@@ -16,6 +17,7 @@ import (
 // A node is a client address together with the connections to it.
 type node struct {
 	address     string
+	distance    time.Duration // see Config.Distance
 	conns       []*grpc.ClientConn
 	streams     []atomic.Pointer[stream] // for batched calls; one per connection, opened on demand
 	connCounter atomic.Uint32            // for nextConnIndex
@@ -76,6 +78,9 @@ func (r *router) nodeAt(address string) (*node, error) {
 	}
 
 	n := &node{address: address, streams: make([]atomic.Pointer[stream], r.cfg.Conns)}
+	if r.cfg.Distance != nil {
+		n.distance = r.cfg.Distance(address)
+	}
 	for range r.cfg.Conns {
 		conn, err := dial.To(address, r.cfg.dialOptions()...)
 		if err != nil {
@@ -203,13 +208,17 @@ func (r *router) updateMembers(membership *kvv1.Membership) {
 }
 
 // roundRobin returns the next node for a load-balanced read. It spreads reads evenly over the nodes
-// that have at least minHealth, or over all nodes if none has.
-func (r *router) roundRobin(minHealth health) *node {
+// that dest allows, or over all nodes if none is healthy enough.
+func (r *router) roundRobin(dest destination) *node {
 	ring := *r.ring.Load()
 	candidates := make([]*node, 0, 16) // stays on the stack
 	for _, n := range ring {
-		if n.isAtLeast(minHealth) {
+		switch {
+		case !n.isAtLeast(dest.minHealth):
+		case len(candidates) == 0, dest.anyDistance, n.distance == candidates[0].distance:
 			candidates = append(candidates, n)
+		case n.distance < candidates[0].distance:
+			candidates = append(candidates[:0], n)
 		}
 	}
 	if len(candidates) == 0 {

@@ -85,7 +85,7 @@ func TestRouterAvoidsFailedNodes(t *testing.T) {
 		for mode, want := range map[ReadMode][3]int{ReadFollower: tt.follower, ReadStale: tt.stale} {
 			var got [3]int
 			for range 6 {
-				got[slices.Index(r.endpoints, r.roundRobin(destinationFor(mode).minHealth))]++
+				got[slices.Index(r.endpoints, r.roundRobin(destinationFor(mode)))]++
 			}
 			assert.Equal(t, want, got, "%s: read=%s", name, mode)
 		}
@@ -123,4 +123,22 @@ func TestRouterIsNotLockedWhileItCloses(t *testing.T) {
 		require.NoError(t, c.Close())
 		assert.ErrorIs(t, <-lookup, errClosed)
 	})
+}
+
+func TestReadsGoToTheNearestHealthyNodes(t *testing.T) {
+	r := newTestRouter(t)
+	r.endpoints[0].distance = time.Millisecond
+	spread := func(dest destination) (reads [3]int) {
+		for range 6 {
+			reads[slices.Index(r.endpoints, r.roundRobin(dest))]++
+		}
+		return reads
+	}
+	assert.Equal(t, [3]int{0, 3, 3}, spread(destinationFor(ReadFollower)))
+	assert.Equal(t, [3]int{2, 2, 2}, spread(destination{anyDistance: true}))
+
+	r.endpoints[1].health.Store(uint32(suspected))
+	r.endpoints[2].health.Store(uint32(staleOnly))
+	assert.Equal(t, [3]int{6, 0, 0}, spread(destinationFor(ReadFollower)))
+	assert.Equal(t, [3]int{0, 0, 6}, spread(destinationFor(ReadStale)))
 }
