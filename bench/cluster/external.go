@@ -146,7 +146,7 @@ func (c *Cluster) isLoadBalancer(ctx context.Context, endpoint string, first *cl
 
 	const probesPerNode = 3 // a load balancer may pick backends at random
 	for range probesPerNode * (len(members.GetNodes()) - 1) {
-		prober, err := c.Client()
+		prober, err := c.newClient(ClientDelays{})
 		if err != nil {
 			return false
 		}

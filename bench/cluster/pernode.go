@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -33,8 +33,12 @@ var uniformSettings = map[string]string{
 // processSettings configure the Go runtime, which the nodes of one process share.
 var processSettings = []string{"memory-limit", "gomaxprocs", "gogc"}
 
-// coresSetting is the name of Config.Cores, which describes a node's host and is unknown to the node.
-const coresSetting = "cores"
+// isHostSetting reports whether a key refers to a field of Config that describes a node's host. The node
+// itself does not know these settings.
+func isHostSetting(key string) bool {
+	name := setting.NameOf(key)
+	return name == "cores" || name == "client-delay"
+}
 
 func isLinkSetting(key string) bool {
 	return strings.HasPrefix(key, "link-") || setting.NameOf(key) == "tcp-buffer"
@@ -42,11 +46,12 @@ func isLinkSetting(key string) bool {
 
 // PerNodeSetting returns the setting that a key of [Config.PerNode] refers to, bound to its field of
 // cfg and with the key as its name. It returns a *setting.Error if the key is malformed, or if the
-// setting cannot differ between nodes. cores is no field of cfg, and is bound to a new variable.
+// setting cannot differ between nodes. cores and client-delay are not fields of cfg, and are bound to a
+// new variable.
 func PerNodeSetting(cfg *node.Config, key string) (setting.Setting, error) {
 	name := setting.NameOf(key)
 	field, ok := setting.Lookup(cfg, name)
-	if name == coresSetting {
+	if isHostSetting(key) {
 		field, ok = setting.Lookup(new(Config), name)
 	}
 	switch {
@@ -71,7 +76,7 @@ func (c *Config) NodeConfig(id uint64) node.Config {
 		return cfg
 	}
 	for key, value := range c.PerNode {
-		if setting.NamesNode(key, id) && !isLinkSetting(key) && setting.NameOf(key) != coresSetting {
+		if setting.NamesNode(key, id) && !isLinkSetting(key) && !isHostSetting(key) {
 			_ = cfg.Set(setting.NameOf(key), value) // ValidatePerNode reports the error
 		}
 	}
@@ -88,13 +93,21 @@ func (c *Config) NodeConfig(id uint64) node.Config {
 }
 
 // CoresOf returns [Config.Cores], or the value of [Config.PerNode] that replaces it for a node.
-func (c *Config) CoresOf(id uint64) float64 {
-	value, ok := c.PerNode[setting.KeyFor(c.PerNode, coresSetting, id)]
-	if !ok {
-		return c.Cores
+func (c *Config) CoresOf(id uint64) float64 { return c.forHost(id).Cores }
+
+// ClientDelayOf returns [Config.ClientDelay], or the value of [Config.PerNode] that replaces it for a node.
+func (c *Config) ClientDelayOf(id uint64) time.Duration { return c.forHost(id).ClientDelay }
+
+// forHost returns a copy of c with the values that Config.PerNode has for the host of a node.
+func (c *Config) forHost(id uint64) *Config {
+	host := *c
+	for key, value := range c.PerNode {
+		if isHostSetting(key) && setting.NamesNode(key, id) {
+			field, _ := setting.Lookup(&host, setting.NameOf(key))
+			_ = field.Set(value) // ValidatePerNode reports the error
+		}
 	}
-	cores, _ := strconv.ParseFloat(value, 64) // ValidatePerNode reports the error
-	return cores
+	return &host
 }
 
 // HasCPUs reports whether [Config.CoresOf] is positive for any node.
@@ -234,7 +247,7 @@ func (c *Config) validateKey(key string, others []string) error {
 	if err := field.Set(value); err != nil {
 		return err
 	}
-	if setting.NameOf(key) == coresSetting { // validateNode does not see it
+	if isHostSetting(key) { // validateNode does not see it
 		if err := field.Validate(); err != nil {
 			return err
 		}
@@ -250,9 +263,9 @@ func (c *Config) validateKey(key string, others []string) error {
 	case isLinkSetting(key) && len(ids) == c.Nodes:
 		return setting.Errorf(key, value, "applies to the links between these nodes and the rest, "+
 			"but nodes=%d leaves no others; for all links, use %s=%s", c.Nodes, name, value)
-	case c.Topology == Kubernetes && !isLinkSetting(key):
-		return setting.Errorf(key, value, "is not supported with topology=kubernetes, "+
-			"whose pods share one command line; only the link-* settings can differ there")
+	case c.Topology == Kubernetes && !isLinkSetting(key): // the pods share one command line
+		return setting.Errorf(key, value, "is not supported with topology=kubernetes; "+
+			"only the link-* settings can differ there")
 	case c.Topology != Processes && slices.Contains(processSettings, name):
 		return setting.Errorf(key, value, "requires topology=processes, because it applies to a whole process")
 	}

@@ -31,14 +31,14 @@ func diskDelays(t *testing.T, m *Matrix) string {
 func TestSimulatedDiskHasADelayByDefault(t *testing.T) {
 	const wal = "topology=simulated storage=wal "
 	for flags, want := range map[string]string{
-		wal: "[1ms 1ms]",
-		wal + "disk-delay=0": "[0s 0s]",
-		wal + "disk-delay=0,1ms": "[0s 0s] [1ms 1ms]",
-		wal + "disk-delay@2=0": "[1ms 0s]",
+		wal:                        "[1ms 1ms]",
+		wal + "disk-delay=0":       "[0s 0s]",
+		wal + "disk-delay=0,1ms":   "[0s 0s] [1ms 1ms]",
+		wal + "disk-delay@2=0":     "[1ms 0s]",
 		wal + "disk-delay@2=0,1ms": "[1ms 0s] [1ms 1ms]",
 		wal + "sync=batched,never": "[1ms 1ms] [1ms 1ms]",
 
-		"topology=simulated storage=memory,wal": "[0s 0s] [1ms 1ms]",
+		"topology=simulated storage=memory,wal":    "[0s 0s] [1ms 1ms]",
 		"topology=processes,simulated storage=wal": "[0s 0s] [1ms 1ms]",
 	} {
 		m, err := expandWith(t, "load", strings.Fields("nodes=2 link-delay=1ms "+flags)...)

@@ -17,13 +17,40 @@ func (s *Settings) waitsForLinks() bool {
 	return s.Cluster.Nodes > 1 && s.Uses("link-delay")
 }
 
+// readServers returns the IDs of the nodes to which the clients send reads until a fault occurs. There is at
+// least one, and all of them have the same client-delay.
+func (s *Settings) readServers() []uint64 {
+	nearest := []uint64{cluster.FirstLeader}
+	if s.Client.Read != "follower" && s.Client.Read != "stale" {
+		return nearest
+	}
+	for id := uint64(cluster.FirstLeader + 1); id <= uint64(s.Cluster.Nodes); id++ {
+		switch extra := s.Cluster.ClientDelayOf(id) - s.Cluster.ClientDelayOf(nearest[0]); {
+		case extra < 0:
+			nearest = []uint64{id}
+		case extra == 0:
+			nearest = append(nearest, id)
+		}
+	}
+	return nearest
+}
+
+// MeanClientDelay returns the mean client-delay of the operations until the leader changes or a node fails.
+func (s *Settings) MeanClientDelay() time.Duration {
+	cfg := s.LoadConfig()
+	toLeader := s.Cluster.ClientDelayOf(cluster.FirstLeader)
+	savedByRead := toLeader - s.Cluster.ClientDelayOf(s.readServers()[0])
+	return toLeader - time.Duration((cfg.ReadRatio+cfg.ScanRatio)*float64(savedByRead))
+}
+
 // shortTimeoutReason checks that attempt-timeout leaves a put the time to reach a quorum.
 func (s *Settings) shortTimeoutReason() string {
 	timeout, _ := time.ParseDuration(s.Get("attempt-timeout")) // 0 means no limit
-	roundTrip := 2 * s.Client.Delay
+	roundTrip := 2 * s.Cluster.ClientDelayOf(cluster.FirstLeader)
 	var causes []string
-	if s.Client.Delay > 0 {
-		causes = append(causes, fmt.Sprint("client-delay=", s.Client.Delay))
+	if roundTrip > 0 {
+		key := setting.KeyFor(s.Cluster.PerNode, "client-delay", cluster.FirstLeader)
+		causes = append(causes, key+"="+s.Get(key))
 	}
 	if path := s.WritePath(); path.LinkDelay > 0 && s.waitsForLinks() {
 		roundTrip += 2 * (path.LinkDelay - path.LinkJitter)

@@ -40,6 +40,11 @@ func TestPerNodeErrors(t *testing.T) {
 		"snapshot-rate@3: 1MB/s, events: join at 1s": "has no effect without an event that changes the leader",
 		"chunk-size: 1MiB, max-message-size@3: 1KiB": "node 3: chunk-size=1MiB exceeds max-message-size=1KiB",
 		"link-delay@3: 1ms, topology: external":      "remove --endpoints",
+		"client-delay@4: 1ms":                        "refers to node 4",
+		"client-delay@3: 1s":                         "250ms",
+		"client-delay@3: 1ms, topology: external":    "remove --endpoints",
+		"client-delay@3: 1ms, topology: kubernetes":  "only the link-* settings can differ there",
+		"client-delay@1: 5ms, attempt-timeout: 9ms":  "10ms that a put takes with client-delay@1=5ms",
 		"codec@3: proto, topology: kubernetes":       "only the link-* settings can differ there",
 
 		"chunking: none, value-size: 1MiB, max-message-size@3: 64KiB": "does not fit into max-message-size=64KiB",

@@ -63,7 +63,7 @@ func (s *Settings) unsimulatedReason(metric string) string {
 		return "metric leader-cpu has no value with cores=0"
 	case timesCatchUp && !s.limitsCatchUp():
 		return "the speed of a catch-up" + unlimited + "link-bandwidth or link-delay"
-	case s.Load.Rate > 0, s.Load.ThinkTime > 0, s.Client.Delay > 0:
+	case s.Load.Rate > 0, s.Load.ThinkTime > 0, s.MeanClientDelay() > 0:
 		return ""
 	}
 
@@ -100,7 +100,8 @@ func (s *Settings) unlimitedLoopReason(b maxBandwidth) string {
 	case cfg.ReadRatio+cfg.ScanRatio+cfg.RMWRatio > 0 && s.responsesWait(b):
 		return ""
 	case !hasWrites && !readsAskQuorum:
-		return "a closed loop of reads that one node serves alone" + unlimited + "a rate, client-delay or nic-bandwidth"
+		return "a closed loop of reads that one node serves alone" + unlimited +
+			"a rate, client-delay or nic-bandwidth" + s.onEveryReadServer()
 	case !hasWrites:
 		return "a closed loop of reads" + unlimited + "a rate, or link-delay" + s.onEveryQuorum()
 	case s.Cluster.Nodes == 1:
@@ -128,6 +129,14 @@ func (s *Settings) onEveryQuorum() string {
 	return ", on enough nodes that no quorum avoids it"
 }
 
+// onEveryReadServer is like onEveryQuorum, for reads that need no quorum.
+func (s *Settings) onEveryReadServer() string {
+	if len(s.Cluster.PerNode) == 0 {
+		return ""
+	}
+	return ", on every node that serves them"
+}
+
 // writesWait reports whether simulated hardware delays every write to the first leader.
 func (s *Settings) writesWait(b maxBandwidth) bool {
 	c := s.ClusterConfig()
@@ -141,11 +150,8 @@ func (s *Settings) writesWait(b maxBandwidth) bool {
 
 // responsesWait reports whether each node that serves reads has a simulated interface.
 func (s *Settings) responsesWait(b maxBandwidth) bool {
-	servers := s.NodeConfigs()
-	if s.Client.Read != "follower" && s.Client.Read != "stale" {
-		servers = servers[:cluster.FirstLeader]
-	}
-	return !slices.ContainsFunc(servers, func(cfg node.Config) bool { return !b.isLimit(cfg.NICBandwidth) })
+	c := s.ClusterConfig()
+	return !slices.ContainsFunc(s.readServers(), func(id uint64) bool { return !b.isLimit(c.NodeConfig(id).NICBandwidth) })
 }
 
 // limitsCatchUp reports whether anything other than the CPU may limit a node that catches up.

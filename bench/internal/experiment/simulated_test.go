@@ -45,6 +45,13 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		"nic-bandwidth@1=1Gbps op=get":            "",
 		"nic-bandwidth@1=1Gbps op=get read=stale": "one node serves alone",
 
+		"client-delay@1=1ms":                                           "",
+		"client-delay@2+3=1ms":                                         "link-delay",
+		"client-delay@1=1ms op=get read=lease":                         "",
+		"client-delay@1=1ms op=mixed read=stale":                       "",
+		"client-delay@1+2=1ms op=get read=stale":                       "on every node that serves them",
+		"client-delay@1+2=1ms op=get read=stale nic-bandwidth@3=1Gbps": "",
+
 		"nic-bandwidth=10Gbps":                          "clients=64 with value-size=256 cannot fill",
 		"nic-bandwidth=10Gbps op=get read=lease":        "cannot fill",
 		"link-bandwidth=10Gbps":                         "cannot fill",

@@ -199,7 +199,7 @@ func estimateLatency(s *experiment.Settings) time.Duration {
 	cfg := s.LoadConfig()
 	replicatedBytes := bytesInFlight * (1 - cfg.ReadRatio - cfg.ScanRatio)
 	seconds = max(seconds, s.TransferTime(replicatedBytes, bytesInFlight-replicatedBytes).Seconds())
-	seconds += 2 * s.Client.Delay.Seconds()
+	seconds += 2 * s.MeanClientDelay().Seconds()
 
 	roundTrips := 1.0
 	if path.PeerTransport == transport.PeerTransportUnary && path.ChunkSize > 0 { // each chunk waits for its response

@@ -97,6 +97,31 @@ measure: {warmup: 100ms, duration: 2s, repetitions: 1}`, func(*options) {})
 	}
 }
 
+func TestClientDelaysMatchArithmetic(t *testing.T) {
+	// The clients are next to node 3, and the leader has a quorum in its own region.
+	const reads = "link-delay@3: 15ms, client-delay@1+2: 15ms, op: get, read: "
+	// The clients are next to the first leader, which has only one possible successor.
+	const puts = "nodes: 2, link-delay: 25ms, client-delay@2: 45ms"
+	for settings, wantMillis := range map[string]float64{
+		puts: 2 * 25,
+		puts + ", events: transfer-leadership at 100ms": 2*45 + 2*25,
+
+		reads + "linearizable": 30,
+		reads + "follower":     30,
+		reads + "stale":        0,
+	} {
+		run, _, err := tryExecute(t, `
+fixed: {topology: simulated, cores: 0, keys: 8, rate: 20, arrivals: even, `+settings+`}
+measure: {warmup: 1s, duration: 3s, repetitions: 1}`, func(*options) {})
+		require.NoError(t, err, settings)
+		require.Len(t, run.Trials, 1, settings)
+		p50, ok := results.MetricByKey(results.MetricP50).Value(&run.Trials[0])
+		require.True(t, ok, settings)
+		t.Logf("%s: p50 is %v", settings, time.Duration(p50))
+		assert.InDelta(t, wantMillis, p50/1e6, 1, settings)
+	}
+}
+
 func TestWritesPerFsyncMatchArithmetic(t *testing.T) {
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, storage: wal, keys: 8, clients: 4, link-delay: 2ms,

@@ -167,7 +167,7 @@ func describeLink(v *results.Variant) string {
 	keys := slices.DeleteFunc([]string{"nic-bandwidth", "client-delay"}, func(name string) bool {
 		return slices.Contains([]string{"", "0", "0s"}, v.Config[name])
 	})
-	for _, name := range []string{"link-delay", "link-bandwidth", "nic-bandwidth"} {
+	for _, name := range []string{"link-delay", "link-bandwidth", "nic-bandwidth", "client-delay"} {
 		keys = append(keys, v.PerNodeKeys(name)...)
 	}
 	for _, key := range keys {

@@ -32,7 +32,7 @@ func TestOnlyMeasuredClientsCrossTheSimulatedNetwork(t *testing.T) {
 			assert.InDelta(t, want, time.Since(start), float64(time.Millisecond), "calls=%s", o.Calls)
 		}
 
-		o := driver.Options{Endpoints: c.Endpoints(), Dial: c.Dial, Delay: delay}
+		o := driver.Options{Endpoints: c.Endpoints(), Dial: c.Dial, Delays: cluster.ClientDelays{Default: delay}}
 		write := put("a", strings.Repeat("x", size))
 		check(o.Unmeasured(), write, 0)
 		check(o.Unmeasured(), get("a"), 0)
