@@ -58,6 +58,9 @@ type Config struct {
 	DeadConnTimeout time.Duration
 	// DetectCrashes enables the calls to [Handler.SuspectCrash].
 	DetectCrashes bool
+	// IsLeader reports whether this node leads, in which case it keeps the idle connections that carry its
+	// appends out of TCP's slow start. It is called concurrently and must not block. Nil disables that.
+	IsLeader func() bool
 	// Faults are injected into the links to all peers until [Transport.SetFaults] changes them. The
 	// zero value injects none.
 	Faults Faults

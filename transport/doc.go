@@ -53,6 +53,9 @@
 // own queue, goroutine and connection, and preserves the order of its entries. Snapshots use a
 // third connection.
 //
+// While [Config.IsLeader] is true, an idle lane for appends sends a few bytes every 150 ms, so that TCP
+// keeps its congestion window. They never reach the peer's [Handler.Step].
+//
 // # Pipelining, flow control and backpressure
 //
 // With [PeerTransportStream], a lane pipelines its frames on one long-lived stream, and the

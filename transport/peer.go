@@ -73,13 +73,6 @@ func (p *peer) send(m *pb.Message) {
 		p.lanes[len(p.lanes)-1].enqueue(m)
 	default:
 		p.lanes[0].enqueue(m)
-		// TCP falls back to slow start on an idle connection, which would cost the next large entry
-		// several round trips. A copy of each periodic heartbeat keeps the log lane warm, and the
-		// duplicate is harmless to Raft. Heartbeats with a context confirm reads, and are sent once.
-		isPeriodicHeartbeat := m.GetType() == pb.MsgHeartbeat && len(m.GetContext()) == 0
-		if isPeriodicHeartbeat && len(p.lanes) > 1 {
-			p.lanes[1].enqueue(m)
-		}
 	}
 }
 

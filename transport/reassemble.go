@@ -108,7 +108,8 @@ func (r *reassembler) forget(from uint64) {
 	delete(r.peers, from)
 }
 
-// begin replaces the partial entry with a new one of total bytes.
+// begin replaces the partial entry with a new one of total bytes. An unfinished entry is not an error,
+// because [lane.keepWarm] leaves one behind.
 func (p *partialEntry) begin(header *pb.Message, total uint64, now time.Time) error {
 	p.discard()
 	switch {

@@ -58,7 +58,8 @@ func (u *unarySender) send(f *frame) error {
 		return err
 	}
 	if f.unordered {
-		err = u.startCall(conn, *f) // the lane reuses f
+		own := *f // the lane reuses f
+		err = u.startCall(func() error { return u.call(conn, &own) })
 	} else {
 		err = u.call(conn, f)
 	}
@@ -69,8 +70,8 @@ func (u *unarySender) send(f *frame) error {
 	return nil
 }
 
-// startCall sends f in the background. If that fails, so does the sender.
-func (u *unarySender) startCall(conn *grpc.ClientConn, f frame) error {
+// startCall makes a call in the background. If that fails, so does the sender.
+func (u *unarySender) startCall(call func() error) error {
 	select {
 	case <-u.stopped: // a lane with a backlog does not watch done
 		return u.failure
@@ -79,7 +80,7 @@ func (u *unarySender) startCall(conn *grpc.ClientConn, f frame) error {
 	u.slots <- struct{}{} // calls end when they time out or the sender is canceled
 	u.calls.Go(func() {
 		defer func() { <-u.slots }()
-		if u.call(conn, &f) != nil {
+		if call() != nil {
 			u.cancel()
 		}
 	})
@@ -88,12 +89,17 @@ func (u *unarySender) startCall(conn *grpc.ClientConn, f frame) error {
 
 // call sends f and waits for the response.
 func (u *unarySender) call(conn *grpc.ClientConn, f *frame) error {
+	req := u.conn.codec.frameMessage(f)
+	return u.invoke(conn, transportv1.RaftTransport_Send_FullMethodName, req, new(transportv1.FrameAck))
+}
+
+// invoke makes one RPC, and records its round-trip time or its failure.
+func (u *unarySender) invoke(conn *grpc.ClientConn, method string, req, resp any) error {
 	ctx, cancel := context.WithTimeout(u.ctx, unaryTimeout)
 	defer cancel()
 
 	start := time.Now()
-	err := conn.Invoke(ctx, transportv1.RaftTransport_Send_FullMethodName,
-		u.conn.codec.frameMessage(f), new(transportv1.FrameAck), grpc.StaticMethod())
+	err := conn.Invoke(ctx, method, req, resp, grpc.StaticMethod())
 	if err != nil {
 		if status.Code(err) != codes.Canceled {
 			u.callFailure.CompareAndSwap(nil, new(err))

@@ -240,15 +240,3 @@ func TestIdleLaneReconnectsToRestartedPeer(t *testing.T) {
 		})
 	})
 }
-
-// Heartbeats keep every lane's TCP connection out of slow start.
-func TestHeartbeatsAreSentOnEveryLane(t *testing.T) {
-	forEachLayout(t, func(t *testing.T, cfg Config) {
-		a, b := startPair(t, cfg)
-		beat := heartbeat(1, 2)
-		beat.Context = nil
-		a.transport.Send([]*pb.Message{beat})
-		lanes := map[string]int{LanesSplit: 2, LanesShared: 1}[cfg.Lanes]
-		b.waitFor(t, "the heartbeats", func() bool { return len(b.stepped) == lanes })
-	})
-}

@@ -1,0 +1,48 @@
+package transport
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+func TestOnlyALeaderKeepsItsLogLaneWarm(t *testing.T) {
+	forEachLayout(t, func(t *testing.T, cfg Config) {
+		synctest.Test(t, func(t *testing.T) {
+			var leads atomic.Bool
+			cfg.Chunking = ChunkingFragment
+			cfg.ChunkSize = 1024
+			leaderCfg := cfg
+			leaderCfg.IsLeader = leads.Load
+			a, b := startMixedPairInMemory(t, leaderCfg, cfg)
+
+			// The peer acknowledges each filler, which yields a round-trip time.
+			countFillers := func() int {
+				settle()
+				before := a.peerStats().RoundTrips.Snapshot().Count()
+				time.Sleep(10 * maxIdleTime)
+				return int(a.peerStats().RoundTrips.Snapshot().Count() - before)
+			}
+			assert.Zero(t, countFillers(), "as a follower")
+			leads.Store(true)
+			assert.InDelta(t, 10, countFillers(), 1, "as the leader")
+			require.NoError(t, a.transport.SetFaults(nil, Faults{Partition: true}))
+			assert.Zero(t, countFillers(), "in a partition")
+			require.NoError(t, a.transport.SetFaults(nil, Faults{}))
+			assert.InDelta(t, 10, countFillers(), 1, "after the partition")
+			leads.Store(false)
+			assert.Zero(t, countFillers(), "as a former leader")
+			b.withLock(func() { assert.Zero(t, b.steps, "no filler reaches Raft") })
+
+			fragmented := appendMessage(5, 10*cfg.ChunkSize)
+			a.transport.Send([]*pb.Message{fragmented})
+			b.waitForEntries(t, fragmented)
+			a.withLock(func() { assert.Empty(t, a.unreachable) })
+		})
+	})
+}
