@@ -33,7 +33,7 @@ var evidenceByCounter = map[string]Evidence{
 		Observed: "the data in flight never filled the window", Load: "a link-delay", SizeSetting: "grpc-window",
 	},
 	"tcp_buffer_reached": {
-		Observed: "the data in flight never filled the buffer", Load: "larger values and a longer link-delay",
+		Observed: "the data in flight never filled the buffer", Load: "more data on a long link without loss",
 		NeedsWrites: true,
 	},
 	"chunk_size_reached": {
