@@ -36,7 +36,8 @@ const (
 
 // fixedSeeds are cheap, and together put every law to the test. They include large values that
 // cross the edges of a window (2559 and 3294), trials with very different numbers of requests
-// (278), and a join during a disk stall (452). A change to newScenario calls for new ones.
+// (278), a join during a disk stall (452), and packet loss (1672 and 3294). A change to newScenario
+// calls for new ones.
 var fixedSeeds = []uint64{278, 281, 452, 1088, 1672, 2559, 3294, 4196}
 
 // TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.

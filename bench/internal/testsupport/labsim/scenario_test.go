@@ -68,10 +68,7 @@ func newScenario(seed uint64) *scenario {
 				cores = "0"
 			}
 			s.flags = append(s.flags, "--cores", cores)
-			if s.linkDelay > 0 {
-				s.set("link-loss", oneOf(r, 0, 0, 0.001, 0.01))
-				s.set("tcp-buffer", oneOf(r, "", "", "64KiB"))
-			}
+			s.drawTCP(r)
 			return s
 		}
 	}
@@ -109,6 +106,17 @@ func (s *scenario) drawHardware(r *rand.Rand) {
 	if s.nodes > 2 && r.IntN(6) == 0 { // a distant node makes no quorum faster
 		s.set("link-delay@3", s.linkDelay+20*ms)
 	}
+}
+
+func (s *scenario) drawTCP(r *rand.Rand) {
+	if s.linkDelay == 0 {
+		return
+	}
+	if loss := oneOf(r, 0, 0, 0.02, 0.005); loss > 0 {
+		s.set("link-loss", loss)
+		s.set("warmup", time.Second) // the default waits for dozens of losses, which no law needs
+	}
+	s.set("tcp-buffer", oneOf(r, "", "", "64KiB"))
 }
 
 func (s *scenario) drawLoad(r *rand.Rand) {
