@@ -355,6 +355,7 @@ func TestDelayDoesNotLimitThroughput(t *testing.T) {
 			return time.Since(start)
 		}
 		assert.Equal(t, 9*2*delay, echo())
+		echo() // the last round has left the window just too small
 		assert.Equal(t, 2*delay, echo())
 	})
 }

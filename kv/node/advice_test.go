@@ -44,7 +44,7 @@ func (l adviceLoad) expectLatency(t *testing.T, settings string, shortest, longe
 	results := virtualLoad{
 		settings: settings,
 		flows:    []flow{{op: putOp(l.valueSize), clients: l.clients}},
-		warmup:   2 * longest,
+		warmup:   max(2*longest, 7*l.delay), // outlasts slow start
 		duration: 2 * longest,
 	}.run(t)
 	wantThroughputBetween(float64(l.clients), shortest, longest)(t, results[0])

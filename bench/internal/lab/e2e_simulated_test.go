@@ -251,7 +251,9 @@ func TestOpenLoopKeepsItsRateOverALongLink(t *testing.T) {
 	run := execute(t, `
 name: x
 fixed: {topology: simulated, cores: 0, rate: 1000, link-delay: 100ms}
-measure: {warmup: 300ms, duration: 500ms, repetitions: 1}`, nil)
+measure: {warmup: 300ms, duration: 500ms, repetitions: 1}`, func(o *options) {
+		o.experiment.Measure.FixedWarmup = false // it has to outlast slow start
+	})
 	trial := &run.Trials[0]
 	require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
 	assert.InEpsilon(t, int64(200*time.Millisecond), trial.Response["all"].P99Ns, 0.02)
