@@ -39,7 +39,7 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 		dir = o.Dir.Path
 		o.Verify = true
 		o.run.Environment.MemoryBytes = 0
-		o.show = func(p *study.Progress) {
+		o.show = func(*study.Progress) {
 			maxInProgress = max(maxInProgress, trialsInProgress(t, dir))
 		}
 	})

@@ -3,7 +3,6 @@ package study
 import (
 	"time"
 
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/load"
 )
@@ -91,8 +90,6 @@ func (r *Runner) Estimate() (trials int, duration time.Duration) {
 	c := r.newClock(plan)
 	return plan.countTrials() + len(plan.Profiles), c.total()
 }
-
-func isSimulated(v *experiment.Variant) bool { return v.Settings.IsSimulated() }
 
 // newClock estimates the duration of a plan.
 func (r *Runner) newClock(plan Plan) clock {
