@@ -109,7 +109,7 @@ func BenchmarkCluster(b *testing.B) {
 	buildServer := sync.OnceValues(
 		exec.CommandContext(b.Context(), "go", "build", "-o", serverBin, "raftlab/cmd/raftkv").CombinedOutput)
 
-	for _, topology := range []string{cluster.InProcess, cluster.Processes} {
+	for _, topology := range []string{cluster.InProcess, cluster.MultiProcess} {
 		for _, v := range allVariants() {
 			// The testing package calls a sub-benchmark several times to find b.N, and again for each
 			// -count. All calls share one warm cluster, which isn't started unless -bench selects it.
@@ -119,7 +119,7 @@ func BenchmarkCluster(b *testing.B) {
 				if bed == nil {
 					s := labSettings(b, v.settings)
 					s.Cluster.Topology = topology
-					if topology == cluster.Processes {
+					if topology == cluster.MultiProcess {
 						out, err := buildServer()
 						require.NoError(b, err, "build raftkv: %s", out)
 						s.Cluster.ServerBin = serverBin

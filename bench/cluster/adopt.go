@@ -15,7 +15,7 @@ import (
 // Close kills only those.
 func Adopt(endpoints []string, processes []*Process, findLeader func(ctx context.Context) (int, error)) *Cluster {
 	c := &Cluster{
-		cfg:               Config{Topology: Processes, Endpoints: endpoints},
+		cfg:               Config{Topology: MultiProcess, Endpoints: endpoints},
 		isAdopted:         true,
 		findAdoptedLeader: findLeader,
 		adding:            make(chan struct{}, 1),

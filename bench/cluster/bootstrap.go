@@ -20,7 +20,7 @@ const certificateValidity = 60 * 24 * time.Hour
 
 // bootstrap starts all nodes and forms a cluster of them.
 func (c *Cluster) bootstrap(ctx context.Context) (err error) {
-	if c.cfg.Topology == Processes {
+	if c.cfg.Topology == MultiProcess {
 		if c.serverBin, err = FindServer(c.cfg.ServerBin); err != nil {
 			return err
 		}

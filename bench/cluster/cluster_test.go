@@ -27,8 +27,8 @@ import (
 
 func topologies() map[string]cluster.Config {
 	return map[string]cluster.Config{
-		"in-process": {Topology: cluster.InProcess},
-		"processes":  {Topology: cluster.Processes, ServerBin: serverBin},
+		"in-process":    {Topology: cluster.InProcess},
+		"multi-process": {Topology: cluster.MultiProcess, ServerBin: serverBin},
 	}
 }
 
@@ -89,7 +89,7 @@ func TestGracefulStop(t *testing.T) {
 
 func TestPause(t *testing.T) {
 	testutil.SkipIfShort(t)
-	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
+	c := clustertest.Start(t, cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin})
 	ctx := testutil.Context(t)
 	leader, err := c.Leader(ctx)
 	require.NoError(t, err)
@@ -145,11 +145,11 @@ func TestStartFails(t *testing.T) {
 			want: "endpoint 127.0.0.1:1",
 		},
 		"no server": {
-			cfg:  cluster.Config{Topology: cluster.Processes, ServerBin: "/nonexistent/raftkv"},
+			cfg:  cluster.Config{Topology: cluster.MultiProcess, ServerBin: "/nonexistent/raftkv"},
 			want: "server-bin",
 		},
 		"no raftkv": {
-			cfg:  cluster.Config{Topology: cluster.Processes, ServerBin: "/bin/false"},
+			cfg:  cluster.Config{Topology: cluster.MultiProcess, ServerBin: "/bin/false"},
 			want: "exited before it was ready",
 		},
 	} {
@@ -165,7 +165,7 @@ func TestStartFails(t *testing.T) {
 // cluster of processes, prints their PIDs and waits to be killed.
 func runParent() int {
 	c, err := cluster.Start(context.Background(), cluster.Config{
-		Topology: cluster.Processes, ServerBin: os.Getenv("RAFTLAB_TEST_PARENT"),
+		Topology: cluster.MultiProcess, ServerBin: os.Getenv("RAFTLAB_TEST_PARENT"),
 	})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

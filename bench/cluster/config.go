@@ -18,12 +18,17 @@ import (
 
 // Values of [Config.Topology].
 const (
-	InProcess  = "in-process" // the nodes run in this process
-	Processes  = "processes"  // each node runs in a child process
-	Simulated  = "simulated"  // the nodes run in this process, in the virtual time of testing/synctest
-	Kubernetes = "kubernetes" // each node runs in a pod
-	External   = "external"   // the cluster already exists, and is neither started nor stopped
+	InProcess    = "in-process"    // the nodes run in this process
+	MultiProcess = "multi-process" // each node runs in a child process
+	Simulated    = "simulated"     // the nodes run in this process, in the virtual time of testing/synctest
+	Kubernetes   = "kubernetes"    // each node runs in a pod
+	External     = "external"      // the cluster already exists, and is neither started nor stopped
 )
+
+// Processes is the former name of [MultiProcess].
+//
+// Deprecated: Use [MultiProcess].
+const Processes = MultiProcess
 
 // Values of [Config.TLS].
 const (
@@ -37,7 +42,7 @@ const maxBasePort = 64_500
 // Config describes a cluster. The zero value describes three nodes in this process.
 type Config struct {
 	// Topology determines where the nodes run. The default is [InProcess].
-	Topology string `setting:"topology" values:"in-process,processes,simulated,kubernetes,external" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; processes: in child processes; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
+	Topology string `setting:"topology" values:"in-process,multi-process,simulated,kubernetes,external" aliases:"processes=multi-process" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; multi-process: each in a child process; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
 	// Nodes is the number of nodes. The default is 3.
 	Nodes int `setting:"nodes" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
 	// Cores is the number of this machine's cores that each node of the [Simulated] topology has. It can
@@ -63,16 +68,16 @@ type Config struct {
 	// Seed seeds the random delays of the network in the [Simulated] topology. It does not make a run
 	// reproducible, because goroutine scheduling and election timeouts remain random.
 	Seed uint64
-	// ServerBin is the raftkv executable for the [Processes] topology. If it is empty, [FindServer]
+	// ServerBin is the raftkv executable for the [MultiProcess] topology. If it is empty, [FindServer]
 	// searches for one.
-	ServerBin string `setting:"server-bin" evidence:"always" usage:"path to the raftkv executable for topology=processes (default: the raftkv next to raftbench, or else the one on PATH)"`
+	ServerBin string `setting:"server-bin" evidence:"always" usage:"path to the raftkv executable for topology=multi-process (default: the raftkv next to raftbench, or else the one on PATH)"`
 	// Explicit names the settings of Node that ServerBin must use even if they have their default value.
 	// Another build may have other defaults, and keeps them for the settings that are not named.
 	Explicit []string
-	// ServerArgs are further arguments for raftkv serve in the [Processes] topology, such as
+	// ServerArgs are further arguments for raftkv serve in the [MultiProcess] topology, such as
 	// --log-level=debug.
 	ServerArgs []string
-	// LogDir is an existing directory in which the nodes of the [Processes] topology keep their whole
+	// LogDir is an existing directory in which the nodes of the [MultiProcess] topology keep their whole
 	// logs; see [Cluster.LogFile]. [Cluster.Close] leaves them there. By default, there is only
 	// [Node.Output].
 	LogDir string
@@ -114,7 +119,8 @@ type RemoteNodes interface {
 }
 
 func (c *Config) setDefaults() {
-	c.Topology = cmp.Or(c.Topology, InProcess)
+	topology, _ := setting.Lookup(c, "topology")
+	c.Topology = topology.Unalias(cmp.Or(c.Topology, InProcess))
 	c.Nodes = cmp.Or(c.Nodes, 3)
 	c.Node = c.Node.WithDefaults()
 	c.TLS = cmp.Or(c.TLS, TLSOff)
@@ -128,7 +134,7 @@ func (c *Config) validate() error {
 		return errors.New("topology=external requires endpoints")
 	case c.Topology == Simulated && !timer.IsVirtual():
 		return setting.Errorf("topology", c.Topology, "requires virtual time: call Start inside synctest.Test")
-	case (c.Topology == InProcess || c.Topology == Processes) && timer.IsVirtual():
+	case (c.Topology == InProcess || c.Topology == MultiProcess) && timer.IsVirtual():
 		return setting.Errorf("topology", c.Topology, "would stop the clock of synctest.Test; use topology=simulated")
 	case c.Topology == Simulated && c.BasePort != 0:
 		return setting.Errorf("base-port", c.BasePort, "has no effect with topology=simulated, which opens no ports")
@@ -136,7 +142,7 @@ func (c *Config) validate() error {
 		return errors.New("cores requires topology=simulated and Config.Meter, which only raftbench run provides")
 	case c.BasePort < 0 || c.BasePort > maxBasePort:
 		return setting.Errorf("base-port", c.BasePort, "must be between 0 and %d", maxBasePort)
-	case c.Topology != Processes && (c.LogDir != "" || len(c.ServerArgs) > 0):
+	case c.Topology != MultiProcess && (c.LogDir != "" || len(c.ServerArgs) > 0):
 		return setting.Errorf("topology", c.Topology, "does not support Config.LogDir and Config.ServerArgs")
 	}
 	if err := setting.Validate(c); err != nil || len(c.PerNode) == 0 {

@@ -16,12 +16,12 @@
 //
 // [Config.Topology] determines where the nodes run, and which faults can be injected:
 //
-//	topology     the nodes run                     kill, restart   pause   link and disk faults
-//	in-process   in this process, over loopback    yes             no      yes
-//	processes    as `raftkv serve` subprocesses    yes             yes     yes
-//	simulated    in this process, in virtual time  yes             no      yes
-//	kubernetes   in pods on several hosts          no              no      yes
-//	external     in an existing cluster            no              no      no
+//	topology       the nodes run                     kill, restart   pause   link and disk faults
+//	in-process     in this process, over loopback    yes             no      yes
+//	multi-process  as `raftkv serve` subprocesses    yes             yes     yes
+//	simulated      in this process, in virtual time  yes             no      yes
+//	kubernetes     in pods on several hosts          no              no      yes
+//	external       in an existing cluster            no              no      no
 //
 // The other operations fail with [ErrUnsupported]. Child processes exit together with this process,
 // even if it is killed.

@@ -51,7 +51,7 @@ func TestNothingDurableIsLost(t *testing.T) {
 
 func killAllRepeatedly(t *testing.T, batching string, rounds int) {
 	// With such a low threshold, the nodes constantly take snapshots and truncate the WAL.
-	cfg := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durableConfig("batched", 64<<10)}
+	cfg := cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, Node: durableConfig("batched", 64<<10)}
 	cfg.Node.Batching = batching
 	cfg.Node.DiskDelay = 5 * time.Millisecond // a strategy may wait only on a slow disk
 	c := clustertest.Start(t, cfg)
@@ -78,7 +78,7 @@ func killAllRepeatedly(t *testing.T, batching string, rounds int) {
 
 // A node that has lost its data directory is rejected, and a new node can take its place.
 func TestNodeWithLostDataIsReplaced(t *testing.T) {
-	cfg := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durableConfig("batched", 64<<20)}
+	cfg := cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, Node: durableConfig("batched", 64<<20)}
 	c := clustertest.Start(t, cfg)
 	ctx := testutil.Context(t)
 	require.NoError(t, c.Node(3).Kill())
@@ -106,7 +106,7 @@ func TestNodeWithLostDataIsReplaced(t *testing.T) {
 // The kernel's reaction to a killed process is enough for an election. The election timeout is
 // longer than the test may take.
 func TestKilledLeaderIsReplacedWithoutATimeout(t *testing.T) {
-	cfg := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin}
+	cfg := cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin}
 	cfg.Node.ElectionTicks = 100_000
 	cfg.Node.Tick = 20 * time.Millisecond
 	c := clustertest.Start(t, cfg)

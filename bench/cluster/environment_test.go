@@ -39,7 +39,7 @@ func TestServersGetAMinimalEnvironment(t *testing.T) {
 	assert.Equal(t, []string{"GOGC=77"}, subprocess.WithheldEnv())
 
 	t.Run("raftkv", func(t *testing.T) {
-		c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
+		c := clustertest.Start(t, cluster.Config{Topology: cluster.MultiProcess, Nodes: 1, ServerBin: serverBin})
 		assert.Equal(t, minimal, environmentOf(t, c.Node(1).PID))
 	})
 

@@ -74,7 +74,7 @@ func TestLossyNetwork(t *testing.T) {
 	unary.Node.PeerTransport = transport.PeerTransportUnary
 	unary.Node.Tick = 50 * time.Millisecond
 	all["unary"] = unary
-	for _, topology := range []string{cluster.InProcess, cluster.Processes} {
+	for _, topology := range []string{cluster.InProcess, cluster.MultiProcess} {
 		preset := withFastElections(cluster.Config{Topology: topology, ServerBin: serverBin})
 		preset.Node.LinkDelay = faults.Delay
 		preset.Node.LinkJitter = faults.Jitter

@@ -54,7 +54,7 @@ func testHandshakeFlood(t *testing.T, tls string) {
 	if strict {
 		numAttackers = 10_000
 	}
-	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, TLS: tls})
+	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, TLS: tls})
 	cfg.Node.HTTPAddr = "127.0.0.1:0"
 	c := clustertest.Start(t, cfg)
 	ctx := testutil.ContextWithTimeout(t, 3*period+2*time.Minute)

@@ -58,7 +58,7 @@ func TestPausedFollowerKeepsMemoryBounded(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const value = 64 << 10
 	const keys = 200
-	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
+	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin})
 	n := &cfg.Node
 	n.LogRetention = 4 << 20
 	n.AdmissionBytes = 4 << 20
@@ -145,7 +145,7 @@ func TestLargeValuesCauseNoElection(t *testing.T) {
 			cfg := node.DefaultConfig()
 			cfg.Lanes = lanes
 			cfg.Tick = tick
-			c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: cfg})
+			c := clustertest.Start(t, cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, Node: cfg})
 			ctx := testutil.ContextWithTimeout(t, 5*time.Minute)
 			leader, err := c.Leader(ctx)
 			require.NoError(t, err)
@@ -190,7 +190,7 @@ func TestFollowerRecoversFromOversizedEntry(t *testing.T) {
 			if chunking == "raft" {
 				cfg.ChunkSize = 64 << 10
 			}
-			clusterConfig := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: cfg}
+			clusterConfig := cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, Node: cfg}
 			c := clustertest.Start(t, clustertest.WithStableLeader(clusterConfig))
 			ctx := testutil.Context(t)
 			leader, err := c.Leader(ctx)

@@ -266,8 +266,8 @@ func (c *Config) validateKey(key string, others []string) error {
 	case c.Topology == Kubernetes && !isLinkSetting(key): // the pods share one command line
 		return setting.Errorf(key, value, "is not supported with topology=kubernetes; "+
 			"only the link-* settings can differ there")
-	case c.Topology != Processes && slices.Contains(processSettings, name):
-		return setting.Errorf(key, value, "requires topology=processes, because it applies to a whole process")
+	case c.Topology != MultiProcess && slices.Contains(processSettings, name):
+		return setting.Errorf(key, value, "requires topology=multi-process, because it applies to a whole process")
 	}
 	for _, other := range others {
 		for _, id := range ids {

@@ -25,7 +25,7 @@ import (
 // disables.
 func TestSessionFailsOverFromPausedLeader(t *testing.T) {
 	testutil.SkipIfShort(t)
-	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
+	c := clustertest.Start(t, cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin})
 	cl, err := client.New(client.Config{
 		Endpoints: c.Endpoints(), AttemptTimeout: 500 * time.Millisecond,
 		DialOptions: []grpc.DialOption{grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: time.Hour})},

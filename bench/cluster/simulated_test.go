@@ -48,14 +48,14 @@ func TestSimulatedRejects(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		for want, cfg := range map[string]cluster.Config{
-			"opens no ports":              {BasePort: 20_000},
-			"requires topology=processes": {PerNode: map[string]string{"gogc@2": "50"}},
+			"opens no ports":                  {BasePort: 20_000},
+			"requires topology=multi-process": {PerNode: map[string]string{"gogc@2": "50"}},
 		} {
 			cfg.Topology = cluster.Simulated
 			_, err := cluster.Start(t.Context(), cfg)
 			assert.ErrorContains(t, err, want)
 		}
-		for _, topology := range []string{"", cluster.Processes} {
+		for _, topology := range []string{"", cluster.MultiProcess, "processes"} { // the last one is an alias
 			_, err := cluster.Start(t.Context(), cluster.Config{Topology: topology})
 			assert.ErrorContains(t, err, "use topology=simulated")
 		}

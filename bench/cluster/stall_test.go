@@ -35,7 +35,7 @@ func TestStall(t *testing.T) {
 	testutil.SkipIfShort(t)
 	window := 10 * time.Second
 	stall := time.Second
-	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
+	c := clustertest.Start(t, cluster.Config{Topology: cluster.MultiProcess, Nodes: 1, ServerBin: serverBin})
 	client, err := builtin.Raftkv().NewClient(driver.Options{Endpoints: c.Endpoints(), Conns: 1})
 	require.NoError(t, err)
 	defer func() {

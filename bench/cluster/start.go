@@ -117,7 +117,7 @@ func (c *Cluster) startOnLoopback(ctx context.Context, previous *Node, cfg node.
 			cfg.Addr = FreeAddress()
 			cfg.PeerAddr = FreeAddress()
 		}
-		if c.cfg.Topology == Processes {
+		if c.cfg.Topology == MultiProcess {
 			n, err = c.startChildNode(ctx, cfg)
 		} else {
 			n, err = startLocalNode(node.Options{Config: cfg})

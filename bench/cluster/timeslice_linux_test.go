@@ -43,7 +43,7 @@ func TestShortTimeSlices(t *testing.T) {
 	}
 	checked.Wait()
 	ctx := testutil.Context(t)
-	c, err := cluster.Start(ctx, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
+	c, err := cluster.Start(ctx, cluster.Config{Topology: cluster.MultiProcess, Nodes: 1, ServerBin: serverBin})
 	require.NoError(t, err)
 	defer func() {
 		assert.NoError(t, c.Close())

@@ -63,7 +63,9 @@ func (coresFlag) Set(string) error {
 }
 
 func newClusterCommand() *cobra.Command {
-	cfg := cluster.Config{Topology: cluster.Processes, Nodes: 3, Node: node.DefaultConfig(), PerNode: map[string]string{}}
+	cfg := cluster.Config{
+		Topology: cluster.MultiProcess, Nodes: 3, Node: node.DefaultConfig(), PerNode: map[string]string{},
+	}
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Run a three-node cluster on this host until Ctrl-C",

@@ -32,7 +32,7 @@ func firstVariant(t *testing.T, name, flags string) *experiment.Variant {
 func TestAllRunsStartFromTheSameDefaults(t *testing.T) {
 	plain := firstVariant(t, experiment.PlainLoad, "")
 	assert.Subset(t, plain.Config, map[string]string{
-		"topology": "processes", "nodes": "3", "clients": "64", "calls": "unary", "codec": "proto",
+		"topology": "multi-process", "nodes": "3", "clients": "64", "calls": "unary", "codec": "proto",
 	})
 	assert.Contains(t, cluster.ServerFlags(plain.Settings.ClusterConfig().Node), "--codec=proto")
 

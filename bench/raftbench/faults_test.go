@@ -15,7 +15,7 @@ import (
 const failoverExperiment = `
 name: failing
 question: What do clients notice?
-fixed: {topology: processes, op: mixed, rate: 200, clients: 32, keys: 50, tick: 20ms}
+fixed: {topology: multi-process, op: mixed, rate: 200, clients: 32, keys: 50, tick: 20ms}
 include:
   - {storage: wal, events: kill leader at 500ms; restart killed at 1500ms}
   - storage: memory
@@ -91,7 +91,7 @@ func TestReadBackAfterQuorumLoss(t *testing.T) {
 name: x
 metric: downtime-ns
 fixed:
-  topology: processes
+  topology: multi-process
   storage: wal
   sync: batched
   keys: 50

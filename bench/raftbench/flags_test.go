@@ -184,7 +184,7 @@ func TestMetricsOfProcesses(t *testing.T) {
 		e, _, err := expandWith(t, "", "--metric "+name)
 		require.NoError(t, err)
 		assert.Equal(t, key, e.Metric)
-		_, _, err = expandWith(t, "", "--vary topology=processes,in-process --metric "+name)
+		_, _, err = expandWith(t, "", "--vary topology=multi-process,in-process --metric "+name)
 		require.ErrorContains(t, err, "metric "+name+" requires a process for each node")
 		_, _, err = expandWith(t, "metric: "+name, "--endpoints 127.0.0.1:1")
 		require.ErrorContains(t, err, "metric "+name+" requires servers that raftbench starts")

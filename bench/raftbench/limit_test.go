@@ -21,7 +21,7 @@ func TestLimitsAreResults(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const source = `
 name: limits
-fixed: {topology: processes, op: put, clients: 32, max-message-size: 64KiB, batching: linger, linger: 50ms}
+fixed: {topology: multi-process, op: put, clients: 32, max-message-size: 64KiB, batching: linger, linger: 50ms}
 include:
   - {value-size: 16KiB, chunking: [fragment, none, reactive]}
   - {value-size: 128KiB, chunking: [fragment, raft]}

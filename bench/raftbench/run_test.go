@@ -75,11 +75,11 @@ question: Does everything work together?
 fixed: {keys: 100, clients: 4, tick: 500ms}
 include:
   - {topology: in-process, op: [put, mixed]}
-  - {topology: processes, op: [put, get]}
-  - {topology: processes, calls: batched, op: mixed, read: follower}
-  - {topology: [in-process, processes], calls: batched, op: mixed}
+  - {topology: multi-process, op: [put, get]}
+  - {topology: multi-process, calls: batched, op: mixed, read: follower}
+  - {topology: [in-process, multi-process], calls: batched, op: mixed}
   - {topology: in-process, op: put, rate: 500}
-  - {topology: processes, calls: batched, op: mixed, key-distribution: sequential}
+  - {topology: multi-process, calls: batched, op: mixed, key-distribution: sequential}
   - topology: in-process
     op: put
     value-size: 600KiB
@@ -137,7 +137,7 @@ name: joining
 question: Does a joining node disturb the others?
 fixed: {keys: 100, clients: 4, op: put, log-retention: 64KiB, tick: 500ms}
 include:
-  - {topology: [in-process, processes], events: join at 20ms}
+  - {topology: [in-process, multi-process], events: join at 20ms}
 measure: {warmup: 50ms, duration: 2s, repetitions: 1, profile-duration: 1s}
 `
 	retry(t, func(try *attempt) {
@@ -155,7 +155,7 @@ func TestInterleavedTrials(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const source = `
 name: interleaved
-fixed: {topology: processes, keys: 100, tick: 500ms}
+fixed: {topology: multi-process, keys: 100, tick: 500ms}
 vary: {clients: [1, 8]}
 include: [{op: [put, get]}]
 baseline: {clients: 1}
@@ -191,7 +191,7 @@ func TestInterruptedRun(t *testing.T) {
 	testutil.SkipIfShort(t)
 	file := experimentFile(t, `
 name: long
-fixed: {topology: processes, keys: 100}
+fixed: {topology: multi-process, keys: 100}
 vary: {clients: [1, 2]}
 baseline: {clients: 1}
 measure: {warmup: 50ms, duration: 400ms, repetitions: 50}

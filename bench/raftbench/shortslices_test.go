@@ -13,7 +13,7 @@ import (
 )
 
 const shortSlicesExperiment = `name: short
-fixed: {topology: processes, nodes: 1, clients: 4, keys: 100}
+fixed: {topology: multi-process, nodes: 1, clients: 4, keys: 100}
 vary: {packing: [packed, entry]}
 baseline: {packing: packed}
 measure: {warmup: 50ms, duration: 1s, repetitions: 2, profile-duration: 0s}

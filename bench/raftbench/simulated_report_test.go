@@ -24,11 +24,11 @@ func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
 		{file: "fixed: {gogc: 50}", flags: "--gogc 50", want: "nodes that raftbench runs in real time"},
 		{file: "vary: {gomaxprocs: [1, 2]}", flags: "--gomaxprocs 1,2", want: "gomaxprocs=1,2 has no effect"},
 		{file: "fixed: {memory-limit: 1GiB}", flags: "--memory-limit 1GiB", want: "memory-limit=1GiB has no effect"},
-		{file: "fixed: {gogc@2: 50}", flags: "--set gogc@2=50", want: "topology=processes"},
+		{file: "fixed: {gogc@2: 50}", flags: "--set gogc@2=50", want: "topology=multi-process"},
 		{file: "fixed: {server-bin: old}", flags: "--server-bin old", want: "server-bin=old has no effect"},
 		{file: "fixed: {target: etcd}", flags: "--target etcd", want: "does not support topology=simulated"},
-		{file: "fixed: {events: pause leader at 1s for 100ms}", want: "pausing a node requires topology=processes"},
-		{file: "metric: memory", flags: "--metric memory", want: "metric memory requires topology=processes"},
+		{file: "fixed: {events: pause leader at 1s for 100ms}", want: "pausing a node requires topology=multi-process"},
+		{file: "metric: memory", flags: "--metric memory", want: "metric memory requires topology=multi-process"},
 		{flags: "--cores 0 --metric leader-cpu", want: "leader-cpu has no value with cores=0"},
 		{file: "measure: {slices: long}", flags: "--slices long", want: "slices=long has no effect"},
 		{file: "measure: {profile-kind: cpu}", flags: "--profile-kind cpu", want: "profile-kind=cpu" + noProfiles},
@@ -46,7 +46,7 @@ func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
 		}
 	}
 
-	const both = "--topology processes,simulated "
+	const both = "--topology multi-process,simulated "
 	_, _, err := expandWith(t, "", both+"--link-delay 1ms --gogc 50 --profile-kind mutex")
 	assert.NoError(t, err, "these apply to the variant in real time")
 	_, _, err = expandWith(t, "", both+"--cores 0")

@@ -119,7 +119,7 @@ func checkStages(try *attempt, name string, trial *results.Trial, v *results.Var
 func checkProfiles(try *attempt, dir string, trial *results.Trial, v *results.Variant) {
 	kinds := []string{"cpu", "heap", "allocs", "goroutine"}
 	processes := []string{results.ProcessShared}
-	if v.Config["topology"] == cluster.Processes {
+	if v.Config["topology"] == cluster.MultiProcess {
 		processes = []string{results.LeaderDir, "follower-1", "follower-2", results.ProcessGenerator}
 	}
 	cpu := trial.LeaderProfile

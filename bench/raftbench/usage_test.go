@@ -27,8 +27,8 @@ func TestUsageErrors(t *testing.T) {
 
 	const (
 		gate        = "run quick --max-regression 2%"
-		withServers = "run FILE --set topology=processes --set target=raftkv"
-		needsBinary = " has no effect without raftkv nodes with topology=processes"
+		withServers = "run FILE --set topology=multi-process --set target=raftkv"
+		needsBinary = " has no effect without raftkv nodes with topology=multi-process"
 	)
 	for _, tt := range []struct{ args, want string }{
 		// Commands and flags.
@@ -177,7 +177,7 @@ func TestBuildMismatch(t *testing.T) {
 
 	file := experimentFile(t, `
 name: x
-fixed: {topology: processes, keys: 10}
+fixed: {topology: multi-process, keys: 10}
 measure: {warmup: 0s, duration: 500ms, repetitions: 1}
 `)
 	run := func(flags ...string) ([]byte, error) {

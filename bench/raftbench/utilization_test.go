@@ -21,7 +21,7 @@ func TestTrialsRecordUtilization(t *testing.T) {
 			want:     []results.ResourceKind{results.ResourceCPU, results.ResourceLink},
 		},
 		"time slices": {
-			variants: "{topology: processes, storage: wal, batching: [greedy, none]}",
+			variants: "{topology: multi-process, storage: wal, batching: [greedy, none]}",
 			isSliced: true,
 			want:     []results.ResourceKind{results.ResourceCPU},
 		},

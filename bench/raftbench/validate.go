@@ -24,7 +24,7 @@ func (f *runFlags) checkEffect(m *experiment.Matrix) error {
 	case hasExternal && len(f.endpoints) == 0:
 		return cli.Usagef("topology=external requires --endpoints")
 	case slices.Contains(m.Axes, results.ServerBinKey) && !startsServer:
-		return cli.Usagef("server-bin varies, but no variant starts a raftkv binary; use --set topology=processes")
+		return cli.Usagef("server-bin varies, but no variant starts a raftkv binary; use --set topology=multi-process")
 	case f.isGate() && !hasComparison:
 		return cli.Usagef("--max-regression has nothing to compare; " +
 			"use --vary SETTING=A,B with values that have different effects")
@@ -57,7 +57,7 @@ func (f *runFlags) checkSimulated(measure *experiment.Measure, m *experiment.Mat
 	if request == "" {
 		return nil
 	}
-	return cli.Usagef("%s has no effect with topology=simulated; take profiles with topology=processes", request)
+	return cli.Usagef("%s has no effect with topology=simulated; take profiles with topology=multi-process", request)
 }
 
 // checkEndpoints checks that each endpoint is host:port. It rejects endpoints that contain credentials,

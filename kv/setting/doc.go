@@ -25,6 +25,7 @@
 //	usage    help text
 //	default  the value that SetDefaults assigns, in the syntax of Setting.Set
 //	values   the allowed values, separated by commas
+//	aliases  other names that Setting.Set accepts for values, as in "old=new,older=new"
 //	min      the minimum value; with the prefix "0|", zero is allowed too
 //	max      the maximum value
 //	needs    what the setting requires to have an effect; see Setting.UnmetRequirement

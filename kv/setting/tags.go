@@ -53,6 +53,7 @@ func parseTag(tag reflect.StructTag) Setting {
 		AffectsGuarantee: tag.Get("guarantee") == "true",
 		AllowsAuto:       tag.Get("auto") != "",
 		Evidence:         splitList(tag.Get("evidence")),
+		aliasesTag:       tag.Get("aliases"),
 		defaultTag:       tag.Get("default"),
 		minTag:           tag.Get("min"),
 		maxTag:           tag.Get("max"),

@@ -38,8 +38,8 @@ func TestSimulatedDiskHasADelayByDefault(t *testing.T) {
 		wal + "disk-delay@2=0,1ms": "[1ms 0s] [1ms 1ms]",
 		wal + "sync=batched,never": "[1ms 1ms] [1ms 1ms]",
 
-		"topology=simulated storage=memory,wal":    "[0s 0s] [1ms 1ms]",
-		"topology=processes,simulated storage=wal": "[0s 0s] [1ms 1ms]",
+		"topology=simulated storage=memory,wal":        "[0s 0s] [1ms 1ms]",
+		"topology=multi-process,simulated storage=wal": "[0s 0s] [1ms 1ms]",
 	} {
 		m, err := expandWith(t, "load", strings.Fields("nodes=2 link-delay=1ms "+flags)...)
 		require.NoError(t, err, flags)

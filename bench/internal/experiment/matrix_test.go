@@ -181,7 +181,7 @@ func TestOverrideMakesBaselineInfeasible(t *testing.T) {
 
 // randomAxes holds the values from which drawExperiment chooses.
 var randomAxes = map[string][]string{
-	"topology":   {"in-process", "processes"},
+	"topology":   {"in-process", "multi-process"},
 	"calls":      {"unary", "batched"},
 	"clients":    {"1", "16", "256"},
 	"chunking":   {"none", "raft", "reactive", "fragment"},

@@ -47,7 +47,7 @@ func (e *Experiment) raftkvOnlyRequest(c candidate) string {
 	switch condition := slices.IndexFunc(conditionSettings, c.hasCondition); {
 	case s.isExternal():
 		return "--endpoints"
-	case s.Cluster.Topology != cluster.Processes:
+	case s.Cluster.Topology != cluster.MultiProcess:
 		return assignment("topology")
 	case len(s.Cluster.PerNode) > 0:
 		return assignment(s.perNodeKeys()[0])

@@ -71,7 +71,7 @@ func TestCompareOnlyReplacesTheBaseline(t *testing.T) {
 }
 
 func TestVaryServerBin(t *testing.T) {
-	e := parse(t, "name: x\nfixed: {topology: processes}\n"+
+	e := parse(t, "name: x\nfixed: {topology: multi-process}\n"+
 		"vary: {clients: [1, 2]}\nbaseline: {clients: 1}\n")
 	require.NoError(t, e.SetVary("server-bin", []string{"old/raftkv", "./new//raftkv"}))
 

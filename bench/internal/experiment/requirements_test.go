@@ -66,7 +66,7 @@ func TestUsesDependsOnOtherSettings(t *testing.T) {
 		{with: "link-bandwidth=1MB/s", unused: "tcp-buffer"},
 		{with: "link-delay=1ms", used: "tcp-buffer"},
 		{with: "link-delay=1ms,nodes=1", unused: "link-loss"},
-		{with: "topology=processes,events=pause 1 at 1s for 1s", used: "snapshot-rate"},
+		{with: "topology=multi-process,events=pause 1 at 1s for 1s", used: "snapshot-rate"},
 		{with: "events=partition 1 at 1s for 1s", used: "snapshot-rate"},
 		{with: "events=slow 1 by 1ms at 1s for 1s", used: "snapshot-rate"},
 		{with: "events=transfer-leadership at 1s", unused: "snapshot-rate"},
@@ -104,7 +104,7 @@ skipped chunking=none,fragment: no effect without gRPC between nodes
 // A --set without effect is rejected, unless it names the default value. If it makes a setting of
 // the experiment ineffective, that setting is listed as skipped.
 func TestSetWithoutEffect(t *testing.T) {
-	const processes = "fixed: {topology: processes}\n"
+	const processes = "fixed: {topology: multi-process}\n"
 	for _, tt := range []struct{ source, set, want, wantMissing string }{
 		{source: processes, set: "sync=never", wantMissing: "storage=wal"},
 		{source: processes, set: "read=stale", wantMissing: "op=get, op=scan, op=rmw or op=mixed"},

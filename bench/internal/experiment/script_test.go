@@ -144,7 +144,7 @@ func TestVariantsWithInfeasiblePlansAreSkipped(t *testing.T) {
 name: x
 fixed: {op: put}
 vary:
-  topology: [in-process, processes]
+  topology: [in-process, multi-process]
   storage: [memory, wal]
   events:
     - none
@@ -152,7 +152,7 @@ vary:
     - pause leader at 1s for 500ms
     - partition follower at 0s for 1s
 `))
-	// Restarting needs storage=wal in either topology. Pausing needs topology=processes with either
+	// Restarting needs storage=wal in either topology. Pausing needs topology=multi-process with either
 	// storage.
 	skipped := map[string]int{}
 	for _, s := range m.Skipped {
@@ -202,7 +202,8 @@ func TestLinksAndDisksCannotChangeDuringAPause(t *testing.T) {
 		"pause 3 at 0s for 1s; stall-disk 3 at 1s for 2s":  false,
 	} {
 		events := strings.ReplaceAll(script, "; ", ";") // expandLines would begin a new line
-		_, err := expandLines("fixed: {topology: processes, storage: wal, events: " + events + "}; measure: {duration: 5s}")
+		_, err := expandLines("fixed: {topology: multi-process, storage: wal, events: " + events + "}; " +
+			"measure: {duration: 5s}")
 		if isBlocked {
 			assert.ErrorContains(t, err, "a paused node cannot change", script)
 		} else {

@@ -56,7 +56,7 @@ func (s *Settings) unsimulatedReason(metric string) string {
 	case !s.IsSimulated():
 		return ""
 	case metric == results.MetricPeakMemory:
-		return fmt.Sprintf("metric %s requires topology=processes", results.MetricByKey(metric).FlagValue())
+		return fmt.Sprintf("metric %s requires topology=multi-process", results.MetricByKey(metric).FlagValue())
 	case s.Cluster.CoresOf(cluster.FirstLeader) > 0:
 		return ""
 	case metric == results.MetricLeaderCPU:

@@ -93,7 +93,7 @@ func TestSimulatedJoinNeedsALimit(t *testing.T) {
 }
 
 func TestSimulationIsComparedOnlyWithItself(t *testing.T) {
-	const topologies = "topology=processes,simulated"
+	const topologies = "topology=multi-process,simulated"
 	expand := func(args ...string) *Matrix {
 		m, err := expandWith(t, "load", append(args, "link-delay=1ms")...)
 		require.NoError(t, err)
@@ -105,8 +105,8 @@ func TestSimulationIsComparedOnlyWithItself(t *testing.T) {
 		"file": mustExpand(t, parse(t, `
 name: x
 fixed: {link-delay: 1ms}
-vary: {topology: [processes, simulated], batching: [greedy, none]}
-baseline: {topology: processes, batching: greedy}`)),
+vary: {topology: [multi-process, simulated], batching: [greedy, none]}
+baseline: {topology: multi-process, batching: greedy}`)),
 	} {
 		var pairs []string
 		for _, v := range m.Variants {
@@ -115,7 +115,7 @@ baseline: {topology: processes, batching: greedy}`)),
 			}
 		}
 		assert.ElementsMatch(t, []string{
-			"measured processes with processes", "aa processes with processes",
+			"measured multi-process with multi-process", "aa multi-process with multi-process",
 			"measured simulated with simulated", "aa simulated with simulated",
 		}, pairs, name)
 	}
@@ -124,7 +124,7 @@ baseline: {topology: processes, batching: greedy}`)),
 // Each built-in experiment either runs in a simulation and says what it skips, or says why it cannot.
 func TestBuiltInExperimentsInSimulation(t *testing.T) {
 	const unlimited = "has no limit with cores=0"
-	rejections := map[string]string{"memory": "metric memory requires topology=processes"}
+	rejections := map[string]string{"memory": "metric memory requires topology=multi-process"}
 	for _, name := range []string{
 		"chunk-size-short", "chunking-short", "concurrency", "load", "quick", "storage",
 		"tls", "topology", "value-size",
@@ -150,14 +150,14 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 
 func TestCores(t *testing.T) {
 	for flags, want := range map[string]string{
-		"":                                       "[[2 2 2]]",
-		"cores=0.5":                              "[[0.5 0.5 0.5]]",
-		"cores=0,2":                              "[[0 0 0] [2 2 2]]",
-		"cores@3=0,2":                            "[[2 2 0] [2 2 2]]",
-		"cores=0 cores@1+2=4":                    "[[4 4 0]]",
-		"topology=processes,simulated":           "[[] [2 2 2]]",
-		"topology=processes,simulated cores=0,1": "[[] [0 0 0] [1 1 1]]",
-		"topology=processes,simulated cores@3=1": "[[] [2 2 1]]",
+		"":                                 "[[2 2 2]]",
+		"cores=0.5":                        "[[0.5 0.5 0.5]]",
+		"cores=0,2":                        "[[0 0 0] [2 2 2]]",
+		"cores@3=0,2":                      "[[2 2 0] [2 2 2]]",
+		"cores=0 cores@1+2=4":              "[[4 4 0]]",
+		"topology=multi-process,simulated": "[[] [2 2 2]]",
+		"topology=multi-process,simulated cores=0,1": "[[] [0 0 0] [1 1 1]]",
+		"topology=multi-process,simulated cores@3=1": "[[] [2 2 1]]",
 	} {
 		if !strings.Contains(flags, "topology") {
 			flags += " topology=simulated"

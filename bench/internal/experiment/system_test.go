@@ -39,13 +39,13 @@ func registerSystems(t *testing.T, additional ...target.System) {
 func TestExpandWithSystems(t *testing.T) {
 	registerSystems(t)
 	const (
-		base      = "fixed: {topology: processes, op: get}\n"
+		base      = "fixed: {topology: multi-process, op: get}\n"
 		mystore   = base + "vary: {target: [mystore]}"
 		twoShards = "axes shards\nv01 shards=4\nv02 shards=16\n"
 	)
 	for _, tt := range []struct{ source, set, want, wantErr string }{
 		{source: base + "vary: {shards: [4, 16]}", set: "target=mystore", want: twoShards},
-		// A system defaults to topology=processes.
+		// A system defaults to topology=multi-process.
 		{source: "vary: {shards: [4, 16]}", set: "target=mystore", want: twoShards},
 		{
 			source: base + "vary: {calls: [unary, batched], target: [raftkv, mystore]}",
@@ -103,7 +103,7 @@ func TestSkippedOmitsRaftkvSettings(t *testing.T) {
 // Each variant has its own copy of the system's settings, and does not record those of raftkv.
 func TestSystemSettings(t *testing.T) {
 	registerSystems(t)
-	m := mustExpand(t, parse(t, "name: x\nfixed: {topology: processes, target: mystore}\nvary: {shards: [8, 16]}\n"))
+	m := mustExpand(t, parse(t, "name: x\nfixed: {topology: multi-process, target: mystore}\nvary: {shards: [8, 16]}\n"))
 	require.Len(t, m.Variants, 2)
 	for i, shards := range []int{8, 16} {
 		assert.Equal(t, &storeSettings{Shards: shards}, m.Variants[i].Settings.SystemSettings())

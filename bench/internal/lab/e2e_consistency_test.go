@@ -75,7 +75,7 @@ func TestLostWritesAreCountedAfterAKill(t *testing.T) {
 			return servers, nil
 		},
 	})
-	run := execute(t, "name: x\nfixed: {target: mystore, topology: processes, storage: memory, "+
+	run := execute(t, "name: x\nfixed: {target: mystore, topology: multi-process, storage: memory, "+
 		"nodes: 3, op: put, rate: 200, keys: 2, clients: 1, events: kill 1 at 0s}\n"+
 		"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n",
 		func(o *options) { o.Verify = true })

@@ -23,9 +23,9 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 		source   string
 		accepted int
 	}{
-		"first response":          {"fixed: {target: mystore, topology: processes, op: put}", 0},
-		"preload":                 {"fixed: {target: mystore, topology: processes, op: get, keys: 100}", 10},
-		"slice":                   {"fixed: {target: mystore, topology: processes, op: put}", 50},
+		"first response":          {"fixed: {target: mystore, topology: multi-process, op: put}", 0},
+		"preload":                 {"fixed: {target: mystore, topology: multi-process, op: get, keys: 100}", 10},
+		"slice":                   {"fixed: {target: mystore, topology: multi-process, op: put}", 50},
 		"window at endpoints":     {"fixed: {" + atEndpoints + ", op: put}", 50},
 		"first put at endpoints":  {"fixed: {" + atEndpoints + ", op: put}", 0},
 		"two variants that agree": {"fixed: {" + atEndpoints + ", op: put}\nvary: {clients: [1, 2]}", 0},

@@ -165,7 +165,7 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 		{fields: "topology: external}\nvary: {rate: [100, 50]}", wantKeys: 1500, minTime: 30 * time.Second},
 		{fields: "topology: external, rate: 50, keys: 5000}", wantKeys: 5000, minTime: 200 * time.Second},
 		{fields: "topology: external}", wantKeys: 10_000},
-		{fields: "topology: processes, rate: 50}", wantKeys: 10_000},
+		{fields: "topology: multi-process, rate: 50}", wantKeys: 10_000},
 	} {
 		source := "name: x\nfixed: {target: mystore, op: get, " + c.fields
 		e, err := experiment.Parse([]byte(source), "x.yaml", targets)

@@ -42,7 +42,7 @@ func TestSystemReturnsNothing(t *testing.T) {
 			Start:   func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
 			Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
 		})
-		run, _, _ := tryExecute(t, "fixed: {target: mystore, topology: processes, keys: 10}\n"+
+		run, _, _ := tryExecute(t, "fixed: {target: mystore, topology: multi-process, keys: 10}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 1}\n", nil)
 		assert.Contains(t, run.Trials[0].Problem, c.problem)
 	}
@@ -161,7 +161,7 @@ func TestServerEnvironmentIsRecorded(t *testing.T) {
 		p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
 		return &target.Servers{Endpoints: []string{addr}, Processes: []*cluster.Process{p}}, err
 	}})
-	run := execute(t, "name: x\nfixed: {target: mystore, topology: processes, op: put}\n"+
+	run := execute(t, "name: x\nfixed: {target: mystore, topology: multi-process, op: put}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	recorded := run.Variants[0].ServerEnv
 	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))

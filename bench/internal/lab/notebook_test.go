@@ -29,7 +29,7 @@ func TestWithheldVariablesBecomeFlags(t *testing.T) {
 		targets := experiment.NewRegistry()
 		require.NoError(t, targets.AddSystem(fakestore.Stub("etcd", &etcdSettings{})))
 		s, err := experiment.DefaultSettings(targets).With(
-			experiment.Field{Key: "target", Value: test.target}, experiment.Field{Key: "topology", Value: "processes"})
+			experiment.Field{Key: "target", Value: test.target}, experiment.Field{Key: "topology", Value: "multi-process"})
 		require.NoError(t, err)
 		w := results.WarnEnvWithheld.New("variables", test.variables,
 			"flags", equivalentFlags(&s, strings.Fields(test.variables)))

@@ -32,7 +32,7 @@ func newTestTrial(p *Planner, variant, repetition int) *trial {
 // the clusters differ in size.
 func TestSplitKeepsToTheMemory(t *testing.T) {
 	for _, axis := range []string{"chunk-size: [16KiB, 64KiB, 256KiB, 1MiB, 2MiB]", "nodes: [7, 5, 3, 1]"} {
-		p := newTestPlanner(t, "fixed: {topology: processes, value-size: 1MiB}\nvary: {"+axis+"}")
+		p := newTestPlanner(t, "fixed: {topology: multi-process, value-size: 1MiB}\nvary: {"+axis+"}")
 		whole := Batch{Slicing: Long}
 		for _, v := range p.matrix.Measured() {
 			whole.Jobs = append(whole.Jobs, Job{Variant: v})

@@ -25,7 +25,7 @@ func TestCPUUtilization(t *testing.T) {
 		processes           processes
 		want                results.Utilizations
 	}{
-		"processes":        {processes: complete, want: ofAll},
+		"multi-process":    {processes: complete, want: ofAll},
 		"in-process":       {processes: processes{results.ProcessShared: {CPUS: 6}}, want: ofAll},
 		"restart":          {processes: withNode(results.Process{Unavailable: true})},
 		"unknown servers":  {processes: onlyGenerator},

@@ -78,7 +78,7 @@ func throughputTable(r *report.Report) doc.Table {
 }
 
 func describeTopology(v *results.Variant) string {
-	if v.Config["topology"] == cluster.Processes {
+	if v.Config["topology"] == cluster.MultiProcess {
 		return "multi-process"
 	}
 	return v.Config["topology"]

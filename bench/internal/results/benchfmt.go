@@ -122,7 +122,7 @@ func writeBenchfmtLine(b *strings.Builder, run *Run, v *Variant, t *Trial) {
 // nameEscaper replaces the characters at which benchstat would split a benchmark name.
 var nameEscaper = strings.NewReplacer("/s", "ps", "/", "_", " ", "_")
 
-// benchmarkName returns a name such as BenchmarkPut/topology=processes/clients=16-2. The axes
+// benchmarkName returns a name such as BenchmarkPut/topology=multi-process/clients=16-2. The axes
 // appear in the order of the experiment, as keys that benchstat can group and filter by.
 func benchmarkName(run *Run, v *Variant) string {
 	keys := slices.Clone(run.Experiment.Axes)

@@ -42,8 +42,8 @@ func TestBenchfmtParses(t *testing.T) {
 	assert.Equal(t, "lower", better["wire-B/op"])
 
 	require.Len(t, lines, 2)
-	assert.Equal(t, "Put/topology=processes/link-bandwidth=200MBps-2", lines[0].Name.String())
-	assert.Equal(t, "Get/topology=processes/arm=aa-2", lines[1].Name.String())
+	assert.Equal(t, "Put/topology=multi-process/link-bandwidth=200MBps-2", lines[0].Name.String())
+	assert.Equal(t, "Get/topology=multi-process/arm=aa-2", lines[1].Name.String())
 	for _, line := range lines {
 		for _, config := range line.Config {
 			if config.File {

@@ -94,3 +94,22 @@ func TestReadRunIOErrorIsNotUsageError(t *testing.T) {
 	require.Error(t, err)
 	assert.NotErrorAs(t, err, new(*UsageError))
 }
+
+func TestReadRunRenamesTheProcessesTopology(t *testing.T) {
+	read := func(topology string) *Run {
+		settings := map[string]string{"topology": topology}
+		data, err := json.Marshal(Run{
+			Schema:     Schema,
+			Experiment: ExperimentInfo{Explicit: settings},
+			Variants:   []Variant{{ID: "v01", Name: "topology=" + topology, Params: settings, Config: settings}},
+			Skipped:    []Skipped{{Params: settings}},
+		})
+		require.NoError(t, err)
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, RunFile), data, 0o600))
+		run, err := ReadRun(dir)
+		require.NoError(t, err)
+		return run
+	}
+	assert.Equal(t, read("multi-process"), read("processes"))
+}

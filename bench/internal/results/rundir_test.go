@@ -45,13 +45,13 @@ func sampleRun() *Run {
 			{
 				ID:     "v01",
 				Role:   RoleMeasured,
-				Params: map[string]string{"topology": "processes", "link-bandwidth": "200MB/s"},
+				Params: map[string]string{"topology": "multi-process", "link-bandwidth": "200MB/s"},
 				Config: map[string]string{"op": "put"},
 			},
 			{
 				ID:     "v02",
 				Role:   RoleAA,
-				Params: map[string]string{"topology": "processes"},
+				Params: map[string]string{"topology": "multi-process"},
 				Config: map[string]string{"op": "get"},
 			},
 		},

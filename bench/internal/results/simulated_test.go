@@ -20,15 +20,15 @@ func simulatedWith(settings string) *Variant {
 func TestSimulationNote(t *testing.T) {
 	const free = "simulated: computing takes no time"
 	for variants, want := range map[string]string{
-		"topology=processes":          "",
-		"":                            free, // a run from before the setting existed
-		"cores=0":                     free,
-		"cores=2":                     "simulated",
-		"cores=0 cores@1+2+3=1":       "simulated",
-		"cores=0, cores=2":            free + " with cores=0",
-		"cores=2 cores@3=0":           free + " with cores=0",
-		"topology=processes, cores=2": "partly simulated",
-		"topology=processes, cores=0": "partly " + free + " with cores=0",
+		"topology=multi-process":          "",
+		"":                                free, // a run from before the setting existed
+		"cores=0":                         free,
+		"cores=2":                         "simulated",
+		"cores=0 cores@1+2+3=1":           "simulated",
+		"cores=0, cores=2":                free + " with cores=0",
+		"cores=2 cores@3=0":               free + " with cores=0",
+		"topology=multi-process, cores=2": "partly simulated",
+		"topology=multi-process, cores=0": "partly " + free + " with cores=0",
 	} {
 		var s Simulation
 		for settings := range strings.SplitSeq(variants, ",") {
@@ -44,7 +44,7 @@ func TestDependsOnMachine(t *testing.T) {
 		busy, inFlight   float64
 		want             bool
 	}{
-		"real time":      {settings: "topology=processes", want: true},
+		"real time":      {settings: "topology=multi-process", want: true},
 		"free CPU":       {settings: "cores=0", metric: MetricCatchUp},
 		"unknown":        {settings: "cores=0 cores@3=1", want: true},
 		"idle":           {settings: "cores=2", busy: 0.24, inFlight: 64},

@@ -62,7 +62,7 @@ func transportsRun(topology string, speed float64) *results.Run {
 }
 
 func TestTransportsImage(t *testing.T) {
-	run := transportsRun("processes", 100)
+	run := transportsRun("multi-process", 100)
 	f := parseFigure(t, func(e excerpt) (*chart.Image, error) {
 		e, err := e.WithCeiling(newExcerpt(analyze(transportsRun("simulated", 150))))
 		require.NoError(t, err)

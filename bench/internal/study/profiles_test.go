@@ -28,7 +28,7 @@ func TestProfileJobs(t *testing.T) {
 		"profile-duration: 1m": {"pprof/v01-batching=greedy": time.Minute, "pprof/v03-batching=none": time.Minute},
 		"profile-duration: 0s": {},
 	} {
-		s := newRunner(t, "fixed: {topology: processes}\nvary: {batching: [greedy, linger, none]}\n"+
+		s := newRunner(t, "fixed: {topology: multi-process}\nvary: {batching: [greedy, linger, none]}\n"+
 			"baseline: {batching: greedy}\nmeasure: {repetitions: 4, "+measure+"}\n")
 		assert.Len(t, s.Plan().Profiles, len(want), measure)
 

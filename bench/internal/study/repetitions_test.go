@@ -28,7 +28,7 @@ func newRunner(t *testing.T, source string) *study.Runner {
 
 // Variants that are compared share a batch: a baseline, its A/A control and its alternatives.
 func TestComparedVariantsShareABatch(t *testing.T) {
-	s := newRunner(t, "fixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
+	s := newRunner(t, "fixed: {topology: multi-process}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
 		"baseline: {calls: unary}\nmeasure: {repetitions: 2, profile-duration: 0s}\n")
 	var l labtest.Lab
 	l.Run(t, s)
@@ -147,7 +147,7 @@ func TestRetry(t *testing.T) {
 		"always invalid": {outcome: results.OutcomeInvalid, times: 100, retries: 2},
 		"a lost write":   {outcome: results.OutcomeInvalid, violations: []string{"lost"}, times: 1},
 	} {
-		s := newRunner(t, twoVariants+"fixed: {topology: processes}\nbaseline: {clients: 1}\n"+
+		s := newRunner(t, twoVariants+"fixed: {topology: multi-process}\nbaseline: {clients: 1}\n"+
 			"measure: {repetitions: 4, profile-duration: 0s}")
 		left := tt.times
 		l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
@@ -168,7 +168,7 @@ func TestRetry(t *testing.T) {
 // A crash is reported although its batch is repeated, and the files of its trial are not overwritten.
 // No metric comes from that attempt.
 func TestRetryKeepsACrash(t *testing.T) {
-	s := newRunner(t, "fixed: {topology: processes}\nvary: {batching: [greedy, none]}\nbaseline: {batching: greedy}")
+	s := newRunner(t, "fixed: {topology: multi-process}\nvary: {batching: [greedy, none]}\nbaseline: {batching: greedy}")
 	var l labtest.Lab
 	l.Complete = func(j lab.Job, trial *results.Trial) {
 		switch {

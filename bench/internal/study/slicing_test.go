@@ -49,7 +49,7 @@ func TestSlicingRule(t *testing.T) {
 		sizes + "fixed: {events: kill leader at 1s}":           lab.Whole,
 		sizes + "metric: memory":                               lab.Whole,
 		compared("link-delay", "0s", "1ms"):                    lab.Whole,
-		compared("topology", "processes", "in-process"):        lab.Whole,
+		compared("topology", "multi-process", "in-process"):    lab.Whole,
 		"vary: {clients: [1, 2]}":                              lab.Whole,
 	} {
 		r := newRunner(t, source)

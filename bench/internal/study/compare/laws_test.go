@@ -45,7 +45,7 @@ func drawSpeeds(t *rapid.T, maxNoise float64) runtest.Throughputs {
 // and topology.
 func drawConditions(t *rapid.T) func(runtest.Throughputs) *results.Run {
 	metric := rapid.SampledFrom([]string{results.MetricThroughput, results.MetricP50}).Draw(t, "metric")
-	topology := rapid.SampledFrom([]string{"processes", "simulated"}).Draw(t, "topology")
+	topology := rapid.SampledFrom([]string{"multi-process", "simulated"}).Draw(t, "topology")
 	return func(speeds runtest.Throughputs) *results.Run {
 		run := runtest.WithMetric(metric, runtest.Comparison(speeds))
 		for i := range run.Variants {

@@ -70,13 +70,13 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 	e := studytest.LoadExperiment(t, "load")
 	e.Measure.Repetitions = 4
 	require.NoError(t, e.Set("link-delay", "1ms"))
-	require.NoError(t, e.SetVary("topology", []string{"processes", "simulated"}))
+	require.NoError(t, e.SetVary("topology", []string{"multi-process", "simulated"}))
 	require.NoError(t, e.SetVary("batching", []string{"greedy", "none"}))
 	opsPerS := map[string]float64{"v01": 200, "v02": 100, "v03": 400, "v04": 400, "v05": 200, "v06": 400}
 	run := runtest.EditTrials(studytest.Simulate(t, e, 1), "", func(t *results.Trial) { t.OpsPerS = opsPerS[t.Variant] })
 
 	text := strings.Join(strings.Fields(report.Digest(all.NewReport("", run)).Text()), " ")
-	assert.Contains(t, text, "topology=processes: Keep batching=greedy")
+	assert.Contains(t, text, "topology=multi-process: Keep batching=greedy")
 	assert.Contains(t, text, "topology=simulated: Use batching=greedy or batching=none")
 	assert.Contains(t, text, "cores=2 for a simulated node")
 	assert.NotContains(t, text, "computing")
@@ -87,7 +87,7 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 func TestMeasurementIsShownBesideEachNumberOfCores(t *testing.T) {
 	e := studytest.LoadExperiment(t, "load")
 	require.NoError(t, e.Set("link-delay", "1ms"))
-	require.NoError(t, e.SetVary("topology", []string{"processes", "simulated"}))
+	require.NoError(t, e.SetVary("topology", []string{"multi-process", "simulated"}))
 	require.NoError(t, e.SetVary("cores", []string{"0", "2"}))
 	text := report.Digest(all.NewReport("", studytest.Simulate(t, e, 1))).Text()
 	assert.Regexp(t, `gap\n.*cores=0 .*\n.*cores=2 `, text)

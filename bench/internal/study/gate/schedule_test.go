@@ -16,7 +16,7 @@ import (
 
 func newGate(t *testing.T, repetitions int) *study.Runner {
 	t.Helper()
-	e, m := labtest.Expand(t, "fixed: {topology: processes}\nvary: {batching: [greedy, none]}\n"+
+	e, m := labtest.Expand(t, "fixed: {topology: multi-process}\nvary: {batching: [greedy, none]}\n"+
 		fmt.Sprintf("baseline: {batching: greedy}\nmeasure: {repetitions: %d, profile-duration: 0s}", repetitions), nil)
 	run := study.NewRun(e, m)
 	run.Experiment.MaxRegression = 0.02

@@ -26,7 +26,7 @@ func Topologies() *results.Run {
 		{clients: 256, inProcess: 730000, grpc: 21800},
 	}
 	baselineIDs := map[string]string{}
-	for i, topology := range []string{"in-process", "in-process-grpc", "processes"} {
+	for i, topology := range []string{"in-process", "in-process-grpc", "multi-process"} {
 		isBaseline := i == 0
 		for _, op := range []string{"put", "get"} {
 			for _, load := range loads {
@@ -48,9 +48,9 @@ func Topologies() *results.Run {
 			}
 		}
 	}
-	batched := b.AddMeasured(267e3, 3.2e6, "topology=processes", "calls=batched", "op=put", "clients=16")
+	batched := b.AddMeasured(267e3, 3.2e6, "topology=multi-process", "calls=batched", "op=put", "clients=16")
 	batched.BaselineID = "v02"
-	control := b.AddVariant(results.RoleAA, 10000, 1.6e6, "topology=processes", "calls=unary", "op=put", "clients=16")
+	control := b.AddVariant(results.RoleAA, 10000, 1.6e6, "topology=multi-process", "calls=unary", "op=put", "clients=16")
 	control.BaselineID = "v14"
 
 	b.AddTrials()
