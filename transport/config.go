@@ -64,7 +64,7 @@ type Config struct {
 	// Faults are injected into the links to all peers until [Transport.SetFaults] changes them. The
 	// zero value injects none.
 	Faults Faults
-	// NICBandwidth simulates a network interface that sends this many bytes per second over all links
+	// NICBandwidth emulates a network interface that sends this many bytes per second over all links
 	// together. Zero means unlimited.
 	NICBandwidth int64
 	// Dial connects to a peer port. If it is nil, the transport dials TCP.

@@ -116,7 +116,7 @@ func (r *remoteNode) detectCrashes(ctx context.Context) {
 func (r *remoteNode) refusesConnections(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	// The probe carries no bytes that the simulated link could delay or hold back.
+	// The probe carries no bytes that the emulated link could delay or hold back.
 	if r.link.waitWhilePartitioned(ctx) != nil || timer.Sleep(ctx, 2*r.link.faults().Delay) != nil {
 		return false
 	}

@@ -48,7 +48,7 @@ func TestCrashDetector(t *testing.T) {
 	}
 }
 
-// The probe for a crash does not cross a simulated partition.
+// The probe for a crash does not cross an emulated partition.
 func TestCrashBehindAPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, a := startWatchingPair(t)

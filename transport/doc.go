@@ -115,7 +115,7 @@
 //	  frameSender   sender*.go           sends them on the stream or in unary RPCs
 //	  peerCodec     codec*.go, encode.go encodes them
 //	connection      connection.go        dials and performs the handshake
-//	  link          link.go              simulates latency and bandwidth, if configured
+//	  link          link.go              emulates latency and bandwidth, if configured
 //	------------------------------------ network ------------------------------------
 //	peerCodec       codec*.go, decode.go decodes the frame
 //	receiveStream   receive.go           checks the sender

@@ -14,7 +14,7 @@ import (
 	"raftlab/internal/timer"
 )
 
-// link simulates the network to one peer; see package shaper. It sits below gRPC and TLS, so
+// link emulates the network to one peer; see package shaper. It sits below gRPC and TLS, so
 // flow-control windows fill up as they do on a real network. All connections to the peer share the
 // link. The acknowledgments from its peer port are delayed too, but they are small, so they
 // have no bandwidth, congestion window or loss.

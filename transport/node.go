@@ -27,7 +27,7 @@ type localNode struct {
 	streams         streamCounts
 	snapshotLimiter snapshotLimiter
 
-	nic     *shaper.Shaper // the simulated network interface
+	nic     *shaper.Shaper // the emulated network interface
 	nicBusy metric.BusyTime
 
 	snapshotTransfers SpanLog // to all peers

@@ -11,7 +11,7 @@ import (
 // does. Flow control cannot, because the other end chooses the window and need not be a member.
 const maxOverLinkBytes = 8 << 20
 
-// OverLink returns a connection whose writes to conn cross the simulated link to the node with the
+// OverLink returns a connection whose writes to conn cross the emulated link to the node with the
 // given ID, or 0 if the ID is unknown. It is for traffic between nodes that does not go through the
 // transport, such as forwarded requests. Reads are not affected, so both nodes should wrap their end.
 //

@@ -35,13 +35,13 @@ type PeerStats struct {
 	// Rejected is true if the peer is reachable but rejects this node.
 	Rejected bool `gauge:"rejected" usage:"1 if the peer is reachable but rejects this node"`
 	// LinkDelay is the current Faults.Delay.
-	LinkDelay time.Duration `gauge:"link_delay_nanos" usage:"simulated one-way delay of the link to the peer"`
+	LinkDelay time.Duration `gauge:"link_delay_nanos" usage:"emulated one-way delay of the link to the peer"`
 	// LinkBusy is the total time for which the link has been transmitting at its Faults.Bandwidth.
-	LinkBusy time.Duration `counter:"link_busy_nanos" usage:"time for which the simulated link to the peer was transmitting; 0 if its bandwidth is unlimited"`
+	LinkBusy time.Duration `counter:"link_busy_nanos" usage:"time for which the emulated link to the peer was transmitting; 0 if its bandwidth is unlimited"`
 	// TCPBufferReached counts the writes that Faults.TCPBuffer held back.
-	TCPBufferReached uint64 `counter:"tcp_buffer_reached" usage:"writes to a simulated link that waited because tcp-buffer was full"`
-	// CongestionWindowReached counts the writes that the congestion window of a simulated link held back.
-	CongestionWindowReached uint64 `counter:"congestion_window_reached" usage:"writes to a simulated link that waited for TCP's congestion window"`
+	TCPBufferReached uint64 `counter:"tcp_buffer_reached" usage:"writes to an emulated link that waited because tcp-buffer was full"`
+	// CongestionWindowReached counts the writes that the congestion window of an emulated link held back.
+	CongestionWindowReached uint64 `counter:"congestion_window_reached" usage:"writes to an emulated link that waited for TCP's congestion window"`
 	// QueueBytes is the size of the messages that are queued or being sent, in all lanes.
 	QueueBytes uint64 `gauge:"queue_bytes" usage:"bytes of messages that are queued for the peer or being sent"`
 
@@ -133,7 +133,7 @@ type NodeStats struct {
 	// DroppedUnknownPeer counts the messages that could not be routed to a peer.
 	DroppedUnknownPeer uint64 `counter:"messages_dropped_unknown_peer" usage:"messages dropped because the recipient is unknown, or because Raft forwarded them on behalf of another node"`
 	// NICBusy is the total time for which the interface has been transmitting at Config.NICBandwidth.
-	NICBusy time.Duration `counter:"nic_busy_nanos" usage:"time for which the simulated network interface was transmitting; 0 if its bandwidth is unlimited"`
+	NICBusy time.Duration `counter:"nic_busy_nanos" usage:"time for which the emulated network interface was transmitting; 0 if its bandwidth is unlimited"`
 }
 
 // peerCounters is the part of a peer's state that survives a change of address.

@@ -9,7 +9,7 @@ import (
 	"raftlab/internal/shaper"
 )
 
-// ClientDelays holds the simulated one-way latencies between a client and the nodes. The zero value has
+// ClientDelays holds the emulated one-way latencies between a client and the nodes. The zero value has
 // none. Its methods are safe for concurrent use.
 type ClientDelays struct {
 	// Default applies to all addresses that ByAddress lacks.

@@ -62,7 +62,7 @@ func TestPlainLoadProfilesItsOnlyTrial(t *testing.T) {
 	})
 }
 
-// A simulated delay is a lower bound on its stage, however slow the machine is.
+// An emulated delay is a lower bound on its stage, however slow the machine is.
 func TestPlainLoadPrintsItsStages(t *testing.T) {
 	retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
 		args := strings.Fields("run --topology in-process --op mixed --keys 10 -c 4 --link-delay 5ms " +

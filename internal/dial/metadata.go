@@ -15,7 +15,7 @@ const ClusterHeader = "raftlab-cluster"
 const NoForwardHeader = "raftlab-no-forward"
 
 // ObserverUserAgent is the gRPC user agent of a client that only prepares or observes a benchmark. The
-// responses to it bypass a node's simulated network interface.
+// responses to it bypass a node's emulated network interface.
 const ObserverUserAgent = "raftlab-observer"
 
 // WithCluster returns a context whose RPCs carry clusterID in the [ClusterHeader].

@@ -43,7 +43,7 @@ type VirtualConn interface {
 	FitHop(delay time.Duration, bothWays bool) time.Duration
 }
 
-// Conn is a connection whose bytes take a simulated [Route]. It supports one writer and one reader at
+// Conn is a connection whose bytes take an emulated [Route]. It supports one writer and one reader at
 // a time. Until the route holds up bytes, it passes all calls through and starts no goroutines. After
 // that, deadlines apply only to the underlying connection, and one that expires ends its direction.
 type Conn struct {

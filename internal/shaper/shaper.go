@@ -1,4 +1,4 @@
-// Package shaper simulates network interfaces and links below a connection, in real or virtual time.
+// Package shaper emulates network interfaces and links below a connection, in real or virtual time.
 // [FIFO] does the same for the bandwidth of a disk.
 //
 // A [Shaper] transmits one packet at a time at its bandwidth, and each packet then propagates for the

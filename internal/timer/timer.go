@@ -1,7 +1,7 @@
 // Package timer provides waits that are precise to well below a millisecond.
 //
 // Go's timers wake an idle process through epoll_wait, whose timeout is in whole milliseconds, so a
-// wait of 1.3 ms can take 2.1 ms. That is too coarse to pace an open-loop load or to simulate a
+// wait of 1.3 ms can take 2.1 ms. That is too coarse to pace an open-loop load or to emulate a
 // network delay. On Linux, a [Timer] instead waits on a timerfd, which wakes the network poller on
 // time. [ShortenTimeSlices] also reduces the scheduling latency after the wakeup.
 package timer

@@ -14,7 +14,7 @@ import (
 )
 
 // nodeDialer connects to the client ports of nodes. Every such connection must use it, so that it
-// crosses the simulated link. It is safe for concurrent use.
+// crosses the emulated link. It is safe for concurrent use.
 type nodeDialer struct {
 	certificate *auth.Certificate // nil without TLS
 	log         *slog.Logger

@@ -24,7 +24,7 @@ type DiskFaults struct {
 // maxDiskFaultDelay bounds DiskFaults.Delay. Anything longer amounts to a stall.
 const maxDiskFaultDelay = time.Minute
 
-// SetDiskFaults replaces the simulated faults of the node's disk, also for the fsyncs that are
+// SetDiskFaults replaces the emulated faults of the node's disk, also for the fsyncs that are
 // already waiting. It fails if the faults are invalid or the node has no WAL.
 func (n *Node) SetDiskFaults(faults DiskFaults) error {
 	switch {

@@ -11,7 +11,7 @@ import (
 	"raftlab/transport"
 )
 
-// Faults returns the simulated network faults that the link-* settings and tcp-buffer apply to all peers.
+// Faults returns the emulated network faults that the link-* settings and tcp-buffer apply to all peers.
 func (c Config) Faults() transport.Faults {
 	return transport.Faults{
 		Delay:     c.LinkDelay,
@@ -22,7 +22,7 @@ func (c Config) Faults() transport.Faults {
 	}
 }
 
-// SetFaults replaces the simulated faults on the links from this node to the given peers. If peers
+// SetFaults replaces the emulated faults on the links from this node to the given peers. If peers
 // is empty, it applies to all current and future peers. An ID may be that of a future peer. SetFaults
 // fails if the faults or the IDs are invalid.
 func (n *Node) SetFaults(peers []uint64, faults transport.Faults) error {

@@ -91,7 +91,7 @@ func (n *Node) servePorts() {
 	}
 
 	// The client port routes a connection once it knows who calls; see clientPortLinks. The debug port
-	// only observes the node, so it bypasses the simulated interface.
+	// only observes the node, so it bypasses the emulated interface.
 	direct := func(addr listener.Addr) io.Closer { return n.limiter.NewConn(addr) }
 	overNIC := func(addr listener.Addr) io.Closer {
 		if n.cfg.NICBandwidth > 0 { // synchronous, because a server may close right after its last write

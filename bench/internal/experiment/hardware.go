@@ -27,8 +27,8 @@ func (s *Settings) setDefaultHardware(given Fields) {
 	}
 }
 
-// SimulatesHardware reports whether any of [results.HardwareSettings] is turned on anywhere.
-func (s *Settings) SimulatesHardware() bool {
+// EmulatesHardware reports whether any of [results.HardwareSettings] is turned on anywhere.
+func (s *Settings) EmulatesHardware() bool {
 	return slices.ContainsFunc(results.HardwareSettings, s.isOn)
 }
 
@@ -39,7 +39,7 @@ func (s *Settings) isOn(name string) bool {
 	})
 }
 
-// TransferTime returns how long the narrowest simulated bandwidth needs for values of the given total
+// TransferTime returns how long the narrowest emulated bandwidth needs for values of the given total
 // sizes in bytes, which clients write to the first leader and read from it. It ignores compression.
 func (s *Settings) TransferTime(written, read float64) time.Duration {
 	path := s.WritePath()

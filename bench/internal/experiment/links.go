@@ -12,7 +12,7 @@ import (
 	"raftlab/kv/setting"
 )
 
-// waitsForLinks reports whether a put has to wait for a round trip over links that the run simulates.
+// waitsForLinks reports whether a put has to wait for a round trip over links that the run emulates.
 func (s *Settings) waitsForLinks() bool {
 	return s.Cluster.Nodes > 1 && s.Uses("link-delay")
 }

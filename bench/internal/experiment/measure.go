@@ -45,7 +45,7 @@ type Measure struct {
 	IsMinDuration bool
 	// Slices is LongSlices to rule short time slices out, or NoSlices to measure the variants one at a
 	// time. Otherwise a study uses short slices wherever they are known to give the same ratios.
-	Slices string `setting:"slices" values:"auto,long,off" usage:"length of the time slices in which closed loops on raftkv are interleaved, unless a link or a disk is simulated. auto: short slices, which give narrower confidence intervals, for throughput comparisons with storage=memory; long: always long slices; off: each trial runs alone and without pause"`
+	Slices string `setting:"slices" values:"auto,long,off" usage:"length of the time slices in which closed loops on raftkv are interleaved, unless a link or a disk is emulated. auto: short slices, which give narrower confidence intervals, for throughput comparisons with storage=memory; long: always long slices; off: each trial runs alone and without pause"`
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h" usage:"resolution of the time series (default: a tenth of the measurement window, between 50ms and 1s, or longer if that would give more than 600 points)"`
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If

@@ -20,7 +20,7 @@ type UnsupportedError struct {
 // Error implements error.
 func (e *UnsupportedError) Error() string {
 	return fmt.Sprintf("target=%s does not support %s: other stores serve only puts and gets, in local processes "+
-		"that raftbench starts, without TLS, events or simulated links and disks, and provide no counters and only "+
+		"that raftbench starts, without TLS, events or emulated links and disks, and provide no counters and only "+
 		"CPU profiles; run without it, or measure only raftkv", e.Target, e.Request)
 }
 

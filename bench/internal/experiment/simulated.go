@@ -69,7 +69,7 @@ func (s *Settings) unsimulatedReason(metric string) string {
 
 	reason := s.unlimitedLoopReason(anyBandwidth)
 	if reason == "" && s.unlimitedLoopReason(s.fillableBandwidth()) != "" {
-		return fmt.Sprintf("clients=%d with value-size=%s cannot fill the simulated bandwidth, so a closed loop",
+		return fmt.Sprintf("clients=%d with value-size=%s cannot fill the emulated bandwidth, so a closed loop",
 			s.Load.Clients, s.ValueSize) + unlimited + "a rate, or a delay such as client-delay"
 	}
 	return reason
@@ -148,7 +148,7 @@ func (s *Settings) writesWait(b maxBandwidth) bool {
 	})
 }
 
-// responsesWait reports whether each node that serves reads has a simulated interface.
+// responsesWait reports whether each node that serves reads has an emulated interface.
 func (s *Settings) responsesWait(b maxBandwidth) bool {
 	c := s.ClusterConfig()
 	return !slices.ContainsFunc(s.readServers(), func(id uint64) bool { return !b.isLimit(c.NodeConfig(id).NICBandwidth) })

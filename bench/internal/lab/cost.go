@@ -26,7 +26,7 @@ const (
 	typicalOpsPerSecond        = 50e3
 	typicalBatchedOpsPerSecond = 150e3
 	typicalBytesPerSecond      = 200e6
-	typicalRoundTrip           = 200 * time.Microsecond // between two nodes, without a simulated delay
+	typicalRoundTrip           = 200 * time.Microsecond // between two nodes, without an emulated delay
 	coldSlowdownPercent        = 150                    // time that the same work takes while the heap grows
 )
 
@@ -103,7 +103,7 @@ func (p *Planner) preloadCost(s *experiment.Settings) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// preloadTransferCost returns the time that simulated bandwidths add to the preload.
+// preloadTransferCost returns the time that emulated bandwidths add to the preload.
 func (p *Planner) preloadTransferCost(s *experiment.Settings) time.Duration {
 	if !p.needsPreload(s) {
 		return 0

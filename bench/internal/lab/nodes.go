@@ -55,7 +55,7 @@ func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder) *la
 	s := &t.variant.Settings
 	bed := t.bed
 	interval := max(minLagInterval, t.batch.Window/lagSamples)
-	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: simulatedLag(s), TrailsByChance: s.TrailsByChance}
+	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: emulatedLag(s), TrailsByChance: s.TrailsByChance}
 	if bed.Observe != nil && s.Cluster.Topology != cluster.External {
 		cfg.Observe = bed.ObserveProgress
 		if recorder != nil {
@@ -75,9 +75,9 @@ func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder) *la
 	return m
 }
 
-// simulatedLag returns the lag that a variant's delays can cause in a follower that keeps up. An entry
+// emulatedLag returns the lag that a variant's delays can cause in a follower that keeps up. An entry
 // may have to wait for the previous one, so each delay counts twice.
-func simulatedLag(s *experiment.Settings) time.Duration {
+func emulatedLag(s *experiment.Settings) time.Duration {
 	var added, disk time.Duration
 	for _, step := range s.Events {
 		added = max(added, step.Delay)
@@ -141,7 +141,7 @@ func snapshotTime(s *experiment.Settings) time.Duration {
 	return time.Duration(min(bytes/rate, time.Hour.Seconds()) * float64(time.Second))
 }
 
-// diskBacklogTime returns how long one fsync may take on the slowest simulated disk. It can hold all the
+// diskBacklogTime returns how long one fsync may take on the slowest emulated disk. It can hold all the
 // appends that the leader has in flight.
 func diskBacklogTime(s *experiment.Settings) time.Duration {
 	backlog := float64(s.WritePath().InflightBytes)

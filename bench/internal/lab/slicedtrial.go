@@ -175,7 +175,7 @@ func (t *slicedTrial) runSlice(
 
 // busyTimes reads the busy times at one end of a slice. Readings around the whole window would not do,
 // because an fsync that is in progress when its node is suspended lasts until the next slice. Slices have
-// no simulated links, so nodes without a WAL are spared the requests.
+// no emulated links, so nodes without a WAL are spared the requests.
 func (t *slicedTrial) busyTimes(ctx context.Context) testbed.BusyTimes {
 	if t.trial.variant.Settings.Node.Storage != node.StorageWAL {
 		return testbed.BusyTimes{}

@@ -88,7 +88,7 @@ func (r *Repetitions) estimateProfiles() []time.Duration {
 	for _, v := range variants {
 		s := &v.Settings
 		cores := busyLeaderCores
-		if s.SimulatesHardware() || s.Load.Rate > 0 || s.Load.ThinkTime > 0 {
+		if s.EmulatesHardware() || s.Load.Rate > 0 || s.Load.ThinkTime > 0 {
 			cores = waitingLeaderCores
 		}
 		total += r.Runner.Planner.TrialTime(v, r.profileWindow(v, cores))

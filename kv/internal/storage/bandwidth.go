@@ -24,7 +24,7 @@ func (f *limitedFile) WriteAt(p []byte, offset int64) (int, error) {
 }
 
 // exemptPreallocation keeps the zeros that follow the page of a segment's last record from using any
-// simulated bandwidth. A WAL writes them only until it has segments to recycle, which takes longer than
+// emulated bandwidth. A WAL writes them only until it has segments to recycle, which takes longer than
 // most measurements, so they would halve a throughput that a node in service sustains. The real file
 // still gets them, because its fsyncs would otherwise be slower than those of a recycled segment.
 func exemptPreallocation(file File, recordsEnd int64) {
@@ -47,7 +47,7 @@ func (f *limitedFile) StartWriteBack() error {
 func (f *limitedFile) sync(fsync func() error) (err error) {
 	f.fs.wrapWait(func() {
 		transferredAt := f.enqueueDirtyPages()
-		// This runs during the simulated transfer, so that the real device does not add to it.
+		// This runs during the emulated transfer, so that the real device does not add to it.
 		err = fsync()
 		_ = sleep(f.fs.ctx, time.Until(transferredAt)) // fails only if the Disk must stop waiting
 		f.fs.wait()

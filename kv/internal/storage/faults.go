@@ -10,7 +10,7 @@ import (
 	"raftlab/internal/timer"
 )
 
-// Faults describes a simulated slow disk. They affect every fsync of a file or a directory, and
+// Faults describes an emulated slow disk. They affect every fsync of a file or a directory, and
 // [File.WriteBack] counts as one. They do not affect reads and writes, which the page cache serves.
 // The zero value injects nothing.
 type Faults struct {

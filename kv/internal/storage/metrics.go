@@ -13,7 +13,7 @@ import (
 type Counters struct {
 	Bytes       uint64 `counter:"wal_written_bytes" usage:"bytes written to the WAL, including headers but not preallocated space"`
 	Fsyncs      uint64 `counter:"wal_fsyncs" usage:"number of fsyncs of WAL segments"`
-	Transfers   uint64 `counter:"disk_bandwidth_busy_nanos" usage:"time for which the simulated disk was transferring bytes at its disk-bandwidth"`
+	Transfers   uint64 `counter:"disk_bandwidth_busy_nanos" usage:"time for which the emulated disk was transferring bytes at its disk-bandwidth"`
 	Free        uint64 `gauge:"disk_free_bytes" usage:"free space on the data directory's file system, including the space held for the WAL and for a snapshot in progress"`
 	Reserve     uint64 `gauge:"disk_reserve_bytes" usage:"free space below which the leader rejects writes, to leave room for deletes and the next snapshot"`
 	RecentFsync uint64 `gauge:"wal_recent_fsync_nanos" usage:"median latency of the last five WAL fsyncs, or 0 before the first"`

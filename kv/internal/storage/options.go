@@ -29,7 +29,7 @@ type Options struct {
 	FS FS
 	// Faults slow FS down until [Disk.SetFaults] replaces them.
 	Faults Faults
-	// Bandwidth, if positive, simulates a device that writes so many bytes per second. The fsync of a
+	// Bandwidth, if positive, emulates a device that writes so many bytes per second. The fsync of a
 	// file waits for its dirty pages, and for those that other files have queued before them. The zeros
 	// with which the WAL preallocates a new segment are free, as if it had recycled one.
 	Bandwidth int64

@@ -18,7 +18,7 @@ import (
 )
 
 // client-delay and nic-bandwidth apply to the measured clients, and not to the lab's own calls.
-func TestOnlyMeasuredClientsCrossTheSimulatedNetwork(t *testing.T) {
+func TestOnlyMeasuredClientsCrossTheEmulatedNetwork(t *testing.T) {
 	const delay, size, transmission = 10 * time.Millisecond, 100_000, 100 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.Start(t, cluster.Config{

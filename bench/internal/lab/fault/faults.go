@@ -97,7 +97,7 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 	return errors.Join(s.overrun, err)
 }
 
-// isBlockedByPause reports whether a step has to change links or a disk while a node that simulates
+// isBlockedByPause reports whether a step has to change links or a disk while a node that emulates
 // them is paused.
 func (inj *Injector) isBlockedByPause(s *step) bool {
 	return s.needsRunningNodes() && inj.hasPausedNode()

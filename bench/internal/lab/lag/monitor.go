@@ -34,7 +34,7 @@ type Config struct {
 	Observe func(context.Context, *cluster.Node) (*driver.Observation, error)
 	// Interval is the time between two regular samples. It must be positive.
 	Interval time.Duration
-	// Delay is the lag that the simulated links and disks can explain.
+	// Delay is the lag that the emulated links and disks can explain.
 	Delay time.Duration
 	// TrailsByChance, if not nil, reports whether the lag of a follower says nothing about its speed.
 	TrailsByChance func(id uint64) bool
