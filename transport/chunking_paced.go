@@ -8,7 +8,7 @@ const ChunkingPaced = "paced"
 var pacedChunking = ChunkingStrategy{
 	Name: ChunkingPaced,
 	Help: "is like fragment, but cuts large commands into log entries and proposes them only as fast as they " +
-		"commit, so small writes can pass them",
+		"commit, so small writes can overtake them",
 	ChunkSize:   LimitsCommands,
 	CutsEntries: true,
 	splitAppend: fragmentChunking.splitAppend,

@@ -47,7 +47,7 @@ type Config struct {
 	Nodes int `setting:"nodes" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
 	// Cores is the number of this machine's cores that each node of the [Simulated] topology has. It can
 	// also be a key of PerNode. With the default of 0, computing takes no time. Other values require Meter.
-	Cores float64 `setting:"cores" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each simulated node, which are as fast as those of this machine; fractions are allowed, and with 0, computing takes no time (default: 2)"`
+	Cores float64 `setting:"cores" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each node with topology=simulated. Each core is as fast as one of this machine, and fractions are allowed. With 0, computing takes no time (default: 2)"`
 	// Meter measures the CPU time for Cores, which takes a process that runs nothing else. raftbench
 	// provides it.
 	Meter *simcpu.Meter

@@ -72,7 +72,8 @@ func newClusterCommand() *cobra.Command {
 		Long: `Run a three-node cluster on this host until Ctrl-C. This is what "make cluster" runs. ` +
 			"The cluster is for tests: its data and logs are deleted when it stops.\n\n" +
 			"Each node is a process. If you kill one, the others keep running. " +
-			"A flag such as --link-delay@3 or --disk-delay@1+2 applies to only those nodes, and node 1 leads at first.",
+			"A flag such as --link-delay@3 or --disk-delay@1+2 applies only to the nodes that it names. " +
+			"Node 1 is the first leader.",
 		Example: `  # Run a cluster with a WAL, and with a round trip of 10 ms between the nodes.
   raftbench cluster --storage wal --link-delay 5ms`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runCluster(cmd, cfg) },
@@ -81,7 +82,9 @@ func newClusterCommand() *cobra.Command {
 	flags := cmd.Flags()
 	flags.IntVar(&cfg.BasePort, "base-port", 21001,
 		"client `PORT` of node 1; the other nodes use the ports after it (0: any free ports)")
-	nodeFlags := cli.FlagGroup{Title: "Nodes", Summary: `the settings of "raftkv serve", which apply to every node`}
+	nodeFlags := cli.FlagGroup{
+		Title: "Nodes", Scope: cli.ShortHelp, Summary: `the settings of "raftkv serve", which apply to every node`,
+	}
 	for _, s := range setting.List(&cfg.Node) {
 		if slices.Contains(assignedSettings, s.Name) {
 			continue
@@ -90,7 +93,8 @@ func newClusterCommand() *cobra.Command {
 		flags.Lookup(s.Name).Value = nodeFlag{Setting: s, perNode: cfg.PerNode}
 		nodeFlags.Flags = append(nodeFlags.Flags, s.Name)
 	}
-	flags.Lookup("data-dir").Usage = "directory in which each node gets a temporary one, with storage=wal"
+	flags.Lookup("data-dir").Usage = "parent of the nodes' temporary data directories, with storage=wal " +
+		"(default: the system's temporary directory)"
 	flags.VarPF(coresFlag{}, "cores", "", "applies only to simulations").Hidden = true
 	for _, name := range logFlags {
 		flags.Func(name, "pass `VALUE` on to this flag of raftkv serve", func(value string) error {
@@ -98,8 +102,12 @@ func newClusterCommand() *cobra.Command {
 			return nil
 		})
 	}
-	cli.GroupFlags(cmd, cli.FlagGroup{Title: "Flags", Common: true, Flags: []string{"base-port"}},
-		nodeFlags, cli.FlagGroup{Title: "Logs", Flags: logFlags})
+	flags.Lookup("log-level").DefValue = "info"
+	flags.Lookup("log-format").DefValue = "text"
+	groups := []cli.FlagGroup{
+		{Title: "Flags", Common: true, Flags: []string{"base-port"}}, nodeFlags, {Title: "Logs", Flags: logFlags},
+	}
+	cli.GroupFlags(cmd, append(groups, cli.GroupBySubject(nodeFlags.Flags, cli.FullHelp)...)...)
 	return cmd
 }
 

@@ -13,8 +13,8 @@ func newCompareCommand() *cobra.Command {
 		Long: "Show what changed between two recorded runs: their settings, options, build and machine, " +
 			"and the metrics that their reports show.\n\n" +
 			"A and B are each the directory of a run or an overview, or its name or ID in ./" + runsRoot + ". " +
-			`"latest" is the most recent one there. Separate runs include the drift of the machine, so there is ` +
-			`no verdict. To get one, use "run --vary".`,
+			`"latest" is the most recent one there. The speed of a machine drifts between runs, so this command ` +
+			`cannot tell whether a difference is significant. To find out, measure both variants with "run --vary".`,
 		Example: `  # Compare the most recent run with the one whose ID is 1f0c.
   raftbench compare 1f0c latest`,
 		Args: cobra.ExactArgs(2),

@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,12 +13,13 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/internal/cli"
+	"raftlab/kv/setting"
 )
 
 // exampleCommands returns the command lines in a command's examples, split into arguments.
 func exampleCommands(cmd *cobra.Command) [][]string {
 	var commands [][]string
-	for line := range strings.Lines(cmd.Example) {
+	for line := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", "")) {
 		// No example has a quoted argument that contains a space.
 		args := strings.Fields(strings.ReplaceAll(line, "'", ""))
 		if len(args) > 0 && args[0] != "#" {
@@ -59,7 +61,7 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 
 // The help of each command fits a screen, and the full help names every flag that is not hidden.
 func TestHelpFitsAScreen(t *testing.T) {
-	const maxLines = 45
+	const maxLines = 60
 	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
 		if cmd.Hidden {
 			continue
@@ -75,6 +77,52 @@ func TestHelpFitsAScreen(t *testing.T) {
 	}
 }
 
+var (
+	// flagEntry matches the help of a flag that takes a value, including its indented lines.
+	flagEntry   = regexp.MustCompile(`(?m)^  (?:-\w,|   ) --(\S+) \S.*(?:\n {7}.*)*`)
+	defaultNote = regexp.MustCompile(`\(default:? ([^)]+)\)`)
+)
+
+// defaultsInHelp returns the default that a help gives for each flag that takes a value.
+func defaultsInHelp(t *testing.T, args ...string) map[string]string {
+	t.Helper()
+	_, help, _ := raftbench(t.Context(), args...)
+	defaults := map[string]string{}
+	for _, entry := range flagEntry.FindAllStringSubmatch(help, -1) {
+		notes := defaultNote.FindAllStringSubmatch(strings.Join(strings.Fields(entry[0]), " "), -1)
+		require.Len(t, notes, 1, "%s: %s", args, entry[0])
+		defaults[entry[1]] = notes[0][1]
+	}
+	return defaults
+}
+
+func TestEveryFlagShowsItsDefault(t *testing.T) {
+	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
+		assert.Subset(t, defaultsInHelp(t, "help", cmd.Name()), defaultsInHelp(t, cmd.Name(), "--help"))
+	}
+	short := defaultsInHelp(t, "run", "--help")
+	assert.Subset(t, short, map[string]string{"topology": "multi-process", "nodes": "3", "chunking": "fragment"})
+}
+
+// The default in the help begins with the value that a run uses.
+func TestDefaultsInHelpAreTrue(t *testing.T) {
+	used := firstVariant(t, experiment.PlainLoad, "").Config
+	simulated := firstVariant(t, experiment.PlainLoad, "--topology simulated --storage wal").Config
+	used["cores"], used["disk-delay"] = simulated["cores"], simulated["disk-delay"]
+	e, err := experiment.Load(experiment.PlainLoad, experiment.NewRegistry())
+	require.NoError(t, err)
+	for _, s := range setting.List(&e.Measure) {
+		used[s.Name] = s.String()
+	}
+
+	inWords := []string{"rate", "conns", "server-bin", "memory-limit", "profile-duration"}
+	for name, shown := range defaultsInHelp(t, "help", "run") {
+		if value, ok := used[name]; ok && !slices.Contains(inWords, name) {
+			assert.Regexp(t, "^"+regexp.QuoteMeta(value)+"($|[,; ])", shown, name)
+		}
+	}
+}
+
 // requireValid checks a command line without running it.
 func requireValid(t *testing.T, args []string) {
 	t.Helper()
@@ -85,12 +133,19 @@ func requireValid(t *testing.T, args []string) {
 	flags := runFlags{targets: experiment.NewRegistry()}
 	isRun := cmd.Name() == "run"
 	if isRun {
+		root := &cobra.Command{}
 		cmd = flags.command()
+		root.AddCommand(cmd)
+		addPerNodeFlags(root, rest)
 	}
 	require.NoError(t, cmd.ParseFlags(rest), "%q", args)
 	require.NoError(t, cmd.ValidateArgs(cmd.Flags().Args()), "%q", args)
 	if isRun {
-		for _, name := range cmd.Flags().Args() {
+		names := cmd.Flags().Args()
+		if len(names) == 0 {
+			names = []string{experiment.PlainLoad}
+		}
+		for _, name := range names {
 			_, _, err := flags.expand(cmd, name)
 			require.NoError(t, err, "%q", args)
 		}

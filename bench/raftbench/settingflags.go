@@ -83,8 +83,8 @@ type settingFlag struct {
 	overrides *overrides
 }
 
-// String returns no default, because that depends on the experiment.
-func (settingFlag) String() string { return "" }
+// String returns the default, which applies unless an experiment has another value.
+func (f settingFlag) String() string { return f.setting.String() }
 
 func (f settingFlag) Type() string { return f.setting.Type() }
 
@@ -133,18 +133,21 @@ func addPerNodeFlags(root *cobra.Command, args []string) {
 }
 
 // addSettingFlags gives a command a flag for each setting of raftkv and of the load.
-// The help lists the flags in the given groups, followed by the settings that these leave out.
+// The full help lists the given groups, and then the remaining settings by subject.
 func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) {
 	others := cli.FlagGroup{
-		Title:   "Other settings",
-		Summary: `every setting is a flag; "show --fields" lists them`,
+		Title:   "Settings",
+		Scope:   cli.ShortHelp,
+		Summary: "every setting is a flag, and the full help lists them by subject",
 	}
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
 		value := settingFlag{setting: s, cmd: cmd, overrides: &f.overrides}
 		cmd.Flags().VarP(value, s.Name, settingShorthands[s.Name], s.Usage)
-		if !slices.ContainsFunc(groups, func(g cli.FlagGroup) bool { return slices.Contains(g.Flags, s.Name) }) {
+		listsIt := func(g cli.FlagGroup) bool { return g.Scope != cli.ShortHelp && slices.Contains(g.Flags, s.Name) }
+		if !slices.ContainsFunc(groups, listsIt) {
 			others.Flags = append(others.Flags, s.Name)
 		}
 	}
-	cli.GroupFlags(cmd, slices.Concat(groups, []cli.FlagGroup{others})...)
+	bySubject := cli.GroupBySubject(others.Flags, cli.FullHelp)
+	cli.GroupFlags(cmd, slices.Concat(groups, []cli.FlagGroup{others}, bySubject)...)
 }

@@ -16,7 +16,7 @@ import (
 	"raftlab/kv/setting"
 )
 
-// Help lists every setting once, the common ones first.
+// Help lists every setting once, under its subject.
 func TestServeHelp(t *testing.T) {
 	var out strings.Builder
 	code := run(t.Context(), []string{"help", "serve"}, os.Stdin, &out, io.Discard)
@@ -26,10 +26,7 @@ func TestServeHelp(t *testing.T) {
 		n := strings.Count(out.String(), "\n      --"+k.Name+" ")
 		assert.Equal(t, 1, n, "--%s is listed %d times", k.Name, n)
 	}
-	first, _, _ := strings.Cut(out.String(), "\nMembership:")
-	n := strings.Count(first, "\n      --")
-	require.Equal(t, 10, n, "the first group has %d flags:\n%s", n, first)
-	require.Contains(t, first, "--data-dir")
+	assert.Regexp(t, `\nBatching:\s+--batching `, out.String())
 }
 
 func TestEveryFlagIsInAGroup(t *testing.T) {

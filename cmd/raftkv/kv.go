@@ -44,7 +44,7 @@ func addReadFlag(cmd *cobra.Command, mode *client.ReadMode) *cobra.Command {
 	usage := "consistency `MODE` of the read: " + strings.Join(client.ReadModeNames(), ", ") +
 		". A stale read may miss acknowledged writes; the other modes always return the latest value. " +
 		"Any node can serve follower and stale reads. Lease reads assume bounded clock drift"
-	cmd.Flags().Func("read", usage+` (default "linearizable")`, func(name string) (err error) {
+	cmd.Flags().Func("read", usage+" (default: linearizable)", func(name string) (err error) {
 		*mode, err = client.ParseReadMode(name)
 		return err
 	})

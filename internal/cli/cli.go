@@ -238,7 +238,7 @@ func printVersion(cmd *cobra.Command, format string) error {
 // FormatFlag adds a flag that selects an output format: text, which is the default, or json.
 func FormatFlag(flags *pflag.FlagSet, format *string, name, short, usage string) {
 	*format = "text"
-	flags.FuncP(name, short, usage+` (default "text")`, func(s string) error {
+	flags.FuncP(name, short, usage+" (default: text)", func(s string) error {
 		if s != "text" && s != "json" {
 			return fmt.Errorf("%s=%q is not one of text, json", name, s)
 		}

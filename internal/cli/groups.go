@@ -1,10 +1,10 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -20,23 +20,30 @@ type FlagGroup struct {
 	Common bool
 	// Summary replaces the names in the short help, for a group with too many flags to name.
 	Summary string
+	// Scope selects the help that has the group.
+	Scope Scope
 }
 
-// Keys of the annotations in which GroupFlags stores the groups of a command.
+// Scope says in which of a command's two helps a group appears.
+type Scope int
+
+// Values of [FlagGroup.Scope].
 const (
-	titlesAnnotation  = "raftlab-groups"   // the titles, one per line
-	flagsAnnotation   = "raftlab-flags:"   // followed by a title: the names of the flags
-	commonAnnotation  = "raftlab-common:"  // followed by a title: present if the group is common
-	summaryAnnotation = "raftlab-summary:" // followed by a title: the summary
+	BothHelps Scope = iota
+	ShortHelp       // the group is a selection of flags, which the full help lists in other groups
+	FullHelp
 )
+
+// groupsAnnotation is the key under which GroupFlags stores the groups of a command, as JSON.
+const groupsAnnotation = "raftlab-groups"
 
 // GroupFlags makes the help of cmd list its flags in the given groups. It panics if cmd lacks one
 // of the flags.
 //
 // It also divides the help in two, as the go command does. "PROGRAM help COMMAND" prints
 // everything. --help prints a short help that fits a screen: the first paragraph of the
-// description, the first examples, the first clause of the description of each common flag, and the
-// names of all other flags.
+// description, the first examples, the first clause of the description of each common flag with its
+// default, and the names of all other flags.
 func GroupFlags(cmd *cobra.Command, groups ...FlagGroup) {
 	if cmd.Annotations == nil {
 		cmd.Annotations = map[string]string{}
@@ -47,26 +54,21 @@ func GroupFlags(cmd *cobra.Command, groups ...FlagGroup) {
 				panic(fmt.Sprintf("cli: command %s has no flag --%s", cmd.Name(), name))
 			}
 		}
-		cmd.Annotations[titlesAnnotation] += group.Title + "\n"
-		cmd.Annotations[flagsAnnotation+group.Title] = strings.Join(group.Flags, " ")
-		cmd.Annotations[summaryAnnotation+group.Title] = group.Summary
-		if group.Common {
-			cmd.Annotations[commonAnnotation+group.Title] = ""
-		}
 	}
+	encoded, err := json.Marshal(groups)
+	if err != nil {
+		panic(err)
+	}
+	cmd.Annotations[groupsAnnotation] = string(encoded)
 }
 
-// flagGroups returns the groups that were passed to GroupFlags.
-func flagGroups(cmd *cobra.Command) []FlagGroup {
+// flagGroups returns the groups that were passed to GroupFlags for the short or for the full help.
+func flagGroups(cmd *cobra.Command, isShort bool) []FlagGroup {
 	var groups []FlagGroup
-	for line := range strings.Lines(cmd.Annotations[titlesAnnotation]) {
-		title := strings.TrimSuffix(line, "\n")
-		_, isCommon := cmd.Annotations[commonAnnotation+title]
-		names := strings.Fields(cmd.Annotations[flagsAnnotation+title])
-		summary := cmd.Annotations[summaryAnnotation+title]
-		groups = append(groups, FlagGroup{Title: title, Flags: names, Common: isCommon, Summary: summary})
-	}
-	return groups
+	_ = json.Unmarshal([]byte(cmd.Annotations[groupsAnnotation]), &groups) // it fails if there are none
+	return slices.DeleteFunc(groups, func(g FlagGroup) bool {
+		return g.Scope != BothHelps && (g.Scope == ShortHelp) != isShort
+	})
 }
 
 // maxUngroupedFlags is the number of flags that a reader can take in without headings.
@@ -82,7 +84,7 @@ func CheckFlagGroups(cmd *cobra.Command) error {
 		}
 	}
 	flags := visibleFlags(cmd.LocalFlags())
-	groups := flagGroups(cmd)
+	groups := flagGroups(cmd, false)
 	if len(groups) == 0 && (cmd.Hidden || len(flags) <= maxUngroupedFlags) {
 		return nil
 	}
@@ -94,7 +96,8 @@ func CheckFlagGroups(cmd *cobra.Command) error {
 	}
 	for _, flag := range flags {
 		if n := counts[flag.Name]; n != 1 && flag.Name != helpFlag {
-			return fmt.Errorf("--%s of %q is in %d groups; list it once in the call of cli.GroupFlags",
+			return fmt.Errorf("--%s of %q is in %d groups; list it once in the call of cli.GroupFlags "+
+				"or, if it is a setting, in cli.subjects",
 				flag.Name, cmd.CommandPath(), n)
 		}
 	}
@@ -109,14 +112,17 @@ type flagSection struct {
 	summary  string
 }
 
-// flagSections divides the visible flags of cmd into sections, none of which is empty.
-func flagSections(cmd *cobra.Command) []flagSection {
+// flagSections divides the visible flags of cmd into sections, none of which is empty. A flag that
+// is in several groups appears in the first.
+func flagSections(cmd *cobra.Command, isShort bool) []flagSection {
 	var sections []flagSection
 	rest := flagSection{title: "Flags", flags: visibleFlags(cmd.LocalFlags())}
-	for _, group := range flagGroups(cmd) {
+	for _, group := range flagGroups(cmd, isShort) {
 		section := flagSection{title: group.Title, isCommon: group.Common, summary: group.Summary}
 		for _, name := range group.Flags {
-			section.flags = append(section.flags, cmd.Flags().Lookup(name))
+			if flag := cmd.Flags().Lookup(name); slices.Contains(rest.flags, flag) {
+				section.flags = append(section.flags, flag)
+			}
 		}
 		sections = append(sections, section)
 
@@ -139,7 +145,7 @@ func visibleFlags(set *pflag.FlagSet) []*pflag.Flag {
 	return flags
 }
 
-var clauseEnd = regexp.MustCompile(`[.:;] | \(default`)
+var clauseEnd = regexp.MustCompile(`[.:;] `)
 
 // firstClause returns the beginning of a flag's description, which serves as its summary.
 func firstClause(description string) string { return clauseEnd.Split(description, 2)[0] }

@@ -46,7 +46,7 @@ func checkHelpTopics(root *cobra.Command) {
 // printHelp replaces cobra's help function, which does not wrap lines.
 func printHelp(cmd *cobra.Command) {
 	out := cmd.OutOrStdout()
-	isShort := cmd.Flags().Changed(helpFlag) && len(flagGroups(cmd)) > 0
+	isShort := cmd.Flags().Changed(helpFlag) && len(flagGroups(cmd, true)) > 0
 	_, _ = io.WriteString(out, formatHelp(cmd, helpWidth(out), isShort)) // there is nowhere to report an error
 }
 
@@ -87,7 +87,7 @@ func formatHelp(cmd *cobra.Command, width int, isShort bool) string {
 
 	var described, named []flagSection
 	var all []*pflag.Flag
-	for _, s := range flagSections(cmd) {
+	for _, s := range flagSections(cmd, isShort) {
 		if isShort && !s.isCommon {
 			named = append(named, s)
 		} else {
@@ -130,17 +130,24 @@ func formatCommands(cmd *cobra.Command, width int) string {
 	return b.String()
 }
 
-// flagGap is what pflag puts between the longest flag and its description.
+// flagGap separates the longest flag from its description.
 const flagGap = "   "
 
-// describeFlag lets pflag format a flag with its placeholder, and its description with the default.
-func describeFlag(flag pflag.Flag) (name, description string) {
-	var single pflag.FlagSet
-	single.AddFlag(&flag)
-	usage := single.FlagUsages()
-	indent := len(usage) - len(strings.TrimLeft(usage, " "))
-	name, description, _ = strings.Cut(usage[indent:], flagGap)
-	return usage[:indent] + strings.TrimSuffix(name, "[=true|false]"), description
+// describeFlag returns a flag's name with its placeholder, and its description with the default.
+func describeFlag(flag *pflag.Flag, isShort bool) (name, description string) {
+	name = "      --" + flag.Name
+	if flag.Shorthand != "" {
+		name = "  -" + flag.Shorthand + ", --" + flag.Name
+	}
+	placeholder, description := pflag.UnquoteUsage(flag)
+	if placeholder != "" {
+		name += " " + placeholder
+	}
+	description, note := splitDefault(flag, description)
+	if isShort {
+		description = firstClause(description)
+	}
+	return name, description + note
 }
 
 // descriptionColumn returns the column in which the descriptions of flags start. Unlike in pflag, a
@@ -151,7 +158,7 @@ func descriptionColumn(flags []*pflag.Flag, width int) int {
 
 	column := minColumn
 	for _, flag := range flags {
-		name, _ := describeFlag(*flag)
+		name, _ := describeFlag(flag, false)
 		if needed := len(name) + len(flagGap); needed <= width*2/5 && width >= minTwoColumnWidth {
 			column = max(column, needed)
 		}
@@ -163,12 +170,7 @@ func descriptionColumn(flags []*pflag.Flag, width int) int {
 func formatFlags(flags []*pflag.Flag, column, width int, isShort bool) string {
 	var b strings.Builder
 	for _, flag := range flags {
-		prefix, description := describeFlag(*flag)
-		if isShort {
-			summary := *flag
-			summary.Usage = firstClause(flag.Usage)
-			_, description = describeFlag(summary)
-		}
+		prefix, description := describeFlag(flag, isShort)
 		if len(prefix)+len(flagGap) > column {
 			b.WriteString(prefix + "\n")
 			prefix = ""

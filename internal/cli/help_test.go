@@ -61,9 +61,45 @@ func TestHelpWithLongFlag(t *testing.T) {
 	flags.IntP("count", "n", 3, "number of trials")
 	all := visibleFlags(&flags)
 	assert.Equal(t, `      --chunking none|raft|reactive|fragment
-                    one of none|raft|reactive|fragment
-  -n, --count int   number of trials (default 3)
+                    one of none|raft|reactive|fragment (default: none)
+  -n, --count int   number of trials (default: 3)
 `, formatFlags(all, descriptionColumn(all, 80), 80, false))
+}
+
+func TestHelpShowsDefaults(t *testing.T) {
+	var flags pflag.FlagSet
+	flags.Int("zero", 0, "limit; details")
+	flags.Int("derived", 0, "limit; details (default: 1; or 2) [source]")
+	flags.Duration("special", 0, "limit; details (0: never)")
+	flags.Int("ordinary", 8, "limit; details (0: never)")
+	flags.StringSlice("list", []string{"a", "b"}, "limit; details")
+	flags.StringSlice("empty", nil, "limit; details")
+	flags.Int("required", 0, "limit; details")
+	assert.NoError(t, cobra.MarkFlagRequired(&flags, "required"))
+	for name, want := range map[string]string{
+		"zero":     "(default: 0)",
+		"derived":  "(default: 1; or 2)",
+		"special":  "(default: 0s, which means never)",
+		"ordinary": "(default: 8)",
+		"list":     "(default: a,b)",
+		"empty":    "(default: none)",
+		"required": "(required)",
+	} {
+		_, short := describeFlag(flags.Lookup(name), true)
+		assert.Equal(t, "limit "+want, short)
+		_, full := describeFlag(flags.Lookup(name), false)
+		assert.Equal(t, 1, strings.Count(full, want), full)
+	}
+}
+
+func TestSettingWithoutSubject(t *testing.T) {
+	cmd := &cobra.Command{Use: "lab"}
+	names := []string{"linger", "zebra"}
+	for _, name := range names {
+		cmd.Flags().Int(name, 0, "")
+	}
+	GroupFlags(cmd, append(GroupBySubject(names, FullHelp), FlagGroup{Scope: ShortHelp, Flags: names})...)
+	assert.ErrorContains(t, CheckFlagGroups(cmd), `--zebra of "lab" is in 0 groups`)
 }
 
 func TestFullHelp(t *testing.T) {
@@ -72,7 +108,7 @@ func TestFullHelp(t *testing.T) {
 	assert.Contains(t, stdout, "\n  0  kept   as it is\n")
 	assert.Contains(t, stdout, "\n  lab run tls\n")
 	assert.Regexp(t, `(?s)Measurement:\s+--verify +check the histories; this takes longer\s+--repetitions.*`+
-		`Limits:\s+--max-message-size int +size limit\s+Global flags:\s+--output`, stdout)
+		`Limits:\s+--max-message-size int +size limit \(default: 0\)\s+Global flags:\s+--output`, stdout)
 }
 
 func TestShortHelp(t *testing.T) {
@@ -91,7 +127,7 @@ Examples:
 
 Measurement:
       --verify            check the histories
-      --repetitions int   Throughput and latency depend on the chunk size (default 4)
+      --repetitions int   Throughput and latency depend on the chunk size (default: 4)
 
 More flags:
   Limits        --max-message-size

@@ -123,7 +123,7 @@ func formatReferenceRow(s setting.Setting, tag reflect.StructTag) string {
 	switch {
 	case isDerived:
 		defaultValue = markUpCode(strings.TrimSuffix(derived, ")"))
-	case s.String() == "", s.Name == "id":
+	case s.String() == "":
 		defaultValue = "none"
 	}
 

@@ -32,7 +32,7 @@ const (
 // see package setting.
 type Config struct {
 	// Clients is the number of concurrent clients. It must be positive.
-	Clients int `setting:"clients" auto:"0" max:"100000" usage:"number of concurrent clients, each with one operation in flight. With auto, an open loop adds clients whenever all are busy, up to 4,096 or as many as have 32 MiB of values in flight (default: auto, which starts with 64, or fewer for large values)"`
+	Clients int `setting:"clients" auto:"0" max:"100000" usage:"number of concurrent clients, each with one operation in flight. If it is unset or auto, an open loop adds clients whenever all are busy, until it has 4,096 clients or 32 MiB of values in flight (default: 64, or fewer for large values; an open loop adds more)"`
 	// MaxClients, if it exceeds Clients, lets an open loop add clients up to that number.
 	MaxClients int `json:",omitempty"`
 	// Rate is the offered load of an open loop in operations per second, or 0 for a closed loop.
@@ -58,7 +58,7 @@ type Config struct {
 	ScanLengthDistribution string `setting:"scan-length-distribution" values:"uniform,zipfian" usage:"distribution of scan-length over its range; zipfian favors short scans"`
 
 	// Keys is the number of distinct keys, not counting those that are inserted.
-	Keys int `setting:"keys" min:"1" max:"100000000" usage:"number of distinct keys; if set explicitly, all of them are preloaded"`
+	Keys int `setting:"keys" min:"1" max:"100000000" usage:"number of distinct keys; if set explicitly, all of them are preloaded (default: 10000, or fewer for large values and for a low rate at --endpoints)"`
 	// KeyPrefix starts every key. It is followed by KeySize decimal digits.
 	KeyPrefix string
 	// KeySize is the size of a key without KeyPrefix. The default is DefaultKeySize.

@@ -15,7 +15,7 @@ const BatchAdaptive = "adaptive"
 
 var adaptiveBatching = BatchStrategy{
 	Name:       BatchAdaptive,
-	Help:       "waits for the clients that were just answered, which saves them an fsync if they return at once",
+	Help:       "waits briefly for the clients that just got a response, so that their next writes share an fsync",
 	Uses:       []string{"batch-count", "batch-size"},
 	newBatcher: func(b Batching) batcher { return &adaptiveBatcher{cfg: b} },
 }
