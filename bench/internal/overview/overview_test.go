@@ -331,7 +331,7 @@ func TestPage(t *testing.T) {
 	for _, want := range []string{
 		" ms</dd><dd>put, 8 clients, WAL, 1 ms RTT",
 		"k <small>ops/s</small></dd><dd>put, 256 clients, in-memory log",
-		"batching=adaptive, 32 clients, disk-delay=10ms, if the clients return at once",
+		"Throughput with batching=adaptive",
 		"Chunk sizes to avoid",
 		"Latency: put, 8 clients, WAL, 1 ms RTT",
 		"Where a write's time goes",

@@ -76,22 +76,28 @@ func VariantStats(r *Report, v *analysis.VariantSummary, primary string) doc.Sta
 }
 
 // ChangeStat shows the change of a comparison, provided that it is significant and that no operation
-// type pays for a gain.
+// type pays for a gain. It reads as a phrase: "Throughput with batching=none", "-41%", "compared with
+// batching=greedy".
 func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 	isDecided := c.Verdict == stats.Worse || c.Improves()
 	if !isDecided || c.Problem != nil || c.Warning != nil {
 		return doc.Stat{}
 	}
-	subject := c.Name
+	variant, baseline := phrase.OrBaseline(c.Name), phrase.OrBaseline("")
+	var conditions string
 	if c.Variant != "" {
 		pair := []*analysis.VariantSummary{r.Variant(c.Variant), r.Variant(c.Baseline)}
-		subject = phrase.Join(", ", r.Labels(pair)[0], r.sharedLabel(pair...))
+		labels := r.Labels(pair)
+		variant, baseline = inSentence(labels[0]), inSentence(labels[1])
+		if shared := r.sharedLabel(pair...); shared != "" {
+			conditions = " (" + shared + ")"
+		}
 	}
 	return doc.Stat{
-		Name:    "Change in " + results.MetricByKey(c.Metric).Quantity,
+		Name:    phrase.Capitalize(results.MetricByKey(c.Metric).Quantity) + " with " + variant,
 		Value:   phrase.Delta(c.Ratio),
 		Unit:    phrase.Bound(c),
-		Subject: subject,
+		Subject: "compared with " + baseline + conditions,
 		Detail:  phrase.CI(c.Ratio),
 		Tone:    verdictTones[c.Verdict],
 	}

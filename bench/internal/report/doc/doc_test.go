@@ -139,3 +139,11 @@ func TestFirstSkipsEmptyBlocks(t *testing.T) {
 	_, ok = First[Table](section)
 	assert.False(t, ok)
 }
+
+func TestPageDrawsBars(t *testing.T) {
+	table := Table{Columns: TextColumns("name", "", "remark")}
+	table.AddRow("a", Bar(3, 8, 4), "█ is text here")
+	page, err := blocksHTML(table)
+	require.NoError(t, err)
+	assert.Contains(t, string(page), `<td><span class="bar" style="--length: 1.5"></span></td><td>█ is text here</td>`)
+}

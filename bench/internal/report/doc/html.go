@@ -31,6 +31,7 @@ func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to e
 		"shown":       func(blocks []Block) []Block { return shown(blocks, Full) },
 		"stylesheet":  func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
 		"splitAtLink": splitAtLink,
+		"barLength":   barLength,
 		"isAlert":     func(n Note) bool { return n.Severity == Alert },
 		"isBanner":    func(n Note) bool { return n.Severity >= Warning },
 		"unavailable": func() string { return unavailable },

@@ -5,7 +5,6 @@ import (
 	"html/template"
 	"math"
 	"slices"
-	"strings"
 )
 
 // Missing is the content of a cell that has no value.
@@ -142,15 +141,33 @@ func pick[T any](elements []T, indexes []int) []T {
 	return picked
 }
 
-// Bar draws a bar for a table cell, in eighths of a character. It is width characters long for the
-// longest value.
+// barBlocks are the characters of a [Bar], from one eighth of a character's width to all of it.
+var barBlocks = []rune("▏▎▍▌▋▊▉█")
+
+// Bar returns a cell of a [Table] that shows a value as a bar, which is width characters long for the
+// longest value. The terminal and Markdown print it as block characters, and a page draws it.
 func Bar(value, longest float64, width int) string {
 	if value <= 0 {
 		return ""
 	}
-	partial := []string{"", "▏", "▎", "▍", "▌", "▋", "▊", "▉"}
-	eighths := max(1, int(math.Round(8*float64(width)*value/longest)))
-	return strings.Repeat("█", eighths/8) + partial[eighths%8]
+	var bar []rune
+	for eighths := max(1, int(math.Round(8*float64(width)*value/longest))); eighths > 0; eighths -= 8 {
+		bar = append(bar, barBlocks[min(eighths, 8)-1])
+	}
+	return string(bar)
+}
+
+// barLength returns the length of a [Bar] in characters, or 0 for any other cell.
+func barLength(cell string) float64 {
+	eighths := 0
+	for _, c := range cell {
+		i := slices.Index(barBlocks, c)
+		if i < 0 {
+			return 0
+		}
+		eighths += i + 1
+	}
+	return float64(eighths) / 8
 }
 
 // ExpandableTable is a table of named rows, each of which expands to its details on a page. The
