@@ -24,7 +24,6 @@ func throughputSections(r *report.Report) []doc.Section {
 func throughputSection(r *report.Report) doc.Section {
 	return doc.Section{ID: ThroughputID, Title: "Throughput and latency", Blocks: []doc.Block{
 		throughputTable(r),
-		report.Resources(report.WorkingVariants(r)...),
 		doc.InFull(doc.Properties{Layout: doc.Legend, Items: report.Legend(r)}, detailsLink(r)),
 	}}
 }

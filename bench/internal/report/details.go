@@ -21,6 +21,7 @@ func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []d
 	return []doc.Block{
 		describeFailure(v),
 		doc.Paragraph{Text: origin, Tone: doc.Soft},
+		Resources(v),
 		detailedMetrics(v, columns),
 		detailCharts(r.Run, v.Variant.ID),
 		profile,

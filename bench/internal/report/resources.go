@@ -13,201 +13,127 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-const (
-	// minUtilizationSpread is the difference in utilization from which variants get a row each.
-	minUtilizationSpread = 0.1
-	// minGroupCommitRatio is the ratio of their writes per fsync from which they do.
-	minGroupCommitRatio = 1.25
-	// maxResourceRows limits these rows in the brief report, over all runs.
-	maxResourceRows = 10
-)
-
 // resourcesSection shows on the page how busy the resources were, and which limits were hit.
 func resourcesSection(r *Report) doc.Section {
-	variants := WorkingVariants(r)
-	var block doc.Block = Resources(variants...)
-	if differInResources(variants) {
-		block = resourcesTable(r, variants)
-	}
-	return doc.Section{ID: "resources", Title: "Resources", Detail: doc.Full, Blocks: []doc.Block{block}}
+	return doc.Section{ID: "resources", Title: "Resources", Detail: doc.Full, Blocks: []doc.Block{resourcesBlock(r)}}
 }
 
-// briefResourcesSection is the resourcesSection of one of numRuns runs in the brief report.
-func briefResourcesSection(r *Report, numRuns int) doc.Section {
-	return doc.Section{Detail: doc.Brief, Blocks: briefResources(r, maxResourceRows/numRuns)}
+// briefResourcesSection is the resourcesSection of the brief report, if that has room for it.
+func briefResourcesSection(r *Report, maxVariants int) doc.Section {
+	block := resourcesBlock(r)
+	if t, ok := block.(doc.Table); ok && (len(WorkingVariants(r)) > maxVariants || !t.FitsTerminal()) {
+		return doc.Section{}
+	}
+	return doc.InBrief(block)
 }
 
-// briefResources gives variants that differ a row each, and summarizes what the terminal has no room for.
-func briefResources(r *Report, maxRows int) []doc.Block {
-	variants := WorkingVariants(r)
-	if len(variants) <= maxRows && differInResources(variants) {
-		if t := resourcesTable(r, variants); t.FitsTerminal() {
-			return []doc.Block{t}
-		}
-		if t := utilizationTable(r, variants); t.FitsTerminal() && len(t.Columns) > 1 {
-			return []doc.Block{t, alignedLines(limitsHit(variants))}
-		}
+// resourcesBlock describes the only variant that worked, or else has a row for each.
+func resourcesBlock(r *Report) doc.Block {
+	if variants := WorkingVariants(r); len(variants) == 1 {
+		return Resources(variants[0])
 	}
-	return []doc.Block{Resources(variants...)}
-}
-
-// utilizationTable has a row for each variant, a column for each kind of resource, and one for the
-// writes per fsync if there were any.
-func utilizationTable(r *Report, variants []*analysis.VariantSummary) doc.Table {
-	kinds := utilizationByKind(variants)
-	t := doc.Table{Columns: doc.TextColumns("Utilization")}
-	for _, ofKind := range kinds {
-		t.Columns = append(t.Columns, doc.NumberColumns(resourceName(ofKind))...)
-	}
-	for i, label := range r.Labels(variants) {
-		row := []string{label}
-		for _, ofKind := range kinds {
-			row = append(row, formatBusy(variants[i].Utilization.Of(ofKind[0].Kind)))
-		}
-		t.AddRow(row...)
-	}
-	if len(writesPerFsync(variants...)) > 0 {
-		t.Columns = append(t.Columns, doc.NumberColumns(results.MetricWritesPerFsync)...)
-		for i, v := range variants {
-			t.Rows[i] = append(t.Rows[i], formatWritesPerFsync(writesPerFsync(v)))
+	t := doc.Table{Columns: slices.Concat(
+		doc.TextColumns("variant"),
+		doc.NumberColumns("busiest resource", results.MetricWritesPerFsync),
+		doc.TextColumns("limits hit"),
+	)}
+	for _, group := range measuredVariants(r, r.Summary.Results, false).Groups {
+		title := group.Title
+		for _, row := range group.Rows {
+			v := row.VariantSummary
+			busiest, writes, limits := BusiestResource(v), writesPerFsync(v), limitsHit(v)
+			if !v.Worked() || busiest+writes+limits == "" {
+				continue
+			}
+			if title != "" {
+				t.AddRow(title)
+				title = ""
+			}
+			name := row.Name
+			if group.Title == "" {
+				name = r.Label(v)
+			}
+			t.AddRow(name, cmp.Or(busiest, doc.Missing), cmp.Or(writes, doc.Missing), cmp.Or(limits, doc.Missing))
 		}
 	}
+	t.Fit(len(t.Columns)) // only drops the empty columns
 	return t
 }
 
-// resourcesTable is the utilizationTable with a column for the limits that were hit, if any were.
-func resourcesTable(r *Report, variants []*analysis.VariantSummary) doc.Table {
-	t := utilizationTable(r, variants)
-	if len(countVariantsByLimit(variants)) == 0 {
-		return t
+// BusiestResource names the resource of a variant that had the highest utilization, for a table cell:
+// "link 1→2 98%". It returns "" if none is known.
+func BusiestResource(v *analysis.VariantSummary) string {
+	if len(v.Utilization) == 0 {
+		return ""
 	}
-	t.Columns = append(t.Columns, doc.TextColumns("limits hit")...)
-	for i, v := range variants {
-		t.Rows[i] = append(t.Rows[i], cmp.Or(formatLimitsHit(v), doc.Missing))
-	}
-	return t
+	return formatUtilization(slices.MaxFunc(v.Utilization, func(a, b results.Utilization) int {
+		return cmp.Compare(a.Busy, b.Busy)
+	}))
 }
 
-// differInResources reports whether one summary would hide a difference between variants.
-func differInResources(variants []*analysis.VariantSummary) bool {
-	for _, ofKind := range utilizationByKind(variants) {
-		if len(ofKind) < len(variants) || ofKind[0].Busy-ofKind[len(ofKind)-1].Busy >= minUtilizationSpread {
-			return true
-		}
+// Resources describes a variant in up to three lines: the utilization of its resources, its writes per
+// fsync, and the limits that it hit.
+func Resources(v *analysis.VariantSummary) doc.Properties {
+	var utilizations []string
+	for _, u := range v.Utilization {
+		utilizations = append(utilizations, formatUtilization(u))
 	}
-	for _, n := range countVariantsByLimit(variants) {
-		if n < len(variants) {
-			return true
-		}
+	groupCommit := writesPerFsync(v)
+	switch groupCommit {
+	case "":
+	case "1":
+		groupCommit += " write per fsync"
+	default:
+		groupCommit += " writes per fsync"
 	}
-	writes := writesPerFsync(variants...)
-	if len(writes) == 0 {
-		return false
+	items := []doc.Property{
+		{Name: "Utilization", Value: strings.Join(utilizations, ", ")},
+		{Name: "WAL", Value: groupCommit},
+		{Name: "Limits hit", Value: limitsHit(v)},
 	}
-	return len(writes) < len(variants) || slices.Max(writes) >= minGroupCommitRatio*slices.Min(writes)
-}
-
-// Resources summarizes some variants in up to three lines: the utilization of their resources, their
-// writes per fsync, and the limits that they hit.
-func Resources(variants ...*analysis.VariantSummary) doc.Properties {
-	var parts []string
-	for _, ofKind := range utilizationByKind(variants) {
-		parts = append(parts, resourceName(ofKind)+" "+formatBusy(ofKind)+inSomeVariants(len(ofKind), len(variants)))
-	}
-	utilization := doc.Property{Name: "Utilization", Value: strings.Join(parts, ", ")}
-	return alignedLines(utilization, groupCommit(variants), limitsHit(variants))
-}
-
-func groupCommit(variants []*analysis.VariantSummary) doc.Property {
-	writes := writesPerFsync(variants...)
-	if len(writes) == 0 {
-		return doc.Property{}
-	}
-	count := formatWritesPerFsync(writes)
-	unit := " writes per fsync"
-	if count == "1" {
-		unit = " write per fsync"
-	}
-	return doc.Property{Name: "WAL", Value: count + unit + inSomeVariants(len(writes), len(variants))}
-}
-
-// writesPerFsync returns the value of each variant that has one.
-func writesPerFsync(variants ...*analysis.VariantSummary) []float64 {
-	var writes []float64
-	for _, v := range variants {
-		if e, ok := Stated(v, results.MetricWritesPerFsync); ok {
-			writes = append(writes, e.Center)
-		}
-	}
-	return writes
-}
-
-func formatWritesPerFsync(writes []float64) string {
-	if len(writes) == 0 {
-		return doc.Missing
-	}
-	return formatSpan(writes, humanize.Number)
-}
-
-func limitsHit(variants []*analysis.VariantSummary) doc.Property {
-	return doc.Property{Name: "Limits hit", Value: formatLimitsHit(variants...)}
-}
-
-// alignedLines has a line for each item that has a value.
-func alignedLines(items ...doc.Property) doc.Properties {
 	items = slices.DeleteFunc(items, func(p doc.Property) bool { return p.Value == "" })
 	return doc.Properties{Layout: doc.Aligned, Items: items}
 }
 
-func utilizationByKind(variants []*analysis.VariantSummary) []results.Utilizations {
-	var all results.Utilizations
-	for _, v := range variants {
-		all = append(all, v.Utilization...)
+// writesPerFsync formats the size of a variant's group commits. It returns "" if there were none.
+func writesPerFsync(v *analysis.VariantSummary) string {
+	if e, ok := Stated(v, results.MetricWritesPerFsync); ok {
+		return humanize.Number(e.Center)
 	}
-	return all.ByKind()
+	return ""
 }
 
-// resourceName names what one or more utilizations of the same kind are about.
-func resourceName(ofKind results.Utilizations) string {
-	first := ofKind[0].Resource
-	kind := strings.ReplaceAll(string(first.Kind), "_", " ")
-	if first.Kind == results.ResourceNodeCPU {
-		kind = "CPU"
-	}
+func formatUtilization(u results.Utilization) string {
+	return fmt.Sprintf("%s %.0f%%", resourceName(u.Resource), 100*u.Busy)
+}
+
+func resourceName(r results.Resource) string {
+	kind := strings.ReplaceAll(string(r.Kind), "_", " ")
 	switch {
-	case first.Kind == results.ResourceCPU:
+	case r.Kind == results.ResourceCPU:
 		return "CPU"
-	case first.Kind == results.ResourceGeneratorCPU:
+	case r.Kind == results.ResourceGeneratorCPU:
 		return "load generator's CPU"
-	case slices.ContainsFunc(ofKind, func(u results.Utilization) bool { return u.Resource != first }):
-		return "busiest " + kind
-	case first.Peer != 0:
-		return fmt.Sprintf("%s %d→%d", kind, first.Node, first.Peer)
+	case r.Kind == results.ResourceNodeCPU:
+		kind = "CPU"
+	case r.Peer != 0:
+		return fmt.Sprintf("%s %d→%d", kind, r.Node, r.Peer)
 	}
-	return fmt.Sprintf("%s of node %d", kind, first.Node)
+	return fmt.Sprintf("%s of node %d", kind, r.Node)
 }
 
-// formatBusy formats the range of some utilizations, of which the first is the highest.
-func formatBusy(ofKind results.Utilizations) string {
-	if len(ofKind) == 0 {
-		return doc.Missing
-	}
-	highest := fmt.Sprintf("%.0f", 100*ofKind[0].Busy)
-	lowest := fmt.Sprintf("%.0f", 100*ofKind[len(ofKind)-1].Busy)
-	if lowest == highest {
-		return highest + "%"
-	}
-	return lowest + "–" + highest + "%"
+// splittingLimits divide the work into pieces, so reaching them is their purpose. If the pieces have to
+// wait, another limit says so, and [LimitCell] reports the messages that could not be split.
+var splittingLimits = []string{
+	"append-size", "batch-count", "batch-size", "chunk-size", "max-message-size", "max-request-size",
 }
 
-// formatLimitsHit lists the limits that any of the variants hit. For a single one, it says how often.
-func formatLimitsHit(variants ...*analysis.VariantSummary) string {
-	counts := countVariantsByLimit(variants)
+// limitsHit says how often each limit delayed or rejected something.
+func limitsHit(v *analysis.VariantSummary) string {
 	var parts []string
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		switch times := variants[0].LimitsHit[name]; {
-		case len(variants) > 1:
-			parts = append(parts, name+inSomeVariants(counts[name], len(variants)))
+	for _, name := range slices.Sorted(maps.Keys(v.LimitsHit)) {
+		switch times := v.LimitsHit[name]; {
+		case slices.Contains(splittingLimits, name):
 		case times == 1:
 			parts = append(parts, name+" (once)")
 		default:
@@ -215,22 +141,4 @@ func formatLimitsHit(variants ...*analysis.VariantSummary) string {
 		}
 	}
 	return strings.Join(parts, ", ")
-}
-
-func countVariantsByLimit(variants []*analysis.VariantSummary) map[string]int {
-	counts := map[string]int{}
-	for _, v := range variants {
-		for name := range v.LimitsHit {
-			counts[name]++
-		}
-	}
-	return counts
-}
-
-// inSomeVariants qualifies a figure that only n of all variants have.
-func inSomeVariants(n, all int) string {
-	if n == all {
-		return ""
-	}
-	return fmt.Sprintf(" (%d of %d variants)", n, all)
 }

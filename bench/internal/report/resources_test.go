@@ -12,13 +12,15 @@ import (
 
 // resourceUse describes the trials of a variant.
 type resourceUse struct {
-	cpu, link    float64
-	peer, splits uint64 // without a peer, there is no link
-	fsyncs       uint64 // for 120 writes
+	cpu, link   float64
+	peer, waits uint64 // without a peer, there is no link
+	fsyncs      uint64 // for 120 writes
 }
 
 func (u resourceUse) record(t *results.Trial) {
-	t.Counters = map[string]uint64{"chunk_size_reached": u.splits, "commands_applied": 120, "wal_fsyncs": u.fsyncs}
+	t.Counters = map[string]uint64{
+		"grpc_window_reached": u.waits, "chunk_size_reached": 5, "commands_applied": 120, "wal_fsyncs": u.fsyncs,
+	}
 	t.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceCPU}, Busy: u.cpu}}
 	if u.peer != 0 {
 		link := results.Resource{Kind: results.ResourceLink, Node: 1, Peer: u.peer}
@@ -41,72 +43,30 @@ func resourcesReportAgainst(strategy string, greedy, other resourceUse) *Report 
 	return newReport(b.Run)
 }
 
-func TestComparisonShowsResources(t *testing.T) {
-	for name, tt := range map[string]struct {
-		greedy, none resourceUse
-		want         string
-	}{
-		"alike": {
-			greedy: resourceUse{cpu: 0.12, link: 1, peer: 2, splits: 1},
-			none:   resourceUse{cpu: 0.09, link: 0.999, peer: 3, splits: 2},
-			want:   "Utilization CPU 9–12%, busiest link 100% Limits hit chunk-size",
-		},
-		"utilization differs": {
-			greedy: resourceUse{cpu: 0.97},
-			none:   resourceUse{cpu: 0.5},
-			want:   "Utilization CPU batching=greedy 97% batching=none 50%",
-		},
-		"one has a link": {
-			greedy: resourceUse{cpu: 0.5},
-			none:   resourceUse{cpu: 0.5, link: 0.09, peer: 2},
-			want:   "Utilization CPU link 1→2 batching=greedy 50% – batching=none 50% 9%",
-		},
-		"similar group commits": {
-			greedy: resourceUse{cpu: 0.5, fsyncs: 10},
-			none:   resourceUse{cpu: 0.5, fsyncs: 12},
-			want:   "Utilization CPU 50% WAL 10–12 writes per fsync",
-		},
-		"group commits differ": {
-			greedy: resourceUse{cpu: 0.5, fsyncs: 10},
-			none:   resourceUse{cpu: 0.5, fsyncs: 120},
-			want:   "Utilization CPU writes/fsync batching=greedy 50% 12 batching=none 50% 1",
-		},
-		"one has no fsyncs": {
-			greedy: resourceUse{cpu: 0.5, fsyncs: 10},
-			none:   resourceUse{cpu: 0.5},
-			want:   "Utilization CPU writes/fsync batching=greedy 50% 12 batching=none 50% –",
-		},
-		"one hits a limit": {
-			greedy: resourceUse{cpu: 0.5, splits: 500},
-			none:   resourceUse{cpu: 0.5},
-			want:   "Utilization CPU limits hit batching=greedy 50% chunk-size (2,000 times) batching=none 50% –",
-		},
-	} {
-		assert.Contains(t, unwrap(renderText(t, resourcesReport(tt.greedy, tt.none))), tt.want, name)
+func TestComparisonNamesTheBusiestResources(t *testing.T) {
+	r := resourcesReport(
+		resourceUse{cpu: 0.97, link: 0.09, peer: 3, fsyncs: 10},
+		resourceUse{cpu: 0.5, link: 0.99, peer: 2, waits: 500},
+	)
+	page := visibleText(renderHTML(t, r))
+	for _, text := range []string{renderText(t, r), page} {
+		assert.Contains(t, unwrap(text), "variant busiest resource writes/fsync limits hit "+
+			"batching=greedy CPU 97% 12 – batching=none link 1→2 99% – grpc-window (2,000 times)")
 	}
-}
-
-func TestResourcesWithLongLabelsFitTheTerminal(t *testing.T) {
-	for length, want := range map[int]string{
-		56: "x 50% chunk-size (2,000 times)",
-		57: "x 50% Limits hit chunk-size (1 of 2 variants)",
-		83: "Utilization CPU 50–97% Limits hit chunk-size (1 of 2 variants)",
-	} {
-		r := resourcesReportAgainst(strings.Repeat("x", length), resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5, splits: 500})
-		assert.Contains(t, unwrap(renderText(t, r)), want)
-		assert.Contains(t, renderHTML(t, r), "2,000 times", "a page has room")
-	}
-}
-
-func TestResourcesInEveryFormat(t *testing.T) {
-	r := resourcesReport(resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5, link: 0.09, peer: 2, splits: 5})
-	for _, text := range []string{renderHTML(t, r), render(t, Digest(r).WriteMarkdown)} {
-		assert.Contains(t, text, "link 1→2")
-		assert.Contains(t, text, "20 times")
-	}
+	assert.Contains(t, page, "CPU 97%, link 1→3 9%", "the details of a variant have all its resources")
 	assert.Contains(t, unwrap(renderJSON(t, r)),
-		`{ "kind": "link", "node": 1, "peer": 2, "busy": 0.09 } ], "limits_hit": { "chunk-size": 20 }`)
+		`"peer": 2, "busy": 0.99 } ], "limits_hit": { "chunk-size": 20, "grpc-window": 2000 }`)
+}
 
-	withoutRoom := unwrap(renderText(t, r, r, r, r, r, r))
-	assert.Contains(t, withoutRoom, "CPU 50–97%, link 1→2 9% (1 of 2 variants) Limits hit chunk-size (1 of 2 variants)")
+func TestSplittingIsNotReportedAsALimit(t *testing.T) {
+	text := unwrap(renderText(t, resourcesReport(resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5})))
+	assert.Contains(t, text, "variant busiest resource batching=greedy CPU 97% batching=none CPU 50%")
+}
+
+func TestResourcesAreLeftToThePageIfTheTerminalHasNoRoom(t *testing.T) {
+	r := resourcesReportAgainst(strings.Repeat("x", 83), resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5})
+	assert.NotContains(t, renderText(t, r), "busiest resource")
+	assert.Contains(t, renderHTML(t, r), "busiest resource")
+
+	assert.Empty(t, briefResourcesSection(resourcesReport(resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5}), 1).Blocks)
 }
