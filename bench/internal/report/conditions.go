@@ -20,9 +20,9 @@ import (
 // Conditions says what the variants of a run have in common, and how they were measured. A field is
 // empty if it is unknown.
 type Conditions struct {
-	// Settings holds the load, the cluster, and everything else that the user set.
+	// Settings holds the load, the cluster, and everything else that the user or the experiment set.
 	Settings []doc.Property
-	// Defaults holds what the user set for the variants that don't vary it.
+	// Defaults holds what they set for the variants that don't vary it.
 	Defaults []doc.Property
 	// SimulatedCores is the result of [SimulatedCores], unless Settings has that value.
 	SimulatedCores string
@@ -95,7 +95,7 @@ func (c Conditions) Properties() []doc.Property {
 func SimulatedCores(r *Report) string {
 	const key = results.CoresKey
 	for _, v := range r.Run.MeasuredVariants() {
-		if v.Config[key] != "" && v.Params[key] == "" && r.Run.Experiment.Explicit[key] == "" {
+		if v.Config[key] != "" && v.Params[key] == "" && r.Run.Experiment.Fixed(key) == "" {
 			return phrase.Setting(key, v.Config[key]) + " for a simulated node"
 		}
 	}
@@ -107,7 +107,7 @@ func SimulatedCores(r *Report) string {
 func DefaultDisk(r *Report) string {
 	const key = results.DiskDelayKey
 	for _, v := range r.Run.MeasuredVariants() {
-		isChosen := v.Params[key] != "" || r.Run.Experiment.Explicit[key] != ""
+		isChosen := v.Params[key] != "" || r.Run.Experiment.Fixed(key) != ""
 		if v.IsSimulated() && !isChosen && cmp.Or(v.Config[key], "0s") != "0s" {
 			return phrase.Setting(key, v.Config[key]) + " by default for a simulated WAL"
 		}
@@ -115,15 +115,17 @@ func DefaultDisk(r *Report) string {
 	return ""
 }
 
-// addChosenSettings adds the settings that the user fixed, and the axes that have only one value.
+// addChosenSettings adds the settings that the user or the experiment fixed, and the axes that have only
+// one value.
 func (c *Conditions) addChosenSettings(r *Report) {
 	info := &r.Run.Experiment
 	varying := r.VaryingAxes()
-	for _, name := range slices.Concat(slices.Sorted(maps.Keys(info.Explicit)), info.Axes) {
+	fixed := slices.Concat(slices.Sorted(maps.Keys(info.Explicit)), slices.Sorted(maps.Keys(info.Presets)))
+	for _, name := range slices.Concat(fixed, info.Axes) {
 		isListed := slices.ContainsFunc(slices.Concat(c.Settings, c.Defaults), func(p doc.Property) bool {
 			return p.Name == name
 		})
-		setting := doc.Property{Name: name, Value: info.Explicit[name]}
+		setting := doc.Property{Name: name, Value: info.Fixed(name)}
 		if values := r.ValuesOf(name); len(values) == 1 { // the effective value, which resolves "auto"
 			setting.Value = cmp.Or(values[0], setting.Value)
 		}

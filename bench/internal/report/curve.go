@@ -22,8 +22,10 @@ func (r *Report) CurveOf(result *analysis.Result) *analysis.Curve {
 }
 
 // curveTitle names a curve by its setting and conditions.
-func curveTitle(run *results.Run, c *analysis.Curve) string {
-	return phrase.Join(" with ", "By "+c.Setting, phrase.Settings(c.Conditions, run.Experiment.Axes))
+func curveTitle(r *Report, c *analysis.Curve) string {
+	variants := r.variantsOf(c)
+	settings := phrase.Settings(c.Conditions, r.headingAxes(r.Run.Experiment.Axes, variants))
+	return phrase.Join(" with ", "By "+c.Setting, r.withKindOfTime(settings, variants))
 }
 
 // explainCurve returns one sentence for each slope of a curve.

@@ -53,7 +53,7 @@ func (r *Report) labelAmong(v *analysis.VariantSummary, others []*analysis.Varia
 	case v.Variant.Baseline:
 		return cmp.Or(unusual, baselineLabel)
 	}
-	return cmp.Or(unusual, complete, "default settings")
+	return cmp.Or(unusual, complete, defaultSettings)
 }
 
 // baselineLabel is the label of a baseline that has only the usual settings.
@@ -72,13 +72,13 @@ func inSentence(label string) string {
 func (r *Report) sharedLabel(variants ...*analysis.VariantSummary) string {
 	first := &variants[0].Variant
 	var named []string
-	for _, axis := range r.unusualAxes(first, r.VaryingAxes()) {
+	for _, axis := range r.unusualAxes(first, r.headingAxes(r.VaryingAxes(), variants)) {
 		implies := func(earlier string) bool { return r.changeTogether(earlier, axis) }
 		if first.Params[axis] != "" && agreeOn(axis, variants[0], variants) && !slices.ContainsFunc(named, implies) {
 			named = append(named, axis)
 		}
 	}
-	return phrase.Label(first, named)
+	return r.withKindOfTime(phrase.Label(first, named), variants)
 }
 
 // titleOf names a variant that is shown by itself. It returns "" if the run has no other.

@@ -65,8 +65,13 @@ func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table,
 	// The number of keys merely follows from the value size.
 	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
 	hasLimits := list.Columns[len(list.Columns)-1].Key == limitKey
+	saysMoreThanColumns := func(result analysis.Result) bool {
+		inColumns := phrase.Settings(result.Conditions, r.Run.Experiment.Axes)
+		heading := r.FormatConditions(result.Conditions)
+		return heading != inColumns && heading != defaultSettings
+	}
 	useSubheadings := len(axes) > maxConditionColumns || hasLongValues(r.Summary.Results, axes) ||
-		hasLimits && len(axes) > 0
+		hasLimits && len(axes) > 0 || slices.ContainsFunc(all, saysMoreThanColumns)
 	if useSubheadings {
 		axes = nil
 	}

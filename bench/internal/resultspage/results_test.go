@@ -73,6 +73,7 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 	assert.Contains(t, page, "| raftkv, `calls=batched` |")
 
 	assert.Regexp(t, `## Cluster size\n[^#]+\n\*\*Simulated\*\*: .*2-core nodes`, page)
+	assert.Regexp(t, `\*\*Simulated\*\*.*inflight-messages=2.*packing=entry`, page)
 	assert.Regexp(t, `## Reads\n[^#]+\n\*\*Measured\*\*[^#]+\n\*\*Simulated\*\*`, page)
 	assert.Contains(t, readFile(t, out, "images", "results-failover.svg"), "Simulated")
 	assert.Contains(t, readFile(t, out, "images", "results-cliff.svg"), "above 32 KiB")

@@ -135,8 +135,9 @@ func spaceUnit(value string) string { return numberWithUnit.ReplaceAllString(val
 // run shares, unless the page states them once for all runs.
 func describeConditions(r *report.Report, conditions map[string]string) []string {
 	settings := map[string]string{}
-	for _, s := range report.FixedSettings(r) {
-		if !slices.Contains([]string{"target", "nodes", "codec"}, s.Name) {
+	shared := r.Conditions()
+	for _, s := range slices.Concat(shared.Settings, shared.Defaults) {
+		if !slices.Contains([]string{"target", "nodes", "codec", results.ServerBinKey}, s.Name) {
 			settings[s.Name] = s.Value
 		}
 	}

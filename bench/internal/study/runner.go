@@ -52,6 +52,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Source:        e.Source,
 			Axes:          m.Axes,
 			Explicit:      e.Explicit(),
+			Presets:       m.Presets(),
 			GroupBy:       slices.Clone(e.GroupBy),
 			GuaranteeAxes: m.GuaranteeAxes(),
 			Evidence:      m.Evidence(),

@@ -1,7 +1,10 @@
 package compare_test
 
 import (
+	"io"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -9,6 +12,8 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -31,12 +36,50 @@ func TestBuiltinExperiments(t *testing.T) {
 				}
 			}
 			assert.NotRegexp(t, `  | [:.,;]`, studytest.Wording(t, run), "a name is missing")
+			checkConditions(t, e, run)
 			isCompared := func(v *results.Variant) bool { return v.BaselineID != "" && !v.IsSimulated() }
 			isControl := func(v results.Variant) bool { return v.Role == results.RoleAA }
 			if slices.ContainsFunc(run.MeasuredVariants(), isCompared) {
 				assert.True(t, slices.ContainsFunc(run.Variants, isControl), "no A/A control")
 			}
 		})
+	}
+}
+
+// checkConditions checks that every format names the settings that an experiment changes for all variants,
+// and that the heading of each result names those that it changes for that result.
+func checkConditions(t *testing.T, e *experiment.Experiment, run *results.Run) {
+	t.Helper()
+	r := &report.Report{Run: run}
+	all.Analyze(r)
+	defaults := experiment.DefaultSettings(experiment.NewRegistry())
+	digest := report.Digest(r)
+	for _, write := range []func(io.Writer) error{digest.WriteText, digest.WriteMarkdown, report.Page(r).WriteHTML} {
+		var text strings.Builder
+		require.NoError(t, write(&text))
+		for _, f := range e.Fixed {
+			if f.Value != defaults.Get(f.Key) {
+				assert.True(t, regexp.MustCompile(f.Key+`(=|</dt>)`).MatchString(text.String()), "%s is missing", f.Key)
+			}
+		}
+	}
+
+	for _, result := range r.Summary.Results {
+		heading := r.FormatConditions(result.Conditions)
+		var variants []*results.Variant
+		for _, id := range result.Variants {
+			variants = append(variants, run.Variant(id))
+		}
+		first := variants[0]
+		for _, axis := range r.VaryingAxes() {
+			isShared := len(variants) > 1 && first.Params[axis] != "" && !analysis.Varies(variants, axis)
+			if isShared && axis != "topology" {
+				assert.Contains(t, heading, phrase.Setting(axis, first.Params[axis]))
+			}
+		}
+		isMixed := results.SimulationOf(run).IsPartial()
+		assert.Equal(t, isMixed && first.IsSimulated(), strings.HasSuffix(heading, ", simulated"), heading)
+		assert.Equal(t, isMixed && !first.IsSimulated(), strings.HasSuffix(heading, ", in real time"), heading)
 	}
 }
 

@@ -32,6 +32,7 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 		Name:        e.Name,
 		Question:    e.Question,
 		Axes:        matrix.Axes,
+		Presets:     matrix.Presets(),
 		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
 		Repetitions: e.Measure.Repetitions,
