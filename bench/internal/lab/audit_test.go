@@ -104,7 +104,7 @@ func TestAuditTrial(t *testing.T) {
 		"errors in short slices": {
 			seen:        results.Trial{Counters: map[string]uint64{}},
 			shortErrors: 1,
-			want:        "operations failed in short slices, which the error count does not cover: a bug",
+			want:        "operations failed in short slices, and are not included in the error count: a bug",
 		},
 	} {
 		tr := newTestTrial(newTestPlanner(t, ""), 0, 1)

@@ -46,7 +46,7 @@ func batchingTable(r *report.Report) doc.Table {
 	}
 	t := doc.Table{
 		Title: describeLoad(r) + ", " + describeDisk(&variants[0].Variant),
-		Notes: []string{appendsNote, describeWaiting(r)},
+		Notes: []string{appendsNote, describeWaiting()},
 		Columns: slices.Concat(
 			doc.TextColumns("batching", "appends of"),
 			doc.NumberColumns("clients", "ops/s", "change", phrase.CILabel),
@@ -74,7 +74,7 @@ func batchingChart(r *report.Report) *chart.Chart {
 	c := &chart.Chart{
 		Title:    "Batching: " + describeDisk(&variants[0].Variant),
 		Takeaway: "A slow disk limits the fsyncs per second, so throughput depends on how many puts share one.",
-		Caption:  appendsNote + " " + describeWaiting(r),
+		Caption:  appendsNote + " " + describeWaiting(),
 	}
 	highest := 0.0
 	for _, v := range variants {
@@ -110,9 +110,8 @@ func describeAppends(v *analysis.VariantSummary) string {
 }
 
 // describeWaiting states the condition under which the result of batching=adaptive holds.
-func describeWaiting(r *report.Report) string {
-	return phrase.Join(" ", "With batching=adaptive, the leader waits for the clients, which here return at once.",
-		report.BatchingScope(r))
+func describeWaiting() string {
+	return "With batching=adaptive, the leader waits for the clients, which here return at once."
 }
 
 // describeDisk names the simulated disk of a variant.

@@ -102,7 +102,7 @@ func failedShare(run *results.Run) string {
 		text += " with " + run.Variant(worst.Variant).Label()
 	}
 	if len(all) > 1 {
-		text += fmt.Sprintf(" (the most of %d affected variants)", len(all))
+		text += fmt.Sprintf(", the highest share among the %d variants with failures", len(all))
 	}
 	return text + "."
 }

@@ -109,7 +109,7 @@ func DefaultDisk(r *Report) string {
 	for _, v := range r.Run.MeasuredVariants() {
 		isChosen := v.Params[key] != "" || r.Run.Experiment.Fixed(key) != ""
 		if v.IsSimulated() && !isChosen && cmp.Or(v.Config[key], "0s") != "0s" {
-			return phrase.Setting(key, v.Config[key]) + " by default for a simulated WAL"
+			return phrase.Setting(key, v.Config[key]) + " by default in a simulation"
 		}
 	}
 	return ""

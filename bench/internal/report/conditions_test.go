@@ -48,7 +48,7 @@ func TestConditionsNameDistantNodes(t *testing.T) {
 func TestConditionsNameTheSimulatedDiskOnce(t *testing.T) {
 	for _, tt := range []struct{ first, second, explicit, want string }{
 		{first: "1ms", second: "1ms", want: "disk-delay=1ms"},
-		{first: "0s", second: "1ms", want: "disk-delay=1ms by default for a simulated WAL"},
+		{first: "0s", second: "1ms", want: "disk-delay=1ms by default in a simulation"},
 		{first: "0s", second: "2ms", explicit: "2ms", want: "disk-delay=2ms"},
 		{first: "0s", second: "0s", explicit: "0s", want: "disk-delay=0"},
 	} {

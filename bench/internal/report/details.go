@@ -16,7 +16,7 @@ func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []d
 	}
 	origin := "Its files in the run directory start with " + v.Variant.ID + "."
 	if v.Samples > 0 {
-		origin = "Its latencies rest on " + phrase.Count(v.Samples) + " requests. " + origin
+		origin = "Its latencies were computed from " + phrase.Count(v.Samples) + " requests. " + origin
 	}
 	return []doc.Block{
 		describeFailure(v),

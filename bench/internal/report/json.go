@@ -76,9 +76,6 @@ func newJSONDocument(r *Report) jsonDocument {
 	for _, c := range r.Conclusions() {
 		conclusions = append(conclusions, c.String())
 	}
-	if scope := BatchingScope(r); scope != "" {
-		conclusions = append(conclusions, scope)
-	}
 	conditions := r.Conditions()
 	out := jsonDocument{
 		Schema:     jsonSchema,

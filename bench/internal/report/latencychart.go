@@ -136,9 +136,9 @@ func percentileChart(r *Report) *chart.Chart {
 
 	c.AddCaption(describeRepetitions(l.variants...))
 	if hasFailures {
-		c.AddCaption("A line ends where its samples run out or its failed requests begin.")
+		c.AddCaption("A line ends at the highest percentile that has enough samples and no failed requests.")
 	} else {
-		c.AddCaption("A line ends where its samples run out.")
+		c.AddCaption("A line ends at the highest percentile that has enough samples.")
 	}
 	c.AddCaption(l.note)
 	return c

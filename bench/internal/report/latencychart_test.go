@@ -132,7 +132,7 @@ func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {
 	c := percentileChart(uniformReport(5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 40*ms, ms))
 	assert.Len(t, c.Legend, chart.MaxSeries)
 	assert.Subset(t, legendTexts(c.Legend), []string{"codec=c0 (baseline)", "codec=c7", "codec=c8"})
-	assert.Contains(t, c.Caption, "Of 9 variants")
+	assert.Contains(t, c.Caption, "6 of 9 variants")
 }
 
 // Simulated latencies can agree in all the digits that are printed.

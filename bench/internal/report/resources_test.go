@@ -53,7 +53,7 @@ func TestComparisonNamesTheBusiestResources(t *testing.T) {
 		assert.Contains(t, unwrap(text), "variant busiest resource writes/fsync limits hit "+
 			"batching=greedy CPU 97% 12 – batching=none link 1→2 99% – grpc-window (2,000 times)")
 	}
-	assert.Contains(t, page, "CPU 97%, link 1→3 9%", "the details of a variant have all its resources")
+	assert.Contains(t, renderHTML(t, r), "CPU 97%, link 1→3 9%", "the details have all resources")
 	assert.Contains(t, unwrap(renderJSON(t, r)),
 		`"peer": 2, "busy": 0.99 } ], "limits_hit": { "chunk-size": 20, "grpc-window": 2000 }`)
 }

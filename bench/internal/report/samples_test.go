@@ -37,7 +37,7 @@ func TestPercentilesNeedSamples(t *testing.T) {
 func TestPrimaryMetricWithFewSamplesGetsAWarning(t *testing.T) {
 	run := runAt(100)
 	run.Experiment.Metric = results.MetricP99
-	assert.Regexp(t, `variant p99 .* p99 rests on \d{3} requests, and needs 1000 .* --duration [34]s`,
+	assert.Regexp(t, `variant p99 .* p99 was computed from \d{3} requests, but needs 1000 .* --duration [34]s`,
 		unwrap(renderText(t, newReport(run))))
 
 	run = runAt(300)

@@ -75,8 +75,8 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 	s.names = r.Labels(s.variants)
 	s.conditions = r.sharedLabel(s.variants...)
 	if len(chosen) < len(candidates) {
-		s.note = fmt.Sprintf("Of %d variants, these %d differ most in latency or are the baseline or the best.",
-			len(candidates), len(chosen))
+		s.note = fmt.Sprintf("The chart shows %d of %d variants: the baseline, the best, and those whose latency "+
+			"differs most.", len(chosen), len(candidates))
 	}
 	return s
 }

@@ -45,7 +45,7 @@ func latencyOverTime(trials []*results.Trial, x chart.Axis) *chart.Chart {
 	addEvents(c, worst)
 	c.Rules = eventRules(slices.DeleteFunc(slices.Clone(trials), func(t *results.Trial) bool { return t == worst }))
 	if len(trials) > 1 && len(c.Lanes)+len(c.Callouts) > 0 {
-		c.AddCaption(fmt.Sprintf("The lines show all repetitions. The rest shows repetition %d, "+
+		c.AddCaption(fmt.Sprintf("The lines show all repetitions. The lanes and markers show repetition %d, "+
 			"which had the highest peak.", worst.Repetition))
 	}
 	return c

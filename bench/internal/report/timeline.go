@@ -143,7 +143,7 @@ func timelineChart(r *Report, v *analysis.VariantSummary) *chart.Chart {
 
 	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ".")
 	if v.Trials > 1 {
-		c.AddCaption(fmt.Sprintf("This is repetition %d, the nearest to the median %s of %d trials.",
+		c.AddCaption(fmt.Sprintf("This is repetition %d, whose %s is closest to the median of the %d trials.",
 			t.Repetition, timelineMetric(r, v).Quantity, v.Trials))
 	}
 	if peak > c.Y.At(1) {

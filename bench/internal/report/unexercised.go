@@ -93,6 +93,6 @@ func (r *Report) ExplainSnapshots(of ...analysis.Result) string {
 		return ""
 	}
 	slices.Sort(ignored)
-	return fmt.Sprintf("Snapshots are always sent in chunks, so %s did not apply to those of this run.",
+	return fmt.Sprintf("The snapshots of this run were sent in chunks, because %s does not apply to snapshots.",
 		humanize.List(slices.Compact(ignored)))
 }

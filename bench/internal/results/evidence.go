@@ -44,7 +44,7 @@ var evidenceByCounter = map[string]Evidence{
 		SizeSetting: "max-message-size",
 	},
 	"append_size_reached": {
-		Observed: "no append left entries behind", Load: "more clients", SizeSetting: "append-size", NeedsWrites: true,
+		Observed: "no append reached the limit", Load: "more clients", SizeSetting: "append-size", NeedsWrites: true,
 	},
 	"batch_size_reached": {
 		Observed: "no batch reached the limit", Load: "more clients", SizeSetting: "batch-size", NeedsWrites: true,

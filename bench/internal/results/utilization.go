@@ -17,11 +17,11 @@ const (
 	ResourceGeneratorCPU ResourceKind = "generator-cpu"
 	// ResourceNodeCPU is the cores of one simulated node.
 	ResourceNodeCPU ResourceKind = "node-cpu"
-	// ResourceNIC is the sending side of a node's simulated network interface.
+	// ResourceNIC is the sending side of a node's emulated network interface.
 	ResourceNIC ResourceKind = "nic"
-	// ResourceLink is one direction of a simulated link that has a bandwidth.
+	// ResourceLink is one direction of an emulated link that has a bandwidth.
 	ResourceLink ResourceKind = "link"
-	// ResourceDiskBandwidth is the bandwidth of a node's simulated disk. Its fsyncs have no utilization,
+	// ResourceDiskBandwidth is the bandwidth of a node's emulated disk. Its fsyncs have no utilization,
 	// because group commit keeps any disk busy; see [MetricWritesPerFsync].
 	ResourceDiskBandwidth ResourceKind = "disk_bandwidth"
 )

@@ -100,7 +100,7 @@ var wordings = []wording{
 	},
 	{
 		kind:   WarnFewSamples,
-		fact:   "{{.metric}} rests on {{.requests}}, and needs {{.needed}} to be reliable",
+		fact:   "{{.metric}} was computed from {{.requests}}, but needs {{.needed}} to be reliable",
 		remedy: "use a longer --duration",
 	},
 	{
@@ -159,7 +159,7 @@ var wordings = []wording{
 	},
 	{
 		kind: WarnFollowerTrails,
-		fact: "a follower ended up to {{seconds}} behind the leader, as one does by chance under link-loss",
+		fact: "a follower ended up to {{seconds}} behind the leader, which link-loss can cause by chance",
 	},
 	{
 		kind:   WarnRepeatedSnapshots,
@@ -188,7 +188,7 @@ var wordings = []wording{
 	{kind: WarnErrors, fact: "operations failed: {{.codes}}{{with .example}}, such as {{.}}{{end}}"},
 	{
 		kind: WarnShortSliceErrors,
-		fact: "operations failed in short slices, which the error count does not cover: {{.example}}",
+		fact: "operations failed in short slices, and are not included in the error count: {{.example}}",
 	},
 	{kind: WarnUnfinished, fact: "{{.operations}} still had no response {{.timeout}} after the window"},
 	{

@@ -28,7 +28,6 @@ var conditionPhrases = map[string]string{
 	"op=get":                      "gets",
 	"op=mixed":                    "puts and gets",
 	"key-distribution=sequential": "sequential keys",
-	"large-value-ratio=0":         "no large values",
 	"value-compressibility=0":     "random values",
 	"storage=memory":              "",
 	"storage=wal":                 "log on disk",
@@ -36,13 +35,16 @@ var conditionPhrases = map[string]string{
 
 // conditionOrder is the order of the phrases. Those of other settings follow alphabetically.
 var conditionOrder = []string{
-	"peer-transport", "max-message-size", "op", "value-size", "large-value-size", "clients", "rate", "storage",
+	"peer-transport", "max-message-size", "op", "value-size", "clients", "rate", "storage",
 }
 
 // linkSettings are the settings that describeLink covers.
 var linkSettings = []string{"link-delay", "link-bandwidth", "link-jitter", "link-loss"}
 
-// inWords returns a phrase for each setting, and one for all settings of the link.
+// sizeSettings are the settings that [phrase.ValueSizes] covers.
+var sizeSettings = []string{"value-size", "large-value-size", "large-value-ratio"}
+
+// inWords returns a phrase for each setting, except that the link and a mix of sizes get one each.
 func inWords(settings map[string]string) []string {
 	names := slices.Clone(conditionOrder)
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
@@ -50,14 +52,20 @@ func inWords(settings map[string]string) []string {
 			names = append(names, name)
 		}
 	}
+	isMixed := settings["large-value-size"] != ""
 	var phrases []string
 	for _, name := range names {
-		if value := settings[name]; value != "" {
+		switch value := settings[name]; {
+		case value == "", isMixed && slices.Contains(sizeSettings, name):
+		default:
 			phrases = append(phrases, describeCondition(name, value))
 		}
 	}
 	if slices.ContainsFunc(linkSettings, func(name string) bool { return settings[name] != "" }) {
 		phrases = append(phrases, describeLink(settings))
+	}
+	if isMixed {
+		phrases = append(phrases, phrase.ValueSizes(settings))
 	}
 	return slices.DeleteFunc(phrases, func(phrase string) bool { return phrase == "" })
 }
@@ -84,10 +92,6 @@ func describeCondition(name, value string) string {
 		return quantity + " think time"
 	case "value-size":
 		return quantity + " values"
-	case "large-value-size":
-		return quantity + " large values"
-	case "large-value-ratio":
-		return formatFraction(value) + " large values"
 	case "value-compressibility":
 		return "values that compress by " + formatFraction(value)
 	case "clients":

@@ -24,7 +24,7 @@ const (
 
 	// The typical number of cores that a leader keeps busy, on a machine with two.
 	busyLeaderCores    = 0.7
-	waitingLeaderCores = 0.35 // it waits for a simulated link, or for the next request of an open loop
+	waitingLeaderCores = 0.35 // it waits for an emulated link, or for the next request of an open loop
 
 	// maxProfileNameLength limits the part of a directory's name that describes the variant.
 	maxProfileNameLength = 48

@@ -14,7 +14,7 @@ import (
 	"raftlab/bench/internal/study/compare"
 )
 
-// Only closed loops on raftkv without simulated hardware are interleaved, and short slices are used only
+// Only closed loops on raftkv without emulated hardware are interleaved, and short slices are used only
 // where they are known to give the same ratios as long ones.
 func TestSlicingRule(t *testing.T) {
 	compared := func(name, baseline, other string) string {

@@ -19,7 +19,7 @@ import (
 	"raftlab/internal/cli"
 )
 
-const driftNote = "Separate runs include the machine's drift. For a verdict, compare within one run, with --vary."
+const driftNote = "A machine's speed changes between runs. For a verdict, compare within one run, with --vary."
 
 // labels name the two sides. Every array of two in this package is in this order.
 var labels = [2]string{"A", "B"}

@@ -188,7 +188,7 @@ func TestMachineMattersToASimulationWithABusyCPU(t *testing.T) {
 		run.Trials[0].Utilization = results.Utilizations{{Resource: cpu, Busy: busy}}
 
 		got := text(t, side("a", run), side("b", run))
-		assert.Equal(t, matters, strings.Contains(got, "machine's drift"), got)
+		assert.Equal(t, matters, strings.Contains(got, "speed changes between runs"), got)
 		assert.Equal(t, matters, strings.Contains(got, "Other programs"), got)
 		assert.NotContains(t, got, "profiles")
 	}

@@ -2,6 +2,7 @@ package phrase
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -68,6 +69,26 @@ func Clients(value string) string {
 		return humanize.Plural(count, "client")
 	}
 	return Setting("clients", value)
+}
+
+// ValueSizes describes the values of a variant's load as a clause: "the values have 256 B", or "98% of the
+// values have 256 B, and 2% have 1 MiB".
+func ValueSizes(config map[string]string) string {
+	size := func(name string) string {
+		if bytes, err := setting.ParseSize(config[name]); err == nil {
+			return humanize.Bytes(float64(bytes))
+		}
+		return config[name] // a range or a mix
+	}
+	ratio, _ := strconv.ParseFloat(config["large-value-ratio"], 64)
+	switch {
+	case ratio == 0, cmp.Or(config["large-value-size"], "0") == "0":
+		return "the values have " + size("value-size")
+	case ratio == 1:
+		return "the values have " + size("large-value-size")
+	}
+	return fmt.Sprintf("%.6g%% of the values have %s, and %.6g%% have %s",
+		100*(1-ratio), size("value-size"), 100*ratio, size("large-value-size"))
 }
 
 // Label lists a variant's values of the given axes for a legend or a title. It words the size of

@@ -78,7 +78,7 @@ func checkConditions(t *testing.T, e *experiment.Experiment, run *results.Run) {
 			}
 		}
 		isMixed := results.SimulationOf(run).IsPartial()
-		assert.Equal(t, isMixed && first.IsSimulated(), strings.HasSuffix(heading, ", simulated"), heading)
+		assert.Equal(t, isMixed && first.IsSimulated(), strings.HasSuffix(heading, "simulated"), heading)
 		assert.Equal(t, isMixed && !first.IsSimulated(), strings.HasSuffix(heading, ", in real time"), heading)
 	}
 }

@@ -76,7 +76,7 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 	run := runtest.EditTrials(studytest.Simulate(t, e, 1), "", func(t *results.Trial) { t.OpsPerS = opsPerS[t.Variant] })
 
 	text := strings.Join(strings.Fields(report.Digest(all.NewReport("", run)).Text()), " ")
-	assert.Contains(t, text, "topology=multi-process: Keep batching=greedy")
+	assert.Contains(t, text, "topology=multi-process, in real time: Keep batching=greedy")
 	assert.Contains(t, text, "topology=simulated: Use batching=greedy or batching=none")
 	assert.Contains(t, text, "cores=2 for a simulated node")
 	assert.NotContains(t, text, "computing")

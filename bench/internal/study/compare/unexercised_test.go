@@ -145,7 +145,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{
 			name: "sent snapshots", source: "fixed: {peer-transport: unary}; vary: {chunking: [fragment, none]}",
 			counters: counters{results.CounterSnapshotsTaken: 1},
-			want:     `^No advice on chunking: .* so chunking=none did not apply`,
+			want:     `^No advice on chunking: .* because chunking=none does not apply`,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -56,7 +56,7 @@ func describe(r *report.Report, curve *analysis.Result) string {
 	if len(overloaded) == 0 {
 		return cmp.Or(sustained, "No rate has a valid trial.")
 	}
-	return phrase.Join(" ", sustained, fmt.Sprintf("Overloaded at %s, with up to %s ops/s achieved.",
+	return phrase.Join(" ", sustained, fmt.Sprintf("The cluster was overloaded at %s, and achieved at most %s ops/s.",
 		humanize.ShortList(overloaded, phrase.MaxNamed), humanize.Count(achieved)))
 }
 
