@@ -24,7 +24,7 @@ func briefResourcesSection(r *Report, maxVariants int) doc.Section {
 	if t, ok := block.(doc.Table); ok && (len(WorkingVariants(r)) > maxVariants || !t.FitsTerminal()) {
 		return doc.Section{}
 	}
-	return doc.InBrief(block)
+	return doc.Section{Detail: doc.Brief, Blocks: []doc.Block{block}}
 }
 
 // resourcesBlock describes the only variant that worked, or else has a row for each.

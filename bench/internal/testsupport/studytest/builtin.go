@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -32,7 +33,7 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 		Name:        e.Name,
 		Question:    e.Question,
 		Axes:        matrix.Axes,
-		Presets:     matrix.Presets(),
+		Presets:     study.NewRun(e, matrix).Experiment.Presets,
 		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
 		Repetitions: e.Measure.Repetitions,
