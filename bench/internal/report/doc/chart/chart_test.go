@@ -165,6 +165,14 @@ func TestImage(t *testing.T) {
 	}
 }
 
+func TestImageWrapsALongSubtitle(t *testing.T) {
+	var b strings.Builder
+	img := Image{Subtitle: strings.Repeat("x", 120) + ", keys=100"}
+	require.NoError(t, img.WriteSVG(&b))
+	assert.Contains(t, b.String(), ">keys=100<")
+	assert.Contains(t, b.String(), `viewBox="0 0 860 107"`)
+}
+
 func TestImageKeepsLabelsApart(t *testing.T) {
 	panel := everyMark()
 	ticks := []Tick{{Value: 1, Label: "first"}, {Value: 2, Label: "next"}, {Value: 100, Label: "last"}}

@@ -71,7 +71,7 @@ type sheet struct {
 func (img *Image) WriteSVG(w io.Writer) error {
 	s := &sheet{Title: img.Title, Width: imageWidth, Height: imageHeader}
 	s.addText("title", imageMargin, 31, img.Title)
-	s.addText("subtitle", imageMargin, 51, img.Subtitle)
+	s.addSubtitle(img.Subtitle)
 	if img.Lines != nil {
 		s.Height = s.addLines(img.Lines, img.Annotations)
 	}
@@ -88,6 +88,21 @@ func (img *Image) WriteSVG(w io.Writer) error {
 	return templates.ExecuteTemplate(w, "image", s)
 }
 
+// addSubtitle breaks a long subtitle after its commas, and makes room for the further lines.
+func (s *sheet) addSubtitle(text string) {
+	const lineHeight, descent = 17.0, 7.0
+	line := ""
+	for part := range strings.SplitAfterSeq(text, ", ") {
+		if line != "" && imageTextWidth(line+part) > imageWidth-2*imageMargin {
+			s.addText("subtitle", imageMargin, s.Height-descent, line)
+			s.Height += lineHeight
+			line = ""
+		}
+		line += part
+	}
+	s.addText("subtitle", imageMargin, s.Height-descent, line)
+}
+
 // imageTextWidth estimates the width of a label.
 func imageTextWidth(label string) float64 {
 	return imageCharWidth * float64(utf8.RuneCountInString(label))
@@ -97,7 +112,7 @@ func imageTextWidth(label string) float64 {
 func (s *sheet) addLines(c *Chart, annotations []Annotation) float64 {
 	const right = imageWidth - imageMargin
 	x := c.X.place(lineLeft, right, lineInset)
-	y := c.Y.place(lineBottom, lineTop, 0)
+	y := c.Y.place(lineBottom, lineTop+s.Height-imageHeader, 0)
 	for _, t := range y.ticks(minYTickGap) {
 		class := "grid"
 		if t.Value == 0 {
