@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/overview"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
@@ -55,7 +56,10 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 		names = append(names, group.names...)
 	}
 	// These repeat the question of another.
-	names = append(names, "load", "quick", "batching-short", "chunking-short", "chunk-size-short", "mixed-sizes-short")
+	names = append(names, "load", "quick")
+	for _, part := range overview.Parts[1:] {
+		names = append(names, part.Experiment)
+	}
 	assert.ElementsMatch(t, experiment.Names(), names, "list B is from experimentGroups")
 }
 

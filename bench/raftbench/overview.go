@@ -32,11 +32,11 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "overview",
 		Short: "Measure throughput, latency, batching and chunking",
-		Long: "Measure throughput, latency, batching and chunking, in under three minutes.\n\n" +
+		Long: "Measure throughput, latency, batching and chunking, in under four minutes.\n\n" +
 			`This is what "make bench" runs. It prints the result of each part ` +
 			"as soon as the part ends, and writes one HTML report with charts and CPU " +
 			`profiles. Settings apply to all parts, and a part that they make pointless is skipped. ` +
-			`For the exit codes, see "help run".`,
+			`The defaults below hold where a part does not choose a value. For the exit codes, see "help run".`,
 		Example: `  # Measure this machine.
   raftbench overview
 
@@ -52,6 +52,11 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 		cmd.Flags().AddFlag(all.Lookup(name))
 	}
 	cmd.Flags().Lookup("out").Usage = "record the runs in `DIR` (default: " + runsRoot + "/DATE-overview-ID)"
+	for _, name := range []string{"duration", "warmup", "repetitions"} {
+		flag := cmd.Flags().Lookup(name)
+		description, _, _ := strings.Cut(flag.Usage, " (default")
+		flag.Usage = description + " (default: each part has its own)"
+	}
 	f.addSettingFlags(cmd,
 		cli.FlagGroup{Title: "Flags", Common: true, Flags: overviewFlags},
 		cli.FlagGroup{Title: "Common settings", Common: true, Flags: []string{"nodes", "storage", "link-delay", "tls"}})

@@ -114,16 +114,16 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 
 		"link-delay=5ms":         "^mixed-sizes: it has its own conditions; to change link-delay, [^;]*;$",
 		"batching=none":          "^batching: batching=none leaves no strategies to compare;$",
-		"storage=memory":         "^batching: [^;]*;$",
-		"clients=8":              "^batching: .* clients, .*;chunking: .* clients, .*;mixed-sizes: ",
-		"value-size=1KiB":        "^batching: .*;chunking: .*;chunk-size: .* at least value-size=32KiB;mixed-sizes: ",
-		"chunk-size=64KiB":       "^chunk-size: chunk-size=64KiB leaves no sizes to compare;$",
-		"max-message-size=16KiB": "^chunking: .*;chunk-size: .*max-message-size",
-		"chunking=none":          "^chunking: .*;chunk-size: .*does not fit into max-message-size",
+		"storage=memory":         "^append-size: [^;]*;$",
+		"clients=8":              "^append-size: .* clients, .*;chunking: .*;message-limit: .*;mixed-sizes: ",
+		"value-size=1KiB":        "^append-size: .*;chunking: .*;chunk-size: .* at least value-size=32KiB;mixed-sizes: ",
+		"chunk-size=64KiB":       "^message-limit: .*;chunk-size: chunk-size=64KiB leaves no sizes to compare;$",
+		"max-message-size=16KiB": "^chunking: .*;message-limit: .*;chunk-size: .*max-message-size",
+		"chunking=none":          "^chunking: .*;message-limit: .*;chunk-size: ",
 		"chunking=paced":         "^chunking: .*;mixed-sizes: chunking=paced leaves no strategies to compare;$",
 		"op=get":                 "^batching: .*;chunk-size: op=get replicates no values;mixed-sizes: ",
 		"rate=100":               "^batching: .*;chunk-size: rate=100 fixes the throughput",
-		"nodes=1":                "^batching: nodes=1 .*;chunking: nodes=1 .*;chunk-size: nodes=1 ",
+		"nodes=1":                "^append-size: nodes=1 .*;chunking: .*;message-limit: .*;chunk-size: nodes=1 ",
 	} {
 		_, plan, err := planOverviewWith(t, settings)
 		require.NoError(t, err, settings)
@@ -148,8 +148,8 @@ func TestPlannedDurationOfOverview(t *testing.T) {
 	for _, p := range parts {
 		total += p.duration
 	}
-	assert.LessOrEqual(t, parts[0].duration, 40*time.Second)
-	assert.LessOrEqual(t, total, 150*time.Second)
+	assert.LessOrEqual(t, parts[0].duration, 65*time.Second)
+	assert.LessOrEqual(t, total, 200*time.Second)
 }
 
 // The overview's page suggests this flag if a profile is too short for a flame graph.

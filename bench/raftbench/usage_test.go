@@ -109,7 +109,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run --profile-duration 5s", want: "has no effect on a single load"},
 		{args: "run --profile-variants all", want: "has no effect without --vary"},
 		{args: "run --slices long", want: "slices=long has no effect, because a trial with nothing to compare with"},
-		{args: "run batching-short --slices long", want: "slices=long has no effect, because a trial with a"},
+		{args: "run quick --link-delay 1ms --slices long", want: "no effect, because a trial with an emulated link"},
 		{args: "run --profile-variants some", want: "pair, all"},
 		{args: "run --profile-variants all --no-profiles", want: "has no effect on a run without profiles"},
 

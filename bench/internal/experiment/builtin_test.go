@@ -51,7 +51,10 @@ func TestBuiltInSweepsSplitTheirValues(t *testing.T) {
 				exceedsValue[curve] = exceedsValue[curve] || largest < int64(s.Node.ChunkSize)
 				largest *= int64(s.Load.Clients)
 			}
-			if largest < int64(s.Node.ChunkSize) {
+			// On a link, the flat line of a stream is the reference for each point of the unary RPCs.
+			isReference := s.Node.PeerTransport != transport.PeerTransportUnary && s.Node.LinkDelay > 0 &&
+				slices.Contains(e.axisKeys(), "peer-transport")
+			if largest < int64(s.Node.ChunkSize) && !isReference {
 				unsplit[curve]++
 			}
 			assert.LessOrEqual(t, unsplit[curve], 1, curve)
@@ -107,5 +110,16 @@ func TestBatchingComparesEveryStrategyInBothLoops(t *testing.T) {
 	require.NotEmpty(t, batching.Values)
 	for group, measured := range strategies {
 		assert.Subset(t, measured, batching.Values, group)
+	}
+}
+
+// In real time, an emulated link or disk adds noise and takes longer. Two experiments keep it all the same, to
+// check the simulation against reality.
+func TestEmulatedHardwareIsSimulated(t *testing.T) {
+	for _, name := range Names() {
+		isCheck := name == "throughput" || name == "chunk-size"
+		for _, v := range mustExpand(t, mustLoad(t, name)).Variants {
+			assert.Equal(t, v.Settings.EmulatesHardware() && !isCheck, v.IsSimulated(), "%s: %s", name, v.Name)
+		}
 	}
 }

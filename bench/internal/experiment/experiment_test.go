@@ -49,7 +49,7 @@ func mustExpand(t testing.TB, e *Experiment) *Matrix {
 func TestLoadUnknownExperiment(t *testing.T) {
 	_, err := Load("quikc", targets)
 	require.ErrorContains(t, err,
-		`unknown experiment "quikc" (did you mean quick?); the built-in experiments are batching, `)
+		`unknown experiment "quikc" (did you mean quick?); the built-in experiments are append-size-short, batching, `)
 }
 
 func TestSeriesInterval(t *testing.T) {

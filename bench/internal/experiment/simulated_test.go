@@ -126,7 +126,7 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 	const unlimited = "has no limit with cores=0"
 	rejections := map[string]string{"memory": "metric memory requires topology=multi-process"}
 	for _, name := range []string{
-		"chunk-size-short", "chunking-short", "concurrency", "load", "quick", "storage",
+		"batching-short", "chunk-size-short", "concurrency", "load", "quick", "storage",
 		"tls", "topology", "value-size",
 	} {
 		rejections[name] = unlimited

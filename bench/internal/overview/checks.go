@@ -14,7 +14,7 @@ import (
 	"raftlab/internal/cli"
 )
 
-// maxPartWarnings keeps the warnings of a noisy machine from pushing the results off the screen.
+// maxPartWarnings keeps warnings from pushing the results off the screen.
 const maxPartWarnings = 2
 
 // partChecks has what a reader must know to trust one run. It leaves out the warnings that are in
@@ -25,7 +25,7 @@ func partChecks(r *report.Report, shown map[string]bool) doc.Section {
 		violations = append(violations, "VIOLATION: "+violation)
 	}
 	omitted := 0
-	for _, text := range warnings([]*report.Report{r}) {
+	for _, text := range warnings([]*report.Report{r}, false) {
 		switch {
 		case shown[text]:
 		case len(caveats) == maxPartWarnings:
@@ -50,6 +50,7 @@ func briefChecks(o *Overview) doc.Section {
 		doc.Note{Severity: doc.Warning, Items: missingParts(o)},
 		doc.Note{Severity: doc.Passed, Text: strings.TrimSuffix(readBackCheck(o.Reports()), ".")},
 		doc.Commands{Items: paths(o)},
+		noiseLine(o),
 	}}
 }
 
@@ -59,7 +60,8 @@ func fullChecks(o *Overview) doc.Section {
 	machine := doc.Properties{Layout: doc.Definitions, Items: report.Machine(reports[0].Run.Environment)}
 	return doc.Section{ID: report.ChecksID, Title: "Checks", Blocks: []doc.Block{
 		doc.Paragraph{Text: readBackCheck(reports)},
-		report.Warnings(warnings(reports)),
+		report.Warnings(warnings(reports, true)),
+		noiseLine(o),
 		report.Observations(observations(reports)),
 		report.Glossary(),
 		doc.Fold{Title: "Machine and build", Blocks: []doc.Block{machine}},
@@ -134,14 +136,20 @@ func observations(reports []*report.Report) []string {
 }
 
 // warnings returns each distinct warning once, after the names of its experiments unless all have
-// it.
-func warnings(reports []*report.Report) []string {
+// it. Those about noise have no remedy, because the noiseLine has one for all.
+func warnings(reports []*report.Report, includesNoise bool) []string {
 	var warnings []string
 	experiments := map[string][]string{}
 	for _, r := range reports {
 		relevant, _ := weigh(r)
 		for _, w := range relevant {
 			text := w.Brief()
+			if isNoise(w) {
+				if !includesNoise {
+					continue
+				}
+				text = w.Observation()
+			}
 			if experiments[text] == nil {
 				warnings = append(warnings, text)
 			}

@@ -19,7 +19,7 @@ func TestWarningsSuitWhatAPartShows(t *testing.T) {
 		r := &report.Report{Dir: dir, Run: &results.Run{}}
 		r.Summary.Warnings.Add(results.WarnControlInconclusive.New())
 		r.Summary.Observations.Add(results.WarnBusyMachine.New())
-		for i, texts := range [][]string{warnings([]*report.Report{r}), observations([]*report.Report{r})} {
+		for i, texts := range [][]string{warnings([]*report.Report{r}, true), observations([]*report.Report{r})} {
 			if assert.Len(t, texts, 1, dir) {
 				assert.Contains(t, texts[0], want[i], dir)
 			}
@@ -44,4 +44,28 @@ func TestSpeedDoesNotChangeOutcomesAtTheLimit(t *testing.T) {
 	relevant, harmless = weigh(r)
 	assert.Equal(t, r.Summary.Warnings, relevant)
 	assert.Empty(t, harmless)
+}
+
+// Noise in any number of parts gets the last line, whose command repeats them with the user's settings.
+func TestNoiseGetsOneLine(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID, ChunkSizeID)
+	for _, r := range o.Reports() {
+		r.Run.Command = []string{"bin/raftbench", "run", r.Run.Experiment.Name, "--repetitions", "12", "--tls", "on"}
+	}
+	quiet := o.Digest().Text()
+	assert.NotContains(t, quiet, "Noise may")
+
+	short := results.WarnShortWindow.New()
+	short.Estimate.Center = 3
+	o.Runs[ThroughputID].Summary.Warnings.Add(results.WarnBusyMachine.New())
+	o.Runs[ChunkSizeID].Summary.Warnings.Add(results.WarnControlInconclusive.New(), short)
+	const command = "bin/raftbench run throughput --tls on --repetitions 24; " +
+		"bin/raftbench run chunk-size-short --repetitions 12 --tls on --duration 3s"
+	const line = `Noise may affect "Throughput and latency" and "Chunk size". To measure again:  ` + command
+	assert.Equal(t, quiet+line+"\n", o.Digest().Text())
+
+	page := renderPage(t, o)
+	assert.Contains(t, page, "the machine was busy")
+	assert.Contains(t, page, command)
+	assert.NotContains(t, page, "try --")
 }

@@ -33,8 +33,25 @@ func pointlessStrategies(m *experiment.Matrix) string {
 	return ""
 }
 
-func chunkingSections(r *report.Report) []doc.Section {
-	return tableSections(r, ChunkingID, "Message-size limit", chunkingTable(r))
+// presentChunking shows which strategies work if messages exceed the limit.
+func presentChunking(r *report.Report) finding {
+	f := finding{
+		setup: "An append can be split after gRPC has rejected one (reactive), or be built to fit (raft). A large " +
+			"value can be cut into messages (fragment) or into log entries (paced).",
+		table: chunkingTable(r),
+	}
+	isDefaultSafe := true
+	for _, measured := range r.Run.MeasuredVariants() {
+		v := r.Variant(measured.ID)
+		f.reason = cmp.Or(f.reason, describeRemedy(r, v))
+		if measured.Baseline {
+			isDefaultSafe = isDefaultSafe && v.Worked() && v.Errors == 0
+		}
+	}
+	if isDefaultSafe {
+		f.advice = "The default, chunking=fragment, works under both loads."
+	}
+	return f
 }
 
 // chunkingTable says what happens at the limit, with a row for each strategy and a column for each
@@ -57,10 +74,6 @@ func chunkingTable(r *report.Report) doc.Table {
 			loads = append(loads, load)
 		}
 		outcomes[[2]string{strategy, load}] = describeOutcome(v)
-		t.Title = phrase.Setting("max-message-size", measured.Config["max-message-size"]) + " between the nodes"
-		if remedy := describeRemedy(r, v); remedy != "" {
-			t.Notes = []string{remedy}
-		}
 	}
 
 	t.Columns = append(t.Columns, doc.TextColumns(loads...)...)
@@ -102,18 +115,11 @@ func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
 	for _, other := range report.WorkingVariants(r) {
 		config := other.Variant.Config
 		if config["chunking"] == v.Variant.Config["chunking"] && config["value-size"] == v.Variant.Config["value-size"] {
-			return "Values that fit can add up to appends that do not. Keep append-size at half the limit or less."
+			return "Without chunking, small values added up to appends above the limit, unless append-size was " +
+				config["append-size"] + "."
 		}
 	}
 	return ""
-}
-
-// speedWarnings are the kinds of warnings that only cast doubt on throughput and latency.
-var speedWarnings = []results.WarningKind{
-	results.WarnDrift, results.WarnSpeedup, results.WarnSlowdown, results.WarnShortWindow,
-	results.WarnControlFar, results.WarnControlDiffers, results.WarnControlInconclusive,
-	results.WarnFewSamples, results.WarnFewRepetitions, results.WarnCoordinatedOmission,
-	results.WarnSteal, results.WarnBusyMachine,
 }
 
 // weighForOutcomes returns the warnings and the observations for a reader of the chunkingTable. No message
@@ -125,7 +131,7 @@ func weighForOutcomes(r *report.Report) (warnings, observations results.Warnings
 	})
 	observations = r.Summary.Observations
 	for _, w := range r.Summary.Warnings {
-		if hasOtherFailure || !slices.Contains(speedWarnings, w.Kind) {
+		if hasOtherFailure || !isNoise(w) && w.Kind != results.WarnFewRepetitions {
 			warnings.Add(w)
 		} else {
 			observations.Add(w)

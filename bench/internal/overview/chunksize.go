@@ -3,15 +3,10 @@ package overview
 import (
 	"fmt"
 	"slices"
-	"time"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
@@ -48,35 +43,35 @@ func pointlessChunkSizes(m *experiment.Matrix) string {
 	return ""
 }
 
-func chunkSizeSections(r *report.Report) []doc.Section {
-	if len(r.Summary.Curves) == 0 {
-		return []doc.Section{doc.InFull(detailsLink(r))}
+// presentChunkSizes compares the chunk sizes.
+func presentChunkSizes(c comparison) finding {
+	cpu := tableColumn{heading: "CPU per put", metric: results.MetricLeaderCPU}
+	return finding{
+		setup:  "The leader sends a large append in chunks, each of which is one gRPC message.",
+		table:  c.table("size", nameWithDefault, "MB/s", cpu),
+		chart:  chunkSizeChart(c),
+		advice: c.advice(),
+		reason: describeCliff(c),
 	}
-	return tableSections(r, ChunkSizeID, "Chunk size", curveTable(r, &r.Summary.Curves[0]))
 }
 
 // chunkSizeChart plots the run's curve, and labels the default and the sizes to avoid. It returns nil if
 // there is no curve to draw.
-func chunkSizeChart(r *report.Report) *chart.Chart {
-	if len(r.Summary.Curves) == 0 {
+func chunkSizeChart(c comparison) *chart.Chart {
+	if len(c.Summary.Curves) == 0 {
 		return nil
 	}
-	c := &r.Summary.Curves[0]
-	plot := report.PrimaryCurveChart(c)
+	curve := &c.Summary.Curves[0]
+	plot := report.PrimaryCurveChart(curve)
 	if plot == nil {
 		return nil
 	}
-	result := r.ResultOf(c.Points[0].Variant)
-	plot.Title = "Chunk size: " + describeTransfer(r, c)
-	plot.Takeaway = adviseOnChunkSizes(r, result)
-	plot.Caption = phrase.Join(" ", phrase.Capitalize(describeLoad(r))+".", describeCliff(r, c))
-
 	labels := map[float64]string{}
-	for _, p := range c.Points {
-		switch {
-		case r.Variant(p.Variant).Variant.Baseline:
+	for _, p := range curve.Points {
+		switch v := c.Variant(p.Variant); {
+		case v.Variant.Baseline:
 			labels[p.X] = "default"
-		case result.Advice.Avoids(p.Variant):
+		case c.avoids(v):
 			labels[p.X] = p.Value
 		}
 	}
@@ -86,92 +81,18 @@ func chunkSizeChart(r *report.Report) *chart.Chart {
 	return plot
 }
 
-// adviseOnChunkSizes is the conclusion of a result without its evidence, which the table and the
-// chart show.
-func adviseOnChunkSizes(r *report.Report, result *analysis.Result) string {
-	if advice := r.Recommend(result); advice != "" {
-		return phrase.Join(" ", advice+".", r.DescribeUndecided(result), r.ExplainUnexercised(result))
-	}
-	if result.Kind == analysis.NotExercised {
-		return r.ExplainUnexercised(result)
-	}
-	return "Inconclusive: " + r.WhyUndecided(result) + "."
-}
-
-// curveTable has a row for each chunk size. Its notes are the conclusions.
-func curveTable(r *report.Report, c *analysis.Curve) doc.Table {
-	primary := results.MetricByKey(c.Metrics[0])
-	t := doc.Table{
-		Title: describeLoad(r) + ", " + describeTransfer(r, c),
-		Columns: slices.Concat(
-			doc.NumberColumns(c.Setting, primary.Name), doc.TextColumns(""), doc.NumberColumns("change", phrase.CILabel),
-		),
-		Notes: []string{adviseOnChunkSizes(r, r.ResultOf(c.Points[0].Variant)), describeCliff(r, c)},
-	}
-	for i := range c.Points {
-		p := &c.Points[i]
-		if report.PlottedValue(p, primary.Key) == 0 {
-			t.AddRow(p.Value, doc.Missing, "", "", "")
-			continue
-		}
-		change, interval := changeCells(r.Variant(p.Variant))
-		t.AddRow(p.Value, phrase.Value(primary, p.Metrics[primary.Key].Center), report.CurveBar(c, p), change, interval)
-	}
-	return t
-}
-
 // describeCliff explains why chunks of 64KiB are slower than both smaller and larger ones, if they are
 // and grpc-go's buffer pool is in use. See "The cliff above 32 KiB" in docs/chunking.md.
-func describeCliff(r *report.Report, c *analysis.Curve) string {
-	i := slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == "64KiB" })
-	if i < 1 {
+func describeCliff(c comparison) string {
+	below, above := c.with("chunk-size", "32KiB"), c.with("chunk-size", "64KiB")
+	if len(below) == 0 || !c.avoidsAll(above) {
 		return ""
 	}
-	v := r.Variant(c.Points[i].Variant)
-	smaller := r.Variant(c.Points[i-1].Variant)
-	isAvoided := r.ResultOf(v.Variant.ID).Advice.Avoids(v.Variant.ID)
-	isDip := isAvoided && v.Verdict == stats.Worse && v.Ratio.Center < smaller.Ratio.Center
+	v := above[0]
+	isDip := v.Verdict == stats.Worse && v.Ratio.Center < below[0].Ratio.Center
 	if !isDip || v.Variant.Config["codec"] != "proto" {
 		return ""
 	}
-	return "64KiB is slow because grpc-go's buffer pool has no size between 32KiB and 1MiB."
-}
-
-// describeTransfer says how the chunks of a curve are sent, over which link, and where they are stored.
-func describeTransfer(r *report.Report, c *analysis.Curve) string {
-	v := &r.Variant(c.Points[0].Variant).Variant
-	transport := "streamed"
-	if v.LeaderSetting("peer-transport") == "unary" {
-		transport = "one RPC per chunk"
-	}
-	return phrase.Join(", ", transport, describeStorage(v), describeLink(v))
-}
-
-// formatRoundTrip returns the round trip that a variant adds between its nodes, or "" if it adds none.
-func formatRoundTrip(v *results.Variant) string {
-	if delay, err := time.ParseDuration(v.Config["link-delay"]); err == nil && delay > 0 {
-		return humanize.Latency(2 * delay)
-	}
-	return ""
-}
-
-// describeLink names the link between the nodes of a variant, as in "4 ms RTT at 50MB/s".
-func describeLink(v *results.Variant) string {
-	link := "loopback"
-	if roundTrip := formatRoundTrip(v); roundTrip != "" {
-		link = roundTrip + " RTT"
-	}
-	if bandwidth := v.Config["link-bandwidth"]; bandwidth != "0" {
-		link = phrase.Join(" at ", link, bandwidth)
-	}
-	keys := slices.DeleteFunc([]string{"nic-bandwidth", "client-delay"}, func(name string) bool {
-		return slices.Contains([]string{"", "0", "0s"}, v.Config[name])
-	})
-	for _, name := range []string{"link-delay", "link-bandwidth", "nic-bandwidth", "client-delay"} {
-		keys = append(keys, v.PerNodeKeys(name)...)
-	}
-	for _, key := range keys {
-		link += ", " + phrase.Setting(key, v.Config[key])
-	}
-	return link
+	return "Small chunks cost the leader more CPU time per put. So do those of 64KiB, because grpc-go's buffer pool " +
+		"clears 1MiB for every message above 32KiB."
 }

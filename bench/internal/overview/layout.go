@@ -8,11 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -21,10 +19,8 @@ import (
 // format.
 func (o *Overview) Sections() []doc.Section {
 	list := []doc.Section{resultSection(o)}
-	for _, part := range Parts {
-		if r := o.Runs[part.ID]; r != nil {
-			list = append(list, part.sections(r)...)
-		}
+	for part, r := range o.measuredParts() {
+		list = append(list, part.sections(r)...)
 	}
 	for _, id := range []string{ThroughputID, ChunkSizeID} { // small and large values
 		if r := o.Runs[id]; r != nil {
@@ -59,63 +55,38 @@ func (o *Overview) Digest() doc.Document {
 func (o *Overview) Progress() doc.Document {
 	d := doc.Document{Preface: doc.Paragraphs(header(o.Reports()[0])...), Compact: true}
 	shown := map[string]bool{}
-	for _, part := range Parts {
-		if r := o.Runs[part.ID]; r != nil {
-			d.Sections = append(d.Sections, part.sections(r)...)
-			d.Sections = append(d.Sections, partChecks(r, shown))
-		}
+	for part, r := range o.measuredParts() {
+		d.Sections = append(d.Sections, part.sections(r)...)
+		d.Sections = append(d.Sections, partChecks(r, shown))
 	}
 	return d
 }
 
 // resultSection leads the page with large numbers, whatever limits them, and the charts.
 func resultSection(o *Overview) doc.Section {
-	blocks := []doc.Block{report.SimulationBanner(o.Reports()...)}
+	var blocks []doc.Block
 	for _, r := range o.Reports() {
 		blocks = append(blocks, report.Violations(r.Run))
 	}
-	caveats := report.Caveats(len(warnings(o.Reports())))
+	caveats := report.Caveats(len(warnings(o.Reports(), true)))
 	blocks = append(blocks, leadingStats(o))
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	blocks = append(blocks, leadingCharts(o)...)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
 
-// leadingCharts returns a row about latency, and one about batching and the chunk size.
+// leadingCharts returns the chart of each part that has one, and then a row about latency.
 func leadingCharts(o *Overview) []doc.Block {
-	var latency doc.Columns
-	if r := o.Runs[ThroughputID]; r != nil {
-		latency = latencyColumns(r)
-	}
 	var settings doc.Charts
-	if r := o.Runs[BatchingID]; r != nil {
-		settings = report.Figures(r.Run, []*chart.Chart{batchingChart(r)})
+	for part, r := range o.measuredParts() {
+		if figure := part.figure(r); figure != nil {
+			settings = append(settings, figure)
+		}
 	}
-	if r := o.Runs[ChunkSizeID]; r != nil {
-		settings = append(settings, report.Figures(r.Run, []*chart.Chart{chunkSizeChart(r)})...)
+	if r := o.Runs[ThroughputID]; r != nil {
+		return []doc.Block{settings, latencyColumns(r)}
 	}
-	return []doc.Block{latency, settings}
-}
-
-// tableSections presents a run by a table, to which the page adds a link to the run's own report.
-func tableSections(r *report.Report, id, title string, table doc.Table) []doc.Section {
-	return []doc.Section{{ID: id, Title: title, Blocks: []doc.Block{table, doc.InFull(detailsLink(r))}}}
-}
-
-// changeCells returns a variant's change against its baseline, or the verdict if the change is not
-// significant, and its confidence interval.
-func changeCells(v *analysis.VariantSummary) (change, interval string) {
-	if v.Variant.Baseline {
-		return "", "baseline"
-	}
-	if bound := v.BestCase; bound != nil {
-		return phrase.Delta(bound.Ratio), phrase.Bound(bound)
-	}
-	change = phrase.Verdict(v.Ratio)
-	if v.Ratio.Significant() {
-		change = phrase.Delta(v.Ratio)
-	}
-	return change, cmp.Or(phrase.DeltaBounds(v.Ratio), doc.Missing)
+	return []doc.Block{settings}
 }
 
 // detailsLink links to the page of one run.
@@ -151,7 +122,7 @@ func header(first *report.Report) []string {
 		nodes, _ := strconv.Atoi(config["nodes"])
 		setup = humanize.Plural(nodes, "node")
 		if !variants[0].IsSimulated() { // the hardware says so
-			setup = phrase.Join(", ", setup, describeTopology(variants[0]))
+			setup = phrase.Join(", ", setup, config["topology"])
 		}
 	}
 	hardware := cmp.Or(results.SimulationOf(run).Note(), humanize.Plural(run.Environment.Cores, "core"))

@@ -1,14 +1,7 @@
 package overview
 
 import (
-	"fmt"
-	"slices"
-	"strconv"
-
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
@@ -30,33 +23,15 @@ func pointlessMixedSizes(m *experiment.Matrix) string {
 	return keepsOwnLoad(m, "mixed-sizes", conditions...)
 }
 
-func mixedSizesSections(r *report.Report) []doc.Section {
-	return tableSections(r, MixedSizesID, "Mixed sizes", mixedSizesTable(r))
-}
-
-// mixedSizesTable puts the tail latency of small puts beside the latency of the large ones, with a
-// row for each chunking strategy.
-func mixedSizesTable(r *report.Report) doc.Table {
-	variants := report.WorkingVariants(r)
-	if len(variants) == 0 {
-		return doc.Table{}
+// presentMixedSizes puts the tail latency of small puts beside the latency of the large ones.
+func presentMixedSizes(c comparison) finding {
+	large := tableColumn{heading: "large puts, p50", metric: results.CostToLarge("small-" + results.MetricP99)}
+	f := finding{table: c.table("strategy", nameWithDefault, "small puts, p99", large), advice: c.advice()}
+	if paced := c.with("chunking", "paced"); len(paced) > 0 && c.result.Advice.IsGood(paced[0].Variant.ID) &&
+		c.avoids(c.baseline) {
+		f.advice = "If small and large puts share a slow link, use chunking=paced with " +
+			phrase.Setting("chunk-size", paced[0].Variant.Config["chunk-size"]) + "."
+		f.reason = "It proposes a large value a few chunks at a time, so small puts can commit in between."
 	}
-	first := &variants[0].Variant
-	ratio, _ := strconv.ParseFloat(first.Config["large-value-ratio"], 64)
-	small := "small-" + results.MetricP99
-	large := results.CostToLarge(small)
-	t := doc.Table{
-		Title: fmt.Sprintf("%s but %s with %s, %s, %s", formatValueSize(first),
-			humanize.Percent(ratio), first.Config["large-value-size"], describeStorage(first), describeLink(first)),
-		Columns: slices.Concat(
-			doc.TextColumns("chunking"),
-			doc.NumberColumns("chunk-size", "p99 of small", "change", phrase.CILabel, "p50 of large"),
-		),
-	}
-	for _, v := range variants {
-		change, interval := changeCells(v)
-		t.AddRow(v.Variant.Config["chunking"], v.Variant.Config["chunk-size"],
-			report.MetricCell(v, small).PlainText(), change, interval, report.MetricCell(v, large).PlainText())
-	}
-	return t
+	return f
 }

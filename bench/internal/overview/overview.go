@@ -5,6 +5,7 @@
 package overview
 
 import (
+	"iter"
 	"path/filepath"
 
 	"raftlab/bench/internal/report"
@@ -51,12 +52,21 @@ func Load(dir string) (*Overview, error) {
 // Reports returns the runs in the order of their parts.
 func (o *Overview) Reports() []*report.Report {
 	var reports []*report.Report
-	for _, part := range Parts {
-		if r := o.Runs[part.ID]; r != nil {
-			reports = append(reports, r)
-		}
+	for _, r := range o.measuredParts() {
+		reports = append(reports, r)
 	}
 	return reports
+}
+
+// measuredParts yields the parts that have a run, in order.
+func (o *Overview) measuredParts() iter.Seq2[Part, *report.Report] {
+	return func(yield func(Part, *report.Report) bool) {
+		for _, part := range Parts {
+			if r := o.Runs[part.ID]; r != nil && !yield(part, r) {
+				return
+			}
+		}
+	}
 }
 
 // Save writes report.html and results.json to the overview's directory. It attempts both files even

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"math"
@@ -23,6 +24,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -47,6 +49,7 @@ func simulateBuiltIn(
 		Question:    e.Question,
 		Axes:        m.Axes,
 		Explicit:    set,
+		Presets:     study.NewRun(e, m).Experiment.Presets,
 		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
 		Repetitions: 12,
@@ -153,16 +156,76 @@ func simulateThroughput(t *testing.T, set map[string]string, opsPerS func(map[st
 	return run
 }
 
-// simulateBatching returns a run whose throughput is proportional to the puts that share an fsync.
-func simulateBatching(t *testing.T, set map[string]string) *results.Run {
+// simulateBatching returns a run whose strategies have the given throughput, or else 10k ops/s.
+func simulateBatching(t *testing.T, opsPerS map[string]float64) *results.Run {
+	t.Helper()
+	run := simulateBuiltIn(t, "batching-short", nil, func(c map[string]string) float64 {
+		return cmp.Or(opsPerS[c["batching"]], 10e3)
+	})
+	for i := range run.Trials {
+		run.Trials[i].Stages = &results.Stages{Leader: 1}
+		run.Trials[i].Processes = map[string]results.Process{"node1": {CPUS: 0.9}}
+	}
+	return run
+}
+
+// simulateLimits returns a run on a link of 50 MB/s, which each unary RPC leaves idle for the given seconds.
+func simulateLimits(t *testing.T, idle float64) *results.Run {
+	t.Helper()
+	return simulateBuiltIn(t, "message-limit-short", nil, func(c map[string]string) float64 {
+		chunk := analysis.LoadValue(c["chunk-size"])
+		seconds := chunk / 50e6
+		if c["peer-transport"] == "unary" {
+			seconds += idle
+		}
+		return chunk / seconds / analysis.LoadValue(c["value-size"])
+	})
+}
+
+// A part words its usual advice only if its run supports that.
+func TestAdviceFollowsTheRun(t *testing.T) {
+	equal := func(map[string]string) float64 { return 1000 }
+	for _, tt := range []struct {
+		part          string
+		run           *results.Run
+		want, wantNot string
+	}{
+		{part: BatchingID, run: simulateBatching(t, nil), want: "use ", wantNot: "Without batching"},
+		{
+			part: BatchingID, run: simulateBatching(t, map[string]float64{"linger": 15e3}),
+			want: "With this load and storage, use batching=linger", wantNot: "than the default",
+		},
+		{part: BatchingID, run: simulateThroughput(t, nil, equal), want: "several loads", wantNot: "ops/s"},
+		{part: AppendSizeID, run: simulateBuiltIn(t, "append-size-short", nil, equal), want: "Use ", wantNot: "Keep the"},
+		{
+			part: MessageLimitID, run: runtest.FailVariant(simulateLimits(t, 0.02), "v07", "node 1 has exited"),
+			want: "the default has no valid trials", wantNot: "default limit",
+		},
+		{part: MessageLimitID, run: simulateLimits(t, 0.002), want: "avoid ", wantNot: "Send the chunks"},
+		{
+			part: MixedSizesID, run: runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"),
+			want: "has exited", wantNot: "use chunking=paced",
+		},
+		{
+			part: ChunkingID, run: runtest.FailVariant(simulateChunking(t), "v05", "node 1 has exited"),
+			want: "failed", wantNot: "works under both",
+		},
+	} {
+		o := &Overview{Runs: map[string]*report.Report{tt.part: all.NewReport(tt.part, tt.run)}}
+		for _, text := range []string{strings.Join(strings.Fields(o.Digest().Text()), " "), renderPage(t, o)} {
+			assert.Contains(t, text, tt.want, tt.part)
+		}
+		assert.NotContains(t, strings.Join(strings.Fields(o.Digest().Text()), " "), tt.wantNot, tt.part)
+	}
+}
+
+// simulateAppendSizes returns a run whose throughput is proportional to the puts that share an fsync.
+func simulateAppendSizes(t *testing.T) *results.Run {
 	t.Helper()
 	putsPerFsync := func(config map[string]string) float64 {
-		if config["batching"] == "adaptive" {
-			return 25
-		}
 		return min(analysis.LoadValue(config["clients"])/2, analysis.LoadValue(config["append-size"])/305)
 	}
-	run := simulateBuiltIn(t, "batching-short", set, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
+	run := simulateBuiltIn(t, "append-size-short", nil, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
 	for i := range run.Trials {
 		trial := &run.Trials[i]
 		trial.Counters = map[string]uint64{
@@ -199,33 +262,33 @@ func TestNamesAppendSizeThatAvoidsStall(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkingID).Runs[ChunkingID]
 	table := chunkingTable(r)
 	assert.Equal(t, []string{"none, append-size=32KiB", "works", "rejects values above 63.7 KiB"}, table.Rows[1])
-	assert.Contains(t, strings.Join(table.Notes, ""), "append-size at half the limit")
-	assert.Contains(t, table.Title, "max-message-size=64KiB", "the row must follow that rule")
+	assert.Contains(t, presentChunking(r).reason, "unless append-size was 32KiB")
 
 	r.Run = runtest.FailVariant(r.Run, "v02", "node 1 has exited")
 	all.Analyze(r)
 	table = chunkingTable(r)
 	assert.Equal(t, "failed", table.Rows[1][1])
-	assert.Empty(t, table.Notes)
+	assert.Empty(t, presentChunking(r).reason)
 }
 
 // The buffer pool is blamed only for a significant drop, and only if it is grpc-go's.
 func TestExplainsCliff(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
 	c := &r.Summary.Curves[0]
-	assert.Contains(t, describeCliff(r, c), "grpc-go's buffer pool")
+	present := comparing(presentChunkSizes)
+	assert.Contains(t, present(r).reason, "grpc-go's buffer pool")
 
 	r.Variant(c.Points[2].Variant).Verdict = stats.Inconclusive
-	assert.Empty(t, describeCliff(r, c))
+	assert.Empty(t, present(r).reason)
 
 	r = saveOverviewWith(t, t.TempDir(), map[string]string{"codec": "zero-copy"}, ChunkSizeID).Runs[ChunkSizeID]
-	assert.Empty(t, describeCliff(r, &r.Summary.Curves[0]))
+	assert.Empty(t, present(r).reason)
 }
 
 // Both the overview and the run's own table have the gain and its cost in one row.
 func TestMixedSizesSideBySide(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), MixedSizesID)
-	assert.Regexp(t, `paced +32KiB +12 ms +-75% .* 54 ms`, o.Digest().Text())
+	assert.Regexp(t, `paced +12 ms .* -75% .* 54 ms`, o.Digest().Text())
 	ofRun := doc.Document{Sections: report.Sections(o.Runs[MixedSizesID])}
 	assert.Regexp(t, `chunking=paced +12 ms .* 54 ms`, ofRun.Text())
 }
@@ -269,11 +332,13 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 		return 1 / (0.02 + 2e-5*chunks + cliff[config["chunk-size"]])
 	}
 	runs := map[string]func() *results.Run{
-		ThroughputID: func() *results.Run { return simulateThroughput(t, set, smallValues) },
-		BatchingID:   func() *results.Run { return simulateBatching(t, set) },
-		ChunkingID:   func() *results.Run { return simulateChunking(t) },
-		ChunkSizeID:  func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", set, largeValues) },
-		MixedSizesID: func() *results.Run { return simulateMixedSizes(t) },
+		ThroughputID:   func() *results.Run { return simulateThroughput(t, set, smallValues) },
+		BatchingID:     func() *results.Run { return simulateBatching(t, map[string]float64{"none": 6e3}) },
+		AppendSizeID:   func() *results.Run { return simulateAppendSizes(t) },
+		MessageLimitID: func() *results.Run { return simulateLimits(t, 0.02) },
+		ChunkingID:     func() *results.Run { return simulateChunking(t) },
+		ChunkSizeID:    func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", set, largeValues) },
+		MixedSizesID:   func() *results.Run { return simulateMixedSizes(t) },
 	}
 
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
@@ -291,7 +356,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	return o
 }
 
-var allParts = []string{ThroughputID, BatchingID, ChunkingID, ChunkSizeID, MixedSizesID}
+var allParts = []string{ThroughputID, BatchingID, AppendSizeID, ChunkingID, MessageLimitID, ChunkSizeID, MixedSizesID}
 
 func renderPage(t *testing.T, o *Overview) string {
 	t.Helper()
@@ -300,9 +365,9 @@ func renderPage(t *testing.T, o *Overview) string {
 	return b.String()
 }
 
-func assertFitsOnScreen(t *testing.T, text string) {
+func assertFitsOnTwoScreens(t *testing.T, text string) {
 	t.Helper()
-	assert.LessOrEqual(t, strings.Count(text, "\n"), 80, text)
+	assert.LessOrEqual(t, strings.Count(text, "\n"), 130, text)
 	for line := range strings.SplitSeq(text, "\n") {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
 	}
@@ -317,33 +382,33 @@ func TestDigest(t *testing.T) {
 
 	require.NoError(t, results.LinkLatest(o.Dir))
 	text := o.Digest().Text()
-	assertFitsOnScreen(t, text)
+	assertFitsOnTwoScreens(t, text)
 	golden.Check(t, path+".txt", text)
 	var markdown strings.Builder
 	require.NoError(t, o.Digest().WriteMarkdown(&markdown))
 	golden.Check(t, path+".md", markdown.String())
 }
 
-// The page leads with the key results and three charts. The tables and the profile follow.
+// The page leads with the key results and a chart for each subject, under its advice.
+// The tables and the profile follow.
 func TestPage(t *testing.T) {
 	page := html.UnescapeString(renderPage(t, saveOverview(t, t.TempDir(), allParts...)))
 	rest := page
 	for _, want := range []string{
 		" ms</dd><dd>put, 8 clients, WAL, 1 ms RTT",
 		"k <small>ops/s</small></dd><dd>put, 256 clients, in-memory log",
-		"Throughput with batching=adaptive",
-		"Chunk sizes to avoid",
+		"Batching (in real time)", "avoid batching=none",
+		"Batching on a slow disk (simulated)", "in flight, 64 entries per append", "up to 16MiB (default)",
+		"Message-size limit (simulated)", "Send the chunks on a stream",
+		"Chunk size (in real time)", "avoid 4KiB and 64KiB", ">default<",
 		"Latency: put, 8 clients, WAL, 1 ms RTT",
 		"Where a write's time goes",
-		"appends of 128 entries",
-		"Chunk size: streamed",
-		">default<",
 		">in-process<",
 		`href="throughput/report.html"`,
-		">adaptive<",
+		">batching=adaptive<",
 		"stalls on appends above 64KiB",
 		"grpc-go's buffer pool",
-		">paced<",
+		">chunking=paced<",
 		"Where the leader's CPU time goes with 256 B values",
 		"throughput/pprof/v03-baseline/leader/cpu.pb.gz",
 	} {
@@ -351,7 +416,7 @@ func TestPage(t *testing.T) {
 		_, rest, found = strings.Cut(rest, want)
 		require.True(t, found, "%q is missing or out of order", want)
 	}
-	assert.Equal(t, 3, strings.Count(page, "<figure"))
+	assert.Equal(t, 5, strings.Count(page, "<figure"))
 	assert.NotRegexp(t, `<script|<link|src=|href="(https?:)?//`, page)
 }
 
@@ -369,7 +434,7 @@ func TestWithManyWarnings(t *testing.T) {
 	}
 
 	text := o.Digest().Text()
-	assertFitsOnScreen(t, text)
+	assertFitsOnTwoScreens(t, text)
 	shown := strings.Count(text, "! problem")
 	assert.Positive(t, shown)
 	assert.Contains(t, text, fmt.Sprintf("! The HTML report has %d more warnings", 30-shown))
@@ -387,7 +452,7 @@ func TestMergesWarnings(t *testing.T) {
 	reports := []*report.Report{
 		warnedOf("first", "common", "rare"), warnedOf("second", "common"), warnedOf("third", "rare", "common"),
 	}
-	assert.Equal(t, []string{"common", "first, third: rare"}, warnings(reports))
+	assert.Equal(t, []string{"common", "first, third: rare"}, warnings(reports, true))
 }
 
 func TestFlagsShortProfile(t *testing.T) {
@@ -408,14 +473,14 @@ func TestChunkSizesFollowTheResult(t *testing.T) {
 	})
 
 	for _, tt := range []struct {
-		speeds     [4]float64 // by size
-		noise      float64    // of 32KiB
-		want, card string
+		speeds [5]float64 // by size
+		noise  float64    // of 32KiB
+		want   string
 	}{
-		{speeds: [4]float64{5, 10, 7, 10}, want: "Use chunk-size=1MiB or 32KiB; avoid 4KiB and 64KiB.", card: "4KiB, 64KiB"},
-		{speeds: [4]float64{5, 13, 13, 10}, want: "Use chunk-size=32KiB or 64KiB; avoid 4KiB and 1MiB.", card: "4KiB, 1MiB"},
-		{speeds: [4]float64{1, 10, 2, 10}, noise: 0.2, want: "Avoid chunk-size=4KiB and 64KiB.", card: "4KiB, 64KiB"},
-		{speeds: [4]float64{10, 10, 10, 10}, noise: 0.2, want: "Inconclusive"},
+		{speeds: [5]float64{5, 10, 7, 8, 10}, want: "Use chunk-size=1MiB or 32KiB; avoid 4KiB, 64KiB and 256KiB."},
+		{speeds: [5]float64{5, 13, 13, 10, 10}, want: "Use chunk-size=32KiB or 64KiB; avoid 4KiB, 256KiB and 1MiB."},
+		{speeds: [5]float64{1, 10, 2, 2, 10}, noise: 0.2, want: "Avoid chunk-size=4KiB, 64KiB and 256KiB"},
+		{speeds: [5]float64{10, 10, 10, 10, 10}, noise: 0.2, want: "Inconclusive"},
 	} {
 		for i, v := range r.Run.MeasuredVariants() {
 			for _, trial := range runtest.TrialsOf(r.Run, v.ID) {
@@ -426,11 +491,9 @@ func TestChunkSizesFollowTheResult(t *testing.T) {
 			}
 		}
 		all.Analyze(r)
-		note := curveTable(r, &r.Summary.Curves[0]).Notes[0]
-		for _, text := range []string{r.Findings.Results[0], chunkSizeChart(r).Takeaway, note} {
+		for _, text := range []string{r.Findings.Results[0], comparing(presentChunkSizes)(r).advice} {
 			assert.True(t, strings.HasPrefix(text, tt.want), text)
 		}
-		assert.Equal(t, tt.card, chunkSizeStats(r)[0].Value)
 	}
 }
 
@@ -462,7 +525,7 @@ func TestInterruptedOverview(t *testing.T) {
 	o.Runs[ThroughputID].Run.TrialsCompleted = 2
 	all.Analyze(o.Runs[ThroughputID])
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
-		assert.Contains(t, output, "INCOMPLETE: no results for batching, chunking, chunk-size and mixed-sizes")
+		assert.Contains(t, output, "INCOMPLETE: no results for batching, append-size, chunking, message-limit")
 		assert.Contains(t, output, "The results cover 2 of")
 	}
 }

@@ -4,15 +4,19 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
 )
 
 // The IDs of the parts that other code refers to.
 const (
-	ThroughputID = "throughput"
-	BatchingID   = "batching"
-	ChunkingID   = "chunking"
-	ChunkSizeID  = "chunk-size"
-	MixedSizesID = "mixed-sizes"
+	ThroughputID   = "throughput"
+	BatchingID     = "batching"
+	AppendSizeID   = "append-size"
+	MessageLimitID = "message-limit"
+	ChunkingID     = "chunking"
+	ChunkSizeID    = "chunk-size"
+	MixedSizesID   = "mixed-sizes"
 )
 
 // Part is one run of an overview, and the way in which it is presented.
@@ -25,17 +29,73 @@ type Part struct {
 	// for a part that suits any settings.
 	Pointless func(*experiment.Matrix) string
 
-	// sections presents the run.
-	sections func(*report.Report) []doc.Section
+	title   string
+	present func(*report.Report) finding // nil for the first part, which has several sections and no advice
+}
+
+// finding is what a part shows of its run. Any field may be empty.
+type finding struct {
+	setup  string // explains the variants
+	table  doc.Table
+	advice string // one sentence
+	reason string
+	chart  *chart.Chart // gets its wording from the other fields
 }
 
 // Parts lists the parts of an overview, in the order in which they are measured and shown.
 var Parts = []Part{
-	{ID: ThroughputID, Experiment: "throughput", sections: throughputSections},
-	{ID: BatchingID, Experiment: "batching-short", Pointless: pointlessBatching, sections: batchingSections},
-	{ID: ChunkingID, Experiment: "chunking-short", Pointless: pointlessChunking, sections: chunkingSections},
-	{ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes, sections: chunkSizeSections},
-	{ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes, sections: mixedSizesSections},
+	{ID: ThroughputID, Experiment: "throughput", title: throughputTitle},
+	{
+		ID: BatchingID, Experiment: "batching-short", Pointless: pointlessBatching,
+		title: "Batching", present: comparing(presentBatching),
+	},
+	{
+		ID: AppendSizeID, Experiment: "append-size-short", Pointless: pointlessAppendSizes,
+		title: "Batching on a slow disk", present: comparing(presentAppendSizes),
+	},
+	{
+		ID: ChunkingID, Experiment: "chunking-short", Pointless: pointlessChunking,
+		title: "Messages above the size limit", present: presentChunking,
+	},
+	{
+		ID: MessageLimitID, Experiment: "message-limit-short", Pointless: pointlessLimits,
+		title: "Message-size limit", present: comparing(presentLimits),
+	},
+	{
+		ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes,
+		title: "Chunk size", present: comparing(presentChunkSizes),
+	},
+	{
+		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,
+		title: "Mixed value sizes", present: comparing(presentMixedSizes),
+	},
+}
+
+// sections presents the part's run. The page adds a link to the run's own report.
+func (p Part) sections(r *report.Report) []doc.Section {
+	if p.present == nil {
+		return throughputSections(r)
+	}
+	f := p.present(r)
+	blocks := []doc.Block{doc.Paragraph{Text: phrase.Join(" ", describeConditions(r), f.setup), Tone: doc.Soft}, f.table}
+	if conclusion := phrase.Join(" ", f.advice, f.reason); conclusion != "" {
+		blocks = append(blocks, doc.Conclusions{{Text: conclusion}})
+	}
+	return []doc.Section{{ID: p.ID, Title: heading(p.title, r), Blocks: append(blocks, doc.InFull(detailsLink(r)))}}
+}
+
+// figure returns the part's chart under its advice, or nil if it has none.
+func (p Part) figure(r *report.Report) *chart.Chart {
+	if p.present == nil {
+		return nil
+	}
+	f := p.present(r)
+	if f.chart != nil {
+		f.chart.Title = heading(p.title, r)
+		f.chart.Takeaway = f.advice
+		f.chart.Caption = phrase.Join(" ", f.reason, describeConditions(r), f.setup)
+	}
+	return f.chart
 }
 
 // keepsOwnLoad is the reason to skip a part if the user has set one of the conditions on which it

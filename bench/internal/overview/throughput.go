@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
@@ -17,12 +16,14 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
+const throughputTitle = "Throughput and latency"
+
 func throughputSections(r *report.Report) []doc.Section {
 	return slices.Concat([]doc.Section{throughputSection(r)}, latencySections(r), []doc.Section{leaderCPUSection(r)})
 }
 
 func throughputSection(r *report.Report) doc.Section {
-	return doc.Section{ID: ThroughputID, Title: "Throughput and latency", Blocks: []doc.Block{
+	return doc.Section{ID: ThroughputID, Title: heading(throughputTitle, r), Blocks: []doc.Block{
 		throughputTable(r),
 		doc.InFull(doc.Properties{Layout: doc.Legend, Items: report.Legend(r)}, detailsLink(r)),
 	}}
@@ -64,7 +65,7 @@ func throughputTable(r *report.Report) doc.Table {
 		config := v.Variant.Config
 		row := []string{
 			v.Variant.LoadName(), cmp.Or(config["calls"], doc.Missing),
-			cmp.Or(describeTopology(&v.Variant), doc.Missing), storageCell(&v.Variant),
+			cmp.Or(config["topology"], doc.Missing), storageCell(&v.Variant),
 			cmp.Or(formatRoundTrip(&v.Variant), doc.Missing), config["clients"], formatRate(rates[i].Center),
 			cmp.Or(phrase.Range(rates[i], formatRate), doc.Missing),
 		}
@@ -74,13 +75,6 @@ func throughputTable(r *report.Report) doc.Table {
 		t.AddRow(row...)
 	}
 	return t
-}
-
-func describeTopology(v *results.Variant) string {
-	if v.Config["topology"] == cluster.MultiProcess {
-		return "multi-process"
-	}
-	return v.Config["topology"]
 }
 
 // describeRow names a row of the throughputTable, as in "put, 8 clients, WAL, 1 ms RTT".
@@ -98,33 +92,6 @@ func storageCell(v *results.Variant) string {
 		return "no fsync"
 	}
 	return "WAL"
-}
-
-// describeStorage names a variant's storage in a sentence.
-func describeStorage(v *results.Variant) string {
-	switch {
-	case v.Config["storage"] != "wal":
-		return "in-memory log"
-	case v.Config["sync"] == "never":
-		return "WAL without fsync"
-	}
-	return "WAL"
-}
-
-// describeLoad names the operation of a run, and its values and clients unless they vary.
-func describeLoad(r *report.Report) string {
-	first := r.Variant(r.Run.MeasuredVariants()[0].ID)
-	text := first.Variant.LoadName()
-	if len(r.ValuesOf("value-size")) == 1 {
-		text += " of " + formatValueSize(&first.Variant)
-	}
-	if len(r.ValuesOf("clients")) == 1 {
-		text += ", " + phrase.Clients(first.Variant.Config["clients"])
-	}
-	if first.Variant.Thinks() {
-		text += ", " + phrase.Setting("think-time", first.Variant.Config["think-time"])
-	}
-	return text
 }
 
 func formatValueSize(v *results.Variant) string {

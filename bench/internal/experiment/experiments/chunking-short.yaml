@@ -9,13 +9,13 @@
 name: chunking-short
 question: What does each chunking strategy do above the message-size limit?
 subject: chunking
-fixed: {max-message-size: 64KiB, conns: 4, keys: 64, log-retention: 8MiB}
+fixed: {topology: simulated, link-delay: 1ms, link-bandwidth: 20MB/s, max-message-size: 64KiB, conns: 4, keys: 64}
 include:
   - {value-size: 16KiB, clients: 64, chunking: none, append-size: [16MiB, 32KiB]}
   - {value-size: 16KiB, clients: 64, chunking: [reactive, raft, fragment, paced]}
-  - {value-size: 256KiB, clients: 16, chunking: none, append-size: [16MiB, 32KiB]}
-  - {value-size: 256KiB, clients: 16, chunking: [reactive, raft, fragment, paced]}
+  - {value-size: 256KiB, clients: 2, chunking: none, append-size: [16MiB, 32KiB]}
+  - {value-size: 256KiB, clients: 2, chunking: [reactive, raft, fragment, paced]}
 baseline: {chunking: fragment, append-size: 16MiB}
 group-by: [value-size, clients]
-# Speed does not matter, so there is no warm-up, not even of the heaps.
+# Speed does not matter, so there is no warm-up.
 measure: {warmup: 0s, duration: 300ms, repetitions: 1, profile-duration: 0s}

@@ -10,7 +10,8 @@ question: When does compression between nodes raise throughput?
 subject: compression
 fixed: {value-size: 4KiB, keys: 1000}
 include:
-  - {value-compressibility: [0, 0.6], link-bandwidth: [0, 5MB/s]}
+  - {value-compressibility: [0, 0.6], link-bandwidth: 0}
+  - {topology: simulated, value-compressibility: [0, 0.6], link-bandwidth: 5MB/s}
 vary:
   compression: [none, gzip, zstd]
 baseline: {compression: none}

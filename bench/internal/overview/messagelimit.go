@@ -1,0 +1,90 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+const limitSetting = "max-message-size"
+
+// pointlessLimits implements [Part.Pointless].
+func pointlessLimits(m *experiment.Matrix) string {
+	if m.Variants[0].Settings.Cluster.Nodes == 1 {
+		return "nodes=1 has no follower to send chunks to"
+	}
+	// The highest limit is chosen to hold all writes of this load.
+	return keepsOwnLoad(m, "message-limit", "op", "workload", "clients", "rate", "think-time", "value-size",
+		limitSetting, "chunk-size", "chunking", "peer-transport")
+}
+
+// presentLimits compares a stream with one RPC per chunk under each message-size limit.
+func presentLimits(c comparison) finding {
+	streams := c.with("peer-transport", "stream")
+	rpcs := c.with("peer-transport", "unary")
+	c.variants = slices.Concat(streams, rpcs)
+	label := func(v *analysis.VariantSummary) string {
+		return describeTransport(&v.Variant) + ", " + v.Variant.Config[limitSetting]
+	}
+	f := finding{
+		setup: "chunk-size is as large as the limit. A stream is the default, and one RPC per chunk is " +
+			"peer-transport=unary.",
+		table:  c.table("transport, "+limitSetting, label, "MB/s"),
+		chart:  limitsChart(c),
+		advice: c.advice(),
+	}
+	if len(streams) > 0 && c.avoidsAll(rpcs) && !slices.ContainsFunc(streams, c.avoids) {
+		describe := func(v *analysis.VariantSummary) string {
+			return value(v, c.result.Metric) + " under a limit of " + v.Variant.Config[limitSetting]
+		}
+		f.advice = "Send the chunks on a stream, and keep gRPC's default limit of " +
+			c.baseline.Variant.Config[limitSetting] + "."
+		f.reason = fmt.Sprintf("A stream carried %s. One RPC per chunk waits a round trip for each, and carried %s.",
+			describe(streams[0]), describe(rpcs[len(rpcs)-1]))
+	}
+	return f
+}
+
+// limitsChart has a line for each transport. It returns nil unless at least two limits have a value.
+func limitsChart(c comparison) *chart.Chart {
+	metric := results.MetricByKey(c.result.Metric)
+	var lines []chart.Series
+	var ticks []chart.Tick
+	for _, measured := range c.Run.MeasuredVariants() { // in the order of their limits
+		v := c.Variant(measured.ID)
+		if !v.Worked() {
+			continue
+		}
+		limit := measured.Config[limitSetting]
+		ticks = append(ticks, chart.Tick{Value: analysis.LoadValue(limit), Label: limit})
+		lines = chart.AddPoint(lines, describeTransport(measured), chart.Point{
+			X:       analysis.LoadValue(limit),
+			Y:       v.Metrics[metric.Key],
+			Tooltip: phrase.Setting(limitSetting, limit) + ": " + value(v, metric.Key),
+		})
+	}
+	if ticks = slices.Compact(ticks); len(ticks) < 2 {
+		return nil
+	}
+	format := func(y float64) string { return phrase.Value(metric, y) }
+	plot := &chart.Chart{
+		X: chart.Exact(ticks[0].Value, ticks[len(ticks)-1].Value, true, ticks),
+		Y: chart.Linear(chart.Highest(lines...)).Labeled("throughput (MB/s)", format),
+	}
+	plot.X.Title = limitSetting
+	plot.AddSeries(lines...)
+	return plot
+}
+
+// describeTransport says how a variant sends its chunks.
+func describeTransport(v *results.Variant) string {
+	if v.LeaderSetting("peer-transport") == "unary" {
+		return "one RPC per chunk"
+	}
+	return "stream"
+}
