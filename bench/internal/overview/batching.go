@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -21,9 +22,20 @@ func pointlessBatching(m *experiment.Matrix) string {
 	return keepsOwnLoad(m, "batching", "op", "workload", "rate", "think-time")
 }
 
-// presentBatching compares the batching strategies.
+// presentBatching compares the batching strategies. A strategy that waits can beat the default under one load
+// and lose far more under a lighter one, so such a gain is stated, but the advice to switch is withheld.
 func presentBatching(c comparison) finding {
 	const cpu = results.MetricLeaderCPU
+	var faster []string
+	for _, v := range c.variants {
+		if v.Improves() {
+			faster = append(faster, v.NameInGroup)
+		}
+	}
+	if len(faster) > 0 {
+		c = c.withOnlyLosers()
+	}
+
 	f := finding{
 		setup: "The leader proposes each put alone (none), or all that are queued (greedy). It can also wait for more, " +
 			"either for a fixed time (linger) or if that saves an fsync (adaptive). The experiment " +
@@ -32,8 +44,12 @@ func presentBatching(c comparison) finding {
 		chart:  c.bars("throughput (ops/s)", nameWithDefault),
 		advice: c.advice(),
 	}
-	// Waiting costs a lighter load more than it gains here, and it can gain far more on a slow disk.
-	if len(c.result.Advice.Good)+len(c.result.Advice.Avoid) > 0 {
+	switch {
+	case len(faster) > 0:
+		gain := "keep the default unless " + humanize.Alternatives(faster) +
+			", which was faster here, also wins under your own load."
+		f.advice = phrase.Capitalize(phrase.Join("; ", c.Recommend(c.result), gain))
+	case len(c.result.Advice.Good)+len(c.result.Advice.Avoid) > 0: // on a slow disk, waiting can gain far more
 		f.advice = "With this load and storage, " + strings.ToLower(f.advice[:1]) + f.advice[1:]
 	}
 	if none := c.with("batching", "none"); c.avoidsAll(none) && none[0].Metrics[cpu].Center > 0 {

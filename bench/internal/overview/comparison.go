@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // This file has what the parts share that compare some variants under one load. They word the advice of
@@ -59,6 +60,16 @@ func (c comparison) avoids(v *analysis.VariantSummary) bool {
 func (c comparison) avoidsAll(variants []*analysis.VariantSummary) bool {
 	isSpared := func(v *analysis.VariantSummary) bool { return !c.avoids(v) }
 	return len(variants) > 0 && !slices.ContainsFunc(variants, isSpared)
+}
+
+// withOnlyLosers withholds all advice except that against the variants that lose to the baseline.
+func (c comparison) withOnlyLosers() comparison {
+	keepsUp := func(j analysis.Judgment) bool { return c.Variant(j.Variant).Verdict != stats.Worse }
+	result := *c.result
+	result.Kind = analysis.AvoidLosers
+	result.Advice = analysis.Advice{Avoid: slices.DeleteFunc(slices.Clone(result.Advice.Avoid), keepsUp)}
+	c.result = &result
+	return c
 }
 
 // advice says in one sentence which variants to use and to avoid, or why that is unknown. The baseline must

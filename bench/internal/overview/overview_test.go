@@ -192,8 +192,8 @@ func TestAdviceFollowsTheRun(t *testing.T) {
 	}{
 		{part: BatchingID, run: simulateBatching(t, nil), want: "use ", wantNot: "Without batching"},
 		{
-			part: BatchingID, run: simulateBatching(t, map[string]float64{"linger": 15e3}),
-			want: "With this load and storage, use batching=linger", wantNot: "than the default",
+			part: BatchingID, run: simulateBatching(t, map[string]float64{"none": 6e3, "linger": 15e3}),
+			want: "Avoid batching=none; keep the default unless batching=linger", wantNot: "than the default",
 		},
 		{part: BatchingID, run: simulateThroughput(t, nil, equal), want: "several loads", wantNot: "ops/s"},
 		{part: AppendSizeID, run: simulateBuiltIn(t, "append-size-short", nil, equal), want: "Use ", wantNot: "Keep the"},
