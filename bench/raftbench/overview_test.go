@@ -82,7 +82,7 @@ func TestOverviewPrintsEachPartOnceWhenItEnds(t *testing.T) {
 		cmd.SetArgs([]string{"--out", dir})
 		cmd.SetErr(io.Discard)
 		cmd.SetOut(writerFunc(func(text string) {
-			if strings.Contains(text, "Throughput and latency") {
+			if strings.Contains(text, "Throughput and latency (in real time)") {
 				tables++
 				assert.NoDirExists(try, filepath.Join(dir, overview.Parts[1].ID))
 			}
@@ -101,9 +101,7 @@ func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []results.O
 	for arg := range strings.FieldsSeq(settings) {
 		require.NoError(t, f.overrides.set(arg))
 	}
-	if !strings.Contains(settings, "topology=in-process") {
-		require.NoError(t, f.overrides.set("server-bin="+filepath.Join(binDir, "raftkv")))
-	}
+	t.Setenv("PATH", binDir) // server-bin would rule out the simulated parts
 	return f.planOverview(cmd)
 }
 
