@@ -86,9 +86,11 @@ func testLeasePromise(t *testing.T, restarts int) {
 	require.Error(t, leaseRead(), "a lease read at the old leader after another was elected")
 	require.Greater(t, lastLeaseRead, 5*longTick, "the old leader had no long lease, so this test proves nothing")
 
-	// Once the old promise has expired, a restart no longer waits for it.
+	// Once the old promise has expired, a restart no longer waits for it. Only the start of an election has
+	// a deadline, because the two nodes tick together, and so one in ten of their votes is split.
 	time.Sleep(10 * longTick)
 	restart()
+	term := others[0].fetchStatus(t.Context(), t).GetTerm()
 	time.Sleep(5 * longTick)
-	assert.NotZero(t, others[0].Leader())
+	assert.Greater(t, others[0].fetchStatus(t.Context(), t).GetTerm(), term, "no election has started")
 }
