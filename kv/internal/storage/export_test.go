@@ -2,6 +2,7 @@ package storage
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 )
 
@@ -42,6 +43,23 @@ func (d *Disk) BlocksWrites() bool {
 	}
 	defer d.mu.Unlock()
 	return false
+}
+
+// CheckInvariants checks the invariants of segment.maxIndex and wal.buf, whose violation a crash does
+// not always reveal. It must not overlap other calls.
+func (d *Disk) CheckInvariants() error {
+	w := d.wal
+	covered := d.snapshot.index
+	for _, seg := range w.segments {
+		covered = max(covered, seg.maxIndex)
+	}
+	switch {
+	case w.lastIndex > covered:
+		return fmt.Errorf("the log ends at index %d, but the snapshot and the segments end at %d", w.lastIndex, covered)
+	case len(w.buf) > 0:
+		return fmt.Errorf("%d bytes are still buffered", len(w.buf))
+	}
+	return nil
 }
 
 // SetWriteBackSize replaces defaultWriteBackSize, so that small snapshots are written back too.

@@ -302,7 +302,15 @@ func (s *driver) verifyRecovered(d *storage.Disk) (got logState, found snapshotI
 	return got, found, nil
 }
 
+// step performs a random action and checks the invariants of the WAL.
 func (s *driver) step() error {
+	if err := s.act(); err != nil || s.disk == nil {
+		return err
+	}
+	return s.disk.CheckInvariants()
+}
+
+func (s *driver) act() error {
 	if s.disk == nil {
 		return s.open()
 	}

@@ -51,9 +51,7 @@ func (d *Disk) reclaim(maxSpares int) error {
 
 // reclaim implements [Disk.reclaim]. It may overlap a write, but not itself.
 //
-// The directory is synced after each segment. Otherwise a crash could bring back an older segment
-// but not a newer one, which would look like corruption, or could give a spare its old name back
-// after it has been overwritten.
+// The invariants of wal.retired and wal.spares require a sync of the directory after each segment.
 func (w *wal) reclaim(maxSpares int) error {
 	if err := w.trimSpares(maxSpares); err != nil {
 		return err

@@ -124,8 +124,6 @@ func (f *segmentFile) readHeader(incarnation uint64) error {
 }
 
 // replaySegment replays the records of f. next is the following segment, or nil if f is the last.
-//
-// A segment is synced before the next one is created, so only the last one can have a torn tail.
 func (r *replayer) replaySegment(f, next *segmentFile, isFirst bool) error {
 	end := f.fileSize
 	if next != nil {

@@ -14,9 +14,14 @@ const lowSpaceSegmentDivisor = 8
 // A segment describes one file of the WAL.
 type segment struct {
 	number   uint64
-	size     int64  // offset of the end of the last record
-	fileSize int64  // at least size; includes preallocated and stale bytes
-	maxIndex uint64 // highest index in the segment that may still be part of the log
+	size     int64 // offset of the end of the last record
+	fileSize int64 // at least size; includes preallocated and stale bytes
+
+	// maxIndex decides when the segment can be released.
+	//
+	// Invariant: no entry of the segment that is still part of the log has a higher index. It is only
+	// an upper bound, and may exceed that of a later segment that has replaced some of the entries.
+	maxIndex uint64
 
 	// provenSize is the size up to which the segment's own records prove that it is durable. It is
 	// only set during recovery.

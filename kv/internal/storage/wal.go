@@ -30,14 +30,12 @@ const (
 	pageSize = 4 << 10
 )
 
-// A wal is the write-ahead log. It appends messages to its last segment. Apart from its metrics and
-// reclaim, it is not safe for concurrent use.
+// A wal is the write-ahead log. It appends messages to its last segment. A released segment moves from
+// segments to retired, and is then either removed or kept in spares until it gets a new number.
 //
-// It maintains these invariants:
-//
-//   - The content of buf belongs at offset size of the current segment.
-//   - No message in buf has been acknowledged.
-//   - A spare cannot get its old name back after a power loss.
+// Disk.writeMu guards the fields that change, except for the metrics and the two queues, which are
+// safe for concurrent use. That lets reclaim run under Disk.reclaimMu alone. The invariants hold from
+// the end of Open until Close or a fatal error, and those about durability do not hold with SyncNever.
 type wal struct {
 	fs          FS
 	dir         string
@@ -45,9 +43,31 @@ type wal struct {
 	segmentSize int64
 	incarnation uint64
 
-	segments []segment    // oldest first; the last one is the current segment
-	retired  segmentQueue // the segments before those, whose files have yet to be reclaimed
-	spares   segmentQueue // released segments, with their old numbers; always empty with SyncNever
+	// segments holds the oldest segment first. The last one is the current segment. A write that finds
+	// the disk full retires segments while it holds a pointer to the current one, so retiring must not
+	// move the elements.
+	//
+	// Invariant: segments is not empty. Every segment starts with the hard state, so the term and the
+	// vote survive any release.
+	//
+	// Invariant: every segment but the last is durable up to its size. Recovery accepts a torn write
+	// only in the last one.
+	segments []segment
+
+	// retired holds the released segments whose files have yet to be reclaimed.
+	//
+	// Invariant: the numbers in retired, followed by those in segments, are consecutive, and so are
+	// those of the files that a power loss can leave. Recovery takes a gap for corruption.
+	//
+	// Invariant: the maxIndex of a retired segment is at most the index of the latest durable snapshot.
+	// Otherwise acknowledged entries would be lost with the file.
+	retired segmentQueue
+
+	// spares holds the files to recycle, under their old numbers. It is always empty with SyncNever.
+	//
+	// Invariant: the temporary name of a spare is durable. Otherwise a power loss could give the file
+	// its old name back after it has been overwritten.
+	spares segmentQueue
 
 	// lowSpace turns off spares and preallocation, and makes segments smaller so that they can be
 	// released sooner.
@@ -55,10 +75,20 @@ type wal struct {
 	// waitForSpace is called when an operation fails, and reports whether to retry it. It may be nil.
 	waitForSpace func(error) bool
 
-	file       File   // the current segment
-	seed       uint32 // checksum of the current segment's header
-	syncedSize int64  // durable size of the current segment
-	buf        []byte // records that have not been written yet
+	file File   // the current segment
+	seed uint32 // checksum of the current segment's header
+
+	// syncedSize is the durable size of the current segment, which each record repeats.
+	//
+	// Invariant: syncedSize <= current().size, and an fsync of that many bytes has succeeded. Otherwise
+	// recovery could take a torn write for corruption.
+	syncedSize int64
+
+	// buf holds the records that have not been written yet.
+	//
+	// Invariant: buf belongs at offset current().size, the only place where its checksums are valid. It
+	// is empty between calls of write, so it never holds an acknowledged message.
+	buf []byte
 
 	// The hard state and the bounds of the log after the last message.
 	term      uint64
