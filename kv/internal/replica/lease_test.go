@@ -26,7 +26,7 @@ const stepDuration = 250 * time.Microsecond
 func (n *testNode) time() time.Time {
 	start := time.Unix(1700000000, 0)
 	passed := n.env.now.Sub(start)
-	return start.Add(passed * time.Duration(94+3*n.id) / 100)
+	return start.Add(passed * time.Duration(94+3*min(n.id, 4)) / 100)
 }
 
 // tickDue ticks the first node, starting from n, whose ticker has fired, and returns it. It returns
@@ -42,6 +42,29 @@ func (env *testCluster) tickDue(n *testNode) *testNode {
 		}
 	}
 	return n
+}
+
+// checkLeases checks the invariants of leases. They only hold while all ticks come from tickDue.
+func (env *testCluster) checkLeases() {
+	for _, n := range env.nodes {
+		c := n.core
+		if c.promisedUntil > c.noVoteBefore {
+			env.t.Fatalf("node %d would vote at tick %d, but has promised %d", n.id, c.noVoteBefore, c.promisedUntil)
+		}
+		if !c.leaseExpiry().After(n.time()) {
+			continue
+		}
+		if term, err := n.log.Term(c.committed); err == nil && term != c.term {
+			env.t.Fatalf("node %d holds a lease, but has not committed an entry of term %d", n.id, c.term)
+		}
+		isBound := func(id uint64) bool {
+			voter := env.nodes[id-1].core
+			return id == n.id || voter.ticks < voter.promisedUntil
+		}
+		if !c.hasQuorumOf(isBound) {
+			env.t.Fatalf("node %d holds a lease, but no quorum is bound by a promise", n.id)
+		}
+	}
 }
 
 // leaseReads returns the number of reads that all nodes together have served under a lease.
@@ -300,6 +323,7 @@ func TestRandomLeases(t *testing.T) {
 			env.brokenLinks = make(map[[2]uint64]bool)
 			for range 20000 {
 				env.step()
+				env.checkLeases()
 			}
 			clear(env.brokenLinks)
 			env.healAndVerify()

@@ -67,6 +67,7 @@ func TestRandomCluster(t *testing.T) {
 			env.form()
 			for range 6000 {
 				env.step()
+				env.checkLeases()
 			}
 			env.healAndVerify()
 			t.Logf("%d of %d writes acknowledged, %d with unknown outcome; %d reads, %d of them under a lease",
@@ -534,9 +535,6 @@ func (env *testCluster) deliver(i int) {
 	lost := from.id == env.partitioned || to.id == env.partitioned || env.rng.Float64() < env.lossRate
 	if m.GetType() == raftpb.MsgSnap {
 		view := from.core.snapshots.viewFor(m)
-		if view != nil && view.State().Index < from.compactedIndex() {
-			env.t.Fatalf("node %d sends node %d a snapshot from which its log does not continue", from.id, to.id)
-		}
 		lost = lost || view == nil
 		if !lost {
 			to.core.StepSnapshot(m, roundTripSnapshot(env.t, view))
@@ -638,6 +636,9 @@ func (n *testNode) checkInvariants() {
 	}
 	n.term = n.core.term
 	n.index = s.Index
+	n.checkLog()
+	n.checkTransfers()
+	n.checkPacer()
 	if n.core.role == raft.StateLeader {
 		if other := n.env.leaders[n.term]; other != 0 && other != n.id {
 			t.Fatalf("nodes %d and %d are both leaders of term %d", other, n.id, n.term)
@@ -651,6 +652,51 @@ func (n *testNode) checkInvariants() {
 		}
 	} else if queued := len(n.core.queue) + n.core.pacer.queued(); queued > 0 {
 		t.Fatalf("node %d is not the leader but has %d queued commands", n.id, queued)
+	}
+}
+
+// checkLog checks the bounds of core.log.
+func (n *testNode) checkLog() {
+	c := n.core
+	if compacted := n.compactedIndex(); compacted > max(c.applied, c.restoreIndex) {
+		n.env.t.Fatalf("node %d has discarded entry %d, but has only applied %d", n.id, compacted, c.applied)
+	}
+	if last, _ := n.log.LastIndex(); c.applied > last && !c.isLogStale() {
+		n.env.t.Fatalf("node %d has applied entry %d, but its log ends at %d", n.id, c.applied, last)
+	}
+}
+
+// checkTransfers checks the invariants of snapshot transfers.
+func (n *testNode) checkTransfers() {
+	for id, transfer := range n.core.snapshots.transfers {
+		if leader := n.core.leader; leader != raft.None && leader != n.id {
+			n.env.t.Fatalf("node %d follows node %d, but has a transfer to node %d", n.id, leader, id)
+		}
+		if transfer.view != nil && transfer.view.State().Index < n.compactedIndex() {
+			n.env.t.Fatalf("node %d holds a snapshot for node %d from which its log does not continue", n.id, id)
+		}
+	}
+}
+
+// checkPacer checks the invariants of paced writes.
+func (n *testNode) checkPacer() {
+	p := &n.core.pacer
+	streams := 0
+	for _, w := range p.writes {
+		if w.Stream != 0 {
+			streams++
+		}
+		switch ahead := n.core.queuedAhead(w.Stream); {
+		case w.Stream != 0 && p.byStream[w.Stream] != w:
+			n.env.t.Fatalf("paced write %d of node %d does not hold back its stream", w.id, n.id)
+		case ahead > 0 && p.batched+ahead > w.after:
+			n.env.t.Fatalf("paced write %d of node %d may overtake a queued write of its stream", w.id, n.id)
+		case w.after > p.batched+uint64(len(n.core.queue)):
+			n.env.t.Fatalf("paced write %d of node %d waits for more writes than are queued", w.id, n.id)
+		}
+	}
+	if len(p.byStream) != streams {
+		n.env.t.Fatalf("node %d holds back %d streams, but %d have a paced write", n.id, len(p.byStream), streams)
 	}
 }
 
