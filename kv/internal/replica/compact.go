@@ -38,10 +38,7 @@ func (c *core) hardLimit() uint64 {
 }
 
 // maybeCompact discards applied entries when the log exceeds Config.LogEntries or Config.LogSize.
-//
-// Up to the hard limit, it retains the entries that live followers still need. Without this
-// exception, a follower that joins under a steady stream of small writes would need one snapshot
-// after another.
+// See core.log for the entries that it must retain.
 func (c *core) maybeCompact() {
 	first, err := c.log.FirstIndex()
 	if err != nil || c.applied < first || c.isLogStale() {

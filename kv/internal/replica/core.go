@@ -16,10 +16,28 @@ import (
 // and Advance returns the effects to execute.
 //
 // A core has no goroutines, no clock and no I/O, so tests can drive it through any interleaving of
-// events. It is not safe for concurrent use.
+// events. It is not safe for concurrent use: Replica.coreLock guards it. Unless they say otherwise, the
+// invariants of its parts hold between calls of its exported methods.
 type core struct {
-	cfg       Config
-	log       Log
+	cfg Config
+
+	// log holds the entries from FirstIndex to LastIndex. Only compact and the installation of a
+	// received snapshot raise FirstIndex, both under Replica.coreLock.
+	//
+	// Invariant: FirstIndex <= max(applied, restoreIndex)+1. Raft reads the entries to apply from the
+	// log, so an entry must stay until it is applied or a snapshot replaces it.
+	//
+	// Invariant: applied <= LastIndex, unless isLogStale. A compaction up to applied would fail
+	// otherwise, so the callers of compact skip a stale log.
+	//
+	// Invariant: a compaction discards an entry that a live follower needs (see maxCompactIndexFor) only
+	// if the log exceeds hardLimit, or in AbandonRecoveries. Otherwise a follower that joins under a
+	// steady stream of small writes would need one snapshot after another.
+	//
+	// The log can exceed hardLimit, because the first invariant takes precedence and because
+	// maybeCompact shrinks the log in steps.
+	log Log
+
 	snapshots *snapshotStorage // wraps log to provide snapshots on demand
 	rn        *raft.RawNode
 	now       time.Time // as of the last call to Advance
@@ -73,7 +91,10 @@ type electionState struct {
 	// noVoteBefore is the tick before which this node does not vote for a higher term, unless the
 	// election is part of a leadership transfer or of a failover.
 	noVoteBefore uint64
-	// promisedUntil is the tick until which a lease may rely on noVoteBefore. It is never later.
+	// promisedUntil is the tick until which a lease may rely on noVoteBefore.
+	//
+	// Invariant: promisedUntil <= noVoteBefore, and neither decreases. Otherwise this node could vote
+	// while a leader still counts on it; see lease.expiry.
 	promisedUntil uint64
 	// campaignIndex is the index of the last entry written by Init. The node campaigns as soon as
 	// that entry is applied, and then resets the index to 0.

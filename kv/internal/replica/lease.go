@@ -11,7 +11,8 @@ import (
 )
 
 // lease lets the leader serve linearizable reads without a ReadIndex round. It relies on the fact
-// that no other node can become leader for a while after a quorum has acknowledged this one.
+// that no other node can become leader for a while after a quorum has acknowledged this one. It is
+// guarded by Replica.coreLock, and reads on the fast path use the copy in Replica.leaseExpiry.
 //
 // # Duration
 //
@@ -32,9 +33,9 @@ import (
 // that election. The message may be delivered at any later time in the term, so a leader that has
 // sent it holds no lease for the rest of the term.
 //
-// A membership change also revokes the lease. The quorum behind a lease therefore belongs to the
-// current configuration or to the previous one, and the quorums of successive configurations
-// intersect.
+// A membership change also revokes the lease, because the nodes that have promised may not be a
+// quorum of the new configuration. Other nodes may switch earlier or later than the leader, but the
+// quorums of successive configurations intersect.
 //
 // # Promises
 //
@@ -65,13 +66,26 @@ type lease struct {
 	// clock drift. It is 0 if ElectionTicks is too small for leases.
 	localPromise time.Duration
 	// peerPromises holds what each peer stated in its response to the latest heartbeat.
+	//
+	// Invariant: no duration in it exceeds localPromise, so no peer can make a lease last longer than
+	// this node's own settings allow.
 	peerPromises map[uint64]statedPromise
 
+	// expiry is when the lease of term ends. Neither a loss of leadership nor MsgTimeoutNow resets it,
+	// so reads must go by core.leaseExpiry.
+	//
+	// Invariant: until core.leaseExpiry, this node and the peers that have not reached their
+	// promisedUntil form a quorum of core.membership. Otherwise another leader could commit writes that
+	// lease reads would miss.
+	//
+	// Invariant: until core.leaseExpiry, the entry at core.committed is from the current term, because no
+	// round is confirmed earlier. Otherwise lease reads could miss the last writes of the previous leader.
+	expiry time.Time
+	term   uint64
+
 	duration     time.Duration // what a quorum promised in the last renewal
-	expiry       time.Time
-	term         uint64 // the term to which expiry applies
-	transferTerm uint64 // the last term in which this node sent MsgTimeoutNow
-	requested    bool   // whether a read has asked for the lease since the last round started
+	transferTerm uint64        // the last term in which this node sent MsgTimeoutNow
+	requested    bool          // whether a read has asked for the lease since the last round started
 
 	// holdUntil is when a restarted node's election timeout starts to run. It is only later than
 	// the start time if the promise from before the restart was longer than the current one.

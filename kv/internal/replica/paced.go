@@ -16,22 +16,52 @@ import (
 // A write takes effect with its last chunk. Until that is proposed, the write counts as queued, so
 // it can be rejected with the guarantee that it will never be applied. From then on it is pending
 // like any other.
+//
+// A pacer is guarded by Replica.coreLock.
 type pacer struct {
-	window   chunkWindow
-	writes   []*pacedWrite          // oldest first
-	byStream map[uint64]*pacedWrite // those that belong to a stream; each has at most one
-	lastID   uint64
-	turn     uint64 // the number of chunks so far
-	batched  uint64 // the number of writes so far that have left core.queue in a batch
+	// window is replaced whenever this node becomes the leader.
+	//
+	// Invariant: on a leader, window.inFlight is the total size of the current term's chunks in
+	// core.pending. Any other bytes would never commit, so the window would wait forever to drain.
+	window chunkWindow
+
+	// writes holds the oldest write first.
+	//
+	// Invariant: after Advance, writes is empty unless this node is the leader. A write must not continue
+	// in a later term, because the first entry of that term makes the stores drop its earlier chunks.
+	writes []*pacedWrite
+
+	// byStream lets route find the write that a new one must wait for.
+	//
+	// Invariant: byStream[s] == w if and only if w is in writes, w.Stream == s and s != 0. A stream thus
+	// has at most one write in writes, where a short one can overtake a long one.
+	byStream map[uint64]*pacedWrite
+
+	lastID  uint64
+	turn    uint64 // the number of chunks so far
+	batched uint64 // the number of writes so far that have left core.queue in a batch
 }
 
 // pacedWrite is a write whose last chunk has not been proposed.
 type pacedWrite struct {
 	Write
-	id     uint64
-	offset int     // the bytes of the encoded command that have been proposed
-	after  uint64  // it may start once pacer.batched has reached this number
-	behind []Write // the later writes of its stream, which must not overtake it
+	id uint64
+
+	// offset is the number of bytes of the encoded command that have been proposed.
+	//
+	// Invariant: 0 <= offset < size, so the write cannot take effect and is safe to reject.
+	offset int
+
+	// after and behind keep a stream in order. The write may start once pacer.batched has reached
+	// after, and the later writes of its stream wait in behind.
+	//
+	// Invariant: if core.queue[i] belongs to the same stream, then pacer.batched+i < after. Otherwise
+	// this write could overtake that one.
+	//
+	// Invariant: after <= pacer.batched+len(core.queue), or this write might never start. The queue
+	// must therefore only be rejected together with the pacer.
+	after  uint64
+	behind []Write
 }
 
 func (w *pacedWrite) remaining() int { return w.size - w.offset }

@@ -121,8 +121,6 @@ func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effect
 		c.cfg.Logger.Info("leader changed", "leader", c.leader, "term", c.term)
 	}
 	if !isLeader && c.leader != raft.None {
-		// A follower would ignore a snapshot from an earlier term, after it had shared its link and its
-		// memory with that of the new leader.
 		c.snapshots.releaseAll()
 	}
 

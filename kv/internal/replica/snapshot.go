@@ -22,7 +22,9 @@ type snapshotStorage struct {
 	Log
 	core *core
 
-	view *kv.View // the snapshot for the next transfer, or nil
+	// view is the snapshot for the next transfer, or nil. Unlike the view of a transfer, it may be
+	// older than the log's start; see isViewUsable.
+	view *kv.View
 	// viewSize is the size of a log that has one entry for each item of view, as in core.logBytes.
 	viewSize      uint64
 	viewTicks     int  // the age of view
@@ -30,8 +32,13 @@ type snapshotStorage struct {
 	viewRequested bool // whether Raft is waiting for a new view
 	viewScheduled bool // whether a task to take that view is in the apply queue
 
-	transfers map[uint64]snapshotTransfer // by peer ID
-	abandoned []uint64                    // for the next effects.abandonedSnapshots
+	// transfers is keyed by peer ID. A leader that steps down may keep them while no leader is known.
+	//
+	// Invariant: transfers is empty while core.leader is another node. A follower would ignore a
+	// snapshot from an earlier term, after it had shared its link and its memory with that of the new
+	// leader.
+	transfers map[uint64]snapshotTransfer
+	abandoned []uint64 // for the next effects.abandonedSnapshots
 }
 
 // Snapshot implements raft.Storage.
@@ -82,8 +89,6 @@ func (s *snapshotStorage) maybeScheduleView() bool {
 }
 
 // tick releases the view after two election timeouts, because it keeps overwritten values in memory.
-// A transfer keeps its own view only as long as the log continues from it, so the hard limit on the
-// log's size also bounds that memory.
 func (s *snapshotStorage) tick() {
 	s.updateTransfers()
 	s.viewTicks++

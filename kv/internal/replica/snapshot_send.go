@@ -7,10 +7,23 @@ import (
 )
 
 // snapshotTransfer tracks a follower from its MsgSnap until it has caught up with the entries after
-// that snapshot. The log retains those entries meanwhile; see core.maybeCompact.
+// that snapshot. The log retains those entries meanwhile; see core.log. A transfer is guarded by
+// Replica.coreLock, and the transport only gets its view, which is immutable. It has three states:
+//
+//	sending      view != nil, sending    the transport has the MsgSnap
+//	waiting      view != nil, !sending   for the follower's acknowledgment, or for Raft to retry
+//	catching up  view == nil             the follower has the snapshot and continues from the log
+//
+// The acknowledgment may overtake the transport's report, so sending can still be set in the last state.
 type snapshotTransfer struct {
-	view    *kv.View // nil once the follower has acknowledged the snapshot
-	index   uint64
+	// view is the snapshot, until updateTransfers finds that the follower's Match has reached index.
+	//
+	// Invariant: if view != nil, then index == view.State().Index and FirstIndex <= index+1. A
+	// compaction past index abandons the transfer. Otherwise the follower would install a snapshot only
+	// to need another, and the view could keep any amount of overwritten values in memory.
+	view  *kv.View
+	index uint64
+
 	size    uint64 // see snapshotStorage.viewSize
 	sending bool   // whether the transport has yet to report a result
 	endedAt uint64 // the tick of that report
