@@ -99,6 +99,7 @@ func TestThroughputMatchesArithmetic(t *testing.T) {
 		cases []arithmeticCase
 	}{
 		{name: "pipelining", cases: pipeliningCases()},
+		{name: "full appends", cases: fullAppendCases()},
 		{name: "chunk size", cases: chunkSizeCases()},
 		{name: "batching", cases: batchingCases()},
 		{name: "adaptive batching", cases: adaptiveBatchingCases()},
@@ -135,6 +136,27 @@ func pipeliningCases() []arithmeticCase {
 		// Each put starts while the commit index of the previous one is in flight, and does not wait for it.
 		singleFlow("unary, idle lane", longLink+unary,
 			flow{op: putOp(256), clients: 1, pause: linkRoundTrip / 2}, wantThroughput(1, linkRoundTrip)),
+	}
+}
+
+// fullAppendCases have enough clients to fill every append in flight. docs/other-software.md predicts
+// the throughput of other libraries from this arithmetic.
+func fullAppendCases() []arithmeticCase {
+	const (
+		valueSize = 256
+		entrySize = 2 + valueSize + 33 // the key, the value and the headers
+		fsync     = linkRoundTrip / 2  // short enough that two appends do not queue for the disk
+	)
+	row := func(name, settings string, appends, entries int, period time.Duration) arithmeticCase {
+		limits := fmt.Sprintf("packing=entry inflight-messages=%d append-size=%d ", appends, entries*entrySize)
+		return singleFlow(name, longLink+limits+settings, flow{op: putOp(valueSize), clients: 3 * appends * entries},
+			wantThroughput(float64(appends*entries), period))
+	}
+	return []arithmeticCase{
+		row("one in flight", "", 1, 6, linkRoundTrip),
+		row("two in flight", "", 2, 4, linkRoundTrip),
+		// An append is in flight until the follower has synced it.
+		row("two in flight, slow disk", fmt.Sprintf("storage=wal disk-delay=%v", fsync), 2, 4, linkRoundTrip+fsync),
 	}
 }
 
