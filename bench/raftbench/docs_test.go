@@ -245,8 +245,6 @@ func TestDocumentedNamesExist(t *testing.T) {
 		experimentPattern = regexp.MustCompile("`raftbench run ([a-z][a-z-]*)[ `]")
 		settingPattern    = regexp.MustCompile("`([a-z]+(?:-[a-z]+)+)`")
 		metricPattern     = regexp.MustCompile("`([a-z]+(?:_[a-z]+)+)`")
-		// The names of OpenRaft's options look like those of metrics.
-		otherLibraries = regexp.MustCompile(`(?s)\n## Equivalents in other libraries\n.*?(\n## |$)`)
 	)
 	var settings experiment.Settings
 	nodeSettings := setting.List(&settings.Node)
@@ -265,15 +263,17 @@ func TestDocumentedNamesExist(t *testing.T) {
 		text := readDocument(t, path)
 		allText.WriteString(text)
 		assert.Subset(t, experiment.Names(), findAll(experimentPattern, text), "experiments in %s", path)
-		for _, name := range findAll(metricPattern, otherLibraries.ReplaceAllString(text, "")) {
+		for _, name := range findAll(metricPattern, text) {
 			baseName := strings.TrimSuffix(strings.TrimPrefix(name, "raftlab_"), "_total")
 			assert.True(t, isMetric[baseName] || slices.Contains(notMetrics, name), "%s: there is no metric %s", path, name)
 		}
 	}
 
 	const eventName = "stall-disk"
-	for _, name := range findAll(settingPattern, readDocument(t, "docs/settings.md")) {
-		assert.True(t, isSetting[name] || name == eventName, "docs/settings.md: there is no setting %s", name)
+	for _, path := range []string{"docs/settings.md", "docs/other-software.md"} {
+		for _, name := range findAll(settingPattern, readDocument(t, path)) {
+			assert.True(t, isSetting[name] || name == eventName, "%s: there is no setting %s", path, name)
+		}
 	}
 	for _, s := range nodeSettings {
 		isDocumented := regexp.MustCompile("(`|--)" + s.Name + "[`= ]").MatchString(allText.String())

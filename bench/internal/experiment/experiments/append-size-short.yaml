@@ -7,7 +7,8 @@
 # The curve ends with raftkv's defaults, which pipeline the appends, and let them share an fsync.
 #
 # append-size stands for hashicorp/raft's MaxAppendEntries and OpenRaft's max_payload_entries, and
-# inflight-messages=1 for a transport without a pipeline, which is OpenRaft's default.
+# inflight-messages=1 for a transport without a pipeline, which is OpenRaft's default. Unlike raftkv,
+# hashicorp/raft and OpenRaft 0.9 also limit the writes in a leader's fsync (see docs/other-software.md).
 name: append-size-short
 question: What does a limit on the entries per append cost on a slow disk?
 subject: append-size

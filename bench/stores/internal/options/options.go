@@ -10,7 +10,7 @@ import (
 
 // Hashicorp holds the settings of hashicorp/raft, under the names that the library uses.
 type Hashicorp struct {
-	MaxAppendEntries  int           `setting:"max-append-entries" default:"64" min:"1" max:"1024" usage:"maximum number of entries per AppendEntries RPC" source:"raft.Config.MaxAppendEntries"`
+	MaxAppendEntries  int           `setting:"max-append-entries" default:"64" min:"1" max:"1024" usage:"maximum number of entries per AppendEntries RPC; also limits the writes that share an fsync" source:"raft.Config.MaxAppendEntries"`
 	MaxRPCsInFlight   int           `setting:"max-rpcs-in-flight" default:"2" min:"1" max:"1024" usage:"maximum number of RPCs in flight to a follower; 1 disables pipelining" source:"raft.NetworkTransportConfig.MaxRPCsInFlight"`
 	BatchApplyCh      bool          `setting:"batch-apply-ch" default:"true" usage:"buffer up to max-append-entries writes so that the leader can batch them, as Vault does" source:"raft.Config.BatchApplyCh"`
 	CommitTimeout     time.Duration `setting:"commit-timeout" default:"50ms" min:"1ms" usage:"idle time after which the leader sends its commit index to followers" source:"raft.Config.CommitTimeout"`
