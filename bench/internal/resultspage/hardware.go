@@ -33,7 +33,8 @@ func checkHardware(r *report.Report) error {
 // its operations move the given bytes of values per second. The recorded utilization cannot reveal an
 // overstated throughput, because it is a share of time.
 func bandwidthShare(config map[string]string, bytesPerS float64) (float64, error) {
-	names := append([]string{"nodes", "storage", "op", "read-ratio"}, results.HardwareSettings...)
+	// TCP's limits are left out, because a run can exceed what is expected under link-loss.
+	names := []string{"nodes", "storage", "op", "read-ratio", "link-bandwidth", "nic-bandwidth", "disk-bandwidth"}
 	s := experiment.DefaultSettings(experiment.NewRegistry())
 	for key, value := range config {
 		if !slices.Contains(names, setting.NameOf(key)) {

@@ -91,6 +91,8 @@ func TestBandwidthShare(t *testing.T) {
 		"link-bandwidth=50MB/s op=mixed read-ratio=0.5": 0.51,
 		"link-bandwidth=50MB/s value-compressibility=0.5 compression=none": 1.02,
 		"link-bandwidth=50MB/s value-compressibility=0.5 compression=zstd": 0.51,
+		"link-bandwidth=100MB/s link-delay=50ms tcp-buffer=16MiB":          0.51,
+		"link-bandwidth=100MB/s link-delay=50ms link-loss=0.01":            0.51,
 	} {
 		config := map[string]string{}
 		for field := range strings.FieldsSeq(settings) {
