@@ -76,7 +76,7 @@ type lease struct {
 	//
 	// Invariant: until core.leaseExpiry, this node and the peers that have not reached their
 	// promisedUntil form a quorum of core.membership. Otherwise another leader could commit writes that
-	// lease reads would miss.
+	// lease reads would miss. This holds as long as clocks drift no more than allowForDrift assumes.
 	//
 	// Invariant: until core.leaseExpiry, the entry at core.committed is from the current term, because no
 	// round is confirmed earlier. Otherwise lease reads could miss the last writes of the previous leader.

@@ -22,7 +22,7 @@ import (
 const stepDuration = 250 * time.Microsecond
 
 // time returns the time on the node's own clock, which runs up to 9% faster or slower than that of
-// another node.
+// another node. Leases allow for no more, so IDs above 4 share a rate.
 func (n *testNode) time() time.Time {
 	start := time.Unix(1700000000, 0)
 	passed := n.env.now.Sub(start)

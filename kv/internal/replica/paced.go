@@ -34,7 +34,7 @@ type pacer struct {
 	// byStream lets route find the write that a new one must wait for.
 	//
 	// Invariant: byStream[s] == w if and only if w is in writes, w.Stream == s and s != 0. A stream thus
-	// has at most one write in writes, where a short one can overtake a long one.
+	// has at most one write in writes. With two, the shorter could overtake the longer.
 	byStream map[uint64]*pacedWrite
 
 	lastID  uint64
