@@ -13,7 +13,8 @@ import (
 )
 
 // The simulated commands among the README's key results print its advice, and its figures within a quarter.
-// They run without CPU time here, so that the speed of the machine does not matter.
+// They run without CPU time here, so that the speed of the machine does not matter. What the CPU takes
+// from a figure is therefore not checked.
 func TestKeyResults(t *testing.T) {
 	testutil.SkipIfShort(t)
 	_, text, _ := strings.Cut(readDocument(t, "README.md"), "\n## Key results\n")
@@ -41,7 +42,8 @@ func TestKeyResults(t *testing.T) {
 			require.Contains(t, report, tt.advice)
 			if tt.hasChange {
 				stated := findNumber(t, `about\s(\d+)%`, claim)
-				assert.InEpsilon(t, stated, findNumber(t, `\([+-](\d+)%, 95% CI`, report), 0.25, "%s", out)
+				printed := findNumber(t, `\([+-](\d+)%, 95% CI`, report)
+				assert.InEpsilon(t, printed, stated, 0.25, "%s", out)
 			}
 		})
 	}
