@@ -72,9 +72,10 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 	assert.Regexp(t, "\\| raftkv, `calls=unary` \\|.*\\| baseline \\|", page)
 	assert.Contains(t, page, "| raftkv, `calls=batched` |")
 
-	assert.Regexp(t, `## Cluster size\n[^#]+\n\*\*Simulated\*\*: .*2-core nodes`, page)
+	const body = `\n(([^#\n].*)?\n)+` // lines other than headings
+	assert.Regexp(t, `## Cluster size`+body+`\*\*Simulated\*\*: .*2-core nodes`, page)
 	assert.Regexp(t, `\*\*Simulated\*\*.*inflight-messages=2.*packing=entry`, page)
-	assert.Regexp(t, `## Reads\n[^#]+\n\*\*Measured\*\*[^#]+\n\*\*Simulated\*\*`, page)
+	assert.Regexp(t, `## Reads`+body+`\*\*Measured\*\*.*`+body+`\*\*Simulated\*\*`, page)
 	assert.Contains(t, readFile(t, out, "images", "results-failover.svg"), "Simulated")
 	assert.Contains(t, readFile(t, out, "images", "results-cliff.svg"), "above 32 KiB")
 }
