@@ -27,6 +27,7 @@ const (
 	WarnErrors             WarningKind = "errors"
 	WarnShortSliceErrors   WarningKind = "short-slice-errors"
 	WarnUnfinished         WarningKind = "unfinished"
+	WarnClampedLatency     WarningKind = "clamped-latency"
 	WarnShortWindow        WarningKind = "short-window"
 	WarnInaccurateLatency  WarningKind = "inaccurate-latency"
 	WarnFollowerStalled    WarningKind = "follower-stalled"
@@ -191,6 +192,11 @@ var wordings = []wording{
 		fact: "operations failed in short slices, and are not included in the error count: {{.example}}",
 	},
 	{kind: WarnUnfinished, fact: "{{.operations}} still had no response {{.timeout}} after the window"},
+	{
+		kind: WarnClampedLatency,
+		fact: "operations succeeded after more than the {{.limit}} that a histogram can hold, so mean latencies are " +
+			"too low, and percentiles count those operations as failed",
+	},
 	{
 		kind: WarnInaccurateLatency,
 		fact: "the load generator lagged too much for accurate latencies; downtime is checked separately",

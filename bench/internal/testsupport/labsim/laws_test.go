@@ -79,6 +79,19 @@ func TestLaws(t *testing.T) {
 	}
 }
 
+// Latencies beyond the range of a histogram break the laws, so the report has to admit to them.
+func TestClampedLatencyIsReported(t *testing.T) {
+	reportOf := func(clients string) string { // each of them adds a second to the latency
+		o := runCommand(t, groundTruth{Throughput: 1, Deterministic: true}, 1,
+			"--set op=put --keys 2 --duration 15m --clients "+clients)
+		assert.Zero(t, o.code, o.stderr)
+		return strings.Join(strings.Fields(o.stdout), " ")
+	}
+	const warning = "operations succeeded after more than the 1m0s that a histogram can hold"
+	assert.Contains(t, reportOf("70"), warning)
+	assert.NotContains(t, reportOf("50"), warning)
+}
+
 // lawChecker checks the report of one scenario.
 type lawChecker struct {
 	*scenario
@@ -149,11 +162,13 @@ func slowest(trial *results.Trial) float64 {
 	return time.Duration(trial.Response[results.AllOperations].MaxNs).Seconds()
 }
 
-// isHealthyClosedLoop reports whether trials are of a closed loop with neither events nor failed
-// operations. An open loop times the operations that are due in the window, and its nodes others.
+// isHealthyClosedLoop reports whether trials are of a closed loop without events, and have the latency
+// of every operation. An open loop times the operations that are due in the window, and its nodes others.
 func (c *lawChecker) isHealthyClosedLoop(trials []*results.Trial) bool {
-	hasFailures := slices.ContainsFunc(trials, func(t *results.Trial) bool { return t.Failed() > 0 })
-	return c.rate == 0 && len(c.events) == 0 && !hasFailures
+	lacksLatencies := slices.ContainsFunc(trials, func(t *results.Trial) bool {
+		return t.Failed() > 0 || t.Warnings.Has(results.WarnClampedLatency)
+	})
+	return c.rate == 0 && len(c.events) == 0 && !lacksLatencies
 }
 
 // checkCapacity holds that valid trials carry no more than the hardware can. Every written value
