@@ -75,8 +75,9 @@ const lookupTime = 0.005
 
 func TestNoEventDelaysAnother(t *testing.T) {
 	for name, tt := range map[string]struct {
-		script string
-		want   map[string]float64 // seconds, by a part of the description
+		script  string
+		want    map[string]float64 // seconds, by a part of the description
+		mayPoll string             // an event that races with the one that it needs, and may be one poll late
 	}{
 		"a join waits for a commit": {
 			script: "stall-disk leader at 0s for 300ms; join at 100ms; join at 110ms; slow 5 by 1ms at 150ms for 50ms",
@@ -98,14 +99,19 @@ func TestNoEventDelaysAnother(t *testing.T) {
 		"a node is killed with a stalled disk": {
 			script: "stall-disk 2 at 0s for 300ms; transfer-leadership at 10ms; kill 2 at 100ms; restart killed at 100ms; " +
 				"slow 2 by 1ms at 100ms for 50ms",
-			want: map[string]float64{"restarted": 0.1, "increased": 0.1 + pollInterval.Seconds()},
+			want:    map[string]float64{"restarted": 0.1, "increased": 0.1},
+			mayPoll: "increased",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, tt.script, func(t *testing.T, s simulation) {
 				events := s.finish(t)
 				for text, want := range tt.want {
-					assert.InDelta(t, want, timeOf(t, events, text), lookupTime, "%s in %+v", text, events)
+					got := timeOf(t, events, text)
+					if text == tt.mayPoll && got > want+lookupTime {
+						want += pollInterval.Seconds()
+					}
+					assert.InDelta(t, want, got, lookupTime, "%s in %+v", text, events)
 				}
 			})
 		})
