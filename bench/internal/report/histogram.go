@@ -30,7 +30,7 @@ func HistogramTable(v *analysis.VariantSummary) doc.Table {
 	}
 	t := doc.Table{
 		Title: fmt.Sprintf("%s requests, %s, max %s", phrase.Count(h.Count()),
-			humanize.Plural(int(min(v.Errors, math.MaxInt32)), "error"), humanize.Latency(h.MaxNs)),
+			humanize.Plural(int(min(v.Errors, math.MaxInt32)), "error"), phrase.Slowest(h.MaxNs)),
 		Columns: slices.Concat(doc.NumberColumns("latency", "requests", "cumulative"), doc.TextColumns("")),
 	}
 

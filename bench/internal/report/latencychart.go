@@ -170,7 +170,7 @@ func percentileSeries(v *analysis.VariantSummary, h *results.Histogram, name str
 		case nines == slowest || latency >= float64(results.FailedLatencyNs):
 			end = nines
 			p.Y.Center = float64(h.MaxNs)
-			p.Tooltip = phrase.Join(", ", name, "slowest: "+humanize.Latency(h.MaxNs))
+			p.Tooltip = phrase.Join(", ", name, "slowest: "+phrase.Slowest(h.MaxNs))
 		case nines > 0 && nines == math.Trunc(nines):
 			p.Tooltip = phrase.Join(", ", name, formatNines(nines)+": "+humanize.Latency(latency))
 		}
@@ -235,7 +235,7 @@ func (l *latencies) describeTails() string {
 			humanize.Percent(failed), l.requests, metric.Name))
 	case len(l.histograms) == 1:
 		return fmt.Sprintf("%s is %s, and the slowest of the successful %s took %s.",
-			metric.Name, humanize.Latency(tailOf(highest)), l.requests, humanize.Latency(highest.MaxNs))
+			metric.Name, humanize.Latency(tailOf(highest)), l.requests, phrase.Slowest(highest.MaxNs))
 	case humanize.Latency(tailOf(lowest)) == humanize.Latency(tailOf(highest)):
 		return fmt.Sprintf("%s is %s with each of these variants.", metric.Name, humanize.Latency(tailOf(highest)))
 	}
@@ -306,7 +306,7 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 	}
 	middle := slices.Compact([]string{humanize.Latency(min(quantile(0.1), p90)), humanize.Latency(p90)})
 	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s, and the slowest took %s.",
-		humanize.Count(float64(h.Count())), requests, phrase.Join(" to ", middle...), humanize.Latency(h.MaxNs))
+		humanize.Count(float64(h.Count())), requests, phrase.Join(" to ", middle...), phrase.Slowest(h.MaxNs))
 	c.AddCaption(describeRepetitions(v))
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
 		c.AddCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -39,8 +40,8 @@ func latencyOverTime(trials []*results.Trial, x chart.Axis) *chart.Chart {
 		return cmp.Compare(slowestInterval(a).MaxNs, slowestInterval(b).MaxNs)
 	})
 	peak := slowestInterval(worst)
-	c.Takeaway = fmt.Sprintf("Latency peaked at %s, between %.1f s and %.1f s.",
-		humanize.Latency(peak.MaxNs), peak.OffsetS, peak.OffsetS+worst.Series[1].OffsetS)
+	c.Takeaway = fmt.Sprintf("The peak latency was %s, between %.1f s and %.1f s.",
+		phrase.Slowest(peak.MaxNs), peak.OffsetS, peak.OffsetS+worst.Series[1].OffsetS)
 	addActivity(c, worst.Activity)
 	addEvents(c, worst)
 	c.Rules = eventRules(slices.DeleteFunc(slices.Clone(trials), func(t *results.Trial) bool { return t == worst }))

@@ -2,10 +2,14 @@ package results
 
 import "raftlab/bench/internal/load"
 
-// FailedLatencyNs is the latency that a failed operation contributes to percentiles. It is longer
-// than any real response time. If failed operations were left out, a system could improve its
+// FailedLatencyNs is the latency that a failed operation contributes to percentiles. It is the largest
+// that a histogram can hold. If failed operations were left out, a system could improve its
 // percentiles by giving up on slow operations.
 const FailedLatencyNs = int64(load.MaxLatency)
+
+// IsClamped reports whether a latency from a histogram is at the end of its range, and is therefore
+// only a lower bound.
+func IsClamped(ns int64) bool { return ns >= int64(load.MaxLatency) }
 
 // Latency summarizes a latency histogram. Count and MeanNs cover only acknowledged operations,
 // whereas the percentiles also include failed ones, as FailedLatencyNs.

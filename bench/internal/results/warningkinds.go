@@ -194,8 +194,9 @@ var wordings = []wording{
 	{kind: WarnUnfinished, fact: "{{.operations}} still had no response {{.timeout}} after the window"},
 	{
 		kind: WarnClampedLatency,
-		fact: "operations succeeded after more than the {{.limit}} that a histogram can hold, so mean latencies are " +
-			"too low, and percentiles count those operations as failed",
+		fact: "operations succeeded after more than the {{.limit}} that a histogram can hold, so mean and maximum " +
+			"latencies are too low, and percentiles count those operations as failed",
+		remedy: "use fewer clients or a lower rate",
 	},
 	{
 		kind: WarnInaccurateLatency,

@@ -45,6 +45,14 @@ func Estimate(m *results.Metric, e stats.Estimate) string {
 	return Value(m, e.Center)
 }
 
+// Slowest formats the largest latency of a histogram: "33 ms", or "at least 60 s" if it was clamped.
+func Slowest(ns int64) string {
+	if results.IsClamped(ns) {
+		return "at least " + humanize.Latency(ns)
+	}
+	return humanize.Latency(ns)
+}
+
 // IsRate reports whether a metric's name is also its unit, as with ops/s.
 func IsRate(m *results.Metric) bool {
 	return m.Unit == results.UnitCount || m.Unit == results.UnitBytesPerSecond

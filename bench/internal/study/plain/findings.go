@@ -177,7 +177,7 @@ func (m measurement) latency() string {
 		}
 	}
 	if m.Latency != nil && m.Latency.Failed > 0 {
-		parts = append(parts, "slowest success "+humanize.Latency(m.Latency.MaxNs))
+		parts = append(parts, "slowest success "+phrase.Slowest(m.Latency.MaxNs))
 	}
 	return strings.Join(parts, " · ")
 }

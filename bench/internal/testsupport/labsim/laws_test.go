@@ -81,15 +81,18 @@ func TestLaws(t *testing.T) {
 
 // Latencies beyond the range of a histogram break the laws, so the report has to admit to them.
 func TestClampedLatencyIsReported(t *testing.T) {
-	reportOf := func(clients string) string { // each of them adds a second to the latency
-		o := runCommand(t, groundTruth{Throughput: 1, Deterministic: true}, 1,
-			"--set op=put --keys 2 --duration 15m --clients "+clients)
-		assert.Zero(t, o.code, o.stderr)
+	reportOf := func(load string, wantCode int) string { // each waiting put adds a second to the latency
+		o := runCommand(t, groundTruth{Throughput: 1, Deterministic: true}, 1, "--set op=put --keys 2 --duration 15m "+load)
+		assert.Equal(t, wantCode, o.code, o.stderr)
 		return strings.Join(strings.Fields(o.stdout), " ")
 	}
-	const warning = "operations succeeded after more than the 1m0s that a histogram can hold"
-	assert.Contains(t, reportOf("70"), warning)
-	assert.NotContains(t, reportOf("50"), warning)
+	const warning = "operations succeeded after more than the 60 s that a histogram can hold"
+	assert.Contains(t, reportOf("--clients 70", 0), warning)
+	assert.NotContains(t, reportOf("--clients 50", 0), warning)
+
+	overloaded := reportOf("--clients 4 --rate 1.5", 1)
+	assert.Contains(t, overloaded, warning)
+	assert.Contains(t, overloaded, "slowest success at least 60 s")
 }
 
 // lawChecker checks the report of one scenario.
