@@ -76,6 +76,7 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 func TestEvidenceOfLimits(t *testing.T) {
 	evidence := new(Matrix).Evidence()
 	evidence["congestion window"] = []string{"congestion_window_reached"} // the limit without a setting
+	evidence["client window"] = []string{"client_window_reached"}         // the limit with two
 	for counter := range node.MetricNames() {
 		if strings.HasSuffix(counter, "_reached") && counter != "log_retention_reached" {
 			assert.Contains(t, evidence[results.LimitCountedBy(counter)], counter, "add it to limitByCounter in results")

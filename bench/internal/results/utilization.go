@@ -70,7 +70,8 @@ func (all Utilizations) ByKind() []Utilizations {
 
 // limitByCounter names the setting behind each counter of a limit that makes something wait, splits it
 // or rejects it. log-retention does none of these, and every log reaches it sooner or later. TCP's
-// congestion window is the only limit without a setting.
+// congestion window has no setting, and the window of a client's stream depends on both grpc-window and
+// memory-limit, so those two limits have names of their own.
 var limitByCounter = map[string]string{
 	"admission_size_reached":       "admission-bytes",
 	"append_size_reached":          "append-size",
@@ -81,7 +82,7 @@ var limitByCounter = map[string]string{
 	"chunk_size_reached":           "chunk-size",
 	"chunk_entries_proposed":       "chunk-size",
 	"snapshot_chunk_size_reached":  "chunk-size",
-	"client_window_reached":        "grpc-window",
+	"client_window_reached":        "client window",
 	"congestion_window_reached":    "congestion window",
 	"grpc_window_reached":          "grpc-window",
 	"inflight_size_reached":        "inflight-bytes",

@@ -121,5 +121,5 @@ func TestResources(t *testing.T) {
 	trial.Counters["commands_applied"] = 960
 	trial.Counters["wal_fsyncs"] = 30
 	assert.Contains(t, digest(t, run), "Utilization CPU 97%, link 1→2 9%, disk bandwidth of node 3 41% "+
-		"WAL 32 writes per fsync Limits hit grpc-window (once), inflight-messages (286 times)")
+		"WAL 32 writes per fsync Limits hit client window (once), inflight-messages (286 times)")
 }
