@@ -202,19 +202,21 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 	// The operations in flight at the start of the window get credit in it for bytes that were
 	// carried before. Prorating accounts for those that wait for the hardware or are using it,
 	// which leaves those that it has carried already: as many bytes as it carries in the time that
-	// the rest of their way takes.
-	check := func(law string, bytesPerS, bandwidth float64, others ...float64) {
+	// the rest of their way takes. It also misses the interleaved bytes of transfers that share the
+	// hardware instead of taking turns.
+	largest := float64(max(c.maxSize, c.largeSize))
+	check := func(law string, bytesPerS, interleaved, bandwidth float64, others ...float64) {
 		if bandwidth == 0 {
 			return
 		}
 		write, _ := c.minLatencies()
-		rest := (write + 4*c.linkJitter).Seconds()
+		rest := (write + 4*c.linkJitter).Seconds() + interleaved/bandwidth
 		for _, e := range c.events {
 			rest += e.duration.Seconds()
 		}
 		for _, other := range others {
 			if other > 0 {
-				rest += float64(max(c.maxSize, c.largeSize)) / other
+				rest += largest / other
 			}
 		}
 		var tolerance float64
@@ -223,9 +225,15 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 		}
 		c.within(law, bytesPerS, 0, bandwidth*(1+tolerance))
 	}
-	check(lawLink, written, c.linkBandwidth, c.diskBandwidth)
-	check(lawDisk, written, c.diskBandwidth)
-	check(lawNIC, sent, c.nicBandwidth, c.linkBandwidth, c.diskBandwidth)
+	check(lawLink, written, 0, c.linkBandwidth, c.diskBandwidth)
+	check(lawDisk, written, 0, c.diskBandwidth)
+	// Writes take turns in the log. When a get completes, however, each other client may have received
+	// almost a whole value.
+	var interleaved float64
+	if c.readsAtLeader && c.readRatio > 0 {
+		interleaved = float64(c.clients-1) * largest
+	}
+	check(lawNIC, sent, interleaved, c.nicBandwidth, c.linkBandwidth, c.diskBandwidth)
 }
 
 // checkLittle holds that throughput × (mean latency + think time) is the number of clients, in a
