@@ -2,7 +2,7 @@ package analysis
 
 import "raftlab/bench/internal/results"
 
-// limitsHit adds up how often some trials reached each limit, by the name of its setting.
+// limitsHit adds up how often some trials reached each limit, by the limit's name.
 func limitsHit(trials []*results.Trial) map[string]uint64 {
 	hits := map[string]uint64{}
 	for _, t := range trials {

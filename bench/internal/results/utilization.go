@@ -95,5 +95,6 @@ var limitByCounter = map[string]string{
 	"tcp_buffer_reached":           "tcp-buffer",
 }
 
-// LimitCountedBy returns the name of the setting whose limit one of [Trial.Counters] counts, or "".
+// LimitCountedBy returns the name of the limit that one of [Trial.Counters] counts, or "". Most limits
+// are named after their setting.
 func LimitCountedBy(counter string) string { return limitByCounter[counter] }

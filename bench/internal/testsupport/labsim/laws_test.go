@@ -202,8 +202,8 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 	// The operations in flight at the start of the window get credit in it for bytes that were
 	// carried before. Prorating accounts for those that wait for the hardware or are using it,
 	// which leaves those that it has carried already: as many bytes as it carries in the time that
-	// the rest of their way takes. It also misses the interleaved bytes of transfers that share the
-	// hardware instead of taking turns.
+	// the rest of their way takes. Prorating also misses the interleaved bytes of transfers that share
+	// the hardware instead of taking turns.
 	largest := float64(max(c.maxSize, c.largeSize))
 	check := func(law string, bytesPerS, interleaved, bandwidth float64, others ...float64) {
 		if bandwidth == 0 {
