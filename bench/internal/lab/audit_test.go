@@ -126,7 +126,7 @@ func TestAuditLag(t *testing.T) {
 	const us = int64(time.Microsecond)
 	for _, c := range []struct {
 		lag, response, service, downtime int64
-		isStrict                         bool
+		pacing                           Pacing
 		fraction                         float64
 		want                             string
 	}{
@@ -137,8 +137,12 @@ func TestAuditLag(t *testing.T) {
 			lag: 6000, response: 10_000, service: 4900, fraction: 0.51,
 			want: "lag of 6 ms exceeds 50% of the p99 response time of 10 ms (p99 service time: 4.9 ms)",
 		},
-		{lag: 1000, response: 10_000, service: 3000, isStrict: true, fraction: 0.1},
-		{lag: 2000, response: 10_000, service: 3000, isStrict: true, fraction: 0.2, want: "exceeds 10% of the p99"},
+		{lag: 1000, response: 10_000, service: 3000, pacing: StrictlyOnSchedule, fraction: 0.1},
+		{
+			lag: 2000, response: 10_000, service: 3000, pacing: StrictlyOnSchedule, fraction: 0.2, want: "exceeds 10% of the p99",
+		},
+		{lag: 6000, response: 10_000, service: 4900, pacing: TolerateLag, fraction: 0.51},
+		{lag: 6000, response: 10_000, service: 4900, pacing: TolerateOverload, fraction: 0.51},
 		{lag: 500, response: 1000, downtime: 6000},
 		{lag: 5000, response: 5000, downtime: 14_000}, // a short downtime is no reason to exclude a trial
 		{lag: 6000, response: 6000, downtime: 60_000},
@@ -154,7 +158,7 @@ func TestAuditLag(t *testing.T) {
 		if c.downtime > 0 {
 			primaryMetric = results.MetricDowntime
 		}
-		auditLag(measured, time.Duration(c.lag*us), primaryMetric, Policy{StrictLag: c.isStrict})
+		auditLag(measured, time.Duration(c.lag*us), primaryMetric, c.pacing)
 		assert.InDelta(t, c.fraction, measured.LagFraction, 1e-9)
 		assert.Equal(t, c.want != "", measured.Outcome == results.OutcomeLate)
 		assertWarning(t, c.want, "", measured.Problem)

@@ -67,32 +67,6 @@ const (
 	Short
 )
 
-// Policy holds the choices in which studies differ. The zero value suits a comparison.
-type Policy struct {
-	// StableMemory limits the memory of each node to what it needs in a steady state, so that garbage
-	// collection is part of even a short trial. Short slices imply it.
-	StableMemory bool
-	// EqualLengths gives a baseline and its variants the same warm-up and window in each repetition:
-	// those that the first of them needs. Otherwise slow operations extend each trial on its own.
-	EqualLengths bool
-
-	// StrictLag lowers the lag of the load generator from which a trial counts as late to
-	// results.NotableLagFraction. Otherwise such a lag only causes a warning in the report.
-	StrictLag bool
-	// ToleratesLag keeps a trial from counting as late because of its p99 latency. The warning remains.
-	ToleratesLag bool
-	// DropsWarmupBacklog is as in [load.Config].
-	DropsWarmupBacklog bool
-	// MeasuresOverload makes an open loop that cannot keep up end soon after its window, as a valid trial
-	// that is marked as [results.Trial.Overloaded]. Otherwise such a trial fails.
-	MeasuresOverload bool
-	// KeepsInterrupted evaluates the part of a whole window that precedes the cancellation of the run,
-	// unless the load generator is a remote one.
-	KeepsInterrupted bool
-	// BriefReadBack reads back as few keys after a whole window as after interleaved slices.
-	BriefReadBack bool
-}
-
 // usesShortSlices reports whether the batch is measured in short slices.
 func (b *Batch) usesShortSlices() bool { return len(b.Jobs) > 1 && b.Slicing == Short }
 

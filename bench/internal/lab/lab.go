@@ -44,7 +44,7 @@ type Lab struct {
 	failures failures
 	store    *external.Store
 
-	pairedLengths     map[pairing]lengths // see Policy.EqualLengths
+	pairedLengths     map[pairing]lengths // see EqualLengths
 	cpuAtStart        cpuTimes
 	dependsOnMachine  map[string]bool // in any trial so far, by the ID of each variant that has had one
 	shortSliceBatches int             // so far
@@ -109,7 +109,7 @@ func (l *Lab) Close(ctx context.Context) {
 // The failure of a single trial is recorded in that trial. Measure returns an error only if the run
 // cannot continue, for example because every variant has failed permanently, and then also returns
 // the trials that it has completed. If ctx is done, it discards the trials in progress and returns
-// ctx.Err(). The exception is Policy.KeepsInterrupted.
+// ctx.Err(). The exception is an [Interruptible] trial.
 func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	measure := l.measureReal
 	if b.Jobs[0].Variant.Settings.IsSimulated() {

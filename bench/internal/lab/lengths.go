@@ -74,7 +74,7 @@ func (j Job) pairing() pairing {
 	return pairing{baseline: j.Variant.BaselineID, repetition: j.Repetition}
 }
 
-// recordLengths records the lengths that the trial has got, also for Policy.EqualLengths.
+// recordLengths records the lengths that the trial has got, also for EqualLengths.
 func (t *trial) recordLengths(l lengths) {
 	if t.job.Kind != results.TrialMeasured {
 		return
@@ -82,7 +82,7 @@ func (t *trial) recordLengths(l lengths) {
 	if l.Window != t.batch.Window {
 		t.result.AdaptedWindowS = l.Window.Seconds()
 	}
-	if t.batch.Policy.EqualLengths {
+	if t.batch.Policy.Lengths == EqualLengths {
 		t.pairedLengths[t.job.pairing()] = l
 	}
 }

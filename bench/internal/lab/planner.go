@@ -77,7 +77,7 @@ func requiredResources(jobs ...Job) (nodes int, memory setting.Size) {
 func (p *Planner) nodeMemory(b *Batch, s *experiment.Settings) setting.Size {
 	nodes, _ := requiredResources(b.Jobs...)
 	limit := p.memoryShare(nodes)
-	isStable := b.Policy.StableMemory || b.usesShortSlices()
+	isStable := b.Policy.Memory == StableMemory || b.usesShortSlices()
 	if isStable && !s.HasInserts() { // with inserts, the final size is a guess
 		return min(limit, s.StableMemoryLimit())
 	}

@@ -132,7 +132,7 @@ func (l *Lab) startSimulations(ctx context.Context, b *Batch) error {
 		if l.failures.known(job) != "" || awaitsLengths[job.pairing()] {
 			continue
 		}
-		awaitsLengths[job.pairing()] = b.Policy.EqualLengths && l.pairedLengths[job.pairing()] == lengths{}
+		awaitsLengths[job.pairing()] = b.Policy.Lengths == EqualLengths && l.pairedLengths[job.pairing()] == lengths{}
 		if l.simulations[key] != nil {
 			continue
 		}
@@ -179,7 +179,7 @@ func (l *Lab) startSimulation(ctx context.Context, b *Batch, job Job, attempt in
 		MemoryLimit: l.planner.memoryShare(l.maxSimulations),
 	}
 	interrupt := ctx.Done()
-	if b.Policy.KeepsInterrupted {
+	if b.Policy.Ending == Interruptible {
 		ctx = context.WithoutCancel(ctx)
 	}
 	ctx, kill := context.WithCancel(ctx)

@@ -38,7 +38,7 @@ type simulatorRequest struct {
 	Batch       Batch // its only job lacks the variant
 	HasEvents   bool  // in any variant
 	Verify      bool
-	Lengths     lengths // see Policy.EqualLengths; zero if the trial determines them
+	Lengths     lengths // see EqualLengths; zero if the trial determines them
 	Dir         string  // stands in for the run directory
 	MemoryLimit setting.Size
 }

@@ -32,7 +32,7 @@ const (
 	// backlogTimeout replaces drainTimeout if an open loop is behind its schedule. A target that
 	// cannot sustain the rate will not catch up, however long the trial waits.
 	backlogTimeout = 2 * time.Second
-	// With Policy.MeasuresOverload, a load is overloaded if it ends behind its schedule by its window
+	// With TolerateOverload, a load is overloaded if it ends behind its schedule by its window
 	// divided by overloadDivisor, but by at least minOverloadDelay, which a brief stall does not reach.
 	overloadDivisor  = 20
 	minOverloadDelay = 100 * time.Millisecond
@@ -60,7 +60,7 @@ type trial struct {
 
 	startErr  error           // why the servers did not start, or nil
 	loadTime  time.Duration   // for which the servers have been under load, not counting the preload
-	interrupt <-chan struct{} // ends the window early; nil without Policy.KeepsInterrupted
+	interrupt <-chan struct{} // ends the window early; nil unless the trial is Interruptible
 	hasWindow atomic.Bool     // the measurement window has begun
 }
 

@@ -24,7 +24,7 @@ func (l *Lab) measureWhole(ctx context.Context, b *Batch) ([]results.Trial, erro
 	if err := l.open(ctx, t); err != nil {
 		return nil, err
 	}
-	if t.isRunnable() && b.Policy.KeepsInterrupted && t.generator.addr == "" {
+	if t.isRunnable() && b.Policy.Ending == Interruptible && t.generator.addr == "" {
 		return l.measureUntilInterrupt(ctx, t)
 	}
 	var measureErr error

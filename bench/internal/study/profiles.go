@@ -159,7 +159,9 @@ func (r *Repetitions) Profile(ctx context.Context) error {
 	for _, j := range jobs {
 		// A profile should show as much garbage collection as the measured trials had.
 		policy := r.Policy
-		policy.StableMemory = r.slicing(r.comparisons[r.comparisonOf(j.Variant)]) == lab.Short
+		if r.slicing(r.comparisons[r.comparisonOf(j.Variant)]) == lab.Short {
+			policy.Memory = lab.StableMemory
+		}
 		b := lab.Batch{Jobs: []lab.Job{j}, Window: r.Options.Duration, Policy: policy}
 		if err := runner.Measure(ctx, b, nil); err != nil {
 			return err

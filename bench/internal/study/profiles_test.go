@@ -48,7 +48,8 @@ func TestProfileJobs(t *testing.T) {
 		assert.Equal(t, want, got, measure)
 		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned, measure)
 		if len(want) > 0 {
-			assert.True(t, l.Batches[len(l.Batches)-1].Policy.StableMemory, "as in the short slices of the measured trials")
+			assert.Equal(t, lab.StableMemory, l.Batches[len(l.Batches)-1].Policy.Memory,
+				"as in the short slices of the measured trials")
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
@@ -20,8 +21,8 @@ func (Study) Schedule(runner *study.Runner) study.Schedule {
 	r.NoShortSlices = true // a gate has statistics of its own
 	r.KeepsTrying = true   // it must distinguish a flaky start from a regression
 	// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
-	r.Policy.StrictLag = true
-	r.Policy.EqualLengths = true // a build that is slow after its start must not get more time for it
+	r.Policy.Pacing = lab.StrictlyOnSchedule
+	r.Policy.Lengths = lab.EqualLengths // a build that is slow after its start must not get more time for it
 	return schedule{Repetitions: r}
 }
 

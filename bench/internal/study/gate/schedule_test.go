@@ -39,7 +39,7 @@ func TestGateStopsEarly(t *testing.T) {
 		require.Len(t, l.Batches, want)
 		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
 		assert.Equal(t, lab.Long, l.Batches[0].Slicing)
-		assert.Equal(t, lab.Policy{EqualLengths: true, StrictLag: true}, l.Batches[0].Policy)
+		assert.Equal(t, lab.Policy{Pacing: lab.StrictlyOnSchedule, Lengths: lab.EqualLengths}, l.Batches[0].Policy)
 	}
 }
 

@@ -64,7 +64,7 @@ func Prepare(e *experiment.Experiment) error {
 // Schedule implements [study.Study].
 func (Study) Schedule(runner *study.Runner) study.Schedule {
 	s := study.NewRepetitions(runner)
-	s.Policy = lab.Policy{MeasuresOverload: true, DropsWarmupBacklog: true, ToleratesLag: true, BriefReadBack: true}
+	s.Policy = lab.Policy{Pacing: lab.TolerateOverload, Ending: lab.BriefReadBack}
 	return s
 }
 
