@@ -93,6 +93,9 @@ type Config struct {
 	// Interrupt, if it is closed during the window, ends the window at once and without a drain. The
 	// operations in flight then count neither as acknowledged nor as failed. Only Run uses it.
 	Interrupt <-chan struct{} `json:"-"`
+	// EndWindow, if it is closed during the window, moves the end of the window to that moment. Unlike
+	// after Interrupt, the recording is like that of a load with a shorter Duration. Only Run uses it.
+	EndWindow <-chan struct{} `json:"-"`
 	// Interval is the resolution of the time series. The default is one second.
 	Interval time.Duration
 	// MaxCompletions is the capacity of Recording.Completions. Each entry takes 16 bytes.

@@ -27,6 +27,9 @@ type execution struct {
 	// window starts and ends at Never until setWindow has closed hasWindow.
 	window    atomic.Pointer[window]
 	hasWindow chan struct{}
+	// cut is done once cutWindow has moved the end of the window, or the execution has stopped.
+	cut       context.Context
+	signalCut context.CancelFunc
 	// origin is the time from which the histories count: the planned start of the pool's first window.
 	origin time.Duration
 	// isSlice is set if the window is one of several time slices. A slice counts the operations
@@ -85,6 +88,7 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	}
 	opCtx, cancel := context.WithCancel(e.ctx)
 	defer cancel()
+	e.cut, e.signalCut = context.WithCancel(opCtx)
 	stop := func() {
 		e.stopped.Store(true)
 		cancel()
@@ -161,9 +165,7 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 // waitForDrainTimeout blocks until it is time to abandon the operations that are still in flight
 // after the window. It returns false if ctx is done first.
 func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
-	select {
-	case <-e.hasWindow:
-	case <-ctx.Done():
+	if e.waitForWindowEnd(ctx); ctx.Err() != nil {
 		return false
 	}
 	drainStart := e.windowEnd()
@@ -255,8 +257,10 @@ func (e *execution) send(
 // allocates nothing. think is nil without a think time.
 func (e *execution) runClient(ctx context.Context, client int, sender Sender, work *workload, think *thinker) {
 	shard := e.recorder.shard(client)
-	clock := timer.New(ctx, e.pacer != nil)
+	clock := timer.New(ctx, false)
 	defer clock.Close()
+	schedule := timer.New(e.cut, true) // an open loop may have claimed operations far beyond a cut
+	defer schedule.Close()
 	defer work.finishInsert(false) // the last operation may never be sent
 	var backoff time.Duration
 	var firstStart, lastEnd time.Duration // of this client's counted operations
@@ -276,7 +280,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		}
 		start := ready
 		if due > ready {
-			if clock.Wait(due-e.now()) != nil {
+			if schedule.Wait(due-e.now()) != nil && (ctx.Err() != nil || due >= e.windowEnd()) {
 				return
 			}
 			start = e.now()

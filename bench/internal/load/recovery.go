@@ -88,9 +88,7 @@ func (e *execution) complete(client int, class Class, due, start, end time.Durat
 // A target that fails operations immediately leaves nothing in flight, so without a probe its
 // recovery would go unnoticed.
 func (e *execution) probe(ctx context.Context, client int, sender Sender, work *workload) {
-	if timer.Sleep(ctx, e.windowEnd()-e.now()) != nil {
-		return
-	}
+	e.waitForWindowEnd(ctx)
 	for ctx.Err() == nil && e.recovery.pending() != 0 {
 		class := work.next().class()
 		if e.recovery.pending()&(1<<class) == 0 {

@@ -103,9 +103,16 @@ func (e *execution) recordIntervals(ctx context.Context, onInterval func(Interva
 	start := w.start
 	for start < w.end {
 		end := min(start+e.cfg.intervalIn(w), w.end)
-		if !e.sleepUntil(ctx, end, e.cfg.Interrupt) {
+		select {
+		case <-time.After(end - e.now()):
+		case <-e.cfg.EndWindow:
+			w = e.cutWindow()
+			end = min(end, w.end)
+		case <-e.cfg.Interrupt:
 			e.interruptedAt.Store(int64(e.now()))
 			return start, cmp.Or(ctx.Err(), errInterrupted)
+		case <-ctx.Done():
+			return start, ctx.Err()
 		}
 		if end == w.end && e.pacer == nil {
 			break
@@ -114,4 +121,19 @@ func (e *execution) recordIntervals(ctx context.Context, onInterval func(Interva
 		start = end
 	}
 	return start, nil
+}
+
+// cutWindow ends the window now, unless it is over, and returns it.
+func (e *execution) cutWindow() *window {
+	w := *e.window.Load()
+	// An operation of this very moment may already have been counted.
+	w.end = min(w.end, e.now()+time.Nanosecond)
+	e.window.Store(&w)
+	e.signalCut()
+
+	e.recording.Config.Duration = w.length()
+	if e.pacer != nil {
+		e.due = e.cfg.countDue(w.start, w.end)
+	}
+	return &w
 }

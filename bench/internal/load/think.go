@@ -41,7 +41,7 @@ func (t *thinker) pause() error {
 func (e *execution) waitForWindowEnd(ctx context.Context) {
 	select {
 	case <-e.hasWindow:
-		e.sleepUntil(ctx, e.windowEnd(), nil)
+		e.sleepUntil(ctx, e.windowEnd(), e.cut.Done())
 	case <-ctx.Done():
 	}
 }

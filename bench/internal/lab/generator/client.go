@@ -97,6 +97,7 @@ func (c *Client) drive(ctx context.Context, task Task, result *wireResult) error
 	if err != nil {
 		return err
 	}
+	go c.relayEndWindow(ctx, task.Load.EndWindow)
 	for {
 		resp, err := stream.Recv()
 		switch {
@@ -111,5 +112,14 @@ func (c *Client) drive(ctx context.Context, task Task, result *wireResult) error
 			}
 			task.OnInterval(iv)
 		}
+	}
+}
+
+// relayEndWindow ends the window of the running task if end is closed before ctx is done.
+func (c *Client) relayEndWindow(ctx context.Context, end <-chan struct{}) {
+	select {
+	case <-end:
+		_ = c.drive(ctx, Task{Kind: endWindow}, &wireResult{}) // a broken connection also fails the task
+	case <-ctx.Done():
 	}
 }

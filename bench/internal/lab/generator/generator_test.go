@@ -283,3 +283,18 @@ func TestRemoteClientsThink(t *testing.T) {
 	assert.Equal(t, time.Hour, got.Recording.Config.ThinkTime)
 	assert.Zero(t, got.Recording.Operations)
 }
+
+func TestClientEndsTheWindow(t *testing.T) {
+	r := connect(t, serve(t, serveBuiltIn))
+	task := newTask(t, 1, time.Minute)
+	end := make(chan struct{})
+	task.Load.EndWindow = end
+	task.OnInterval = func(iv load.Interval) {
+		if iv.BeginsWindow() {
+			close(end)
+		}
+	}
+	got, err := r.Run(t.Context(), task)
+	require.NoError(t, err)
+	assert.Less(t, got.Recording.Window(), time.Minute)
+}

@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -74,6 +76,8 @@ type server struct {
 	taskLock chan struct{}
 	// windowStart is the start of the most recent measurement window. It is guarded by taskLock.
 	windowStart time.Time
+	// endWindow closes the load.Config.EndWindow of the most recent task.
+	endWindow atomic.Pointer[func()]
 }
 
 // Usage returns the resource usage of this process.
@@ -102,6 +106,13 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 			own.Commit, own.Dirty, task.Build.Commit, task.Build.Dirty)
 	}
 
+	if task.Kind == endWindow {
+		if end := s.endWindow.Load(); end != nil {
+			(*end)()
+		}
+		return nil
+	}
+
 	ctx := stream.Context()
 	select {
 	case s.taskLock <- struct{}{}:
@@ -109,6 +120,9 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	end := make(chan struct{})
+	task.Load.EndWindow = end
+	s.endWindow.Store(new(sync.OnceFunc(func() { close(end) })))
 	task.OnInterval = func(iv load.Interval) {
 		data, _ := json.Marshal(iv)
 		// Send fails only if the caller is gone, which also cancels ctx and with it the task.

@@ -37,6 +37,8 @@ const (
 	ReadBack Kind = "read-back"
 	// Describe returns the Environment of a remote load generator. Task.Run does not support it.
 	Describe Kind = "describe"
+	// endWindow relays load.Config.EndWindow to the task that a remote load generator is running.
+	endWindow Kind = "end-window"
 )
 
 // Task is a unit of work for a load generator. It is sent to a remote one as JSON.
