@@ -3,6 +3,7 @@ package transport
 import (
 	"cmp"
 	"context"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -87,6 +88,8 @@ func (p *peer) stats() PeerStats {
 
 		TCPBufferReached:        p.link.waits.Buffer.Load(),
 		CongestionWindowReached: p.link.waits.CongestionWindow.Load(),
+		TCPRetransmissions:      p.link.waits.Retransmissions.Load(),
+		TCPLossLimited:          time.Duration(p.link.waits.LossLimited.Load()),
 		Counters:                &p.counters.Counters,
 	}
 

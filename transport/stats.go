@@ -42,6 +42,10 @@ type PeerStats struct {
 	TCPBufferReached uint64 `counter:"tcp_buffer_reached" usage:"writes to an emulated link that waited because tcp-buffer was full"`
 	// CongestionWindowReached counts the writes that the congestion window of an emulated link held back.
 	CongestionWindowReached uint64 `counter:"congestion_window_reached" usage:"writes to an emulated link that waited for TCP's congestion window"`
+	// TCPRetransmissions counts the packets that an emulated link lost and sent again.
+	TCPRetransmissions uint64 `counter:"tcp_retransmissions" usage:"packets that an emulated link sent again because of link-loss"`
+	// TCPLossLimited is the time for which the speed of the link's connections depended on those losses.
+	TCPLossLimited time.Duration `counter:"tcp_loss_limited_nanos" usage:"time for which the connections of an emulated link were recovering from a loss, or used over half of the congestion window that link-loss allows on average"`
 	// QueueBytes is the size of the messages that are queued or being sent, in all lanes.
 	QueueBytes uint64 `gauge:"queue_bytes" usage:"bytes of messages that are queued for the peer or being sent"`
 

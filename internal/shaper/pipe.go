@@ -33,6 +33,8 @@ type packet struct {
 	// These fields are guarded by pipe.mu.
 	arrival time.Time // zero until the last transmission has begun
 	isLost  bool      // arrival is that of a retransmission, which later packets may bring forward
+	// isLossLimited says that the time until its acknowledgment is part of TCPWaits.LossLimited.
+	isLossLimited bool
 }
 
 func (p *packet) start() {
@@ -203,6 +205,7 @@ func (p *pipe) deliverOnArrival(deliver func(*packet) error) error {
 		}
 
 		p.mu.Lock()
+		p.tcp.countDelivery(next)
 		p.packets[0] = nil
 		p.packets = p.packets[1:]
 		p.inFlight -= len(*next.data)

@@ -29,8 +29,16 @@ type TCP struct {
 	Waits *TCPWaits
 }
 
-// TCPWaits counts the writes that TCP has held back, by their reason.
-type TCPWaits struct{ Buffer, CongestionWindow atomic.Uint64 }
+// TCPWaits counts what TCP has made the connections of a link wait for.
+type TCPWaits struct {
+	// Buffer and CongestionWindow count the writes that were held back, by their reason.
+	Buffer, CongestionWindow atomic.Uint64
+	// Retransmissions counts the packets that were delivered late because they had lost a segment.
+	Retransmissions atomic.Uint64
+	// LossLimited is the time in nanoseconds for which the speed of a connection depended on its losses: it was
+	// recovering from one, or had so much in flight that the next ones would make it wait for its window.
+	LossLimited atomic.Int64
+}
 
 // maxInFlight returns the bytes that the buffer lets a connection have unacknowledged.
 func (t *TCP) maxInFlight() int {
@@ -40,10 +48,13 @@ func (t *TCP) maxInFlight() int {
 	return int(payloadShare * float64(t.Buffer))
 }
 
-// MaxThroughput estimates the bytes per second that one connection carries with a positive round trip. The
-// bound under loss is that of Mathis, Semke, Mahdavi and Ott (1997).
+// meanWindow returns the segments that loss lets a connection have in flight in the long run, according to
+// Mathis, Semke, Mahdavi and Ott (1997). It is infinite without loss.
+func (t *TCP) meanWindow() float64 { return math.Sqrt(1.5 / t.Loss) }
+
+// MaxThroughput estimates the bytes per second that one connection carries with a positive round trip.
 func (t *TCP) MaxThroughput(rtt time.Duration) float64 {
-	return min(float64(t.maxInFlight()), SegmentSize*math.Sqrt(1.5/t.Loss)) / rtt.Seconds()
+	return min(float64(t.maxInFlight()), SegmentSize*t.meanWindow()) / rtt.Seconds()
 }
 
 // SlowStartRounds returns the round trips after which a new connection can have size bytes in flight, or
@@ -68,7 +79,8 @@ type sender struct {
 	usedSince time.Time // at most a round trip before lastSend
 	reducedAt time.Time // what has departed until then neither grows nor reduces the window again
 
-	undetected []*packet // are lost, and no later segment has departed that would reveal it
+	undetected       []*packet // are lost, and no later segment has departed that would reveal it
+	lossLimitedUntil time.Time // the end of the time that TCPWaits.LossLimited includes
 }
 
 // ack is what the sender is going to learn about a packet.
@@ -142,6 +154,9 @@ func (s *sender) depart(p *packet) {
 	}
 	losesTail := isLost(1)
 	p.isLost = losesTail || isLost(segments-1)
+	// Waits for the window would tell too late: slow start leaves it so wide that the first losses cost nothing.
+	// Later, two losses in close succession halve it.
+	p.isLossLimited = p.isLost || s.segments > link.tcp.meanWindow()/2
 
 	a := ack{departure: p.lastByte, at: p.arrival.Add(p.hop + link.delay), size: len(*p.data), hasLoss: p.isLost}
 	if n := len(s.acks); n > 0 { // jitter does not reorder
@@ -164,4 +179,18 @@ func (s *sender) depart(p *packet) {
 		}
 		s.undetected = nil
 	}
+}
+
+// countDelivery updates the counters of losses for a packet that has been delivered.
+func (s *sender) countDelivery(p *packet) {
+	if !p.isLossLimited {
+		return
+	}
+	waits := p.link.tcp.Waits
+	if p.isLost {
+		waits.Retransmissions.Add(1)
+	}
+	from := later(s.lossLimitedUntil, p.lastByte)
+	s.lossLimitedUntil = later(from, p.arrival.Add(p.link.delay))
+	waits.LossLimited.Add(int64(s.lossLimitedUntil.Sub(from)))
 }
