@@ -155,9 +155,8 @@ func TestRateCurve(t *testing.T) {
 			}
 			run := study.NewRun(e, m)
 			runner := study.NewRunner(all.For(run), run, e, m)
-			trials, duration := runner.Estimate()
-			assert.Equal(t, tt.trials, trials)
-			assert.InEpsilon(t, time.Duration(tt.trials)*(tt.window+time.Second), duration, 0.1)
+			assert.Equal(t, tt.trials, runner.Plan().Trials())
+			assert.Equal(t, tt.window, runner.Plan().Options.Duration)
 			run.Warnings = runner.Plan().Warnings
 			r := &report.Report{Run: run}
 			all.Analyze(r)
@@ -172,7 +171,7 @@ func TestRateCurveProfilesEveryPointOnRequest(t *testing.T) {
 		e, m, err := expandWith(t, "", rates+flags)
 		require.NoError(t, err)
 		run := study.NewRun(e, m)
-		trials, _ := study.NewRunner(all.For(run), run, e, m).Estimate()
+		trials := study.NewRunner(all.For(run), run, e, m).Plan().Trials()
 		assert.Equal(t, 6, trials, flags)
 	}
 	_, _, err := expandWith(t, "", rates+"--profile-variants pair")

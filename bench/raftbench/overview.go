@@ -67,7 +67,7 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 type plannedPart struct {
 	*preparedRun
 	id       string
-	duration time.Duration // an estimate
+	duration time.Duration // see recordedTimes
 }
 
 // runOverview runs the parts of an overview, and prints each one when it ends. If it is interrupted or
@@ -90,9 +90,11 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 	}
 	stdout := &continuation{out: cmd.OutOrStdout()}
 	stderr := cmd.ErrOrStderr()
-	_, _ = fmt.Fprintf(stderr, "Running %s in about %v, into %s\n",
+	_, _ = fmt.Fprintf(stderr, "Running %s (about %v by default) into %s\n",
 		humanize.Plural(len(parts), "experiment"), remaining, o.Dir)
 
+	began := time.Now()
+	var done time.Duration // the recorded time of the parts so far
 	var errs []error
 	for i, p := range parts {
 		if err := cmd.Context().Err(); err != nil { // interrupted after the last trial of the previous part
@@ -105,8 +107,15 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 			errs = append(errs, err)
 			break
 		}
+		atPace := func(recorded time.Duration) time.Duration { // of this machine and these flags
+			if done == 0 {
+				return recorded
+			}
+			return time.Duration(float64(recorded) * float64(time.Since(began)) / float64(done)).Round(time.Second)
+		}
 		remaining -= p.duration
-		progress.beginPart(fmt.Sprintf("%d/%d %s", i+1, len(parts), p.id), p.duration, remaining)
+		progress.beginPart(fmt.Sprintf("%d/%d %s", i+1, len(parts), p.id), atPace(p.duration), atPace(remaining))
+		done += p.duration
 
 		runErr := p.execute(cmd.Context(), progress)
 		r, err := finish(path, p.runner.Run, f.verify, runErr)
@@ -166,8 +175,7 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan [
 
 		plan = append(plan, results.OverviewPart{Dir: part.ID, Skipped: skipped})
 		if skipped == "" {
-			_, duration := p.runner.Estimate()
-			parts = append(parts, plannedPart{preparedRun: p, id: part.ID, duration: duration})
+			parts = append(parts, plannedPart{preparedRun: p, id: part.ID, duration: recordedTimes[part.Experiment]})
 		}
 	}
 	if len(parts) == 0 {

@@ -52,7 +52,7 @@ func TestProgressInLog(t *testing.T) {
 			})
 			time.Sleep(20 * time.Second)
 		}
-		assert.Equal(t, "3 of 8 trials done, 1m0s left\n6 of 8 trials done, taking longer than estimated\n", log.String())
+		assert.Equal(t, "3 of 8 trials done, 1m0s left\n6 of 8 trials done\n", log.String())
 	})
 }
 

@@ -103,7 +103,7 @@ func TestSmoke(t *testing.T) {
 		}
 		for _, want := range []string{
 			"smoke: Does everything work together?",
-			" trials, about ",
+			" trials; seed ",
 			"seed 5; run directory " + dir,
 			"skipped chunk-size=1MiB chunking=fragment",
 		} {

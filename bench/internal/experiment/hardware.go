@@ -4,9 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/shaper"
+	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
 
@@ -39,44 +38,10 @@ func (s *Settings) isOn(name string) bool {
 	})
 }
 
-// TransferTime returns how long the narrowest emulated bandwidth needs for values of the given total
-// sizes in bytes, which clients write to the first leader and read from it. It ignores compression.
-func (s *Settings) TransferTime(written, read float64) time.Duration {
-	path := s.WritePath()
-	followers := float64(s.Cluster.Nodes - 1)
-	return max(
-		timeAt(path.NICBandwidth, followers*written+read),
-		timeAt(LinkCapacity(path), written),
-		timeAt(path.DiskBandwidth, written),
-	)
-}
-
-func timeAt(bandwidth setting.Rate, bytes float64) time.Duration {
-	if bandwidth == 0 {
-		return 0
-	}
-	return time.Duration(bytes / float64(bandwidth) * float64(time.Second))
-}
-
-// Sizing returns what a simulated load needs to know in order to choose its lengths.
-func (s *Settings) Sizing() *load.Sizing {
+// SnapshotShare returns the part of a node's writes to its disk that are snapshots, once all keys exist. A
+// node saves one whenever its WAL has grown by snapshot-threshold-size, or by the size of the store.
+func (s *Settings) SnapshotShare(cfg *node.Config) float64 {
 	f := s.footprint()
-	path := s.WritePath()
-	scannedKeys := f.load.ScanRatio * float64(f.load.ScanLength.Min+f.load.ScanLength.Max) / 2
-	sizing := &load.Sizing{
-		// It takes seconds to see a follower fall behind.
-		EndsEarly:         len(s.Cluster.PerNode) == 0,
-		MinWarmup:         s.SlowStartTime(),
-		BytesPerOperation: float64(f.meanValueSize()) * (1 - f.load.ScanRatio + scannedKeys),
-	}
-	writes := 1 - f.load.ReadRatio - f.load.ScanRatio
-	packets := max(1, writes*float64(f.meanValueSize())/shaper.SegmentSize)
-	sizing.LossesPerOperation = packets * float64(path.LinkLoss)
-	if writes > 0 {
-		snapshot := f.dataSize() + setting.Size(f.finalKeys())*f.load.KeySize
-		written := writes * float64(setting.Size(f.meanValueSize())+f.load.KeySize)
-		sizing.SnapshotOperations = float64(max(path.SnapshotThresholdSize, snapshot)) / written
-		sizing.SnapshotTime = timeAt(path.DiskBandwidth, float64(snapshot))
-	}
-	return sizing
+	snapshot := f.dataSize() + setting.Size(f.finalKeys())*f.load.KeySize
+	return float64(snapshot) / float64(snapshot+max(cfg.SnapshotThresholdSize, snapshot))
 }

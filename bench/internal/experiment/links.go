@@ -17,6 +17,11 @@ func (s *Settings) waitsForLinks() bool {
 	return s.Cluster.Nodes > 1 && s.Uses("link-delay")
 }
 
+// ReadsAskQuorum reports whether a read has to wait for other nodes.
+func (s *Settings) ReadsAskQuorum() bool {
+	return s.Cluster.Nodes > 1 && (s.Client.Read == "linearizable" || s.Client.Read == "follower")
+}
+
 // readServers returns the IDs of the nodes to which the clients send reads until a fault occurs. There is at
 // least one, and all of them have the same client-delay.
 func (s *Settings) readServers() []uint64 {

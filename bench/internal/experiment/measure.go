@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"raftlab/bench/internal/load"
 	"raftlab/kv/setting"
 )
 
@@ -30,19 +31,18 @@ const maxProfileDuration = 20 * time.Second
 
 // Measure says how long and how often each variant is measured.
 type Measure struct {
-	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
+	// Warmup is how long the load runs before each measurement window. Unless WarmupRange is fixed,
 	// a trial with large values first warms up the heaps of its nodes.
-	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, a closed loop extends it to 3 latencies (up to 10s), it outlasts TCP's slow start on a link-delay, it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes; a simulation ends it when it has enough operations and latencies"`
-	// FixedWarmup reports that the user chose Warmup.
-	FixedWarmup bool
+	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, a closed loop extends it to 3 latencies (up to 10s), it outlasts TCP's slow start on a link-delay, it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes; a simulation ends it when it has counted enough operations, snapshots and losses"`
 	// Duration is the length of the measurement window.
-	Duration time.Duration `setting:"duration" min:"50ms" max:"1h" usage:"length of the measurement window of each trial; unless it is set explicitly, a closed loop extends it to 10 latencies (up to 20s), and a simulation ends it when it has enough operations and latencies"`
+	Duration time.Duration `setting:"duration" min:"50ms" max:"1h" usage:"length of the measurement window of each trial; unless it is set explicitly, a closed loop extends it to 10 latencies (up to 20s), and a simulation ends it when it has counted enough operations, snapshots and losses"`
+	// WarmupRange and DurationRange hold the lengths to which a study or the lab may adapt these two. A range is
+	// fixed if the user chose the length.
+	WarmupRange, DurationRange load.LengthRange
 	// Repetitions is the number of times that each variant is measured.
 	Repetitions int `setting:"repetitions" min:"1" max:"1000" usage:"number of times to measure each variant; most comparisons need at least 4 for a confidence interval"`
-	// FixedDuration and FixedRepetitions report that the user chose Duration and Repetitions.
-	FixedDuration, FixedRepetitions bool
-	// IsMinDuration reports that the variants need Duration, so a study must not divide the time anew.
-	IsMinDuration bool
+	// FixedRepetitions reports that the user chose Repetitions.
+	FixedRepetitions bool
 	// Slices is LongSlices to rule short time slices out, or NoSlices to measure the variants one at a
 	// time. Otherwise a study uses short slices wherever they are known to give the same ratios.
 	Slices string `setting:"slices" values:"auto,long,off" usage:"length of the time slices in which closed loops on raftkv are interleaved, unless a link or a disk is emulated. auto: short slices, which give narrower confidence intervals, for throughput comparisons with storage=memory; long: always long slices; off: each trial runs alone and without pause"`
@@ -77,12 +77,27 @@ func (m *Measure) Validate() error {
 	return nil
 }
 
+// AnyLength returns the range of a length that the user has left open.
+func AnyLength() load.LengthRange { return load.LengthRange{Max: load.Never} }
+
+// FixWarmup sets a warm-up that the user chose.
+func (m *Measure) FixWarmup(d time.Duration) {
+	m.Warmup = d
+	m.WarmupRange = load.LengthRange{Min: d, Max: d}
+}
+
+// FixDuration sets a window that the user chose.
+func (m *Measure) FixDuration(d time.Duration) {
+	m.Duration = d
+	m.DurationRange = load.LengthRange{Min: d, Max: d}
+}
+
 // Extend raises the warm-up and the window to at least the given lengths, each unless it is fixed.
 func (m *Measure) Extend(warmup, duration time.Duration) {
-	if !m.FixedDuration {
+	if !m.DurationRange.IsFixed() {
 		m.Duration = max(m.Duration, duration)
 	}
-	if !m.FixedWarmup {
+	if !m.WarmupRange.IsFixed() {
 		m.Warmup = max(m.Warmup, warmup)
 	}
 }

@@ -92,8 +92,8 @@ func (s *Settings) fillableBandwidth() maxBandwidth {
 func (s *Settings) unlimitedLoopReason(b maxBandwidth) string {
 	// Every client draws from the same mix, so one type of operation that waits holds up the whole loop.
 	cfg := s.LoadConfig()
-	hasWrites := cfg.PutRatio()+cfg.InsertRatio+cfg.RMWRatio > 0
-	readsAskQuorum := s.Cluster.Nodes > 1 && (s.Client.Read == "linearizable" || s.Client.Read == "follower")
+	hasWrites := cfg.Writes()
+	readsAskQuorum := s.ReadsAskQuorum()
 	switch {
 	case hasWrites && s.writesWait(b), !hasWrites && readsAskQuorum && s.quorumWaits(s.hasDelayTo):
 		return ""

@@ -80,15 +80,16 @@ type Activity struct {
 	Keys *KeyProgress
 	// Interim is set instead of Interval in the reports that a simulated trial makes between its intervals.
 	Interim *Interim
-	// Completed is the part of the batch's [Planner.Cost] that is done, plus that of the later trials that have
-	// begun early. It is 0 if only the clock can tell, as in real time.
-	Completed time.Duration
 }
 
 // Interim is the state of a trial between two intervals.
 type Interim struct {
 	// Throughput is the recent number of operations or keys per virtual second.
 	Throughput float64
+	// Fraction is the part of the expected warm-up and window that has passed, from 0 to 1.
+	Fraction float64
+	// Elapsed is the real time that this part has taken.
+	Elapsed time.Duration
 }
 
 const actionLoading = "loading"

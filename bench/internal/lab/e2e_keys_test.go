@@ -23,7 +23,6 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
-	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 	"raftlab/kv"
@@ -160,10 +159,9 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 	for _, c := range []struct {
 		fields   string
 		wantKeys int
-		minTime  time.Duration
 	}{
-		{fields: "topology: external}\nvary: {rate: [100, 50]}", wantKeys: 1500, minTime: 30 * time.Second},
-		{fields: "topology: external, rate: 50, keys: 5000}", wantKeys: 5000, minTime: 200 * time.Second},
+		{fields: "topology: external}\nvary: {rate: [100, 50]}", wantKeys: 1500},
+		{fields: "topology: external, rate: 50, keys: 5000}", wantKeys: 5000},
 		{fields: "topology: external}", wantKeys: 10_000},
 		{fields: "topology: multi-process, rate: 50}", wantKeys: 10_000},
 	} {
@@ -176,9 +174,6 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 			assert.Equal(t, c.wantKeys, v.Settings.Load.Keys, c.fields)
 		}
 		assert.Equal(t, c.wantKeys == 1500, len(m.Warnings.Strings()) == 1, "%q", m.Warnings.Strings())
-		e.Measure.ProfileDuration = 0
-		_, estimated := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
-		assert.Greater(t, estimated, c.minTime, c.fields)
 	}
 }
 

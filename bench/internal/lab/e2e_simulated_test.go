@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/internal/process"
@@ -158,7 +159,7 @@ fixed: {topology: simulated, cores: 0, clients: 1}
 vary: {link-delay: [10ms, 20ms]}
 baseline: {link-delay: 10ms}
 measure: {warmup: 100ms, duration: 50ms, repetitions: 1}`, func(o *options) {
-		o.experiment.Measure.FixedDuration = false
+		o.experiment.Measure.DurationRange = experiment.AnyLength()
 		o.run.Experiment.MaxRegression = 0.1
 	})
 	require.NoError(t, err)
@@ -252,7 +253,7 @@ func TestOpenLoopKeepsItsRateOverALongLink(t *testing.T) {
 name: x
 fixed: {topology: simulated, cores: 0, rate: 1000, link-delay: 100ms}
 measure: {warmup: 300ms, duration: 500ms, repetitions: 1}`, func(o *options) {
-		o.experiment.Measure.FixedWarmup = false // it has to outlast slow start
+		o.experiment.Measure.WarmupRange = experiment.AnyLength() // it has to outlast slow start
 	})
 	trial := &run.Trials[0]
 	require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
@@ -281,7 +282,7 @@ func TestTCPBufferMatchesArithmetic(t *testing.T) {
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, link-delay: 100ms, value-size: 64KiB, keys: 1}
 include: [{tcp-buffer: 256KiB, clients: 8}, {rate: 50, arrivals: even}]
-measure: {warmup: 10ms, duration: 2s, repetitions: 1}`, func(o *options) { o.experiment.Measure.FixedWarmup = false })
+measure: {warmup: 10ms, duration: 2s, repetitions: 1}`, func(o *options) { o.experiment.Measure.WarmupRange = experiment.AnyLength() })
 	require.NoError(t, err)
 	require.Len(t, run.Trials, 2)
 	for _, trial := range run.Trials {

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
@@ -75,7 +76,7 @@ func (s *slowStore) Close() error { return nil }
 // asBuiltIn makes the values of an experiment count as defaults that the user did not set.
 func asBuiltIn(o *options) {
 	o.experiment.InFile = nil
-	o.experiment.Measure.FixedWarmup = false
+	o.experiment.Measure.WarmupRange = experiment.AnyLength()
 }
 
 // flakyStore has the shortcomings of many real services: every hundredth call fails, it limits the

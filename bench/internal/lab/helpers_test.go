@@ -82,7 +82,7 @@ func executeSource(t *testing.T, source string, change func(*options)) (*results
 	t.Helper()
 	e, err := experiment.Parse([]byte(source), "test.yaml", targets)
 	require.NoError(t, err)
-	e.Measure.FixedDuration = true
+	e.Measure.FixDuration(e.Measure.Duration)
 	e.Measure.FixedRepetitions = true
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)

@@ -41,8 +41,8 @@ func newTestLab(t *testing.T, source string, s target.System) *Lab {
 	require.NoError(t, targets.AddSystem(s))
 	e, err := experiment.Parse([]byte("name: x\n"+source), "x.yaml", targets)
 	require.NoError(t, err)
-	e.Measure.FixedWarmup = true
-	e.Measure.FixedDuration = true
+	e.Measure.FixWarmup(e.Measure.Warmup)
+	e.Measure.FixDuration(e.Measure.Duration)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))

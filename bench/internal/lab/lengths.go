@@ -9,53 +9,60 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// minWindowLatencies is the number of mean latencies below which a window is too short for a verdict.
-const minWindowLatencies = 4
+const (
+	// minWindowLatencies is the number of mean latencies below which a window is too short for a verdict.
+	minWindowLatencies = 4
+	// In real time, slow operations extend the lengths of a closed loop up to these limits.
+	maxExtendedWarmup = 10 * time.Second
+	maxExtendedWindow = 20 * time.Second
+	// minOpenLoopWindow lets a slight overload build a queue that can be told from a stall.
+	minOpenLoopWindow = overloadDivisor * minOverloadDelay
+)
 
-// plannedWarmup returns a variant's warm-up before its pace is known.
-func (p *Planner) plannedWarmup(s *experiment.Settings) time.Duration {
+// PlannedWarmup returns a variant's warm-up before its load has counted anything.
+func (p *Planner) PlannedWarmup(s *experiment.Settings) time.Duration {
 	measure := &p.experiment.Measure
-	if measure.FixedWarmup || measure.Warmup == 0 {
+	if measure.WarmupRange.IsFixed() || measure.Warmup == 0 {
 		return measure.Warmup
 	}
 	return max(measure.Warmup, s.SlowStartTime())
 }
 
-// planLoad returns a variant's load with its planned lengths, and says which of them may still
-// change.
+// planLoad returns a variant's load with its planned lengths, and the ranges within which they may change.
 func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Duration) load.Config {
 	measure := &p.experiment.Measure
 	cfg := s.LoadConfig()
-	cfg.Warmup = p.plannedWarmup(s)
+	cfg.Warmup = p.PlannedWarmup(s)
 	cfg.Duration = window
-	if p.hasEvents { // they are timed for the planned lengths
-		return cfg
-	}
 
-	cfg.ExtendsWarmup = !measure.FixedWarmup
-	cfg.ExtendsWindow = !measure.FixedDuration && kind != results.TrialProfile
-	if s.IsSimulated() {
-		cfg.Sizing = s.Sizing()
-		cfg.Sizing.SetsInterval = cfg.ExtendsWindow && !p.experiment.IsExplicit("interval")
+	switch {
+	case p.hasEvents: // they are timed for the planned lengths
+	case s.IsSimulated():
+		minWarmup, minWindow := minCountedLengths(s, &cfg)
+		if cfg.Warmup > 0 {
+			cfg.WarmupRange = measure.WarmupRange.Narrow(minWarmup, load.MaxCountedWarmup)
+		}
+		cfg.DurationRange = measure.DurationRange.Narrow(minWindow, load.MaxCountedWindow)
+		cfg.Counting = &load.Counting{SetsInterval: !cfg.DurationRange.IsFixed() && !p.experiment.IsExplicit("interval")}
+	case cfg.Rate == 0: // an open loop counts its operations however late they complete
+		cfg.WarmupRange = measure.WarmupRange.Narrow(cfg.Warmup, maxExtendedWarmup)
+		cfg.DurationRange = measure.DurationRange.Narrow(window, maxExtendedWindow)
 	}
-	if cfg.Rate > 0 {
-		fixOpenLoopLengths(&cfg)
+	if kind == results.TrialProfile {
+		cfg.DurationRange = load.LengthRange{}
 	}
 	return cfg
 }
 
-// fixOpenLoopLengths decides the lengths of an open loop in advance. It counts its operations however late
-// they complete, and under overload its latency grows with the window.
-func fixOpenLoopLengths(cfg *load.Config) {
-	if cfg.Sizing != nil {
-		// In a shorter window, a slight overload would not build a queue that can be told from a stall.
-		const minWindow = overloadDivisor * minOverloadDelay
-		warmup, window := cfg.LengthsFor(load.Pace{Throughput: cfg.Rate})
-		cfg.Warmup = max(warmup, cfg.Warmup)
-		cfg.Duration = max(window, min(cfg.Duration, minWindow))
+// minCountedLengths returns how much of its planned lengths a simulated load keeps, whatever it has counted.
+func minCountedLengths(s *experiment.Settings, planned *load.Config) (warmup, window time.Duration) {
+	switch {
+	case len(s.Cluster.PerNode) > 0: // it takes seconds to see a follower fall behind
+		return planned.Warmup, planned.Duration
+	case planned.Rate > 0:
+		return planned.Warmup, min(planned.Duration, minOpenLoopWindow)
 	}
-	cfg.ExtendsWarmup = false
-	cfg.ExtendsWindow = false
+	return s.SlowStartTime(), min(planned.Duration, load.MinCountedLength)
 }
 
 // lengths holds the warm-up and the window that a trial has got.
@@ -92,8 +99,8 @@ func (t *trial) adoptLengths(cfg *load.Config) {
 	if l := t.pairedLengths[t.job.pairing()]; l != (lengths{}) {
 		cfg.Warmup = l.Warmup
 		cfg.Duration = l.Window
-		cfg.ExtendsWarmup = false
-		cfg.ExtendsWindow = false
+		cfg.WarmupRange = load.LengthRange{}
+		cfg.DurationRange = load.LengthRange{}
 	}
 }
 
@@ -118,4 +125,16 @@ func (t *trial) checkWindow(rec *load.Recording) (w results.Warning, applies boo
 	}
 	w.Estimate.Center = (load.WindowLatencies * (latency + cfg.ThinkTime)).Seconds()
 	return w, true
+}
+
+// shortfallWarning words what a load lacked when its budget ran out.
+func shortfallWarning(rec *load.Recording) results.Warning {
+	s := rec.Shortfall
+	phase, flag, length := "window", "--duration", rec.Window()
+	if s.InWarmup {
+		phase, flag, length = "warm-up", "--warmup", rec.Config.Warmup
+	}
+	w := results.WarnBudgetSpent.New("phase", phase, "flag", flag, "needed", s.Needed, "name", s.Name)
+	w.Estimate.Center = length.Seconds() * float64(s.Needed) / float64(max(1, s.Count))
+	return w
 }

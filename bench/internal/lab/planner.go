@@ -18,7 +18,7 @@ import (
 const maxBatchSize = 24
 
 // Planner knows what the trials of an experiment need: which of them fit into one batch, how much
-// memory their nodes get, and how long they take. All of that follows from the settings.
+// memory their nodes get, and how long they may last. All of that follows from the settings.
 type Planner struct {
 	experiment *experiment.Experiment
 	matrix     *experiment.Matrix

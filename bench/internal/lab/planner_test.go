@@ -78,6 +78,7 @@ func TestWhichLoadsWarmUpTheHeaps(t *testing.T) {
 		"fixed: {value-size: 16KiB}":                          true,
 		"fixed: {value-size: 4MiB, link-bandwidth: 1000MB/s}": true,
 		"fixed: {value-size: 4MiB, link-bandwidth: 10MB/s}":   false,
+		"fixed: {value-size: 16KiB, link-delay: 20ms}":        false,
 		"fixed: {value-size: 256}":                            false,
 		"fixed: {value-size: 4MiB, op: get}":                  false,
 		"fixed: {value-size: 4MiB, rate: 10}":                 false,
@@ -122,23 +123,22 @@ func TestWhichLengthsAreExtended(t *testing.T) {
 		"vary: {events: [none, join at 1s]}": {},
 	} {
 		cfg := newTestTrial(newTestPlanner(t, source), 0, 1).loadConfig()
-		assert.Equal(t, want.warmup, cfg.ExtendsWarmup, source)
-		assert.Equal(t, want.window, cfg.ExtendsWindow, source)
+		assert.Equal(t, want.warmup, !cfg.WarmupRange.IsFixed(), source)
+		assert.Equal(t, want.window, !cfg.DurationRange.IsFixed(), source)
 	}
 }
 
-// A value takes a second on this hardware, also in the preload, but that of a get crosses no link.
-func TestCostIncludesExtensions(t *testing.T) {
-	const preload, extended, planned = 1, 3 + 10 + 1, 0.5 + 2
-	for settings, want := range map[string]float64{
-		"link-bandwidth: 100kB/s, op: put": preload + extended,
-		"link-bandwidth: 100kB/s, op: get": preload + planned,
-		"nic-bandwidth: 200kB/s, op: put":  preload + extended,
-		"nic-bandwidth: 100kB/s, op: get":  2*preload + extended,
+func TestSimulationKeepsItsMinimumLengths(t *testing.T) {
+	const ms = time.Millisecond
+	for settings, want := range map[string]lengths{
+		"clients: 4":                   {Window: 50 * ms},
+		"clients: 1, link-delay: 75ms": {Warmup: 300 * ms, Window: 50 * ms},
+		"rate: 10":                     {Warmup: 500 * ms, Window: 2 * time.Second},
+		"cores@3: 1":                   {Warmup: 500 * ms, Window: 10 * time.Second},
 	} {
-		p := newTestPlanner(t, "fixed: {clients: 1, keys: 1, value-size: 100000, "+settings+"}")
-		b := Batch{Jobs: []Job{{Variant: &p.matrix.Variants[0]}}, Window: p.experiment.Measure.Duration}
-		assert.InDelta(t, want, p.Cost([]Batch{b}).Seconds(), 0.5, settings)
+		p := newTestPlanner(t, "fixed: {topology: simulated, "+settings+"}")
+		cfg := p.planLoad(&p.matrix.Variants[0].Settings, results.TrialMeasured, 10*time.Second)
+		assert.Equal(t, want, lengths{Warmup: cfg.WarmupRange.Min, Window: cfg.DurationRange.Min}, settings)
 	}
 }
 
@@ -146,19 +146,6 @@ func TestEstimatesFollowTheDiskBandwidth(t *testing.T) {
 	p := newTestPlanner(t, "fixed: {clients: 4, keys: 10, value-size: 1MB, inflight-bytes: 40MB, storage: wal, "+
 		"disk-bandwidth: 4MB/s, disk-bandwidth@3: 2MB/s}")
 	s := &p.matrix.Variants[0].Settings
-	assert.InDelta(t, 1, estimateLatency(s).Seconds(), 0.01, "the quorum avoids node 3")
 	assert.Equal(t, 5*time.Second, snapshotTime(s))
 	assert.Equal(t, 20*time.Second, diskBacklogTime(s))
-}
-
-func TestCostOfASimulationFollowsItsWork(t *testing.T) {
-	cost := func(settings string) time.Duration {
-		p := newTestPlanner(t, "measure: {duration: 1m}\nfixed: {topology: simulated, "+settings+"}")
-		return p.Cost([]Batch{{Jobs: []Job{{Variant: &p.matrix.Variants[0], Repetition: 1}}, Window: time.Minute}})
-	}
-	light := cost("rate: 100")
-	assert.Less(t, light, time.Minute/4)
-	for _, heavy := range []string{"rate: 10000", "rate: 100, value-size: 1MiB", "rate: 100, keys: 5000000"} {
-		assert.Greater(t, cost(heavy), 4*light, heavy)
-	}
 }

@@ -32,7 +32,6 @@ type simulation struct {
 
 	mu         sync.Mutex
 	unreported []Activity
-	completed  time.Duration // part of its Planner.Cost
 }
 
 // simulationKey identifies a trial within its run.
@@ -63,17 +62,6 @@ func (s *simulation) takeActivities() []Activity {
 	return activities
 }
 
-// completedCost returns the value for Activity.Completed.
-func (l *Lab) completedCost() time.Duration {
-	var total time.Duration
-	for _, s := range l.simulations {
-		s.mu.Lock()
-		total += s.completed
-		s.mu.Unlock()
-	}
-	return total
-}
-
 // measureSimulated measures the only job of a batch in virtual time.
 func (l *Lab) measureSimulated(ctx context.Context, b *Batch) ([]results.Trial, error) {
 	job := b.Jobs[0]
@@ -99,7 +87,6 @@ func (l *Lab) measureSimulated(ctx context.Context, b *Batch) ([]results.Trial, 
 		isDone := s.isDone() // only then are the following activities the last ones
 		for _, a := range s.takeActivities() {
 			if b.Report != nil {
-				a.Completed = l.completedCost()
 				b.Report(a)
 			}
 		}
@@ -185,18 +172,20 @@ func (l *Lab) startSimulation(ctx context.Context, b *Batch, job Job, attempt in
 	ctx, kill := context.WithCancel(ctx)
 	s := &simulation{dir: dir, kill: kill, done: make(chan struct{})}
 
-	cost := l.planner.batchCost(&Batch{Jobs: []Job{job}, Window: b.Window})
 	started := time.Now()
+	loadStarted := started
 	receive := func(m simulatorMessage) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if m.Result != nil {
 			s.result = *m.Result
-			s.completed = cost
 			return
 		}
 		if m.Interim != nil {
-			s.completed = scale(cost, m.Fraction)
+			if m.Interim.Fraction == 0 {
+				loadStarted = time.Now()
+			}
+			m.Interim.Elapsed = time.Since(loadStarted)
 		}
 		if m.Keys != nil {
 			m.Keys.Elapsed = time.Since(started)

@@ -48,7 +48,6 @@ type simulatorMessage struct {
 	Interval load.Interval
 	Keys     *KeyProgress
 	Interim  *Interim
-	Fraction float64 // of the trial's real time that has passed; valid with Interim
 	Result   *simulatorResult
 }
 
@@ -83,8 +82,7 @@ func (r *simulatorRequest) measure(ctx context.Context, host *bubble.Host[simula
 
 	planner := NewPlanner(&r.Excerpt.Experiment, matrix, 0)
 	planner.hasEvents = r.HasEvents
-	settings := job.Variant.Settings // a copy, because the lab may correct them during a pulse
-	progress := &tracker{settings: &settings, config: planner.planLoad(&settings, job.Kind, r.Batch.Window)}
+	progress := &tracker{}
 	host.StartPulse(pulseInterval, progress.pulse)
 	r.Batch.Report = func(a Activity) {
 		progress.observe(a.Interval)

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
 )
@@ -13,16 +12,13 @@ import (
 // tracker tells at any moment how far a simulated trial has got, because a single interval of virtual time
 // may take minutes. It is safe for concurrent use.
 type tracker struct {
-	settings *experiment.Settings
-
 	keys       atomic.Int64 // that have been preloaded
 	operations atomic.Int64 // that the load has completed
 
 	mu        sync.Mutex
 	totalKeys int
-	config    load.Config
 	loadStart time.Time // zero until the warm-up begins
-	loadEnd   time.Time // zero until the window begins
+	loadEnd   time.Time // as far as it is known
 
 	countedAt  time.Time // when the throughput was last computed
 	counted    int64     // keys and operations at that time
@@ -39,8 +35,8 @@ func (t *tracker) follow(task *generator.Task) {
 		t.totalKeys = task.Load.Keys
 	case generator.Measure:
 		task.Load.Completed = &t.operations
-		t.config = task.Load
 		t.loadStart = time.Now()
+		t.loadEnd = t.loadStart.Add(task.Load.Warmup + task.Load.Duration)
 	default:
 		task.Load.Completed = nil // a read-back copies the configuration of the load
 		return
@@ -53,8 +49,8 @@ func (t *tracker) follow(task *generator.Task) {
 func (t *tracker) observe(iv load.Interval) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if iv.BeginsWindow() {
-		t.loadEnd = time.Now().Add(iv.Window)
+	if iv.Remaining > 0 {
+		t.loadEnd = time.Now().Add(iv.Remaining)
 	}
 }
 
@@ -73,30 +69,11 @@ func (t *tracker) pulse() simulatorMessage {
 		t.countedAt = now
 	}
 
-	m := simulatorMessage{Interim: &Interim{Throughput: t.throughput}, Fraction: t.fractionLocked(now)}
+	m := simulatorMessage{Interim: &Interim{Throughput: t.throughput}}
 	if t.loadStart.IsZero() {
 		m.Keys = &KeyProgress{Action: actionLoading, Done: int(t.keys.Load()), Total: t.totalKeys}
+	} else {
+		m.Interim.Fraction = min(1, float64(now.Sub(t.loadStart))/float64(t.loadEnd.Sub(t.loadStart)))
 	}
 	return m
-}
-
-// fractionLocked returns the part of the trial's cost that is behind it, at the pace of the load so far.
-func (t *tracker) fractionLocked(now time.Time) float64 {
-	s := t.settings
-	pace := estimatePace(s)
-	var elapsed time.Duration
-	if operations := t.operations.Load(); operations > 0 && now.After(t.loadStart) {
-		elapsed = now.Sub(t.loadStart)
-		pace = paceAt(s, float64(operations)/elapsed.Seconds())
-	}
-	length := t.loadEnd.Sub(t.loadStart)
-	if t.loadEnd.IsZero() {
-		warmup, window := t.config.LengthsFor(pace)
-		length = max(warmup, elapsed) + window
-	}
-
-	cost := func(keys int, length time.Duration) float64 {
-		return float64(simulatedStartCost + simulatedPreloadCost(s, keys) + simulatedLoadCost(s, pace, length))
-	}
-	return min(1, cost(int(t.keys.Load()), elapsed)/cost(t.totalKeys, length))
 }

@@ -29,7 +29,7 @@ func TestTrackerSeesProgressWithinIntervals(t *testing.T) {
 	s := &p.matrix.Variants[0].Settings
 	cfg := p.planLoad(s, results.TrialMeasured, time.Second)
 	synctest.Test(t, func(t *testing.T) {
-		progress := &tracker{settings: s, config: cfg}
+		progress := &tracker{}
 		go func() {
 			for _, kind := range []generator.Kind{generator.Preload, generator.Measure} {
 				task := &generator.Task{Kind: kind, Load: cfg, OnInterval: progress.observe}
@@ -39,17 +39,14 @@ func TestTrackerSeesProgressWithinIntervals(t *testing.T) {
 			}
 		}()
 
-		fraction := 0.0
 		for i := range 6 {
 			time.Sleep(451 * time.Millisecond)
 			m := progress.pulse()
 			assert.Equal(t, i < 2, m.Keys != nil, i)
 			assert.InEpsilon(t, 400, m.Interim.Throughput, 0.2, i)
-			assert.Greater(t, m.Fraction, fraction, i)
-			fraction = m.Fraction
+			assert.InDelta(t, max(0, 0.451*float64(i+1)-1)/2, m.Interim.Fraction, 0.03, i)
 		}
-		assert.Less(t, fraction, 1.0)
 		time.Sleep(time.Second)
-		assert.InDelta(t, 1, progress.pulse().Fraction, 0)
+		assert.InDelta(t, 1, progress.pulse().Interim.Fraction, 0)
 	})
 }

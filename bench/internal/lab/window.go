@@ -83,6 +83,14 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	defer stopSampler()
 	sampler.Go(func() { followers.Run(samplerCtx) })
 
+	counted := make(chan struct{})
+	if counting := task.Load.Counting; counting != nil {
+		setbacks := t.newSetbackMonitor(ctx)
+		sampler.Go(func() { setbacks.run(samplerCtx) })
+		counting.Setbacks = setbacks.latest
+		counting.OnWindowEnd = func() { close(counted) }
+	}
+
 	monitorCtx, stopMonitor := context.WithCancel(ctx)
 	defer stopMonitor()
 	var monitor sync.WaitGroup
@@ -99,7 +107,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 				profiler.SetWindow(iv.Window)
 				profiler.Start(monitorCtx, t.interrupt)
 			}
-			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &cfg, followers) })
+			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &cfg, followers, counted) })
 		}
 		t.report(iv)
 	}
@@ -138,8 +146,9 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 
 // monitorWindow samples all counters at both ends of the window and injects the planned events in
 // between. The events start after the first sample, which would otherwise block on a paused node.
+// The window ends after cfg.Duration, or when counted is closed.
 func (t *trial) monitorWindow(
-	ctx context.Context, start time.Time, cfg *load.Config, followers *lag.Monitor,
+	ctx context.Context, start time.Time, cfg *load.Config, followers *lag.Monitor, counted <-chan struct{},
 ) measurement {
 	end := start.Add(cfg.Duration)
 	window, cancelWindow := context.WithDeadline(ctx, end)
@@ -156,6 +165,7 @@ func (t *trial) monitorWindow(
 
 	select {
 	case <-window.Done():
+	case <-counted:
 	case <-cfg.Interrupt:
 		cancelWindow()
 		cancelRecovery()

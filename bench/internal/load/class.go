@@ -82,8 +82,8 @@ func (c *Config) PutRatio() float64 {
 	return rest
 }
 
-// writes reports whether the load includes puts, inserts or read-modify-writes.
-func (c *Config) writes() bool { return c.PutRatio() > 0 || c.InsertRatio > 0 || c.RMWRatio > 0 }
+// Writes reports whether the load includes puts, inserts or read-modify-writes.
+func (c *Config) Writes() bool { return c.PutRatio() > 0 || c.InsertRatio > 0 || c.RMWRatio > 0 }
 
 // Reads reports whether the load includes gets, scans or read-modify-writes.
 func (c *Config) Reads() bool { return c.ReadRatio > 0 || c.ScanRatio > 0 || c.RMWRatio > 0 }

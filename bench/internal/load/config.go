@@ -85,11 +85,12 @@ type Config struct {
 	DropsWarmupBacklog bool `json:",omitempty"`
 	// Duration is the length of the measurement window.
 	Duration time.Duration
-	// ExtendsWarmup and ExtendsWindow let Run extend Warmup and Duration for slow operations. They
-	// require a closed loop.
-	ExtendsWarmup, ExtendsWindow bool
-	// Sizing, if not nil, changes the rules by which these two choose the lengths.
-	Sizing *Sizing `json:",omitempty"`
+	// WarmupRange and DurationRange let Run adapt Warmup and Duration, which they must include unless they are
+	// fixed. In an open loop, that requires Counting.
+	WarmupRange, DurationRange LengthRange
+	// Counting, if not nil, makes Run choose from these ranges by its counts instead of the latency alone. It
+	// requires virtual time.
+	Counting *Counting `json:"-"`
 	// Interrupt, if it is closed during the window, ends the window at once and without a drain. The
 	// operations in flight then count neither as acknowledged nor as failed. Only Run uses it.
 	Interrupt <-chan struct{} `json:"-"`
@@ -145,4 +146,7 @@ func (c *Config) thinks() bool { return c.ThinkTime > 0 && !c.isOpenLoop() }
 
 func (c *Config) mixesSizes() bool { return c.Large.Size > 0 || len(c.ValueSizes) > 0 }
 
-func (c *Config) isExtensible() bool { return c.ExtendsWarmup || c.ExtendsWindow }
+func (c *Config) hasFixedLengths() bool { return c.WarmupRange.IsFixed() && c.DurationRange.IsFixed() }
+
+// countsWindow reports whether the length of the window is unknown until it ends.
+func (c *Config) countsWindow() bool { return c.Counting != nil && !c.DurationRange.IsFixed() }

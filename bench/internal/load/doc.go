@@ -59,10 +59,17 @@
 //
 // # Slow operations
 //
-// With Config.ExtendsWarmup, the warm-up of a closed loop continues until it has lasted 3 times the
-// mean latency of its slowest [Class], up to 10 s. With Config.ExtendsWindow, the window lasts at
-// least 10 times that latency, up to 20 s. Neither interrupts the load. With Config.Sizing, both may
-// last minutes, or end early once they have enough operations; see [Config.LengthsFor].
+// Within Config.WarmupRange, the warm-up of a closed loop continues until it has lasted 3 times the mean
+// latency of its slowest [Class]. Within Config.DurationRange, the window lasts at least 10 times that
+// latency. Neither interrupts the load.
+//
+// # Counted lengths
+//
+// With Config.Counting, each of the two ends on what it has counted. It ends before its planned length if it
+// has plenty of operations, and continues beyond that while it lacks those latencies, operations of the
+// rarest kind, or a [Setback] that matters. A budget of work bounds both, and Recording.Shortfall says what
+// was missing if it ran out. A steady throughput never ends either: a target can be steady at twice its true
+// speed until its first setback.
 //
 // # Staggered starts
 //

@@ -27,7 +27,7 @@ type execution struct {
 	// window starts and ends at Never until setWindow has closed hasWindow.
 	window    atomic.Pointer[window]
 	hasWindow chan struct{}
-	// cut is done once cutWindow has moved the end of the window, or the execution has stopped.
+	// cut is done once the window of Run has ended, which may be before its time, or the execution has stopped.
 	cut       context.Context
 	signalCut context.CancelFunc
 	// origin is the time from which the histories count: the planned start of the pool's first window.
@@ -51,9 +51,8 @@ type execution struct {
 	// operation to the end of its last.
 	busyTime atomic.Int64
 	edges    edges
-	// warmupTimes covers the operations that start before the window, if the lengths depend on
-	// them.
-	warmupTimes classTimes
+	// classTimes covers the operations on which the lengths depend.
+	classTimes  classTimes
 	lastOverrun atomic.Uint64 // when the last operation in maxOverrun completed
 	growth      growth
 	stagger     stagger
@@ -80,7 +79,6 @@ func (e *execution) now() time.Duration { return time.Since(e.base) }
 // It calls monitor while they run, and stops them if monitor fails.
 func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	if e.pacer != nil {
-		e.due = e.cfg.countDue(e.windowStart(), e.windowEnd())
 		// With the default scheduler slices, a client whose operation is due would wait for the
 		// nodes that share its cores. A closed loop has no schedule to keep, so there short slices
 		// would only preempt the nodes more often.
@@ -155,6 +153,9 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 		e.recording.MaxOverrun[class] = time.Duration(e.maxOverrun[class].Load())
 	}
 	if e.pacer != nil {
+		if err == nil {
+			e.due = e.cfg.countDue(e.windowStart(), e.windowEnd())
+		}
 		e.recording.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd())
 	} else {
 		e.recording.Unfinished += uint64(e.unfinished.Load())
@@ -177,7 +178,7 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 		e.recovered.Store(ctx.Err() == nil)
 	}
 	if e.pacer != nil && !e.cfg.DropsBacklog {
-		backlogDeadline := drainStart + min(e.cfg.BacklogTimeout, e.cfg.DrainTimeout)
+		backlogDeadline := drainStart + min(e.backlogTimeout(), e.cfg.DrainTimeout)
 		if e.sleepUntil(ctx, backlogDeadline, nil) && e.pacer.isBehind(e.windowEnd()) {
 			return true
 		}
@@ -185,7 +186,7 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 	// A closed loop may have queued more than a thin link carries within the timeout. That is no
 	// stall as long as the responses keep coming.
 	timeout := e.cfg.DrainTimeout
-	if e.cfg.Sizing != nil && e.pacer == nil { // a single operation may take longer
+	if e.cfg.Counting != nil && e.pacer == nil { // a single operation may take longer
 		timeout = max(timeout, min(e.window.Load().length(), MaxLatency))
 	}
 	for e.sleepUntil(ctx, drainStart+timeout, nil) {
@@ -196,6 +197,14 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 		drainStart = last
 	}
 	return false
+}
+
+// backlogTimeout returns the Config.BacklogTimeout that applies to the window.
+func (e *execution) backlogTimeout() time.Duration {
+	if c := e.cfg.Counting; c != nil && c.BacklogTimeout != nil {
+		return c.BacklogTimeout(e.window.Load().length())
+	}
+	return e.cfg.BacklogTimeout
 }
 
 // sleepUntil reports whether the deadline was reached before ctx was done or interrupt was closed.
@@ -275,20 +284,20 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		if due >= e.windowEnd() && !needsFirstSample {
 			return
 		}
-		if e.cfg.DropsBacklog && ready >= e.windowEnd()+e.cfg.BacklogTimeout {
+		if e.cfg.DropsBacklog && ready-e.windowEnd() >= e.backlogTimeout() {
 			return
 		}
 		start := ready
 		if due > ready {
-			if schedule.Wait(due-e.now()) != nil && (ctx.Err() != nil || due >= e.windowEnd()) {
+			if schedule.Wait(due-e.now()) != nil && ctx.Err() != nil || due >= e.windowEnd() {
 				return
 			}
 			start = e.now()
 		}
 
-		sizesWindow := start < e.windowStart() && e.cfg.isExtensible()
+		sizesWindow := start < e.windowStart() && !e.cfg.hasFixedLengths() || e.cfg.countsWindow()
 		if sizesWindow {
-			e.warmupTimes.begin(op.class(), start)
+			e.classTimes.begin(op.class(), start)
 		}
 		var result Result
 		var end time.Duration
@@ -299,7 +308,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			result, end = e.send(ctx, client, sender, work.keyIndex, op, start)
 		}
 		if sizesWindow {
-			e.warmupTimes.end(op.class(), end)
+			e.classTimes.end(op.class(), end, e.cfg.bytesOf(op, &result))
 		}
 		e.growth.endOperation(end, result.Err)
 		e.complete(client, op.class(), due, start, end, result.Err)
@@ -369,8 +378,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 
 // addCrossing takes an acknowledged operation that crosses an edge of the window.
 func (e *execution) addCrossing(op *Op, result *Result, due, end time.Duration) {
-	c := crossing{class: op.class(), start: due, end: end}
-	c.bytes = float64(valueBytes(op, result)) + e.cfg.scannedBytes(uint64(result.Scanned))
+	c := crossing{class: op.class(), start: due, end: end, bytes: e.cfg.bytesOf(op, result)}
 	for i := range e.recorder.shards {
 		c.overtaken += float64(e.recorder.shards[i].innerBytes.Load())
 	}

@@ -121,7 +121,7 @@ func (p *Pool) runSlice(ctx context.Context, e *execution) (Interval, error) {
 	length := e.window.Load().length()
 	iv := Interval{Offset: p.recording.Window(), Length: length, Warmup: length == 0}
 	if iv.Warmup {
-		iv.SlowestLatency = e.warmupTimes.slowest(e.now())
+		iv.SlowestLatency = e.classTimes.slowest(e.now())
 	}
 	if e.atLeastOne {
 		iv.Length = time.Duration(e.busyTime.Load()) / time.Duration(len(p.senders))

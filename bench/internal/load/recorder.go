@@ -185,6 +185,11 @@ func valueBytes(op *Op, result *Result) uint64 {
 	return uint64(len(op.Value))
 }
 
+// bytesOf returns an operation's part of Recording.ValueBytes.
+func (c *Config) bytesOf(op *Op, result *Result) float64 {
+	return float64(valueBytes(op, result)) + c.scannedBytes(uint64(result.Scanned))
+}
+
 // scannedBytes returns the size of the values of so many scanned keys, each of which has the mean
 // size.
 func (c *Config) scannedBytes(keys uint64) float64 {

@@ -17,6 +17,8 @@ type Recording struct {
 	Start, End time.Time
 	// Interrupted reports that Config.Interrupt has ended the window early.
 	Interrupted bool
+	// Shortfall is what a counted window lacked, or else its warm-up. It is nil if neither lacked anything.
+	Shortfall *Shortfall
 	// DrainTime is the time from End to the completion of the last counted operation. It is 0 in a
 	// closed loop.
 	DrainTime time.Duration
@@ -98,10 +100,13 @@ type Interval struct {
 	// Warmup marks an interval of the warm-up. Such intervals are passed to Run's callback but not
 	// recorded, and have no percentiles.
 	Warmup bool
-	// Window is the length of the measurement window, if that begins at the end of this interval.
+	// Window is the length of the measurement window, if that begins at the end of this interval. A window
+	// that ends on its counts has its maximum length here.
 	Window time.Duration
+	// Remaining is the expected time from the end of an interval of [Run] to that of the window.
+	Remaining time.Duration
 	// SlowestLatency is the mean latency of the slowest class, if the interval is a slice of
-	// warm-up and the lengths of the load are extensible.
+	// warm-up and the lengths of the load are not fixed.
 	SlowestLatency time.Duration
 	// Drain marks the interval that follows the window of an open loop.
 	Drain bool

@@ -30,15 +30,16 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 	}
 
 	e := s.newExecution(cfg.Warmup)
-	if !cfg.isExtensible() {
+	if cfg.hasFixedLengths() {
 		e.setWindow(cfg.Warmup, cfg.Duration)
 	}
 	var recordedUntil time.Duration
-	err = e.drive(ctx, func() (err error) {
-		if err := e.warmUp(s.ctx, onInterval); err != nil {
+	err = e.drive(ctx, func() error {
+		expected, err := e.warmUp(s.ctx, onInterval)
+		if err != nil {
 			return err
 		}
-		recordedUntil, err = e.recordIntervals(s.ctx, onInterval)
+		recordedUntil, err = e.recordIntervals(s.ctx, expected, onInterval)
 		return err
 	})
 	w := *e.window.Load()
@@ -47,11 +48,11 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 		w.end = min(w.end, time.Duration(e.interruptedAt.Load()))
 		s.recording.Interrupted = true
 		s.recording.Unfinished = 0
-		s.due = 0
 	case err != nil:
 		return nil, err
 	}
 	s.recording.End = s.recording.Start.Add(w.length())
+	s.recording.Config.BacklogTimeout = e.backlogTimeout()
 
 	// What remains is the last interval of a closed loop, or the drain of an open loop.
 	last := Interval{Offset: recordedUntil - w.start, Length: w.end - recordedUntil}
@@ -97,43 +98,62 @@ func WarmUp(ctx context.Context, cfg Config, target Target, operations uint64, t
 // recordIntervals records the intervals of the window as they pass, and returns the end of the last
 // one that it recorded. It leaves the last interval of a closed loop to the caller, because the
 // clients may not have recorded their final operations yet.
-func (e *execution) recordIntervals(ctx context.Context, onInterval func(Interval)) (time.Duration, error) {
-	w := e.window.Load()
-	e.recording.Start = e.base.Add(w.start)
-	start := w.start
-	for start < w.end {
-		end := min(start+e.cfg.intervalIn(w), w.end)
-		select {
-		case <-time.After(end - e.now()):
-		case <-e.cfg.EndWindow:
-			w = e.cutWindow()
-			end = min(end, w.end)
-		case <-e.cfg.Interrupt:
-			e.interruptedAt.Store(int64(e.now()))
-			return start, cmp.Or(ctx.Err(), errInterrupted)
-		case <-ctx.Done():
-			return start, ctx.Err()
+func (e *execution) recordIntervals(
+	ctx context.Context, expected time.Duration, onInterval func(Interval),
+) (time.Duration, error) {
+	begin := e.windowStart()
+	e.recording.Start = e.base.Add(begin)
+	interval := e.cfg.Interval
+	if c := e.cfg.Counting; c != nil && c.SetsInterval {
+		interval = checkInterval(expected)
+	}
+	counter := e.newWindowCounter(expected)
+
+	start := begin
+	for start < e.windowEnd() {
+		if err := e.passWindow(ctx, start+interval, counter); err != nil {
+			return start, err
 		}
-		if end == w.end && e.pacer == nil {
+		end := min(start+interval, e.windowEnd())
+		if end == e.windowEnd() && e.pacer == nil {
 			break
 		}
-		onInterval(e.endInterval(Interval{Offset: start - w.start, Length: end - start}))
+		remaining := min(counter.expectedEnd, e.windowEnd()) - end
+		onInterval(e.endInterval(Interval{Offset: start - begin, Length: end - start, Remaining: remaining}))
 		start = end
 	}
+	e.signalCut() // an open loop may have claimed operations before it knew the window
 	return start, nil
 }
 
-// cutWindow ends the window now, unless it is over, and returns it.
-func (e *execution) cutWindow() *window {
+// passWindow waits for a time or for the end of the window, which it cuts short if it is asked to.
+func (e *execution) passWindow(ctx context.Context, until time.Duration, counter *windowCounter) error {
+	for {
+		until = min(until, e.windowEnd())
+		select {
+		case <-time.After(min(until, counter.nextCheck) - e.now()):
+		case <-e.cfg.EndWindow:
+			e.cutWindow()
+			return nil
+		case <-e.cfg.Interrupt:
+			e.interruptedAt.Store(int64(e.now()))
+			return cmp.Or(ctx.Err(), errInterrupted)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if until < counter.nextCheck {
+			return nil
+		}
+		counter.check()
+	}
+}
+
+// cutWindow ends the window now, unless it is over.
+func (e *execution) cutWindow() {
 	w := *e.window.Load()
 	// An operation of this very moment may already have been counted.
 	w.end = min(w.end, e.now()+time.Nanosecond)
 	e.window.Store(&w)
 	e.signalCut()
-
 	e.recording.Config.Duration = w.length()
-	if e.pacer != nil {
-		e.due = e.cfg.countDue(w.start, w.end)
-	}
-	return &w
 }

@@ -11,11 +11,11 @@ import (
 
 func TestClientsDoNotStayInStep(t *testing.T) {
 	const latency = 100 * time.Millisecond
-	for _, extends := range []bool{false, true} {
+	for _, longest := range []time.Duration{0, time.Minute} {
 		c := testConfig()
 		c.Clients = 200
 		c.Warmup = 4 * latency
-		c.ExtendsWarmup = extends
+		c.WarmupRange.Max = longest
 		var mu sync.Mutex
 		var phases [4]int
 		r := runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
@@ -34,7 +34,7 @@ func TestClientsDoNotStayInStep(t *testing.T) {
 func TestStaggerStaysOutOfTheWindow(t *testing.T) {
 	c := testConfig()
 	c.Clients = 50
-	for _, c.ExtendsWindow = range []bool{false, true} {
+	for _, c.DurationRange.Max = range []time.Duration{0, time.Minute} {
 		for c.Warmup = 10 * time.Millisecond; c.Warmup < 300*time.Millisecond; c.Warmup += 35 * time.Millisecond {
 			r := runInFakeTime(t, c, fixedLatency(50*time.Millisecond))
 			assert.Equal(t, c.Warmup, r.Config.Warmup)

@@ -71,7 +71,7 @@ func TestThinkTimeEndsWithTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testConfig()
 		c.ThinkTime = time.Hour
-		c.ExtendsWindow = true // the pauses begin before the window is known
+		c.DurationRange.Max = 20 * time.Second // the pauses begin before the window is known
 		r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(time.Millisecond)), nil)
 		require.NoError(t, err)
 		assert.Zero(t, time.Since(r.End))

@@ -9,36 +9,40 @@ import (
 // The lengths to which a closed loop extends its warm-up and its window; see "Slow operations" in the
 // package comment.
 const (
-	warmupLatencies   = 3
-	maxExtendedWarmup = 10 * time.Second
+	warmupLatencies = 3
 	// WindowLatencies is the length of an extended window, in mean latencies of the slowest class.
-	WindowLatencies   = 10
-	maxExtendedWindow = 20 * time.Second
+	WindowLatencies = 10
 	// extensionStep is the resolution of both lengths.
 	extensionStep = 100 * time.Millisecond
 )
 
-// warmupFor returns the length of the warm-up for operations with the given mean latency.
-func (c *Config) warmupFor(latency time.Duration) time.Duration {
-	if !c.ExtendsWarmup {
-		return c.Warmup
-	}
-	return extend(c.Warmup, min(warmupLatencies*latency, maxExtendedWarmup))
+// LengthRange holds the lengths that a warm-up or a window may get in place of its planned one. If both ends are
+// equal, as in the zero value, it keeps the planned length.
+type LengthRange struct{ Min, Max time.Duration }
+
+// IsFixed reports whether the range leaves no choice.
+func (r LengthRange) IsFixed() bool { return r.Min == r.Max }
+
+// Clamp returns the length in the range that is closest to d.
+func (r LengthRange) Clamp(d time.Duration) time.Duration { return min(max(d, r.Min), r.Max) }
+
+// Narrow returns the part of r that lies between two lengths, or else the end of r that is closest to them.
+func (r LengthRange) Narrow(shortest, longest time.Duration) LengthRange {
+	return LengthRange{Min: r.Clamp(shortest), Max: r.Clamp(max(shortest, longest))}
 }
 
-// WindowFor returns the length of the window for operations with the given mean latency. Unlike
-// [Config.LengthsFor], it ignores Config.Sizing.
+// WindowFor returns the length of the window for operations with the given mean latency. Config.Counting
+// must be nil.
 func (c *Config) WindowFor(latency time.Duration) time.Duration {
-	if !c.ExtendsWindow {
-		return c.Duration
-	}
-	return extend(c.Duration, min(WindowLatencies*latency, maxExtendedWindow))
+	return c.windowPhase().length(&tally{latency: latency})
 }
 
 // maxWarmup returns the longest that the warm-up can last.
 func (c *Config) maxWarmup() time.Duration {
-	warmup, _ := c.LengthsFor(Pace{Latency: maxSizedWarmup})
-	return warmup
+	if c.WarmupRange.IsFixed() {
+		return c.Warmup
+	}
+	return c.WarmupRange.Max
 }
 
 // extend returns the planned length if that suffices, and otherwise the needed one, rounded up.
@@ -65,75 +69,86 @@ func (e *execution) setWindow(start, length time.Duration) {
 	close(e.hasWindow)
 }
 
-// warmUp reports the intervals of the warm-up as they pass, and returns when the window begins. If the
-// lengths depend on the latency, it also sets the window.
-func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) error {
+// warmUp reports the intervals of the warm-up as they pass, and returns when the window begins, with the
+// length that it is expected to have. If a length is not fixed, it also sets the window.
+func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time.Duration, error) {
 	var start time.Duration
-	var responses uint64 // including errors, because a target that fails needs no more time
 	for length := e.nextWarmupEnd(0, e.cfg.Warmup); ; {
 		end := min(start+e.cfg.Interval, length)
 		if !e.sleepUntil(ctx, end, nil) {
-			return ctx.Err()
+			return 0, ctx.Err()
 		}
 		iv := e.endInterval(Interval{Length: end - start, Warmup: true})
-		responses += iv.Operations + iv.Errors
 
-		warmup, window := e.neededLengths(responses)
+		t := e.tally()
+		warmup, window := e.neededLengths(&t)
 		if end == length && warmup > length {
 			length = e.nextWarmupEnd(length, warmup)
 		}
 		iv.Offset = start - length
+		iv.Remaining = max(warmup, length) - end + window
 		if end < length {
 			onInterval(iv)
 			start = end
 			continue
 		}
 
-		iv.Window = e.cfg.Duration
-		if responses > 0 { // a longer window would only delay the news of a stall
-			iv.Window = window
+		iv.Window = window
+		if e.cfg.countsWindow() { // it is cut once it has its counts
+			iv.Window = e.cfg.DurationRange.Max
 		}
-		if e.cfg.isExtensible() {
+		if !e.cfg.hasFixedLengths() {
 			// An operation that has ended at this very moment may already have counted as warm-up.
 			e.setWindow(e.now()+time.Nanosecond, iv.Window)
 		}
-		e.recording.Config.Warmup = length
 		e.recording.Config.Duration = iv.Window
+		e.recording.Config.Warmup = length
+		e.recording.Shortfall = e.cfg.warmupPhase().shortfall(&t)
 		onInterval(iv)
-		return nil
+		return window, nil
 	}
 }
 
 // nextWarmupEnd returns when to decide again whether a warm-up that has lasted for elapsed is over.
 func (e *execution) nextWarmupEnd(elapsed, needed time.Duration) time.Duration {
-	if e.cfg.Sizing != nil && e.cfg.ExtendsWarmup { // it may last milliseconds or minutes
-		return min(needed, roundUp(max(elapsed+elapsed/4, minSizedLength)))
+	if r := e.cfg.WarmupRange; e.cfg.Counting != nil && !r.IsFixed() { // it may last milliseconds or minutes
+		return r.Clamp(roundUp(min(needed, max(elapsed+elapsed/checksPerWindow, MinCountedLength))))
 	}
 	return min(needed, max(e.cfg.Warmup, elapsed+extensionStep))
 }
 
-// neededLengths returns the lengths that the pace of the warm-up so far calls for.
-func (e *execution) neededLengths(responses uint64) (warmup, window time.Duration) {
+// neededLengths returns the lengths that the tally of the warm-up so far calls for.
+func (e *execution) neededLengths(t *tally) (warmup, window time.Duration) {
+	_, staggeredAt := e.stagger.progress(t.elapsed)
+	warmup = min(extend(e.cfg.warmupPhase().length(t), staggeredAt+t.latency), e.cfg.maxWarmup())
+	if t.operations == 0 { // a longer window would only delay the news of a stall
+		return warmup, e.cfg.Duration
+	}
+	window = e.cfg.windowPhase().length(t)
+	if e.cfg.countsWindow() && window != e.cfg.Duration {
+		window = e.cfg.DurationRange.Clamp(roundUp(window))
+	}
+	return warmup, window
+}
+
+// slowestLatency returns the mean latency of the slowest class of a closed loop that has had so many
+// responses, or the time from one operation of a client to its next if that is longer.
+func (e *execution) slowestLatency(responses uint64) time.Duration {
 	now := e.now()
-	paused, staggeredAt := e.stagger.progress(now)
+	paused, _ := e.stagger.progress(now)
 	active := now - paused/time.Duration(e.cfg.Clients)
 
 	// This is Little's law, except that no operation can have taken longer than the load so far.
 	clients := float64(e.cfg.Clients)
-	latency := time.Duration(float64(active) * clients / max(clients, float64(responses)))
-	pace := Pace{Latency: max(latency, e.warmupTimes.slowest(now))}
-	if responses > 0 {
-		pace.Throughput = float64(responses) / active.Seconds()
-	}
-
-	warmup, window = e.cfg.LengthsFor(pace)
-	return min(extend(warmup, staggeredAt+pace.Latency), e.cfg.maxWarmup()), window
+	cycle := time.Duration(float64(active) * clients / max(clients, float64(responses)))
+	return max(cycle, e.classTimes.slowest(now))
 }
 
-// classTimes measures the mean latency of each class during the warm-up of a closed loop. It is
-// safe for concurrent use.
+// classTimes counts the responses of each class and measures their mean latency. That includes errors, because
+// a target that fails needs no more time. It is safe for concurrent use.
 type classTimes struct {
 	mu      sync.Mutex
+	bytes   float64 // of the values of all classes
 	classes [numClasses]struct {
 		inFlight, responses int64
 		// elapsed is the sum of the times at which operations ended, less those at which they
@@ -149,12 +164,22 @@ func (t *classTimes) begin(class Class, at time.Duration) {
 	t.classes[class].elapsed -= at
 }
 
-func (t *classTimes) end(class Class, at time.Duration) {
+func (t *classTimes) end(class Class, at time.Duration, bytes float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.bytes += bytes
 	t.classes[class].inFlight--
 	t.classes[class].responses++
 	t.classes[class].elapsed += at
+}
+
+func (t *classTimes) totals() (responses uint64, bytes float64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range t.classes {
+		responses += uint64(c.responses)
+	}
+	return responses, t.bytes
 }
 
 // slowest returns the mean latency of the slowest class by Little's law, which includes the time

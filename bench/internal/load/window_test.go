@@ -44,7 +44,11 @@ func runInFakeTime(t *testing.T, c Config, handle handler) (r *Recording) {
 		})
 		require.NoError(t, err)
 		checkRecording(t, r, f)
-		assert.Equal(t, []time.Duration{r.Config.Warmup, r.Window()}, announced)
+		longest := r.Window()
+		if c.countsWindow() {
+			longest = c.DurationRange.Max
+		}
+		assert.Equal(t, []time.Duration{r.Config.Warmup, longest}, announced)
 		assert.InDelta(t, r.Config.Warmup, r.Start.Sub(f.base), 1)
 	})
 	return r
@@ -109,8 +113,12 @@ func TestSlowOperationsExtendTheLengths(t *testing.T) {
 		c.Keys = 1
 		c.SampledKeys = 1
 		c.Warmup = 300 * ms
-		c.ExtendsWarmup = !tt.fixedWarmup
-		c.ExtendsWindow = !tt.fixedWindow
+		if !tt.fixedWarmup {
+			c.WarmupRange.Max = 10 * time.Second
+		}
+		if !tt.fixedWindow {
+			c.DurationRange.Max = 20 * time.Second
+		}
 		r := runInFakeTime(t, c, tt.handle)
 		assert.Equal(t, tt.warmup, r.Config.Warmup, name)
 		assert.Equal(t, tt.window, r.Window(), name)
@@ -184,10 +192,10 @@ func TestOvertakingDoesNotDistortBytes(t *testing.T) {
 // drain timeout.
 func TestSlowestClassSizesTheWindow(t *testing.T) {
 	c := mixedSizes(1)
-	c.ExtendsWarmup = true
-	c.ExtendsWindow = true
+	c.WarmupRange.Max = 10 * time.Second
+	c.DurationRange.Max = 20 * time.Second
 	r := runInFakeTime(t, c, thinLink(true))
-	assert.Equal(t, maxExtendedWindow, r.Window())
+	assert.Equal(t, c.DurationRange.Max, r.Window())
 	assert.Zero(t, r.Unfinished)
 	assert.InEpsilon(t, 1e6, r.BytesPerSecond(), 0.01)
 }

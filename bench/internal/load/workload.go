@@ -82,7 +82,7 @@ func newWorkload(c *Config, client int, shared *sharedState) *workload {
 	w.seed(client)
 	w.seek(client, 0)
 	switch {
-	case !c.writes():
+	case !c.Writes():
 	case len(c.ValueSizes) > 0:
 		w.value = make([]byte, min(c.ValueSizes.Max(), maxOwnBufferSize))
 	default:

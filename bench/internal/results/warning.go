@@ -29,7 +29,8 @@ type Warning struct {
 	// Estimate is the evidence for a warning, if it has any: the ratio of an A/A control
 	// to its baseline, or of the second half of the trials to the first; the fraction or the bound that
 	// the text states; for WarnCoordinatedOmission, the lowest throughput of any trial; or, for
-	// WarnShortWindow, the seconds that the window should last, and for WarnFollowerTrails those of the lag.
+	// WarnShortWindow and WarnBudgetSpent, the seconds that the phase should last, and for WarnFollowerTrails
+	// those of the lag.
 	Estimate stats.Estimate `json:"estimate,omitzero"`
 }
 

@@ -29,6 +29,7 @@ const (
 	WarnUnfinished         WarningKind = "unfinished"
 	WarnClampedLatency     WarningKind = "clamped-latency"
 	WarnShortWindow        WarningKind = "short-window"
+	WarnBudgetSpent        WarningKind = "budget-spent"
 	WarnInaccurateLatency  WarningKind = "inaccurate-latency"
 	WarnFollowerStalled    WarningKind = "follower-stalled"
 	WarnFollowerTrails     WarningKind = "follower-trails"
@@ -143,6 +144,12 @@ var wordings = []wording{
 		fact: "the window is {{with .pause}}too short for think-time={{.}}" +
 			"{{else}}shorter than {{.latencies}} times the latency{{end}}",
 		remedy: "use a longer --duration",
+	},
+	{
+		kind: WarnBudgetSpent,
+		fact: "the {{.phase}} used up its budget before it had counted {{.needed}} {{.name}}, so the results may " +
+			"not hold in the long run",
+		remedy: "use a longer {{.flag}}",
 	},
 	{
 		kind: WarnNotRecovered,

@@ -50,5 +50,13 @@ func bandwidthShare(config map[string]string, bytesPerS float64) (float64, error
 		saved, _ := strconv.ParseFloat(config["value-compressibility"], 64)
 		written *= 1 - saved
 	}
-	return s.TransferTime(written, 0).Seconds(), nil
+	shareOf := func(bandwidth setting.Rate) float64 {
+		if bandwidth == 0 {
+			return 0
+		}
+		return written / float64(bandwidth)
+	}
+	path := s.WritePath()
+	followers := float64(s.Cluster.Nodes - 1)
+	return max(followers*shareOf(path.NICBandwidth), shareOf(path.LinkBandwidth), shareOf(path.DiskBandwidth)), nil
 }

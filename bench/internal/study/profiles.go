@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,10 +20,6 @@ const (
 	// sampleMargin allows for the tenth of the CPU time that the profiler misses, and for a leader that
 	// is less busy in the profile trial than it was before.
 	sampleMargin = 1.35
-
-	// The typical number of cores that a leader keeps busy, on a machine with two.
-	busyLeaderCores    = 0.7
-	waitingLeaderCores = 0.35 // it waits for an emulated link, or for the next request of an open loop
 
 	// maxProfileNameLength limits the part of a directory's name that describes the variant.
 	maxProfileNameLength = 48
@@ -76,24 +71,14 @@ func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.D
 	return time.Duration(max(1, math.Ceil(seconds))) * time.Second
 }
 
-// estimateProfiles returns the expected duration of each profile trial, before it is known which
-// variants they are for and how busy their leaders are.
-func (r *Repetitions) estimateProfiles() []time.Duration {
-	count := r.profileCount()
-	if count == 0 {
-		return nil
+// plannedProfiles returns the value for Plan.Profiles. It assumes that each leader keeps one core busy.
+func (r *Repetitions) plannedProfiles() []lab.Batch {
+	var batches []lab.Batch
+	for _, v := range r.Runner.Matrix.InRealTime()[:r.profileCount()] {
+		job := lab.Job{Variant: v, Kind: results.TrialProfile}
+		batches = append(batches, lab.Batch{Jobs: []lab.Job{job}, Window: r.profileWindow(v, 1)})
 	}
-	variants := r.Runner.Matrix.InRealTime()
-	var total time.Duration
-	for _, v := range variants {
-		s := &v.Settings
-		cores := busyLeaderCores
-		if s.EmulatesHardware() || s.Load.Rate > 0 || s.Load.ThinkTime > 0 {
-			cores = waitingLeaderCores
-		}
-		total += r.Runner.Planner.TrialTime(v, r.profileWindow(v, cores))
-	}
-	return slices.Repeat([]time.Duration{total / time.Duration(len(variants))}, count)
+	return batches
 }
 
 // profileJobs returns the profile trials that the results so far call for: a baseline and the variant
@@ -149,12 +134,7 @@ func profileDir(v *analysis.VariantSummary) string {
 func (r *Repetitions) Profile(ctx context.Context) error {
 	runner := r.Runner
 	jobs := r.profileJobs()
-	runner.clock.cost = runner.clock.ended // the repetitions may have ended early
-	runner.clock.profiles = nil
-	for _, j := range jobs {
-		runner.clock.profiles = append(runner.clock.profiles, runner.Planner.TrialTime(j.Variant, j.Profile.Window))
-	}
-	runner.expect(0)
+	runner.expect([]lab.Batch{{Jobs: jobs}}) // the repetitions may have ended early
 
 	for _, j := range jobs {
 		// A profile should show as much garbage collection as the measured trials had.
@@ -166,7 +146,6 @@ func (r *Repetitions) Profile(ctx context.Context) error {
 		if err := runner.Measure(ctx, b, nil); err != nil {
 			return err
 		}
-		runner.clock.profiles = runner.clock.profiles[1:]
 	}
 	return nil
 }

@@ -30,78 +30,8 @@ type Progress struct {
 type Status struct {
 	// Done is the number of trials that have ended, and Planned the number that is currently planned.
 	Done, Planned int
-	// Remaining is the estimated time until the run ends, or 0 if the run has outlasted its estimate.
+	// Remaining is the estimated time until the run ends, or 0 if that is unknown.
 	Remaining time.Duration
-}
-
-// clock holds the estimated duration of a plan. It only informs the user, and never decides what is
-// measured.
-type clock struct {
-	began    time.Time       // when the plan was made
-	planned  time.Duration   // without the profiles
-	profiles []time.Duration // for each trial that takes profiles and has not ended yet
-
-	// Progress is measured in the estimated costs of the batches, because these differ widely.
-	cost      time.Duration // of all batches, without the profiles
-	ended     time.Duration // of those that have ended
-	completed time.Duration // ended, plus what is known to be done of the others
-	updated   time.Time     // when completed was set
-}
-
-// advance records how much is done beyond the batches that have ended.
-func (c *clock) advance(cost time.Duration) {
-	c.completed = c.ended + cost
-	c.updated = time.Now()
-}
-
-// endBatch records that a batch with the given cost has ended.
-func (c *clock) endBatch(cost time.Duration) {
-	c.ended += cost
-	c.advance(0)
-}
-
-// remaining extrapolates the time until the run ends from the work that is done. Until there is any, it uses
-// the estimate.
-func (c *clock) remaining() time.Duration {
-	remaining := c.planned - time.Since(c.began)
-	if c.completed > 0 {
-		slowdown := float64(c.updated.Sub(c.began)) / float64(c.completed)
-		remaining = time.Duration(slowdown*float64(max(0, c.cost-c.completed))) - time.Since(c.updated)
-	}
-	for _, d := range c.profiles {
-		remaining += d
-	}
-	return max(0, remaining)
-}
-
-// total returns the expected duration with the profiles, rounded to seconds.
-func (c *clock) total() time.Duration {
-	total := c.planned
-	for _, d := range c.profiles {
-		total += d
-	}
-	return max(time.Second, total.Round(time.Second))
-}
-
-// Estimate returns the expected number of trials of the run and its duration, rounded to seconds. For
-// a schedule that may end early, both are upper bounds.
-func (r *Runner) Estimate() (trials int, duration time.Duration) {
-	plan := r.Plan()
-	c := r.newClock(plan)
-	return plan.countTrials() + len(plan.Profiles), c.total()
-}
-
-// newClock estimates the duration of a plan.
-func (r *Runner) newClock(plan Plan) clock {
-	c := clock{
-		began:    time.Now(),
-		planned:  r.Planner.Cost(plan.Batches).Round(time.Second),
-		profiles: plan.Profiles,
-	}
-	for _, b := range plan.Batches {
-		c.cost += r.Planner.Cost([]lab.Batch{b})
-	}
-	return c
 }
 
 // reporter returns the Report function for a batch with the given number of jobs.
@@ -114,9 +44,7 @@ func (r *Runner) reporter(jobs int) func(lab.Activity) {
 			a.Interval = latest
 		}
 		latest = a.Interval
-		if a.Completed > 0 {
-			r.clock.advance(a.Completed)
-		}
+		r.clock.observe(a)
 		status := Status{Done: len(r.Run.Trials), Planned: r.Run.TrialsPlanned, Remaining: r.clock.remaining()}
 		r.observer.Show(&Progress{Status: status, Activity: a, Running: jobs, Errors: failed})
 	}

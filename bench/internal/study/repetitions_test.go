@@ -206,54 +206,38 @@ func TestFailedVariantIsGivenUp(t *testing.T) {
 	assert.Equal(t, map[string]string{"v02": "no leader"}, s.Run.FailedVariants())
 }
 
-// The time left starts at the estimate, and then follows the trials.
+// The time left starts at the planned lengths, and then follows the trials.
 func TestTimeLeft(t *testing.T) {
-	s := newRunner(t, twoVariants+"measure: {repetitions: 4, profile-duration: 0s}")
-	trials, estimate := s.Estimate()
+	s := newRunner(t, twoVariants+"measure: {warmup: 1s, duration: 2s, repetitions: 4, profile-duration: 0s}")
+	trials := s.Plan().Trials()
 	l := labtest.Lab{Complete: func(lab.Job, *results.Trial) { time.Sleep(time.Minute) }}
 	l.Run(t, s)
-	assert.Equal(t, study.Status{Planned: trials, Remaining: estimate}, l.Progress[0].Status)
-	last := l.Progress[len(l.Progress)-1]
-	assert.Equal(t, trials-1, last.Done)
-	assert.InDelta(t, time.Minute+estimate/time.Duration(trials), last.Remaining, float64(time.Second))
+	assert.Equal(t, study.Status{Planned: trials, Remaining: time.Duration(trials) * 3 * time.Second}, l.Progress[0].Status)
+	for _, p := range l.Progress[1:] {
+		assert.Equal(t, time.Duration(trials-p.Done)*62*time.Second, p.Remaining)
+	}
 }
 
-// The fake lab takes as long as estimated, so a cheap trial must not make the costly ones seem cheap.
-func TestTimeLeftWeighsVariantsByTheirCost(t *testing.T) {
+// A cheap trial must not make the costly ones seem cheap, once each variant has had one.
+func TestTimeLeftFollowsEachVariant(t *testing.T) {
 	s := newRunner(t, "fixed: {topology: simulated, link-delay: 1ms}\nvary: {clients: [1, 256]}\n"+
-		"measure: {duration: 10s, repetitions: 2}")
-	var l labtest.Lab
+		"measure: {duration: 10s, repetitions: 3}")
+	extra := func(j lab.Job) time.Duration { return time.Duration(j.Variant.Settings.Load.Clients) * time.Second }
+	l := labtest.Lab{Complete: func(j lab.Job, _ *results.Trial) { time.Sleep(extra(j)) }}
 	l.Run(t, s)
-	for i, p := range l.Progress {
-		assert.InDelta(t, s.Planner.Cost(l.Batches[i:]), p.Remaining, float64(time.Second))
+	assert.Zero(t, l.Progress[0].Remaining, "virtual seconds say nothing about real ones")
+	var left time.Duration
+	for i := len(l.Batches) - 1; i >= len(s.Matrix.Variants); i-- {
+		left += l.Batches[i].Window + extra(l.Batches[i].Jobs[0])
+		assert.Equal(t, left, l.Progress[i].Remaining)
 	}
 }
 
-func TestEstimateIncludesPreload(t *testing.T) {
-	estimateWith := func(keys string) (int, time.Duration) {
-		e, m := expandWith(t, "throughput", "value-size=256", "keys="+keys)
-		e.Measure.ProfileDuration = 0
-		return study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Estimate()
-	}
-	trials, few := estimateWith("1000")
-	_, many := estimateWith("1500000")
-	assert.InEpsilon(t, 10.0, (many-few).Seconds()/float64(trials), 0.1, "seconds per trial")
-}
-
-// Each built-in experiment stays within its budget for two cores, and has enough repetitions
-// as it is written.
-func TestEstimatesOfBuiltinExperiments(t *testing.T) {
-	maxSeconds := map[string]float64{
-		"quick": 150, "chunk-size": 550, "chunk-size-short": 75, "reads": 150, "wan": 180, "failover": 360,
-		"batching": 260,
-	}
-	for name, limit := range maxSeconds {
+func TestBuiltinExperimentsHaveEnoughRepetitions(t *testing.T) {
+	for _, name := range []string{"quick", "chunk-size", "chunk-size-short", "reads", "wan", "failover", "batching"} {
 		e, m := expandWith(t, name)
 		e.Measure.FixedRepetitions = true
-		s := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m)
-		_, duration := s.Estimate()
-		assert.LessOrEqual(t, duration.Seconds(), limit, name)
-		assert.Empty(t, s.Plan().Warnings, name)
+		assert.Empty(t, study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Plan().Warnings, name)
 	}
 }
 

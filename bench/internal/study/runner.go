@@ -27,7 +27,7 @@ type Runner struct {
 	// Run is the record. The schedule owns its trials and the fields that describe the study, and the
 	// lab those that [lab.New] lists.
 	Run *results.Run
-	// Planner tells what batches will cost.
+	// Planner tells what the trials need.
 	Planner *lab.Planner
 
 	study    Study
@@ -130,7 +130,7 @@ func (r *Runner) begin(dir *results.RunDir, observer Observer) {
 
 // adopt records a plan, and sets the clock by it.
 func (r *Runner) adopt(plan Plan) {
-	r.clock = r.newClock(plan)
+	r.clock.took = map[plannedTrial]time.Duration{}
 	for _, b := range plan.Batches {
 		r.jobs = append(r.jobs, b.Jobs...)
 	}
@@ -143,7 +143,7 @@ func (r *Runner) adopt(plan Plan) {
 		info.Measure[s.Name] = s.String()
 	}
 	r.Run.Warnings.Add(plan.Warnings...)
-	r.expect(plan.countTrials())
+	r.expect(slices.Concat(plan.Batches, plan.Profiles))
 }
 
 // end saves the record of a run whose schedule has returned err.
@@ -166,7 +166,8 @@ func (r *Runner) end(err error) error {
 func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch, []results.Trial) bool) error {
 	hasViolations := func(t results.Trial) bool { return len(t.Violations) > 0 }
 	b.Next = r.jobsAfter(b.Jobs[len(b.Jobs)-1])
-	cost := r.Planner.Cost([]lab.Batch{b})
+	planned := r.plannedTrials(b)
+	r.clock.take(planned)
 	for attempt := 0; ; attempt++ {
 		if err := r.dir.Err(); err != nil {
 			return err
@@ -175,8 +176,9 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch,
 		b.Seed = r.Run.Seed
 		b.Position = len(r.Run.Trials)
 		b.Report = r.reporter(len(b.Jobs))
+		r.clock.begin(planned)
 		trials, err := r.lab.Measure(ctx, b)
-		r.clock.endBatch(cost)
+		r.clock.end()
 
 		if err != nil || retry == nil || slices.ContainsFunc(trials, hasViolations) || !retry(b, trials) {
 			r.record(trials)
@@ -187,7 +189,6 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch,
 			trials[i].Superseded = true
 		}
 		r.Run.TrialsPlanned += len(trials)
-		r.clock.cost += cost
 		r.record(trials)
 	}
 }
@@ -242,9 +243,10 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	r.observer.Notify(notice)
 }
 
-// expect records how many more trials the schedule intends to measure, besides the profiles.
-func (r *Runner) expect(trials int) {
-	r.Run.TrialsPlanned = len(r.Run.Trials) + trials + len(r.clock.profiles)
+// expect records which batches the schedule still intends to measure.
+func (r *Runner) expect(batches []lab.Batch) {
+	r.clock.pending = r.plannedTrials(batches...)
+	r.Run.TrialsPlanned = len(r.Run.Trials) + len(r.clock.pending)
 }
 
 // save writes the run to its directory.

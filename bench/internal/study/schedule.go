@@ -2,7 +2,6 @@ package study
 
 import (
 	"context"
-	"time"
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
@@ -24,9 +23,9 @@ type Plan struct {
 	Options experiment.Measure
 	// Batches are all batches from the start of the run, without the trials that take profiles.
 	Batches []lab.Batch
-	// Profiles holds the expected duration of each trial that takes profiles.
-	Profiles []time.Duration
-	// Note, if not empty, tells the user why the run may end before its estimated duration.
+	// Profiles stand in for the trials that take profiles, whose variants and windows depend on the results.
+	Profiles []lab.Batch
+	// Note, if not empty, tells the user why the run may need fewer trials.
 	Note string
 	// Warnings say what the plan cannot show. They are recorded with the run.
 	Warnings results.Warnings
@@ -38,9 +37,9 @@ type Lab interface {
 	Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error)
 }
 
-// countTrials returns the number of trials in the batches.
-func (p *Plan) countTrials() int {
-	n := 0
+// Trials returns the number of trials, including those that take profiles.
+func (p Plan) Trials() int {
+	n := len(p.Profiles)
 	for _, b := range p.Batches {
 		n += len(b.Jobs)
 	}

@@ -98,7 +98,9 @@ func TestAdaptRepetitions(t *testing.T) {
 		e, m := expandWith(t, "chunk-size-short", strings.Fields(tt.set)...)
 		e.Measure.Repetitions = tt.given.Repetitions
 		e.Measure.Duration = tt.given.Duration
-		e.Measure.FixedDuration = tt.explicit == "duration"
+		if tt.explicit == "duration" {
+			e.Measure.FixDuration(tt.given.Duration)
+		}
 		e.Measure.FixedRepetitions = tt.explicit == "repetitions"
 		given := e.Measure
 		options := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Plan().Options

@@ -106,8 +106,8 @@ func TestClientRunsTasks(t *testing.T) {
 func TestClientAnnouncesAnExtendedWindow(t *testing.T) {
 	task := newTask(t, 1, time.Nanosecond)
 	task.Load.Warmup = time.Nanosecond
-	task.Load.ExtendsWarmup = true
-	task.Load.ExtendsWindow = true
+	task.Load.WarmupRange.Max = 10 * time.Second
+	task.Load.DurationRange.Max = 20 * time.Second
 	var announced time.Duration
 	task.OnInterval = func(iv load.Interval) { announced += iv.Window }
 	got, err := connect(t, serve(t, serveBuiltIn)).Run(t.Context(), task)

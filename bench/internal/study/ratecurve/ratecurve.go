@@ -43,7 +43,7 @@ func Prepare(e *experiment.Experiment) error {
 	e.RateCurve = true
 	e.Baseline = nil
 	m.Extend(minWarmup, 0)
-	if !m.FixedDuration {
+	if !m.DurationRange.IsFixed() {
 		m.Duration = window
 	}
 	if !m.FixedRepetitions {

@@ -40,22 +40,28 @@ const (
 // calls for new ones.
 var fixedSeeds = []uint64{278, 281, 452, 1088, 1672, 2559, 3294, 4196}
 
-// TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.
-// RAFTLAB_LAWS_SEED replaces the fixed seeds with that one, and RAFTLAB_LAWS with so many from
-// there on.
-func TestLaws(t *testing.T) {
-	seeds := fixedSeeds
-	if first := os.Getenv("RAFTLAB_LAWS_SEED"); first != "" {
-		seed, err := strconv.ParseUint(first, 10, 64)
-		require.NoError(t, err)
-		count, err := strconv.ParseUint(cmp.Or(os.Getenv("RAFTLAB_LAWS"), "1"), 10, 64)
-		require.NoError(t, err)
-		seeds = nil
-		for i := range count {
-			seeds = append(seeds, seed+i)
-		}
+// seedsOr returns the fixed seeds of a test. RAFTLAB_LAWS_SEED replaces them with that one, and RAFTLAB_LAWS
+// with so many from there on.
+func seedsOr(t *testing.T, fixed []uint64) []uint64 {
+	t.Helper()
+	first := os.Getenv("RAFTLAB_LAWS_SEED")
+	if first == "" {
+		return fixed
 	}
+	seed, err := strconv.ParseUint(first, 10, 64)
+	require.NoError(t, err)
+	count, err := strconv.ParseUint(cmp.Or(os.Getenv("RAFTLAB_LAWS"), "1"), 10, 64)
+	require.NoError(t, err)
+	var seeds []uint64
+	for i := range count {
+		seeds = append(seeds, seed+i)
+	}
+	return seeds
+}
 
+// TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.
+func TestLaws(t *testing.T) {
+	seeds := seedsOr(t, fixedSeeds)
 	tested := map[string]int{}
 	ran := 0
 	for _, seed := range seeds {

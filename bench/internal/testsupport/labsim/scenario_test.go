@@ -69,6 +69,9 @@ func newScenario(seed uint64) *scenario {
 			}
 			s.flags = append(s.flags, "--cores", cores)
 			s.drawTCP(r)
+			if slices.Contains(s.flags, "--link-loss") {
+				s.set("warmup", time.Second) // the default waits for dozens of losses, which these laws do not need
+			}
 			return s
 		}
 	}
@@ -112,10 +115,7 @@ func (s *scenario) drawTCP(r *rand.Rand) {
 	if s.linkDelay == 0 {
 		return
 	}
-	if loss := oneOf(r, 0, 0, 0.02, 0.005); loss > 0 {
-		s.set("link-loss", loss)
-		s.set("warmup", time.Second) // the default waits for dozens of losses, which no law needs
-	}
+	s.set("link-loss", oneOf(r, 0, 0, 0.02, 0.005))
 	s.set("tcp-buffer", oneOf(r, "", "", "64KiB"))
 }
 

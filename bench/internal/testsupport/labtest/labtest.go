@@ -18,7 +18,7 @@ import (
 	"raftlab/bench/internal/study"
 )
 
-// Lab is a study.Lab that starts nothing. Each batch takes as long as the planner expects.
+// Lab is a study.Lab that starts nothing. Each batch takes as long as its windows.
 type Lab struct {
 	// Complete, if not nil, modifies the trial of a job. The trial is valid, and has a throughput of
 	// 1000 ops/s. Complete may sleep to make it take longer.
@@ -29,8 +29,6 @@ type Lab struct {
 	// Notices and Progress are what the user has been shown.
 	Notices  []string
 	Progress []study.Progress
-
-	planner *lab.Planner
 }
 
 // Expand returns the experiment with the given YAML source, or else the built-in one with that name.
@@ -62,7 +60,6 @@ func NewRunner(t *testing.T, s study.Study, source string) *study.Runner {
 // Run runs a study to its end, and fails the test if it returns an error.
 func (l *Lab) Run(t *testing.T, runner *study.Runner) {
 	t.Helper()
-	l.planner = runner.Planner
 	dir, err := results.CreateRunDir(t.TempDir())
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) { require.NoError(t, runner.Simulate(t.Context(), l, dir, l)) })
@@ -73,7 +70,7 @@ func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
 	b.Jobs = slices.Clone(b.Jobs)
 	l.Batches = append(l.Batches, b)
 	b.Report(lab.Activity{Job: b.Jobs[0]})
-	time.Sleep(l.planner.Cost([]lab.Batch{b}))
+	time.Sleep(time.Duration(len(b.Jobs)) * b.Window)
 
 	var trials []results.Trial
 	for _, j := range b.Jobs {

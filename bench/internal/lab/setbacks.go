@@ -1,0 +1,130 @@
+package lab
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/load"
+	"raftlab/internal/timer"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+)
+
+const (
+	// TCP's throughput follows the square root of the losses, so windowLosses keep its error below 10%.
+	windowLosses = 40
+	// Slow start overshoots, and each loss takes back only 30% of the congestion window. warmupLosses take back
+	// a factor of a thousand.
+	warmupLosses = 20
+	// windowSnapshots can be few, because a window that begins and ends with one covers whole cycles.
+	windowSnapshots = 3
+
+	// The counters are read whenever the load has aged by a twentieth, which is twice as often as it checks them.
+	setbackPollDivisor = 20
+	minSetbackPoll     = load.MinCountedLength / 2
+)
+
+// setbackSource is a link that loses packets, or a disk that snapshots take bandwidth from.
+type setbackSource struct {
+	node *cluster.Node
+	// read returns the number of setbacks since the node started, and the time that has depended on them.
+	read func(*clusterv1.StatusResponse) (count uint64, affected time.Duration)
+}
+
+// setbackMonitor follows the counters of a simulated cluster for [load.Counting]. It polls in the background,
+// because a busy node responds late.
+type setbackMonitor struct {
+	cluster *cluster.Cluster
+	sources []setbackSource
+	before  map[*cluster.Node]*clusterv1.StatusResponse // without the load, but with its preload
+
+	mu       sync.Mutex
+	setbacks []load.Setback // of each source
+}
+
+// newSetbackMonitor returns a monitor for the load that is about to begin.
+func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
+	s := &t.variant.Settings
+	cfg := s.LoadConfig()
+	c := s.ClusterConfig()
+	usesLinks := cfg.Writes() || s.ReadsAskQuorum()
+	quorumBandwidth := s.WritePath().DiskBandwidth
+
+	m := &setbackMonitor{cluster: t.bed.Nodes}
+	for _, n := range m.cluster.Nodes() {
+		for _, peer := range m.cluster.Nodes() {
+			if usesLinks && peer != n && c.LinkConfig(n.ID, peer.ID).LinkLoss > 0 {
+				m.addLink(n, peer.ID)
+			}
+		}
+		if own := c.NodeConfig(n.ID).Effective(); quorumBandwidth > 0 && own.DiskBandwidth == quorumBandwidth {
+			m.addDisk(n, s.SnapshotShare(&own))
+		}
+	}
+	m.before = m.statuses(ctx)
+	return m
+}
+
+func (m *setbackMonitor) addLink(n *cluster.Node, peer uint64) {
+	read := func(status *clusterv1.StatusResponse) (uint64, time.Duration) {
+		for _, link := range status.GetTransport() {
+			if counters := link.GetCounters(); link.GetId() == peer {
+				return counters["tcp_retransmissions"], time.Duration(counters["tcp_loss_limited_nanos"])
+			}
+		}
+		return 0, 0
+	}
+	m.sources = append(m.sources, setbackSource{node: n, read: read})
+	m.setbacks = append(m.setbacks, load.Setback{Name: "packet losses", InWarmup: warmupLosses, InWindow: windowLosses})
+}
+
+// addDisk charges snapshots their share of the disk's busy time even before the first one, when a node is
+// faster than it will ever be again.
+func (m *setbackMonitor) addDisk(n *cluster.Node, share float64) {
+	read := func(status *clusterv1.StatusResponse) (uint64, time.Duration) {
+		counters := status.GetCounters()
+		count := max(counters["snapshots_saved"], counters["snapshots_installed"])
+		return count, time.Duration(share * float64(counters["disk_bandwidth_busy_nanos"]))
+	}
+	m.sources = append(m.sources, setbackSource{node: n, read: read})
+	m.setbacks = append(m.setbacks, load.Setback{Name: "snapshots", InWarmup: 1, InWindow: windowSnapshots})
+}
+
+// statuses returns the status of each node that has a source, or nil for one that does not respond.
+func (m *setbackMonitor) statuses(ctx context.Context) map[*cluster.Node]*clusterv1.StatusResponse {
+	statuses := map[*cluster.Node]*clusterv1.StatusResponse{}
+	for _, source := range m.sources {
+		if _, isKnown := statuses[source.node]; !isKnown {
+			statuses[source.node], _ = m.cluster.Status(ctx, source.node)
+		}
+	}
+	return statuses
+}
+
+// run updates the setbacks until ctx is done.
+func (m *setbackMonitor) run(ctx context.Context) {
+	began := time.Now()
+	for len(m.sources) > 0 && timer.Sleep(ctx, max(minSetbackPoll, time.Since(began)/setbackPollDivisor)) == nil {
+		statuses := m.statuses(ctx)
+		m.mu.Lock()
+		for i, source := range m.sources {
+			if statuses[source.node] == nil {
+				continue
+			}
+			countBefore, affectedBefore := source.read(m.before[source.node])
+			count, affected := source.read(statuses[source.node])
+			m.setbacks[i].Count = count - countBefore
+			m.setbacks[i].Share = float64(affected-affectedBefore) / float64(time.Since(began))
+		}
+		m.mu.Unlock()
+	}
+}
+
+// latest implements load.Counting.Setbacks. It may be called concurrently with run.
+func (m *setbackMonitor) latest() []load.Setback {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.setbacks)
+}

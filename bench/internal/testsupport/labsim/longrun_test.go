@@ -1,0 +1,139 @@
+package labsim
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/raftbench"
+	"raftlab/internal/shaper"
+)
+
+// simulate returns the trial of a single load whose computing is free, and the output.
+func simulate(t *testing.T, flags string) (*results.Trial, string) {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "run")
+	args := strings.Fields("raftbench run --topology simulated --cores 0 " + flags)
+	var output bytes.Buffer
+	code := raftbench.Run(t.Context(), append(args, "--out", dir), &output, &output)
+	run, err := results.ReadRun(dir)
+	require.NoError(t, err, "exit %d\n%s", code, &output)
+	require.Len(t, run.Trials, 1, &output)
+	return &run.Trials[0], strings.Join(strings.Fields(output.String()), " ")
+}
+
+// checkLongRun checks the law that the throughput of a default trial agrees with that of one ten times as
+// long. It returns the reason if the law does not apply to a load.
+//
+// The law concerns bias, and the seed does not determine the losses. So while the means disagree, it adds seeds,
+// which only a bias outlasts.
+func checkLongRun(t *testing.T, flags string) (excuse string) {
+	t.Helper()
+	const (
+		tolerance     = 0.15
+		seedsPerRound = 3
+		maxRounds     = 5
+	)
+	tenTimes := func(seconds float64) time.Duration {
+		return min(time.Duration(10*seconds*float64(time.Second)), time.Hour).Round(time.Millisecond)
+	}
+	var short, long float64 // sums over the rounds
+	for round := range maxRounds {
+		var trial *results.Trial
+		for i := range seedsPerRound {
+			trial, _ = simulate(t, fmt.Sprint(flags, " --seed ", 1+round*seedsPerRound+i))
+			if trial.Outcome != results.OutcomeOK || trial.Warnings.Has(results.WarnBudgetSpent) {
+				return fmt.Sprint(trial.Problem, trial.Warnings.Strings())
+			}
+			short += trial.OpsPerS / seedsPerRound
+		}
+		trial, _ = simulate(t, fmt.Sprint(flags, " --seed ", 100+round,
+			" --warmup ", tenTimes(trial.LoadS-trial.WindowS), " --duration ", tenTimes(trial.WindowS)))
+		long += trial.OpsPerS
+		t.Logf("%s: %.3f times the throughput of the long run, which is %.4g ops/s", flags, short/long, long/float64(round+1))
+		if math.Abs(short/long-1) <= tolerance {
+			return ""
+		}
+	}
+	t.Errorf("a default trial of %s has %.2f times the throughput of one ten times as long", flags, short/long)
+	return ""
+}
+
+// These loads are much faster for their planned length than in the long run.
+const (
+	lossyLoad    = "--nodes 2 -c 8 --keys 8 --value-size 64KiB --link-delay 100ms --link-loss 0.002"
+	snapshotLoad = "--nodes 1 -c 2 --keys 32 --value-size 256KiB --storage wal --disk-bandwidth 1MB/s " +
+		"--snapshot-threshold-size 8MiB"
+	rareLossLoad = "-c 256 --value-size 4KiB --calls batched --link-delay 20ms --link-loss 0.0001"
+)
+
+// 40 losses take 20,000 segments, with a standard deviation of 16%. The planned window would have 1,400.
+func TestWindowCountsLosses(t *testing.T) {
+	trial, _ := simulate(t, lossyLoad)
+	assert.Greater(t, trial.BytesPerS*trial.WindowS/shaper.SegmentSize, 7000.0)
+	assert.Empty(t, trial.Warnings)
+}
+
+// The disk writes each byte twice, once to the WAL and once in a snapshot.
+func TestWindowCountsSnapshots(t *testing.T) {
+	trial, _ := simulate(t, snapshotLoad)
+	assert.GreaterOrEqual(t, trial.Counters["snapshots_saved"], uint64(3))
+	assert.InEpsilon(t, 0.5e6, trial.BytesPerS, 0.15)
+	assert.Empty(t, trial.Warnings)
+}
+
+func TestLongRunOfSetbacks(t *testing.T) {
+	if os.Getenv("RAFTLAB_LAWS") == "" {
+		t.Skip("takes minutes; make soak runs it")
+	}
+	for _, flags := range []string{lossyLoad, snapshotLoad, rareLossLoad} {
+		assert.Empty(t, checkLongRun(t, flags))
+	}
+}
+
+func TestLongRunOfRandomLoads(t *testing.T) {
+	for _, seed := range seedsOr(t, []uint64{3, 7, 54}) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			flags := strings.Join(newSteadyScenario(seed).flags, " ")
+			if excuse := checkLongRun(t, flags); excuse != "" {
+				t.Skipf("%s: the report claims no lasting throughput: %s", flags, excuse)
+			}
+		})
+	}
+}
+
+// newSteadyScenario returns a single load without events, whose lengths are the defaults.
+func newSteadyScenario(seed uint64) *scenario {
+	r := rand.New(rand.NewPCG(seed, 1))
+	for {
+		s := &scenario{}
+		s.drawHardware(r)
+		s.drawLoad(r)
+		s.drawTCP(r)
+		if s.isCheap() {
+			return s
+		}
+	}
+}
+
+func TestHarmlessLossesAreNotAwaited(t *testing.T) {
+	trial, _ := simulate(t, "--link-delay 1ms --link-loss 0.0001 --rate 30 -d 2s")
+	assert.Less(t, trial.LoadS, 30.0) // a loss is unlikely, and stops mattering after a few seconds
+	assert.Empty(t, trial.Warnings)
+}
+
+func TestSpentBudgetIsReported(t *testing.T) {
+	trial, output := simulate(t, "--nodes 1 --rate 1 --keys 2 --op mixed --read-ratio 0.99")
+	assert.Contains(t, output, "the window used up its budget before it had counted 12 operations of the rarest kind")
+	assert.InDelta(t, 1200, trial.Warnings[0].Estimate.Center, 1, "the seconds that it would need")
+}
