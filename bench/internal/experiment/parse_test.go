@@ -39,6 +39,7 @@ func TestParse(t *testing.T) {
 		GroupBy:  []string{"link-delay"},
 		Metric:   "p99-latency-ns",
 		Measure: Measure{
+			WarmupRange: AnyLength(), DurationRange: AnyLength(),
 			Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, Slices: AutoSlices,
 			ProfileDuration: 20 * time.Second,
 			ProfileKind:     "cpu",
