@@ -218,7 +218,7 @@ func TestCatchUpIsTheDefaultMetricOfJoins(t *testing.T) {
 		run := runtest.WithMetric(results.MetricAuto, equalPair())
 		run.Variants = run.Variants[:len(events)]
 		for i := range run.Variants {
-			run.Variants[i].Config = map[string]string{"events": events[i]}
+			run.Variants[i].Config = map[string]string{"events": events[i], "nodes": "3"}
 			runtest.EditTrials(run, run.Variants[i].ID, func(t *results.Trial) { t.CatchUpS = []float64{2.23, 0.78}[i] })
 		}
 		result := firstResult(run)

@@ -98,7 +98,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 		}
 	}
 	s.mergeHistograms()
-	s.Utilization = medianUtilization(s.trials)
+	s.Utilization, s.UtilizationIsOfCatchUp = medianUtilization(s.trials)
 	s.LimitsHit = limitsHit(s.trials)
 	for _, path := range Paths {
 		s.estimateSlowest(path)

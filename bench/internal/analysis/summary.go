@@ -83,6 +83,8 @@ type VariantSummary struct {
 	OperationLatency map[string]*results.Histogram `json:"operation_latency,omitempty"`
 	// Utilization has the busiest resource of each kind, from the trial with the median utilization.
 	Utilization results.Utilizations `json:"utilization,omitempty"`
+	// UtilizationIsOfCatchUp reports that Utilization covers only a catch-up; see [results.CatchUpUsage].
+	UtilizationIsOfCatchUp bool `json:"utilization_is_of_catch_up,omitempty"`
 	// LimitsHit counts how often the nodes reached each limit in all valid trials, by the limit's name.
 	LimitsHit map[string]uint64 `json:"limits_hit,omitempty"`
 	// Comparison compares the variant with its baseline. It is zero if there is no baseline.

@@ -7,6 +7,7 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
 )
 
 // Job asks for one trial.
@@ -17,6 +18,8 @@ type Job struct {
 	// Kind and Repetition are recorded in the trial. Each repetition has different keys and values.
 	Kind       string
 	Repetition int
+	// Focus says what the trial is about.
+	Focus results.Focus
 	// Profile, if not nil, makes the trial take profiles. Its window replaces that of the batch.
 	Profile *profile.Options
 	// Failure, if not empty, is a problem that makes the trial pointless. The trial is recorded as

@@ -155,7 +155,8 @@ func (p *Planner) maxRate(s *experiment.Settings) load.RateLimit {
 func (p *Planner) needsPreload(s *experiment.Settings) bool {
 	onlyWrites := s.Op == "put" || s.Op == "insert"
 	_, setsKeys := p.experiment.Fixed.Map()["keys"]
-	timesTransfer := setsKeys && p.experiment.Metric == results.MetricCatchUp
+	sendsAllKeys := s.Events.HasAction(experiment.ActionJoin, experiment.ActionReconnect)
+	timesTransfer := setsKeys && (sendsAllKeys || p.experiment.Metric == results.MetricCatchUp)
 	return !onlyWrites || timesTransfer || p.hasExplicitKeys(s)
 }
 

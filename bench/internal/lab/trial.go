@@ -217,7 +217,7 @@ func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, 
 	alive, cancel := context.WithCancelCause(ctx)
 	bed := t.bed
 	if mayExceedLimit(&t.variant.Settings, bed) {
-		bed.CancelOnStall(alive, cancel, t.planner.experiment.Metric == results.MetricCatchUp)
+		bed.CancelOnStall(alive, cancel, t.job.Focus != results.FocusLoad)
 	}
 	if !exitsPlanned {
 		bed.CancelOnExit(alive, cancel)

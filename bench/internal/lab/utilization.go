@@ -11,9 +11,13 @@ import (
 // recordUtilization sets the utilization of a trial whose processes have used their recorded CPU time
 // within the given time.
 func (t *trial) recordUtilization(elapsed time.Duration, busy *testbed.BusyPeriods) {
+	t.result.Utilization = t.utilization(&t.result, elapsed, busy)
+}
+
+// utilization returns the utilization in a time within which the processes of r have used their CPU time.
+func (t *trial) utilization(r *results.Trial, elapsed time.Duration, busy *testbed.BusyPeriods) results.Utilizations {
 	if t.variant.Settings.IsSimulated() { // its nodes share no cores
-		t.result.Utilization = busy.Busiest()
-		return
+		return busy.Busiest()
 	}
 	topology := t.variant.Settings.Cluster.Topology
 	kind := results.ResourceCPU
@@ -21,7 +25,7 @@ func (t *trial) recordUtilization(elapsed time.Duration, busy *testbed.BusyPerio
 		kind = results.ResourceGeneratorCPU
 	}
 	available := elapsed * time.Duration(t.notes.run.Environment.Cores)
-	t.result.Utilization = append(cpuUtilization(&t.result, kind, available), busy.Busiest()...)
+	return append(cpuUtilization(r, kind, available), busy.Busiest()...)
 }
 
 // cpuUtilization returns the part of the available CPU time that a trial has used, or nil if that is

@@ -65,6 +65,9 @@ func (l *Lab) measureUntilInterrupt(ctx context.Context, t *trial) ([]results.Tr
 func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task := t.newTask(generator.Measure, t.loadConfig())
 	task.Load.Interrupt = t.interrupt
+	early := earlyEnd{served: make(chan struct{}), reached: make(chan struct{})}
+	markServed := sync.OnceFunc(func() { close(early.served) })
+	task.Load.EndWindow = early.reached
 	var profiler *profile.Profiler
 	if options := t.job.Profile; options != nil {
 		processes := profile.Processes{Servers: t.bed, Generator: t.generator.addr, Self: t.selfName()}
@@ -105,9 +108,12 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 			t.hasWindow.Store(true)
 			if profiler != nil {
 				profiler.SetWindow(iv.Window)
-				profiler.Start(monitorCtx, t.interrupt)
+				profiler.Start(monitorCtx, either(monitorCtx, t.interrupt, early.reached))
 			}
-			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &cfg, followers, counted) })
+			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &cfg, followers, counted, early) })
+		}
+		if !iv.Warmup && iv.Operations > 0 {
+			markServed()
 		}
 		t.report(iv)
 	}
@@ -144,11 +150,27 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	return t.decideOutcome(ctx, &m)
 }
 
+// either returns a channel that is closed when a or b is, unless ctx is done first.
+func either(ctx context.Context, a, b <-chan struct{}) <-chan struct{} {
+	closed := make(chan struct{})
+	go func() {
+		select {
+		case <-a:
+		case <-b:
+		case <-ctx.Done():
+			return
+		}
+		close(closed)
+	}()
+	return closed
+}
+
 // monitorWindow samples all counters at both ends of the window and injects the planned events in
 // between. The events start after the first sample, which would otherwise block on a paused node.
-// The window ends after cfg.Duration, or when counted is closed.
+// The window ends after cfg.Duration, when counted is closed, or after a catch-up.
 func (t *trial) monitorWindow(
-	ctx context.Context, start time.Time, cfg *load.Config, followers *lag.Monitor, counted <-chan struct{},
+	ctx context.Context, start time.Time, cfg *load.Config, followers *lag.Monitor,
+	counted <-chan struct{}, early earlyEnd,
 ) measurement {
 	end := start.Add(cfg.Duration)
 	window, cancelWindow := context.WithDeadline(ctx, end)
@@ -159,13 +181,21 @@ func (t *trial) monitorWindow(
 	busyBefore := t.bed.BusyTimes(ctx)
 
 	if s := &t.variant.Settings; len(s.Events) > 0 {
-		m.events = fault.Start(window, recovery, start, t.bed, followers, s)
+		var meter fault.Meter
+		if t.job.Focus != results.FocusLoad {
+			meter = t.meterCatchUp
+		}
+		m.events = fault.Start(window, recovery, start, t.bed, followers, meter, s)
 		defer m.events.Wait()
+	}
+	if t.planner.EndsAtCatchUp(t.batch, t.job) {
+		go early.await(window, m.events)
 	}
 
 	select {
 	case <-window.Done():
 	case <-counted:
+	case <-early.reached:
 	case <-cfg.Interrupt:
 		cancelWindow()
 		cancelRecovery()

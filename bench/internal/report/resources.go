@@ -68,7 +68,15 @@ func BusiestResource(v *analysis.VariantSummary) string {
 	}
 	return formatUtilization(slices.MaxFunc(v.Utilization, func(a, b results.Utilization) int {
 		return cmp.Compare(a.Busy, b.Busy)
-	}))
+	})) + utilizationPeriod(v)
+}
+
+// utilizationPeriod returns the words that follow a variant's utilization if that does not cover the window.
+func utilizationPeriod(v *analysis.VariantSummary) string {
+	if v.UtilizationIsOfCatchUp && len(v.Utilization) > 0 {
+		return " during the catch-up"
+	}
+	return ""
 }
 
 // Resources describes a variant in up to three lines: the utilization of its resources, its writes per
@@ -87,7 +95,7 @@ func Resources(v *analysis.VariantSummary) doc.Properties {
 		groupCommit += " writes per fsync"
 	}
 	items := []doc.Property{
-		{Name: "Utilization", Value: strings.Join(utilizations, ", ")},
+		{Name: "Utilization", Value: strings.Join(utilizations, ", ") + utilizationPeriod(v)},
 		{Name: "WAL", Value: groupCommit},
 		{Name: "Limits hit", Value: limitsHit(v)},
 	}

@@ -95,9 +95,13 @@ func usagePerOp(usage func(Process) uint64) Rule {
 	})
 }
 
-// peakRSS returns the highest peak RSS of any node. It is unknown for nodes that share the process of
-// the load generator, whose peak may be that of an earlier trial.
+// peakRSS returns the peak RSS of the node whose catch-up the trial is about, or else the highest of
+// any node. It is unknown for nodes that share the process of the load generator, whose peak may be
+// that of an earlier trial.
 func peakRSS(t *Trial) (float64, bool) {
+	if u := t.CatchUpUsage; u != nil {
+		return float64(u.RSSBytes), u.RSSBytes > 0
+	}
 	var peak uint64
 	for name, p := range t.Processes {
 		if name != ProcessGenerator && name != ProcessShared {

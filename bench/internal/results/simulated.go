@@ -94,7 +94,8 @@ func (v *Variant) DependsOnMachine(t *Trial, metric string) bool {
 	}
 	cpus := t.Utilization.Of(ResourceNodeCPU)
 	// A catch-up may saturate a CPU for too short a time to show in the utilization.
-	if !v.IsSimulated() || len(cpus) == 0 || metric == MetricLeaderCPU || metric == MetricCatchUp {
+	timesCatchUp := metric == MetricCatchUp || t.CatchUpUsage != nil
+	if !v.IsSimulated() || len(cpus) == 0 || metric == MetricLeaderCPU || timesCatchUp {
 		return true
 	}
 	// A light load leaves the CPU idle even if its latency is all computing. So only the share of the time

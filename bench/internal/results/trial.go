@@ -71,7 +71,7 @@ type Trial struct {
 	// WindowS is the length of the measurement window in seconds.
 	WindowS float64 `json:"window_s"`
 	// AdaptedWindowS is the length that has replaced the planned window, or 0. Slow operations extend a
-	// window, and a simulation also shortens it.
+	// window, and a simulation or the end of a catch-up shortens it.
 	AdaptedWindowS float64 `json:"extended_window_s,omitempty"`
 	// Operations is the number of acknowledged operations.
 	Operations uint64 `json:"operations"`
@@ -140,6 +140,9 @@ type Trial struct {
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
 	// CatchUpTraffic is nil unless all these nodes caught up and the leader counted their traffic.
 	CatchUpTraffic *CatchUpTraffic `json:"catch_up_traffic,omitempty"`
+	// CatchUpUsage describes the longest catch-up. It is nil with [FocusLoad], and if a paused node
+	// prevented the measurement.
+	CatchUpUsage *CatchUpUsage `json:"catch_up_usage,omitempty"`
 	// SnapshotP99Ns is the p99 of the operations that were due while a node was sending a snapshot, or
 	// 0; see [Trial.SetSnapshotLatency].
 	SnapshotP99Ns int64 `json:"snapshot_p99_ns,omitempty"`

@@ -36,9 +36,9 @@ func (r *Repetitions) profileCount() int {
 		return variants
 	}
 	// These metrics time a single event. It is too short for a profile, and not bound by the CPU.
-	metric := r.Runner.Experiment.Metric
-	timesEvent := metric == results.MetricDowntime || metric == results.MetricCatchUp
-	if timesEvent && !measure.FixedProfileDuration && !measure.FixedProfileKind {
+	timesEvent := r.Runner.Experiment.Metric == results.MetricDowntime || r.Runner.focuses.AreCatchUpTimes()
+	isRequested := measure.FixedProfileDuration || measure.FixedProfileKind || measure.FixedProfileVariants
+	if timesEvent && !isRequested {
 		return 0
 	}
 	if measure.ProfileVariants == experiment.ProfileBaseline {
@@ -104,11 +104,16 @@ func (r *Repetitions) profileJobs() []lab.Job {
 	for _, id := range ids {
 		measured := summary.Variant(id)
 		v := runner.Matrix.Variant(id)
-		jobs = append(jobs, lab.Job{Variant: v, Kind: results.TrialProfile, Profile: &profile.Options{
+		options := &profile.Options{
 			Dir:    profileDir(measured),
 			Kind:   r.Options.ProfileKind,
 			Window: r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
-		}})
+		}
+		job := lab.Job{Variant: v, Kind: results.TrialProfile, Profile: options}
+		if !r.Options.FixedProfileDuration { // the end of a catch-up must not cut a given length short
+			job.Focus = runner.focuses[id]
+		}
+		jobs = append(jobs, job)
 	}
 	return jobs
 }

@@ -32,6 +32,7 @@ type Runner struct {
 
 	study    Study
 	schedule Schedule
+	focuses  Focuses
 
 	// These are set when the run starts.
 	lab      Lab
@@ -74,6 +75,7 @@ func NewRunner(study Study, run *results.Run, e *experiment.Experiment, m *exper
 		Run:        run,
 		Planner:    lab.NewPlanner(e, m, run.Environment.MemoryBytes),
 		study:      study,
+		focuses:    FindFocuses(run, m),
 	}
 	r.schedule = study.Schedule(r)
 	return r

@@ -16,18 +16,28 @@ import (
 	"raftlab/transport"
 )
 
-// trafficTimeout limits the wait for the leader's counters.
+// trafficTimeout limits the wait for the counters of the nodes.
 const trafficTimeout = 5 * time.Second
+
+// Meter begins to measure the resources that the catch-up of a node uses.
+type Meter func(ctx context.Context, node uint64) Usage
+
+// Usage returns what a catch-up has used so far. It must be safe for concurrent use.
+type Usage func(context.Context) *results.CatchUpUsage
 
 // catchUp is a node that has to catch up with the leader.
 type catchUp struct {
 	node    *cluster.Node
 	start   time.Time
 	traffic *sentTraffic // what the node had been sent at the start, or nil if that is unknown
+	usage   Usage        // nil if it is not measured
 	// lacksAllKeys is false for a node that already has an unknown part of the data.
 	lacksAllKeys bool
 
 	period *lag.Period // set by timeCatchUp
+	// These belong to the goroutine that awaits the node. They stay nil if they are unknown.
+	sent *results.CatchUpTraffic
+	used *results.CatchUpUsage
 }
 
 // join adds an empty node to the cluster as a learner. The time that its process takes to start is
@@ -42,6 +52,7 @@ func (inj *Injector) join(s *step) {
 		s.node = c.node
 		inj.extendLinkFaults(s)
 		c.traffic = inj.trafficTo(ctx, c.node.ID)
+		c.usage = inj.startMeter(ctx, c.node.ID)
 		c.start = time.Now()
 		inj.inBackground(s, func() error { return inj.bed.Nodes.Join(inj.recovery, c.node) }, func(context.Context) error {
 			inj.timeReturn(c)
@@ -76,7 +87,7 @@ func (inj *Injector) reconnect(ctx context.Context, s *step) error {
 	}
 	id := s.node.ID
 	n := inj.bed.Nodes.Node(id) // it may have been restarted
-	c := catchUp{node: n, traffic: inj.trafficTo(ctx, id), lacksAllKeys: true}
+	c := catchUp{node: n, traffic: inj.trafficTo(ctx, id), usage: inj.startMeter(ctx, id), lacksAllKeys: true}
 	c.start = time.Now()
 	s.isActive = false
 	inj.logEvent(s.Action, id, "node %d, a follower that had missed all writes, was reconnected", id)
@@ -101,16 +112,69 @@ func (inj *Injector) timeReturn(c catchUp) {
 
 // timeCatchUp waits, in the background, until a node has caught up with the leader.
 func (inj *Injector) timeCatchUp(c catchUp) {
-	id := c.node.ID
+	inj.resumeInterrupted(&c)
 	c.period = inj.followers.Return(c.node, c.start)
-	inj.catchUps = append(inj.catchUps, c)
+	inj.catchUps = append(inj.catchUps, &c)
 	inj.pollers.Go(func() {
-		var after *sentTraffic
-		if inj.followers.Await(inj.recovery, c.period) {
-			after = inj.trafficTo(inj.recovery, id)
+		if inj.followers.Await(inj.recovery, c.period, func() { inj.readMeter(&c) }) {
+			c.sent = trafficBetween(c.traffic, inj.trafficTo(inj.recovery, c.node.ID))
+		} else if c.used == nil {
+			inj.readMeter(&c)
 		}
-		inj.recordTraffic(c.traffic, after)
 	})
+}
+
+// resumeInterrupted lets c replace a catch-up of the same node that a fault has interrupted. That one
+// has not failed, but lasts until the node does catch up.
+func (inj *Injector) resumeInterrupted(c *catchUp) {
+	i := slices.IndexFunc(inj.catchUps, func(earlier *catchUp) bool {
+		return earlier.node.ID == c.node.ID && !inj.followers.CatchUp(earlier.period).Done
+	})
+	if i < 0 {
+		return
+	}
+	earlier := inj.catchUps[i]
+	c.start = earlier.start
+	c.traffic = earlier.traffic
+	c.lacksAllKeys = earlier.lacksAllKeys
+	if earlier.node == c.node { // the counters of a restarted node begin anew
+		c.usage = earlier.usage
+	}
+	inj.catchUps = slices.Delete(inj.catchUps, i, i+1)
+}
+
+// startMeter returns nil if there is no meter, or if it would have to wait for a paused node.
+func (inj *Injector) startMeter(ctx context.Context, node uint64) Usage {
+	if inj.meter == nil || inj.hasPausedNode() {
+		return nil
+	}
+	return inj.meter(ctx, node)
+}
+
+// readMeter records what a catch-up has used so far, even if the time for the recovery is up.
+func (inj *Injector) readMeter(c *catchUp) {
+	if c.usage == nil || inj.hasPausedNode() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(inj.recovery), trafficTimeout)
+	defer cancel()
+	c.used = c.usage(ctx)
+}
+
+// AwaitCatchUps reports whether, before ctx is done, all steps have been executed and undone, and all
+// nodes that joined or returned have caught up for good. It returns false if there was no such node.
+func (inj *Injector) AwaitCatchUps(ctx context.Context) bool {
+	select {
+	case <-inj.done:
+	case <-ctx.Done():
+		return false
+	}
+	for _, c := range inj.catchUps {
+		if !inj.followers.Confirm(ctx, c.period) {
+			return false
+		}
+	}
+	return len(inj.catchUps) > 0
 }
 
 // recordCatchUps adds the longest catch-up, the slowest join and an event for each catch-up to a trial.
@@ -131,7 +195,10 @@ func (inj *Injector) recordCatchUps(t *results.Trial) {
 		})
 
 		seconds := result.Time.Seconds()
-		t.CatchUpS = max(t.CatchUpS, seconds)
+		if seconds >= t.CatchUpS {
+			t.CatchUpS = seconds
+			t.CatchUpUsage = c.used
+		}
 		timeCensored = timeCensored || !result.UnderLoad
 		if c.lacksAllKeys && result.Keys > 0 {
 			// The load has written all keys, and the size of a value depends only on its key.
@@ -144,7 +211,7 @@ func (inj *Injector) recordCatchUps(t *results.Trial) {
 	}
 	slices.SortStableFunc(t.Events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
 
-	t.CatchUpTraffic = totalTraffic(inj.catchUpTraffic)
+	t.CatchUpTraffic = totalTraffic(inj.catchUps)
 	if timeCensored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
 	}
@@ -194,30 +261,30 @@ func trafficInStatus(st *clusterv1.StatusResponse, id uint64) *sentTraffic {
 	}
 }
 
-// recordTraffic records what a node was sent between two samples. That is unknown if either is nil
-// or if the leader has changed.
-func (inj *Injector) recordTraffic(before, after *sentTraffic) {
-	var traffic *results.CatchUpTraffic
-	if before != nil && after != nil && before.term == after.term {
-		traffic = &results.CatchUpTraffic{
-			Messages:    testbed.CounterDelta(after.Messages, before.Messages),
-			ResentBytes: testbed.CounterDelta(after.ResentBytes, before.ResentBytes),
-		}
+// trafficBetween returns what a node was sent between two samples. It returns nil if either is nil or
+// if the leader has changed.
+func trafficBetween(before, after *sentTraffic) *results.CatchUpTraffic {
+	if before == nil || after == nil || before.term != after.term {
+		return nil
 	}
-	inj.mu.Lock()
-	defer inj.mu.Unlock()
-	inj.catchUpTraffic = append(inj.catchUpTraffic, traffic)
+	return &results.CatchUpTraffic{
+		Messages:    testbed.CounterDelta(after.Messages, before.Messages),
+		ResentBytes: testbed.CounterDelta(after.ResentBytes, before.ResentBytes),
+	}
 }
 
-// totalTraffic returns the sum over all nodes, or nil if there are none or any of them is nil.
-func totalTraffic(byNode []*results.CatchUpTraffic) *results.CatchUpTraffic {
-	if len(byNode) == 0 || slices.Contains(byNode, nil) {
+// totalTraffic returns the sum over all catch-ups, or nil if there are none or that of any is unknown.
+func totalTraffic(catchUps []*catchUp) *results.CatchUpTraffic {
+	if len(catchUps) == 0 {
 		return nil
 	}
 	var total results.CatchUpTraffic
-	for _, traffic := range byNode {
-		total.Messages += traffic.Messages
-		total.ResentBytes += traffic.ResentBytes
+	for _, c := range catchUps {
+		if c.sent == nil {
+			return nil
+		}
+		total.Messages += c.sent.Messages
+		total.ResentBytes += c.sent.ResentBytes
 	}
 	return &total
 }

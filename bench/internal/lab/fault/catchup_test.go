@@ -45,11 +45,8 @@ func TestCatchUpTraffic(t *testing.T) {
 		},
 		"another leader": {before: status(1, early), after: status(2, late)},
 	} {
-		var inj Injector
-		inj.recordTraffic(trafficInStatus(tt.before, 4), trafficInStatus(tt.after, 4))
-		var trial results.Trial
-		inj.Record(&trial)
-		assert.Equal(t, tt.want, trial.CatchUpTraffic, name)
+		sent := trafficBetween(trafficInStatus(tt.before, 4), trafficInStatus(tt.after, 4))
+		assert.Equal(t, tt.want, totalTraffic([]*catchUp{{sent: sent}}), name)
 	}
 }
 

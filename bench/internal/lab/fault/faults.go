@@ -77,6 +77,11 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 
 	n := inj.bed.Nodes.Node(s.node.ID) // it may have been restarted
 	isLast := !slices.ContainsFunc(inj.stepsOn(n), func(other *step) bool { return other.Action == s.Action })
+	returns := s.Action != experiment.ActionSlow && len(inj.bed.Nodes.Nodes()) > 1
+	c := catchUp{node: n}
+	if returns {
+		c.usage = inj.startMeter(ctx, n.ID)
+	}
 	var err error
 	switch {
 	case s.changesLinks():
@@ -91,8 +96,12 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 		inj.logEvent("", n.ID, "the disk of node %d resumed", n.ID)
 		err = inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{})
 	}
-	if s.Action != experiment.ActionSlow && len(inj.bed.Nodes.Nodes()) > 1 {
-		inj.timeReturn(catchUp{node: n, start: time.Now()})
+	if returns {
+		c.start = time.Now()
+		if c.usage == nil { // the node may have been paused until now
+			c.usage = inj.startMeter(ctx, n.ID)
+		}
+		inj.timeReturn(c)
 	}
 	return errors.Join(s.overrun, err)
 }

@@ -27,6 +27,7 @@ const (
 type Injector struct {
 	bed         *testbed.Testbed
 	followers   *lag.Monitor
+	meter       Meter  // may be nil
 	valueSize   int    // the mean, in bytes
 	lastVoter   uint64 // nodes with higher IDs are learners
 	windowStart time.Time
@@ -40,7 +41,7 @@ type Injector struct {
 	queue      []task    // in the order of their execution
 	operations int       // the number of operations in the background
 	finished   chan task // receives a task for each of them
-	catchUps   []catchUp
+	catchUps   []*catchUp
 	missed     []string       // steps that were skipped because the window had ended
 	err        error          // once a step has failed, no further step starts
 	pollers    sync.WaitGroup // goroutines that wait for elections and catch-ups
@@ -48,8 +49,6 @@ type Injector struct {
 	mu           sync.Mutex // guards the following fields
 	events       []results.Event
 	electionTime maxWait // until another node became the leader
-	// catchUpTraffic has an element for each node that had to catch up. It is nil if it is unknown.
-	catchUpTraffic []*results.CatchUpTraffic
 
 	done chan struct{} // closed when all steps have been executed and undone
 }
@@ -70,17 +69,18 @@ func (inj *Injector) recordElection(start time.Time, censored bool) {
 
 // Start executes the events of a variant in the background, with times relative to windowStart. When
 // window is done, it skips the remaining steps and undoes the active faults. It keeps waiting for
-// elections and catch-ups until recovery is done.
+// elections and catch-ups until recovery is done. meter may be nil.
 //
 // A step starts late only if it lacks something itself: a leader, or a node that is still starting. It
 // then lasts as long as planned, and delays no other step.
 func Start(
 	window, recovery context.Context, windowStart time.Time,
-	bed *testbed.Testbed, followers *lag.Monitor, s *experiment.Settings,
+	bed *testbed.Testbed, followers *lag.Monitor, meter Meter, s *experiment.Settings,
 ) *Injector {
 	inj := &Injector{
 		bed:         bed,
 		followers:   followers,
+		meter:       meter,
 		valueSize:   s.MeanValueSize(),
 		lastVoter:   uint64(len(bed.Nodes.AllNodes())),
 		windowStart: windowStart,
@@ -222,7 +222,7 @@ func (inj *Injector) restart(ctx context.Context, s *step) error {
 		return errNotYet
 	}
 	id := s.kill.node.ID
-	c := catchUp{traffic: inj.trafficTo(ctx, id)}
+	c := catchUp{traffic: inj.trafficTo(ctx, id), usage: inj.startMeter(ctx, id)}
 	c.start = time.Now()
 	inj.logEvent(s.Action, id, "node %d was restarted", id)
 	inj.inBackground(s, func() (err error) {

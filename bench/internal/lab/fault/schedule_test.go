@@ -45,7 +45,7 @@ func simulate(t *testing.T, text string, test func(*testing.T, simulation)) {
 		bed.HasStatus = true
 		require.NoError(t, Prepare(t.Context(), bed, s))
 		window, endWindow := context.WithTimeout(t.Context(), 10*time.Second)
-		inj := Start(window, window, time.Now(), bed, newMonitor(c), s)
+		inj := Start(window, window, time.Now(), bed, newMonitor(c), nil, s)
 		defer inj.Wait()
 		defer endWindow()
 		test(t, simulation{Injector: inj, cluster: c, endWindow: endWindow})

@@ -14,8 +14,10 @@ const (
 	// closeLag is the lag up to which a follower is always close to the leader. It leaves room for a
 	// heartbeat interval and for the pauses of a busy machine.
 	closeLag = 500 * time.Millisecond
-	// stayTime is how long a node must stay close, without another snapshot, to have caught up.
-	stayTime = time.Second
+	// StayTime is how long a node must stay close, without another snapshot, to have caught up.
+	StayTime = time.Second
+	// confirmInterval is the time between two samples of that stay, if a trial waits for its end.
+	confirmInterval = StayTime / 5
 	// lagJitter is a difference between two lags that means nothing.
 	lagJitter = 50 * time.Millisecond
 	// catchUpResolution is the time between two samples of a node that is catching up, as a fraction of
@@ -58,22 +60,33 @@ func (m *Monitor) Return(n *cluster.Node, start time.Time) *Period {
 // Await samples a returning node often enough to time its catch-up, and reports whether it has come
 // close to the leader. It gives up when ctx is done or the node has another fault. Whether the node
 // stays close is known only later; see [Monitor.CatchUp].
-func (m *Monitor) Await(ctx context.Context, p *Period) bool {
+//
+// It calls onArrival when the node appears to have caught up, and again whenever a later sample
+// revises that time.
+func (m *Monitor) Await(ctx context.Context, p *Period, onArrival func()) bool {
 	// The node may claim to lead, which only the current state of the others can refute.
 	m.sample(ctx, func(t *track) bool { return t != p.track && isUnfaulted(t) })
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	lastFar := m.now()
+	arrival := time.Duration(-1)
 	for !p.hasEnded() && !p.track.node.Exited() {
 		// The other nodes are left alone for as long as the node works off its initial backlog.
 		asksAll := p.goal >= len(m.log) || len(m.sinceGoal(p)) > 0
 		m.sampleAt(ctx, m.now(), func(t *track) bool { return t == p.track || asksAll && isUnfaulted(t) })
 
+		if c := m.catchUp(p); c.Done && c.Time > arrival {
+			arrival = c.Time
+			m.mu.Unlock()
+			onArrival()
+			m.mu.Lock()
+		}
+
 		readings := m.sinceGoal(p)
 		if last := len(readings) - 1; last < 0 || !asksAll || m.isFar(readings[last]) {
 			lastFar = m.now()
-		} else if m.log.lag(readings[last]) <= lagJitter || m.now()-lastFar >= stayTime {
+		} else if m.log.lag(readings[last]) <= lagJitter || m.now()-lastFar >= StayTime {
 			return true
 		}
 
@@ -86,6 +99,25 @@ func (m *Monitor) Await(ctx context.Context, p *Period) bool {
 		}
 	}
 	return false
+}
+
+// Confirm samples the nodes until no later sample can change a node's catch-up, or until ctx is done.
+// It reports whether the node has caught up for good.
+func (m *Monitor) Confirm(ctx context.Context, p *Period) bool {
+	for {
+		m.mu.Lock()
+		m.sampleAt(ctx, m.now(), isUnfaulted)
+		c := m.catchUp(p)
+		readings := p.readings()
+		isFinal := p.hasEnded() || c.Done && readings[len(readings)-1].asked >= p.start+c.Time+StayTime
+		m.mu.Unlock()
+		if isFinal {
+			return c.Done
+		}
+		if timer.Sleep(ctx, confirmInterval) != nil {
+			return false
+		}
+	}
 }
 
 func (m *Monitor) isFar(r reading) bool { return r.isRival || m.log.lag(r) > m.tolerance() }
@@ -121,7 +153,7 @@ func (m *Monitor) catchUp(p *Period) CatchUp {
 
 	readings := m.sinceGoal(p)
 	for i, r := range readings {
-		stay := until(readings[i:], r.asked+stayTime)
+		stay := until(readings[i:], r.asked+StayTime)
 		stays := !slices.ContainsFunc(stay, m.isFar) && countSnapshots(stay[1:]) == 0
 		// Being close is too coarse for a short catch-up, so the lag must also have stopped shrinking.
 		if stays && m.log.lag(r) <= m.log.medianLag(stay)+lagJitter {

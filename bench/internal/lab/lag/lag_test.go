@@ -233,6 +233,11 @@ func TestCatchUp(t *testing.T) {
 			node:    emptyUntil(2, func(s float64) *driver.Observation { return asOf(min(s, 2*(s-2))) }),
 			seconds: 4,
 		},
+		"snapshots until shortly before the end": {
+			node:    emptyUntil(3.45, restoring(2, 3.45)),
+			seconds: 6.9,
+			want:    "warning: node 3 needed repeated snapshots",
+		},
 		"a later pause": {node: emptyUntil(1, frozen(4, 5)), seconds: 1},
 		"a deposed leader": {seconds: 5, node: func(s float64) *driver.Observation {
 			if s < 5 {
@@ -255,7 +260,7 @@ func TestCatchUp(t *testing.T) {
 			runLoad(t, m, func(ctx context.Context) {
 				time.Sleep(time.Millisecond)
 				p = m.Return(n, time.Now())
-				m.Await(ctx, p)
+				m.Await(ctx, p, func() {})
 			})
 			assert.Regexp(t, "^"+tt.want+"$", verdict(t, m), name)
 			c := m.CatchUp(p)
@@ -275,7 +280,7 @@ func TestOutageDoesNotChangeTheVerdict(t *testing.T) {
 				m.Excuse(n)
 				runLoad(t, m, func(ctx context.Context) {
 					time.Sleep(time.Duration(returnS * float64(time.Second)))
-					m.Await(ctx, m.Return(n, time.Now()))
+					m.Await(ctx, m.Return(n, time.Now()), func() {})
 				})
 				assert.Regexp(t, want, verdict(t, m), "speed %v, away for %v s", speed, returnS)
 			})

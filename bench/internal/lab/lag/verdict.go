@@ -100,6 +100,14 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 	id := p.track.node.ID
 	finalLag := m.log.lag(loaded[len(loaded)-1])
 	lastPartStart := m.loadEnd - (m.loadEnd-loaded[0].asked)/trendParts
+	var catchUp CatchUp
+	if p.isReturn {
+		catchUp = m.catchUp(p)
+	}
+	// If the load ends soon after a long catch-up, most of its last part would lie before that.
+	if arrival := p.start + catchUp.Time; catchUp.Done && arrival+StayTime <= m.loadEnd {
+		lastPartStart = max(lastPartStart, arrival)
+	}
 	lastPart := func(series []reading) []reading { return until(series[len(until(series, lastPartStart)):], m.loadEnd) }
 	maxLag := m.tolerance() + 2*latency
 	endsBehind := func(series []reading) bool {
@@ -107,7 +115,7 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 		return len(part) > 0 && m.log.medianLag(part) > maxLag
 	}
 	isBehind := endsBehind(loaded)
-	isCatchingUp := p.isReturn && !m.catchUp(p).UnderLoad
+	isCatchingUp := p.isReturn && !catchUp.UnderLoad
 	// A snapshot that arrives after the load counts too, because the load has made it necessary.
 	snapshots := countSnapshots(p.readings())
 	if p.abandoned > 0 {

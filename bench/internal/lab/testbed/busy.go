@@ -3,6 +3,7 @@ package testbed
 import (
 	"context"
 	"errors"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -114,6 +115,11 @@ func (p *BusyPeriods) Add(before, after BusyTimes) {
 			p.elapsed[resource] += elapsed
 		}
 	}
+}
+
+// Keep removes the resources for which keeps returns false.
+func (p *BusyPeriods) Keep(keeps func(results.Resource) bool) {
+	maps.DeleteFunc(p.busy, func(r results.Resource, _ time.Duration) bool { return !keeps(r) })
 }
 
 // Busiest returns the utilization of the busiest resource of each kind.

@@ -61,7 +61,6 @@ type evaluator struct {
 func newEvaluator(a *analysis.Analyzer) *evaluator {
 	info := &a.Run.Experiment
 	e := &evaluator{analyzer: a, limit: info.MaxRegression, uncorrected: cmp.Or(info.Confidence, stats.Confidence)}
-	a.IgnoresJoins = true
 	a.Confidence = stats.PerComparisonConfidence(e.uncorrected, e.countRows())
 	a.IgnoresOutliers = true
 	return e

@@ -1,0 +1,69 @@
+package experiment
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"raftlab/bench/cluster"
+)
+
+// IsAboutCatchUp reports whether the purpose of a script is a catch-up: a node joins or a follower
+// returns, while a cluster with the given number of voters keeps serving. A script that may take
+// the leader or the quorum away is about downtime instead, although its nodes catch up too.
+func (sc Script) IsAboutCatchUp(voters int) bool {
+	for i, step := range sc {
+		if !step.disablesNode() {
+			continue
+		}
+		if step.mayStrikeLeader(sc[:i]) || 2*sc.disabledAt(step.At, voters) >= voters {
+			return false
+		}
+	}
+	return sc.HasCatchUp()
+}
+
+// disablesNode reports whether the step keeps its node from taking part in the cluster.
+func (s Step) disablesNode() bool {
+	return slices.Contains([]string{ActionKill, ActionPause, ActionPartition, ActionStallDisk}, s.Action)
+}
+
+// mayStrikeLeader reports whether the step's node may be the leader, if none of the earlier steps has
+// disabled one.
+func (s Step) mayStrikeLeader(earlier Script) bool {
+	id, err := strconv.ParseUint(s.Node, 10, 64)
+	if err != nil {
+		return s.Node == NodeLeader
+	}
+	return id == cluster.FirstLeader || earlier.HasAction(ActionTransferLeadership)
+}
+
+// disabledAt returns how many voters the script has disabled at a time.
+func (sc Script) disabledAt(at time.Duration, voters int) int {
+	var killed, others []string
+	for i, step := range sc {
+		node := step.Node
+		if node == NodeFollower || node == "" { // each step chooses a follower without a fault
+			node = NodeFollower + strconv.Itoa(i)
+		}
+		switch {
+		case step.At > at:
+			if step.Action == ActionReconnect {
+				others = append(others, node)
+			}
+		case step.Action == ActionKill:
+			killed = append(killed, node)
+		case step.Action == ActionRestart:
+			killed = killed[:len(killed)-1]
+		case step.disablesNode() && at < step.At+step.Duration:
+			others = append(others, node)
+		}
+	}
+	isLearner := func(node string) bool {
+		id, err := strconv.Atoi(node)
+		return err == nil && id > voters
+	}
+	nodes := slices.DeleteFunc(slices.Concat(killed, others), isLearner)
+	slices.Sort(nodes)
+	return len(slices.Compact(nodes))
+}

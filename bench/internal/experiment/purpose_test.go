@@ -1,0 +1,39 @@
+package experiment
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestIsAboutCatchUp(t *testing.T) {
+	for want, scripts := range map[bool][]string{
+		true: {
+			"join at 1s",
+			"reconnect at 1s",
+			"kill follower at 1s; restart killed at 2s",
+			"kill 2 at 1s; restart killed at 2s; pause 3 at 3s for 1s",
+			"partition 3 at 1s for 2s; stall-disk 3 at 2s for 2s",
+			"transfer-leadership at 1s; partition follower at 2s for 1s",
+			"kill 3 at 1s; join at 1s; partition 4 at 2s for 1s",
+		},
+		false: {
+			"none",
+			"kill follower at 1s",
+			"slow follower by 1ms at 1s for 1s",
+			"kill leader at 1s; restart killed at 2s",
+			"join at 1s; pause leader at 2s for 1s",
+			"partition 1 at 1s for 1s",
+			"transfer-leadership at 1s; partition 2 at 2s for 1s",
+			"kill follower at 1s; partition follower at 2s for 1s",
+			"kill follower at 1s; reconnect at 2s",
+		},
+	} {
+		for _, text := range scripts {
+			script, err := ParseScript(text)
+			require.NoError(t, err)
+			assert.Equal(t, want, script.IsAboutCatchUp(3), text)
+		}
+	}
+}

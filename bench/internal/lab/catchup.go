@@ -1,0 +1,75 @@
+package lab
+
+import (
+	"context"
+	"maps"
+
+	"raftlab/bench/internal/lab/fault"
+	"raftlab/bench/internal/lab/lag"
+	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/results"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// catchUpInterval gives ten points to the time series of the shortest window that a catch-up can end.
+const catchUpInterval = lag.StayTime / 10
+
+// EndsAtCatchUp reports whether the window of a job ends as soon as its events are over and its nodes
+// have caught up. The window of the batch is then only a limit.
+func (p *Planner) EndsAtCatchUp(b *Batch, j Job) bool {
+	isJudged := j.Focus == results.FocusCatchUpTime && j.Variant.Settings.Events.HasCatchUp()
+	return isJudged && !p.experiment.Measure.DurationRange.IsFixed() && b.Policy.Lengths != EqualLengths
+}
+
+// metric returns the experiment's metric, or the catch-up time if the trial is judged by that.
+func (t *trial) metric() string {
+	if t.job.Focus == results.FocusCatchUpTime {
+		return results.MetricCatchUp
+	}
+	return t.planner.experiment.Metric
+}
+
+// earlyEnd ends a window after its catch-up.
+type earlyEnd struct {
+	// served is closed once the window has an acknowledged operation, without which the trial would fail.
+	served chan struct{}
+	// reached is closed to end the window.
+	reached chan struct{}
+}
+
+// await closes e.reached if the nodes catch up before the window is over.
+func (e earlyEnd) await(window context.Context, events *fault.Injector) {
+	if !events.AwaitCatchUps(window) {
+		return
+	}
+	select {
+	case <-e.served:
+		close(e.reached)
+	case <-window.Done():
+	}
+}
+
+// meterCatchUp is a [fault.Meter].
+func (t *trial) meterCatchUp(ctx context.Context, node uint64) fault.Usage {
+	name := testbed.NodeName(node)
+	before := t.sample(ctx)
+	busyBefore := t.bed.BusyTimes(ctx)
+	return func(ctx context.Context) *results.CatchUpUsage {
+		var busy testbed.BusyPeriods
+		busy.Add(busyBefore, t.bed.BusyTimes(ctx))
+		after := t.sample(ctx)
+		busy.Keep(func(r results.Resource) bool { return r.ServesCatchUp(after.Leader(), node) })
+
+		start := before
+		if start.Usage[name] == nil && after.Usage[name] != nil { // its process has started since
+			start.Usage = maps.Clone(start.Usage)
+			start.Usage[name] = &labv1.UsageResponse{}
+		}
+		processes, _ := after.Since(start)
+		return &results.CatchUpUsage{
+			Node:        node,
+			Utilization: t.utilization(&results.Trial{Processes: processes}, after.At.Sub(start.At), &busy),
+			RSSBytes:    after.Usage[name].GetPeakRssBytes(),
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package lab_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+)
+
+// simulateEvents runs one trial of each variant with a window of 5 s. isGiven says whether the user has
+// chosen that length.
+func simulateEvents(t *testing.T, fixed, rest string, isGiven bool) *results.Run {
+	t.Helper()
+	source := "fixed: {topology: simulated, cores: 0, " + fixed + "}\n" +
+		"measure: {warmup: 100ms, duration: 5s, repetitions: 1}\n" + rest
+	run, _, err := tryExecute(t, source, func(o *options) {
+		if !isGiven {
+			o.experiment.Measure.DurationRange = experiment.AnyLength()
+		}
+	})
+	require.NoError(t, err)
+	require.NotEmpty(t, run.Trials)
+	for _, trial := range run.Trials {
+		require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+	}
+	return run
+}
+
+func TestTrialEndsAfterItsCatchUp(t *testing.T) {
+	const fixed = "link-delay: 5ms, rate: 10, keys: 10"
+	const vary = "vary: {events: [reconnect at 100ms, join at 100ms; partition 3 at 2s for 100ms]}"
+	whole := simulateEvents(t, fixed, vary, true)
+	for i, trial := range simulateEvents(t, fixed, vary, false).Trials {
+		assert.InDelta(t, 5, whole.Trials[i].WindowS, 0.01)
+		caughtUp := trial.Events[len(trial.Events)-1]
+		assert.InDelta(t, caughtUp.OffsetS+1.15, trial.WindowS, 0.15)
+		assert.Len(t, trial.Events, len(whole.Trials[i].Events))
+		assert.Greater(t, len(trial.Series), 10)
+		assert.Empty(t, trial.Warnings)
+		assert.False(t, trial.Stopped)
+	}
+}
+
+func TestTrialOutlastsItsCatchUp(t *testing.T) {
+	const join = "events: join at 100ms, keys: 10, link-delay: 5ms, arrivals: even, "
+	for name, tt := range map[string]struct {
+		fixed, metric string
+		windowS       float64
+	}{
+		"another metric":   {fixed: "rate: 10", metric: "p99", windowS: 5},
+		"no operation yet": {fixed: "rate: 0.4", metric: "catch-up", windowS: 2.5},
+		"no catch-up in time": {
+			fixed: "rate: 10, op: get, value-size: 64KiB, link-bandwidth: 100kB/s", metric: "catch-up", windowS: 5,
+		},
+	} {
+		run := simulateEvents(t, join+tt.fixed, "metric: "+tt.metric, false)
+		assert.InDelta(t, tt.windowS, run.Trials[0].WindowS, 0.01, name)
+	}
+}
+
+func TestUtilizationIsThatOfTheCatchUp(t *testing.T) {
+	const data = "value-size: 100kB, keys: 10, rate: 1, arrivals: even, "
+	for fixed, want := range map[string]string{
+		"link-bandwidth: 10Mbit/s, events: join at 1s":     "link 1→4",
+		"nic-bandwidth: 10Mbit/s, events: reconnect at 1s": "nic of node 1",
+	} {
+		summary := analysis.Summarize(simulateEvents(t, data+fixed, "", true))
+		assert.Regexp(t, "^"+want+" ([7-9].|100)% during the catch-up$", report.BusiestResource(&summary.Variants[0]))
+	}
+}
+
+func TestInterruptedCatchUpLastsUntilTheNodeHasCaughtUp(t *testing.T) {
+	const events = "partition 3 at 1s for 1s; partition 3 at 2020ms for 1s"
+	trial := simulateEvents(t, "link-delay: 20ms, rate: 20, keys: 10, events: "+events, "", true).Trials[0]
+	assert.Empty(t, trial.CensoredMetrics)
+	assert.Empty(t, trial.Warnings)
+	require.Len(t, trial.Events, 5)
+	assert.InDelta(t, trial.Events[4].OffsetS-trial.Events[1].OffsetS, trial.CatchUpS, 0.01)
+}
