@@ -82,3 +82,20 @@ func TestInterruptedCatchUpLastsUntilTheNodeHasCaughtUp(t *testing.T) {
 	require.Len(t, trial.Events, 5)
 	assert.InDelta(t, trial.Events[4].OffsetS-trial.Events[1].OffsetS, trial.CatchUpS, 0.01)
 }
+
+// What the cluster does with an event is a result, even if it fails or takes until after the window.
+func TestFailedAndLateEventsCount(t *testing.T) {
+	const noQuorum = "kill 2 at 1s; kill 3 at 1s; "
+	const slowSuccessor = "kill 3 at 0s; stall-disk 2 at 500ms for 2s; transfer-leadership at 1s; "
+	for _, tt := range []struct{ events, want string }{
+		{events: slowSuccessor + "transfer-leadership at 4500ms", want: "1 of 2 leadership transfers failed"},
+		{events: noQuorum + "join at 2s", want: "1 of 1 join failed"},
+		{events: "transfer-leadership at 4990ms"},
+		{events: "kill 3 at 1s; restart killed at 4990ms"},
+	} {
+		const fixed = "link-delay: 20ms, storage: wal, disk-delay: 20ms, rate: 10, arrivals: even, keys: 10, events: "
+		warnings := analysis.Summarize(simulateEvents(t, fixed+tt.events, "", true)).Warnings
+		assert.Equal(t, tt.want != "", warnings.Has(results.WarnEventsFailed), tt.events)
+		assert.Contains(t, warnings.String(), tt.want)
+	}
+}

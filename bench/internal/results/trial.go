@@ -283,6 +283,8 @@ type Event struct {
 	Description string `json:"description"`
 	// Action is the planned action, such as "kill". It is empty for a consequence.
 	Action string `json:"action,omitempty"`
+	// FailedAction is set in the consequence that the cluster did not carry out a planned action.
+	FailedAction string `json:"failed_action,omitempty"`
 	// Node is the ID of the node that the action applied to. It is 0 for a consequence.
 	Node uint64 `json:"node,omitempty"`
 }

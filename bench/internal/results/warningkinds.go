@@ -18,6 +18,7 @@ const (
 	WarnLeaderChanged       WarningKind = "leader-changed"
 
 	WarnNotRecovered       WarningKind = "not-recovered"
+	WarnEventsFailed       WarningKind = "events-failed"
 	WarnNotCaughtUp        WarningKind = "not-caught-up"
 	WarnDowntimeUnknown    WarningKind = "downtime-unknown"
 	WarnClientLimit        WarningKind = "client-limit"
@@ -154,6 +155,10 @@ var wordings = []wording{
 	{
 		kind: WarnNotRecovered,
 		fact: "the cluster had not recovered {{.timeout}} after the window, so the downtime is a lower bound",
+	},
+	{
+		kind: WarnEventsFailed,
+		fact: "{{.failed}} of {{.total}} failed, which the results include",
 	},
 	{
 		kind:   WarnNotCaughtUp,

@@ -33,6 +33,8 @@ type catchUp struct {
 	usage   Usage        // nil if it is not measured
 	// lacksAllKeys is false for a node that already has an unknown part of the data.
 	lacksAllKeys bool
+	// joinErr is the error of the request to add the node, which may have taken effect nevertheless.
+	joinErr error
 
 	period *lag.Period // set by timeCatchUp
 	// These belong to the goroutine that awaits the node. They stay nil if they are unknown.
@@ -54,7 +56,10 @@ func (inj *Injector) join(s *step) {
 		c.traffic = inj.trafficTo(ctx, c.node.ID)
 		c.usage = inj.startMeter(ctx, c.node.ID)
 		c.start = time.Now()
-		inj.inBackground(s, func() error { return inj.bed.Nodes.Join(inj.recovery, c.node) }, func(context.Context) error {
+		inj.inBackground(s, func() error {
+			c.joinErr = inj.bed.Nodes.Join(inj.recovery, c.node)
+			return nil
+		}, func(context.Context) error {
 			inj.timeReturn(c)
 			return nil
 		})
@@ -118,8 +123,14 @@ func (inj *Injector) timeCatchUp(c catchUp) {
 	inj.pollers.Go(func() {
 		if inj.followers.Await(inj.recovery, c.period, func() { inj.readMeter(&c) }) {
 			c.sent = trafficBetween(c.traffic, inj.trafficTo(inj.recovery, c.node.ID))
-		} else if c.used == nil {
+			return
+		}
+		if c.used == nil {
 			inj.readMeter(&c)
+		}
+		if c.joinErr != nil && inj.recovery.Err() != nil {
+			inj.logFailure(experiment.ActionJoin, "the join", c.joinErr)
+			_ = c.node.Kill() // otherwise it would count as a follower that has stalled
 		}
 	})
 }
@@ -135,6 +146,7 @@ func (inj *Injector) resumeInterrupted(c *catchUp) {
 	}
 	earlier := inj.catchUps[i]
 	c.start = earlier.start
+	c.joinErr = earlier.joinErr
 	c.traffic = earlier.traffic
 	c.lacksAllKeys = earlier.lacksAllKeys
 	if earlier.node == c.node { // the counters of a restarted node begin anew

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/dial"
 	"raftlab/internal/timer"
 )
 
@@ -104,14 +106,23 @@ func (inj *Injector) Wait() { <-inj.done }
 
 // logEvent records an event. action is the planned action, or "" for a consequence of one.
 func (inj *Injector) logEvent(action string, node uint64, format string, args ...any) {
+	inj.log(results.Event{Description: fmt.Sprintf(format, args...), Action: action, Node: node})
+}
+
+// logFailure records that the cluster did not carry out an action. That is a result of the trial, whereas
+// a step that the lab cannot execute makes it invalid.
+func (inj *Injector) logFailure(action, subject string, err error) {
+	if !errors.Is(inj.recovery.Err(), context.Canceled) { // an interrupt is not the cluster's fault
+		inj.log(results.Event{Description: subject + " failed: " + dial.DescribeError(err), FailedAction: action})
+	}
+}
+
+// log records an event that happens now.
+func (inj *Injector) log(e results.Event) {
 	inj.mu.Lock()
 	defer inj.mu.Unlock()
-	inj.events = append(inj.events, results.Event{
-		OffsetS:     time.Since(inj.windowStart).Seconds(),
-		Description: fmt.Sprintf(format, args...),
-		Action:      action,
-		Node:        node,
-	})
+	e.OffsetS = time.Since(inj.windowStart).Seconds()
+	inj.events = append(inj.events, e)
 }
 
 func (inj *Injector) logNewLeader(id uint64) {
@@ -187,7 +198,8 @@ func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration)
 	})
 }
 
-// transferLeadership transfers leadership to a follower, after any earlier transfer has ended.
+// transferLeadership transfers leadership to a follower, after any earlier transfer has ended. Once
+// it has begun, it may outlast the window.
 func (inj *Injector) transferLeadership(ctx context.Context, s *step) error {
 	if slices.ContainsFunc(inj.steps, func(other *step) bool { return other.isActive && other.Action == s.Action }) {
 		return errNotYet
@@ -204,10 +216,11 @@ func (inj *Injector) transferLeadership(ctx context.Context, s *step) error {
 	s.isActive = true
 	inj.logEvent(s.Action, leader.ID, "node %d was asked to transfer leadership to node %d", leader.ID, id)
 	inj.inBackground(s, func() error {
-		if err := inj.bed.Nodes.TransferLeadership(inj.window, id); err != nil {
-			return inj.unlessWindowEnded(err)
+		if err := inj.bed.Nodes.TransferLeadership(inj.recovery, id); err == nil || inj.hasTakenOver(id) {
+			inj.logNewLeader(id)
+		} else {
+			inj.logFailure(s.Action, "the leadership transfer", err)
 		}
-		inj.logNewLeader(id)
 		return nil
 	}, func(context.Context) error {
 		s.isActive = false
@@ -216,7 +229,14 @@ func (inj *Injector) transferLeadership(ctx context.Context, s *step) error {
 	return nil
 }
 
-// restart restarts a killed node with its data.
+// hasTakenOver waits for a leader, and reports whether it is the given node. A transfer can succeed
+// although its response is late or lost.
+func (inj *Injector) hasTakenOver(id uint64) bool {
+	leader, err := inj.bed.Nodes.Leader(inj.recovery)
+	return err == nil && leader.ID == id
+}
+
+// restart restarts a killed node with its data. Once it has begun, it may outlast the window.
 func (inj *Injector) restart(ctx context.Context, s *step) error {
 	if s.kill.node == nil {
 		return errNotYet
@@ -226,8 +246,8 @@ func (inj *Injector) restart(ctx context.Context, s *step) error {
 	c.start = time.Now()
 	inj.logEvent(s.Action, id, "node %d was restarted", id)
 	inj.inBackground(s, func() (err error) {
-		c.node, err = inj.bed.Nodes.Restart(inj.window, id)
-		return inj.unlessWindowEnded(err)
+		c.node, err = inj.bed.Nodes.Restart(inj.recovery, id)
+		return inj.unlessAbandoned(err)
 	}, func(context.Context) error {
 		s.node = c.node
 		inj.extendLinkFaults(s)

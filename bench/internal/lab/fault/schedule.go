@@ -111,9 +111,9 @@ func (inj *Injector) execute(t task) {
 // errMissed is returned for a step that the end of the window has prevented or interrupted.
 var errMissed = errors.New("the window has ended")
 
-// unlessWindowEnded returns errMissed in place of an error that the end of the window may have caused.
-func (inj *Injector) unlessWindowEnded(err error) error {
-	if err != nil && inj.window.Err() != nil {
+// unlessAbandoned returns errMissed in place of an error that the end of the recovery may have caused.
+func (inj *Injector) unlessAbandoned(err error) error {
+	if err != nil && inj.recovery.Err() != nil {
 		return errMissed
 	}
 	return err

@@ -1,0 +1,38 @@
+package analysis
+
+import (
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+func checkFailedTransfers(run *results.Run, v *results.Variant) (results.Warning, bool) {
+	return checkFailedEvents(run, v, experiment.ActionTransferLeadership, "leadership transfer")
+}
+
+func checkFailedJoins(run *results.Run, v *results.Variant) (results.Warning, bool) {
+	return checkFailedEvents(run, v, experiment.ActionJoin, "join")
+}
+
+// checkFailedEvents says how often the cluster did not carry out an action in a variant's valid trials.
+func checkFailedEvents(run *results.Run, v *results.Variant, action, noun string) (results.Warning, bool) {
+	var total, failed int
+	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
+		if t.Outcome != results.OutcomeOK {
+			continue
+		}
+		for _, e := range t.Events {
+			switch action {
+			case e.Action:
+				total++
+			case e.FailedAction:
+				failed++
+			}
+		}
+	}
+	w := results.WarnEventsFailed.New("failed", failed, "total", humanize.Plural(total, noun))
+	if len(run.MeasuredVariants()) > 1 {
+		w.Subject = v.Label()
+	}
+	return w, failed > 0
+}
