@@ -90,7 +90,7 @@ func (c *Client) drive(ctx context.Context, task Task, result *wireResult) error
 		return err
 	}
 
-	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, tokenKey, c.token))
+	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, metadata.Pairs(tokenKey, c.token)))
 	defer cancel()
 	waitForReady := grpc.WaitForReady(task.Kind == Describe)
 	stream, err := labv1.NewGeneratorClient(c.conn).Drive(ctx, &labv1.DriveRequest{Task: data}, waitForReady)
