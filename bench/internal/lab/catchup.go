@@ -2,13 +2,11 @@ package lab
 
 import (
 	"context"
-	"maps"
 
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
-	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
 // catchUpInterval gives ten points to the time series of the shortest window that a catch-up can end.
@@ -51,7 +49,6 @@ func (e earlyEnd) await(window context.Context, events *fault.Injector) {
 
 // meterCatchUp is a [fault.Meter].
 func (t *trial) meterCatchUp(ctx context.Context, node uint64) fault.Usage {
-	name := testbed.NodeName(node)
 	before := t.sample(ctx)
 	busyBefore := t.bed.BusyTimes(ctx)
 	return func(ctx context.Context) *results.CatchUpUsage {
@@ -59,17 +56,11 @@ func (t *trial) meterCatchUp(ctx context.Context, node uint64) fault.Usage {
 		busy.Add(busyBefore, t.bed.BusyTimes(ctx))
 		after := t.sample(ctx)
 		busy.Keep(func(r results.Resource) bool { return r.ServesCatchUp(after.Leader(), node) })
-
-		start := before
-		if start.Usage[name] == nil && after.Usage[name] != nil { // its process has started since
-			start.Usage = maps.Clone(start.Usage)
-			start.Usage[name] = &labv1.UsageResponse{}
-		}
-		processes, _ := after.Since(start)
+		processes, _ := after.Since(before)
 		return &results.CatchUpUsage{
 			Node:        node,
-			Utilization: t.utilization(&results.Trial{Processes: processes}, after.At.Sub(start.At), &busy),
-			RSSBytes:    after.Usage[name].GetPeakRssBytes(),
+			Utilization: t.utilization(&results.Trial{Processes: processes}, after.At.Sub(before.At), &busy),
+			RSSBytes:    after.Usage[testbed.NodeName(node)].GetPeakRssBytes(),
 		}
 	}
 }

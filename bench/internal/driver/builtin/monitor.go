@@ -26,32 +26,53 @@ import (
 // the cluster.
 func Monitor(c *cluster.Cluster) *driver.Servers {
 	s := &driver.Servers{Cluster: c, HasStatus: true}
-	debugConns := map[uint64]*grpc.ClientConn{} // by node ID
+	conns := &debugConns{cluster: c, byNode: map[*cluster.Node]*grpc.ClientConn{}}
 	for _, n := range c.Nodes() {
-		if n.DebugAddr == "" {
-			continue
-		}
-		s.PprofAddrs = append(s.PprofAddrs, n.DebugAddr)
-		// Without this connection, the node's observations merely lack some metrics.
-		if conn, err := dial.To(n.DebugAddr, c.Certificate().DialOption(0)); err == nil {
-			debugConns[n.ID] = conn
+		if n.DebugAddr != "" {
+			s.PprofAddrs = append(s.PprofAddrs, n.DebugAddr)
 		}
 	}
 
 	// Without the leader's counters, the totals over all nodes would be wrong.
 	if !c.LeaderUnreachable() {
 		s.Observe = func(ctx context.Context, n *cluster.Node) (*driver.Observation, error) {
-			return observeNode(ctx, c, n, debugConns[n.ID])
+			return observeNode(ctx, c, n, conns.to(n))
 		}
 	}
-	s.Close = func() error {
-		var errs []error
-		for _, conn := range debugConns {
-			errs = append(errs, conn.Close())
-		}
-		return errors.Join(errs...)
-	}
+	s.Close = conns.close
 	return s
+}
+
+// debugConns holds the connections to the debug ports of a cluster, including those of nodes that join
+// or restart later. It is safe for concurrent use.
+type debugConns struct {
+	cluster *cluster.Cluster
+
+	mu     sync.Mutex
+	byNode map[*cluster.Node]*grpc.ClientConn // nil after close
+}
+
+// to returns the connection to a node. If that is nil, the node's observations merely lack some metrics.
+func (d *debugConns) to(n *cluster.Node) *grpc.ClientConn {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.byNode != nil && d.byNode[n] == nil && n.DebugAddr != "" {
+		if conn, err := dial.To(n.DebugAddr, d.cluster.Certificate().DialOption(0)); err == nil {
+			d.byNode[n] = conn
+		}
+	}
+	return d.byNode[n]
+}
+
+func (d *debugConns) close() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var errs []error
+	for _, conn := range d.byNode {
+		errs = append(errs, conn.Close())
+	}
+	d.byNode = nil
+	return errors.Join(errs...)
 }
 
 // observeNode samples a raftkv node. If the node runs in another process and debugConn is nil, the

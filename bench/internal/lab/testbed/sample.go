@@ -23,6 +23,7 @@ type Sample struct {
 	// Usage holds the resource usage by process name. The caller may add further processes.
 	Usage map[string]*labv1.UsageResponse
 
+	running  map[string]bool                     // the names of the nodes, whether or not they responded
 	counters map[*cluster.Node]map[string]uint64 // a restarted node has a different key
 	stages   map[uint64]*nodeStages              // by node ID
 }
@@ -37,11 +38,13 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 	s := Sample{
 		At:       time.Now(),
 		Usage:    map[string]*labv1.UsageResponse{},
+		running:  map[string]bool{},
 		counters: map[*cluster.Node]map[string]uint64{},
 		stages:   map[uint64]*nodeStages{},
 	}
 	if b.Observe != nil {
 		for _, n := range b.Nodes.Nodes() {
+			s.running[NodeName(n.ID)] = true
 			if _, cpuTime := n.CPUUsage(); cpuTime > 0 { // it is simulated
 				s.Usage[NodeName(n.ID)] = &labv1.UsageResponse{CpuUserNanos: uint64(cpuTime)}
 			}
@@ -116,7 +119,8 @@ func (s Sample) StagesSince(before Sample, maxDuration time.Duration) *results.S
 // counters summed over all nodes.
 //
 // If a node has exited, restarted or stopped responding, its process is marked as unavailable and
-// the counters are nil, because their sums would be too low.
+// the counters are nil, because their sums would be too low. A node that was not running at the
+// earlier sample starts at zero.
 func (s Sample) Since(before Sample) (map[string]results.Process, map[string]uint64) {
 	processes := map[string]results.Process{}
 	for name := range before.Usage {
@@ -124,7 +128,8 @@ func (s Sample) Since(before Sample) (map[string]results.Process, map[string]uin
 	}
 	for name, end := range s.Usage {
 		start, ok := before.Usage[name]
-		if !ok {
+		isNew := s.running[name] && !before.running[name]
+		if !ok && !isNew {
 			processes[name] = results.Process{Unavailable: true}
 			continue
 		}
