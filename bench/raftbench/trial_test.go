@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/results"
 )
 
@@ -80,9 +80,14 @@ func checkTrial(t *testing.T, try *attempt, dir string, trial *results.Trial, v 
 func checkJoinEvents(try *attempt, name string, trial *results.Trial, v *results.Variant) {
 	// The shorter window of a profile trial may end before the node has started.
 	joined := len(trial.Events) == 2 || len(trial.Events) == 1 && trial.Kind == results.TrialProfile
-	planned := strings.HasPrefix(v.Config["events"], experiment.ActionJoin)
+	planned := strings.HasPrefix(v.Config["events"], eventscript.ActionJoin)
 	if assert.Equal(try, planned, joined, "%s: events %+v", name, trial.Events) && planned {
-		assert.Equal(try, experiment.ActionJoin, trial.Events[0].Action, name)
+		assert.Equal(try, eventscript.ActionJoin, trial.Events[0].Action, name)
+	}
+	if planned && trial.Kind == results.TrialMeasured && assert.NotNil(try, trial.CatchUpUsage, name) {
+		assert.EqualValues(try, 4, trial.CatchUpUsage.Node, name)
+		assert.Equal(try, v.Config["topology"] == cluster.MultiProcess, trial.CatchUpUsage.RSSBytes > 0, name)
+		assert.False(try, trial.Processes["node4"].Unavailable, name)
 	}
 }
 

@@ -1,17 +1,17 @@
 package analysis
 
 import (
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
 
 func checkFailedTransfers(run *results.Run, v *results.Variant) (results.Warning, bool) {
-	return checkFailedEvents(run, v, experiment.ActionTransferLeadership, "leadership transfer")
+	return checkFailedEvents(run, v, eventscript.ActionTransferLeadership, "leadership transfer")
 }
 
 func checkFailedJoins(run *results.Run, v *results.Variant) (results.Warning, bool) {
-	return checkFailedEvents(run, v, experiment.ActionJoin, "join")
+	return checkFailedEvents(run, v, eventscript.ActionJoin, "join")
 }
 
 // checkFailedEvents says how often the cluster did not carry out an action in a variant's valid trials.

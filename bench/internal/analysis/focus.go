@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/results"
 )
 
@@ -32,7 +32,7 @@ func (a *Analyzer) Focus(v *results.Variant) results.Focus {
 // areAboutCatchUp reports whether a catch-up is the purpose of the events of all variants.
 func areAboutCatchUp(variants []*results.Variant) bool {
 	for _, v := range variants {
-		script, err := experiment.ParseScript(v.Config["events"])
+		script, err := eventscript.Parse(v.Config["events"])
 		voters, _ := strconv.Atoi(v.Config["nodes"]) // without it, any fault may cost the quorum
 		if err != nil || !script.IsAboutCatchUp(voters) {
 			return false

@@ -5,10 +5,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/eventscript"
 )
 
 func TestReconnectMustNotOverlapSlowLinks(t *testing.T) {
-	_, err := ParseScript("slow 1 by 1ms at 1s for 1s; reconnect at 3s")
+	_, err := eventscript.Parse("slow 1 by 1ms at 1s for 1s; reconnect at 3s")
 	assert.ErrorContains(t, err, "must not overlap")
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
@@ -129,7 +130,9 @@ func (s *Settings) unmetOnAllNodes(key string) string {
 	name := setting.NameOf(key)
 	appliesToLeader := setting.NamesNode(key, cluster.FirstLeader) ||
 		setting.KeyFor(s.Cluster.PerNode, name, cluster.FirstLeader) == key
-	mayChangeLeader := func(step Step) bool { return step.Action != ActionJoin && step.Action != ActionReconnect }
+	mayChangeLeader := func(step eventscript.Step) bool {
+		return step.Action != eventscript.ActionJoin && step.Action != eventscript.ActionReconnect
+	}
 	onlyFollowers := !appliesToLeader && !slices.ContainsFunc(s.Events, mayChangeLeader)
 
 	even := *s

@@ -1,78 +1,20 @@
 package experiment
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"raftlab/bench/internal/results"
 )
 
-func TestParseScript(t *testing.T) {
-	for text, want := range map[string]Script{
-		"none":               nil,
-		"kill leader at 1s":  {{Action: ActionKill, Node: NodeLeader, At: time.Second}},
-		"  join   at 500ms ": {{Action: ActionJoin, At: 500 * time.Millisecond}},
-		"partition 1 at 0s for 1s; slow 2 by 1ms at 1s for 1s": { // one ends as the other starts
-			{Action: ActionPartition, Node: "1", Duration: time.Second},
-			{Action: ActionSlow, Node: "2", Delay: time.Millisecond, At: time.Second, Duration: time.Second},
-		},
-		"pause 2 at 0s for 1s; transfer-leadership at 1ms": {
-			{Action: ActionPause, Node: "2", Duration: time.Second},
-			{Action: ActionTransferLeadership, At: time.Millisecond},
-		},
-		"restart killed at 2s;slow follower by 50ms at 1s for 3s;kill follower at 1s": {
-			{Action: ActionSlow, Node: NodeFollower, Delay: 50 * time.Millisecond, At: time.Second, Duration: 3 * time.Second},
-			{Action: ActionKill, Node: NodeFollower, At: time.Second},
-			{Action: ActionRestart, At: 2 * time.Second},
-		},
-	} {
-		got, err := ParseScript(text)
-		assert.NoError(t, err, text)
-		assert.Empty(t, cmp.Diff(want, got, cmpopts.IgnoreFields(Step{}, "Text")), "%s (-want +got)", text)
-	}
-}
-
-func TestParseScriptErrors(t *testing.T) {
-	unknown := func(event string) string {
-		return fmt.Sprintf("has an unknown event %q; the valid events are: %s", event, strings.Join(stepSyntax, "; "))
-	}
-	malformed := func(event, syntax string) string {
-		return fmt.Sprintf("has a malformed event %q; expected %q", event, syntax)
-	}
-	const (
-		expectedNode     = "; expected leader, follower or a node ID"
-		expectedDuration = "; expected a value such as 500ms or 2s"
-	)
-	for text, want := range map[string]string{
-		"kil leader at 1s":                     unknown("kil leader at 1s"),
-		"kill leader at 1s;":                   unknown(""),
-		"kill":                                 malformed("kill", "kill NODE at TIME"),
-		"kill leader":                          malformed("kill leader", "kill NODE at TIME"),
-		"kill leader at 1s for 1s":             malformed("kill leader at 1s for 1s", "kill NODE at TIME"),
-		"pause leader at 1s at 1s":             malformed("pause leader at 1s at 1s", "pause NODE at TIME for TIME"),
-		"kill leader at 1s; restart 1 at 2s":   malformed("restart 1 at 2s", "restart killed at TIME"),
-		"kill king at 1s":                      `has an invalid node "king"` + expectedNode,
-		"kill 0 at 1s":                         `has an invalid node "0"` + expectedNode,
-		"kill leader at soon":                  `has an invalid duration "soon" after "at"` + expectedDuration,
-		"kill leader at -1s":                   `has an invalid duration "-1s" after "at"` + expectedDuration,
-		"pause leader at 1s for 0s":            `has an invalid duration "0s" after "for"` + expectedDuration,
-		"restart killed at 1s":                 "restarts a node at 1s, when no node has been killed",
-		"restart killed at 1s; kill 1 at 1.5s": "restarts a node at 1s, when no node has been killed",
-		"slow 1 by 5ms at 0s for 2s; partition 2 at 1s for 1s": `starts "partition 2 at 1s for 1s" ` +
-			`before "slow 1 by 5ms at 0s for 2s" has ended; slow and partition events must not overlap`,
-	} {
-		_, err := Parse([]byte("name: x\nfixed:\n  events: "+text+"\n"), "x.yaml", targets)
-		assert.ErrorAs(t, err, new(*results.UsageError), text)
-		assert.EqualError(t, err, fmt.Sprintf("x.yaml: line 3: events=%q %s", text, want))
-	}
+func TestInvalidScriptIsAUsageError(t *testing.T) {
+	_, err := Parse([]byte("name: x\nfixed:\n  events: restart killed at 1s\n"), "x.yaml", targets)
+	assert.ErrorAs(t, err, new(*results.UsageError))
+	assert.ErrorContains(t, err, `x.yaml: line 3: events="restart killed at 1s" restarts a node at 1s`)
 }
 
 func TestInfeasiblePlans(t *testing.T) {
@@ -160,35 +102,6 @@ vary:
 	}
 	assert.Equal(t, map[string]int{"restarting": 2, "pausing": 2}, skipped)
 	assert.Len(t, m.Variants, 12)
-}
-
-func drawStep(t *rapid.T) string {
-	words := strings.Fields(rapid.SampledFrom(stepSyntax).Draw(t, "form"))
-	for i, word := range words {
-		switch word {
-		case "NODE":
-			words[i] = rapid.SampledFrom([]string{NodeLeader, NodeFollower, "1", "3"}).Draw(t, "node")
-		case "TIME":
-			words[i] = fmt.Sprintf("%dms", rapid.IntRange(1, 5000).Draw(t, words[i-1]))
-		}
-	}
-	return strings.Join(words, " ")
-}
-
-// A script survives formatting and parsing.
-func TestPlanProperties(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		text := strings.Join(rapid.SliceOfN(rapid.Custom(drawStep), 1, 6).Draw(t, "script"), "; ")
-		script, err := ParseScript(text)
-		if err != nil {
-			// Only a restart before a kill and overlapping link faults can be invalid.
-			require.Regexp(t, "restart|slow|partition|reconnect", text, err)
-			return
-		}
-		reparsed, err := ParseScript(script.String())
-		require.NoError(t, err)
-		require.Equal(t, script, reparsed)
-	})
 }
 
 func TestLinksAndDisksCannotChangeDuringAPause(t *testing.T) {

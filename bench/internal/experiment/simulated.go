@@ -51,7 +51,7 @@ const unlimited = " has no limit with cores=0; add "
 // unsimulatedReason says why a simulation with these settings cannot measure a metric. It returns "" if it
 // can, or if the variant runs in real time.
 func (s *Settings) unsimulatedReason(metric string) string {
-	timesCatchUp := metric == results.MetricCatchUp || s.Events.HasAction(ActionJoin, ActionReconnect)
+	timesCatchUp := metric == results.MetricCatchUp || s.Events.SendsAllKeys()
 	switch {
 	case !s.IsSimulated():
 		return ""

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
@@ -82,7 +82,7 @@ func TestAuditTrial(t *testing.T) {
 			want: "a leader election occurred",
 		},
 		"unplanned exit": {want: "a node exited"},
-		"planned exit":   {seen: results.Trial{Events: []results.Event{{Action: experiment.ActionKill}}}},
+		"planned exit":   {seen: results.Trial{Events: []results.Event{{Action: eventscript.ActionKill}}}},
 		"unfinished operations": {
 			seen: results.Trial{Counters: map[string]uint64{}, Unfinished: 2},
 			want: "2 operations still had no response 2s after",

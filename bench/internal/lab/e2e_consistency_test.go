@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
@@ -100,7 +100,7 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 		"a failed event": {"clients: 2", "0s", "pause 3 at 0s for 1ms", "not supported in this topology"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plan, err := experiment.ParseScript(c.events)
+			plan, err := eventscript.Parse(c.events)
 			require.NoError(t, err)
 			source := "name: x\nfixed: {topology: in-process, keys: 10, " + c.fields + "}\n" +
 				"measure: {warmup: " + c.warmup + ", duration: 1s, repetitions: 1, profile-duration: 0s}\n"

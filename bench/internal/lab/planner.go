@@ -155,8 +155,7 @@ func (p *Planner) maxRate(s *experiment.Settings) load.RateLimit {
 func (p *Planner) needsPreload(s *experiment.Settings) bool {
 	onlyWrites := s.Op == "put" || s.Op == "insert"
 	_, setsKeys := p.experiment.Fixed.Map()["keys"]
-	sendsAllKeys := s.Events.HasAction(experiment.ActionJoin, experiment.ActionReconnect)
-	timesTransfer := setsKeys && (sendsAllKeys || p.experiment.Metric == results.MetricCatchUp)
+	timesTransfer := setsKeys && (s.Events.SendsAllKeys() || p.experiment.Metric == results.MetricCatchUp)
 	return !onlyWrites || timesTransfer || p.hasExplicitKeys(s)
 }
 

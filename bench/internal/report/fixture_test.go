@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -104,7 +104,7 @@ func leaderKillReport() *Report {
 			t.Series[i].MaxNs = 0
 		}
 		t.Events = []results.Event{
-			{OffsetS: 0.51, Description: "node 2, the leader, was killed", Action: experiment.ActionKill, Node: 2},
+			{OffsetS: 0.51, Description: "node 2, the leader, was killed", Action: eventscript.ActionKill, Node: 2},
 		}
 	}
 	return newReport(b.Run)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
@@ -70,7 +71,7 @@ func (inj *Injector) join(s *step) {
 // Prepare partitions the follower that an event of a variant will reconnect, if there is one. Call
 // it before the keys are loaded.
 func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) error {
-	if !s.Events.HasAction(experiment.ActionReconnect) {
+	if !s.Events.HasAction(eventscript.ActionReconnect) {
 		return nil
 	}
 	leader, err := bed.Nodes.Leader(ctx)
@@ -79,7 +80,7 @@ func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) 
 		err = errNoFollower
 	}
 	if err != nil {
-		return fmt.Errorf("partition a follower for the event %s: %w", experiment.ActionReconnect, err)
+		return fmt.Errorf("partition a follower for the event %s: %w", eventscript.ActionReconnect, err)
 	}
 	bed.CutOff = followers[0]
 	return bed.Nodes.ChangeLinksAround(ctx, bed.CutOff, func(f *transport.Faults) { f.Partition = true })
@@ -106,7 +107,7 @@ func (inj *Injector) reconnect(ctx context.Context, s *step) error {
 // timeReturn measures the catch-up of a node, unless a fault still keeps it from following the leader.
 func (inj *Injector) timeReturn(c catchUp) {
 	isHeldBack := c.node.Exited() || slices.ContainsFunc(inj.stepsOn(c.node), func(s *step) bool {
-		return s.Action != experiment.ActionSlow && s.Action != experiment.ActionTransferLeadership
+		return s.Action != eventscript.ActionSlow && s.Action != eventscript.ActionTransferLeadership
 	})
 	if isHeldBack {
 		inj.followers.Excuse(c.node)
@@ -129,7 +130,7 @@ func (inj *Injector) timeCatchUp(c catchUp) {
 			inj.readMeter(&c)
 		}
 		if c.joinErr != nil && inj.recovery.Err() != nil {
-			inj.logFailure(experiment.ActionJoin, "the join", c.joinErr)
+			inj.logFailure(eventscript.ActionJoin, "the join", c.joinErr)
 			_ = c.node.Kill() // otherwise it would count as a follower that has stalled
 		}
 	})

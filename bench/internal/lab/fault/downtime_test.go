@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 )
@@ -46,8 +46,8 @@ func newRecording(completions []load.Completion) *load.Recording {
 const ms = time.Millisecond
 
 func TestMeasureDowntime(t *testing.T) {
-	kill := results.Event{OffsetS: 1, Action: experiment.ActionKill}
-	restart := results.Event{OffsetS: 3, Action: experiment.ActionRestart}
+	kill := results.Event{OffsetS: 1, Action: eventscript.ActionKill}
+	restart := results.Event{OffsetS: 3, Action: eventscript.ActionRestart}
 	for name, c := range map[string]struct {
 		stalls   [][2]time.Duration
 		events   []results.Event
@@ -137,8 +137,8 @@ func TestDowntimeIsCensored(t *testing.T) {
 	completions := append(openLoopCompletions(1200*ms), abandoned)
 	for _, events := range [][]results.Event{
 		nil,
-		{{Action: experiment.ActionKill, OffsetS: 1}},
-		{{Action: experiment.ActionKill, OffsetS: 1}, {Action: experiment.ActionPause, OffsetS: 1.5}},
+		{{Action: eventscript.ActionKill, OffsetS: 1}},
+		{{Action: eventscript.ActionKill, OffsetS: 1}, {Action: eventscript.ActionPause, OffsetS: 1.5}},
 	} {
 		trial := results.Trial{WindowS: 2, Events: events}
 		MeasureDowntime(&trial, newRecording(completions), nil)
@@ -203,7 +203,7 @@ func TestDowntimeOfEachOperationType(t *testing.T) {
 		},
 		"puts are rare": {completions: [][]load.Completion{gets(0, end), series(load.SmallPut, 0, end, time.Second, false)}},
 	} {
-		trial := results.Trial{WindowS: 5, Events: []results.Event{{OffsetS: 1, Action: experiment.ActionKill}}}
+		trial := results.Trial{WindowS: 5, Events: []results.Event{{OffsetS: 1, Action: eventscript.ActionKill}}}
 		MeasureDowntime(&trial, newRecording(slices.Concat(c.completions...)), []string{"put", "get"})
 		assert.InDelta(t, c.put, trial.DowntimeByOperation["put"], float64(3*ms), name)
 		assert.InDelta(t, c.get, trial.DowntimeByOperation["get"], float64(3*ms), name)

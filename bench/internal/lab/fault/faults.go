@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/kv/node"
 	"raftlab/transport"
 )
@@ -23,19 +23,19 @@ func (inj *Injector) startFault(ctx context.Context, s *step) error {
 		return err
 	}
 	s.node = n
-	s.isActive = s.Action != experiment.ActionKill
-	if s.Action != experiment.ActionSlow { // a distant node still has to keep up
+	s.isActive = s.Action != eventscript.ActionKill
+	if s.Action != eventscript.ActionSlow { // a distant node still has to keep up
 		inj.followers.Excuse(n)
 	}
 	subject := fmt.Sprintf("node %d", n.ID)
 	if len(inj.bed.Nodes.Nodes()) > 1 {
 		switch s.Node {
-		case experiment.NodeLeader:
+		case eventscript.NodeLeader:
 			subject += ", the leader,"
-			if s.Action != experiment.ActionSlow {
+			if s.Action != eventscript.ActionSlow {
 				defer inj.timeElection(n.ID, s.Duration)
 			}
-		case experiment.NodeFollower:
+		case eventscript.NodeFollower:
 			subject += ", a follower,"
 		}
 	}
@@ -45,16 +45,16 @@ func (inj *Injector) startFault(ctx context.Context, s *step) error {
 		s.started = time.Now()
 	}
 	switch s.Action {
-	case experiment.ActionKill:
+	case eventscript.ActionKill:
 		logStart("was killed")
 		return n.Kill()
-	case experiment.ActionPause:
+	case eventscript.ActionPause:
 		logStart("was paused")
 		return n.Pause()
-	case experiment.ActionStallDisk:
+	case eventscript.ActionStallDisk:
 		logStart("had its disk stalled")
 		return inj.bed.Nodes.SetDiskFaults(ctx, n, node.DiskFaults{Stall: true})
-	case experiment.ActionSlow:
+	case eventscript.ActionSlow:
 		logStart("had its link delay increased by " + s.Delay.String())
 	default:
 		logStart("was partitioned from the others")
@@ -77,7 +77,7 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 
 	n := inj.bed.Nodes.Node(s.node.ID) // it may have been restarted
 	isLast := !slices.ContainsFunc(inj.stepsOn(n), func(other *step) bool { return other.Action == s.Action })
-	returns := s.Action != experiment.ActionSlow && len(inj.bed.Nodes.Nodes()) > 1
+	returns := s.Action != eventscript.ActionSlow && len(inj.bed.Nodes.Nodes()) > 1
 	c := catchUp{node: n}
 	if returns {
 		c.usage = inj.startMeter(ctx, n.ID)
@@ -89,7 +89,7 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 			inj.logEvent("", n.ID, "the links of node %d were restored", n.ID)
 		}
 		err = inj.restoreLinks(ctx, n)
-	case isLast && s.Action == experiment.ActionPause:
+	case isLast && s.Action == eventscript.ActionPause:
 		inj.logEvent("", n.ID, "node %d resumed", n.ID)
 		err = n.Resume()
 	case isLast:
@@ -115,7 +115,7 @@ func (inj *Injector) isBlockedByPause(s *step) bool {
 // wouldBlockAnEnd reports whether s is a pause that would block the end of a fault that should have
 // ended before it. Every fault ends a little late, because it takes time to start.
 func (inj *Injector) wouldBlockAnEnd(s *step) bool {
-	return s.Action == experiment.ActionPause && slices.ContainsFunc(inj.steps, func(other *step) bool {
+	return s.Action == eventscript.ActionPause && slices.ContainsFunc(inj.steps, func(other *step) bool {
 		return other.isActive && other.needsRunningNodes() && other.Duration > 0 && other.At+other.Duration <= s.At
 	})
 }
@@ -135,7 +135,7 @@ func (inj *Injector) applyLinkFaults(ctx context.Context) error {
 	var errs []error
 	for _, isPartition := range []bool{false, true} {
 		for _, s := range inj.steps {
-			if s.isActive && s.changesLinks() && isPartition == (s.Action != experiment.ActionSlow) {
+			if s.isActive && s.changesLinks() && isPartition == (s.Action != eventscript.ActionSlow) {
 				errs = append(errs, inj.bed.Nodes.ChangeLinksAround(ctx, s.node, func(f *transport.Faults) {
 					f.Delay += s.Delay
 					f.Partition = isPartition

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab/lag"
@@ -157,14 +158,14 @@ func (inj *Injector) Record(t *results.Trial) {
 // startStep is the first task of a step.
 func (inj *Injector) startStep(ctx context.Context, s *step) error {
 	switch s.Action {
-	case experiment.ActionJoin:
+	case eventscript.ActionJoin:
 		inj.join(s)
 		return nil
-	case experiment.ActionReconnect:
+	case eventscript.ActionReconnect:
 		return inj.reconnect(ctx, s)
-	case experiment.ActionRestart:
+	case eventscript.ActionRestart:
 		return inj.restart(ctx, s)
-	case experiment.ActionTransferLeadership:
+	case eventscript.ActionTransferLeadership:
 		return inj.transferLeadership(ctx, s)
 	}
 	return inj.startFault(ctx, s)

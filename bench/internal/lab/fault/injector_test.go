@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/builtin"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
@@ -70,7 +71,7 @@ func TestOverlappingDiskStalls(t *testing.T) {
 		_, err := c.Node(1).Local().KV().Put(ctx, &kvv1.PutRequest{Key: []byte("key")})
 		return err
 	}
-	script, err := experiment.ParseScript("stall-disk 1 at 0s for 1h; stall-disk leader at 1ms for 1ms")
+	script, err := eventscript.Parse("stall-disk 1 at 0s for 1h; stall-disk leader at 1ms for 1ms")
 	require.NoError(t, err)
 	window, end := context.WithCancel(t.Context())
 	defer end()
@@ -92,7 +93,7 @@ func TestOverlappingDiskStalls(t *testing.T) {
 func TestOverlappingFaultsHaveOneCatchUp(t *testing.T) {
 	cfg := node.Config{Storage: node.StorageWAL, Sync: "never"}
 	c := clustertest.Start(t, cluster.Config{Node: cfg, DataRoot: t.TempDir()})
-	script, err := experiment.ParseScript("stall-disk 3 at 0s for 9ms; partition 3 at 1ms for 1ms")
+	script, err := eventscript.Parse("stall-disk 3 at 0s for 9ms; partition 3 at 1ms for 1ms")
 	require.NoError(t, err)
 	inj := inject(t.Context(), t.Context(), time.Now(), c, &experiment.Settings{Events: script})
 	inj.Wait()
@@ -103,7 +104,7 @@ func TestOverlappingFaultsHaveOneCatchUp(t *testing.T) {
 // The trial records the time until another node became the leader.
 func TestElectionIsTimed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
-	script, err := experiment.ParseScript("kill leader at 0s")
+	script, err := eventscript.Parse("kill leader at 0s")
 	require.NoError(t, err)
 	inj := inject(t.Context(), t.Context(), time.Now(), c, &experiment.Settings{Events: script})
 	<-inj.done
@@ -124,7 +125,7 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		if !awaited {
 			text = "kill follower at 0s; kill leader at 1ms"
 		}
-		script, err := experiment.ParseScript(text)
+		script, err := eventscript.Parse(text)
 		require.NoError(t, err)
 		window, endWindow := context.WithCancel(t.Context())
 		recovery, endRecovery := context.WithCancel(t.Context())
@@ -152,7 +153,7 @@ func TestEventsFail(t *testing.T) {
 		"pause leader at 0s for 1ms": `^event "pause leader at 0s for 1ms": not supported in this topology`,
 		"kill 7 at 0s":               `^event "kill 7 at 0s": node 7 does not exist or has exited$`,
 	} {
-		script, err := experiment.ParseScript(text)
+		script, err := eventscript.Parse(text)
 		require.NoError(t, err)
 		inj := inject(ctx, ctx, time.Now(), c, &experiment.Settings{Events: script})
 		<-inj.done
@@ -163,7 +164,7 @@ func TestEventsFail(t *testing.T) {
 // A fault that starts late, as it may on a busy machine, still lasts as long as planned.
 func TestLateFaultKeepsItsDuration(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
-	script, err := experiment.ParseScript("partition leader at 0s for 100ms")
+	script, err := eventscript.Parse("partition leader at 0s for 100ms")
 	require.NoError(t, err)
 	start := time.Now().Add(-time.Second)
 	inj := inject(t.Context(), t.Context(), start, c, &experiment.Settings{Events: script})
@@ -179,7 +180,7 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 // Steps that would start after the window are skipped, which invalidates a measured trial.
 func TestEventsMissed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
-	script, err := experiment.ParseScript("kill 1 at 0s; transfer-leadership at 1ms")
+	script, err := eventscript.Parse("kill 1 at 0s; transfer-leadership at 1ms")
 	require.NoError(t, err)
 	canceled, end := context.WithCancel(t.Context())
 	end()
@@ -206,7 +207,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 		"slow 3 by 5ms at 0s for 1h": {Delay: 25 * time.Millisecond},
 		"partition 3 at 0s for 1h":   {Delay: 20 * time.Millisecond, Partition: true},
 	} {
-		script, err := experiment.ParseScript(step)
+		script, err := eventscript.Parse(step)
 		require.NoError(t, err)
 		inj := &Injector{bed: newTestbed(c), followers: newMonitor(c), steps: newSteps(script, nil), recovery: t.Context()}
 		assertFaults := func(want transport.Faults) {

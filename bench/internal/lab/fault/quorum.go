@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/kv/node"
@@ -20,9 +21,9 @@ func LosesQuorum(s *experiment.Settings) bool {
 	down := 0
 	for _, step := range s.Events {
 		switch step.Action {
-		case experiment.ActionKill:
+		case eventscript.ActionKill:
 			down++
-		case experiment.ActionRestart:
+		case eventscript.ActionRestart:
 			down--
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/clustertest"
@@ -38,7 +39,7 @@ func simulate(t *testing.T, text string, test func(*testing.T, simulation)) {
 		c := clustertest.Start(t, cluster.Config{Topology: cluster.Simulated, Node: cfg})
 		require.NoError(t, c.TransferLeadership(t.Context(), 1))
 
-		script, err := experiment.ParseScript(text)
+		script, err := eventscript.Parse(text)
 		require.NoError(t, err)
 		s := &experiment.Settings{Events: script}
 		bed := newTestbed(c)
@@ -175,7 +176,7 @@ func TestFollowerPrefersAHealthyOne(t *testing.T) {
 			s.endWindow()
 			var got []string
 			for _, e := range s.finish(t) {
-				if e.Action != "" && e.Action != experiment.ActionJoin && e.Action != experiment.ActionTransferLeadership {
+				if e.Action != "" && e.Action != eventscript.ActionJoin && e.Action != eventscript.ActionTransferLeadership {
 					got = append(got, fmt.Sprint(e.Action, " ", e.Node))
 				}
 			}

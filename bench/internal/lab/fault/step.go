@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/eventscript"
 )
 
 // step is a step of a script with the state of its execution.
 type step struct {
-	experiment.Step
+	eventscript.Step
 
 	// node is the node that the step has chosen or started, or nil until then.
 	node *cluster.Node
@@ -29,17 +29,17 @@ type step struct {
 }
 
 // newSteps prepares the steps of a script. cutOff is the follower that [Prepare] has partitioned.
-func newSteps(script experiment.Script, cutOff *cluster.Node) []*step {
+func newSteps(script eventscript.Script, cutOff *cluster.Node) []*step {
 	var steps, kills []*step
 	for _, planned := range script {
 		s := &step{Step: planned}
 		switch s.Action {
-		case experiment.ActionKill:
+		case eventscript.ActionKill:
 			kills = append(kills, s)
-		case experiment.ActionRestart: // a valid script has a kill for each restart
+		case eventscript.ActionRestart: // a valid script has a kill for each restart
 			s.kill = kills[len(kills)-1]
 			kills = kills[:len(kills)-1]
-		case experiment.ActionReconnect:
+		case eventscript.ActionReconnect:
 			s.node = cutOff
 			s.isActive = true
 		}
@@ -48,11 +48,11 @@ func newSteps(script experiment.Script, cutOff *cluster.Node) []*step {
 	return steps
 }
 
-func (s *step) changesLinks() bool { return experiment.Script{s.Step}.ChangesLinks() }
+func (s *step) changesLinks() bool { return eventscript.Script{s.Step}.ChangesLinks() }
 
 // needsRunningNodes reports whether the nodes themselves simulate the step's fault.
 func (s *step) needsRunningNodes() bool {
-	return s.changesLinks() || s.Action == experiment.ActionStallDisk
+	return s.changesLinks() || s.Action == eventscript.ActionStallDisk
 }
 
 // isInEffect reports whether the step affects its node now. A pause and a stalled disk end with the
@@ -72,7 +72,7 @@ func (inj *Injector) selectNode(ctx context.Context, s *step) (*cluster.Node, er
 	if id, err := strconv.ParseUint(s.Node, 10, 64); err == nil {
 		n = inj.bed.Nodes.Node(id)
 		errNoNode = fmt.Errorf("node %d does not exist or has exited", id)
-	} else if s.Node == experiment.NodeLeader {
+	} else if s.Node == eventscript.NodeLeader {
 		return inj.leader(ctx)
 	} else {
 		leader, err := inj.bed.Nodes.CurrentLeader(ctx)
@@ -94,7 +94,7 @@ var errNoFollower = errors.New("no follower is running")
 // otherwise.
 func (inj *Injector) unlessNodeIsStarting(s *step, err error) error {
 	for _, earlier := range inj.steps[:slices.Index(inj.steps, s)] {
-		startsNode := earlier.Action == experiment.ActionRestart || earlier.Action == experiment.ActionJoin
+		startsNode := earlier.Action == eventscript.ActionRestart || earlier.Action == eventscript.ActionJoin
 		if startsNode && earlier.node == nil {
 			return errNotYet
 		}

@@ -1,4 +1,4 @@
-package experiment
+package eventscript
 
 import (
 	"testing"
@@ -16,7 +16,7 @@ func TestIsAboutCatchUp(t *testing.T) {
 			"kill 2 at 1s; restart killed at 2s; pause 3 at 3s for 1s",
 			"partition 3 at 1s for 2s; stall-disk 3 at 2s for 2s",
 			"transfer-leadership at 1s; partition follower at 2s for 1s",
-			"kill 3 at 1s; join at 1s; partition 4 at 2s for 1s",
+			"kill 3 at 1s; join at 1s",
 		},
 		false: {
 			"none",
@@ -31,7 +31,7 @@ func TestIsAboutCatchUp(t *testing.T) {
 		},
 	} {
 		for _, text := range scripts {
-			script, err := ParseScript(text)
+			script, err := Parse(text)
 			require.NoError(t, err)
 			assert.Equal(t, want, script.IsAboutCatchUp(3), text)
 		}

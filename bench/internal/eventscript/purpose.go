@@ -1,12 +1,13 @@
-package experiment
+package eventscript
 
 import (
 	"slices"
 	"strconv"
 	"time"
-
-	"raftlab/bench/cluster"
 )
+
+// firstLeader is cluster.FirstLeader, which the analysis must not link.
+const firstLeader = 1
 
 // IsAboutCatchUp reports whether the purpose of a script is a catch-up: a node joins or a follower
 // returns, while a cluster with the given number of voters keeps serving. A script that may take
@@ -16,7 +17,7 @@ func (sc Script) IsAboutCatchUp(voters int) bool {
 		if !step.disablesNode() {
 			continue
 		}
-		if step.mayStrikeLeader(sc[:i]) || 2*sc.disabledAt(step.At, voters) >= voters {
+		if step.mayStrikeLeader(sc[:i]) || 2*sc.disabledAt(step.At) >= voters {
 			return false
 		}
 	}
@@ -35,11 +36,11 @@ func (s Step) mayStrikeLeader(earlier Script) bool {
 	if err != nil {
 		return s.Node == NodeLeader
 	}
-	return id == cluster.FirstLeader || earlier.HasAction(ActionTransferLeadership)
+	return id == firstLeader || earlier.HasAction(ActionTransferLeadership)
 }
 
 // disabledAt returns how many voters the script has disabled at a time.
-func (sc Script) disabledAt(at time.Duration, voters int) int {
+func (sc Script) disabledAt(at time.Duration) int {
 	var killed, others []string
 	for i, step := range sc {
 		node := step.Node
@@ -59,11 +60,7 @@ func (sc Script) disabledAt(at time.Duration, voters int) int {
 			others = append(others, node)
 		}
 	}
-	isLearner := func(node string) bool {
-		id, err := strconv.Atoi(node)
-		return err == nil && id > voters
-	}
-	nodes := slices.DeleteFunc(slices.Concat(killed, others), isLearner)
+	nodes := slices.Concat(killed, others)
 	slices.Sort(nodes)
 	return len(slices.Compact(nodes))
 }

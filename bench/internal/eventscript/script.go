@@ -1,4 +1,6 @@
-package experiment
+// Package eventscript parses the value of the events setting, and says what its events mean for a
+// cluster. Package fault executes them.
+package eventscript
 
 import (
 	"cmp"
@@ -68,9 +70,9 @@ var stepSyntax = []string{
 
 const emptyScript = "none"
 
-// ParseScript parses the text form of a script, whose steps may be in any order. As package setting
+// Parse parses the text form of a script, whose steps may be in any order. As package setting
 // requires, the text of an error continues a sentence that starts with the script.
-func ParseScript(text string) (Script, error) {
+func Parse(text string) (Script, error) {
 	if text == emptyScript {
 		return nil, nil
 	}
@@ -183,9 +185,9 @@ func (sc Script) validateOrder() error {
 	return nil
 }
 
-// blockedByPauseReason names a step that changes a link or a disk of raftkv during a pause, or
+// BlockedByPauseReason names a step that changes a link or a disk of raftkv during a pause, or
 // returns "". The nodes simulate both themselves, so they have to be running.
-func (sc Script) blockedByPauseReason() string {
+func (sc Script) BlockedByPauseReason() string {
 	for i, step := range sc {
 		changesLinks := step.Action == ActionSlow || step.Action == ActionPartition || step.Action == ActionReconnect
 		if !changesLinks && step.Action != ActionStallDisk {
@@ -204,8 +206,8 @@ func (sc Script) blockedByPauseReason() string {
 	return ""
 }
 
-// validateWindow checks that every step starts and ends within the measurement window.
-func (sc Script) validateWindow(window time.Duration) error {
+// ValidateWindow checks that every step starts and ends within the measurement window.
+func (sc Script) ValidateWindow(window time.Duration) error {
 	for _, step := range sc {
 		if step.At >= window || step.At+step.Duration > window {
 			return fmt.Errorf("event %q does not fit into the measurement window of %v; raise --duration", step, window)
@@ -214,7 +216,7 @@ func (sc Script) validateWindow(window time.Duration) error {
 	return nil
 }
 
-// String returns the script in the form that ParseScript accepts.
+// String returns the script in the form that Parse accepts.
 func (sc Script) String() string {
 	if len(sc) == 0 {
 		return emptyScript
@@ -234,7 +236,7 @@ func (Script) Type() string { return "EVENT;..." }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (sc *Script) UnmarshalText(text []byte) error {
-	script, err := ParseScript(string(text))
+	script, err := Parse(string(text))
 	if err != nil {
 		return err
 	}
@@ -256,3 +258,6 @@ func (sc Script) ChangesLinks() bool {
 func (sc Script) HasCatchUp() bool {
 	return sc.HasAction(ActionJoin, ActionReconnect, ActionRestart, ActionPause, ActionPartition, ActionStallDisk)
 }
+
+// SendsAllKeys reports whether any step brings in a node that has none of the keys.
+func (sc Script) SendsAllKeys() bool { return sc.HasAction(ActionJoin, ActionReconnect) }
