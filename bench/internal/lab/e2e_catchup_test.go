@@ -70,7 +70,8 @@ func TestUtilizationIsThatOfTheCatchUp(t *testing.T) {
 		"nic-bandwidth: 10Mbit/s, events: reconnect at 1s": "nic of node 1",
 	} {
 		summary := analysis.Summarize(simulateEvents(t, data+fixed, "", true))
-		assert.Regexp(t, "^"+want+" ([7-9].|100)% during the catch-up$", report.BusiestResource(&summary.Variants[0]))
+		utilization := report.Resources(&summary.Variants[0]).Items[0]
+		assert.Regexp(t, "^"+want+" ([7-9].|100)% during the catch-up$", utilization.Value)
 	}
 }
 

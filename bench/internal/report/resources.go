@@ -32,9 +32,15 @@ func resourcesBlock(r *Report) doc.Block {
 	if variants := WorkingVariants(r); len(variants) == 1 {
 		return Resources(variants[0])
 	}
+	heading := "busiest resource"
+	coversWindow := func(v *analysis.VariantSummary) bool { return !v.UtilizationIsOfCatchUp }
+	onlyCatchUps := !slices.ContainsFunc(WorkingVariants(r), coversWindow)
+	if onlyCatchUps {
+		heading = "busiest in catch-up"
+	}
 	t := doc.Table{Columns: slices.Concat(
 		doc.TextColumns("variant"),
-		doc.NumberColumns("busiest resource", results.MetricWritesPerFsync),
+		doc.NumberColumns(heading, results.MetricWritesPerFsync),
 		doc.TextColumns("limits hit"),
 	)}
 	for _, group := range measuredVariants(r, r.Summary.Results, false).Groups {
@@ -44,6 +50,9 @@ func resourcesBlock(r *Report) doc.Block {
 			busiest, writes, limits := BusiestResource(v), writesPerFsync(v), limitsHit(v)
 			if !v.Worked() || busiest+writes+limits == "" {
 				continue
+			}
+			if !onlyCatchUps {
+				busiest += utilizationPeriod(v)
 			}
 			if title != "" {
 				t.AddRow(title)
@@ -68,7 +77,7 @@ func BusiestResource(v *analysis.VariantSummary) string {
 	}
 	return formatUtilization(slices.MaxFunc(v.Utilization, func(a, b results.Utilization) int {
 		return cmp.Compare(a.Busy, b.Busy)
-	})) + utilizationPeriod(v)
+	}))
 }
 
 // utilizationPeriod returns the words that follow a variant's utilization if that does not cover the window.
