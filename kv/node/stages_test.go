@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -189,6 +191,55 @@ func TestStagesMatchArithmetic(t *testing.T) {
 				want := float64(tt.want[names[i]])
 				assert.InDelta(t, want, mean, max(arithmeticTolerance*want, float64(time.Millisecond)), names[i])
 			}
+		})
+	}
+}
+
+// A simulated node waits for its CPU before and after each fsync.
+func TestDiskTimeExcludesTheCPU(t *testing.T) {
+	const cpuWait = 15 * time.Millisecond
+	addCPU := func(o *Options) {
+		o.WrapDiskWait = func(wait func()) {
+			time.Sleep(cpuWait)
+			wait()
+			time.Sleep(cpuWait)
+		}
+	}
+	for name, tt := range map[string]struct {
+		nodes     int
+		bandwidth string
+		fsync     time.Duration
+	}{
+		"instant disk": {nodes: 3, bandwidth: "0"},
+		"slow disk":    {nodes: 3, bandwidth: "0", fsync: diskFsync},
+		"bandwidth":    {nodes: 3, bandwidth: "1GB/s", fsync: diskFsync},
+		"single node":  {nodes: 1, bandwidth: "0", fsync: diskFsync},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newVirtualCluster(t)
+			configure := c.withSettings(t, "storage", "wal", "disk-delay", tt.fsync.String(), "disk-bandwidth", tt.bandwidth)
+			c.members = startCluster(t, tt.nodes, func(o *Options) {
+				configure(o)
+				addCPU(o)
+			})
+			time.Sleep(time.Second)
+			leader := c.members[0]
+			cl := c.newClient(t, 1, true)
+
+			// The first put waits for one fsync, and the second for two.
+			var puts sync.WaitGroup
+			for n := range uint64(2) {
+				puts.Go(func() { assert.NoError(t, putOp(1)(t.Context(), cl, n)) })
+				time.Sleep(cpuWait / 2)
+			}
+			puts.Wait()
+
+			const tolerance = float64(time.Millisecond)
+			stages := histogramsByName(leader.Stages())
+			assert.InDelta(t, 3*tt.fsync, stages["stage_disk_nanos"].GetSum(), tolerance, name)
+			assert.Greater(t, stages["write_nanos"].GetSum(), uint64(3*tt.fsync+4*cpuWait), name)
+			fsyncs := stages["wal_fsync_duration_nanos"]
+			assert.InDelta(t, tt.fsync, fsyncs.GetSum()/sampleCount(fsyncs), tolerance, name)
 		})
 	}
 }

@@ -52,6 +52,9 @@ type Config struct {
 
 	// WAL makes the log durable. If it is nil, the log is only kept in memory.
 	WAL WAL
+	// DiskClock, if not nil, times the stage "disk" instead of the wall clock. It advances only while the
+	// WAL waits for its disk, and must be safe for concurrent use.
+	DiskClock func() time.Duration
 	// SnapshotThreshold is how much is written to the WAL before the node saves a snapshot and
 	// truncates the WAL. A large store raises it; see Replica.isSnapshotDue.
 	SnapshotThreshold int64

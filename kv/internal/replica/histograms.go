@@ -71,6 +71,7 @@ func (c *core) recordSend(m *raftpb.Message) {
 type appendTiming struct {
 	receivedAt time.Duration // when the entries arrived from the leader; 0 on the leader itself
 	issuedAt   time.Duration // when Raft issued the append; on the leader, the time of the proposal
+	diskStart  time.Duration // issuedAt according to Replica.diskTime
 }
 
 // recordAppend records the latency of entries that reached the local log at finishedAt.

@@ -22,6 +22,7 @@ func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
 	if r.cfg.WAL == nil {
 		return r.finishAppend(durableAppend{message: m, timing: timing})
 	}
+	timing.diskStart = r.diskTime(timing.issuedAt)
 	r.walQueue.enqueue(func(work *walWork) {
 		work.appends = append(work.appends, m)
 		work.timings = append(work.timings, timing)
@@ -30,6 +31,14 @@ func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
 		}
 	})
 	return nil
+}
+
+// diskTime reads Config.DiskClock, or returns now if there is none.
+func (r *Replica) diskTime(now time.Duration) time.Duration {
+	if r.cfg.DiskClock == nil {
+		return now
+	}
+	return r.cfg.DiskClock()
 }
 
 // durableAppend is a MsgStorageAppend that no longer waits for the WAL.
@@ -90,10 +99,10 @@ func (r *Replica) writeWAL(appends []*raftpb.Message, timings []appendTiming) er
 	}
 
 	uncontended := len(appends) == 1
-	writtenAt := time.Since(r.core.startTime)
+	diskEnd := r.diskTime(time.Since(r.core.startTime))
 	r.runOrEnqueue(uncontended, func(work *coreWork) {
 		for i, m := range appends {
-			durable := durableAppend{message: m, timing: timings[i], diskWait: writtenAt - timings[i].issuedAt}
+			durable := durableAppend{message: m, timing: timings[i], diskWait: diskEnd - timings[i].diskStart}
 			work.durable = append(work.durable, durable)
 		}
 	})

@@ -44,14 +44,12 @@ func (f *limitedFile) StartWriteBack() error {
 
 // sync waits for the dirty pages and for all that are queued before them, and then for the
 // current faults.
-func (f *limitedFile) sync(fsync func() error) (err error) {
-	f.fs.wrapWait(func() {
-		transferredAt := f.enqueueDirtyPages()
-		// This runs during the emulated transfer, so that the real device does not add to it.
-		err = fsync()
-		_ = sleep(f.fs.ctx, time.Until(transferredAt)) // fails only if the Disk must stop waiting
-		f.fs.wait()
-	})
+func (f *limitedFile) sync(fsync func() error) error {
+	transferredAt := f.enqueueDirtyPages()
+	// This runs during the emulated transfer, so that the real device does not add to it.
+	err := fsync()
+	_ = sleep(f.fs.ctx, time.Until(transferredAt)) // fails only if the Disk must stop waiting
+	f.fs.wait()
 	return err
 }
 

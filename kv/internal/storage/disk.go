@@ -37,7 +37,7 @@ import (
 // prove nothing, because the kernel marks pages as clean even if it failed to write them.
 type Disk struct {
 	opts     Options
-	faultyFS *faultyFS // the same as opts.FS
+	faultyFS *faultyFS // opts.FS without opts.WrapWait
 	dirLock  io.Closer
 	identity identity // mu guards its cluster ID and lease promise
 	log      *Memory
@@ -84,6 +84,9 @@ func Open(opts Options) (*Disk, error) {
 	d.waitCtx, d.cancelWaits = context.WithCancel(context.Background())
 	d.faultyFS = newFaultyFS(d.waitCtx, &opts)
 	d.opts.FS = d.faultyFS
+	if opts.WrapWait != nil {
+		d.opts.FS = wrappedFS{FS: d.faultyFS, wrapWait: opts.WrapWait}
+	}
 	if err := d.recover(); err != nil {
 		d.cancelWaits()
 		if d.wal != nil {

@@ -28,9 +28,8 @@ func (d *Disk) SetFaults(faults Faults) { d.faultyFS.set(faults) }
 type faultyFS struct {
 	FS
 
-	ctx      context.Context // ends all faults for good when it is canceled
-	state    atomic.Pointer[faultState]
-	wrapWait func(wait func())
+	ctx   context.Context // ends all faults for good when it is canceled
+	state atomic.Pointer[faultState]
 
 	queue     *shaper.FIFO    // nil if the bandwidth is unlimited
 	transfers metric.BusyTime // of queue
@@ -45,12 +44,9 @@ type faultState struct {
 }
 
 func newFaultyFS(ctx context.Context, opts *Options) *faultyFS {
-	f := &faultyFS{FS: opts.FS, ctx: ctx, wrapWait: opts.WrapWait}
+	f := &faultyFS{FS: opts.FS, ctx: ctx}
 	if opts.Bandwidth > 0 {
 		f.queue = shaper.NewFIFO(opts.Bandwidth, &f.transfers)
-	}
-	if f.wrapWait == nil {
-		f.wrapWait = func(wait func()) { wait() }
 	}
 	f.set(opts.Faults)
 	return f
@@ -66,7 +62,7 @@ func (f *faultyFS) set(faults Faults) {
 
 // sync calls fsync under the current faults.
 func (f *faultyFS) sync(fsync func() error) error {
-	f.wrapWait(f.wait) // comes first, so that a power failure in the meantime can lose the data
+	f.wait() // comes first, so that a power failure in the meantime can lose the data
 	return fsync()
 }
 

@@ -37,6 +37,37 @@ func TestDelayAppliesToEachFsync(t *testing.T) {
 	})
 }
 
+func TestEachFsyncIsWrappedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 10 * time.Millisecond
+		var fsyncs, wrapped int
+		f := newTestDir(t)
+		f.opts.Faults.Delay = delay
+		f.opts.WrapWait = func(wait func()) {
+			wrapped++
+			time.Sleep(time.Second)
+			wait()
+		}
+		f.fs.BeforeOp = func(op storagetest.Op) error {
+			if op.Kind == "sync" || op.Kind == "syncdir" {
+				fsyncs++
+			}
+			return nil
+		}
+		for index := uint64(1); index <= 2; index++ { // the second round opens existing files
+			d := open(t, f.opts)
+			fsyncs = 0
+			wrapped = 0
+			before := d.WALSyncTime()
+			write(t, d, appendMessage(index, 1, 1, 1, 1, index))
+			saveSnapshot(t, d, index, 1, "state")
+			assert.Equal(t, fsyncs, wrapped)
+			assert.Equal(t, delay, d.WALSyncTime()-before, "neither the wrapper nor the snapshot counts")
+			require.NoError(t, d.Close())
+		}
+	})
+}
+
 func TestFaultsChangeDuringAnFsync(t *testing.T) {
 	stall := storage.Faults{Stall: true}
 	slow := storage.Faults{Delay: 3 * time.Second}

@@ -33,7 +33,8 @@ type Options struct {
 	// file waits for its dirty pages, and for those that other files have queued before them. The zeros
 	// with which the WAL preallocates a new segment are free, as if it had recycled one.
 	Bandwidth int64
-	// WrapWait, if not nil, is given each wait for Faults and Bandwidth, and must call it once.
+	// WrapWait, if not nil, is given each fsync, with its wait for Faults and Bandwidth, and must call it
+	// once. The time that it adds does not count as the latency of an fsync.
 	WrapWait func(wait func())
 	// Sync is the fsync policy: SyncBatched, which is the default, or SyncNever.
 	Sync string

@@ -51,7 +51,8 @@ func (d *Disk) recover() error {
 
 func (d *Disk) newWAL() *wal {
 	return &wal{
-		fs:          d.opts.FS,
+		fs:          d.faultyFS,
+		wrapWait:    d.opts.WrapWait,
 		dir:         d.opts.Dir,
 		syncPolicy:  d.opts.Sync,
 		segmentSize: d.opts.SegmentSize,
@@ -260,7 +261,7 @@ func (d *Disk) openCurrentSegment(tail invalidRecord) error {
 	w := d.wal
 	seg := w.current()
 	path := w.path(seg.number)
-	file, err := d.opts.FS.Open(path)
+	file, err := w.fs.Open(path)
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,7 @@ const (
 // the end of Open until Close or a fatal error, and those about durability do not hold with SyncNever.
 type wal struct {
 	fs          FS
+	wrapWait    waitWrapper // not part of fs, so that fsyncs can be timed inside it
 	dir         string
 	syncPolicy  string
 	segmentSize int64
@@ -104,6 +105,7 @@ type wal struct {
 	// degraded.
 	recentFsyncLatency movingMedian
 	fsyncs             metric.SpanLog
+	syncTime           metric.BusyTime           // only with wrapWait
 	lastActive         atomic.Pointer[time.Time] // when an fsync of entries last began or ended, or nil
 }
 
@@ -296,6 +298,13 @@ func (w *wal) sync() error {
 
 // fsync syncs a segment file and records the latency.
 func (w *wal) fsync(file File, path string) error {
+	if w.wrapWait == nil { // avoids the allocation of a closure
+		return w.timeFsync(file, path)
+	}
+	return w.awaitDisk(func() error { return w.timeFsync(file, path) })
+}
+
+func (w *wal) timeFsync(file File, path string) error {
 	start := w.fsyncs.Begin()
 	err := file.Sync()
 	latency := w.fsyncs.End(start)
@@ -312,7 +321,7 @@ func (w *wal) syncDir() error {
 	if w.syncPolicy == SyncNever {
 		return nil
 	}
-	if err := w.fs.SyncDir(w.dir); err != nil {
+	if err := w.awaitDisk(func() error { return w.fs.SyncDir(w.dir) }); err != nil {
 		return &syncError{path: w.dir, err: err}
 	}
 	return nil
