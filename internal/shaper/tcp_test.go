@@ -167,6 +167,31 @@ func TestRetransmission(t *testing.T) {
 	}
 }
 
+// However many of the first 10 segments are lost, the window shrinks to 7, and the others don't grow it.
+func TestWindowIsReducedOncePerRoundTrip(t *testing.T) {
+	for _, losses := range []int{1, 2, 5} {
+		synctest.Test(t, func(t *testing.T) {
+			var isLossy atomic.Bool
+			p := newPath(t, delay, 0, shaper.TCP{Loss: 0.01, Random: func() float64 {
+				if isLossy.Load() {
+					return 0.999
+				}
+				return 0
+			}})
+			for i := range 10 {
+				isLossy.Store(i < losses)
+				p.send(segment)
+				time.Sleep(ms)
+			}
+			p.receive(10 * segment)
+
+			p.send(8 * segment)
+			assert.Equal(t, delay, p.receive(7*segment), "%d losses", losses)
+			assert.Equal(t, rtt, p.receive(segment), "%d losses", losses)
+		})
+	}
+}
+
 func TestWindowFollowsAFasterLink(t *testing.T) {
 	for _, next := range []time.Duration{0, ms} {
 		synctest.Test(t, func(t *testing.T) {
