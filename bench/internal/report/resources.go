@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
+	"raftlab/transport"
 )
 
 // resourcesSection shows on the page how busy the resources were, and which limits were hit.
@@ -139,10 +140,19 @@ func resourceName(r results.Resource) string {
 	return fmt.Sprintf("%s of node %d", kind, r.Node)
 }
 
-// splittingLimits divide the work into pieces, so reaching them is their purpose. If the pieces have to
-// wait, another limit says so, and [LimitCell] reports the messages that could not be split.
-var splittingLimits = []string{
-	"append-size", "batch-count", "batch-size", "chunk-size", "max-message-size", "max-request-size",
+// onlySplits reports whether a limit has divided a variant's work into pieces that did not wait for each
+// other, which is its purpose. [LimitCell] reports the messages that could not be split.
+func onlySplits(limit string, v *analysis.VariantSummary) bool {
+	pipelinesChunks := v.Variant.LeaderSetting("peer-transport") != transport.PeerTransportUnary
+	switch limit {
+	case "chunk-size", "max-message-size":
+		return pipelinesChunks
+	case "append-size":
+		return pipelinesChunks && v.LimitsHit["inflight-messages"] == 0
+	case "batch-count", "batch-size": // batches that have to wait share an append
+		return true
+	}
+	return false
 }
 
 // limitsHit says how often each limit delayed or rejected something.
@@ -150,7 +160,7 @@ func limitsHit(v *analysis.VariantSummary) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(v.LimitsHit)) {
 		switch times := v.LimitsHit[name]; {
-		case slices.Contains(splittingLimits, name):
+		case onlySplits(name, v):
 		case times == 1:
 			parts = append(parts, name+" (once)")
 		default:

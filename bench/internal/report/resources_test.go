@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -61,6 +62,23 @@ func TestComparisonNamesTheBusiestResources(t *testing.T) {
 func TestSplittingIsNotReportedAsALimit(t *testing.T) {
 	text := unwrap(renderText(t, resourcesReport(resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5})))
 	assert.Contains(t, text, "variant busiest resource batching=greedy CPU 97% batching=none CPU 50%")
+}
+
+func TestSplittingIsReportedIfItCostsRoundTrips(t *testing.T) {
+	for _, tt := range []struct{ transport, alsoHit, want string }{
+		{transport: "stream"},
+		{transport: "unary", want: "append-size, chunk-size, max-message-size"},
+		{transport: "stream", alsoHit: "inflight-messages", want: "append-size, inflight-messages"},
+		{transport: "stream", alsoHit: "inflight-bytes", want: "inflight-bytes"}, // larger appends would not help
+		{transport: "stream", alsoHit: "max-request-size", want: "max-request-size"},
+	} {
+		v := &analysis.VariantSummary{LimitsHit: map[string]uint64{}}
+		v.Variant.Config = map[string]string{"peer-transport": tt.transport}
+		for limit := range strings.FieldsSeq("append-size batch-count batch-size chunk-size max-message-size " + tt.alsoHit) {
+			v.LimitsHit[limit] = 1
+		}
+		assert.Equal(t, tt.want, strings.ReplaceAll(limitsHit(v), " (once)", ""), tt)
+	}
 }
 
 func TestResourcesAreLeftToThePageIfTheTerminalHasNoRoom(t *testing.T) {
