@@ -22,13 +22,16 @@ type Unexercised struct {
 	Variants []string `json:"variants"`
 	// Setting is the name of the setting in which they differ.
 	Setting string `json:"setting"`
-	// Lacks is the counter that the load would have to raise; see [results.EvidenceOf].
-	Lacks string `json:"lacks"`
+	// Lacks is the counter that the load would have to raise; see [results.EvidenceOf]. It is empty with
+	// IsTooSmall.
+	Lacks string `json:"lacks,omitempty"`
 	// ValueSize is the size in bytes of values that would reach all limits, if Lacks is about a size.
 	ValueSize int64 `json:"value_size,omitempty"`
 	// IsLargeEnough reports that these are the largest values of a limit, and that a smaller one
 	// had an effect.
 	IsLargeEnough bool `json:"large_enough,omitempty"`
+	// IsTooSmall reports that every write exceeds these values of a [results.ByteLimit].
+	IsTooSmall bool `json:"too_small,omitempty"`
 }
 
 // isRuledOut reports whether a trial has a counter, and the counter shows no effect. A node of an older
@@ -56,6 +59,13 @@ func (a *Analyzer) mayHaveCounted(counters []string, variants ...*results.Varian
 	return false
 }
 
+// isTooSmall reports whether a variant has written, and each of its entries exceeded its value of an axis.
+func (a *Analyzer) isTooSmall(axis string, v *results.Variant) bool {
+	return v.EveryWriteExceeds(axis) &&
+		a.mayHaveCounted([]string{results.CounterCommands}, v) &&
+		!a.mayHaveCounted([]string{results.CounterPacedChunks}, v)
+}
+
 // unexercised returns what the load lacks to tell two variants apart, or nil if any of the settings
 // that differ may have had an effect.
 func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
@@ -71,6 +81,10 @@ func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
 		if !differIn(axis, v, twin) {
 			continue
 		}
+		if a.isTooSmall(axis, v) && a.isTooSmall(axis, twin) {
+			found = &Unexercised{Variants: []string{id, twinID}, Setting: axis, IsTooSmall: true}
+			continue
+		}
 		counters := evidence[axis]
 		if len(counters) == 0 || a.mayHaveCounted(counters, v, twin) {
 			return nil
@@ -80,7 +94,8 @@ func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
 	// An axis also acts through the defaults that are derived from it, as max-message-size does through
 	// chunk-size.
 	hasEffect := func(name string) bool {
-		return v.Setting(name) != twin.Setting(name) && a.mayHaveCounted(evidence[name], v, twin)
+		isChecked := slices.Contains(a.Run.Experiment.Axes, name) && differIn(name, v, twin)
+		return !isChecked && v.Setting(name) != twin.Setting(name) && a.mayHaveCounted(evidence[name], v, twin)
 	}
 	if found == nil || slices.ContainsFunc(slices.Collect(maps.Keys(evidence)), hasEffect) {
 		return nil
@@ -140,7 +155,8 @@ func (a *Analyzer) separateTwins(r *Result, ids []string) (distinct, twins []str
 // addUnexercised adds a twin to the entry of its variant and setting.
 func (r *Result) addUnexercised(u *Unexercised) {
 	for i := range r.Unexercised {
-		if entry := &r.Unexercised[i]; entry.Variants[0] == u.Variants[0] && entry.Setting == u.Setting {
+		entry := &r.Unexercised[i]
+		if entry.Variants[0] == u.Variants[0] && entry.Setting == u.Setting && entry.IsTooSmall == u.IsTooSmall {
 			entry.Variants = append(entry.Variants, u.Variants[1])
 			entry.ValueSize = max(entry.ValueSize, u.ValueSize)
 			return
@@ -159,7 +175,7 @@ func (a *Analyzer) findLargeEnough(r *Result) {
 			points = points[1:]
 		}
 		numSmaller := len(points) - len(u.Variants)
-		if numSmaller <= 0 || r.Advice.Avoids(u.Variants[0]) {
+		if u.IsTooSmall || numSmaller <= 0 || r.Advice.Avoids(u.Variants[0]) {
 			continue
 		}
 		largest := variantsAt(points[numSmaller:])

@@ -28,12 +28,18 @@ func suggestLoad(counter string, valueSize int64) string {
 }
 
 // ExplainUnexercised has a sentence for each counter that the load of a result did not raise, and
-// for each value that is large enough. It returns "" if the load exercised all settings.
+// for each value that is large enough or too small. It returns "" if the load exercised all settings.
 func (r *Report) ExplainUnexercised(result *analysis.Result) string {
 	var sentences, counters []string
 	subjects := map[string][]string{}
 	valueSizes := map[string]int64{}
 	for _, u := range result.Unexercised {
+		if u.IsTooSmall {
+			if sentence := r.describeTooSmall(&u); !slices.Contains(sentences, sentence) {
+				sentences = append(sentences, sentence)
+			}
+			continue
+		}
 		if u.IsLargeEnough {
 			sentences = append(sentences, r.describeLargeEnough(result, &u))
 			continue
@@ -58,13 +64,28 @@ func (r *Report) ExplainUnexercised(result *analysis.Result) string {
 	return strings.Join(sentences, " ")
 }
 
-// describeLargeEnough names the smallest of the values that the load cannot tell apart.
-func (r *Report) describeLargeEnough(result *analysis.Result, u *analysis.Unexercised) string {
+// unexercisedValues returns the values that the load cannot tell apart.
+func (r *Report) unexercisedValues(u *analysis.Unexercised) []string {
 	var values []string
 	for _, id := range u.Variants {
 		v := &r.Variant(id).Variant
 		values = append(values, cmp.Or(v.Params[u.Setting], v.Setting(u.Setting)))
 	}
+	return values
+}
+
+// describeTooSmall names the values of a limit that every write exceeds.
+func (r *Report) describeTooSmall(u *analysis.Unexercised) string {
+	limit, _ := results.LookupByteLimit(u.Setting) // no other setting can be too small
+	values := r.unexercisedValues(u)
+	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(analysis.LoadValue(a), analysis.LoadValue(b)) })
+	return fmt.Sprintf("Every write exceeds %s=%s (in bytes), so %s. %s.",
+		u.Setting, humanize.List(slices.Compact(values)), limit.Effect, phrase.Capitalize(limit.Remedy))
+}
+
+// describeLargeEnough names the smallest of the values that the load cannot tell apart.
+func (r *Report) describeLargeEnough(result *analysis.Result, u *analysis.Unexercised) string {
+	values := r.unexercisedValues(u)
 	otherAxes := slices.DeleteFunc(r.comparedAxes(result), func(axis string) bool { return axis == u.Setting })
 	conditions := phrase.Join(" and ", "this load", phrase.Settings(r.Variant(u.Variants[0]).Variant.Params, otherAxes))
 	return fmt.Sprintf("With %s, %s is large enough: %s. To compare %s, try %s.",

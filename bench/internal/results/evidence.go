@@ -21,6 +21,9 @@ const CounterCompressionSaved = "compression_saved_bytes"
 // attempt-timeout. It is the only counter that comes from the load generator instead of the nodes.
 const CounterAttemptTimeouts = "attempt_timeout_reached"
 
+// CounterPacedChunks is the key in Trial.Counters of the entries that hold only a part of a write.
+const CounterPacedChunks = "chunk_entries_proposed"
+
 var evidenceByCounter = map[string]Evidence{
 	CounterCommands:         {Observed: "nothing was written", Load: "op=put"},
 	CounterReads:            {Observed: "nothing was read", Load: "op=get"},

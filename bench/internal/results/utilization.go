@@ -80,7 +80,7 @@ var limitByCounter = map[string]string{
 	"batch_count_reached":          "batch-count",
 	"batch_size_reached":           "batch-size",
 	"chunk_size_reached":           "chunk-size",
-	"chunk_entries_proposed":       "chunk-size",
+	CounterPacedChunks:             "chunk-size",
 	"snapshot_chunk_size_reached":  "chunk-size",
 	"client_window_reached":        "client window",
 	"congestion_window_reached":    "congestion window",

@@ -51,6 +51,7 @@ const (
 	WarnWorkloadIgnored  WarningKind = "workload-ignored"
 	WarnWorkloadModified WarningKind = "workload-modified"
 	WarnKeysLowered      WarningKind = "keys-lowered"
+	WarnTinyLimit        WarningKind = "tiny-limit"
 	WarnNoQuorum         WarningKind = "no-quorum"
 	WarnReadConsistency  WarningKind = "read-consistency"
 	WarnOwnBuild         WarningKind = "own-build"
@@ -260,6 +261,11 @@ var wordings = []wording{
 		fact: "keys={{.keys}} was lowered to {{.lowered}}, so that loading or deleting the keys at rate={{.rate}} " +
 			"takes at most {{.limit}}",
 		remedy: "use --keys {{.keys}} to keep it",
+	},
+	{
+		kind:   WarnTinyLimit,
+		fact:   "every write exceeds {{.setting}}={{.value}} (in bytes), so {{.effect}}",
+		remedy: "{{.remedy}}",
 	},
 	{
 		kind: WarnNoQuorum,

@@ -28,6 +28,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		zstd     = "vary: {compression: [none, zstd]}; baseline: {compression: none}"
 	)
 	const exercised = "^Use .* or " // the variants are equally fast
+	cut := counters{"batch_size_reached": 9, "append_size_reached": 9, "inflight_size_reached": 9}
 	split := counters{"chunk_size_reached": 1}
 	for _, tt := range []struct {
 		name, source string
@@ -98,6 +99,28 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{
 			name: "chunk size of one node", source: strings.ReplaceAll(messages, "size", "size@1"),
 			counters: split, want: exercised,
+		},
+		{
+			name: "bytes for a count", source: "vary: {batch-size: [1, 16, 64]}", counters: cut,
+			want: `^Every write exceeds batch-size=1, 16 and 64 \(in bytes\), so batching is off\. Use batch-count `,
+		},
+		{name: "bytes without a queue", source: "vary: {batch-size@1: [1, 16]}", want: "^Every write exceeds batch-size@1="},
+		{
+			name: "bytes beside a real size", source: "vary: {batch-size: [1, 16, 1MiB]}", counters: cut,
+			slow: "batch-size=1 batch-size=16", want: "batch-size=1MiB.* Every write exceeds batch-size=1 and 16 ",
+		},
+		{name: "tiny appends", source: "vary: {append-size: [1, 64]}", counters: cut, want: "^Every .* has one entry"},
+		{
+			name: "tiny window", source: "fixed: {append-size: 1}; vary: {inflight-bytes: [1, 64]}", counters: cut,
+			want: "^Every .* Use inflight-messages",
+		},
+		{
+			name: "some writes fit", source: "fixed: {value-size: 8-1KiB}; vary: {batch-size: [128, 512]}", counters: cut,
+			want: exercised,
+		},
+		{
+			name: "chunks fit", source: "fixed: {value-size: 8MiB, chunking: paced}; vary: {append-size: [2MiB, 4MiB]}",
+			counters: counters{"append_size_reached": 9, results.CounterPacedChunks: 9}, want: exercised,
 		},
 		{name: "idle lanes", source: lanes, want: "^No advice on lanes: "},
 		{name: "blocked lane", source: lanes, counters: counters{"appends_blocking_lane": 1}, want: exercised},
