@@ -43,14 +43,13 @@ type Meter struct {
 	// All hosts share one heap, so a collection would stall whichever of them it happened to hit. It runs
 	// between two instants instead, and all work pays a surcharge for it.
 	surcharge   float64       // CPU time of the latest collection, per CPU time since the one before
-	collectedAt time.Duration // reading after the latest collection
+	collectedAt time.Duration // reading after the latest collection, or 0 before the first
 	checkedAt   time.Duration // reading at the latest call of Process.Collect
 }
 
 // NewMeter returns a meter for the work that a process does from now on.
 func NewMeter(process Process) *Meter {
 	m := &Meter{process: process, reading: process.CPUTime()}
-	m.collectedAt = m.reading
 	m.checkedAt = m.reading
 	m.end = time.AfterFunc(time.Hour, m.endInstant)
 	m.end.Stop()
@@ -106,8 +105,12 @@ func (m *Meter) collectLocked() {
 	collection := m.process.Collect()
 	m.reading = m.process.CPUTime()
 	m.checkedAt = m.reading
-	if collection > 0 {
-		m.surcharge = float64(collection) / float64(work)
-		m.collectedAt = m.reading
+	if collection == 0 {
+		return
 	}
+	// The first collection ends only a part of a cycle, whose work would have to pay for a whole one.
+	if isWholeCycle := m.collectedAt > 0; isWholeCycle {
+		m.surcharge = float64(collection) / float64(work)
+	}
+	m.collectedAt = m.reading
 }

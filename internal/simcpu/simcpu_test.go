@@ -90,16 +90,23 @@ func TestEachHostPaysForItsOwnWork(t *testing.T) {
 
 func TestCollectionIsSpreadOverAllWork(t *testing.T) {
 	simulate(t, func(t *testing.T, p *fakeProcess, m *simcpu.Meter) {
-		a := m.NewCPU(1)
-		b := m.NewCPU(1)
-		p.collection.Store(int64(25 * ms))
-		a.Wake()
-		p.work(100 * ms)
-		assert.Equal(t, 100*ms, finalCPUTime(a), "the collection must not stall the host before it")
-
-		p.work(8 * ms)
-		b.Charge()
-		assert.Equal(t, 10*ms, finalCPUTime(b))
+		for _, step := range []struct {
+			name       string
+			collection time.Duration // follows the work
+			want       time.Duration // for 100 ms of work
+		}{
+			{name: "a collection does not stall the host before it", collection: 60 * ms, want: 100 * ms},
+			{name: "the collection at start-up is free", collection: 25 * ms, want: 100 * ms},
+			{name: "a whole cycle sets the surcharge", collection: 50 * ms, want: 125 * ms},
+			{name: "only the latest cycle counts", want: 150 * ms},
+			{name: "the surcharge lasts until the next collection", want: 150 * ms},
+		} {
+			cpu := m.NewCPU(1)
+			p.collection.Store(int64(step.collection))
+			cpu.Wake()
+			p.work(100 * ms)
+			assert.Equal(t, step.want, finalCPUTime(cpu), step.name)
+		}
 	})
 }
 
