@@ -139,7 +139,8 @@ func TestAuditLag(t *testing.T) {
 		},
 		{lag: 1000, response: 10_000, service: 3000, pacing: StrictlyOnSchedule, fraction: 0.1},
 		{
-			lag: 2000, response: 10_000, service: 3000, pacing: StrictlyOnSchedule, fraction: 0.2, want: "exceeds 10% of the p99",
+			lag: 2000, response: 10_000, service: 3000, pacing: StrictlyOnSchedule, fraction: 0.2,
+			want: "exceeds 10% of the p99",
 		},
 		{lag: 6000, response: 10_000, service: 4900, pacing: TolerateLag, fraction: 0.51},
 		{lag: 6000, response: 10_000, service: 4900, pacing: TolerateOverload, fraction: 0.51},
