@@ -70,17 +70,17 @@ func (a *Analyzer) boundLoss(c Comparison, level float64) *Comparison {
 		ratios := BestCaseRatios(c.Metric, sides[0], sides[1])
 		bound := c
 		bound.Warning = nil
-		bound.IsBound = true
 		bound.Ratio = stats.PairedRatio(ratios, slices.Repeat([]float64{1}, len(ratios)), level)
 		bound.Verdict = bound.Ratio.Verdict(Direction(c.Metric))
-		switch {
-		case bound.clearLoss() == nil:
-		case sides[0] == v:
-			return &bound
-		default:
-			bound.Variant, bound.Baseline = c.Baseline, c.Variant
-			return new(bound.inverse(c.Name))
+		if bound.clearLoss() == nil {
+			continue
 		}
+		bound.MakeBound()
+		if sides[0] == v {
+			return &bound
+		}
+		bound.Variant, bound.Baseline = c.Baseline, c.Variant
+		return new(bound.inverse(c.Name))
 	}
 	return nil
 }

@@ -25,7 +25,8 @@ type Comparison struct {
 	Metric string `json:"metric"`
 	// Ratio is the variant's value divided by the baseline's. Its interval is paired by repetition.
 	Ratio stats.Estimate `json:"ratio,omitzero"`
-	// IsBound reports that Ratio is the best case for the side that loses; see [BestCaseRatios].
+	// IsBound reports that Ratio is the best case for the side that loses; see [BestCaseRatios]. The
+	// loss is significant, but its size is unknown, so Ratio has no interval.
 	IsBound bool `json:"bound,omitempty"`
 	// Verdict classifies Ratio. It is empty for a variant that fails.
 	Verdict stats.Verdict `json:"verdict"`
@@ -71,10 +72,22 @@ const Geomean = "geomean"
 // trial has a Problem too, but does not fail: nothing is known about its settings.
 func (c *Comparison) Fails() bool { return c.Problem != nil && c.Verdict != stats.Inconclusive }
 
+// MakeBound turns a significant comparison of best cases into a bound; see IsBound.
+func (c *Comparison) MakeBound() {
+	c.IsBound = true
+	c.Ratio = stats.Estimate{Center: c.Ratio.Center, N: c.Ratio.N}
+}
+
+// Significant reports whether the interval or the bound shows a difference.
+func (c *Comparison) Significant() bool { return c.IsBound || c.Ratio.Significant() }
+
+// HasEvidence reports whether there is an interval or a bound.
+func (c *Comparison) HasEvidence() bool { return c.IsBound || c.Ratio.HasInterval() }
+
 // Matters reports whether the difference is significant and at least as large as
 // [stats.EquivalenceMargin].
 func (c *Comparison) Matters() bool {
-	return c.Ratio.Significant() && c.factor() >= 1+stats.EquivalenceMargin
+	return c.Significant() && c.factor() >= 1+stats.EquivalenceMargin
 }
 
 // Improves reports whether the variant is significantly better than its baseline, and has no clear
@@ -142,7 +155,7 @@ func orderComparisons(a, b Comparison) int {
 		switch {
 		case c.Problem != nil:
 			return 0, 0
-		case c.Ratio.Significant():
+		case c.Significant():
 			return 1, -c.factor()
 		case c.Ratio.HasInterval():
 			return 2, c.Ratio.MaxFactor()
@@ -256,7 +269,7 @@ func (a *Analyzer) checkControl(metric string, v *Samples, ratio stats.Estimate)
 // of the same change and metric.
 func (a *Analyzer) Geomean(rows []Comparison) (mean *Comparison, means []float64) {
 	incompatible := func(c Comparison) bool {
-		return c.Metric != rows[0].Metric || c.Name != rows[0].Name || !c.isValid()
+		return c.Metric != rows[0].Metric || c.Name != rows[0].Name || !c.isValid() || c.IsBound
 	}
 	if len(rows) < 2 || slices.ContainsFunc(rows, incompatible) {
 		return nil, nil

@@ -118,7 +118,7 @@ func (c *contest) mayAllBeEqual() bool {
 	isSignificant := func(c Comparison) bool { return c.Ratio.Significant() }
 	differs := func(id string) bool {
 		comparison := c.between(id, c.baseline)
-		return comparison.Ratio.Significant() || slices.ContainsFunc(comparison.ByOperation, isSignificant)
+		return comparison.Significant() || slices.ContainsFunc(comparison.ByOperation, isSignificant)
 	}
 	return slices.Contains(c.ids, c.baseline) && !slices.ContainsFunc(c.ids, differs)
 }
@@ -149,7 +149,7 @@ func (c *contest) doubt(id string, rivals []string) Judgment {
 		case rival == id:
 		case comparison.Warning != nil:
 			return Judgment{Variant: id, Reason: ReasonNotComparable, Warning: comparison.Warning}
-		case comparison.Problem == nil && !comparison.Ratio.HasInterval():
+		case comparison.Problem == nil && !comparison.HasEvidence():
 			return Judgment{Variant: id, Reason: ReasonFewRepetitions}
 		case c.trades(id, rival):
 			j.Reason = ReasonTradeOff
@@ -169,8 +169,10 @@ func (c *contest) doubt(id string, rivals []string) Judgment {
 func (c *contest) keepsUp(id, rival string) bool {
 	comparison := c.between(id, rival)
 	switch {
-	case comparison.Verdict == stats.Equivalent:
+	case comparison.Verdict == stats.Equivalent, comparison.Verdict == stats.Better:
 		return true
+	case !comparison.Ratio.HasInterval():
+		return false
 	case comparison.Verdict == stats.Inconclusive && (id == c.baseline || rival == c.baseline):
 		return false
 	case Direction(comparison.Metric) == stats.HigherIsBetter:
@@ -208,7 +210,7 @@ func (c *contest) evidence(id, other string) *Comparison {
 	if id == c.baseline {
 		id, other = other, id
 	}
-	if comparison := c.between(id, other); comparison.Ratio.HasInterval() {
+	if comparison := c.between(id, other); comparison.HasEvidence() {
 		return &comparison
 	}
 	return nil

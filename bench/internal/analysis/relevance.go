@@ -143,6 +143,8 @@ func (a *Analyzer) couldChange(w *results.Warning, s *Summary, verdicts []Compar
 			return false
 		case c.Fails(): // a slow machine can cause an overload, but no message gets larger on it
 			return shiftsValues(w) && a.samples[c.Variant].Limit == nil
+		case c.IsBound: // the margin stands in for its interval
+			return c.factor() < f*(1+stats.EquivalenceMargin)
 		case c.Verdict == stats.Inconclusive:
 			// It claims nothing, but a withheld verdict and a result without any verdict need their reason.
 			return c.Warning != nil || !s.hasVerdictBeside(c.Variant)

@@ -237,17 +237,22 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 
 var verdictTones = map[stats.Verdict]doc.Tone{stats.Better: doc.Better, stats.Worse: doc.Worse}
 
-// deltaCell shows a significant change by its size, and any other by its verdict.
+// deltaCell compares a variant with its baseline by the primary metric.
 func deltaCell(v *analysis.VariantSummary) Cell {
-	if v.Verdict == "" || v.Failed {
+	if v.Failed {
 		return Cell{}
 	}
-	if bound := v.BestCase; bound != nil {
-		return Cell{Text: phrase.Delta(bound.Ratio) + " " + phrase.Bound(bound), Tone: verdictTones[bound.Verdict]}
+	return changeCell(cmp.Or(v.BestCase, &v.Comparison))
+}
+
+// changeCell shows a significant change by its size, and any other by its verdict. c may be nil.
+func changeCell(c *analysis.Comparison) Cell {
+	if c == nil || c.Verdict == "" {
+		return Cell{}
 	}
-	text := string(v.Verdict)
-	if v.Ratio.Significant() {
-		text = phrase.Delta(v.Ratio)
+	text := string(c.Verdict)
+	if c.Significant() {
+		text = phrase.Join(" ", phrase.Delta(c.Ratio), phrase.Bound(c))
 	}
-	return Cell{Text: text, Range: phrase.DeltaBounds(v.Ratio), Tone: verdictTones[v.Verdict]}
+	return Cell{Text: text, Range: phrase.DeltaBounds(c.Ratio), Tone: verdictTones[c.Verdict]}
 }

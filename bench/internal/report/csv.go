@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/printable"
 )
@@ -36,8 +37,9 @@ func WriteCSV(w io.Writer, reports []*Report) error {
 	var rows []csvRow
 	for _, r := range reports {
 		for i := range r.Summary.Variants {
-			if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleAA {
-				rows = append(rows, csvRow{VariantSummary: v, report: r})
+			if v := r.Summary.Variants[i]; v.Variant.Role != results.RoleAA {
+				v.Comparison = *cmp.Or(v.BestCase, &v.Comparison)
+				rows = append(rows, csvRow{VariantSummary: &v, report: r})
 			}
 		}
 	}
@@ -173,6 +175,7 @@ func csvComparisonColumns() []csvColumn {
 		}),
 		column("compared by", false, func(row csvRow) string { return results.MetricByKey(row.Metric).Name }),
 		column("change (%)", false, func(row csvRow) string { return percent(row.Ratio.Center) }),
+		column("change, bound", false, func(row csvRow) string { return phrase.Bound(&row.Comparison) }),
 		column("change, CI low (%)", true, func(row csvRow) string { return percent(row.Ratio.Lo) }),
 		column("change, CI high (%)", true, func(row csvRow) string { return percent(row.Ratio.Hi) }),
 		column("verdict", false, func(row csvRow) string { return string(row.Verdict) }),

@@ -66,8 +66,8 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 				row = append(row, latency.PlainText())
 			}
 			var delta Cell
-			if c := v.ComparisonOf(op); c != nil && c.Ratio.HasInterval() {
-				delta = deltaCell(&analysis.VariantSummary{Comparison: *c})
+			if c := v.ComparisonOf(op); c != nil && c.HasEvidence() {
+				delta = changeCell(c)
 			}
 			t.AddRow(append(row, delta.Text, delta.Range)...)
 		}

@@ -21,19 +21,25 @@ func Comparison(c *analysis.Comparison) string {
 		return name + " has no result (" + Problem(c) + ")"
 	case c.Warning != nil:
 		return c.Warning.String()
-	case !c.Ratio.HasInterval():
+	case !c.HasEvidence():
 		return name + " needs more repetitions for a verdict"
-	case c.Ratio.Significant(), c.Verdict == stats.Worse: // a gate can fail on a smaller loss
-		verb := "raises"
-		if c.Ratio.Center < 1 {
-			verb = "lowers"
-		}
-		quantity := results.MetricByKey(c.Metric).Quantity
-		return fmt.Sprintf("%s %s %s (%s, %s)", name, verb, quantity, Join(" ", Delta(c.Ratio), Bound(c)), CI(c.Ratio))
+	case c.Significant(), c.Verdict == stats.Worse: // a gate can fail on a smaller loss
+		return name + " " + Change(c)
 	case c.Ratio.Equivalent():
 		return fmt.Sprintf("%s is %s (%s)", name, Equivalence(c.Ratio), CI(c.Ratio))
 	}
 	return fmt.Sprintf("%s is inconclusive (%s)", name, CI(c.Ratio))
+}
+
+// Change states a significant comparison without its subject: "lowers throughput (-41%, 95% CI
+// [-47%, -34%])", or "raises downtime (4.6x or worse)".
+func Change(c *analysis.Comparison) string {
+	verb := "raises"
+	if c.Ratio.Center < 1 {
+		verb = "lowers"
+	}
+	size := Join(" ", Delta(c.Ratio), Bound(c))
+	return fmt.Sprintf("%s %s (%s)", verb, results.MetricByKey(c.Metric).Quantity, Join(", ", size, CI(c.Ratio)))
 }
 
 // Bound returns what follows the ratio of a comparison if that is only a bound, such as "or worse",

@@ -98,8 +98,14 @@ func DeltaBounds(ratio stats.Estimate) string {
 	return humanize.DeltaBounds(ratio.Center, ratio.Lo, ratio.Hi)
 }
 
-// CI formats the interval of a ratio with its label: "95% CI [-88%, -85%]".
-func CI(ratio stats.Estimate) string { return CILabel + " " + DeltaBounds(ratio) }
+// CI formats the interval of a ratio with its label: "95% CI [-88%, -85%]". It returns "" if there is
+// no interval.
+func CI(ratio stats.Estimate) string {
+	if !ratio.HasInterval() {
+		return ""
+	}
+	return CILabel + " " + DeltaBounds(ratio)
+}
 
 // Count formats a number of things: "12.3k".
 func Count[T int | uint64](n T) string { return humanize.Count(float64(n)) }

@@ -156,6 +156,18 @@ func TestCopyOfWinnerWithdrawsNoAdvice(t *testing.T) {
 func TestTableHasTheBoundOfTheAdvice(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.Scaled(2, runtest.Quiet)})
 	runtest.EditTrials(run, "v01", func(t *results.Trial) { t.Warnings.Add(results.WarnFollowerBehind.New()) })
-	text := strings.Join(strings.Fields(report.Digest(all.NewReport("", run)).Text()), " ")
-	require.Regexp(t, `Use codec=b; avoid codec=a\. .*\(2.0x or better, .* codec=b 2k \S+ 2.0x or better`, text)
+	r := all.NewReport("", run)
+	text := strings.Join(strings.Fields(report.Digest(r).Text()), " ")
+	require.Regexp(t, `Use codec=b; avoid codec=a\. .*\(2.0x or better\)\. .* codec=b 2k \S+ 2.0x or better`, text)
+
+	// No format gives it an interval.
+	var page, encoded, table strings.Builder
+	require.NoError(t, report.Page(r).WriteHTML(&page))
+	require.NotContains(t, text+page.String(), "[2.0x")
+	require.NoError(t, report.WriteCSV(&table, []*report.Report{r}))
+	require.Contains(t, table.String(), ",100,or better,better,")
+	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
+	var decoded struct{ Results []analysis.Result }
+	require.NoError(t, json.Unmarshal([]byte(encoded.String()), &decoded))
+	require.False(t, decoded.Results[0].Advice.Avoid[0].Evidence.Ratio.HasInterval())
 }

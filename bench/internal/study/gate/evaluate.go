@@ -259,7 +259,7 @@ func (e *evaluator) applyWarning(row *analysis.Comparison, v, baseline *analysis
 	if isRegression && !v.IsCensored(row.Metric) {
 		if row.Gate != analysis.GateRegression { // too few trials have completed an operation
 			row.Ratio = bestCase.Ratio
-			row.IsBound = true
+			row.MakeBound()
 		}
 	} else {
 		row.Warning = warning
