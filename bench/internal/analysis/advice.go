@@ -31,6 +31,10 @@ type Judgment struct {
 	// else with [Result.Best]. If either is the baseline, that is the denominator, as in the
 	// tables. It is nil for Best itself, and if the two cannot be compared.
 	Evidence *Comparison `json:"evidence,omitempty"`
+	// Gain and Loss are the two sides of a trade-off between metrics. Both compare the variant with the
+	// same rival. They are nil if the choice also involves a guarantee.
+	Gain *Comparison `json:"gain,omitempty"`
+	Loss *Comparison `json:"loss,omitempty"`
 	// Warning is set if Reason is ReasonNotComparable.
 	Warning *results.Warning `json:"warning,omitempty"`
 	// Problem is set for a variant that failed, and if Reason is ReasonUnmeasured.
@@ -48,7 +52,7 @@ const (
 	ReasonUnmeasured     Reason = "unmeasured"          // it has no valid trial
 	ReasonNotComparable  Reason = "not-comparable"      // a warning invalidates a comparison
 	ReasonRivalUnknown   Reason = "rival-unknown"       // a variant that cannot be compared may be better
-	ReasonTradeOff       Reason = "trade-off"           // it differs in guarantees, or wins only some operations
+	ReasonTradeOff       Reason = "trade-off"           // it differs in guarantees, or wins only by some metrics
 	ReasonUnexercised    Reason = "unexercised"         // the load cannot tell it from another variant
 )
 

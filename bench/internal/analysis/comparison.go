@@ -41,6 +41,9 @@ type Comparison struct {
 	BestCase *Comparison `json:"best_case,omitempty"`
 	// ByOperation compares each operation type of a mixed load, except the one that Metric covers.
 	ByOperation []Comparison `json:"by_operation,omitempty"`
+	// Tails compares the p99 latency of a closed loop that is judged by it too, for each operation type
+	// that has enough samples.
+	Tails []Comparison `json:"tails,omitempty"`
 
 	// Gate is the status of this row of a regression gate. It is empty in other comparisons.
 	Gate GateStatus `json:"gate,omitempty"`
@@ -91,17 +94,17 @@ func (c *Comparison) Matters() bool {
 }
 
 // Improves reports whether the variant is significantly better than its baseline, and has no clear
-// loss in any operation type.
+// loss in any operation type or tail.
 func (c *Comparison) Improves() bool { return c.Verdict == stats.Better && c.clearLoss() == nil }
 
-// clearLoss returns c, or else the first of ByOperation, if it shows a loss that matters. It
-// returns nil if none does.
+// clearLoss returns c, or else the first of [Comparison.Secondary], if it shows a loss that matters.
+// It returns nil if none does.
 func (c *Comparison) clearLoss() *Comparison {
 	if c.Verdict == stats.Worse && c.Matters() {
 		return c
 	}
-	for i := range c.ByOperation {
-		if loss := c.ByOperation[i].clearLoss(); loss != nil {
+	for _, other := range c.Secondary() {
+		if loss := other.clearLoss(); loss != nil {
 			return loss
 		}
 	}
@@ -120,6 +123,10 @@ func (c *Comparison) inverse(name string) Comparison {
 	inverse.ByOperation = nil
 	for _, op := range c.ByOperation {
 		inverse.ByOperation = append(inverse.ByOperation, op.inverse(name))
+	}
+	inverse.Tails = nil
+	for _, tail := range c.Tails {
+		inverse.Tails = append(inverse.Tails, tail.inverse(name))
 	}
 	return inverse
 }
@@ -168,7 +175,8 @@ func orderComparisons(a, b Comparison) int {
 }
 
 // compare compares variants with a baseline by a metric and, under a mixed load, by each operation
-// type. All intervals hold simultaneously. If ids includes the baseline, it is skipped.
+// type. These intervals hold simultaneously. It also compares the tails, if they count. If ids includes
+// the baseline, it is skipped.
 func (a *Analyzer) compare(metric string, baseline *Samples, ids ...string) []Comparison {
 	return a.compareAt(a.Confidence, metric, baseline, ids)
 }
@@ -185,6 +193,7 @@ func (a *Analyzer) compareAt(level float64, metric string, baseline *Samples, id
 			}
 		}
 	}
+	a.addTails(comparisons, metric, level, baseline)
 	return comparisons
 }
 

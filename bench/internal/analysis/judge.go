@@ -8,8 +8,13 @@ import (
 )
 
 // This file is the only place that decides which variants to use and which to avoid. Its one margin
-// is [stats.EquivalenceMargin]. A variant is judged against each of the others, so the choice of
-// the baseline and the presence of a second winner do not change what is said about a loser.
+// is [stats.EquivalenceMargin]. A variant is judged against each of the others, so the presence of a
+// second winner does not change what is said about a clear loser, and neither does the choice of the
+// baseline.
+//
+// The baseline does decide close calls. Its comparisons are those of the tables, which the advice must
+// not contradict, and their intervals are narrower than those of the other pairs. It also has a part in
+// mayAllBeEqual, in keepsUp, and in preferring a gain that costs nothing to a trade-off.
 
 // contest holds the comparisons between all variants of a group that can be compared.
 type contest struct {
@@ -44,15 +49,10 @@ func (a *Analyzer) newContest(baseline string, ids []string) *contest {
 // judge sorts the variants of a contest, and returns the one to examine first. That is a good one
 // if there is any.
 func (c *contest) judge() (advice Advice, best string) {
-	var rivals []string // those that may be the best
-	for _, id := range c.ids {
-		if !slices.ContainsFunc(c.ids, func(other string) bool { return c.isBeaten(id, other) }) {
-			rivals = append(rivals, id)
-		}
-	}
-	// If a variant beats the baseline at no cost, a faster one that slows some operation type down
-	// does not stand in its way.
-	unbeaten := slices.Clone(rivals)
+	unbeaten := c.survivors()
+	// If a variant beats the baseline at no cost, a faster one that slows some operation type down, or
+	// has a longer tail, does not stand in its way.
+	rivals := slices.Clone(unbeaten) // those that may be the best
 	hasCost := func(id string) bool {
 		return slices.Contains(c.ids, c.baseline) && c.trades(id, c.baseline) && !c.hiddenCosts[pair{id, c.baseline}]
 	}
@@ -77,6 +77,9 @@ func (c *contest) judge() (advice Advice, best string) {
 	for _, id := range c.ids {
 		j, isUnbeaten := judgments[id]
 		j.Evidence = c.evidence(id, best)
+		if j.Reason == ReasonTradeOff {
+			j.Gain, j.Loss = c.tradeOff(id, slices.Concat([]string{best}, unbeaten, c.ids))
+		}
 		switch {
 		case !isUnbeaten:
 			advice.Avoid = append(advice.Avoid, c.defeat(id, slices.Concat([]string{best}, unbeaten, c.ids)))
@@ -92,6 +95,19 @@ func (c *contest) judge() (advice Advice, best string) {
 	return advice, best
 }
 
+// survivors returns the variants that are not to be avoided. With several metrics, a variant can lose
+// only to other losers and be ahead of every winner in something. It then remains a choice.
+func (c *contest) survivors() []string {
+	isLoser := func(id string) bool {
+		return slices.ContainsFunc(c.ids, func(other string) bool { return c.isBeaten(id, other) })
+	}
+	winners := slices.DeleteFunc(slices.Clone(c.ids), isLoser)
+	return slices.DeleteFunc(slices.Clone(c.ids), func(id string) bool {
+		replaces := func(winner string) bool { return !c.gains(id, winner) }
+		return isLoser(id) && slices.ContainsFunc(winners, replaces)
+	})
+}
+
 // between returns the comparison of two variants, with the first as its numerator. It is zero for
 // a variant and itself.
 func (c *contest) between(id, other string) Comparison {
@@ -103,11 +119,13 @@ func (c *contest) between(id, other string) Comparison {
 }
 
 // isBeaten reports whether a variant is clearly worse than another in some metric, and better in
-// none. A loss in one operation type counts only if the primary metric is known not to make up for
-// it.
+// none. A loss in one operation type or in a tail counts only if the primary metric is known not to
+// make up for it.
 func (c *contest) isBeaten(id, other string) bool {
 	comparison := c.between(id, other)
-	isWorse := comparison.clearLoss() != nil && comparison.Verdict != stats.Inconclusive
+	gainsLittle := comparison.Ratio.HasInterval() &&
+		maxPossibleGain(comparison.Metric, comparison.Ratio) <= stats.EquivalenceMargin
+	isWorse := comparison.clearLoss() != nil && (comparison.Verdict != stats.Inconclusive || gainsLittle)
 	return isWorse && !c.gains(id, other) && !c.mayAllBeEqual()
 }
 
@@ -118,7 +136,7 @@ func (c *contest) mayAllBeEqual() bool {
 	isSignificant := func(c Comparison) bool { return c.Ratio.Significant() }
 	differs := func(id string) bool {
 		comparison := c.between(id, c.baseline)
-		return comparison.Significant() || slices.ContainsFunc(comparison.ByOperation, isSignificant)
+		return comparison.Significant() || slices.ContainsFunc(comparison.Secondary(), isSignificant)
 	}
 	return slices.Contains(c.ids, c.baseline) && !slices.ContainsFunc(c.ids, differs)
 }
@@ -197,12 +215,22 @@ func (c *contest) leader(ids []string) string {
 func (c *contest) defeat(id string, candidates []string) Judgment {
 	winner := candidates[slices.IndexFunc(candidates, func(other string) bool { return c.isBeaten(id, other) })]
 	comparison := c.between(id, winner)
-	metric := comparison.clearLoss().Metric
-	evidence := c.evidence(id, winner)
-	if i := slices.IndexFunc(evidence.ByOperation, func(op Comparison) bool { return op.Metric == metric }); i >= 0 {
-		evidence = &evidence.ByOperation[i]
-	}
+	evidence := c.evidence(id, winner).By(comparison.clearLoss().Metric)
 	return Judgment{Variant: id, Reason: ReasonBeaten, Evidence: evidence}
+}
+
+// tradeOff returns what a variant gains and loses against the first of the candidates that it trades
+// with. It returns nil if any of them differs from it in something that was not measured.
+func (c *contest) tradeOff(id string, candidates []string) (gain, loss *Comparison) {
+	i := slices.IndexFunc(candidates, func(other string) bool { return c.trades(id, other) })
+	hidesCost := func(other string) bool { return c.hiddenCosts[pair{id, other}] || c.hiddenCosts[pair{other, id}] }
+	if i < 0 || slices.ContainsFunc(candidates, hidesCost) {
+		return nil, nil
+	}
+	comparison := c.between(id, candidates[i])
+	reverse := c.between(candidates[i], id)
+	// A side that has no clear loss is behind in the primary metric; see gains.
+	return comparison.By(cmp.Or(reverse.clearLoss(), &reverse).Metric), cmp.Or(comparison.clearLoss(), &comparison)
 }
 
 // evidence returns the comparison of two variants as [Judgment.Evidence] has it.

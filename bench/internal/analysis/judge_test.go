@@ -2,6 +2,7 @@ package analysis_test
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -104,6 +105,11 @@ func TestAdvice(t *testing.T) {
 			run:  of(speeds{"a=1": times(1), "a=2": {960, 890, 960, 890, 960, 890}}),
 			want: "keep: a=1 good, a=2 imprecise",
 		},
+		"a latency that may exceed the margin": {
+			run: runtest.WithMetric(results.MetricP50,
+				of(speeds{"a=1": times(1), "a=2": {960, 890, 960, 890, 960, 890}})),
+			want: "keep: a=1 good, a=2 imprecise",
+		},
 		"the fewest changes come first": {
 			run:  of(speeds{"a=1/b=1": times(1), "a=2/b=0": times(2.01), "a=2/b=1": times(2)}),
 			want: "use: a=2/b=1 good, a=2/b=0 good, a=1/b=1 avoid",
@@ -180,6 +186,24 @@ func TestEvidence(t *testing.T) {
 
 	result = firstResult(withSmallLatencies(equalPair(), 1, 10))
 	assert.Equal(t, "small-mean-latency-ns", result.Advice.Avoid[0].Evidence.Metric)
+}
+
+// The data choose which two of four variants are compared, so the interval must hold for all six pairs.
+func TestOtherPairsAreCorrectedForAllPairs(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(4), "a=3": times(2), "a=4": times(3)})
+	evidence := firstResult(run).Advice.Avoid[1].Evidence
+	require.Equal(t, "v02", evidence.Baseline)
+	assert.InDelta(t, 0.95, math.Pow(evidence.Ratio.Confidence, 6), 1e-9)
+}
+
+func TestClearLoserIsAvoidedWithAnyBaseline(t *testing.T) {
+	for _, speeds := range [][3]float64{{1000, 1150, 600}, {1150, 1000, 600}, {600, 1000, 1150}} {
+		for seed := range uint64(20) {
+			run := runtest.Curve(seed, 0.05, map[string]float64{"a=x": speeds[0], "a=y": speeds[1], "a=z": speeds[2]})
+			advice := firstResult(run).Advice
+			assert.True(t, advice.Avoids(run.Variants[slices.Index(speeds[:], 600)].ID), "%v, seed %d", speeds, seed)
+		}
+	}
 }
 
 // Picking the extremes out of many equal variants must not make advice of noise, whether or not the

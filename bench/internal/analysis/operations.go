@@ -89,15 +89,15 @@ func (c *Comparison) ComparisonOf(op string) *Comparison {
 	return nil
 }
 
-// OperationDifferences returns the differences in single operation types that matter and
+// HiddenDifferences returns the differences in single operation types and tails that matter and
 // that the primary metric hides or understates. The largest comes first.
-func (r *Result) OperationDifferences() []Comparison {
+func (r *Result) HiddenDifferences() []Comparison {
 	if r.Kind == LoadSweep { // latency is expected to grow with the load
 		return nil
 	}
 	var differences []Comparison
 	for _, overall := range r.Comparisons {
-		for _, op := range overall.ByOperation {
+		for _, op := range overall.Secondary() {
 			expected := op.Verdict == overall.Verdict && op.factor() < 2*overall.factor()
 			if op.Matters() && !expected {
 				differences = append(differences, op)

@@ -39,7 +39,7 @@ func TestPrimaryMetricOfSizeClasses(t *testing.T) {
 func TestOperationDifferences(t *testing.T) {
 	result := firstResult(runtest.WithSizes(results.MetricThroughput))
 	assert.Equal(t, stats.Equivalent, result.Comparisons[0].Verdict)
-	differences := result.OperationDifferences()
+	differences := result.HiddenDifferences()
 	require.Len(t, differences, 1)
 	assert.Equal(t, "small-mean-latency-ns", differences[0].Metric)
 	assert.InEpsilon(t, 2, differences[0].Ratio.Center, 0.01)

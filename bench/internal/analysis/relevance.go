@@ -107,6 +107,11 @@ func (a *Analyzer) verdictsOf(s *Summary) []Comparison {
 		for _, c := range r.Comparisons {
 			addSignificant(c.ByOperation)
 		}
+		for _, j := range r.Advice.Undecided {
+			if j.Gain != nil {
+				verdicts = append(verdicts, *j.Gain, *j.Loss)
+			}
+		}
 		for _, j := range slices.Concat(r.Advice.Good, r.Advice.Avoid) {
 			if j.Evidence != nil {
 				verdicts = append(verdicts, *j.Evidence)

@@ -58,7 +58,7 @@ const (
 	KeepBaseline  ResultKind = "keep"         // the baseline is the only good variant
 	UseGood       ResultKind = "use"          // another variant is good, or several are
 	AvoidLosers   ResultKind = "avoid"        // no variant is known to be good, but some are to be avoided
-	TradeOff      ResultKind = "trade-off"    // variants differ in guarantees, or favor different operation types
+	TradeOff      ResultKind = "trade-off"    // variants differ in guarantees, or win by different metrics
 	NotExercised  ResultKind = "unexercised"  // the load exercises none of the settings that differ
 	Inconclusive  ResultKind = "inconclusive" // the measurements support no advice
 )

@@ -10,7 +10,6 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // This file words an [analysis.Advice]. It compares nothing itself.
@@ -89,19 +88,19 @@ func listNames(names []string, list func([]string) string) string {
 	return list(names)
 }
 
-// DescribeUndecided names the variants that a result with losers leaves undecided, and says why if
-// none is good. It returns "" if there are none.
+// DescribeUndecided names the variants that remain if a result has only losers, and gives any reason
+// other than noise. It returns "" for other results.
 func (r *Report) DescribeUndecided(result *analysis.Result) string {
 	ids := analysis.VariantsOf(slices.DeleteFunc(slices.Clone(result.Advice.Undecided), func(j analysis.Judgment) bool {
 		return j.Reason == analysis.ReasonUnexercised // see ExplainUnexercised
 	}))
 	r.sortAsMeasured(ids)
 	names := listNames(r.shortNames(ids), humanize.List)
-	switch {
-	case len(ids) == 0 || len(result.Advice.Avoid) == 0:
+	if len(ids) == 0 || result.Kind != analysis.AvoidLosers {
 		return ""
-	case len(result.Advice.Good) > 0:
-		return "Undecided: " + names + "."
+	}
+	if len(result.Advice.UndecidedFor(analysis.ReasonImprecise)) == len(ids) { // the table shows their intervals
+		return "Undecided between " + names + "."
 	}
 	return fmt.Sprintf("Undecided between %s: %s.", names, r.WhyUndecided(result))
 }
@@ -125,49 +124,4 @@ func (r *Report) WhyUndecided(result *analysis.Result) string {
 		return "there are no valid trials of " + humanize.ShortList(unmeasured, phrase.MaxNamed)
 	}
 	return "the confidence intervals are too wide to rank the variants"
-}
-
-// mainEvidence returns the few comparisons that a conclusion quotes: the reasons to avoid a variant
-// or, if there are none, the comparisons with the best one. The tables have the rest.
-func mainEvidence(result *analysis.Result) []analysis.Comparison {
-	judgments := result.Advice.Avoid
-	if len(judgments) == 0 {
-		judgments = slices.Concat(result.Advice.Undecided, result.Advice.Good)
-	}
-	var evidence []analysis.Comparison
-	for _, j := range judgments {
-		switch {
-		case j.Evidence == nil:
-		case j.Variant == result.Baseline: // what a change gains matters most
-			evidence = slices.Insert(evidence, 0, *j.Evidence)
-		default:
-			evidence = append(evidence, *j.Evidence)
-		}
-	}
-	return evidence[:min(len(evidence), phrase.MaxNamed)]
-}
-
-// StateEvidence words the evidence for the advice of a result, with one sentence for each variant
-// that others are compared with. It returns "" if there is none.
-func (r *Report) StateEvidence(result *analysis.Result) string {
-	var references []string
-	clauses := map[string][]string{}
-	for _, c := range mainEvidence(result) {
-		if !slices.Contains(references, c.Baseline) {
-			references = append(references, c.Baseline)
-		}
-		c.Name = r.nameInAdvice(c.Variant)
-		clause := phrase.Comparison(&c)
-		if c.Verdict == stats.Worse && result.Advice.IsGood(c.Variant) {
-			clause = fmt.Sprintf("%s is only slightly worse (%s, %s)",
-				c.Name, phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
-		}
-		clauses[c.Baseline] = append(clauses[c.Baseline], clause)
-	}
-
-	var sentences []string
-	for _, id := range references {
-		sentences = append(sentences, fmt.Sprintf("Compared with %s, %s.", r.nameInAdvice(id), humanize.List(clauses[id])))
-	}
-	return strings.Join(sentences, " ")
 }

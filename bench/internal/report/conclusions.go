@@ -42,7 +42,7 @@ func (r *Report) Conclusions() []doc.Conclusion {
 		}
 		c := &merged[i]
 
-		conditions := r.FormatConditions(result.Conditions)
+		conditions := r.Heading(&result)
 		if len(all) > 1 {
 			c.Conditions = append(c.Conditions, conditions)
 		}

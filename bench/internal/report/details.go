@@ -41,7 +41,7 @@ func loadDetailsSection(r *Report, columns []column) doc.Section {
 
 // detailedMetrics lists a variant's values of some columns by their section.
 func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
-	var metrics doc.Columns
+	metrics := doc.Columns{Blocks: []doc.Block{tailChanges(v)}}
 	titles := []string{sectionOperations}
 	for _, path := range analysis.Paths {
 		for _, subset := range analysis.Subsets {
@@ -60,6 +60,17 @@ func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
 		metrics.Blocks = append(metrics.Blocks, list)
 	}
 	return metrics
+}
+
+// tailChanges lists the comparisons of a variant's tails with those of its baseline.
+func tailChanges(v *analysis.VariantSummary) doc.Properties {
+	list := doc.Properties{Title: "Tail latency " + deltaHeading}
+	for _, tail := range v.Tails {
+		cell := changeCell(&tail)
+		list.Items = append(list.Items,
+			doc.Property{Name: columnOf(tail.Metric).Name, Value: cell.Text, Range: cell.Range, Tone: cell.Tone})
+	}
+	return list
 }
 
 // describeFailure says why a variant failed or hit a limit, and what its metrics cover.

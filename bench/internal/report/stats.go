@@ -76,8 +76,8 @@ func VariantStats(r *Report, v *analysis.VariantSummary, primary string) doc.Sta
 }
 
 // ChangeStat shows the change of a comparison, provided that it is significant and that no operation
-// type pays for a gain. It reads as a phrase: "Throughput with batching=none", "-41%", "compared with
-// batching=greedy".
+// type or tail pays for a gain. It reads as a phrase: "Throughput with batching=none", "-41%",
+// "compared with batching=greedy".
 func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 	isDecided := c.Verdict == stats.Worse || c.Improves()
 	if !isDecided || c.Problem != nil || c.Warning != nil {
@@ -110,7 +110,13 @@ func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 	if result.Kind == analysis.Inconclusive && (result.Warning() != nil || result.Repetitions < result.MinRepetitions) {
 		return nil
 	}
+	if result.Kind == analysis.TradeOff && mainTradeOff(result) != nil {
+		return nil // there may be no room for both sides, and either would mislead alone
+	}
 	bySize := slices.Clone(result.Comparisons)
+	if _, c := decidingEvidence(result); c != nil && c.Baseline == result.Baseline {
+		bySize = append(bySize, *c)
+	}
 	analysis.SortComparisons(bySize)
 	var changes doc.Stats
 	for _, c := range bySize {

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
@@ -61,25 +62,42 @@ const maxConditionColumns = 2
 // fit. It omits those that curves show. If abridge is set, it shows only baselines and the
 // best variants, and isComplete says whether those were all.
 func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table, isComplete bool) {
-	list := measuredVariants(r, all, false)
+	list := newVariantList(r, all)
 	// The number of keys merely follows from the value size.
 	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
-	hasLimits := list.Columns[len(list.Columns)-1].Key == limitKey
 	saysMoreThanColumns := func(result analysis.Result) bool {
 		inColumns := phrase.Settings(result.Conditions, r.Run.Experiment.Axes)
 		heading := r.FormatConditions(result.Conditions)
 		return heading != inColumns && heading != defaultSettings
 	}
 	useSubheadings := len(axes) > maxConditionColumns || hasLongValues(r.Summary.Results, axes) ||
-		hasLimits && len(axes) > 0 || slices.ContainsFunc(all, saysMoreThanColumns)
-	if useSubheadings {
-		axes = nil
+		list.hasLimits() && len(axes) > 0 || slices.ContainsFunc(all, saysMoreThanColumns)
+	if !useSubheadings {
+		t, isComplete = fillVariantsTable(r, all, axes, false, abridge)
+		if fitVariantsTable(&t, all, len(axes)) || len(axes) == 0 {
+			return t, isComplete
+		}
 	}
+	t, isComplete = fillVariantsTable(r, all, nil, true, abridge)
+	fitVariantsTable(&t, all, 0)
+	return t, isComplete
+}
+
+// fillVariantsTable returns a [variantsTable] with all its columns. It has the conditions either in a column
+// for each of axes, or in subheadings.
+func fillVariantsTable(
+	r *Report, all []analysis.Result, axes []string, useSubheadings, abridge bool,
+) (t doc.Table, isComplete bool) {
+	list := measuredVariants(r, all, false)
+	hasLimits := list.hasLimits()
 	// See joinTable for these.
 	columns := slices.DeleteFunc(list.Columns, func(c column) bool { return slices.Contains(joinMetrics, c.Key) })
 
 	headings := []string{columns[0].Name, rangeHeading(r, columns[0].Key)}
 	for _, c := range columns[1:] {
+		if c.Key == deltaKey && slices.ContainsFunc(all, hasIntervals) {
+			c.Name = deltaHeading
+		}
 		headings = append(headings, c.Name)
 	}
 	t = doc.Table{Columns: slices.Concat(
@@ -106,27 +124,51 @@ func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table,
 	if hasLimits { // make room for its text
 		moveSettingToHeading(&t, len(axes))
 	}
-	required := len(axes) + 2 // the conditions, the name and the primary metric
-	trial := doc.Table{Columns: t.Columns, Rows: slices.Clone(t.Rows)}
-	if !trial.Fit(required) && len(r.Summary.Results) <= analysis.MaxDetailedResults {
-		clearColumn(&t, columnOf(deltaKey).Name) // the conclusions state the deltas, but not the other metrics
-	}
-	t.Fit(required)
 	return t, isComplete
 }
 
-// clearColumn removes the values below a heading, so that [doc.Table.Fit] drops the column.
-func clearColumn(t *doc.Table, heading string) {
-	i := slices.IndexFunc(t.Columns, func(c doc.Column) bool { return c.Heading == heading })
+// fitVariantsTable makes a table fit the terminal, and reports whether it has kept all metrics. The changes
+// and the p99 are the evidence for the advice, so other columns make room for them.
+func fitVariantsTable(t *doc.Table, all []analysis.Result, numConditions int) (keptAll bool) {
+	required := numConditions + 2 // the conditions, the name and the primary metric
+	fits := func() bool {
+		trial := doc.Table{Columns: t.Columns, Rows: slices.Clone(t.Rows)}
+		return trial.Fit(required)
+	}
+	if !fits() && slices.ContainsFunc(all, hasIntervals) {
+		clearColumn(t, required) // the range of the primary metric
+	}
+	keptAll = fits()
+	for _, metric := range []string{results.MetricLeaderCPU, results.MetricP50} {
+		i := slices.IndexFunc(t.Columns, func(c doc.Column) bool { return c.Heading == columnOf(metric).Name })
+		if i > required && !fits() {
+			clearColumn(t, i)
+		}
+	}
+	t.Fit(required)
+	return keptAll
+}
+
+func (l *variantList) hasLimits() bool { return l.Columns[len(l.Columns)-1].Key == limitKey }
+
+func hasIntervals(result analysis.Result) bool {
+	return slices.ContainsFunc(result.Comparisons, func(c analysis.Comparison) bool { return c.Ratio.HasInterval() })
+}
+
+// deltaHeading heads a column of changes that are followed by their intervals.
+const deltaHeading = "vs baseline [" + phrase.CILabel + "]"
+
+// clearColumn removes the values of a column, so that [doc.Table.Fit] drops it.
+func clearColumn(t *doc.Table, i int) {
 	for _, row := range t.Rows {
-		if i >= 0 && !doc.IsSubheading(row) {
+		if !doc.IsSubheading(row) {
 			row[i] = doc.Missing
 		}
 	}
 }
 
-// plainCells returns the row's conditions, name and values. The first value is followed by its
-// range.
+// plainCells returns the row's conditions, name and values. The first value and the change are
+// followed by their ranges.
 func (row *variantRow) plainCells(axes []string, columns []column) []string {
 	var cells []string
 	for _, axis := range axes {
@@ -141,6 +183,9 @@ func (row *variantRow) plainCells(axes []string, columns []column) []string {
 		}
 		if !row.Failed {
 			value = columns[i].cell(row.VariantSummary)
+		}
+		if columns[i].Key == deltaKey {
+			value.Text = phrase.Join(" ", value.Text, value.Range)
 		}
 		cells = append(cells, value.PlainText())
 		if i == 0 {

@@ -78,8 +78,15 @@ type Conclusion struct {
 }
 
 // String returns the conclusion as a single line, without its reasons.
-func (c Conclusion) String() string {
-	return join(": ", humanize.ShortList(c.Conditions, 2), c.Text)
+func (c Conclusion) String() string { return join(": ", c.heading(), c.Text) }
+
+// heading lists the first few conditions, each of which may contain commas.
+func (c Conclusion) heading() string {
+	const maxListed = 2
+	if omitted := len(c.Conditions) - maxListed; omitted > 0 {
+		return join("; ", c.Conditions[:maxListed]...) + "; and " + humanize.Plural(omitted, "more group")
+	}
+	return join("; ", c.Conditions...)
 }
 
 // Severity is the kind of a [Note].

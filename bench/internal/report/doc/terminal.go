@@ -112,7 +112,10 @@ func (t *terminal) block(b Block) {
 		t.paragraph("", b.Text)
 	case Conclusions:
 		for _, c := range b {
-			t.paragraph(conclusionMark, c.String())
+			if heading := c.heading(); heading != "" {
+				t.wrap(t.margin, heading+":")
+			}
+			t.paragraph(conclusionMark, c.Text)
 		}
 	case Note:
 		t.paragraph(terminalMarks[b.Severity], join(" ", b.Label, b.Text))

@@ -64,7 +64,10 @@ func checkConditions(t *testing.T, e *experiment.Experiment, run *results.Run) {
 		}
 	}
 
+	var plainHeadings []string
 	for _, result := range r.Summary.Results {
+		assert.NotContains(t, plainHeadings, r.Heading(&result))
+		plainHeadings = append(plainHeadings, r.Heading(&result))
 		heading := r.FormatConditions(result.Conditions)
 		var variants []*results.Variant
 		for _, id := range result.Variants {
@@ -125,6 +128,7 @@ func TestBuildsAreComparedWithEachOther(t *testing.T) {
 			for _, trial := range runtest.TrialsOf(run, v.ID) {
 				trial.OpsPerS = 1000 * speedOfCalls[v.Config["calls"]] * speedOfBuild[v.Config["server-bin"]]
 				trial.BytesPerS = 256 * trial.OpsPerS
+				trial.Response = runtest.Overall(results.Latency{P99Ns: int64(1e9 / trial.OpsPerS)})
 			}
 		}
 		for _, result := range all.Summarize(run).Results {

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,24 +35,12 @@ func Conclude(r *report.Report, result *analysis.Result) string {
 // qualify completes the conclusion of a result. It names the variants that stall or reject the
 // values, but not other failures, which a report lists separately.
 func qualify(r *report.Report, result *analysis.Result, text string) string {
-	text = phrase.Join(" ", text, report.DescribeEdges(result.Edges...), r.ExplainUnexercised(result))
-	if differences := unstatedDifferences(result); len(differences) > 0 {
-		text += " By operation type: " + phrase.Comparisons(differences) + "."
-	}
+	text = phrase.Join(" ", text, r.StateHiddenDifference(result), report.DescribeEdges(result.Edges...),
+		r.ExplainUnexercised(result))
 	if result.Kind == analysis.Inconclusive { // lead with what is certain
 		return phrase.Join(" ", concludeLimits(r, result), text)
 	}
 	return phrase.Join(" ", text, concludeLimits(r, result))
-}
-
-// unstatedDifferences returns the differences in single operation types that are not the evidence
-// for any advice.
-func unstatedDifferences(result *analysis.Result) []analysis.Comparison {
-	return slices.DeleteFunc(result.OperationDifferences(), func(c analysis.Comparison) bool {
-		return slices.ContainsFunc(result.Advice.Avoid, func(j analysis.Judgment) bool {
-			return j.Evidence.Variant == c.Variant && j.Evidence.Baseline == c.Baseline && j.Evidence.Metric == c.Metric
-		})
-	})
 }
 
 // concludeAdvice states a result that has variants to use or to avoid.
@@ -74,8 +63,8 @@ func concludeNoData(result *analysis.Result) string {
 	return fmt.Sprintf("No variant has a value for %s.", quantity)
 }
 
-// concludeInconclusive says why a result is inconclusive, and states the comparisons that have an
-// interval.
+// concludeInconclusive says why a result is inconclusive, and states the comparison that allows the
+// largest difference.
 func concludeInconclusive(r *report.Report, result *analysis.Result) string {
 	if isTooShort(result) {
 		return fmt.Sprintf("Inconclusive: the trials were too short (%s so far). Use a longer --duration.",
@@ -86,7 +75,10 @@ func concludeInconclusive(r *report.Report, result *analysis.Result) string {
 		return !c.Ratio.HasInterval()
 	})
 	if len(measured) > 0 && result.Warning() == nil {
-		text += fmt.Sprintf(" Compared with %s, %s.", r.NameOf(result.Baseline), phrase.Comparisons(measured))
+		widest := slices.MaxFunc(measured, func(a, b analysis.Comparison) int {
+			return cmp.Compare(a.Ratio.MaxFactor(), b.Ratio.MaxFactor())
+		})
+		text += fmt.Sprintf(" Compared with %s, %s.", r.NameOf(result.Baseline), phrase.Comparison(&widest))
 	}
 	return text
 }
@@ -103,22 +95,37 @@ func concludeSingleVariant(r *report.Report, result *analysis.Result) string {
 	return fmt.Sprintf("Measured %s: %s.", m.Quantity, value)
 }
 
-// concludeTradeOff gives the value of each variant and leaves the choice to the reader.
+// concludeTradeOff states what each side gains, and leaves the choice to the reader.
 func concludeTradeOff(r *report.Report, result *analysis.Result) string {
-	clauses := []string{r.PrimaryValue(result, result.Baseline) + " with " + r.NameOf(result.Baseline)}
-	for _, c := range result.WithoutFailures() {
-		clause := phrase.Comparison(&c)
-		if c.Ratio.Significant() {
-			clause = fmt.Sprintf("%s with %s (%s, %s)",
-				r.PrimaryValue(result, c.Variant), phrase.OrBaseline(c.Name), phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
-		}
-		clauses = append(clauses, clause)
-	}
-	text := "Trade-off: " + strings.Join(clauses, "; ") + "."
+	text := cmp.Or(r.StateTradeOff(result), stateCostOfGuarantees(r, result))
 	if losers := r.Recommend(result); losers != "" {
 		text += " " + losers + "."
 	}
 	return text
+}
+
+// stateCostOfGuarantees gives the value of each variant that remains a choice.
+func stateCostOfGuarantees(r *report.Report, result *analysis.Result) string {
+	clauses := []string{r.PrimaryValue(result, result.Baseline) + " with " + r.NameOf(result.Baseline)}
+	choices := slices.DeleteFunc(result.WithoutFailures(), func(c analysis.Comparison) bool {
+		return result.Advice.Avoids(c.Variant)
+	})
+	for _, c := range choices {
+		if !c.Ratio.HasInterval() {
+			clauses = append(clauses, phrase.Comparison(&c))
+			continue
+		}
+		change := phrase.Verdict(c.Ratio)
+		if c.Significant() {
+			change = phrase.Delta(c.Ratio)
+		}
+		if len(choices) == 1 { // several intervals are easier to read in the table
+			change += ", " + phrase.CI(c.Ratio)
+		}
+		value := r.PrimaryValue(result, c.Variant)
+		clauses = append(clauses, fmt.Sprintf("%s with %s (%s)", value, phrase.OrBaseline(c.Name), change))
+	}
+	return "Trade-off: " + strings.Join(clauses, "; ") + "."
 }
 
 func concludeLoadSweep(r *report.Report, result *analysis.Result) string {

@@ -55,7 +55,7 @@ func drawConditions(t *rapid.T) func(runtest.Throughputs) *results.Run {
 	}
 }
 
-var adviceSentence = regexp.MustCompile(`^(?:(?:Use|Keep) ([^;.:]+))?(?:(?:; a|A)void ([^;.:]+))?`)
+var adviceSentence = regexp.MustCompile(`^(?:Trade-off.*\)\. )?(?:(?:Use|Keep) ([^;.:]+))?(?:(?:; a|A)void ([^;.:]+))?`)
 
 // readAdvice returns the values that a conclusion tells its reader to use and to avoid.
 func readAdvice(conclusion string) (good, avoid []string) {
@@ -72,10 +72,15 @@ func TestTextAndJSONAgree(t *testing.T) {
 		analysis.KeepBaseline: "Keep ",
 		analysis.AvoidLosers:  "Avoid ",
 		analysis.Inconclusive: "Inconclusive",
+		analysis.TradeOff:     "Trade-off",
 		analysis.NoData:       "Nothing",
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		run := drawConditions(t)(drawSpeeds(t, 0.2))
+		if rapid.Bool().Draw(t, "has tails") {
+			tail := rapid.SampledFrom([][]float64{runtest.Quiet, runtest.Noisy, runtest.Scaled(2, runtest.Quiet)})
+			runtest.WithTails(run, rapid.SliceOfN(tail, len(run.Variants), len(run.Variants)).Draw(t, "tails")...)
+		}
 		for _, v := range run.Variants {
 			switch rapid.IntRange(0, 15).Draw(t, "mishap") {
 			case 14:
@@ -116,12 +121,17 @@ func TestTextAndJSONAgree(t *testing.T) {
 			require.ElementsMatch(t, result.Variants, analysis.VariantsOf(judged))
 		}
 
+		for _, j := range advice.UndecidedFor(analysis.ReasonTradeOff) {
+			require.Greater(t, j.Gain.Speedup(), 1.0)
+			require.Less(t, j.Loss.Speedup(), 1.0)
+		}
 		for _, c := range result.Comparisons {
 			if loser := c.Variant; c.Matters() {
 				if c.Speedup() > 1 {
 					loser = c.Baseline
 				}
-				require.True(t, advice.Avoids(loser), "%+v: %s", c, decoded.Conclusion)
+				// A shorter tail can make up for it.
+				require.True(t, advice.Avoids(loser) || len(c.Secondary()) > 0, "%+v: %s", c, decoded.Conclusion)
 			}
 		}
 	})

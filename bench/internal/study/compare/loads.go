@@ -96,7 +96,7 @@ func loadsHeadline(r *report.Report) string {
 	return text
 }
 
-// exceptionsToMean describes the loads and operation types that contradict the mean over all loads.
+// exceptionsToMean describes the loads, operation types and tails that contradict the mean over all loads.
 func exceptionsToMean(r *report.Report) []string {
 	last := len(r.Summary.Loads) - 1
 	mean := &r.Summary.Loads[last]
@@ -105,8 +105,8 @@ func exceptionsToMean(r *report.Report) []string {
 		if c.Verdict != mean.Verdict && c.Ratio.Significant() {
 			exceptions = append(exceptions, phrase.Effect(&c)+" at "+c.Load)
 		}
-		for _, op := range c.ByOperation {
-			if op.Verdict == stats.Worse && op.Matters() && mean.Verdict != stats.Worse {
+		for _, op := range c.Secondary() {
+			if op.Matters() && op.Verdict != mean.Verdict {
 				exceptions = append(exceptions, phrase.Effect(&op)+" at "+c.Load)
 			}
 		}

@@ -72,12 +72,13 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 	require.NoError(t, e.Set("link-delay", "1ms"))
 	require.NoError(t, e.SetVary("topology", []string{"multi-process", "simulated"}))
 	require.NoError(t, e.SetVary("batching", []string{"greedy", "none"}))
+	e.Metric = results.MetricThroughput
 	opsPerS := map[string]float64{"v01": 200, "v02": 100, "v03": 400, "v04": 400, "v05": 200, "v06": 400}
 	run := runtest.EditTrials(studytest.Simulate(t, e, 1), "", func(t *results.Trial) { t.OpsPerS = opsPerS[t.Variant] })
 
 	text := strings.Join(strings.Fields(report.Digest(all.NewReport("", run)).Text()), " ")
-	assert.Contains(t, text, "topology=multi-process, in real time: Keep batching=greedy")
-	assert.Contains(t, text, "topology=simulated: Use batching=greedy or batching=none")
+	assert.Contains(t, text, "topology=multi-process, in real time: => Keep batching=greedy")
+	assert.Contains(t, text, "topology=simulated: => Use batching=greedy or batching=none")
 	assert.Contains(t, text, "cores=2 for a simulated node")
 	assert.NotContains(t, text, "computing")
 	assert.Contains(t, text, "batching=greedy 200 ops/s 400 ops/s -50%")

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
 )
 
@@ -188,6 +189,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 					trial.OpsPerS /= 2
 				}
 				trial.BytesPerS = 256 * trial.OpsPerS
+				trial.Response = runtest.Overall(results.Latency{P99Ns: int64(1e9 / trial.OpsPerS)})
 				if name == tt.stalls {
 					trial.Downgrade(results.OutcomeFailed, "replication stalls")
 					trial.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}

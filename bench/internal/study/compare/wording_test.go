@@ -159,5 +159,11 @@ func TestWording(t *testing.T) {
 	runs["downtime: different faults"] = twoFaults
 	runs["stores: by latency"] = runtest.WithMetric(results.MetricP99, runtest.Stores())
 
+	runs["tail: a loss"] = runtest.WithTails(pair(runtest.Quiet, runtest.Quiet), runtest.Quiet, twice)
+	runs["tail: a trade-off"] = runtest.WithTails(pair(runtest.Quiet, twice), runtest.Quiet, twice)
+	runs["tail: throughput is inconclusive"] = runtest.WithTails(pair(runtest.Quiet, runtest.MayGain), half, twice)
+	runs["tail: a smaller gain at no cost"] = runtest.WithTails(
+		runtest.Comparison(runtest.Throughputs{"a=x": half, "a=y": runtest.Quiet, "a=z": twice}), half, half, twice)
+
 	studytest.CheckWording(t, runs)
 }

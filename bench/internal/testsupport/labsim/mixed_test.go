@@ -50,7 +50,7 @@ func TestMixedLoad(t *testing.T) {
 			name:  "more throughput with slower puts is a trade-off",
 			truth: groundTruth{PutDelay: newBuild, Effects: map[string]float64{"build=new": 0.3}},
 			args:  rare + builds,
-			want:  `=> Trade-off: \d+ ops/s with build=old; .* By operation type: .* raises mean put latency \([\d.]+x`,
+			want:  `=> Trade-off: .* build=new raises throughput .* but raises mean put latency \([\d.]+x`,
 		},
 		{
 			name:  "a variant whose puts all fail is not advised",

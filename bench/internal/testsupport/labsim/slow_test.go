@@ -48,7 +48,7 @@ func TestShortWindowGivesAtMostABound(t *testing.T) {
 	for _, flags := range []string{"old,new -d 1s", "new,old -d 1s", "old,new -d 6s", "new,old -d 6s"} {
 		args := "--clients 2 --slices off --repetitions 4 --vary build=" + flags
 		o := runCommand(t, truth, 1, args)
-		want := `=> (Use|Keep) build=old; avoid build=new\. .* or (worse|better), `
+		want := `=> (Use|Keep) build=old; avoid build=new\. .* or (worse|better)\)`
 		if strings.HasSuffix(flags, "1s") {
 			want = `=> Inconclusive: `
 		}

@@ -189,3 +189,15 @@ func WithControl(run *results.Run, baselineID string, opsPerS []float64) *result
 	run.Trials = append(run.Trials, New([]results.Variant{control}, Throughputs{control.ID: opsPerS}).Trials...)
 	return run
 }
+
+// WithTails leaves the metric of a run to the analysis, and gives its variants these p99 latencies in
+// microseconds, one for each repetition. It returns the run.
+func WithTails(run *results.Run, p99s ...[]float64) *results.Run {
+	for i, v := range run.Variants {
+		EditTrials(run, v.ID, func(t *results.Trial) {
+			p99 := int64(1e3 * p99s[i][t.Repetition-1])
+			t.Response = Overall(results.Latency{Count: t.Operations, P50Ns: p99 / 2, P99Ns: p99})
+		})
+	}
+	return WithMetric(results.MetricAuto, run)
+}
