@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -22,39 +21,32 @@ func pointlessBatching(m *experiment.Matrix) string {
 	return keepsOwnLoad(m, "batching", "op", "workload", "rate", "think-time")
 }
 
-// presentBatching compares the batching strategies. A strategy that waits can beat the default under one load
-// and lose far more under a lighter one, so such a gain is stated, but the advice to switch is withheld.
-func presentBatching(c comparison) finding {
+// presentBatching compares the batching strategies under each load. The chart shows the first.
+func presentBatching(r *report.Report) finding {
 	const cpu = results.MetricLeaderCPU
-	var faster []string
-	for _, v := range c.variants {
-		if v.Improves() {
-			faster = append(faster, v.NameInGroup)
-		}
-	}
-	if len(faster) > 0 {
-		c = c.withOnlyLosers()
-	}
-
 	f := finding{
 		setup: "The leader proposes each put alone (none), or all that are queued (greedy). It can also wait for more, " +
 			"either for a fixed time (linger) or if that saves an fsync (adaptive). The experiment " +
 			`"batching" also compares them on disks.`,
-		table:  c.table("strategy", nameWithDefault, "ops/s", tableColumn{heading: "CPU per put", metric: cpu}),
-		chart:  c.bars("throughput (ops/s)", nameWithDefault),
-		advice: c.advice(),
 	}
-	switch {
-	case len(faster) > 0:
-		gain := "keep the default unless " + humanize.Alternatives(faster) +
-			", which was faster here, also wins under your own load."
-		f.advice = phrase.Capitalize(phrase.Join("; ", c.Recommend(c.result), gain))
-	case len(c.result.Advice.Good)+len(c.result.Advice.Avoid) > 0: // on a slow disk, waiting can gain far more
-		f.advice = "With this load and storage, " + strings.ToLower(f.advice[:1]) + f.advice[1:]
-	}
-	if none := c.with("batching", "none"); c.avoidsAll(none) && none[0].Metrics[cpu].Center > 0 {
-		f.reason = fmt.Sprintf("Without batching, each put cost the leader %s of CPU time instead of %s.",
-			value(none[0], cpu), value(c.baseline, cpu))
+	for _, c := range comparisonsOf(r) {
+		load := phrase.Clients(c.baseline.Variant.Config["clients"])
+		if len(r.Summary.Results) > 1 {
+			load = r.Heading(c.result)
+			f.table.AddRow(load)
+		}
+		t := c.table("strategy", nameWithDefault, "ops/s", tableColumn{heading: "CPU per put", metric: cpu})
+		f.table.Columns = t.Columns
+		f.table.Rows = append(f.table.Rows, t.Rows...)
+		f.advice = phrase.Join(" ", f.advice, "With "+load+": "+c.advice())
+		if f.chart == nil {
+			f.chart = c.bars("throughput with "+load+" (ops/s)", nameWithDefault)
+		}
+		none := c.with("batching", "none")
+		if c.avoidsAll(none) && none[0].Metrics[cpu].Center > c.baseline.Metrics[cpu].Center {
+			f.reason = fmt.Sprintf("Without batching, each put from %s cost the leader %s of CPU time instead of %s.",
+				load, value(none[0], cpu), value(c.baseline, cpu))
+		}
 	}
 	return f
 }
@@ -85,7 +77,7 @@ func presentAppendSizes(c comparison) finding {
 	}
 	// The variants are in ascending order, so larger appends win if those to avoid come first.
 	n := slices.IndexFunc(c.variants, func(v *analysis.VariantSummary) bool { return !c.avoids(v) })
-	if n > 0 && !slices.ContainsFunc(c.variants[n:], c.avoids) {
+	if n > 0 && c.recommendsDefault() && !slices.ContainsFunc(c.variants[n:], c.avoids) {
 		f.advice = fmt.Sprintf("Keep the default's large, pipelined appends: with one append in flight, %s per append "+
 			"cannot keep up with %s.",
 			describeAppends(c.variants[n-1]), phrase.Clients(c.baseline.Variant.Config["clients"]))

@@ -10,13 +10,13 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/compare"
 )
 
-// This file has what the parts share that compare some variants under one load. They word the advice of
-// the analysis, and compare nothing themselves.
+// This file has what the parts share that compare some variants. They word the advice of the
+// analysis, and compare nothing themselves.
 
-// comparison is the only result of such a run.
+// comparison is one result of such a run.
 type comparison struct {
 	*report.Report
 	result   *analysis.Result
@@ -24,24 +24,33 @@ type comparison struct {
 	variants []*analysis.VariantSummary // those that worked, in the order of the experiment
 }
 
-// comparing returns a [Part.present] that calls present, unless the run has nothing to compare.
+// comparisonsOf returns the results of a run in which any variant worked.
+func comparisonsOf(r *report.Report) []comparison {
+	var all []comparison
+	for i := range r.Summary.Results {
+		result := &r.Summary.Results[i]
+		variants := slices.DeleteFunc(report.WorkingVariants(r), func(v *analysis.VariantSummary) bool {
+			return !slices.Contains(result.Variants, v.Variant.ID)
+		})
+		if len(variants) > 0 {
+			baseline := r.Variant(cmp.Or(result.Baseline, variants[0].Variant.ID))
+			all = append(all, comparison{Report: r, result: result, baseline: baseline, variants: variants})
+		}
+	}
+	return all
+}
+
+// comparing returns a [Part.present] that calls present with the only result of a run.
 func comparing(present func(comparison) finding) func(*report.Report) finding {
 	return func(r *report.Report) finding {
-		variants := report.WorkingVariants(r)
-		if len(variants) == 0 {
+		all := comparisonsOf(r)
+		switch {
+		case len(all) == 0:
 			return finding{}
-		}
-		if len(r.Summary.Results) != 1 { // one table would invite comparisons across its loads
+		case len(r.Summary.Results) > 1: // one table would invite comparisons across its loads
 			return finding{reason: "This run has several loads, which its own report shows: " + r.Dir}
 		}
-		result := &r.Summary.Results[0]
-		baseline := r.Variant(cmp.Or(result.Baseline, variants[0].Variant.ID))
-		f := present(comparison{Report: r, result: result, baseline: baseline, variants: variants})
-		if !baseline.Variant.Baseline || !baseline.Worked() { // all advice is worded relative to the default
-			f.advice = "Inconclusive: the default has no valid trials."
-			f.reason = ""
-		}
-		return f
+		return present(all[0])
 	}
 }
 
@@ -62,31 +71,23 @@ func (c comparison) avoidsAll(variants []*analysis.VariantSummary) bool {
 	return len(variants) > 0 && !slices.ContainsFunc(variants, isSpared)
 }
 
-// withOnlyLosers withholds all advice except that against the variants that lose to the baseline.
-func (c comparison) withOnlyLosers() comparison {
-	keepsUp := func(j analysis.Judgment) bool { return c.Variant(j.Variant).Verdict != stats.Worse }
-	result := *c.result
-	result.Kind = analysis.AvoidLosers
-	result.Advice = analysis.Advice{Avoid: slices.DeleteFunc(slices.Clone(result.Advice.Avoid), keepsUp)}
-	c.result = &result
-	return c
+// recommendsDefault reports whether the variant with the default settings is among the good ones.
+func (c comparison) recommendsDefault() bool {
+	return c.baseline.Variant.Baseline && c.result.Advice.IsGood(c.baseline.Variant.ID)
 }
 
-// advice says in one sentence which variants to use and to avoid, or why that is unknown. The baseline must
-// have the default settings.
+// advice says which variants to use and to avoid, or why that is unknown. It is the conclusion of the
+// run's own report without the figures that the table has.
 func (c comparison) advice() string {
-	advice := c.Recommend(c.result)
-	improves := func(other analysis.Comparison) bool { return other.Improves() }
-	isDefaultUnbeaten := !slices.ContainsFunc(c.result.Comparisons, improves)
-	switch {
-	case c.result.Kind == analysis.AvoidLosers && isDefaultUnbeaten && !c.avoids(c.baseline):
-		return advice + "; nothing was significantly better than the default, " + c.baseline.NameInGroup + "."
-	case advice != "":
-		return advice + "."
-	case c.result.Kind == analysis.NotExercised, c.result.Kind == analysis.TradeOff:
-		return c.Findings.Results[0]
+	switch c.result.Kind {
+	case analysis.UseGood, analysis.KeepBaseline, analysis.AvoidLosers:
+		return phrase.Join(" ", c.Recommend(c.result)+".", c.DescribeUndecided(c.result),
+			c.StateSecondaryEvidence(c.result))
+	case analysis.Inconclusive:
+		return "Inconclusive: " + c.WhyUndecided(c.result) + "."
+	default:
+		return phrase.Join(" ", compare.Conclude(c.Report, c.result), c.ExplainUnexercised(c.result))
 	}
-	return "Inconclusive: " + c.WhyUndecided(c.result) + "."
 }
 
 // tableColumn is a metric under a heading.

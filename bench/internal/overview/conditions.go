@@ -25,13 +25,13 @@ var wordedSettings = []string{
 	"storage", "sync", "disk-delay", "link-delay", "link-bandwidth",
 }
 
-// describeConditions states the load of a run unless that varies, its hardware, and all other settings that
-// its experiment changes. The header has those of the user.
+// describeConditions states the load of a run unless its operations vary, its hardware, and all other
+// settings that its experiment changes. The header has those of the user.
 func describeConditions(r *report.Report) string {
 	v := r.Run.MeasuredVariants()[0]
 	load := ""
-	if len(r.Summary.Results) == 1 {
-		load = describeLoad(v)
+	if len(r.Summary.Results) == 1 || slices.Equal(r.ConditionAxes(), []string{"clients"}) {
+		load = describeLoad(r, v)
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Run.Experiment.Presets)), func(name string) bool {
 		return slices.Contains(wordedSettings, name)
@@ -40,13 +40,16 @@ func describeConditions(r *report.Report) string {
 	return phrase.Join(" ", load, "Setup: "+setup+".")
 }
 
-// describeLoad says in a sentence what the clients of a variant do.
-func describeLoad(v *results.Variant) string {
+// describeLoad says in a sentence what the clients of a run do, all of which act like those of v.
+func describeLoad(r *report.Report, v *results.Variant) string {
 	load := "op=" + v.LoadName()
 	if v.LoadName() == "put" {
 		load = "Puts"
 	}
-	load += " from " + phrase.Clients(v.Config["clients"])
+	counts := r.ValuesOf("clients")
+	last := len(counts) - 1
+	counts[last] = phrase.Clients(counts[last])
+	load += " from " + humanize.Alternatives(counts)
 	if v.Rate() > 0 {
 		load += " in an open loop at " + humanize.Count(v.Rate()) + " ops/s"
 	}

@@ -38,7 +38,7 @@ func presentLimits(c comparison) finding {
 		chart:  limitsChart(c),
 		advice: c.advice(),
 	}
-	if len(streams) > 0 && c.avoidsAll(rpcs) && !slices.ContainsFunc(streams, c.avoids) {
+	if len(streams) > 0 && c.recommendsDefault() && c.avoidsAll(rpcs) && !slices.ContainsFunc(streams, c.avoids) {
 		describe := func(v *analysis.VariantSummary) string {
 			return value(v, c.result.Metric) + " under a limit of " + v.Variant.Config[limitSetting]
 		}

@@ -26,7 +26,8 @@ func isNoise(w results.Warning) bool { return slices.Contains(noiseWarnings, w.K
 func noiseLine(o *Overview) doc.Commands {
 	var titles, commands []string
 	for part, r := range o.measuredParts() {
-		if relevant, _ := weigh(r); isTooImprecise(r) || slices.ContainsFunc(relevant, isNoise) {
+		givesAdvice := part.present != nil
+		if relevant, _ := weigh(r); givesAdvice && isTooImprecise(r) || slices.ContainsFunc(relevant, isNoise) {
 			titles = append(titles, strconv.Quote(part.title))
 			commands = append(commands, r.RemeasureCommand(relevant))
 		}
@@ -40,9 +41,9 @@ func noiseLine(o *Overview) doc.Commands {
 	}}}
 }
 
-// isTooImprecise reports whether a run has no advice because its confidence intervals are too wide.
+// isTooImprecise reports whether a run lacks advice for a load because its confidence intervals are too wide.
 func isTooImprecise(r *report.Report) bool {
-	all := r.Summary.Results
-	return len(all) == 1 && all[0].Kind == analysis.Inconclusive &&
-		len(all[0].Advice.UndecidedFor(analysis.ReasonImprecise)) > 0
+	return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
+		return result.Kind == analysis.Inconclusive && len(result.Advice.UndecidedFor(analysis.ReasonImprecise)) > 0
+	})
 }

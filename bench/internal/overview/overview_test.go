@@ -157,9 +157,13 @@ func simulateThroughput(t *testing.T, set map[string]string, opsPerS func(map[st
 }
 
 // simulateBatching returns a run whose strategies have the given throughput, or else 10k ops/s.
+// Lingering loses under its light load.
 func simulateBatching(t *testing.T, opsPerS map[string]float64) *results.Run {
 	t.Helper()
 	run := simulateBuiltIn(t, "batching-short", nil, func(c map[string]string) float64 {
+		if c["clients"] == "2" {
+			return map[string]float64{"greedy": 4e3, "linger": 2e3}[c["batching"]]
+		}
 		return cmp.Or(opsPerS[c["batching"]], 10e3)
 	})
 	for i := range run.Trials {
@@ -190,16 +194,16 @@ func TestAdviceFollowsTheRun(t *testing.T) {
 		run           *results.Run
 		want, wantNot string
 	}{
-		{part: BatchingID, run: simulateBatching(t, nil), want: "use ", wantNot: "Without batching"},
+		{part: BatchingID, run: simulateBatching(t, nil), want: "Use ", wantNot: "Without batching"},
 		{
 			part: BatchingID, run: simulateBatching(t, map[string]float64{"none": 6e3, "linger": 15e3}),
-			want: "Avoid batching=none; keep the default unless batching=linger", wantNot: "than the default",
+			want: "With 64 clients: Use batching=linger linger=1ms; avoid batching=none", wantNot: "the default",
 		},
-		{part: BatchingID, run: simulateThroughput(t, nil, equal), want: "several loads", wantNot: "ops/s"},
+		{part: ChunkSizeID, run: simulateThroughput(t, nil, equal), want: "several loads", wantNot: "ops/s"},
 		{part: AppendSizeID, run: simulateBuiltIn(t, "append-size-short", nil, equal), want: "Use ", wantNot: "Keep the"},
 		{
 			part: MessageLimitID, run: runtest.FailVariant(simulateLimits(t, 0.02), "v07", "node 1 has exited"),
-			want: "the default has no valid trials", wantNot: "default limit",
+			want: "Use ", wantNot: "default limit",
 		},
 		{part: MessageLimitID, run: simulateLimits(t, 0.002), want: "avoid ", wantNot: "Send the chunks"},
 		{

@@ -37,7 +37,7 @@ type Part struct {
 type finding struct {
 	setup  string // explains the variants
 	table  doc.Table
-	advice string // one sentence
+	advice string // what to use and to avoid
 	reason string
 	chart  *chart.Chart // gets its wording from the other fields
 }
@@ -47,7 +47,7 @@ var Parts = []Part{
 	{ID: ThroughputID, Experiment: "throughput", title: throughputTitle},
 	{
 		ID: BatchingID, Experiment: "batching-short", Pointless: pointlessBatching,
-		title: "Batching", present: comparing(presentBatching),
+		title: "Batching", present: presentBatching,
 	},
 	{
 		ID: AppendSizeID, Experiment: "append-size-short", Pointless: pointlessAppendSizes,

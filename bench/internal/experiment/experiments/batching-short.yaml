@@ -1,14 +1,20 @@
 # A part of `make bench`: the batching strategies on loopback and with the log in memory. The CPU is the limit,
-# so this runs in real time. These clients saturate two cores. More would only lengthen the time slices, which
+# so this runs in real time. 64 clients saturate two cores. More would only lengthen the time slices, which
 # then cancel less noise.
+#
+# Lingering can gain under that load, so it is also measured with 2 clients, for which it leaves the CPU idle.
+# group-by gives that load an A/A control too, because two repetitions of two clusters yield no interval.
 #
 # The variants stand for the same designs as in batching.
 name: batching-short
-question: Which batching strategy gives the highest throughput when the CPU is the limit?
+question: Which batching strategy is best under a heavy and a light load, with the log in memory?
 subject: batching
-fixed: {clients: 64, conns: 4, keys: 1000}
+fixed: {conns: 4, keys: 1000}
 include:
-  - {batching: [none, greedy, adaptive]}
-  - {batching: linger, linger: 1ms}
+  - {clients: 64, batching: [none, greedy, adaptive]}
+  - {clients: 64, batching: linger, linger: 1ms}
+  - {clients: 2, batching: greedy}
+  - {clients: 2, batching: linger, linger: 1ms}
 baseline: {batching: greedy}
-measure: {warmup: 300ms, duration: 2s, repetitions: 2, profile-duration: 0s}
+group-by: [clients]
+measure: {warmup: 300ms, duration: 1500ms, repetitions: 2, profile-duration: 0s}
