@@ -25,13 +25,13 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 	}{
 		{args: "", isPlain: true, duration: 10 * time.Second},
 		{args: "--set rate=5000", isPlain: true, duration: 10 * time.Second},
-		{args: "--set value-size=4MiB --vary chunk-size=16KiB,1MiB", duration: 2 * time.Second},
-		{args: "--vary clients=1,2 --endpoints localhost:1", duration: 2 * time.Second},
+		{args: "--set value-size=4MiB --vary chunk-size=16KiB,1MiB", duration: time.Second},
+		{args: "--vary clients=1,2 --endpoints localhost:1", duration: time.Second},
 		{args: "--vary batching=greedy,none --max-regression 5%", duration: time.Second},
 		{args: "--vary lanes=split,shared --set link-delay@3=1ms", duration: 10 * time.Second},
 		{args: "--vary lanes=split,shared --set link-delay@3=1ms -d 3s", duration: 3 * time.Second},
-		{args: "--vary link-delay@3=0,1ms", duration: 2 * time.Second},
-		{args: "--server-bin old,new", duration: 2 * time.Second},
+		{args: "--vary link-delay@3=0,1ms", duration: time.Second},
+		{args: "--server-bin old,new", duration: time.Second},
 	} {
 		f := &runFlags{targets: experiment.NewRegistry()}
 		cmd := f.command()
@@ -40,6 +40,7 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 		require.NoError(t, err, c.args)
 		assert.Equal(t, c.isPlain, e.Plain, c.args)
 		assert.Equal(t, c.duration, e.Measure.Duration, c.args)
+		assert.Equal(t, c.isPlain, e.Measure.Repetitions < 4, "%s: comparing the p99 takes four", c.args)
 		assert.Empty(t, m.Skipped, c.args)
 	}
 }
