@@ -12,9 +12,9 @@ import (
 // catchUpInterval gives ten points to the time series of the shortest window that a catch-up can end.
 const catchUpInterval = lag.StayTime / 10
 
-// EndsAtCatchUp reports whether the window of a job ends as soon as its events are over and its nodes
+// endsAtCatchUp reports whether the window of a job ends as soon as its events are over and its nodes
 // have caught up. The window of the batch is then only a limit.
-func (p *Planner) EndsAtCatchUp(b *Batch, j Job) bool {
+func (p *Planner) endsAtCatchUp(b *Batch, j Job) bool {
 	isJudged := j.Focus == results.FocusCatchUpTime && j.Variant.Settings.Events.HasCatchUp()
 	return isJudged && !p.experiment.Measure.DurationRange.IsFixed() && b.Policy.Lengths != EqualLengths
 }

@@ -188,7 +188,7 @@ func (t *trial) monitorWindow(
 		m.events = fault.Start(window, recovery, start, t.bed, followers, meter, s)
 		defer m.events.Wait()
 	}
-	if t.planner.EndsAtCatchUp(t.batch, t.job) {
+	if t.planner.endsAtCatchUp(t.batch, t.job) {
 		go early.await(window, m.events)
 	}
 
