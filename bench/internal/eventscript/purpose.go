@@ -13,15 +13,15 @@ const firstLeader = 1
 // returns, while a cluster with the given number of voters keeps serving. A script that may take
 // the leader or the quorum away is about downtime instead, although its nodes catch up too.
 func (sc Script) IsAboutCatchUp(voters int) bool {
-	for i, step := range sc {
+	for _, step := range sc {
 		if !step.disablesNode() {
 			continue
 		}
-		if step.mayStrikeLeader(sc[:i]) || 2*sc.disabledAt(step.At) >= voters {
+		if step.mayStrikeLeader() || 2*sc.disabledAt(step.At) >= voters {
 			return false
 		}
 	}
-	return sc.HasCatchUp()
+	return sc.HasCatchUp() && !sc.HasAction(ActionTransferLeadership)
 }
 
 // disablesNode reports whether the step keeps its node from taking part in the cluster.
@@ -30,13 +30,13 @@ func (s Step) disablesNode() bool {
 }
 
 // mayStrikeLeader reports whether the step's node may be the leader, if none of the earlier steps has
-// disabled one.
-func (s Step) mayStrikeLeader(earlier Script) bool {
+// replaced it.
+func (s Step) mayStrikeLeader() bool {
 	id, err := strconv.ParseUint(s.Node, 10, 64)
 	if err != nil {
 		return s.Node == NodeLeader
 	}
-	return id == firstLeader || earlier.HasAction(ActionTransferLeadership)
+	return id == firstLeader
 }
 
 // disabledAt returns how many voters the script has disabled at a time.

@@ -15,11 +15,11 @@ func TestIsAboutCatchUp(t *testing.T) {
 			"kill follower at 1s; restart killed at 2s",
 			"kill 2 at 1s; restart killed at 2s; pause 3 at 3s for 1s",
 			"partition 3 at 1s for 2s; stall-disk 3 at 2s for 2s",
-			"transfer-leadership at 1s; partition follower at 2s for 1s",
 			"kill 3 at 1s; join at 1s",
 		},
 		false: {
 			"none",
+			"transfer-leadership at 1s; partition follower at 2s for 1s",
 			"kill follower at 1s",
 			"slow follower by 1ms at 1s for 1s",
 			"kill leader at 1s; restart killed at 2s",
