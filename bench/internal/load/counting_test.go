@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -54,7 +55,9 @@ func TestCountedLengths(t *testing.T) {
 
 		"200 large values": {tally: fast, change: large, warmup: 250 * ms, window: s},
 		"100 large values": {tally: slow, change: large, warmup: 62500 * ms, window: 250 * s},
-		"100 scans":        {tally: slow, change: func(c *Config) { c.ScanRatio = 0.004 }, warmup: 62500 * ms, window: 250 * s},
+		"100 scans": {
+			tally: slow, change: func(c *Config) { c.ScanRatio = 0.004 }, warmup: 62500 * ms, window: 250 * s,
+		},
 		"12 of a mix in an open loop": {
 			tally: slow, change: func(c *Config) { c.Rate = 100; c.ValueSizes = SizeMix{{Weight: 999}, {Weight: 1}} },
 			warmup: 30 * s, window: 120 * s,
@@ -166,4 +169,17 @@ func TestCountedLoadAwaitsSlowOperations(t *testing.T) {
 	assert.Zero(t, r.Unfinished)
 	assert.InEpsilon(t, 2.0/41, r.OpsPerSecond(), 0.01)
 	assert.InEpsilon(t, 41*time.Second, r.ResponseAll().ValueAtPercentile(50), 0.01)
+}
+
+func TestInterruptedWindowStatesItsExpectedLength(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		interrupt, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		c := countedConfig()
+		c.Interrupt = interrupt.Done()
+		r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(100*time.Millisecond)), nil)
+		require.NoError(t, err)
+		assert.True(t, r.Interrupted)
+		assert.Equal(t, c.Duration, r.Config.Duration)
+	})
 }

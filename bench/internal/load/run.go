@@ -136,6 +136,7 @@ func (e *execution) passWindow(ctx context.Context, until time.Duration, counter
 			e.cutWindow()
 			return nil
 		case <-e.cfg.Interrupt:
+			e.recording.Config.Duration = counter.expectedEnd - e.windowStart()
 			e.interruptedAt.Store(int64(e.now()))
 			return cmp.Or(ctx.Err(), errInterrupted)
 		case <-ctx.Done():
