@@ -282,7 +282,8 @@ func TestTCPBufferMatchesArithmetic(t *testing.T) {
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, link-delay: 100ms, value-size: 64KiB, keys: 1}
 include: [{tcp-buffer: 256KiB, clients: 8}, {rate: 50, arrivals: even}]
-measure: {warmup: 10ms, duration: 2s, repetitions: 1}`, func(o *options) { o.experiment.Measure.WarmupRange = experiment.AnyLength() })
+measure: {warmup: 10ms, duration: 2s, repetitions: 1}`,
+		func(o *options) { o.experiment.Measure.WarmupRange = experiment.AnyLength() })
 	require.NoError(t, err)
 	require.Len(t, run.Trials, 2)
 	for _, trial := range run.Trials {

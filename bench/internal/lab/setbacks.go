@@ -55,7 +55,8 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 	m := &setbackMonitor{cluster: t.bed.Nodes}
 	for _, n := range m.cluster.Nodes() {
 		for _, peer := range m.cluster.Nodes() {
-			if usesLinks && peer != n && c.LinkConfig(n.ID, peer.ID).LinkLoss > 0 {
+			carriesLog := n.ID == cluster.FirstLeader && peer != n
+			if usesLinks && carriesLog && c.LinkConfig(n.ID, peer.ID).LinkLoss > 0 {
 				m.addLink(n, peer.ID)
 			}
 		}
