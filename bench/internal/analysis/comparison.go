@@ -41,9 +41,9 @@ type Comparison struct {
 	BestCase *Comparison `json:"best_case,omitempty"`
 	// ByOperation compares each operation type of a mixed load, except the one that Metric covers.
 	ByOperation []Comparison `json:"by_operation,omitempty"`
-	// Tails compares the p99 latency of a closed loop that is judged by it too, for each operation type
-	// that has enough samples.
-	Tails []Comparison `json:"tails,omitempty"`
+	// SideEffects compares what counts beside a default metric: the p99 latency of each operation type, and
+	// beside a catch-up also the throughput. It omits those that lack samples or equal loads.
+	SideEffects []Comparison `json:"side_effects,omitempty"`
 
 	// Gate is the status of this row of a regression gate. It is empty in other comparisons.
 	Gate GateStatus `json:"gate,omitempty"`
@@ -124,9 +124,9 @@ func (c *Comparison) inverse(name string) Comparison {
 	for _, op := range c.ByOperation {
 		inverse.ByOperation = append(inverse.ByOperation, op.inverse(name))
 	}
-	inverse.Tails = nil
-	for _, tail := range c.Tails {
-		inverse.Tails = append(inverse.Tails, tail.inverse(name))
+	inverse.SideEffects = nil
+	for _, effect := range c.SideEffects {
+		inverse.SideEffects = append(inverse.SideEffects, effect.inverse(name))
 	}
 	return inverse
 }
@@ -193,7 +193,7 @@ func (a *Analyzer) compareAt(level float64, metric string, baseline *Samples, id
 			}
 		}
 	}
-	a.addTails(comparisons, metric, level, baseline)
+	a.addSideEffects(comparisons, metric, level, baseline)
 	return comparisons
 }
 

@@ -97,6 +97,7 @@ func csvColumns(rows []csvRow) []csvColumn {
 		columns = append(columns, csvMetricColumn(&results.Metrics[i]))
 	}
 	return slices.Concat(columns, csvComparisonColumns(), []csvColumn{
+		{heading: "advice", isOptional: true, cell: csvRow.advice},
 		csvTextColumn("censored", csvRow.censoredMetrics),
 		csvTextColumn("problem", func(row csvRow) string { return row.Error }),
 		{heading: "note", isOptional: true, cell: func(row csvRow) string { return csvText(row.Variant.Note) }},
@@ -180,6 +181,22 @@ func csvComparisonColumns() []csvColumn {
 		column("change, CI high (%)", true, func(row csvRow) string { return percent(row.Ratio.Hi) }),
 		column("verdict", false, func(row csvRow) string { return string(row.Verdict) }),
 	}
+}
+
+// advice returns what the conclusion says about the variant, which may rest on other metrics than its verdict.
+func (row csvRow) advice() string {
+	id := row.Variant.ID
+	for _, result := range row.report.Summary.Results {
+		switch advice := &result.Advice; {
+		case advice.IsGood(id):
+			return "use"
+		case advice.Avoids(id):
+			return "avoid"
+		case slices.Contains(analysis.VariantsOf(advice.UndecidedFor(analysis.ReasonTradeOff)), id):
+			return "trade-off"
+		}
+	}
+	return ""
 }
 
 // censoredMetrics names the metrics whose cells are only bounds, and the percentiles whose cells are

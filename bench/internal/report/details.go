@@ -65,7 +65,7 @@ func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
 // tailChanges lists the comparisons of a variant's tails with those of its baseline.
 func tailChanges(v *analysis.VariantSummary) doc.Properties {
 	list := doc.Properties{Title: "Tail latency " + deltaHeading}
-	for _, tail := range v.Tails {
+	for _, tail := range v.SideEffects {
 		cell := changeCell(&tail)
 		list.Items = append(list.Items,
 			doc.Property{Name: columnOf(tail.Metric).Name, Value: cell.Text, Range: cell.Range, Tone: cell.Tone})

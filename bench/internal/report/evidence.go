@@ -44,8 +44,13 @@ func (r *Report) StateEvidence(result *analysis.Result) string {
 // StateSecondaryEvidence returns the part of [Report.StateEvidence] that a table of the primary metric
 // does not show.
 func (r *Report) StateSecondaryEvidence(result *analysis.Result) string {
+	return phrase.Join(" ", r.StateSecondaryLoss(result), r.StateTradeOff(result))
+}
+
+// StateSecondaryLoss words the main reason to avoid a variant that is not in the primary metric, or returns "".
+func (r *Report) StateSecondaryLoss(result *analysis.Result) string {
 	_, secondary := decidingEvidence(result)
-	return phrase.Join(" ", r.stateComparison(result, secondary), r.StateTradeOff(result))
+	return r.stateComparison(result, secondary)
 }
 
 // stateComparison words a comparison of two variants as a sentence. It returns "" for nil.

@@ -14,7 +14,7 @@ var joinMetrics = []string{results.MetricJoinBytes, results.MetricJoinKeys}
 // brief report, whose main table has no room for it. It is empty if there are none.
 func joinTable(r *Report, maxVariants int) doc.Table {
 	metrics := append([]string{results.MetricCatchUp}, joinMetrics...)
-	t := doc.Table{Title: "Catch-up of the joining node", Columns: doc.TextColumns("variant")}
+	t := doc.Table{Title: "Catch-up of the empty node", Columns: doc.TextColumns("variant")}
 	t.Columns = append(t.Columns, numberColumns(metrics...)...)
 
 	variants := 0

@@ -99,7 +99,7 @@ func concludeSingleVariant(r *report.Report, result *analysis.Result) string {
 func concludeTradeOff(r *report.Report, result *analysis.Result) string {
 	text := cmp.Or(r.StateTradeOff(result), stateCostOfGuarantees(r, result))
 	if losers := r.Recommend(result); losers != "" {
-		text += " " + losers + "."
+		text = phrase.Join(" ", text, losers+".", r.StateSecondaryLoss(result))
 	}
 	return text
 }

@@ -164,6 +164,8 @@ func TestWording(t *testing.T) {
 	runs["tail: throughput is inconclusive"] = runtest.WithTails(pair(runtest.Quiet, runtest.MayGain), half, twice)
 	runs["tail: a smaller gain at no cost"] = runtest.WithTails(
 		runtest.Comparison(runtest.Throughputs{"a=x": half, "a=y": runtest.Quiet, "a=z": twice}), half, half, twice)
+	runs["tail: a trade-off and a loser"] = runtest.WithTails(
+		runtest.Comparison(runtest.Throughputs{"a=x": half, "a=y": half, "a=z": twice}), half, runtest.Quiet, twice)
 
 	studytest.CheckWording(t, runs)
 }

@@ -22,14 +22,21 @@ import (
 // simulate returns the trial of a single load whose computing is free, and the output.
 func simulate(t *testing.T, flags string) (*results.Trial, string) {
 	t.Helper()
+	run, output := simulateRun(t, flags)
+	require.Len(t, run.Trials, 1, output)
+	return &run.Trials[0], output
+}
+
+// simulateRun is like simulate for any run. The arguments in more may contain spaces.
+func simulateRun(t *testing.T, flags string, more ...string) (*results.Run, string) {
+	t.Helper()
 	dir := filepath.Join(t.TempDir(), "run")
-	args := strings.Fields("raftbench run --topology simulated --cores 0 " + flags)
+	args := append(strings.Fields("raftbench run --topology simulated --cores 0 "+flags), more...)
 	var output bytes.Buffer
 	code := raftbench.Run(t.Context(), append(args, "--out", dir), &output, &output)
 	run, err := results.ReadRun(dir)
 	require.NoError(t, err, "exit %d\n%s", code, &output)
-	require.Len(t, run.Trials, 1, &output)
-	return &run.Trials[0], strings.Join(strings.Fields(output.String()), " ")
+	return run, strings.Join(strings.Fields(output.String()), " ")
 }
 
 // checkLongRun checks the law that the throughput of a default trial agrees with that of one ten times as

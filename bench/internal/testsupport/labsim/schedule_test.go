@@ -47,7 +47,7 @@ func (t *trace) addLoad(store string) {
 }
 
 // TestSchedules compares the starts, loads and stops of each study for a fixed seed, and the
-// durations that it announces, with golden files. The clients of these commands are interchangeable,
+// plan that it announces, with golden files. The clients of these commands are interchangeable,
 // so the order in which their goroutines run has no effect.
 func TestSchedules(t *testing.T) {
 	const (

@@ -1,0 +1,103 @@
+package analysis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// A closed loop is judged by its p99 latency as well as by its throughput, and a catch-up by what it means
+// for the load. Such a side effect is far noisier than the primary metric, so it counts only if it is clear.
+// Otherwise the advice is exactly what it would be without it.
+
+// sideEffectMetrics returns the metrics that count beside the primary one in the comparisons with a baseline.
+// There are none if the experiment has chosen a metric, or in a regression gate.
+func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples) []string {
+	info := &a.Run.Experiment
+	v := &baseline.Variant
+	isChosen := cmp.Or(info.Metric, results.MetricAuto) != results.MetricAuto
+	isGate := info.MaxRegression > 0
+	if isChosen || isGate || primary != results.MetricThroughput && primary != results.MetricCatchUp {
+		return nil
+	}
+
+	var metrics []string
+	if primary == results.MetricCatchUp && v.Rate() == 0 { // a slower cluster leaves less to catch up on
+		metrics = append(metrics, results.MetricThroughput)
+	}
+	// Where clients pause, the throughput hides even the typical latency, and samples are scarce.
+	percentile := results.MetricP99
+	thinkTime, _ := time.ParseDuration(v.Setting("think-time")) // an open loop has none
+	if hasPauses := v.Rate() > 0 || thinkTime > 0; hasPauses && !baseline.knows(percentile) {
+		percentile = results.MetricP50
+	}
+	if perOperation := v.PerOperationMetrics(percentile); perOperation != nil {
+		return append(metrics, perOperation...)
+	}
+	return append(metrics, percentile)
+}
+
+// addSideEffects sets the SideEffects of the comparisons with a baseline by a primary metric. They are corrected
+// for their number and for that metric, whose own intervals stay as they are.
+func (a *Analyzer) addSideEffects(comparisons []Comparison, primary string, level float64, baseline *Samples) {
+	metrics := a.sideEffectMetrics(primary, baseline)
+	level = stats.PerComparisonConfidence(level, 1+len(metrics))
+	for _, metric := range metrics {
+		var ids []string
+		byID := map[string]*Comparison{}
+		for i := range comparisons {
+			if c := &comparisons[i]; c.isValid() && areComparableBy(metric, a.samples[c.Variant], baseline) {
+				ids = append(ids, c.Variant)
+				byID[c.Variant] = c
+			}
+		}
+		for _, effect := range a.compareBy(metric, level, baseline, ids) {
+			if c := byID[effect.Variant]; effect.Ratio.HasInterval() {
+				c.SideEffects = append(c.SideEffects, effect)
+			}
+		}
+	}
+}
+
+// areComparableBy reports whether two variants have the same load, and enough samples for a metric.
+func areComparableBy(metric string, v, w *Samples) bool {
+	for name, value := range v.Variant.Config {
+		if other, ok := w.Variant.Config[name]; ok && other != value && results.IsWorkloadSetting(name) {
+			return false
+		}
+	}
+	return v.knows(metric) && w.knows(metric)
+}
+
+// knows reports whether a metric has enough samples, and is more than a bound.
+func (s *Samples) knows(metric string) bool {
+	e := stats.Estimate{Center: s.statistic(metric).Value}
+	return IsExact(metric, e) && s.Supports(metric, e)
+}
+
+// clearSideEffects returns those of SideEffects whose whole interval lies beyond [stats.EquivalenceMargin].
+func (c *Comparison) clearSideEffects() []Comparison {
+	return slices.DeleteFunc(slices.Clone(c.SideEffects), func(effect Comparison) bool {
+		return max(effect.Ratio.Lo, 1/effect.Ratio.Hi) <= 1+stats.EquivalenceMargin
+	})
+}
+
+// Secondary returns the comparisons that advice weighs beside c itself: ByOperation, and those of SideEffects
+// that clearly differ.
+func (c *Comparison) Secondary() []Comparison {
+	return slices.Concat(c.ByOperation, c.clearSideEffects())
+}
+
+// By returns the comparison by a metric: c itself, or one of ByOperation or SideEffects. It returns nil if
+// there is none.
+func (c *Comparison) By(metric string) *Comparison {
+	for _, candidate := range slices.Concat([]Comparison{*c}, c.ByOperation, c.SideEffects) {
+		if candidate.Metric == metric {
+			return &candidate
+		}
+	}
+	return nil
+}

@@ -1,0 +1,21 @@
+package labsim
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// Lingering leaves the follower less to catch up on, but only because the cluster does less.
+func TestFasterCatchUpDoesNotHideASlowerCluster(t *testing.T) {
+	_, output := simulateRun(t,
+		"-c 4 --keys 10 --link-delay 10ms --batching greedy,linger --linger 100ms --value-size 16KiB",
+		"--events", "partition follower at 100ms for 500ms")
+	assert.NotContains(t, output, "Use batching=linger")
+	assert.Regexp(t, `batching=linger [^.]*lowers throughput \(-8\d%`, output)
+}
+
+func TestMedianCountsIfPausesLeaveFewSamples(t *testing.T) {
+	_, output := simulateRun(t, "-c 4 --seed 1 --think-time 500ms --link-delay 500us --batching linger --linger 20ms,1ms")
+	assert.Regexp(t, `Use linger=1ms; avoid 20ms\. .* lowers (p50|median)`, output)
+}
