@@ -67,7 +67,7 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 type plannedPart struct {
 	*preparedRun
 	id       string
-	duration time.Duration // see recordedTimes
+	duration time.Duration // see overview.Part.RecordedTime
 }
 
 // runOverview runs the parts of an overview, and prints each one when it ends. If it is interrupted or
@@ -91,7 +91,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 	stdout := &continuation{out: cmd.OutOrStdout()}
 	stderr := cmd.ErrOrStderr()
 	_, _ = fmt.Fprintf(stderr, "Running %s (about %v by default) into %s\n",
-		humanize.Plural(len(parts), "experiment"), remaining, o.Dir)
+		humanize.Plural(len(parts), "experiment"), remaining.Round(10*time.Second), o.Dir)
 
 	began := time.Now()
 	var done time.Duration // the recorded time of the parts so far
@@ -175,7 +175,7 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan [
 
 		plan = append(plan, results.OverviewPart{Dir: part.ID, Skipped: skipped})
 		if skipped == "" {
-			parts = append(parts, plannedPart{preparedRun: p, id: part.ID, duration: recordedTimes[part.Experiment]})
+			parts = append(parts, plannedPart{preparedRun: p, id: part.ID, duration: part.RecordedTime})
 		}
 	}
 	if len(parts) == 0 {

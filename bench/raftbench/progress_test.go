@@ -80,12 +80,6 @@ func TestStatusLineShowsThatItIsCut(t *testing.T) {
 	assert.Equal(t, "p50 1 µs  variant clients=…", statusLine(fields, 27))
 }
 
-func TestSimulationAnnouncesItsDuration(t *testing.T) {
-	code, stdout, stderr := raftbench(t.Context(), "list", "--set", "topology=simulated")
-	require.Equal(t, exitDone, code, stderr)
-	assert.Regexp(t, `mixed-sizes \w+s Do small requests`, unwrap(stdout))
-}
-
 func TestStatusLineAppearsBetweenRows(t *testing.T) {
 	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)

@@ -1,6 +1,8 @@
 package overview
 
 import (
+	"time"
+
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -25,6 +27,8 @@ type Part struct {
 	ID string
 	// Experiment is the name of a built-in experiment.
 	Experiment string
+	// RecordedTime is how long it once took with its defaults on two cores. It serves only the ETA.
+	RecordedTime time.Duration
 	// Pointless says why the user's settings leave the part nothing to show, or returns "". It is nil
 	// for a part that suits any settings.
 	Pointless func(*experiment.Matrix) string
@@ -44,30 +48,36 @@ type finding struct {
 
 // Parts lists the parts of an overview, in the order in which they are measured and shown.
 var Parts = []Part{
-	{ID: ThroughputID, Experiment: "throughput", title: throughputTitle},
+	{ID: ThroughputID, Experiment: "throughput", RecordedTime: 70 * time.Second, title: throughputTitle},
 	{
 		ID: BatchingID, Experiment: "batching-short", Pointless: pointlessBatching,
-		title: "Batching", present: presentBatching,
+		RecordedTime: 33 * time.Second,
+		title:        "Batching", present: presentBatching,
 	},
 	{
 		ID: AppendSizeID, Experiment: "append-size-short", Pointless: pointlessAppendSizes,
-		title: "Batching on a slow disk", present: comparing(presentAppendSizes),
+		RecordedTime: 43 * time.Second,
+		title:        "Batching on a slow disk", present: comparing(presentAppendSizes),
 	},
 	{
 		ID: ChunkingID, Experiment: "chunking-short", Pointless: pointlessChunking,
-		title: "Messages above the size limit", present: presentChunking,
+		RecordedTime: 11 * time.Second,
+		title:        "Messages above the size limit", present: presentChunking,
 	},
 	{
 		ID: MessageLimitID, Experiment: "message-limit-short", Pointless: pointlessLimits,
-		title: "Message-size limit", present: comparing(presentLimits),
+		RecordedTime: 48 * time.Second,
+		title:        "Message-size limit", present: comparing(presentLimits),
 	},
 	{
 		ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes,
-		title: "Chunk size", present: comparing(presentChunkSizes),
+		RecordedTime: 45 * time.Second,
+		title:        "Chunk size", present: comparing(presentChunkSizes),
 	},
 	{
 		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,
-		title: "Mixed value sizes", present: comparing(presentMixedSizes),
+		RecordedTime: 12 * time.Second,
+		title:        "Mixed value sizes", present: comparing(presentMixedSizes),
 	},
 }
 

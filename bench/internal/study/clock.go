@@ -1,6 +1,7 @@
 package study
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -18,7 +19,7 @@ type clock struct {
 	// projectedEnd is when they will end, if their own progress tells.
 	projectedEnd time.Time
 
-	// took has the duration of the latest trial of each kind. Earlier ones would mislead, because the first
+	// took has a moving average of the duration of each kind of trial. It forgets quickly, because the first
 	// repetition loads the keys of an external store, and runs its simulations one at a time.
 	took map[plannedTrial]time.Duration
 }
@@ -83,7 +84,8 @@ func (c *clock) observe(a lab.Activity) {
 // end notes that the running trials have ended.
 func (c *clock) end() {
 	for _, t := range c.running {
-		c.took[t] = time.Since(c.began) / time.Duration(len(c.running))
+		latest := time.Since(c.began) / time.Duration(len(c.running))
+		c.took[t] = (cmp.Or(c.took[t], latest) + latest) / 2
 	}
 	c.running = nil
 }

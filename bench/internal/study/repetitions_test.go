@@ -212,7 +212,7 @@ func TestTimeLeft(t *testing.T) {
 	trials := s.Plan().Trials()
 	l := labtest.Lab{Complete: func(lab.Job, *results.Trial) { time.Sleep(time.Minute) }}
 	l.Run(t, s)
-	assert.Equal(t, study.Status{Planned: trials, Remaining: time.Duration(trials) * 3 * time.Second}, l.Progress[0].Status)
+	assert.Equal(t, study.Status{Planned: trials, Remaining: time.Duration(3*trials) * time.Second}, l.Progress[0].Status)
 	for _, p := range l.Progress[1:] {
 		assert.Equal(t, time.Duration(trials-p.Done)*62*time.Second, p.Remaining)
 	}
