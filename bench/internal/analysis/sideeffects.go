@@ -15,7 +15,7 @@ import (
 
 // sideEffectMetrics returns the metrics that count beside the primary one in the comparisons with a baseline.
 // There are none if the experiment has chosen a metric, or in a regression gate.
-func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples) []string {
+func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples, comparisons []Comparison) []string {
 	info := &a.Run.Experiment
 	v := &baseline.Variant
 	isChosen := cmp.Or(info.Metric, results.MetricAuto) != results.MetricAuto
@@ -29,21 +29,31 @@ func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples) []string
 		metrics = append(metrics, results.MetricThroughput)
 	}
 	// Where clients pause, the throughput hides even the typical latency, and samples are scarce.
-	percentile := results.MetricP99
 	thinkTime, _ := time.ParseDuration(v.Setting("think-time")) // an open loop has none
-	if hasPauses := v.Rate() > 0 || thinkTime > 0; hasPauses && !baseline.knows(percentile) {
-		percentile = results.MetricP50
+	hasPauses := v.Rate() > 0 || thinkTime > 0
+	medians := forEachOperation(v, results.MetricP50)
+	for i, p99 := range forEachOperation(v, results.MetricP99) {
+		lacksSamples := func(c Comparison) bool { return c.isValid() && !a.samples[c.Variant].knows(p99) }
+		metrics = append(metrics, p99)
+		if hasPauses && (!baseline.knows(p99) || slices.ContainsFunc(comparisons, lacksSamples)) {
+			metrics = append(metrics, medians[i])
+		}
 	}
-	if perOperation := v.PerOperationMetrics(percentile); perOperation != nil {
-		return append(metrics, perOperation...)
+	return metrics
+}
+
+// forEachOperation returns the keys of a percentile for each of a variant's operation types.
+func forEachOperation(v *results.Variant, percentile string) []string {
+	if keys := v.PerOperationMetrics(percentile); keys != nil {
+		return keys
 	}
-	return append(metrics, percentile)
+	return []string{percentile}
 }
 
 // addSideEffects sets the SideEffects of the comparisons with a baseline by a primary metric. They are corrected
 // for their number and for that metric, whose own intervals stay as they are.
 func (a *Analyzer) addSideEffects(comparisons []Comparison, primary string, level float64, baseline *Samples) {
-	metrics := a.sideEffectMetrics(primary, baseline)
+	metrics := a.sideEffectMetrics(primary, baseline, comparisons)
 	level = stats.PerComparisonConfidence(level, 1+len(metrics))
 	for _, metric := range metrics {
 		var ids []string

@@ -121,8 +121,8 @@ func shownColumns(r *Report, primary string) []column {
 				c.section = cmp.Or(c.section, sectionMore)
 			}
 		}
-		// The load is only the background of a catch-up.
-		if primary == results.MetricCatchUp && c.Key != deltaKey && c.Key != limitKey {
+		// The load is only the background of a catch-up, unless it clearly differs.
+		if primary == results.MetricCatchUp && c.Key != deltaKey && c.Key != limitKey && !isWeighed(r, c.Key) {
 			c.section = cmp.Or(c.section, sectionMore)
 		}
 		if hasLimits && (c.Key == results.MetricP50 || c.Key == results.MetricLeaderCPU) { // limitColumn needs the room
@@ -139,6 +139,13 @@ func shownColumns(r *Report, primary string) []column {
 	}
 	isTrailing := func(c column) bool { return !isLeading(c) }
 	return slices.Concat(slices.DeleteFunc(slices.Clone(columns), isTrailing), slices.DeleteFunc(columns, isLeading))
+}
+
+// isWeighed reports whether any advice has weighed a metric beside the primary one.
+func isWeighed(r *Report, metric string) bool {
+	return slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {
+		return slices.ContainsFunc(v.Secondary(), func(c analysis.Comparison) bool { return c.Metric == metric })
+	})
 }
 
 // ShownMetrics returns the keys of the metrics that a report has a value for, with the primary one

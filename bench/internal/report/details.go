@@ -41,7 +41,7 @@ func loadDetailsSection(r *Report, columns []column) doc.Section {
 
 // detailedMetrics lists a variant's values of some columns by their section.
 func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
-	metrics := doc.Columns{Blocks: []doc.Block{tailChanges(v)}}
+	metrics := doc.Columns{Blocks: []doc.Block{sideEffects(v)}}
 	titles := []string{sectionOperations}
 	for _, path := range analysis.Paths {
 		for _, subset := range analysis.Subsets {
@@ -62,13 +62,13 @@ func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
 	return metrics
 }
 
-// tailChanges lists the comparisons of a variant's tails with those of its baseline.
-func tailChanges(v *analysis.VariantSummary) doc.Properties {
-	list := doc.Properties{Title: "Tail latency " + deltaHeading}
-	for _, tail := range v.SideEffects {
-		cell := changeCell(&tail)
+// sideEffects lists the comparisons with the baseline that count beside the primary metric.
+func sideEffects(v *analysis.VariantSummary) doc.Properties {
+	list := doc.Properties{Title: "Side effects " + deltaHeading}
+	for _, effect := range v.SideEffects {
+		cell := changeCell(&effect)
 		list.Items = append(list.Items,
-			doc.Property{Name: columnOf(tail.Metric).Name, Value: cell.Text, Range: cell.Range, Tone: cell.Tone})
+			doc.Property{Name: columnOf(effect.Metric).Name, Value: cell.Text, Range: cell.Range, Tone: cell.Tone})
 	}
 	return list
 }

@@ -9,10 +9,10 @@ import (
 // Lingering leaves the follower less to catch up on, but only because the cluster does less.
 func TestFasterCatchUpDoesNotHideASlowerCluster(t *testing.T) {
 	_, output := simulateRun(t,
-		"-c 4 --keys 10 --link-delay 10ms --batching greedy,linger --linger 100ms --value-size 16KiB",
+		"--seed 1 -c 16 --keys 20 --link-delay 10ms --batching greedy,linger --linger 100ms --value-size 4KiB",
 		"--events", "partition follower at 100ms for 500ms")
-	assert.NotContains(t, output, "Use batching=linger")
-	assert.Regexp(t, `batching=linger [^.]*lowers throughput \(-8\d%`, output)
+	assert.Regexp(t, `Trade-off: .* batching=linger lowers catch-up time .*, but lowers throughput \(-8\d%`, output)
+	assert.Contains(t, output, " ops/s ", "the table has what decides the advice")
 }
 
 func TestMedianCountsIfPausesLeaveFewSamples(t *testing.T) {
