@@ -180,7 +180,8 @@ func TestWindowIsReducedOncePerRoundTrip(t *testing.T) {
 			}})
 			for i := range 10 {
 				isLossy.Store(i < losses)
-				p.send(segment)
+				_, err := p.from.Write(make([]byte, segment))
+				require.NoError(t, err)
 				time.Sleep(ms)
 			}
 			p.receive(10 * segment)
