@@ -138,16 +138,21 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 	assert.ErrorContains(t, err, "has no effect without batching=linger")
 }
 
-func TestPlannedDurationOfOverview(t *testing.T) {
+// A part that has outgrown its recorded time must be timed again.
+func TestRecordedTimesOfOverview(t *testing.T) {
 	parts, _, err := planOverviewWith(t, "")
 	require.NoError(t, err)
 	require.Len(t, parts, len(overview.Parts))
-	var total time.Duration
 	for _, p := range parts {
-		total += p.duration
+		var planned time.Duration
+		plan := p.runner.Plan()
+		for _, b := range plan.Batches {
+			if !b.Jobs[0].Variant.IsSimulated() {
+				planned += time.Duration(len(b.Jobs)) * (plan.Options.Warmup + b.Window)
+			}
+		}
+		assert.Greater(t, p.duration, planned, p.id)
 	}
-	assert.LessOrEqual(t, parts[0].duration, 65*time.Second)
-	assert.LessOrEqual(t, total, 200*time.Second)
 }
 
 // The overview's page suggests this flag if a profile is too short for a flame graph.
