@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/kv/node"
@@ -21,32 +20,22 @@ const FirstLeader = 1
 // laterNode stands for the ID of any node that joins later. No key of Config.PerNode names it.
 const laterNode = 0
 
-const unevenTimeouts = "a node with a shorter election timeout can depose a healthy leader"
+// scopes has the scope of each setting of a node or of its host, by name.
+var scopes = func() map[string]setting.Scope {
+	byName := map[string]setting.Scope{}
+	for _, s := range slices.Concat(setting.List(new(node.Config)), setting.List(new(Config))) {
+		byName[s.Name] = s.Scope
+	}
+	return byName
+}()
 
-// uniformSettings gives the reason for each setting that must be the same on all nodes.
-var uniformSettings = map[string]string{
-	"tick":           unevenTimeouts,
-	"election-ticks": unevenTimeouts,
-	"storage":        "it determines whether the cluster as a whole is durable",
-}
+func isHostSetting(key string) bool { return scopes[setting.NameOf(key)] == setting.ScopeHost }
 
-// processSettings configure the Go runtime, which the nodes of one process share.
-var processSettings = []string{"memory-limit", "gomaxprocs", "gogc"}
-
-// isHostSetting reports whether a key refers to a field of Config that describes a node's host. The node
-// itself does not know these settings.
-func isHostSetting(key string) bool {
-	name := setting.NameOf(key)
-	return name == "cores" || name == "client-delay"
-}
-
-func isLinkSetting(key string) bool {
-	return strings.HasPrefix(key, "link-") || setting.NameOf(key) == "tcp-buffer"
-}
+func isLinkSetting(key string) bool { return scopes[setting.NameOf(key)] == setting.ScopeLink }
 
 // PerNodeSetting returns the setting that a key of [Config.PerNode] refers to, bound to its field of
 // cfg and with the key as its name. It returns a *setting.Error if the key is malformed, or if the
-// setting cannot differ between nodes. cores and client-delay are not fields of cfg, and are bound to a
+// setting cannot differ between nodes. The settings of a host are not fields of cfg, and are bound to a
 // new variable.
 func PerNodeSetting(cfg *node.Config, key string) (setting.Setting, error) {
 	name := setting.NameOf(key)
@@ -59,9 +48,9 @@ func PerNodeSetting(cfg *node.Config, key string) (setting.Setting, error) {
 		return field, setting.Errorf(key, "", "cannot name nodes, because %s is not a setting of a raftkv node", name)
 	case field.IsIdentity:
 		return field, setting.Errorf(key, "", "cannot name nodes, because %s is set up for the cluster as a whole", name)
-	case uniformSettings[name] != "":
+	case field.Scope == setting.ScopeUniform:
 		return field, setting.Errorf(key, "", "cannot name nodes: %s must be the same on all of them, because %s",
-			name, uniformSettings[name])
+			name, field.UniformReason)
 	}
 	field.Name = key
 	_, err := setting.ParseNodes(key)
@@ -266,7 +255,7 @@ func (c *Config) validateKey(key string, others []string) error {
 	case c.Topology == Kubernetes && !isLinkSetting(key): // the pods share one command line
 		return setting.Errorf(key, value, "is not supported with topology=kubernetes; "+
 			"only the link-* settings can differ there")
-	case c.Topology != MultiProcess && slices.Contains(processSettings, name):
+	case c.Topology != MultiProcess && field.Scope == setting.ScopeProcess:
 		return setting.Errorf(key, value, "requires topology=multi-process, because it applies to a whole process")
 	}
 	for _, other := range others {

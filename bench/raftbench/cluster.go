@@ -85,10 +85,9 @@ func newClusterCommand() *cobra.Command {
 	nodeFlags := cli.FlagGroup{
 		Title: "Nodes", Scope: cli.ShortHelp, Summary: `the settings of "raftkv serve", which apply to every node`,
 	}
-	for _, s := range setting.List(&cfg.Node) {
-		if slices.Contains(assignedSettings, s.Name) {
-			continue
-		}
+	isAssigned := func(s setting.Setting) bool { return slices.Contains(assignedSettings, s.Name) }
+	settings := slices.DeleteFunc(setting.List(&cfg.Node), isAssigned)
+	for _, s := range settings {
 		cli.SettingFlag(flags, s)
 		flags.Lookup(s.Name).Value = nodeFlag{Setting: s, perNode: cfg.PerNode}
 		nodeFlags.Flags = append(nodeFlags.Flags, s.Name)
@@ -107,7 +106,7 @@ func newClusterCommand() *cobra.Command {
 	groups := []cli.FlagGroup{
 		{Title: "Flags", Common: true, Flags: []string{"base-port"}}, nodeFlags, {Title: "Logs", Flags: logFlags},
 	}
-	cli.GroupFlags(cmd, append(groups, cli.GroupBySubject(nodeFlags.Flags, cli.FullHelp)...)...)
+	cli.GroupFlags(cmd, append(groups, cli.GroupBySubject(settings, cli.FullHelp)...)...)
 	return cmd
 }
 

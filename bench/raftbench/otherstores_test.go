@@ -11,7 +11,7 @@ import (
 
 func TestCommandsWithAnotherStore(t *testing.T) {
 	type settings struct {
-		Sync bool `setting:"fsync" guarantee:"true" usage:"sync each write"`
+		Sync bool `setting:"fsync" role:"guarantee" usage:"sync each write"`
 	}
 	for _, tt := range []struct {
 		args string

@@ -140,14 +140,16 @@ func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) 
 		Scope:   cli.ShortHelp,
 		Summary: "every setting is a flag, and the full help lists them by subject",
 	}
+	var remaining []setting.Setting
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
 		value := settingFlag{setting: s, cmd: cmd, overrides: &f.overrides}
 		cmd.Flags().VarP(value, s.Name, settingShorthands[s.Name], s.Usage)
 		listsIt := func(g cli.FlagGroup) bool { return g.Scope != cli.ShortHelp && slices.Contains(g.Flags, s.Name) }
 		if !slices.ContainsFunc(groups, listsIt) {
 			others.Flags = append(others.Flags, s.Name)
+			remaining = append(remaining, s)
 		}
 	}
-	bySubject := cli.GroupBySubject(others.Flags, cli.FullHelp)
+	bySubject := cli.GroupBySubject(remaining, cli.FullHelp)
 	cli.GroupFlags(cmd, slices.Concat(groups, []cli.FlagGroup{others}, bySubject)...)
 }

@@ -34,12 +34,12 @@ var etcd = &store{
 // etcdSettings have the names, the units and the defaults of the flags of etcd and etcdctl.
 type etcdSettings struct {
 	Bin         cluster.Program `setting:"etcd-bin" usage:"etcd executable (default: next to this program, then on PATH)"`
-	Consistency string          `setting:"consistency" guarantee:"true" needs:"op=get,rmw,mixed" values:"linearizable,serializable" default:"linearizable" usage:"consistency of gets; any member serves a serializable get, possibly with a stale value"`
+	Consistency string          `setting:"consistency" role:"guarantee" needs:"op=get,rmw,mixed" values:"linearizable,serializable" default:"linearizable" usage:"consistency of gets; any member serves a serializable get, possibly with a stale value"`
 
 	SnapshotCount     int           `setting:"snapshot-count" default:"10000" min:"1" usage:"number of committed entries between snapshots" source:"--snapshot-count"`
 	CatchUpEntries    int           `setting:"snapshot-catchup-entries" default:"5000" min:"1" usage:"number of entries retained after a snapshot, so that slow followers can catch up" source:"--snapshot-catchup-entries"`
-	HeartbeatInterval int           `setting:"heartbeat-interval" guarantee:"true" default:"100" min:"1" usage:"heartbeat interval in milliseconds; at most a fifth of election-timeout" source:"--heartbeat-interval"`
-	ElectionTimeout   int           `setting:"election-timeout" guarantee:"true" default:"1000" min:"5" max:"50000" usage:"election timeout in milliseconds" source:"--election-timeout"`
+	HeartbeatInterval int           `setting:"heartbeat-interval" role:"guarantee" default:"100" min:"1" usage:"heartbeat interval in milliseconds; at most a fifth of election-timeout" source:"--heartbeat-interval"`
+	ElectionTimeout   int           `setting:"election-timeout" role:"guarantee" default:"1000" min:"5" max:"50000" usage:"election timeout in milliseconds" source:"--election-timeout"`
 	BatchInterval     time.Duration `setting:"backend-batch-interval" default:"100ms" min:"1ms" usage:"maximum time between commits of the backend database" source:"--backend-batch-interval"`
 	BatchLimit        int           `setting:"backend-batch-limit" default:"10000" min:"1" usage:"maximum number of writes per commit of the backend database" source:"--backend-batch-limit"`
 	FreelistType      string        `setting:"backend-bbolt-freelist-type" values:"map,array" default:"map" usage:"data structure in which bbolt tracks free pages" source:"--backend-bbolt-freelist-type"`

@@ -39,13 +39,13 @@ var nats = &store{
 // natsSettings mirror the configuration of nats-server and the options of the bucket.
 type natsSettings struct {
 	Bin       cluster.Program `setting:"nats-bin" usage:"nats-server executable (default: next to this program, then on PATH)"`
-	DirectGet bool            `setting:"direct-get" guarantee:"true" needs:"op=get,rmw,mixed" default:"false" usage:"any replica serves a get, possibly with a stale value; if false, only the leader does, without a quorum check"`
+	DirectGet bool            `setting:"direct-get" role:"guarantee" needs:"op=get,rmw,mixed" default:"false" usage:"any replica serves a get, possibly with a stale value; if false, only the leader does, without a quorum check"`
 
 	PoolSize    int          `setting:"route-pool" needs:"nodes=2,3,4,5" default:"3" min:"1" max:"100" usage:"number of route connections between two servers" source:"cluster.pool_size"`
 	Compression string       `setting:"route-compression" needs:"nodes=2,3,4,5" values:"off,s2_fast,s2_better,s2_best" default:"off" usage:"compression of the routes between servers" source:"cluster.compression"`
-	NoStall     bool         `setting:"no-fast-producer-stall" guarantee:"true" default:"false" usage:"drop messages instead of stalling producers that outpace their consumers" source:"no_fast_producer_stall"`
+	NoStall     bool         `setting:"no-fast-producer-stall" role:"guarantee" default:"false" usage:"drop messages instead of stalling producers that outpace their consumers" source:"no_fast_producer_stall"`
 	MaxPayload  setting.Size `setting:"max-payload" default:"1MiB" min:"4KiB" max:"64MiB" usage:"maximum size of a message" source:"max_payload"`
-	History     int          `setting:"history" guarantee:"true" default:"1" min:"1" max:"64" usage:"number of values that the bucket keeps per key" source:"jetstream.KeyValueConfig.History"`
+	History     int          `setting:"history" role:"guarantee" default:"1" min:"1" max:"64" usage:"number of values that the bucket keeps per key" source:"jetstream.KeyValueConfig.History"`
 	GOGC        int          `setting:"gogc" default:"100" min:"1" usage:"garbage collection target percentage; higher values trade memory for CPU time" source:"GOGC"`
 	GOMAXPROCS  int          `setting:"gomaxprocs" default:"0" usage:"number of cores that run Go code; 0 for all" source:"GOMAXPROCS"`
 }

@@ -96,8 +96,7 @@ func CheckFlagGroups(cmd *cobra.Command) error {
 	}
 	for _, flag := range flags {
 		if n := counts[flag.Name]; n != 1 && flag.Name != helpFlag {
-			return fmt.Errorf("--%s of %q is in %d groups; list it once in the call of cli.GroupFlags "+
-				"or, if it is a setting, in cli.subjects",
+			return fmt.Errorf("--%s of %q is in %d groups; list it once in the call of cli.GroupFlags",
 				flag.Name, cmd.CommandPath(), n)
 		}
 	}

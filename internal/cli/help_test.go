@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/kv/setting"
 )
 
 func newTestRoot() *cobra.Command {
@@ -92,14 +94,16 @@ func TestHelpShowsDefaults(t *testing.T) {
 	}
 }
 
-func TestSettingWithoutSubject(t *testing.T) {
-	cmd := &cobra.Command{Use: "lab"}
-	names := []string{"linger", "zebra"}
-	for _, name := range names {
-		cmd.Flags().Int(name, 0, "")
+func TestGroupBySubject(t *testing.T) {
+	settings := []setting.Setting{
+		{Name: "linger", Group: "batching"}, {Name: "rate", Group: "load"}, {Name: "batch-size", Group: "batching"},
 	}
-	GroupFlags(cmd, append(GroupBySubject(names, FullHelp), FlagGroup{Scope: ShortHelp, Flags: names})...)
-	assert.ErrorContains(t, CheckFlagGroups(cmd), `--zebra of "lab" is in 0 groups`)
+	want := FlagGroup{Title: "Batching", Flags: []string{"linger", "batch-size"}, Scope: FullHelp}
+	assert.Contains(t, GroupBySubject(settings, FullHelp), want)
+
+	for _, group := range []string{"", "animals"} {
+		assert.Panics(t, func() { GroupBySubject([]setting.Setting{{Name: "zebra", Group: group}}, FullHelp) })
+	}
 }
 
 func TestFullHelp(t *testing.T) {

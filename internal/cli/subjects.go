@@ -1,53 +1,47 @@
 package cli
 
-import "slices"
+import (
+	"fmt"
+	"slices"
 
-// subjects arranges the settings of both programs in their help.
-var subjects = []FlagGroup{
-	{Title: "Load", Flags: []string{"clients", "rate", "arrivals", "think-time"}},
-	{Title: "Operations", Flags: []string{
-		"op", "workload", "read-ratio", "scan-ratio", "insert-ratio", "rmw-ratio",
-		"scan-length", "scan-length-distribution",
-	}},
-	{Title: "Keys and values", Flags: []string{
-		"value-size", "large-value-size", "large-value-ratio", "value-compressibility",
-		"keys", "key-size", "key-order", "key-distribution",
-	}},
-	{Title: "Clients", Flags: []string{"calls", "conns", "attempt-timeout"}},
-	{Title: "Cluster", Flags: []string{"topology", "nodes", "events", "tls", "target", "server-bin"}},
-	{Title: "Identity and ports", Flags: []string{
-		"id", "addr", "advertise", "peer-addr", "advertise-peer", "join", "debug-addr", "http-addr",
-	}},
-	{Title: "TLS", Flags: []string{"tls-cert", "tls-key", "tls-ca", "client-auth", "insecure"}},
-	{Title: "Batching", Flags: []string{"batching", "linger", "batch-count", "batch-size", "packing"}},
-	{Title: "Chunking and limits", Flags: []string{
-		"chunking", "chunk-size", "append-size", "max-message-size", "max-request-size",
-	}},
-	{Title: "Emulated hardware", Flags: []string{
-		"cores", "link-delay", "link-jitter", "link-bandwidth", "link-loss", "tcp-buffer", "nic-bandwidth",
-		"client-delay", "disk-delay", "disk-bandwidth",
-	}},
-	{Title: "Flow control", Flags: []string{"inflight-messages", "inflight-bytes", "grpc-window", "admission-bytes"}},
-	{Title: "gRPC transport", Flags: []string{
-		"peer-transport", "codec", "compression", "lanes", "grpc-write-buffer", "stream-workers",
-	}},
-	{Title: "Log and snapshots", Flags: []string{
-		"storage", "data-dir", "sync", "log-retention", "snapshot-threshold-size", "snapshot-rate",
-	}},
-	{Title: "Reads", Flags: []string{"read", "inflight-read-rounds", "scan-pin-time"}},
-	{Title: "Elections", Flags: []string{"tick", "election-ticks", "failure-detector"}},
-	{Title: "Go runtime", Flags: []string{"memory-limit", "gomaxprocs", "gogc"}},
+	"raftlab/kv/setting"
+)
+
+// subjects has the heading for each value of a setting's group tag, in the order of the help.
+var subjects = []struct{ group, title string }{
+	{group: "load", title: "Load"},
+	{group: "operations", title: "Operations"},
+	{group: "data", title: "Keys and values"},
+	{group: "clients", title: "Clients"},
+	{group: "cluster", title: "Cluster"},
+	{group: "identity", title: "Identity and ports"},
+	{group: "tls", title: "TLS"},
+	{group: "batching", title: "Batching"},
+	{group: "chunking", title: "Chunking and limits"},
+	{group: "hardware", title: "Emulated hardware"},
+	{group: "flow-control", title: "Flow control"},
+	{group: "transport", title: "gRPC transport"},
+	{group: "log", title: "Log and snapshots"},
+	{group: "reads", title: "Reads"},
+	{group: "elections", title: "Elections"},
+	{group: "runtime", title: "Go runtime"},
 }
 
-// GroupBySubject returns groups with the given scope for the flags of the named settings. It leaves out
-// a setting that has no subject, which [CheckFlagGroups] then reports.
-func GroupBySubject(settings []string, scope Scope) []FlagGroup {
-	groups := slices.Clone(subjects)
-	for i := range groups {
-		groups[i].Scope = scope
-		groups[i].Flags = slices.DeleteFunc(slices.Clone(groups[i].Flags), func(name string) bool {
-			return !slices.Contains(settings, name)
-		})
+// GroupBySubject returns groups with the given scope for the flags of some settings, which keep their
+// order within a group. It panics if the group tag of a setting is missing or unknown.
+func GroupBySubject(settings []setting.Setting, scope Scope) []FlagGroup {
+	var names []string
+	var groups []FlagGroup
+	for _, subject := range subjects {
+		names = append(names, subject.group)
+		groups = append(groups, FlagGroup{Title: subject.title, Scope: scope})
+	}
+	for _, s := range settings {
+		i := slices.Index(names, s.Group)
+		if i < 0 {
+			panic(fmt.Sprintf("cli: setting %s has group:%q; use one of %v", s.Name, s.Group, names))
+		}
+		groups[i].Flags = append(groups[i].Flags, s.Name)
 	}
 	return groups
 }

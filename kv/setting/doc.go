@@ -29,14 +29,18 @@
 //	min      the minimum value; with the prefix "0|", zero is allowed too
 //	max      the maximum value
 //	needs    what the setting requires to have an effect; see Setting.UnmetRequirement
-//	evidence the counters that show an effect, separated by commas, or "always"; see Setting.Evidence
+//	when     a condition for an effect that needs cannot express; see Setting.When
+//	limit    the counters of how often this limit was reached, separated by commas; see Setting.Limit
+//	evidence the counters that show an effect, or "always"; by default, those of limit
 //	source   the option of Raft, gRPC or the Go runtime that the setting controls
-//	kind     "identity"; see Setting.IsIdentity
 //	auto     if not empty, zero means that the value is derived automatically
+//	group    the section of the help that lists the setting
+//	role     what the setting changes, such as "tuning" or "guarantee"; see Role
+//	scope    where in a cluster it applies, such as "node" or "leader"; see Scope
+//	because  with scope:"uniform", why all nodes must have the same value
 //
-// The tag guarantee:"true" sets Setting.AffectsGuarantee.
-//
-// A default, min or max tag that cannot be parsed is a programming error and causes a panic.
+// [ValidateTags] finds misspelled tags. A default, min or max tag that cannot be parsed is a programming
+// error and causes a panic.
 //
 // # Field types
 //

@@ -47,7 +47,7 @@ func TestParseSize(t *testing.T) {
 type testConfig struct {
 	Count int           `setting:"count" default:"4" min:"1" max:"64"`
 	ID    uint64        `setting:"id"`
-	Addr  string        `setting:"addr" kind:"identity"`
+	Addr  string        `setting:"addr" role:"identity"`
 	Note  string        `setting:"note"`
 	Dir   string        `setting:"data-dir"`
 	Bin   string        `setting:"server-bin" usage:"a program"`

@@ -1,7 +1,12 @@
 package setting
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -44,21 +49,78 @@ func unboundSettings(t reflect.Type) []Setting {
 }
 
 func parseTag(tag reflect.StructTag) Setting {
+	role := Role(tag.Get("role"))
 	return Setting{
 		Name:             tag.Get("setting"),
 		Usage:            tag.Get("usage"),
 		Source:           tag.Get("source"),
 		Values:           splitList(tag.Get("values")),
-		IsIdentity:       tag.Get("kind") == "identity",
-		AffectsGuarantee: tag.Get("guarantee") == "true",
+		Group:            tag.Get("group"),
+		Role:             role,
+		IsIdentity:       role == RoleIdentity,
+		AffectsGuarantee: role == RoleGuarantee,
+		Scope:            Scope(tag.Get("scope")),
+		UniformReason:    tag.Get("because"),
+		When:             tag.Get("when"),
 		AllowsAuto:       tag.Get("auto") != "",
-		Evidence:         splitList(tag.Get("evidence")),
+		Evidence:         splitList(cmp.Or(tag.Get("evidence"), tag.Get("limit"))),
+		Limit:            splitList(tag.Get("limit")),
 		aliasesTag:       tag.Get("aliases"),
 		defaultTag:       tag.Get("default"),
 		minTag:           tag.Get("min"),
 		maxTag:           tag.Get("max"),
 		needsTag:         tag.Get("needs"),
 	}
+}
+
+// tagKeys are the keys that parseTag reads, and those of the common encodings.
+var tagKeys = []string{
+	"setting", "usage", "source", "values", "group", "role", "scope", "because", "when", "auto", "evidence", "limit",
+	"aliases", "default", "min", "max", "needs", "json", "yaml", "toml",
+}
+
+// tagPair matches one key:"value" of a struct tag, whose keys package reflect cannot list.
+var tagPair = regexp.MustCompile(`([^ :"]+):"(?:[^"\\]|\\.)*"`)
+
+// ValidateTags returns an error if a field of config has an unknown tag, role or scope, or tags that
+// contradict each other. Apart from the tags of this package, it allows json, yaml and toml.
+func ValidateTags(config any) error {
+	for field := range reflect.TypeOf(config).Elem().Fields() {
+		if err := validateTag(field.Tag); err != nil {
+			return fmt.Errorf("field %s: %w", field.Name, err)
+		}
+	}
+	return nil
+}
+
+func validateTag(tag reflect.StructTag) error {
+	if rest := strings.TrimSpace(tagPair.ReplaceAllString(string(tag), "")); rest != "" {
+		return fmt.Errorf(`the tag %s is not of the form key:"value"`, rest)
+	}
+	for _, pair := range tagPair.FindAllStringSubmatch(string(tag), -1) {
+		switch key := pair[1]; {
+		case slices.Contains(roles, Role(key)):
+			return fmt.Errorf("the tag %s is unknown; use role:%q", pair[0], key)
+		case !slices.Contains(tagKeys, key):
+			return fmt.Errorf("the tag %s is unknown; use one of %v", pair[0], tagKeys)
+		}
+	}
+
+	s := parseTag(tag)
+	switch {
+	case s.Role != "" && !slices.Contains(roles, s.Role):
+		return fmt.Errorf("role:%q is unknown; use one of %v", s.Role, roles)
+	case s.Scope != "" && !slices.Contains(scopes, s.Scope):
+		return fmt.Errorf("scope:%q is unknown; use one of %v", s.Scope, scopes)
+	case (s.Scope == ScopeUniform) != (s.UniformReason != ""):
+		return errors.New(`scope:"uniform" and the tag because, which gives its reason, require each other`)
+	}
+	for _, counter := range s.Limit {
+		if !slices.Contains(s.Evidence, counter) {
+			return fmt.Errorf("the evidence tag must include %s, which the limit tag names", counter)
+		}
+	}
+	return nil
 }
 
 // splitList splits a comma-separated list. It returns nil for an empty one.

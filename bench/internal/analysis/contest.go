@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
 // don't choose them by speed alone, so variants that differ in one of them never beat each other.
-var guaranteeAxes = []string{"nodes", "storage", "sync", "read", "tls", "topology", "events"}
+var guaranteeAxes = results.SettingsWithRole(setting.RoleGuarantee, setting.RoleScenario)
 
 // advise sets the advice, the best variant and the kind of a result whose variants are
 // alternatives. The result must have its comparisons with the baseline.

@@ -7,8 +7,8 @@ import (
 	"raftlab/kv/setting"
 )
 
-// proposalSettings shape proposals, which Raft merges again into appends of up to append-size.
-var proposalSettings = []string{"batching", "linger", "batch-count", "batch-size"}
+// ProposalSettings shape proposals, which Raft merges again into appends of up to append-size.
+var ProposalSettings = []string{"batching", "linger", "batch-count", "batch-size"}
 
 // ChangedAxes returns the axes of a run in which two of its variants differ.
 func ChangedAxes(run *results.Run, v, w *results.Variant) []string {
@@ -21,7 +21,7 @@ func (a *Analyzer) checkLatentStall(v *Samples) *results.Warning {
 	if !v.Worked() {
 		return nil
 	}
-	mayBoundAppends := func(axis string) bool { return !slices.Contains(proposalSettings, setting.NameOf(axis)) }
+	mayBoundAppends := func(axis string) bool { return !slices.Contains(ProposalSettings, setting.NameOf(axis)) }
 	for _, other := range a.Run.MeasuredVariants() {
 		if limit := a.samples[other.ID].Limit; limit == nil || limit.Kind != results.LimitStalls {
 			continue

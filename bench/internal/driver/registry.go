@@ -80,7 +80,7 @@ func (r *Registry) validate(system *target.System) error {
 			return fmt.Errorf("the setting name %q is reserved by raftbench; choose another", field.Name)
 		}
 	}
-	if err := setting.ValidateFields(system.Settings); err != nil {
+	if err := errors.Join(setting.ValidateTags(system.Settings), setting.ValidateFields(system.Settings)); err != nil {
 		return fmt.Errorf("System.Settings: %w", err)
 	}
 	return nil

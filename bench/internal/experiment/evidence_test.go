@@ -17,7 +17,7 @@ func TestEverySettingDeclaresItsEvidence(t *testing.T) {
 	isGauge := node.MetricNames()
 	isGauge[results.CounterAttemptTimeouts] = false
 	for _, s := range raftkvSettings() {
-		isDeclared := assert.NotEmpty(t, s.Evidence, `%s needs an evidence tag with counters or "always"`, s.Name)
+		isDeclared := assert.NotEmpty(t, s.Evidence, `%s needs a limit tag or an evidence tag`, s.Name)
 		if !isDeclared || slices.Equal(s.Evidence, []string{setting.Always}) {
 			continue
 		}
@@ -33,19 +33,7 @@ func TestEverySettingDeclaresItsEvidence(t *testing.T) {
 
 // A report advises on these settings after almost any load, so each of them needs a reason.
 func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
-	const isCondition = "it is a condition of the measurement, on which no report advises"
 	reasons := map[string]string{
-		"nodes":          isCondition,
-		"cores":          isCondition,
-		"disk-bandwidth": isCondition,
-		"disk-delay":     isCondition,
-		"link-delay":     isCondition,
-		"link-jitter":    isCondition,
-		"link-bandwidth": isCondition,
-		"link-loss":      isCondition,
-		"nic-bandwidth":  isCondition,
-		"client-delay":   isCondition,
-
 		"topology":      "it decides which processes share a runtime and a machine",
 		"server-bin":    "two builds can differ in anything",
 		"tls":           "every message is encrypted",
@@ -64,9 +52,11 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 	trivial := []string{setting.Always, results.CounterCommands, "appends_sent", results.CounterReads}
 	var names []string
 	for _, s := range raftkvSettings() {
+		if results.IsWorkloadSetting(s.Name) {
+			continue // it is a condition of the measurement, on which no report advises
+		}
 		if slices.ContainsFunc(s.Evidence, func(counter string) bool { return slices.Contains(trivial, counter) }) {
 			names = append(names, s.Name)
-			assert.Equal(t, reasons[s.Name] == isCondition, results.IsWorkloadSetting(s.Name), s.Name)
 		}
 	}
 	assert.ElementsMatch(t, slices.Collect(maps.Keys(reasons)), names)
@@ -78,8 +68,10 @@ func TestEvidenceOfLimits(t *testing.T) {
 	evidence["congestion window"] = []string{"congestion_window_reached"} // the limit without a setting
 	evidence["client window"] = []string{"client_window_reached"}         // the limit with two
 	for counter := range node.MetricNames() {
+		// Every log reaches log-retention sooner or later, and nothing waits for that.
 		if strings.HasSuffix(counter, "_reached") && counter != "log_retention_reached" {
-			assert.Contains(t, evidence[results.LimitCountedBy(counter)], counter, "add it to limitByCounter in results")
+			assert.Contains(t, evidence[results.LimitCountedBy(counter)], counter,
+				"name it in the limit tag of its setting, and run make settings-reference")
 		}
 	}
 }

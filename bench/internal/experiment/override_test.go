@@ -36,7 +36,7 @@ func TestSet(t *testing.T) {
 
 func TestOverrideErrors(t *testing.T) {
 	for _, tt := range []struct{ set, vary, want string }{
-		{set: "color=red", want: `unknown setting "color"; the settings are target, workload, op, value-size, `},
+		{set: "color=red", want: `unknown setting "color"; the settings are target, op, workload, value-size, `},
 		{set: "clints=3", want: `unknown setting "clints" (did you mean clients?)`},
 		{set: "transport=unary", want: `unknown setting "transport" (did you mean peer-transport?)`},
 		{set: "max-message=1MiB", want: `unknown setting "max-message" (did you mean max-message-size?)`},

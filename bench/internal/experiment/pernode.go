@@ -16,12 +16,6 @@ import (
 // This file handles the settings that apply to only some nodes, such as link-delay@4+5. Their values
 // are in Settings.Cluster.PerNode, which copies of the settings share, so it is replaced to change it.
 
-// leaderSettings have an effect on a node only while it leads.
-var leaderSettings = []string{
-	"batching", "linger", "batch-count", "batch-size", "packing", "chunking", "chunk-size", "append-size",
-	"inflight-messages", "inflight-bytes", "inflight-read-rounds", "snapshot-rate",
-}
-
 const needsLeadership = "an event that changes the leader, because it applies only to followers, which do not use it"
 
 // ClusterConfig returns the configuration of the cluster, including the settings of its nodes.
@@ -128,6 +122,7 @@ func (s *Settings) setPerNode(field setting.Setting, value string) error {
 // setting has an effect if it has one on any node or link to which it applies.
 func (s *Settings) unmetOnAllNodes(key string) string {
 	name := setting.NameOf(key)
+	field, _ := setting.Lookup(&s.Node, name)
 	appliesToLeader := setting.NamesNode(key, cluster.FirstLeader) ||
 		setting.KeyFor(s.Cluster.PerNode, name, cluster.FirstLeader) == key
 	mayChangeLeader := func(step eventscript.Step) bool {
@@ -143,7 +138,7 @@ func (s *Settings) unmetOnAllNodes(key string) string {
 		unmet = even.UnmetRequirement(name)
 		// Even a follower does not start with a chunk-size above its max-message-size.
 		avoidsConflict := name == "chunk-size" && s.Node.ChunkSize > cfg.MaxMessageSize
-		if unmet == "" && onlyFollowers && slices.Contains(leaderSettings, name) && !avoidsConflict {
+		if unmet == "" && onlyFollowers && field.Scope == setting.ScopeLeader && !avoidsConflict {
 			unmet = needsLeadership
 		}
 		if unmet == "" {

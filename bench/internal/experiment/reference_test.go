@@ -5,7 +5,6 @@ import (
 	"os"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -129,7 +128,7 @@ func formatReferenceRow(s setting.Setting, tag reflect.StructTag) string {
 
 	description := markUpValues(markUpCode(strings.ToUpper(usage[:1])+usage[1:]), s.Values)
 	sentences := []string{description}
-	if required := referenceRequirements(s.Name, s.Needs()); required != "" && !strings.Contains(description, required) {
+	if required := referenceRequirements(s); required != "" && !strings.Contains(description, required) {
 		sentences = append(sentences, "Requires "+required)
 	}
 	if s.Source != "" {
@@ -184,9 +183,9 @@ func referenceValues(s setting.Setting, tag reflect.StructTag) string {
 }
 
 // referenceRequirements says what a setting needs in order to have an effect.
-func referenceRequirements(name, needs string) string {
+func referenceRequirements(s setting.Setting) string {
 	var all []string
-	if needs != "" {
+	if needs := s.Needs(); needs != "" {
 		prefix := ""
 		if other, values, hasValues := strings.Cut(needs, "="); hasValues {
 			prefix = other + "="
@@ -194,13 +193,12 @@ func referenceRequirements(name, needs string) string {
 		}
 		all = append(all, "`"+prefix+strings.ReplaceAll(needs, ",", "` or `"+prefix)+"`")
 	}
-	for _, r := range new(DefaultSettings(targets)).requirements() {
-		// The introduction says once that the settings of nodes don't apply to a running cluster.
-		isGeneral := r.description == needsManagedNodes
-		if slices.Contains(r.settings, name) && !isGeneral {
-			description := strings.Replace(r.description, needsScans, "a workload with scans", 1)
-			all = append(all, markUpCode(description))
-		}
+	r, hasCondition := new(DefaultSettings(targets)).requirements()[s.When]
+	// The introduction says once that the settings of nodes don't apply to a running cluster.
+	_, isNodeSetting := setting.Lookup(new(node.Config), s.Name)
+	isGeneral := r.description == needsManagedNodes || isNodeSetting && r.description == needsManagedCluster
+	if hasCondition && !isGeneral {
+		all = append(all, markUpCode(strings.Replace(r.description, needsScans, "a workload with scans", 1)))
 	}
 	return strings.Join(all, " and ")
 }

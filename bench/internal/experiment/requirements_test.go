@@ -75,16 +75,6 @@ func TestUsesDependsOnOtherSettings(t *testing.T) {
 	}
 }
 
-func TestRequirementsNameExistingSettings(t *testing.T) {
-	s := DefaultSettings(targets)
-	for _, r := range s.requirements() {
-		for _, key := range r.settings {
-			_, ok := s.lookup(key)
-			assert.True(t, ok, "there is no setting %s", key)
-		}
-	}
-}
-
 // An axis without effect produces no variants and is listed as skipped.
 func TestUnusedAxes(t *testing.T) {
 	m := mustExpand(t, parse(t, `

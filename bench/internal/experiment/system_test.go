@@ -195,6 +195,12 @@ func TestRegisterSystemErrors(t *testing.T) {
 			system: target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: &storeSettings{}},
 			want:   "System.Settings: shards=0 must be at least 1",
 		},
+		{
+			system: target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: &struct {
+				Sync bool `setting:"fsync" guarantee:"true"`
+			}{}},
+			want: `System.Settings: field Sync: the tag guarantee:"true" is unknown; use role:"guarantee"`,
+		},
 	} {
 		assert.EqualError(t, targets.AddSystem(tt.system), fmt.Sprintf("target %q: %s", tt.system.Name, tt.want))
 	}

@@ -177,7 +177,7 @@ func explanatoryColumns(r *Report, primary string) []string {
 		return []string{results.CostToLarge(primary)}
 	case isCompared("chunking"):
 		return []string{results.MetricChunksPerAppend}
-	case slices.ContainsFunc([]string{"batching", "linger", "batch-count", "batch-size"}, isCompared):
+	case slices.ContainsFunc(analysis.ProposalSettings, isCompared):
 		return []string{results.MetricFsyncs} // it has no value without a WAL
 	case isCompared("append-size"):
 		return []string{results.MetricEntriesPerAppend}

@@ -67,34 +67,3 @@ func (all Utilizations) ByKind() []Utilizations {
 	}
 	return groups
 }
-
-// limitByCounter names the setting behind each counter of a limit that makes something wait, splits it
-// or rejects it. log-retention does none of these, and every log reaches it sooner or later. TCP's
-// congestion window has no setting, and the window of a client's stream depends on both grpc-window and
-// memory-limit, so those two limits have names of their own.
-var limitByCounter = map[string]string{
-	"admission_size_reached":       "admission-bytes",
-	"append_size_reached":          "append-size",
-	"merged_append_size_reached":   "append-size",
-	CounterAttemptTimeouts:         "attempt-timeout",
-	"batch_count_reached":          "batch-count",
-	"batch_size_reached":           "batch-size",
-	"chunk_size_reached":           "chunk-size",
-	CounterPacedChunks:             "chunk-size",
-	"snapshot_chunk_size_reached":  "chunk-size",
-	"client_window_reached":        "client window",
-	"congestion_window_reached":    "congestion window",
-	"grpc_window_reached":          "grpc-window",
-	"inflight_size_reached":        "inflight-bytes",
-	"inflight_messages_reached":    "inflight-messages",
-	"inflight_read_rounds_reached": "inflight-read-rounds",
-	"linger_reached":               "linger",
-	"max_message_size_reached":     "max-message-size",
-	"response_size_reached":        "max-request-size",
-	"snapshot_rate_reached":        "snapshot-rate",
-	"tcp_buffer_reached":           "tcp-buffer",
-}
-
-// LimitCountedBy returns the name of the limit that one of [Trial.Counters] counts, or "". Most limits
-// are named after their setting.
-func LimitCountedBy(counter string) string { return limitByCounter[counter] }
