@@ -33,7 +33,7 @@ func describeConditions(r *report.Report) string {
 	if len(r.Summary.Results) == 1 || slices.Equal(r.ConditionAxes(), []string{"clients"}) {
 		load = describeLoad(r, v)
 	}
-	others := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Run.Experiment.Presets)), func(name string) bool {
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Run.Experiment.BuiltIn)), func(name string) bool {
 		return slices.Contains(wordedSettings, name)
 	})
 	setup := phrase.Join(", ", describeStorage(v), describeLink(v), phrase.Settings(v.Config, others))

@@ -49,7 +49,7 @@ func simulateBuiltIn(
 		Question:    e.Question,
 		Axes:        m.Axes,
 		Explicit:    set,
-		Presets:     study.NewRun(e, m).Experiment.Presets,
+		BuiltIn:     study.NewRun(e, m).Experiment.BuiltIn,
 		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
 		Repetitions: 12,

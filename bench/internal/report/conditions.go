@@ -120,7 +120,7 @@ func DefaultDisk(r *Report) string {
 func (c *Conditions) addChosenSettings(r *Report) {
 	info := &r.Run.Experiment
 	varying := r.VaryingAxes()
-	fixed := slices.Concat(slices.Sorted(maps.Keys(info.Explicit)), slices.Sorted(maps.Keys(info.Presets)))
+	fixed := slices.Concat(slices.Sorted(maps.Keys(info.Explicit)), slices.Sorted(maps.Keys(info.BuiltIn)))
 	for _, name := range slices.Concat(fixed, info.Axes) {
 		isListed := slices.ContainsFunc(slices.Concat(c.Settings, c.Defaults), func(p doc.Property) bool {
 			return p.Name == name

@@ -53,7 +53,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Source:        e.Source,
 			Axes:          m.Axes,
 			Explicit:      e.Explicit(),
-			Presets:       m.Presets(),
+			BuiltIn:       m.BuiltIn(),
 			GroupBy:       slices.Clone(e.GroupBy),
 			GuaranteeAxes: m.GuaranteeAxes(),
 			Evidence:      m.Evidence(),

@@ -33,7 +33,7 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 		Name:        e.Name,
 		Question:    e.Question,
 		Axes:        matrix.Axes,
-		Presets:     study.NewRun(e, matrix).Experiment.Presets,
+		BuiltIn:     study.NewRun(e, matrix).Experiment.BuiltIn,
 		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
 		Repetitions: e.Measure.Repetitions,
