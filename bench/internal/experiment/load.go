@@ -16,12 +16,14 @@ import (
 // PlainLoad is the name of the built-in experiment that is [Experiment.Plain].
 const PlainLoad = "load"
 
-//go:embed experiments/*.yaml
+//go:embed experiments/*.yaml presets/*.yaml
 var builtInFiles embed.FS
 
 // Names returns the names of the built-in experiments in alphabetical order.
-func Names() []string {
-	files, err := fs.Glob(builtInFiles, "experiments/*.yaml")
+func Names() []string { return builtInNames("experiments") }
+
+func builtInNames(dir string) []string {
+	files, err := fs.Glob(builtInFiles, dir+"/*.yaml")
 	if err != nil {
 		panic(err) // the pattern is valid
 	}
@@ -51,7 +53,10 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 	if targets.Lookup(name) != nil {
 		return nil, results.Usagef("%s is a target, not an experiment; measure it with --set target=%[1]s", name)
 	}
-	if !strings.ContainsAny(name, "./") {
+	if slices.Contains(PresetNames(), name) {
+		return nil, results.Usagef("%s is a preset, not an experiment; apply it with --preset %[1]s", name)
+	}
+	if !isPath(name) {
 		return nil, results.Usagef("unknown experiment %q%s; the built-in experiments are %s",
 			name, cli.DidYouMean(name, names), strings.Join(names, ", "))
 	}
@@ -60,5 +65,36 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 	if err != nil {
 		return nil, &results.UsageError{Err: err}
 	}
+	if _, err := parsePreset(source, name, targets); err == nil {
+		return nil, results.Usagef("%s is a preset, not an experiment; apply it with --preset %s", name, cli.ShellQuote(name))
+	}
 	return Parse(source, name, targets)
 }
+
+// Source validates an experiment or a preset, which is built in or a file, and returns its YAML text.
+// Errors are of type *results.UsageError.
+func Source(name string, targets *driver.Registry) ([]byte, error) {
+	switch {
+	case slices.Contains(Names(), name):
+		return builtInFiles.ReadFile("experiments/" + name + ".yaml")
+	case slices.Contains(PresetNames(), name):
+		return readPreset(name)
+	case !isPath(name):
+		return nil, results.Usagef(`unknown experiment or preset %q%s; "list" prints the built-in ones`,
+			name, cli.DidYouMean(name, slices.Concat(Names(), PresetNames())))
+	}
+
+	source, err := os.ReadFile(name) //nolint:gosec // the user chooses the file
+	switch {
+	case err != nil:
+		err = &results.UsageError{Err: err}
+	case looksLikePreset(source):
+		_, err = parsePreset(source, name, targets)
+	default:
+		_, err = Parse(source, name, targets)
+	}
+	return source, err
+}
+
+// isPath reports whether a name that is not built in refers to a file.
+func isPath(name string) bool { return strings.ContainsAny(name, "./") }

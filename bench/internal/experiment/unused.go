@@ -42,7 +42,7 @@ func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 	}
 
 	e := m.experiment
-	overridden := slices.Contains(e.Overridden, key)
+	overridden := slices.Contains(e.Overridden, key) && !e.Presets.Fields().has(key)
 	origin := "experiment " + e.Name + ": "
 	if overridden {
 		origin = ""

@@ -42,6 +42,9 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 	fmt.Fprintf(b, "# raftbench run %s of experiment %s\n", run.ID, run.Experiment.Name)
 	fmt.Fprintf(b, "# commit %s dirty %s\n", env.Commit, env.Dirty)
 	fmt.Fprintf(b, "# started %s seed %d\n", run.Started.UTC().Format(time.RFC3339), run.Seed)
+	for _, p := range run.Presets {
+		fmt.Fprintf(b, "# preset %s\n", p.Summary())
+	}
 	fmt.Fprintf(b, "goos: %s\ngoarch: %s\npkg: raftlab/bench\n", env.OS, env.Arch)
 	if env.CPU != Unavailable {
 		fmt.Fprintf(b, "cpu: %s\n", env.CPU)

@@ -61,6 +61,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			RateCurve:     e.RateCurve,
 			Metric:        e.Metric,
 		},
+		Presets: slices.Clone(e.Presets),
 		Skipped: slices.Clone(m.Skipped),
 		Trials:  []results.Trial{},
 	}

@@ -1,0 +1,143 @@
+package experiment
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
+)
+
+// Presets holds the presets of a command line in their order.
+type Presets []results.Preset
+
+// Resolve returns a copy in which each preset has only the values that neither a later one nor a flag
+// replaces. flags holds the keys of the settings that flags fix or vary.
+func (list Presets) Resolve(flags []string) Presets {
+	resolved := slices.Clone(list)
+	winners := slices.Clone(flags)
+	for i, p := range slices.Backward(list) {
+		resolved[i].Settings = map[string]string{}
+		for key, value := range p.Settings {
+			if rest, ok := remainderOf(key, winners); ok {
+				resolved[i].Settings[rest] = value
+			}
+		}
+		winners = slices.AppendSeq(winners, maps.Keys(p.Settings))
+	}
+	return resolved
+}
+
+// remainderOf returns what is left of a key once the winners have taken their nodes, and whether anything
+// is. For example, disk-delay@2 leaves disk-delay@3 of disk-delay@2+3, and disk-delay leaves nothing.
+func remainderOf(key string, winners []string) (string, bool) {
+	name := setting.NameOf(key)
+	if slices.Contains(winners, name) {
+		return "", false
+	}
+	if !setting.IsPerNode(key) {
+		return key, true
+	}
+	var rest []string
+	ids, _ := setting.ParseNodes(key) // LoadPreset has checked them
+	for _, id := range ids {
+		takesNode := func(winner string) bool { return setting.NameOf(winner) == name && setting.NamesNode(winner, id) }
+		if !slices.ContainsFunc(winners, takesNode) {
+			rest = append(rest, strconv.FormatUint(id, 10))
+		}
+	}
+	return name + "@" + strings.Join(rest, "+"), len(rest) > 0
+}
+
+// Fields returns the settings of all presets.
+func (list Presets) Fields() Fields {
+	var fields Fields
+	for _, p := range list {
+		for _, key := range slices.Sorted(maps.Keys(p.Settings)) {
+			fields = append(fields, Field{Key: key, Value: p.Settings[key]})
+		}
+	}
+	return fields
+}
+
+// Skip skips each setting for which reasonFor returns a reason.
+func (list Presets) Skip(reasonFor func(key string) string) {
+	for i := range list {
+		for _, key := range slices.Sorted(maps.Keys(list[i].Settings)) {
+			if reason := reasonFor(key); reason != "" {
+				list[i].Skip(key, reason)
+			}
+		}
+	}
+}
+
+// SkipUnused skips the settings that have no effect on any variant of an experiment, to which the presets
+// and the flags have been applied. Errors are of type *results.UsageError.
+func (list Presets) SkipUnused(e *Experiment) error {
+	// Infeasible candidates count too. The preset's value may be what makes them so, and without it they
+	// would be measured with another one.
+	candidates, err := newMatrix(e).candidates()
+	if err != nil {
+		return err
+	}
+	list.Skip(func(key string) string {
+		var reason string
+		for _, c := range slices.Backward(candidates) { // the first one gives the reason
+			if reason = c.settings.noEffectReason(key); reason == "" {
+				break
+			}
+		}
+		return reason
+	})
+	return nil
+}
+
+// noEffectReason says why a setting has no effect, or returns "" if it has one.
+func (s *Settings) noEffectReason(key string) string {
+	if reason := MissingNodesReason(key, s.Cluster.Nodes); reason != "" {
+		return reason
+	}
+	if unmet := s.UnmetRequirement(key); unmet != "" {
+		return "no effect without " + unmet
+	}
+	return ""
+}
+
+// MissingNodesReason says that a key has no effect if it names only nodes that a cluster of the given size
+// lacks. Otherwise it returns "".
+func MissingNodesReason(key string, nodes int) string {
+	if ids, err := setting.ParseNodes(key); err == nil && slices.Min(ids) > uint64(nodes) {
+		return "no effect with nodes=" + strconv.Itoa(nodes)
+	}
+	return ""
+}
+
+// SetPresets implements --preset: it calls [Experiment.Set] for each setting of a result of
+// [Presets.Resolve]. Errors are of type *results.UsageError.
+func (e *Experiment) SetPresets(list Presets) error {
+	e.Presets = slices.Clone(list)
+	for _, key := range e.axisKeys() {
+		for i, p := range list {
+			if _, isFixed := p.Settings[key]; isFixed && e.varies(key) {
+				e.Presets[i].FixedAxes = append(e.Presets[i].FixedAxes, key)
+			}
+		}
+	}
+	for _, f := range list.Fields() {
+		if err := e.Set(f.Key, f.Value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// varies reports whether the experiment's variants differ in a setting. An axis may have only one value.
+func (e *Experiment) varies(key string) bool {
+	values := map[string]bool{}
+	for _, fields := range e.combinations() {
+		values[slices.Concat(e.Fixed, fields).Map()[key]] = true
+	}
+	return len(values) > 1
+}

@@ -1,0 +1,136 @@
+package experiment
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
+	"raftlab/kv/setting"
+)
+
+// PresetNames returns the names of the built-in presets in alphabetical order.
+func PresetNames() []string { return builtInNames("presets") }
+
+// LoadPreset reads a built-in preset, or else a YAML file. The values are in canonical form.
+// Errors are of type *results.UsageError.
+func LoadPreset(name string, targets *driver.Registry) (results.Preset, error) {
+	source, err := readPreset(name)
+	if err != nil {
+		return results.Preset{}, &results.UsageError{Err: err}
+	}
+	return parsePreset(source, name, targets)
+}
+
+func readPreset(name string) ([]byte, error) {
+	names := PresetNames()
+	if slices.Contains(names, name) {
+		return builtInFiles.ReadFile("presets/" + name + ".yaml")
+	}
+	// The form of a name does not tell a missing file from a typo, because a version has a dot too.
+	source, err := os.ReadFile(name) //nolint:gosec // the user chooses the file
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("preset %q is neither built in nor a file%s; the built-in presets are %s",
+			name, cli.DidYouMean(name, names), strings.Join(names, ", "))
+	}
+	return source, err
+}
+
+func parsePreset(source []byte, name string, targets *driver.Registry) (results.Preset, error) {
+	settings, err := parsePresetSettings(source, targets)
+	if err != nil {
+		return results.Preset{}, &results.UsageError{Where: name, Err: err}
+	}
+	preset := results.Preset{Name: name, Settings: settings}
+	firstLine, _, _ := strings.Cut(string(source), "\n")
+	if comment, ok := strings.CutPrefix(firstLine, "#"); ok {
+		preset.Description = strings.TrimSuffix(strings.TrimSpace(comment), ".")
+	}
+	return preset, nil
+}
+
+func parsePresetSettings(source []byte, targets *driver.Registry) (map[string]string, error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(source))
+	var root yaml.Node
+	switch err := decoder.Decode(&root); {
+	case errors.Is(err, io.EOF):
+		return nil, errors.New("the preset is empty")
+	case err != nil:
+		return nil, err
+	case !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF):
+		return nil, errors.New("found a second YAML document; use one file for each preset")
+	case root.Content[0].Kind != yaml.MappingNode:
+		return nil, fmt.Errorf(`line %d: expected lines of the form "SETTING: VALUE"`, root.Content[0].Line)
+	}
+
+	settings := map[string]string{}
+	for pair := range slices.Chunk(root.Content[0].Content, 2) {
+		key := pair[0]
+		value, err := presetValue(key.Value, pair[1], targets)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", key.Line, err)
+		}
+		if earlier, ok := settings[key.Value]; ok {
+			return nil, fmt.Errorf("line %d: %s=%s conflicts with %[2]s=%[4]s; give each setting only once",
+				key.Line, key.Value, value, earlier)
+		}
+		settings[key.Value] = value
+	}
+	return settings, nil
+}
+
+// presetValue validates the value of one setting, and returns it in canonical form.
+func presetValue(key string, n *yaml.Node, targets *driver.Registry) (string, error) {
+	var values stringList
+	switch err := n.Decode(&values); {
+	case slices.Contains(documentKeys, key):
+		return "", fmt.Errorf(`%q belongs in an experiment; a preset has only lines of the form "SETTING: VALUE"`, key)
+	case err != nil, len(values) == 0:
+		return "", fmt.Errorf("%s must have a single value", key)
+	case len(values) > 1:
+		return "", fmt.Errorf("%s must have a single value; to compare several, use --vary %s",
+			key, cli.ShellQuote(key+"="+strings.Join(values, ",")))
+	}
+	value, err := canonical(targets, key, values[0])
+	if err != nil {
+		return "", err
+	}
+	return value, checkNodeLimits(Field{Key: key, Value: value}, targets)
+}
+
+// checkNodeLimits checks the limits of a node's setting. Settings.Set leaves that to Expand, which no
+// longer knows the file and the line.
+func checkNodeLimits(f Field, targets *driver.Registry) error {
+	name := setting.NameOf(f.Key)
+	s, err := DefaultSettings(targets).With(Field{Key: name, Value: f.Value})
+	if len(s.own.targetsWith(name)) > 0 { // another store may have other limits
+		return nil
+	}
+	if field, ok := setting.Lookup(new(s.Node.Effective()), name); ok && err == nil {
+		field.Name = f.Key
+		return field.Validate()
+	}
+	return err
+}
+
+// looksLikePreset reports whether a file is a mapping without any key of an experiment.
+func looksLikePreset(source []byte) bool {
+	var mapping map[string]yaml.Node
+	if yaml.Unmarshal(source, &mapping) != nil {
+		return false
+	}
+	for key := range mapping {
+		if slices.Contains(documentKeys, key) {
+			return false
+		}
+	}
+	return len(mapping) > 0
+}

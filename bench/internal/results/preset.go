@@ -1,0 +1,63 @@
+package results
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/internal/printable"
+)
+
+// Preset is a file of settings that was given with --preset, and what became of them.
+type Preset struct {
+	// Name is the name of a built-in preset, or the path of a file.
+	Name string `json:"name"`
+	// Description is the comment in the first line of the file, if it has one.
+	Description string `json:"description,omitempty"`
+	// Settings holds the values that apply. It lacks those that a later preset or a flag has replaced,
+	// and the skipped ones.
+	Settings map[string]string `json:"settings"`
+	// Skipped holds the settings that have no effect, with one entry for each reason.
+	Skipped []Skipped `json:"skipped,omitempty"`
+	// FixedAxes lists the keys of Settings that the experiment would otherwise have varied.
+	FixedAxes []string `json:"fixed_axes,omitempty"`
+}
+
+// Skip moves a setting from p.Settings to p.Skipped.
+func (p *Preset) Skip(key, reason string) {
+	i := slices.IndexFunc(p.Skipped, func(s Skipped) bool { return s.Reason == reason })
+	if i < 0 {
+		i = len(p.Skipped)
+		p.Skipped = append(p.Skipped, Skipped{Params: map[string]string{}, Reason: reason})
+	}
+	p.Skipped[i].Params[key] = p.Settings[key]
+	delete(p.Settings, key)
+}
+
+// Title returns the name and the description, in one line that is safe to print.
+func (p *Preset) Title() string {
+	if p.Description == "" {
+		return printable.Line(p.Name)
+	}
+	return printable.Line(p.Name + ": " + p.Description)
+}
+
+// Caveats says in sentences what a user who has not read the file would not expect. It returns "" if
+// there is nothing to say.
+func (p *Preset) Caveats() string {
+	var sentences []string
+	for _, s := range p.Skipped {
+		sentences = append(sentences, "Skipped "+s.String()+".")
+	}
+	if len(p.FixedAxes) > 0 {
+		sentences = append(sentences, "It fixes "+strings.Join(p.FixedAxes, ", ")+", which the experiment would vary.")
+	}
+	return printable.Line(strings.Join(sentences, " "))
+}
+
+// Summary returns the title, followed by the caveats.
+func (p *Preset) Summary() string {
+	if caveats := p.Caveats(); caveats != "" {
+		return p.Title() + ". " + caveats
+	}
+	return p.Title()
+}
