@@ -112,8 +112,8 @@ func profileSections(r *report.Report) []doc.Section {
 	return selected
 }
 
-// header has a line that names the build, the cluster and the machine of the first run, and one with
-// the settings that the user gave to all runs, if there are any. A simulation also names its hardware.
+// header has a line that names the build, the cluster and the machine of the first run, and others with
+// any presets and settings that the user gave to all runs. A simulation also names its hardware.
 func header(first *report.Report) []string {
 	run := first.Run
 	setup := ""
@@ -127,7 +127,15 @@ func header(first *report.Report) []string {
 	}
 	hardware := cmp.Or(results.SimulationOf(run).Note(), humanize.Plural(run.Environment.Cores, "core"))
 	lines := []string{phrase.Join(" · ", report.FormatBuild(run.Environment), setup, hardware)}
-	if explicit := run.Experiment.Explicit; len(explicit) > 0 {
+	explicit := map[string]string{}
+	maps.Copy(explicit, run.Experiment.Explicit)
+	for _, p := range run.Presets {
+		lines = append(lines, "Preset "+p.Title())
+		for _, skipped := range p.Skipped { // other parts may use them, and each part names what it skips
+			maps.Copy(explicit, skipped.Params)
+		}
+	}
+	if len(explicit) > 0 {
 		lines = append(lines, "All parts with "+phrase.Settings(explicit, slices.Sorted(maps.Keys(explicit))))
 	}
 	if defaults := phrase.Join(" · ", report.SimulatedCores(first), report.DefaultDisk(first)); defaults != "" {

@@ -84,14 +84,29 @@ var Parts = []Part{
 // sections presents the part's run. The page adds a link to the run's own report.
 func (p Part) sections(r *report.Report) []doc.Section {
 	if p.present == nil {
-		return throughputSections(r)
+		sections := throughputSections(r)
+		sections[0].Blocks = append(presetCaveats(r), sections[0].Blocks...)
+		return sections
 	}
 	f := p.present(r)
-	blocks := []doc.Block{doc.Paragraph{Text: phrase.Join(" ", describeConditions(r), f.setup), Tone: doc.Soft}, f.table}
+	blocks := []doc.Block{doc.Paragraph{Text: phrase.Join(" ", describeConditions(r), f.setup), Tone: doc.Soft}}
+	blocks = append(blocks, presetCaveats(r)...)
+	blocks = append(blocks, f.table)
 	if conclusion := phrase.Join(" ", f.advice, f.reason); conclusion != "" {
 		blocks = append(blocks, doc.Conclusions{{Text: conclusion}})
 	}
 	return []doc.Section{{ID: p.ID, Title: heading(p.title, r), Blocks: append(blocks, doc.InFull(detailsLink(r)))}}
+}
+
+// presetCaveats says what became of the presets in one part. The header describes them.
+func presetCaveats(r *report.Report) []doc.Block {
+	var blocks []doc.Block
+	for _, p := range r.Run.Presets {
+		if caveats := p.Caveats(); caveats != "" {
+			blocks = append(blocks, doc.Paragraph{Text: "Preset " + p.Name + ": " + caveats, Tone: doc.Soft})
+		}
+	}
+	return blocks
 }
 
 // figure returns the part's chart under its advice, or nil if it has none.

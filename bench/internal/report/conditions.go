@@ -20,6 +20,8 @@ import (
 // Conditions says what the variants of a run have in common, and how they were measured. A field is
 // empty if it is unknown.
 type Conditions struct {
+	// Presets are those that the user gave. Settings includes their values.
+	Presets []results.Preset
 	// Settings holds the load, the cluster, and everything else that the user or the experiment set.
 	Settings []doc.Property
 	// Defaults holds what they set for the variants that don't vary it.
@@ -39,7 +41,7 @@ type Conditions struct {
 
 // Conditions returns the conditions of the run.
 func (r *Report) Conditions() Conditions {
-	c := Conditions{Settings: FixedSettings(r), Trials: describeTrials(r.Run, "")}
+	c := Conditions{Presets: r.Run.Presets, Settings: FixedSettings(r), Trials: describeTrials(r.Run, "")}
 	c.addChosenSettings(r)
 	if len(r.ValuesOf(results.DiskDelayKey)) > 1 {
 		c.SimulatedDisk = DefaultDisk(r)
@@ -62,13 +64,17 @@ func (r *Report) Conditions() Conditions {
 	return c
 }
 
-// Lines returns the conditions for the brief report: first the settings, and then the rest.
+// Lines returns the conditions for the brief report: the presets, the settings, and then the rest.
 func (c Conditions) Lines() []string {
 	settings := formatProperties(c.Settings)
 	if len(c.Defaults) > 0 {
 		settings = phrase.Join(" · ", settings, formatProperties(c.Defaults)+" unless varied")
 	}
-	lines := []string{settings, phrase.Join(" · ", c.SimulatedCores, c.SimulatedDisk), c.TrialsWithWarmup}
+	var lines []string
+	for _, p := range c.Presets {
+		lines = append(lines, "Preset "+p.Summary())
+	}
+	lines = append(lines, settings, phrase.Join(" · ", c.SimulatedCores, c.SimulatedDisk), c.TrialsWithWarmup)
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 
@@ -79,6 +85,9 @@ func (c Conditions) Properties() []doc.Property {
 		if value != "" {
 			list = append(list, doc.Property{Name: name, Value: value})
 		}
+	}
+	for _, p := range c.Presets {
+		add("preset", p.Summary())
 	}
 	for _, s := range c.Settings {
 		add(s.Name, phrase.SettingValue(s.Name, s.Value))

@@ -56,14 +56,17 @@ func WriteCSV(w io.Writer, reports []*Report) error {
 	return csv.NewWriter(w).WriteAll(records)
 }
 
-// WriteCSVWarnings writes the violations and warnings for which the table of [WriteCSV] has no place, one
-// per line. The table has absolute values, so they include the noise that changes no verdict.
+// WriteCSVWarnings writes the presets, violations and warnings for which the table of [WriteCSV] has no
+// place, one per line. The table has absolute values, so they include the noise that changes no verdict.
 func WriteCSVWarnings(w io.Writer, reports []*Report) error {
 	var text strings.Builder
 	for _, r := range reports {
 		prefix := "! "
 		if len(reports) > 1 {
 			prefix += "run " + r.Run.ID + ": "
+		}
+		for _, p := range r.Run.Presets {
+			text.WriteString(printable.Line(prefix+"Preset "+p.Summary()) + "\n")
 		}
 		for _, violation := range r.Run.Violations() {
 			text.WriteString(printable.Line(prefix+"VIOLATION: "+violation) + "\n")

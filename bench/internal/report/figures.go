@@ -38,5 +38,8 @@ func LoadConditions(r *Report) []doc.Block {
 	}
 	setup := phrase.Join(" · ", loop, describeHardware(r))
 	items := []doc.Property{{Name: "Settings", Value: formatProperties(c.Settings)}, {Name: "Setup", Value: setup}}
+	for _, p := range c.Presets {
+		items = append(items, doc.Property{Name: "Preset", Value: p.Summary()})
+	}
 	return []doc.Block{doc.Properties{Layout: doc.Aligned, Items: items}}
 }

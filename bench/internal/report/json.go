@@ -27,6 +27,7 @@ type jsonDocument struct {
 	Conclusion string              `json:"conclusion"`      // as in the report, one line per set of conditions
 	Reach      string              `json:"reach,omitempty"` // the time under load that it covers, in words
 	Conditions string              `json:"conditions"`      // as in the report
+	Presets    []results.Preset    `json:"presets,omitempty"`
 	Complete   bool                `json:"complete"`
 	Gate       analysis.GateStatus `json:"gate,omitempty"`
 	Violations []string            `json:"violations"`
@@ -86,6 +87,7 @@ func newJSONDocument(r *Report) jsonDocument {
 		Conclusion: strings.Join(conclusions, "\n"),
 		Reach:      conditions.TimeUnderLoad,
 		Conditions: strings.Join(conditions.Lines(), "\n"),
+		Presets:    r.Run.Presets,
 		Complete:   r.Run.Complete,
 		Gate:       r.Summary.Gate,
 		Violations: append([]string{}, r.Run.Violations()...),

@@ -54,7 +54,7 @@ func (v variant) conditions() []doc.Property {
 
 // ignoredOptions either do not affect a measurement, or are compared by their effect.
 var ignoredOptions = []string{
-	"out", "format", "profile-dir", "seed", "set", "vary", "duration", "repetitions", "no-profiles",
+	"out", "format", "profile-dir", "seed", "set", "vary", "preset", "duration", "repetitions", "no-profiles",
 }
 
 // options returns the options that were in effect in the variant's run, by name. Those that an

@@ -1,0 +1,24 @@
+package overview
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+)
+
+func TestEachPartNamesWhatItsPresetsSkip(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID)
+	for id, key := range map[string]string{ThroughputID: "cores", BatchingID: "sync"} {
+		p := results.Preset{Name: "mine", Description: "Our hosts", Settings: map[string]string{key: "x"}}
+		p.Skip(key, "no effect")
+		o.Runs[id].Run.Presets = []results.Preset{p}
+	}
+	for _, text := range []string{o.Digest().Text(), renderPage(t, o)} {
+		for _, want := range []string{"Our hosts", "All parts with cores=x", "Skipped cores=x", "Skipped sync=x"} {
+			assert.Equal(t, 1, strings.Count(text, want), want)
+		}
+	}
+}
