@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/internal/cli"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -62,7 +64,8 @@ func (coresFlag) Set(string) error {
 	return errors.New(`only simulated nodes have cores; use --gomaxprocs, or "raftbench run --topology simulated"`)
 }
 
-func newClusterCommand() *cobra.Command {
+func newClusterCommand(targets *driver.Registry) *cobra.Command {
+	var presets experiment.Presets
 	cfg := cluster.Config{
 		Topology: cluster.MultiProcess, Nodes: 3, Node: node.DefaultConfig(), PerNode: map[string]string{},
 	}
@@ -76,9 +79,10 @@ func newClusterCommand() *cobra.Command {
 			"Node 1 is the first leader.",
 		Example: `  # Run a cluster with a WAL, and with a round trip of 10 ms between the nodes.
   raftbench cluster --storage wal --link-delay 5ms`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runCluster(cmd, cfg) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runCluster(cmd, cfg, presets) },
 	}
 
+	addPresetFlag(cmd, &presets, targets)
 	flags := cmd.Flags()
 	flags.IntVar(&cfg.BasePort, "base-port", 21001,
 		"client `PORT` of node 1; the other nodes use the ports after it (0: any free ports)")
@@ -104,14 +108,19 @@ func newClusterCommand() *cobra.Command {
 	flags.Lookup("log-level").DefValue = "info"
 	flags.Lookup("log-format").DefValue = "text"
 	groups := []cli.FlagGroup{
-		{Title: "Flags", Common: true, Flags: []string{"base-port"}}, nodeFlags, {Title: "Logs", Flags: logFlags},
+		{Title: "Flags", Common: true, Flags: []string{"preset", "base-port"}},
+		nodeFlags,
+		{Title: "Logs", Flags: logFlags},
 	}
 	cli.GroupFlags(cmd, append(groups, cli.GroupBySubject(settings, cli.FullHelp)...)...)
 	return cmd
 }
 
-func runCluster(cmd *cobra.Command, cfg cluster.Config) (err error) {
+func runCluster(cmd *cobra.Command, cfg cluster.Config, presets experiment.Presets) (err error) {
 	cli.IgnoreSIGPIPE()
+	if presets, err = applyClusterPresets(&cfg, presets, cmd.Flags()); err != nil {
+		return err
+	}
 	if err := checkNodeSettings(&cfg, cmd.Flags().Changed); err != nil {
 		return err
 	}
@@ -129,6 +138,9 @@ func runCluster(cmd *cobra.Command, cfg cluster.Config) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(cfg.LogDir)) }()
 
+	for _, p := range presets {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "Preset %s\n", p.Summary())
+	}
 	startCtx, cancel := context.WithTimeout(cmd.Context(), clusterStartTimeout)
 	defer cancel()
 	c, err := cluster.Start(startCtx, cfg)

@@ -17,13 +17,16 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 	var showSettings bool
 	cmd := &cobra.Command{
 		Use:   "show NAME|FILE",
-		Short: "Print the YAML of an experiment, or list settings",
-		Long: "Print the YAML of an experiment, which is a good starting point for writing your own. " +
+		Short: "Print an experiment or a preset, or list settings",
+		Long: "Print the YAML of an experiment or a preset, which is a good starting point for writing your own. " +
 			"If you pass a file, show validates it.\n\n" +
 			"With --fields, list every setting that experiments, --set and --vary can use, " +
 			"along with its type, default value and description. If you name another store, list only its settings.",
 		Example: `  # Print the YAML of the failover experiment.
   raftbench show failover
+
+  # Print a preset, to adapt it to your own hosts.
+  raftbench show three-zones
 
   # List all settings.
   raftbench show --fields`,
@@ -36,13 +39,13 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 			case showSettings:
 				return listTargetSettings(out, args[0], targets)
 			case len(args) == 0:
-				return cli.Usagef(`show requires an experiment or --fields; "list" prints the built-in experiments`)
+				return cli.Usagef(`show requires an experiment, a preset or --fields; "list" prints the built-in ones`)
 			}
-			e, err := experiment.Load(args[0], targets)
+			source, err := experiment.Source(args[0], targets)
 			if err != nil {
 				return err
 			}
-			_, err = io.WriteString(out, e.Source)
+			_, err = out.Write(source)
 			return err
 		},
 	}

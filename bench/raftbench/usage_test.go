@@ -114,8 +114,8 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run --profile-variants all --no-profiles", want: "has no effect on a run without profiles"},
 
 		// Other commands.
-		{args: "show", want: "show requires an experiment or --fields"},
-		{args: "show nothing", want: `unknown experiment "nothing"`},
+		{args: "show", want: "show requires an experiment, a preset or --fields"},
+		{args: "show nothing", want: `unknown experiment or preset "nothing"`},
 		{args: "report", want: "usage: raftbench report RUN|latest..."},
 		{args: "report latest", want: "there are no runs in profiles yet"},
 		{args: "report latest --format pdf", want: `format "pdf" is not one of`},

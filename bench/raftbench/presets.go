@@ -1,0 +1,109 @@
+package raftbench
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/kv/setting"
+)
+
+// addPresetFlag gives a command --preset. It reads each file once, so that all experiments of the command
+// get the same settings.
+func addPresetFlag(cmd *cobra.Command, presets *experiment.Presets, targets *driver.Registry) {
+	const usage = "apply the settings of the preset `NAME|FILE`; " + `"list" names the built-in presets. ` +
+		"Repeat the flag to combine presets: a later one wins, and other flags win over all of them. " +
+		"A preset's setting that has no effect is skipped"
+	cmd.Flags().Func("preset", usage, func(name string) error {
+		preset, err := experiment.LoadPreset(name, targets)
+		if err != nil && strings.Contains(name, ",") { // other flags take lists
+			return fmt.Errorf("%w; --preset takes no list, so repeat it to combine presets", err)
+		}
+		if err != nil {
+			return err
+		}
+		*presets = append(*presets, preset)
+		return nil
+	})
+	names := cobra.FixedCompletions(experiment.PresetNames(), cobra.ShellCompDirectiveDefault)
+	_ = cmd.RegisterFlagCompletionFunc("preset", names) // it fails only for an unknown flag
+}
+
+// presetsFor returns the presets with only the settings that apply to the named experiment.
+func (f *runFlags) presetsFor(cmd *cobra.Command, name string) (experiment.Presets, error) {
+	if len(f.presets) == 0 {
+		return nil, nil
+	}
+	var given []string
+	for _, o := range f.overrides {
+		given = append(given, o.key)
+	}
+	if len(f.endpoints) > 0 {
+		given = append(given, "topology")
+	}
+	presets := f.presets.Resolve(given)
+
+	// Only the whole configuration shows which settings have an effect.
+	e, err := f.configure(cmd, name, presets)
+	if err != nil {
+		return nil, err
+	}
+	return presets, presets.SkipUnused(e)
+}
+
+// applyClusterPresets applies presets to the configuration of the cluster command, which already has the
+// values of its flags. It returns what became of their settings.
+func applyClusterPresets(
+	cfg *cluster.Config, presets experiment.Presets, flags *pflag.FlagSet,
+) (experiment.Presets, error) {
+	var given []string
+	flags.Visit(func(flag *pflag.Flag) { given = append(given, flag.Name) })
+	presets = presets.Resolve(given)
+	presets.Skip(func(key string) string {
+		if _, isNodeSetting := setting.Lookup(&cfg.Node, setting.NameOf(key)); !isNodeSetting {
+			return `no effect outside "run" and "overview"`
+		}
+		return experiment.MissingNodesReason(key, cfg.Nodes)
+	})
+
+	whole := *cfg
+	whole.PerNode = maps.Clone(cfg.PerNode)
+	if err := setOnNodes(&whole, presets.Fields()); err != nil {
+		return nil, err
+	}
+	presets.Skip(func(key string) string { return noEffectReason(&whole, key) })
+	return presets, setOnNodes(cfg, presets.Fields())
+}
+
+// noEffectReason says why a setting has no effect on any node or link, or returns "" if it has one.
+func noEffectReason(cfg *cluster.Config, key string) string {
+	var unmet string
+	for _, own := range cfg.ConfigsWith(key) {
+		lookup := func(name string) (setting.Setting, bool) { return setting.Lookup(&own, name) }
+		s, _ := lookup(setting.NameOf(key))
+		if unmet = s.UnmetRequirement(lookup); unmet == "" {
+			return ""
+		}
+	}
+	return "no effect without " + unmet
+}
+
+// setOnNodes assigns settings of the nodes, as the flags of the cluster command do.
+func setOnNodes(cfg *cluster.Config, fields experiment.Fields) error {
+	for _, f := range fields {
+		s, _ := setting.Lookup(&cfg.Node, setting.NameOf(f.Key))
+		if s.AllowsAuto && f.Value == "auto" { // a node knows only the other spelling
+			f.Value = "0"
+		}
+		if err := (nodeFlag{Setting: s, perNode: cfg.PerNode}).forNodes(f.Key).Set(f.Value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
