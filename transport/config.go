@@ -32,6 +32,8 @@ type Config struct {
 	// MaxAppendSize is Raft's MaxSizePerMsg, in bytes. [PeerTransportUnary] does not merge appends
 	// beyond it. Zero means unlimited.
 	MaxAppendSize int
+	// MaxAppendCount limits the number of entries in a merged append in the same way.
+	MaxAppendCount int
 	// MaxQueueBytes bounds the total size of the messages queued in one lane. An empty queue
 	// accepts a message of any size.
 	MaxQueueBytes int64

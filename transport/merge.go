@@ -6,30 +6,40 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
+// mergeLimit names a limit that has kept an append from being merged.
+type mergeLimit int
+
+const (
+	noMergeLimit mergeLimit = iota
+	mergeSizeLimit
+	mergeCountLimit
+)
+
 // dequeueMerged removes the first message and returns it as a batch of one, or nil if the queue is
 // empty. If it is an append, the appends that continue it are merged into it as long as the result
-// fits into a frame of limit bytes. They pass messages of other types, but never another append.
-// The size of the result is what the caller must release for all of them. isFull reports whether the
-// limit has kept an append from being merged.
+// fits into a frame of maxSize bytes, and has at most maxCount entries unless that is 0. They pass
+// messages of other types, but never another append. The size of the result is what the caller must
+// release for all of them.
 //
 // Nothing is merged into an append that starts with an entry in sent. A follower ignores the whole
 // of an append that starts below its commit index, so it would lose the new entries too.
-func (q *sendQueue) dequeueMerged(limit int, sent sentRange) (batch []queuedMessage, isFull bool) {
+func (q *sendQueue) dequeueMerged(maxSize, maxCount int, sent sentRange) (batch []queuedMessage, reached mergeLimit) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.overflowed = false
 	if len(q.pending) == 0 {
-		return nil, false
+		return nil, noMergeLimit
 	}
 	first := q.pending[0]
 	q.pending[0] = queuedMessage{}
 	q.pending = q.pending[1:]
 	if m := first.message; m.GetType() != pb.MsgApp || sent.contains(m.GetTerm(), m.GetIndex()+1) {
-		return []queuedMessage{first}, false
+		return []queuedMessage{first}, noMergeLimit
 	}
 
 	run := []*pb.Message{first.message}
 	frameSize := first.size
+	count := len(first.message.Entries)
 	end := 0 // all appends in q.pending[:end] are in run
 	for i, next := range q.pending {
 		if next.message.GetType() != pb.MsgApp {
@@ -39,8 +49,14 @@ func (q *sendQueue) dequeueMerged(limit int, sent sentRange) (batch []queuedMess
 		if !continues(next.message, run[len(run)-1]) {
 			break
 		}
-		if frameSize > limit {
-			isFull = hasLogEntries(next.message)
+		if frameSize > maxSize {
+			if hasLogEntries(next.message) {
+				reached = mergeSizeLimit
+			}
+			break
+		}
+		if count += len(next.message.Entries); maxCount > 0 && count > maxCount {
+			reached = mergeCountLimit
 			break
 		}
 		run = append(run, next.message)
@@ -50,7 +66,7 @@ func (q *sendQueue) dequeueMerged(limit int, sent sentRange) (batch []queuedMess
 	passed := slices.DeleteFunc(q.pending[:end], func(m queuedMessage) bool { return m.message.GetType() == pb.MsgApp })
 	q.pending = slices.Delete(q.pending, len(passed), end)
 	first.message = mergeAppends(run)
-	return []queuedMessage{first}, isFull
+	return []queuedMessage{first}, reached
 }
 
 // continues reports whether the append next starts where the append previous ends, in the same term.

@@ -83,7 +83,7 @@ func TestDequeueMerged(t *testing.T) {
 			}
 			var got []string
 			for len(q.pending) > 0 {
-				batch, _ := q.dequeueMerged(1000, test.sent)
+				batch, _ := q.dequeueMerged(1000, 0, test.sent)
 				next := batch[0]
 				q.release(next.size)
 				m := next.message

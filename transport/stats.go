@@ -89,6 +89,8 @@ type Counters struct {
 	// MessageSizeReached counts the appends that the peer's receive limit split, dropped or kept from
 	// being merged, and the snapshot frames that it cut short.
 	MessageSizeReached atomic.Uint64 `counter:"max_message_size_reached" usage:"appends and snapshot chunks that the peer's max-message-size limited"`
+	// MergeCountReached counts the appends that Config.MaxAppendCount kept from being merged.
+	MergeCountReached atomic.Uint64 `counter:"merged_append_count_reached" usage:"appends that append-count kept from sharing a unary RPC"`
 	// MergeSizeReached counts the appends that Config.MaxAppendSize kept from being merged.
 	MergeSizeReached atomic.Uint64 `counter:"merged_append_size_reached" usage:"appends that append-size kept from sharing a unary RPC"`
 	// WindowReached counts the writes that left at most a quarter of the peer's flow-control window,

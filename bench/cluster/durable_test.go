@@ -23,8 +23,8 @@ func durableConfig(sync string, snapshotThreshold setting.Size) node.Config {
 }
 
 // defaultKillRounds is how often TestNothingDurableIsLost kills all nodes, spread over the batching
-// strategies. `make soak` raises it with RAFTLAB_KILLS.
-const defaultKillRounds = 8
+// strategies and the Raft loops. `make soak` raises it with RAFTLAB_KILLS.
+const defaultKillRounds = 12
 
 func killRounds(t *testing.T) int {
 	t.Helper()
@@ -43,16 +43,23 @@ func killRounds(t *testing.T) int {
 func TestNothingDurableIsLost(t *testing.T) {
 	testutil.SkipIfShort(t)
 	strategies := node.Config{}.Choices()["batching"]
-	rounds := (killRounds(t) + len(strategies) - 1) / len(strategies)
+	loops := node.Config{}.Choices()["raft-loop"]
+	cases := len(strategies) * len(loops)
+	rounds := (killRounds(t) + cases - 1) / cases
 	for _, strategy := range strategies {
-		t.Run("batching="+strategy.Name, func(t *testing.T) { killAllRepeatedly(t, strategy.Name, rounds) })
+		for _, loop := range loops {
+			t.Run("batching="+strategy.Name+",raft-loop="+loop.Name, func(t *testing.T) {
+				killAllRepeatedly(t, strategy.Name, loop.Name, rounds)
+			})
+		}
 	}
 }
 
-func killAllRepeatedly(t *testing.T, batching string, rounds int) {
+func killAllRepeatedly(t *testing.T, batching, loop string, rounds int) {
 	// With such a low threshold, the nodes constantly take snapshots and truncate the WAL.
 	cfg := cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, Node: durableConfig("batched", 64<<10)}
 	cfg.Node.Batching = batching
+	cfg.Node.RaftLoop = loop
 	cfg.Node.DiskDelay = 5 * time.Millisecond // a strategy may wait only on a slow disk
 	c := clustertest.Start(t, cfg)
 	ctx := testutil.ContextWithTimeout(t, 10*time.Minute)

@@ -86,6 +86,7 @@ func TestLimitsAreCountedWhenTheyBind(t *testing.T) {
 	const (
 		linger = "batching linger linger 5ms "
 		unary  = "peer-transport unary "
+		serial = "storage wal raft-loop serial packing entry "
 	)
 	small := func(clients int, settings string) limitLoad {
 		return limitLoad{settings: settings, clients: clients, valueSize: 256}
@@ -111,6 +112,13 @@ func TestLimitsAreCountedWhenTheyBind(t *testing.T) {
 		"append-size, merging": {load: small(8, unary+"append-size 512"), want: "merged_append_size", may: "append_size"},
 		"inflight-messages":    {load: small(8, "inflight-messages 2"), want: "inflight_messages"},
 		"slow follower":        {load: small(1, "inflight-messages 2")},
+		"append-count": {
+			load: small(8, serial+"append-count 2 inflight-messages 1"), want: "append_count inflight_messages",
+		},
+		"append-count, merging": {
+			load: small(8, serial+unary+"append-count 2"), want: "merged_append_count", may: "append_count",
+		},
+		"append-count, unused": {load: small(8, serial+"append-count 8")},
 		"follower falls behind": {
 			load: large(1, "inflight-messages 2 append-size 1KiB"), want: "append_size inflight_messages",
 		},
@@ -154,7 +162,8 @@ func exercisedSettings(counters map[string]uint64) []string {
 func TestLightLoadExercisesOnlyWhatEveryWriteUses(t *testing.T) {
 	for _, settings := range []string{"", "lanes shared max-request-size 1MiB link-bandwidth 10MB/s", "storage wal"} {
 		counters := limitLoad{settings: settings, clients: 1, valueSize: 256}.run(t)
-		assert.ElementsMatch(t, []string{"peer-transport", "codec", "storage", "sync"}, exercisedSettings(counters), settings)
+		want := []string{"peer-transport", "codec", "storage", "sync", "raft-loop"}
+		assert.ElementsMatch(t, want, exercisedSettings(counters), settings)
 	}
 }
 

@@ -37,6 +37,10 @@ func TestWalk(t *testing.T) {
 		"smallest limit": {
 			settings: onAllNodes("max-message-size=512 compression=zstd chunking=raft peer-transport=unary storage=wal"),
 		},
+		"blocking loop": {settings: onAllNodes("max-message-size=4KiB storage=wal disk-delay=1ms raft-loop=blocking")},
+		"serial loop": {
+			settings: onAllNodes("max-message-size=4KiB storage=wal raft-loop=serial append-count=2 chunking=paced"),
+		},
 		"different nodes": {settings: walkSettings{
 			"max-message-size=4KiB chunking=reactive peer-transport=unary",
 			"max-message-size=2KiB chunking=paced codec=proto",
@@ -138,6 +142,8 @@ func walkAxes() [][]string {
 		axis("link-delay", "0s", "1ms"),
 		axis("link-loss", "0", "0.02"),
 		axis("storage", "memory", "wal"),
+		axis("raft-loop"),
+		axis("append-count", "0", "2"),
 	}
 }
 
@@ -154,7 +160,8 @@ func pairwiseSettings(rng *rand.Rand) []walkSettings {
 				values = append(values, axis[rng.IntN(len(axis))])
 			}
 			settings := strings.Join(values, " ")
-			if _, isValid := walkConfig(settings); isValid {
+			cfg, isValid := walkConfig(settings)
+			if hasItsLoop := cfg.Storage == StorageWAL || cfg.RaftLoop == DefaultConfig().RaftLoop; isValid && hasItsLoop {
 				return settings
 			}
 		}

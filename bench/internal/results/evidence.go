@@ -49,6 +49,7 @@ var evidenceByCounter = map[string]Evidence{
 	"append_size_reached": {
 		Observed: "no append reached the limit", Load: "more clients", SizeSetting: "append-size", NeedsWrites: true,
 	},
+	"append_count_reached": {Observed: "no append reached the limit", Load: "more clients", NeedsWrites: true},
 	"batch_size_reached": {
 		Observed: "no batch reached the limit", Load: "more clients", SizeSetting: "batch-size", NeedsWrites: true,
 	},

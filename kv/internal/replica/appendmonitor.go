@@ -59,6 +59,9 @@ func (a *appendMonitor) start(lastIndex uint64, now time.Time) {
 // of completeWrite count as one write.
 func (a *appendMonitor) finish() { a.durable++ }
 
+// isPending reports whether an append is not durable yet.
+func (a *appendMonitor) isPending() bool { return a.durable < len(a.appends) }
+
 // commit records the commit index.
 func (a *appendMonitor) commit(index uint64, now time.Time) {
 	for ; a.committed < len(a.appends) && a.appends[a.committed].lastIndex <= index; a.committed++ {

@@ -15,7 +15,9 @@ import (
 //
 //   - Flow control lasts until the entry is first released to that node. Pacing can hold it back, and
 //     so can Raft, while it probes the node or has too many messages or bytes in flight to it.
-//   - Disk is the wait for that node's WAL, which each acknowledgment states.
+//   - Disk is the wait for that node's WAL, which each acknowledgment states. If loops wait, it includes
+//     the time that the append and the acknowledgment spend in their backlogs, and the fsync that a
+//     serial leader makes before it sends.
 //   - Replication is the rest.
 //
 // Raft acknowledges each append separately, also if several share an fsync, so every entry gets
@@ -24,10 +26,11 @@ import (
 
 // commitTiming is what the leader knows about the way of an entry to its commit.
 type commitTiming struct {
-	lateReleases []release     // omits the followers to which the entry was released with its proposal
-	decidedBy    uint64        // the node whose acknowledgment came last, of those that were needed
-	diskWait     time.Duration // what that acknowledgment states
-	isLocal      bool          // the leader was the only voter
+	lateReleases   []release     // omits the followers to which the entry was released with its proposal
+	decidedBy      uint64        // the node whose acknowledgment came last, of those that were needed
+	diskWait       time.Duration // what that acknowledgment states
+	syncBeforeSend time.Duration // the wait of a serial leader for its own WAL
+	isLocal        bool          // the leader was the only voter
 	// roundTrip is the shortest time that a follower took to acknowledge the entry, less its wait for
 	// the WAL. It is 0 if unknown.
 	roundTrip time.Duration
@@ -141,7 +144,7 @@ func (c *core) recordAcknowledgment(m *raftpb.Message) {
 func (c *core) recordRoundTrips() {
 	for _, ack := range c.acked.untimed {
 		for _, p := range c.pendingBetween(ack.after, ack.last) {
-			elapsed := c.now.Sub(c.startTime) - p.proposedAt
+			elapsed := c.now.Sub(c.startTime) - p.proposedAt - p.syncBeforeSend
 			p.roundTrip = minKnown(p.roundTrip, max(elapsed-ack.diskWait, time.Nanosecond))
 		}
 	}
@@ -151,7 +154,11 @@ func (c *core) recordRoundTrips() {
 // decide makes m the deciding acknowledgment of the entries in (after, last].
 func (c *core) decide(m *raftpb.Message, after, last uint64) {
 	isLocal := m.GetFrom() == c.cfg.ID && !c.needsFollowers()
+	precedesSend := m.GetFrom() == c.cfg.ID && c.cfg.Loop.isSerial && !isLocal
 	for _, p := range c.pendingBetween(after, last) {
+		if precedesSend {
+			p.syncBeforeSend = diskWaitOf(m)
+		}
 		p.decidedBy = m.GetFrom()
 		p.diskWait = diskWaitOf(m)
 		p.isLocal = isLocal
@@ -188,14 +195,12 @@ func (p *pendingEntry) splitCommit(reportedAt time.Duration) commitSplit {
 	if p.diskWait == unknownDiskWait {
 		return commitSplit{unsplit: reportedAt - p.proposedAt}
 	}
-	releasedAt := p.releasedAt()
-	s := commitSplit{
-		flowControl: releasedAt - p.proposedAt,
-		// No node can have waited for longer than it has had the entry, whatever it states.
-		disk: min(p.diskWait, reportedAt-releasedAt),
-	}
+	s := commitSplit{flowControl: max(0, p.releasedAt()-p.proposedAt-p.syncBeforeSend)}
+	rest := reportedAt - p.proposedAt - s.flowControl
+	// No node can have waited for longer than it has had the entry, whatever it states.
+	s.disk = min(p.syncBeforeSend+min(p.diskWait, rest), rest)
 	if !p.isLocal {
-		s.replication = reportedAt - releasedAt - s.disk
+		s.replication = rest - s.disk
 	}
 	return s
 }
@@ -208,5 +213,5 @@ func (p *pendingEntry) releasedAt() time.Duration {
 			return r.at
 		}
 	}
-	return max(p.proposedAt, p.chunk.proposedAt)
+	return max(p.proposedAt, p.chunk.proposedAt) + p.syncBeforeSend
 }

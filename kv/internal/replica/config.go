@@ -28,6 +28,8 @@ type Config struct {
 
 	// AppendSize limits the size of the entries in one MsgApp (raft.Config.MaxSizePerMsg).
 	AppendSize uint64
+	// AppendCount limits their number, or is 0 for no limit. With a WAL, it needs a Loop that waits.
+	AppendCount int
 	// ProbeSize limits the size of the entries with which the leader probes a peer's log, but a probe
 	// always keeps its first entry. It is for transports that split appends; 0 means AppendSize.
 	ProbeSize uint64
@@ -52,6 +54,8 @@ type Config struct {
 
 	// WAL makes the log durable. If it is nil, the log is only kept in memory.
 	WAL WAL
+	// Loop decides whether Raft waits for the WAL.
+	Loop LoopPolicy
 	// DiskClock, if not nil, times the stage "disk" instead of the wall clock. It advances only while the
 	// WAL waits for its disk, and must be safe for concurrent use.
 	DiskClock func() time.Duration

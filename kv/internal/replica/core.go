@@ -38,7 +38,8 @@ type core struct {
 	// maybeCompact shrinks the log in steps.
 	log Log
 
-	snapshots *snapshotStorage // wraps log to provide snapshots on demand
+	snapshots *snapshotStorage    // wraps log to provide snapshots on demand
+	storage   countLimitedStorage // wraps snapshots
 	rn        *raft.RawNode
 	now       time.Time // as of the last call to Advance
 	startTime time.Time // the origin of all timestamps that are stored as a time.Duration
@@ -48,6 +49,7 @@ type core struct {
 	electionState
 	proposalState
 	membershipState
+	loop          loopState
 	appendFailure appendFailure
 	pacer         pacer
 	reads         readIndexQueue
@@ -137,6 +139,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 			lastSentIndex: make(map[uint64]uint64),
 			compactedPast: make(map[uint64]string),
 		},
+		loop:       loopState{queueWaits: make(map[uint64]time.Duration)},
 		pacer:      pacer{byStream: make(map[uint64]*pacedWrite)},
 		recoveries: recoveries{backoffs: make(map[uint64]recoveryBackoff)},
 		handover:   handover{failedAt: make(map[uint64]time.Time)},
@@ -150,9 +153,10 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 		core:      c,
 		transfers: make(map[uint64]snapshotTransfer),
 	}
+	c.storage = countLimitedStorage{Storage: c.snapshots, limit: cfg.maxAppendCount()}
 
 	raftConfig := cfg.Raft()
-	raftConfig.Storage = c.snapshots
+	raftConfig.Storage = &c.storage
 	raftConfig.Logger = &raftLogger{log: cfg.Logger}
 	raftConfig.Applied = state.Index
 	var err error
@@ -175,7 +179,10 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 }
 
 // Step handles a message from a peer.
-func (c *core) Step(m *raftpb.Message) {
+func (c *core) Step(m *raftpb.Message) { c.receive(peerEvent{message: m}) }
+
+// step passes a message from a peer to Raft, whether or not the loop is waiting.
+func (c *core) step(m *raftpb.Message) {
 	c.lastContact[m.GetFrom()] = c.ticks
 	if !c.validateMessage(m) {
 		return
@@ -220,6 +227,10 @@ func (c *core) Step(m *raftpb.Message) {
 
 // Tick advances the logical clock by one tick.
 func (c *core) Tick() {
+	if c.isWaiting() {
+		c.loop.isTickDue = true
+		return
+	}
 	c.ticks++
 	c.tickCommits = [2]uint64{c.committed, c.tickCommits[0]}
 	c.applyCommitHint()
@@ -281,12 +292,13 @@ func (c *core) Read(w ReadWaiter, arrivedAt time.Duration) {
 func (c *core) Appended(m *raftpb.Message, diskWait time.Duration) (messages []*raftpb.Message) {
 	if len(m.GetEntries()) > 0 {
 		c.appendMonitor.finish()
+		c.loop.diskTime += diskWait
 	}
 	if !raft.IsEmptySnap(m.GetSnapshot()) {
 		c.pendingRestores--
 	}
 	for _, response := range m.GetResponses() {
-		c.attachDiskWait(response, diskWait)
+		c.attachDiskWait(response, c.loop.queueWaits[response.GetIndex()]+diskWait)
 		if response.GetTo() != c.cfg.ID {
 			if response.GetType() == raftpb.MsgVote {
 				c.postponeRetry()
@@ -320,7 +332,7 @@ func (c *core) Applied(task *applyTask) {
 	c.transferIfRemoved()
 	if m := c.deferredTimeoutNow; m != nil {
 		c.deferredTimeoutNow = nil
-		c.Step(m)
+		c.step(m)
 	}
 	if c.campaignIndex > 0 && c.applied >= c.campaignIndex {
 		c.campaignIndex = 0
@@ -330,25 +342,33 @@ func (c *core) Applied(task *applyTask) {
 }
 
 // Advance proposes queued writes and overwrites eff with the next effects to execute. It reports
-// whether there are any, and must be called repeatedly until it returns false.
+// whether there are any or may be more, and must be called repeatedly until it returns false.
 func (c *core) Advance(now time.Time, eff *effects) bool {
+	eff.reset()
+	if c.releaseUnsent(eff) {
+		return true
+	}
 	elapsed := now.Sub(c.now)
 	c.now = now
+	c.accountForWAL(elapsed)
+	c.resumeLoop()
 	c.recordRoundTrips()
-	eff.reset()
 
 	c.ackMonitor.takeSamples(now)
-	c.accountForWAL(elapsed)
 	c.advanceFailover()
 	c.proposeQueued(eff)
 	c.serveLeaseReads(eff)
 	c.reads.expire(c, eff)
 	c.reads.maybeStartRound(c)
 
-	if c.rn.HasReady() {
-		c.handleReady(c.rn.Ready(), eff)
+	hasReady := c.rn.HasReady()
+	if !c.isWaiting() {
+		if hasReady {
+			c.handleReady(c.takeReady(), eff)
+		}
+		c.receivedSnapshots = nil
 	}
-	c.receivedSnapshots = nil
+	hasMore := c.pauseLoop(eff, hasReady)
 
 	c.appendMonitor.commit(c.committed, c.now)
 	c.maybeFailPending(eff)
@@ -361,7 +381,7 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	if c.onDrained != nil && !c.hasWorkInFlight() {
 		c.onDrained()
 	}
-	return !eff.isEmpty()
+	return hasMore || !eff.isEmpty()
 }
 
 // WakeAt returns the time at which a delayed batch, a chunk or a ReadIndex round is due and Advance

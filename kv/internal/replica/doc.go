@@ -17,6 +17,9 @@
 //
 // Another goroutine is started on demand to save a view of the store to disk (snapshot_save.go).
 //
+// By default the core goes on while the WAL is busy. A [LoopPolicy] can make it wait, as other Raft
+// implementations do.
+//
 // # Writes
 //
 // A write passes through these steps:

@@ -43,7 +43,9 @@ type failover struct {
 
 // SuspectCrash reports that a peer appears to have crashed. It has no effect unless this node
 // follows that peer.
-func (c *core) SuspectCrash(id uint64) {
+func (c *core) SuspectCrash(id uint64) { c.receive(peerEvent{suspect: id}) }
+
+func (c *core) suspectCrash(id uint64) {
 	if s := c.rn.BasicStatus(); s.RaftState == raft.StateFollower && s.Lead == id && !c.failover.suspected {
 		c.failover = failover{suspected: true}
 		c.counters.LeadersSuspected++

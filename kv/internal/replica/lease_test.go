@@ -321,6 +321,7 @@ func TestRandomLeases(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			env := &leaseCluster{testCluster: votingCluster(t, 3+2*int(seed/2%2), 5, seed)}
 			env.brokenLinks = make(map[[2]uint64]bool)
+			env.chooseLoops(seed)
 			for range 20000 {
 				env.step()
 				env.checkLeases()

@@ -53,6 +53,7 @@ type followerFlow struct {
 // sentAppend is a MsgApp with entries.
 type sentAppend struct {
 	lastIndex uint64
+	count     int    // of the entries
 	bytes     uint64 // the data of the entries, which counts against Config.InflightBytes
 	maxSize   uint64 // an upper bound on their encoded size, which counts against Config.AppendSize
 }
@@ -113,13 +114,16 @@ func (c *core) countAppend(m *raftpb.Message) {
 	case m.GetIndex() != f.last.lastIndex: // Raft has started over, with nothing in flight
 		f.inFlight = f.inFlight[:0]
 		f.bytes = 0
+	case f.hadBacklog && f.last.count >= c.cfg.maxAppendCount():
+		c.counters.AppendCountReached++
+		c.countFull(f.wasFull)
 	case f.hadBacklog && f.last.maxSize+firstSize > c.cfg.AppendSize:
 		c.counters.AppendSizeReached++
 		c.countFull(f.wasFull)
 	}
 
 	count := uint64(len(m.Entries))
-	f.last = sentAppend{lastIndex: m.GetIndex() + count}
+	f.last = sentAppend{lastIndex: m.GetIndex() + count, count: len(m.Entries)}
 	for _, e := range m.Entries {
 		f.last.bytes += uint64(len(e.GetData()))
 	}

@@ -96,7 +96,7 @@ func (c *core) route(w *Write) {
 
 // proposeChunks proposes as many chunks as the window admits.
 func (c *core) proposeChunks(eff *effects) {
-	for len(c.pacer.writes) > 0 {
+	for len(c.pacer.writes) > 0 && c.mayPropose() {
 		ok, wait := c.pacer.window.admits(c.now.Sub(c.startTime))
 		if !ok {
 			c.proposeAfter(wait)

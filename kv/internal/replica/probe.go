@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// truncateProbe removes the entries beyond Config.ProbeSize from m if it is an append to a peer that
-// Raft is probing. It always keeps the first entry.
+// truncateProbe removes the entries beyond Config.ProbeSize and Config.AppendCount from m if it is an
+// append to a peer that Raft is probing. It always keeps the first entry.
 //
 // Raft fills a probe like any other append, but does not record what it contained: after the first
 // acknowledgment, it sends everything that follows the acknowledged index. If the transport splits
@@ -18,6 +18,9 @@ import (
 // For the same reason, truncating a probe is safe and delays no retransmission. The follower sees
 // what it would see if the later chunks were lost, and Raft does not count on their arrival.
 func (c *core) truncateProbe(m *raftpb.Message) {
+	if limit := c.cfg.maxAppendCount(); len(m.Entries) > limit && c.isProbing(m.GetTo()) {
+		m.Entries = slices.Clip(m.Entries[:limit])
+	}
 	if c.cfg.ProbeSize == 0 || len(m.Entries) < 2 {
 		return
 	}

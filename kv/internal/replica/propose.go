@@ -117,6 +117,9 @@ func (c *core) proposeQueued(eff *effects) {
 	case c.hasLostVote(), c.change != nil && c.change.losesVote:
 		return // once it is no longer a voter, this node might not learn the outcome
 	}
+	if c.prefersChunk() {
+		c.proposeChunks(eff)
+	}
 	c.proposeBatches()
 	c.proposeChunks(eff)
 }
@@ -124,7 +127,7 @@ func (c *core) proposeQueued(eff *effects) {
 // proposeBatches proposes the writes in the queue, in batches of the size that the batcher chooses.
 func (c *core) proposeBatches() {
 	proposed := 0
-	for proposed < len(c.queue) {
+	for proposed < len(c.queue) && c.mayPropose() {
 		s := c.batchState(c.queue[proposed:])
 		n, wait := c.batcher.next(s)
 		if n == 0 {
@@ -157,7 +160,7 @@ func (c *core) rejectQueued(err error, eff *effects) {
 // maxScratchSize is the capacity in bytes above which the encoding buffer is not kept for reuse.
 const maxScratchSize = 8 << 20
 
-// propose packs writes into entries and passes them to Raft in a single MsgProp. It returns false
+// propose packs writes into entries and passes them to Raft as one proposal. It returns false
 // if Raft drops the proposal, which it does during a leadership transfer.
 func (c *core) propose(writes []Write) bool {
 	size := 0
@@ -217,7 +220,10 @@ func (c *core) addPending() *pendingEntry {
 // stepProposal passes entries to Raft, for each of which addPending has been called. If Raft drops
 // them, it undoes those calls and returns false.
 func (c *core) stepProposal(entries []*raftpb.Entry) bool {
-	err := c.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: entries})
+	var err error // is the same for all parts, because it depends only on Raft's role
+	for part := range slices.Chunk(entries, c.cfg.maxAppendCount()) {
+		err = c.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: part})
+	}
 	if errors.Is(err, raft.ErrProposalDropped) {
 		firstNew := len(c.pending) - len(entries)
 		for _, p := range c.pending[firstNew:] {

@@ -35,7 +35,7 @@ func randomSeeds() []uint64 {
 	if *randomSeed != 0 {
 		return []uint64{*randomSeed}
 	}
-	seeds := make([]uint64, 24)
+	seeds := make([]uint64, 36)
 	for i := range seeds {
 		seeds[i] = uint64(i + 1)
 		if *newSeeds {
@@ -65,6 +65,7 @@ func TestRandomCluster(t *testing.T) {
 			}
 			env.addsAndRemovesNodes = true
 			env.form()
+			env.chooseLoops(seed)
 			for range 6000 {
 				env.step()
 				env.checkLeases()
@@ -174,6 +175,21 @@ func (env *testCluster) randomBatching() Batching {
 		MaxCount: 1 + env.rng.IntN(10),
 		MaxBytes: 1 + env.rng.IntN(500),
 		Linger:   time.Duration(env.rng.IntN(20)) * time.Millisecond,
+	}
+}
+
+// chooseLoops gives all nodes the same Raft loop or, for some seeds, each node a random one.
+func (env *testCluster) chooseLoops(seed uint64) {
+	choice := int(seed / 4 % uint64(len(LoopPolicies)+1)) // the lowest bits choose other things
+	for _, n := range env.nodes {
+		if choice < len(LoopPolicies) {
+			n.core.cfg.Loop = LoopPolicies[choice]
+		} else {
+			n.core.cfg.Loop = LoopPolicies[env.rng.IntN(len(LoopPolicies))]
+		}
+		if n.core.cfg.Loop.Waits() {
+			n.core.cfg.AppendCount = env.rng.IntN(4)
+		}
 	}
 }
 

@@ -141,7 +141,7 @@ func (q *readIndexQueue) maybeStartRound(c *core) {
 		q.isHeld = len(q.waiting) > 0 && c.leader != raft.None
 		return
 	}
-	if len(q.waiting) == 0 && !c.shouldRenewLease() {
+	if c.isWaiting() || len(q.waiting) == 0 && !c.shouldRenewLease() {
 		return
 	}
 	if c.role == raft.StateLeader && c.isReadIndexUnsafe() {

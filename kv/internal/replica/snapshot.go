@@ -13,7 +13,7 @@ import (
 	"raftlab/kv"
 )
 
-// snapshotStorage is the raft.Storage of a core. It wraps the Log and creates snapshots on demand.
+// snapshotStorage is a raft.Storage that wraps the Log and creates snapshots on demand.
 //
 // A snapshot is a view of the store. Views are cheap, but can only be taken from the apply queue.
 // Snapshot therefore first returns ErrSnapshotTemporarilyUnavailable and requests a view, which is
@@ -144,7 +144,7 @@ func MetadataOf(view *kv.View) *raftpb.SnapshotMetadata {
 func (c *core) StepSnapshot(m *raftpb.Message, view *kv.View) {
 	// Only the next Ready shows whether Raft has chosen it.
 	c.receivedSnapshots = append(c.receivedSnapshots, view)
-	c.Step(m)
+	c.step(m)
 }
 
 // handleSnapshot adds the effects that install the snapshot that Raft has chosen.
@@ -176,7 +176,9 @@ func (c *core) handleSnapshot(meta *raftpb.SnapshotMetadata, eff *effects) {
 func (c *core) isLogStale() bool { return c.pendingRestores > 0 }
 
 // isInstallingSnapshot reports whether a received snapshot has yet to reach the log or the store.
-func (c *core) isInstallingSnapshot() bool { return c.isLogStale() || c.applied < c.restoreIndex }
+func (c *core) isInstallingSnapshot() bool {
+	return len(c.receivedSnapshots) > 0 || c.isLogStale() || c.applied < c.restoreIndex
+}
 
 // OpenSnapshot returns the encoded contents of the snapshot that an outgoing MsgSnap describes. resumes
 // is whether the recipient has a part of them. It returns false if that snapshot has been released or

@@ -94,6 +94,7 @@ type Counters struct {
 	BatchCountReached         uint64 `counter:"batch_count_reached" usage:"proposals that batch-count cut short"`
 	BatchSizeReached          uint64 `counter:"batch_size_reached" usage:"proposals that batch-size cut short"`
 	LingerReached             uint64 `counter:"linger_reached" usage:"proposals that waited for the whole linger time without filling up"`
+	AppendCountReached        uint64 `counter:"append_count_reached" usage:"appends that left entries behind because of append-count"`
 	AppendSizeReached         uint64 `counter:"append_size_reached" usage:"appends that left entries behind because of append-size"`
 	InflightMessagesReached   uint64 `counter:"inflight_messages_reached" usage:"times inflight-messages held entries back from a quorum, or from a follower that was more than one append behind"`
 	InflightBytesReached      uint64 `counter:"inflight_size_reached" usage:"times inflight-bytes held entries back from a quorum, or from a follower that was more than one append behind"`

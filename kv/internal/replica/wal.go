@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
 	timing := appendTiming{issuedAt: r.core.now.Sub(r.core.startTime)}
 	if r.core.role != raft.StateLeader {
-		timing.receivedAt = r.receivedAt
+		timing.receivedAt = cmp.Or(r.core.loop.receivedAt, r.receivedAt)
 	}
 
 	if r.cfg.WAL == nil {

@@ -76,6 +76,7 @@ func (s *simulation) chooseParameters() (nodes int) {
 	if s.seed%5 == 4 { // its lanes merge and reorder messages, so one of the fixed seeds must have it
 		s.settings["peer-transport"] = "unary"
 	}
+	s.chooseLoop()
 	s.leaseReadsPaused.Store(s.rng.IntN(2) == 0)
 	if s.rng.IntN(4) == 0 {
 		s.maxValueSize = 200 << 10
@@ -94,6 +95,20 @@ func (s *simulation) chooseParameters() (nodes int) {
 	s.logf("nodes=%d join=%d keys=%d max-value-size=%d settings=%v",
 		nodes, s.joinCount, s.keys, s.maxValueSize, s.settings)
 	return nodes
+}
+
+// chooseLoop chooses the Raft loop by the seed, so that the fixed seeds cover all loops. The default gets
+// more than its share, and the period shares no factor with those of the other choices.
+func (s *simulation) chooseLoop() {
+	switch s.seed % 7 {
+	case 5:
+		s.settings["raft-loop"] = "blocking"
+	case 6:
+		s.settings["raft-loop"] = "serial"
+	default:
+		return
+	}
+	s.settings["append-count"] = fmt.Sprint(8 * s.rng.IntN(2))
 }
 
 // chooseLargeWrites makes most writes take several chunks, and snapshots so frequent that many of

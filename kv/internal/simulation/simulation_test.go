@@ -38,7 +38,7 @@ func TestSimulation(t *testing.T) {
 		simulate(t, seed)
 		return
 	}
-	seeds := uint64(5)
+	seeds := uint64(7)
 	if testing.Short() {
 		seeds = 1
 	}
