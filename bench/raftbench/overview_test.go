@@ -113,6 +113,7 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 		"link-delay=5ms":         "^mixed-sizes: it has its own conditions; to change link-delay, [^;]*;$",
 		"batching=none":          "^batching: batching=none leaves no strategies to compare;$",
 		"storage=memory":         "^append-size: [^;]*;$",
+		"workload=ycsb-a":        "^batching: .*;append-size: .*;chunking: .* workload, .*;message-limit: ",
 		"clients=8":              "^append-size: .* clients, .*;chunking: .*;message-limit: .*;mixed-sizes: ",
 		"value-size=1KiB":        "^append-size: .*;chunking: .*;chunk-size: .* at least value-size=32KiB;mixed-sizes: ",
 		"chunk-size=64KiB":       "^message-limit: .*;chunk-size: chunk-size=64KiB leaves no sizes to compare;$",

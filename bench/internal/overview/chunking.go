@@ -18,7 +18,7 @@ func pointlessChunking(m *experiment.Matrix) string {
 		return reason
 	}
 	// The loads are chosen to exceed the limit, each in its own way.
-	return keepsOwnLoad(m, "chunking", "op", "clients", "rate", "think-time", "value-size", "max-message-size")
+	return keepsOwnLoad(m, "chunking", "op", "workload", "clients", "rate", "think-time", "value-size", "max-message-size")
 }
 
 // pointlessStrategies says why chunking strategies cannot be compared under any load, or returns "".
