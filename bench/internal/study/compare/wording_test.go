@@ -102,8 +102,12 @@ func TestWording(t *testing.T) {
 		"use, with two settings": runtest.Comparison(runtest.Throughputs{
 			"a=1/b=1": half, "a=1/b=2": half, "a=2/b=1": runtest.Quiet, "a=2/b=2": half,
 		}),
-		"curve":            runtest.Curve(1, 0.01, map[string]float64{"tick=1ms": 500, "tick=2ms": 1000, "tick=4ms": 700}),
-		"curve: too noisy": runtest.Curve(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000}),
+		"curve": runtest.Curve(1, 0.01, map[string]float64{
+			"linger=1ms": 500, "linger=2ms": 1000, "linger=4ms": 700,
+		}),
+		"curve: too noisy": runtest.Curve(1, 0.3, map[string]float64{
+			"linger=1ms": 1000, "linger=2ms": 1000, "linger=4ms": 1000,
+		}),
 
 		"warnings": runtest.Doubtful(),
 		"warnings: lag": runtest.EditTrials(runtest.WithMetric(results.MetricP99, pair(runtest.Quiet, runtest.Quiet)),
