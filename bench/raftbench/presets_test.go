@@ -105,6 +105,10 @@ func TestPresetsMeanTheirFlags(t *testing.T) {
 			presets: wal + ", sync: batched", rest: "--storage memory",
 			caveats: "Skipped disk-delay=2ms sync=batched: no effect without storage=wal.",
 		},
+		"chain of needs": {
+			presets: "storage: wal, raft-loop: serial, append-count: 64", rest: "--storage memory",
+			caveats: "Skipped append-count=64 raft-loop=serial: no effect without storage=wal.",
+		},
 		"missing nodes": {presets: "link-delay@4: 1ms", caveats: "Skipped link-delay@4=1ms: no effect with nodes=3."},
 		"external cluster": {
 			presets: "topology: simulated, keys: 7, link-delay@3: 1ms", rest: "--endpoints 127.0.0.1:1", flags: "--keys 7",

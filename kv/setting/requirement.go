@@ -10,6 +10,7 @@ import "strings"
 //	needs:"batching=greedy,linger"  the named setting must have one of these values
 //	needs:"link-delay,link-loss"    at least one of the named settings must not be zero
 //
+// A named setting counts only if its own requirement is met, so requirements must not form a cycle.
 // lookup finds the settings that the tag names, which may belong to other structs. It must find all
 // of them.
 func (s Setting) UnmetRequirement(lookup func(name string) (Setting, bool)) string {
@@ -22,7 +23,7 @@ func (s Setting) UnmetRequirement(lookup func(name string) (Setting, bool)) stri
 		var alternatives []string
 		for value := range strings.SplitSeq(values, ",") {
 			if other.String() == value {
-				return ""
+				return other.UnmetRequirement(lookup)
 			}
 			alternatives = append(alternatives, name+"="+value)
 		}
@@ -31,7 +32,7 @@ func (s Setting) UnmetRequirement(lookup func(name string) (Setting, bool)) stri
 
 	names := strings.Split(s.needsTag, ",")
 	for _, name := range names {
-		if other, _ := lookup(name); !other.field.IsZero() {
+		if other, _ := lookup(name); !other.field.IsZero() && other.UnmetRequirement(lookup) == "" {
 			return ""
 		}
 	}
