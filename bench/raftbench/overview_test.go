@@ -112,6 +112,7 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 
 		"link-delay=5ms":         "^mixed-sizes: it has its own conditions; to change link-delay, [^;]*;$",
 		"batching=none":          "^batching: batching=none leaves no strategies to compare;$",
+		"batch-count=1":          "^batching: batch-count=1 leaves nothing to batch;$",
 		"storage=memory":         "^append-size: [^;]*;$",
 		"workload=ycsb-a":        "^batching: .*;append-size: .*;chunking: .* workload, .*;message-limit: ",
 		"clients=8":              "^append-size: .* clients, .*;chunking: .*;message-limit: .*;mixed-sizes: ",

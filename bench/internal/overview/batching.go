@@ -17,6 +17,12 @@ func pointlessBatching(m *experiment.Matrix) string {
 	if !slices.Contains(m.Axes, "batching") {
 		return "batching=" + m.Variants[0].Settings.Get("batching") + " leaves no strategies to compare"
 	}
+	canBatch := func(v experiment.Variant) bool {
+		return v.Settings.Uses("batch-count") && v.Settings.Node.BatchCount != 1
+	}
+	if !slices.ContainsFunc(m.Variants, canBatch) {
+		return "batch-count=1 leaves nothing to batch"
+	}
 	// The strategies are compared by the throughput of puts.
 	return keepsOwnLoad(m, "batching", "op", "workload", "rate", "think-time")
 }

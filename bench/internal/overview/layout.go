@@ -53,7 +53,8 @@ func (o *Overview) Digest() doc.Document {
 // Progress returns the parts that have a run so far, each with its warnings. A further run only
 // appends to its text, so it can be printed piece by piece.
 func (o *Overview) Progress() doc.Document {
-	d := doc.Document{Preface: doc.Paragraphs(header(o.Reports()[0])...), Compact: true}
+	lines := doc.Paragraphs(header(o.Reports()[0])...)
+	d := doc.Document{Preface: lines[:1], Intro: lines[1:], Compact: true} // a preface is never wrapped
 	shown := map[string]bool{}
 	for part, r := range o.measuredParts() {
 		d.Sections = append(d.Sections, part.sections(r)...)

@@ -22,3 +22,10 @@ func TestEachPartNamesWhatItsPresetsSkip(t *testing.T) {
 		}
 	}
 }
+
+func TestLongHeaderIsWrapped(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), ThroughputID)
+	long := strings.Repeat("word ", 30)
+	o.Runs[ThroughputID].Run.Presets = []results.Preset{{Name: "mine", Description: long + "end"}}
+	assert.NotContains(t, o.Digest().Text(), long)
+}
