@@ -158,6 +158,21 @@ func TestStagesMatchArithmetic(t *testing.T) {
 			want:     stages{"flow_control": 3 * linkRoundTrip, "replication": linkRoundTrip},
 		},
 		{
+			name:     "a serial leader syncs before its followers",
+			settings: slowDisk + longLink + "raft-loop=serial",
+			load:     flow{op: putOp(256), clients: 1},
+			window:   250 * time.Millisecond,
+			want:     stages{"replication": linkRoundTrip, "disk": 2 * diskFsync},
+		},
+		{
+			// The leader syncs once more while the followers do, and their acknowledgments just miss its end.
+			name:     "acknowledgments wait for a busy leader",
+			settings: slowDisk + longLink + "raft-loop=serial batching=none",
+			load:     flow{op: putOp(256), clients: 8},
+			window:   500 * time.Millisecond,
+			want:     stages{"queue": 5 * diskFsync, "replication": linkRoundTrip, "disk": 3*diskFsync - linkRoundTrip},
+		},
+		{
 			// No limit of Raft is reached. A write waits for the link, except while it is with its client.
 			name:     "large values on a fast link",
 			settings: "link-bandwidth=1250MB/s link-delay=50us",

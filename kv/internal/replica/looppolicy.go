@@ -188,7 +188,7 @@ func (c *core) pauseLoop(eff *effects, hadReady bool) (hasMore bool) {
 		l.unsent = append(l.unsent, eff.messages...)
 		resetSlice(&eff.messages)
 	}
-	if c.isWALStalled() && c.role != raft.StateLeader {
+	if c.isWALStalled() && c.role != raft.StateLeader && c.reads.hasPending() {
 		c.reads.failAll(ErrBehind, eff) // other nodes can serve them
 	}
 	return false
