@@ -1,0 +1,31 @@
+# raftkv with the Raft loop and the limits of hashicorp/raft 1.7.3
+#
+# This is not the library itself; docs/other-software.md compares the two. The values are those of
+# DefaultConfig and of the library's TCP transport. These things differ:
+# - The CPU cost is raftkv's, and a write to the log takes one fsync, as in raft-wal. raft-boltdb
+#   needs two.
+# - The library sends appends and heartbeats from goroutines of their own, and its followers respond
+#   to heartbeats during an fsync. In raftkv, all of these wait for the Raft loop, so gets beside
+#   puts wait for more fsyncs.
+# - The library's pipeline sends only one append for each proposal or CommitTimeout, so it drains a
+#   backlog more slowly.
+# - The library has no limits in bytes. raftkv keeps its batch-size, append-size, inflight-bytes and
+#   chunking, which matter only for large values.
+# - The timers, the snapshots and the retention of the log are raftkv's.
+
+storage: wal
+# In raft.go, dispatchLogs waits for StoreLogs before it notifies the replication, and a follower's
+# appendEntries calls StoreLogs for each append.
+raft-loop: serial
+# Each command is an entry, and an append has up to MaxAppendEntries of them (config.go).
+packing: entry
+append-count: 64
+# leaderLoop in raft.go proposes the commands that are waiting, up to MaxAppendEntries and one more.
+# But pipelineReplicate in replication.go sends only one append for each proposal, so the followers
+# get 64 entries per fsync. Keep batch-count equal to append-count: raftkv would send a 65th entry at
+# once, which costs each follower a second fsync.
+batch-count: 64
+# This is DefaultMaxRPCsInFlight in net_transport.go. raft-grpc-transport 1.6.1 allows 22.
+inflight-messages: 2
+# A follower starts an election only after HeartbeatTimeout: runFollower in raft.go.
+failure-detector: timeout

@@ -1,0 +1,69 @@
+package raftbench
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
+)
+
+// simulateMetric runs one load in virtual time, and returns one of its metrics.
+func simulateMetric(t *testing.T, metric, flags string) float64 {
+	t.Helper()
+	args := strings.Fields("run --topology simulated --cores 0 --seed 1 --format json " + flags)
+	code, stdout, stderr := raftbench(t.Context(), append(args, "--out", filepath.Join(t.TempDir(), "run"))...)
+	require.Zero(t, code, stderr)
+	var summary analysis.Summary
+	require.NoError(t, json.Unmarshal([]byte(stdout), &summary))
+	require.Len(t, summary.Variants, 1)
+	require.Contains(t, summary.Variants[0].Metrics, metric)
+	return summary.Variants[0].Metrics[metric].Center
+}
+
+// The puts keep every disk busy. A get waits for half a ReadIndex round on average, and then for its own.
+// A round takes one to three fsyncs, depending on how those of the nodes overlap.
+func TestGetsWaitForFsyncsWithEtcdPreset(t *testing.T) {
+	const (
+		fsync  = float64(100 * time.Millisecond)
+		getP50 = "get-" + results.MetricP50
+		load   = "--preset etcd --disk-delay 100ms --op mixed --read-ratio 0.67 --keys 1 --rate 60 --warmup 1s -d 5s"
+	)
+	fsyncs := simulateMetric(t, getP50, load) / fsync
+	assert.Greater(t, fsyncs, 1.0)
+	assert.Less(t, fsyncs, 2*3.0)
+	assert.Less(t, simulateMetric(t, getP50, load+" --raft-loop async")/fsync, 0.1)
+}
+
+func TestEachPutTakesAnFsyncWithOpenRaftPreset(t *testing.T) {
+	const load = "--preset openraft-0.9 --link-delay 20ms --disk-delay 10ms -c 256 --keys 10 --warmup 3s -d 3s"
+	assert.InEpsilon(t, 1/0.010, simulateMetric(t, results.MetricThroughput, load), 0.05)
+}
+
+// Two appends of 64 entries are in flight for a round trip and an fsync, whatever their size.
+func TestHashicorpPresetCountsEntries(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const load = "--preset hashicorp-raft --link-delay 50ms --disk-delay 1ms -c 384 --keys 10 --warmup 1s -d 1s"
+	for _, size := range []string{"32", "2KiB"} {
+		assert.InEpsilon(t, 2*64/0.101, simulateMetric(t, results.MetricThroughput, load+" --value-size "+size), 0.05, size)
+	}
+}
+
+func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
+	for _, preset := range []string{"etcd", "hashicorp-raft", "openraft-0.9"} {
+		for _, flags := range []string{
+			"--batch-count 1", "--inflight-messages 2,128", "--op get", "--value-size 8MiB -c 2", "--nodes 1",
+			"--storage memory", "--raft-loop async,serial", "--peer-transport unary --chunk-size 3MiB",
+		} {
+			_, _, err := expandWith(t, "", "--topology simulated --preset "+preset+" "+flags)
+			assert.NoError(t, err, "%s %s", preset, flags)
+		}
+	}
+}
