@@ -189,7 +189,7 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result) C
 	c.Simulated = first.IsSimulated()
 	primary := a.primaryMetric(first)
 	c.Metrics = curveMetrics(primary, working)
-	if setting.NameOf(axis) == "append-size" { // other libraries count this limit in entries
+	if slices.Contains(AppendSettings, setting.NameOf(axis)) { // the appends need not be full
 		c.Metrics = slices.Insert(c.Metrics, 1, results.MetricEntriesPerAppend)
 	}
 	for _, metric := range c.Metrics {

@@ -10,6 +10,9 @@ import (
 // ProposalSettings shape proposals, which Raft merges again into appends of up to append-size.
 var ProposalSettings = []string{"batching", "linger", "batch-count", "batch-size"}
 
+// AppendSettings limit an append.
+var AppendSettings = []string{"append-size", "append-count"}
+
 // ChangedAxes returns the axes of a run in which two of its variants differ.
 func ChangedAxes(run *results.Run, v, w *results.Variant) []string {
 	return slices.DeleteFunc(slices.Clone(run.Experiment.Axes), func(axis string) bool { return !differIn(axis, v, w) })

@@ -68,7 +68,7 @@ func pointlessAppendSizes(m *experiment.Matrix) string {
 	}
 	// The sizes of the appends are chosen for these values, these clients, and a disk that they wait for.
 	return keepsOwnLoad(m, "batching", "op", "workload", "clients", "rate", "think-time", "value-size", "sync",
-		"append-size", "packing", "inflight-messages")
+		"append-size", "append-count", "packing", "inflight-messages")
 }
 
 // presentAppendSizes compares limits on the entries per append with the default.

@@ -179,7 +179,7 @@ func explanatoryColumns(r *Report, primary string) []string {
 		return []string{results.MetricChunksPerAppend}
 	case slices.ContainsFunc(analysis.ProposalSettings, isCompared):
 		return []string{results.MetricFsyncs} // it has no value without a WAL
-	case isCompared("append-size"):
+	case slices.ContainsFunc(analysis.AppendSettings, isCompared):
 		return []string{results.MetricEntriesPerAppend}
 	}
 	return nil

@@ -144,13 +144,14 @@ func resourceName(r results.Resource) string {
 // other, which is its purpose. [LimitCell] reports the messages that could not be split.
 func onlySplits(limit string, v *analysis.VariantSummary) bool {
 	pipelinesChunks := v.Variant.LeaderSetting("peer-transport") != transport.PeerTransportUnary
+	sharesFsyncs := v.Variant.LeaderSetting("raft-loop") != "serial" || v.Variant.LeaderSetting("storage") != "wal"
 	switch limit {
 	case "chunk-size", "max-message-size":
 		return pipelinesChunks
-	case "append-size":
-		return pipelinesChunks && v.LimitsHit["inflight-messages"] == 0
+	case "append-size", "append-count":
+		return sharesFsyncs && pipelinesChunks && v.LimitsHit["inflight-messages"] == 0
 	case "batch-count", "batch-size": // batches that have to wait share an append
-		return true
+		return sharesFsyncs
 	}
 	return false
 }

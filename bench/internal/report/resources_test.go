@@ -81,6 +81,20 @@ func TestSplittingIsReportedIfItCostsRoundTrips(t *testing.T) {
 	}
 }
 
+func TestSplittingIsReportedIfItCostsFsyncs(t *testing.T) {
+	for _, tt := range []struct{ loop, storage, want string }{
+		{loop: "blocking", storage: "wal"},
+		{loop: "serial", storage: "memory"},
+		{loop: "serial", storage: "wal", want: "append-count, append-size, batch-count, batch-size"},
+	} {
+		v := &analysis.VariantSummary{
+			LimitsHit: map[string]uint64{"append-count": 1, "append-size": 1, "batch-count": 1, "batch-size": 1},
+		}
+		v.Variant.Config = map[string]string{"raft-loop": tt.loop, "storage": tt.storage}
+		assert.Equal(t, tt.want, strings.ReplaceAll(limitsHit(v), " (once)", ""), tt)
+	}
+}
+
 func TestResourcesAreLeftToThePageIfTheTerminalHasNoRoom(t *testing.T) {
 	r := resourcesReportAgainst(strings.Repeat("x", 83), resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5})
 	assert.NotContains(t, renderText(t, r), "busiest resource")
