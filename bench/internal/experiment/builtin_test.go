@@ -98,7 +98,7 @@ func TestBatchingComparesEveryStrategyInBothLoops(t *testing.T) {
 	strategies := map[string][]string{} // by group
 	isOpenLoop := map[bool]bool{}
 	for _, v := range m.Measured() {
-		if v.Params["append-size"] != "" || v.Thinks() { // these groups ask about one strategy
+		if v.Params["append-count"] != "" || v.Thinks() { // these groups ask about one strategy
 			continue
 		}
 		group := m.groupOf(v)

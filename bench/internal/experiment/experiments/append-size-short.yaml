@@ -1,4 +1,4 @@
-# A part of `make bench`: the first curve of the experiment batching.
+# A part of `make bench`: the first curve of the experiment batching, but with the default raft-loop.
 #
 # Each put is an entry, and a follower has one append in flight, so each of its fsyncs covers one append.
 # The throughput is then the entries per append divided by the time of an fsync and a round trip, until an
@@ -6,9 +6,8 @@
 #
 # The curve ends with raftkv's defaults, which pipeline the appends, and let them share an fsync.
 #
-# append-size stands for hashicorp/raft's MaxAppendEntries and OpenRaft's max_payload_entries, and
-# inflight-messages=1 for a transport without a pipeline, which is OpenRaft's default. Unlike raftkv,
-# hashicorp/raft and OpenRaft 0.9 also limit the writes in a leader's fsync (see docs/other-software.md).
+# The variants stand for no library; use a preset for that. They limit appends by their size, because
+# append-count needs a Raft loop that waits, whose cost would be mistaken for that of the limit.
 name: append-size-short
 question: What does a limit on the entries per append cost on a slow disk?
 subject: append-size

@@ -97,11 +97,11 @@ func TestMeasurementIsShownBesideEachNumberOfCores(t *testing.T) {
 func TestPageOfBatching(t *testing.T) {
 	run := studytest.Simulate(t, studytest.LoadExperiment(t, "batching"), 1)
 	r := all.NewReport("", runtest.EditTrials(run, "", func(trial *results.Trial) {
-		entries := uint64(len(run.Variant(trial.Variant).Params["append-size"]))
+		entries := uint64(len(run.Variant(trial.Variant).Params["append-count"]))
 		trial.Counters = map[string]uint64{results.CounterAppends: 1, results.CounterAppendEntries: entries}
 	}))
 	require.NotEmpty(t, r.Findings.Stats)
-	assert.NotContains(t, r.Findings.Stats[0].Subject, "append-size", "the page leads with a baseline")
+	assert.NotContains(t, r.Findings.Stats[0].Subject, "append-count", "the page leads with a baseline")
 
 	var page strings.Builder
 	require.NoError(t, report.Page(r).WriteHTML(&page))
