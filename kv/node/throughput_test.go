@@ -139,8 +139,7 @@ func pipeliningCases() []arithmeticCase {
 	}
 }
 
-// fullAppendCases have enough clients to fill every append in flight. docs/other-software.md predicts
-// the throughput of other libraries from this arithmetic.
+// fullAppendCases have enough clients to fill every append in flight.
 func fullAppendCases() []arithmeticCase {
 	const (
 		valueSize = 256
