@@ -45,7 +45,8 @@
 // # Field types
 //
 // A field must be exported. Its type may be any integer, floating-point, string or Boolean type,
-// [time.Duration], [Size], [Rate] or [Probability]. Negative numbers are never valid.
+// [time.Duration], [Size], [Rate] or [Probability]. Negative numbers are never valid. An integer or a
+// floating-point number may have a decimal suffix, as in 10k or 1.5M.
 //
 // A field may also have a type that implements [encoding.TextUnmarshaler]. The text of its errors
 // must complete a sentence that begins with name=value, as "is not a size" does. Such a type should

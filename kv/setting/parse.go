@@ -64,7 +64,7 @@ func (s Setting) parseBasic(value string) (problem string, err error) {
 	field := s.field
 	switch {
 	case field.CanInt():
-		n, err := strconv.ParseInt(value, 10, field.Type().Bits())
+		n, err := strconv.ParseInt(expandSuffix(value), 10, field.Type().Bits())
 		field.SetInt(n)
 		if _, durationErr := time.ParseDuration(value); durationErr == nil {
 			// The user has probably taken a count, such as a number of ticks, for a duration.
@@ -73,11 +73,11 @@ func (s Setting) parseBasic(value string) (problem string, err error) {
 		return "is not an integer", err
 	case field.CanUint():
 		bits := field.Type().Bits()
-		n, err := strconv.ParseUint(value, 10, bits)
+		n, err := strconv.ParseUint(expandSuffix(value), 10, bits)
 		field.SetUint(n)
 		return fmt.Sprintf("is not an integer from 0 to %d", uint64(math.MaxUint64)>>(64-bits)), err
 	case field.CanFloat():
-		x, err := parseFloatInRange(value, -math.MaxFloat64, math.MaxFloat64)
+		x, err := parseFloatInRange(expandSuffix(value), -math.MaxFloat64, math.MaxFloat64)
 		field.SetFloat(x)
 		return "is not a number", err
 	case field.Kind() == reflect.Bool:

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+
+	"raftlab/kv/setting"
 )
 
 // maxScanLength is the largest number of keys that a scan may ask for.
@@ -33,8 +35,8 @@ func (l ScanLength) MarshalText() ([]byte, error) { return []byte(l.String()), n
 // error continues a sentence that starts with the range.
 func (l *ScanLength) UnmarshalText(text []byte) error {
 	minText, maxText := cutRange(string(text))
-	shortest, minErr := strconv.Atoi(minText)
-	longest, maxErr := strconv.Atoi(maxText)
+	shortest, minErr := setting.ParseCount(minText)
+	longest, maxErr := setting.ParseCount(maxText)
 	switch {
 	case minErr != nil || maxErr != nil:
 		return errors.New("is not a number of keys such as 50, or a range such as 1-100")
