@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/experiment/ycsb"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // HasWorkload reports whether a YCSB workload has determined the settings of the load.
@@ -45,6 +46,23 @@ func (s *Settings) LargeValues() load.LargeValues {
 		return load.LargeValues{}
 	}
 	return load.LargeValues{Size: int(s.LargeValueSize), Ratio: s.LargeValueRatio}
+}
+
+// splitSizeMix rewrites a value-size of two sizes in terms of large-value-size and large-value-ratio, so
+// that the lab and the reports know only one form of that load. It keeps the mix if the given fields have
+// a use of their own for these settings, or if the load does not allow them.
+func (s *Settings) splitSizeMix(given Fields) {
+	small, large, ok := s.ValueSize.SplitLarge()
+	if !ok || given.has("large-value-size") || given.has("large-value-ratio") {
+		return
+	}
+	split := *s
+	split.ValueSize = small
+	split.LargeValueSize = setting.Size(large.Size)
+	split.LargeValueRatio = large.Ratio
+	if split.infeasibleLoadReason() == "" {
+		*s = split
+	}
 }
 
 // MeanValueSize returns the mean size in bytes of the values of all operations.

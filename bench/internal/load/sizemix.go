@@ -66,6 +66,21 @@ func (m SizeMix) Mean() float64 {
 	return mean
 }
 
+// SplitLarge divides a mix of two parts into its small and its large values. ok is false unless one part
+// is a single size that exceeds all sizes of the other.
+func (m SizeMix) SplitLarge() (small SizeMix, large LargeValues, ok bool) {
+	if len(m) != 2 {
+		return nil, LargeValues{}, false
+	}
+	for i, part := range m {
+		if other := m[1-i]; part.Min == part.Max && part.Min > other.Max {
+			other.Weight = 1
+			return SizeMix{other}, LargeValues{Size: int(part.Max), Ratio: part.Weight / m.totalWeight()}, true
+		}
+	}
+	return nil, LargeValues{}, false
+}
+
 func (m SizeMix) totalWeight() float64 {
 	total := 0.0
 	for _, part := range m {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -63,8 +64,13 @@ func (r *Report) simulatedTwins(v *analysis.VariantSummary) []*analysis.VariantS
 	return slices.DeleteFunc(WorkingVariants(r), func(twin *analysis.VariantSummary) bool {
 		differs := func(axis string) bool {
 			isShared := axis != "topology" && setting.NameOf(axis) != results.CoresKey
-			return isShared && twin.Variant.Setting(axis) != v.Variant.Setting(axis)
+			return isShared && valueOf(twin, axis) != valueOf(v, axis)
 		}
 		return !twin.Variant.IsSimulated() || slices.ContainsFunc(r.Run.Experiment.Axes, differs)
 	})
+}
+
+// valueOf returns a variant's value of an axis. Unlike the effective value, it has both sizes of a mix.
+func valueOf(v *analysis.VariantSummary, axis string) string {
+	return cmp.Or(v.Variant.Params[axis], v.Variant.Setting(axis))
 }
