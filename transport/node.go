@@ -30,7 +30,8 @@ type localNode struct {
 	nic     *shaper.Shaper // the emulated network interface
 	nicBusy metric.BusyTime
 
-	snapshotTransfers SpanLog // to all peers
+	snapshotTransfers SpanLog     // to all peers
+	unaryRPCs         LongestSpan // to all peers
 
 	wg     sync.WaitGroup // the goroutines that Close waits for
 	mu     sync.Mutex     // guards closed

@@ -90,7 +90,10 @@ func (u *unarySender) startCall(call func() error) error {
 // call sends f and waits for the response.
 func (u *unarySender) call(conn *grpc.ClientConn, f *frame) error {
 	req := u.conn.codec.frameMessage(f)
-	return u.invoke(conn, transportv1.RaftTransport_Send_FullMethodName, req, new(transportv1.FrameAck))
+	start := u.conn.unaryRPCs.Begin()
+	err := u.invoke(conn, transportv1.RaftTransport_Send_FullMethodName, req, new(transportv1.FrameAck))
+	u.conn.unaryRPCs.End(start, err)
+	return err
 }
 
 // invoke makes one RPC, and records its round-trip time or its failure.

@@ -246,6 +246,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		peerLimit:  limit,
 	}
 	err = transfer.run(offer, m)
+	transfer.endChunkRPC(err)
 	if status.Code(err) == codes.Unavailable {
 		s.conn.reset()
 	}
@@ -289,6 +290,8 @@ type snapshotTransfer struct {
 	offset       uint64  // the number of bytes that have been skipped or sent
 	chunk        *[]byte // the bytes that follow offset, in a buffer from bufferPool; nil if there are none
 	sendErr      error   // why Write failed
+
+	chunkStart time.Time // when the chunk that awaits its acknowledgment was sent, or zero
 }
 
 // run offers the snapshot and sends the part that the peer lacks. It returns nil once the peer has
@@ -386,6 +389,9 @@ func (t *snapshotTransfer) sendChunk(isLast bool) error {
 	}
 	t.onProgress()
 
+	if t.awaitsAcks {
+		t.chunkStart = t.unaryRPCs.Begin()
+	}
 	if err := t.codec.sendChunk(t.send, chunk); err != nil {
 		return err
 	}
@@ -403,10 +409,20 @@ func (t *snapshotTransfer) sendChunk(isLast bool) error {
 // the peer wants no more.
 func (t *snapshotTransfer) awaitChunkAck() error {
 	ack, err := t.receiveAck()
+	t.endChunkRPC(err)
 	if ack.GetDone() {
 		return errSnapshotNotNeeded
 	}
 	return err
+}
+
+// endChunkRPC records how long the chunk in flight has taken, if there is one. The last chunk ends with
+// the transfer.
+func (t *snapshotTransfer) endChunkRPC(err error) {
+	if !t.chunkStart.IsZero() {
+		t.unaryRPCs.End(t.chunkStart, err)
+		t.chunkStart = time.Time{}
+	}
 }
 
 // countLimits counts the limits that a chunk of the given size reaches, before it is sent.

@@ -19,6 +19,13 @@ type SpanLog = metric.SpanLog
 // SnapshotTransfers returns the log of the recent attempts to send a snapshot to any peer.
 func (t *Transport) SnapshotTransfers() *SpanLog { return &t.snapshotTransfers }
 
+// LongestSpan is a live record of the longest executions of an operation. It is safe for concurrent use.
+type LongestSpan = metric.LongestSpan
+
+// UnaryRPCs returns the record of the RPCs in which [PeerTransportUnary] has sent frames to any peer. Each
+// chunk of a snapshot counts as an RPC that lasts until its acknowledgment.
+func (t *Transport) UnaryRPCs() *LongestSpan { return &t.unaryRPCs }
+
 // PeerStats describes the connections to one peer. The struct tags of this and the following types
 // give each metric's name and help text in a node's status and in Prometheus.
 type PeerStats struct {

@@ -19,7 +19,7 @@ type Span struct {
 	Start time.Time
 	// Duration is how long it took or, if it is Unfinished, how long it has taken so far.
 	Duration time.Duration
-	// Unfinished is true if the operation is still running.
+	// Unfinished is true if the operation is still running. [LongestSpan.Since] has further cases.
 	Unfinished bool
 }
 

@@ -18,11 +18,7 @@ func (n *Node) activity(since time.Time) *clusterv1.Activity {
 			a.FromUnixNanos = max(a.GetFromUnixNanos(), forgotten.UnixNano())
 		}
 		for _, s := range spans {
-			converted = append(converted, &clusterv1.Span{
-				StartUnixNanos: s.Start.UnixNano(),
-				DurationNanos:  uint64(s.Duration),
-				Unfinished:     s.Unfinished,
-			})
+			converted = append(converted, spanToProto(s))
 		}
 		return converted
 	}
@@ -32,7 +28,18 @@ func (n *Node) activity(since time.Time) *clusterv1.Activity {
 	a.GarbageCollections = convert(garbageCollections(since))
 	a.SnapshotsSaved = convert(n.replica.SnapshotSaves().Since(since))
 	a.SnapshotsSent = convert(n.transport.SnapshotTransfers().Since(since))
+	if s, ok := n.transport.UnaryRPCs().Since(since); ok {
+		a.LongestUnaryRpc = spanToProto(s)
+	}
 	return a
+}
+
+func spanToProto(s metric.Span) *clusterv1.Span {
+	return &clusterv1.Span{
+		StartUnixNanos: s.Start.UnixNano(),
+		DurationNanos:  uint64(s.Duration),
+		Unfinished:     s.Unfinished,
+	}
 }
 
 // garbageCollections is like [metric.SpanLog.Since] for the collections of this process. A span is as

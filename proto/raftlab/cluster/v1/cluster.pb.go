@@ -1042,8 +1042,12 @@ type Activity struct {
 	SnapshotsSaved []*Span `protobuf:"bytes,5,rep,name=snapshots_saved,json=snapshotsSaved,proto3" json:"snapshots_saved,omitempty"`
 	// Attempts to send a snapshot to a peer.
 	SnapshotsSent []*Span `protobuf:"bytes,6,rep,name=snapshots_sent,json=snapshotsSent,proto3" json:"snapshots_sent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// With peer-transport=unary, the longest RPC to a peer, or chunk of a snapshot, counting only
+	// its part since the requested time. It is also marked as unfinished if it began before that
+	// time or has failed.
+	LongestUnaryRpc *Span `protobuf:"bytes,7,opt,name=longest_unary_rpc,json=longestUnaryRpc,proto3" json:"longest_unary_rpc,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Activity) Reset() {
@@ -1114,6 +1118,13 @@ func (x *Activity) GetSnapshotsSaved() []*Span {
 func (x *Activity) GetSnapshotsSent() []*Span {
 	if x != nil {
 		return x.SnapshotsSent
+	}
+	return nil
+}
+
+func (x *Activity) GetLongestUnaryRpc() *Span {
+	if x != nil {
+		return x.LongestUnaryRpc
 	}
 	return nil
 }
@@ -1519,14 +1530,15 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd9\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9f\x03\n" +
 	"\bActivity\x12$\n" +
 	"\x0enow_unix_nanos\x18\x01 \x01(\x03R\fnowUnixNanos\x12&\n" +
 	"\x0ffrom_unix_nanos\x18\x02 \x01(\x03R\rfromUnixNanos\x120\n" +
 	"\x06fsyncs\x18\x03 \x03(\v2\x18.raftlab.cluster.v1.SpanR\x06fsyncs\x12I\n" +
 	"\x13garbage_collections\x18\x04 \x03(\v2\x18.raftlab.cluster.v1.SpanR\x12garbageCollections\x12A\n" +
 	"\x0fsnapshots_saved\x18\x05 \x03(\v2\x18.raftlab.cluster.v1.SpanR\x0esnapshotsSaved\x12?\n" +
-	"\x0esnapshots_sent\x18\x06 \x03(\v2\x18.raftlab.cluster.v1.SpanR\rsnapshotsSent\"w\n" +
+	"\x0esnapshots_sent\x18\x06 \x03(\v2\x18.raftlab.cluster.v1.SpanR\rsnapshotsSent\x12D\n" +
+	"\x11longest_unary_rpc\x18\a \x01(\v2\x18.raftlab.cluster.v1.SpanR\x0flongestUnaryRpc\"w\n" +
 	"\x04Span\x12(\n" +
 	"\x10start_unix_nanos\x18\x01 \x01(\x03R\x0estartUnixNanos\x12%\n" +
 	"\x0eduration_nanos\x18\x02 \x01(\x04R\rdurationNanos\x12\x1e\n" +
@@ -1638,26 +1650,27 @@ var file_raftlab_cluster_v1_cluster_proto_depIdxs = []int32{
 	16, // 17: raftlab.cluster.v1.Activity.garbage_collections:type_name -> raftlab.cluster.v1.Span
 	16, // 18: raftlab.cluster.v1.Activity.snapshots_saved:type_name -> raftlab.cluster.v1.Span
 	16, // 19: raftlab.cluster.v1.Activity.snapshots_sent:type_name -> raftlab.cluster.v1.Span
-	22, // 20: raftlab.cluster.v1.PeerTransport.counters:type_name -> raftlab.cluster.v1.PeerTransport.CountersEntry
-	1,  // 21: raftlab.cluster.v1.Cluster.Init:input_type -> raftlab.cluster.v1.InitRequest
-	3,  // 22: raftlab.cluster.v1.Cluster.Describe:input_type -> raftlab.cluster.v1.DescribeRequest
-	5,  // 23: raftlab.cluster.v1.Cluster.AddLearner:input_type -> raftlab.cluster.v1.AddLearnerRequest
-	7,  // 24: raftlab.cluster.v1.Cluster.ChangeMembership:input_type -> raftlab.cluster.v1.ChangeMembershipRequest
-	9,  // 25: raftlab.cluster.v1.Cluster.RemoveNode:input_type -> raftlab.cluster.v1.RemoveNodeRequest
-	11, // 26: raftlab.cluster.v1.Cluster.TransferLeadership:input_type -> raftlab.cluster.v1.TransferLeadershipRequest
-	13, // 27: raftlab.cluster.v1.Cluster.Status:input_type -> raftlab.cluster.v1.StatusRequest
-	2,  // 28: raftlab.cluster.v1.Cluster.Init:output_type -> raftlab.cluster.v1.InitResponse
-	4,  // 29: raftlab.cluster.v1.Cluster.Describe:output_type -> raftlab.cluster.v1.DescribeResponse
-	6,  // 30: raftlab.cluster.v1.Cluster.AddLearner:output_type -> raftlab.cluster.v1.AddLearnerResponse
-	8,  // 31: raftlab.cluster.v1.Cluster.ChangeMembership:output_type -> raftlab.cluster.v1.ChangeMembershipResponse
-	10, // 32: raftlab.cluster.v1.Cluster.RemoveNode:output_type -> raftlab.cluster.v1.RemoveNodeResponse
-	12, // 33: raftlab.cluster.v1.Cluster.TransferLeadership:output_type -> raftlab.cluster.v1.TransferLeadershipResponse
-	14, // 34: raftlab.cluster.v1.Cluster.Status:output_type -> raftlab.cluster.v1.StatusResponse
-	28, // [28:35] is the sub-list for method output_type
-	21, // [21:28] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	16, // 20: raftlab.cluster.v1.Activity.longest_unary_rpc:type_name -> raftlab.cluster.v1.Span
+	22, // 21: raftlab.cluster.v1.PeerTransport.counters:type_name -> raftlab.cluster.v1.PeerTransport.CountersEntry
+	1,  // 22: raftlab.cluster.v1.Cluster.Init:input_type -> raftlab.cluster.v1.InitRequest
+	3,  // 23: raftlab.cluster.v1.Cluster.Describe:input_type -> raftlab.cluster.v1.DescribeRequest
+	5,  // 24: raftlab.cluster.v1.Cluster.AddLearner:input_type -> raftlab.cluster.v1.AddLearnerRequest
+	7,  // 25: raftlab.cluster.v1.Cluster.ChangeMembership:input_type -> raftlab.cluster.v1.ChangeMembershipRequest
+	9,  // 26: raftlab.cluster.v1.Cluster.RemoveNode:input_type -> raftlab.cluster.v1.RemoveNodeRequest
+	11, // 27: raftlab.cluster.v1.Cluster.TransferLeadership:input_type -> raftlab.cluster.v1.TransferLeadershipRequest
+	13, // 28: raftlab.cluster.v1.Cluster.Status:input_type -> raftlab.cluster.v1.StatusRequest
+	2,  // 29: raftlab.cluster.v1.Cluster.Init:output_type -> raftlab.cluster.v1.InitResponse
+	4,  // 30: raftlab.cluster.v1.Cluster.Describe:output_type -> raftlab.cluster.v1.DescribeResponse
+	6,  // 31: raftlab.cluster.v1.Cluster.AddLearner:output_type -> raftlab.cluster.v1.AddLearnerResponse
+	8,  // 32: raftlab.cluster.v1.Cluster.ChangeMembership:output_type -> raftlab.cluster.v1.ChangeMembershipResponse
+	10, // 33: raftlab.cluster.v1.Cluster.RemoveNode:output_type -> raftlab.cluster.v1.RemoveNodeResponse
+	12, // 34: raftlab.cluster.v1.Cluster.TransferLeadership:output_type -> raftlab.cluster.v1.TransferLeadershipResponse
+	14, // 35: raftlab.cluster.v1.Cluster.Status:output_type -> raftlab.cluster.v1.StatusResponse
+	29, // [29:36] is the sub-list for method output_type
+	22, // [22:29] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_raftlab_cluster_v1_cluster_proto_init() }
