@@ -70,6 +70,8 @@ func (s *Samples) combine(series *series, values []float64) stats.Statistic {
 		return stats.WeightedMean(values, weights)
 	case results.KindMergedHistogram:
 		return series.mergedPercentile(values)
+	case results.KindMaximum:
+		return stats.Maximum(values)
 	case results.KindGeometricMean:
 	}
 	return stats.Average(values)

@@ -120,7 +120,7 @@ func (t *slicedTrial) runLongSlice(ctx context.Context, length time.Duration) er
 		return nil
 	}
 	skip, length := longSliceTimes(length, t.meanLatency)
-	iv, err := t.runSlice(ctx, t.pool.RunSlice, skip, length)
+	iv, err := t.runSlice(ctx, t.pool.RunSlice, t.trial.bed.RPCs, skip, length)
 	t.timeOwed -= iv.Length
 	return err
 }
@@ -129,9 +129,9 @@ func (t *slicedTrial) runLongSlice(ctx context.Context, length time.Duration) er
 type sliceFunc func(ctx context.Context, skip, length time.Duration) (load.Interval, error)
 
 // runSlice resumes the trial's servers, runs its load for one slice, and suspends them again. It
-// returns an error only if the run must stop.
+// returns an error only if the run must stop. rpcs is nil for a short slice, which times nothing.
 func (t *slicedTrial) runSlice(
-	ctx context.Context, run sliceFunc, skip, length time.Duration,
+	ctx context.Context, run sliceFunc, rpcs *testbed.RPCMeter, skip, length time.Duration,
 ) (load.Interval, error) {
 	if err := t.signal(syscall.SIGCONT); err != nil {
 		return load.Interval{}, err
@@ -140,6 +140,7 @@ func (t *slicedTrial) runSlice(
 	defer cancel()
 
 	resumed := time.Now()
+	rpcs.Begin(alive)
 	busyBefore := t.busyTimes(alive)
 	before := process.Usage(nil)
 	var suspendErr error
@@ -153,6 +154,7 @@ func (t *slicedTrial) runSlice(
 		t.generatorUsage.AllocBytes += used.AllocBytes
 		t.generatorUsage.AllocCount += used.AllocCount
 		t.busy.Add(busyBefore, t.busyTimes(alive))
+		rpcs.End(alive)
 		t.followers.Pause(alive)
 		t.runningTime += time.Since(resumed)
 		suspendErr = t.signal(syscall.SIGSTOP)

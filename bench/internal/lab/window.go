@@ -177,8 +177,11 @@ func (t *trial) monitorWindow(
 	defer cancelWindow()
 	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(cfg.RecoveryTimeout))
 	defer cancelRecovery()
+	var first sync.WaitGroup
+	first.Go(func() { t.bed.RPCs.Begin(ctx) })
 	m := measurement{before: t.sample(ctx), followers: followers}
 	busyBefore := t.bed.BusyTimes(ctx)
+	first.Wait()
 
 	if s := &t.variant.Settings; len(s.Events) > 0 {
 		var meter fault.Meter
@@ -204,6 +207,7 @@ func (t *trial) monitorWindow(
 		var last sync.WaitGroup
 		last.Go(func() { followers.EndLoad(ctx) })
 		last.Go(func() { m.busy.Add(busyBefore, t.bed.BusyTimes(ctx)) })
+		last.Go(func() { t.bed.RPCs.End(ctx) })
 		m.after = t.sample(ctx)
 		last.Wait()
 	}

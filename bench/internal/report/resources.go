@@ -19,11 +19,17 @@ func resourcesSection(r *Report) doc.Section {
 	return doc.Section{ID: "resources", Title: "Resources", Detail: doc.Full, Blocks: []doc.Block{resourcesBlock(r)}}
 }
 
-// briefResourcesSection is the resourcesSection of the brief report, if that has room for it.
+// briefResourcesSection is the resourcesSection of the brief report, as far as that has room for it.
 func briefResourcesSection(r *Report, maxVariants int) doc.Section {
 	block := resourcesBlock(r)
-	if t, ok := block.(doc.Table); ok && (len(WorkingVariants(r)) > maxVariants || !t.FitsTerminal()) {
+	switch t, isTable := block.(doc.Table); {
+	case !isTable:
+	case len(WorkingVariants(r)) > maxVariants:
 		return doc.Section{}
+	case !t.FitsTerminal(): // a deadline can rule out the variant that the advice recommends
+		block = resourcesTable(r, numberColumns(results.MetricLongestRPC), func(v *analysis.VariantSummary) []string {
+			return []string{longestRPC(v)}
+		})
 	}
 	return doc.Section{Detail: doc.Brief, Blocks: []doc.Block{block}}
 }
@@ -39,21 +45,33 @@ func resourcesBlock(r *Report) doc.Block {
 	if onlyCatchUps {
 		heading = "busiest in catch-up"
 	}
-	t := doc.Table{Columns: slices.Concat(
-		doc.TextColumns("variant"),
-		doc.NumberColumns(heading, results.MetricWritesPerFsync),
+	columns := slices.Concat(
+		doc.NumberColumns(heading),
+		numberColumns(results.MetricWritesPerFsync, results.MetricLongestRPC),
 		doc.TextColumns("limits hit"),
-	)}
+	)
+	return resourcesTable(r, columns, func(v *analysis.VariantSummary) []string {
+		busiest := BusiestResource(v)
+		if !onlyCatchUps {
+			busiest += utilizationPeriod(v)
+		}
+		return []string{busiest, writesPerFsync(v), longestRPC(v), limitsHit(v)}
+	})
+}
+
+// resourcesTable has a row for each variant that worked, unless its cells in all columns are empty.
+func resourcesTable(r *Report, columns []doc.Column, cellsOf func(*analysis.VariantSummary) []string) doc.Table {
+	t := doc.Table{Columns: append(doc.TextColumns("variant"), columns...)}
 	for _, group := range measuredVariants(r, r.Summary.Results, false).Groups {
 		title := group.Title
 		for _, row := range group.Rows {
 			v := row.VariantSummary
-			busiest, writes, limits := BusiestResource(v), writesPerFsync(v), limitsHit(v)
-			if !v.Worked() || busiest+writes+limits == "" {
+			cells := cellsOf(v)
+			if !v.Worked() || strings.Join(cells, "") == "" {
 				continue
 			}
-			if !onlyCatchUps {
-				busiest += utilizationPeriod(v)
+			for i := range cells {
+				cells[i] = cmp.Or(cells[i], doc.Missing)
 			}
 			if title != "" {
 				t.AddRow(title)
@@ -63,7 +81,7 @@ func resourcesBlock(r *Report) doc.Block {
 			if group.Title == "" {
 				name = r.Label(v)
 			}
-			t.AddRow(name, cmp.Or(busiest, doc.Missing), cmp.Or(writes, doc.Missing), cmp.Or(limits, doc.Missing))
+			t.AddRow(append([]string{name}, cells...)...)
 		}
 	}
 	t.Fit(len(t.Columns)) // only drops the empty columns
@@ -89,8 +107,8 @@ func utilizationPeriod(v *analysis.VariantSummary) string {
 	return ""
 }
 
-// Resources describes a variant in up to three lines: the utilization of its resources, its writes per
-// fsync, and the limits that it hit.
+// Resources describes a variant in up to four lines: the utilization of its resources, its writes per
+// fsync, its longest RPC between nodes, and the limits that it hit.
 func Resources(v *analysis.VariantSummary) doc.Properties {
 	var utilizations []string
 	for _, u := range v.Utilization {
@@ -107,6 +125,7 @@ func Resources(v *analysis.VariantSummary) doc.Properties {
 	items := []doc.Property{
 		{Name: "Utilization", Value: strings.Join(utilizations, ", ") + utilizationPeriod(v)},
 		{Name: "WAL", Value: groupCommit},
+		{Name: "Longest RPC", Value: longestRPC(v)},
 		{Name: "Limits hit", Value: limitsHit(v)},
 	}
 	items = slices.DeleteFunc(items, func(p doc.Property) bool { return p.Value == "" })
@@ -119,6 +138,10 @@ func writesPerFsync(v *analysis.VariantSummary) string {
 		return humanize.Number(e.Center)
 	}
 	return ""
+}
+
+func longestRPC(v *analysis.VariantSummary) string {
+	return MetricCell(v, results.MetricLongestRPC).Text
 }
 
 func formatUtilization(u results.Utilization) string {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -101,4 +102,24 @@ func TestResourcesAreLeftToThePageIfTheTerminalHasNoRoom(t *testing.T) {
 	assert.Contains(t, renderHTML(t, r), "busiest resource")
 
 	assert.Empty(t, briefResourcesSection(resourcesReport(resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5}), 1).Blocks)
+}
+
+func TestEveryFormatHasTheLongestRPCOfAllTrials(t *testing.T) {
+	for _, strategy := range []string{"none", strings.Repeat("x", 60)} { // the latter crowds out other columns
+		run := resourcesReportAgainst(strategy, resourceUse{cpu: 0.97, waits: 9}, resourceUse{cpu: 0.5}).Run
+		runtest.EditTrials(run, "v01", func(t *results.Trial) { t.LongestRPCNs = int64(t.Repetition) * 200e6 })
+		runtest.EditTrials(run, "v02", func(t *results.Trial) {
+			t.LongestRPCNs = 70e9
+			t.CensoredMetrics = []string{results.MetricLongestRPC}
+		})
+		r := newReport(run)
+		for _, text := range []string{renderText(t, r), visibleText(renderHTML(t, r))} {
+			assert.Regexp(t, "longest RPC .* 800 ms .* at least 70 s", unwrap(text))
+		}
+		assert.Contains(t, Resources(r.Variant("v01")).Items, doc.Property{Name: "Longest RPC", Value: "800 ms"})
+		assert.Contains(t, renderJSON(t, r), results.MetricLongestRPC)
+		var csv strings.Builder
+		assert.NoError(t, WriteCSV(&csv, []*Report{r}))
+		assert.Regexp(t, "(?s)longest RPC.*,800,", csv.String())
+	}
 }

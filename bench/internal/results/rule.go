@@ -1,8 +1,8 @@
 package results
 
 // Rule says what a trial contributes to a metric, and how the trials of a variant combine. Every
-// value and every change that a report prints follows from it. Use [GeometricMean], [SumOverSum] or
-// [MergedHistogram] to make one.
+// value and every change that a report prints follows from it. Use [GeometricMean], [SumOverSum],
+// [MergedHistogram] or [Maximum] to make one.
 type Rule struct {
 	// Kind is the way in which the trials combine.
 	Kind RuleKind
@@ -24,6 +24,7 @@ const (
 	KindGeometricMean RuleKind = iota + 1
 	KindSumOverSum
 	KindMergedHistogram
+	KindMaximum
 )
 
 // Sample is what one trial contributes to a metric.
@@ -81,4 +82,10 @@ func perTrial(value func(*Trial) (float64, bool)) Rule {
 // including the failed ones, because slow operations come in bursts that most trials miss.
 func MergedHistogram(quantile float64, sample func(*Trial) (Sample, bool)) Rule {
 	return Rule{Kind: KindMergedHistogram, Quantile: quantile, Sample: sample}
+}
+
+// Maximum is the rule for a worst case, which an average over the trials would understate. value also
+// reports whether the trial has a value.
+func Maximum(value func(*Trial) (float64, bool)) Rule {
+	return Rule{Kind: KindMaximum, Sample: GeometricMean(value).Sample}
 }

@@ -164,6 +164,9 @@ type Trial struct {
 	// LeaderlessNs is the longest time from the loss of a leader until another node became leader.
 	// It is 0 if no leader was lost.
 	LeaderlessNs int64 `json:"leaderless_ns,omitempty"`
+	// LongestRPCNs is the duration of the longest RPC between nodes within the window, including the
+	// chunks of snapshots. It is 0 without peer-transport=unary.
+	LongestRPCNs int64 `json:"longest_rpc_ns,omitempty"`
 	// CensoredMetrics lists the keys of the metrics whose values are only bounds, such as the downtime
 	// of a service that had not recovered when the trial stopped waiting. The value of a time is a
 	// lower bound, and that of a rate an upper bound.

@@ -22,6 +22,9 @@ func (inj *Injector) startFault(ctx context.Context, s *step) error {
 	if err != nil {
 		return err
 	}
+	if s.Action == eventscript.ActionKill || s.Action == eventscript.ActionPause {
+		inj.bed.RPCs.Collect(ctx, n)
+	}
 	s.node = n
 	s.isActive = s.Action != eventscript.ActionKill
 	if s.Action != eventscript.ActionSlow { // a distant node still has to keep up
