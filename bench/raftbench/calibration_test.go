@@ -53,7 +53,7 @@ func TestAARepeated(t *testing.T) {
 	file := experimentFile(t, `
 name: aa
 fixed: {keys: 1000}
-vary: {clients: [16]}
+vary: {clients: [16, 17]} # a single variant would be a plain load, which has no A/A control
 baseline: {clients: 16}
 measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 `)
@@ -65,7 +65,7 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 		require.Equal(t, exitDone, code, stdout)
 		run := readRun(t, dir)
 
-		control := analysis.Summarize(run).Variants[1]
+		control := analysis.Summarize(run).Variants[2]
 		ratio := control.Ratio
 		require.Equal(t, results.RoleAA, control.Variant.Role)
 		require.Equal(t, 0.95, ratio.Confidence)
@@ -76,7 +76,9 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 
 		var throughputs []string
 		for _, trial := range run.Trials {
-			throughputs = append(throughputs, fmt.Sprintf("%s %.0f", trial.Variant, trial.OpsPerS))
+			if trial.Variant == control.Variant.ID || trial.Variant == control.Variant.BaselineID {
+				throughputs = append(throughputs, fmt.Sprintf("%s %.0f", trial.Variant, trial.OpsPerS))
+			}
 		}
 		t.Logf("%2d: ratio %.4f [%.4f, %.4f], significant: %v; %s",
 			i+1, ratio.Center, ratio.Lo, ratio.Hi, ratio.ExcludesOne(), strings.Join(throughputs, ", "))

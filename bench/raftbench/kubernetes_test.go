@@ -73,10 +73,11 @@ func testConcurrentPodRuns(t *testing.T, image string) {
 	}
 }
 
-// testGeneratorDeletion deletes the pod of the load generator in the middle of a trial.
+// testGeneratorDeletion deletes the pod of the load generator in the middle of a trial. It has two
+// variants, because a plain load retries nothing.
 func testGeneratorDeletion(t *testing.T, image string) {
 	r := startPodRun(t, image,
-		"--set", "storage=memory", "--repetitions", "3", "--duration", "10s", "--no-profiles")
+		"--set", "storage=memory", "--clients", "8,9", "--repetitions", "2", "--duration", "10s", "--no-profiles")
 	r.waitForFirstTrial(t)
 
 	// The second trial uses the third cluster, because the first served only to inspect the hosts.
@@ -96,7 +97,7 @@ func testGeneratorDeletion(t *testing.T, image string) {
 			valid++
 		}
 	}
-	require.Equal(t, 3, valid)
+	require.Equal(t, 4, valid)
 }
 
 // testOperatingGuide runs the commands under "Run a cluster on Kubernetes" in docs/operating.md. It

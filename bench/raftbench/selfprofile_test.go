@@ -12,14 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/cpuprofile"
-	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
 
 const selfProfileExperiment = `
 name: x
 fixed: {topology: in-process, nodes: 1, keys: 50, clients: 1}
-measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 1s}
+measure: {warmup: 0s, duration: 500ms, repetitions: 1}
 `
 
 func requireCPUProfile(t *testing.T, dir string) {
@@ -42,7 +41,7 @@ func TestRunProfilesItself(t *testing.T) {
 		assert.Contains(t, string(output), "go tool pprof -http=: "+filepath.Join(dir, "cpu.pprof"))
 		requireCPUProfile(t, dir)
 
-		trials := readRun(t, out).TrialsOf("", results.TrialProfile)
+		trials := readRun(t, out).Trials
 		if assert.NoError(try, err, "%s", output) && assert.Len(try, trials, 1) {
 			assert.Len(try, trials[0].Profiles, 3) // allocs, goroutine and heap
 			assert.NotContains(try, trials[0].Warnings.String(), "cpu profile")
@@ -59,7 +58,7 @@ func TestInterruptedRunWritesItsProfile(t *testing.T) {
 	stderr, err := cmd.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
-	_, err = bufio.NewReader(stderr).ReadString('\n') // the plan
+	_, err = bufio.NewReader(stderr).ReadString('\n') // the conditions
 	require.NoError(t, err)
 	require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
 	_, _ = io.Copy(io.Discard, stderr)

@@ -107,7 +107,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run batching-short --profile-kind block", want: "has no effect with profile-duration=0s"},
 		{args: "run --profile-kind trace --endpoints localhost:1", want: "has no effect with --endpoints"},
 		{args: "run --profile-duration 5s", want: "has no effect on a single load"},
-		{args: "run --profile-variants all", want: "has no effect without --vary"},
+		{args: "run --profile-variants all", want: "has no effect on a single load"},
 		{args: "run --slices long", want: "slices=long has no effect, because a trial with nothing to compare with"},
 		{args: "run quick --link-delay 1ms --slices long", want: "no effect, because a trial with an emulated link"},
 		{args: "run --profile-variants some", want: "pair, all"},

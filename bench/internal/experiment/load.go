@@ -13,9 +13,6 @@ import (
 	"raftlab/internal/cli"
 )
 
-// PlainLoad is the name of the built-in experiment that is [Experiment.Plain].
-const PlainLoad = "load"
-
 //go:embed experiments/*.yaml presets/*.yaml
 var builtInFiles embed.FS
 
@@ -43,12 +40,7 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 		if err != nil {
 			return nil, err
 		}
-		e, err := parseBuiltIn(source, name+".yaml", targets)
-		if err != nil {
-			return nil, err
-		}
-		e.Plain = name == PlainLoad
-		return e, nil
+		return parseBuiltIn(source, name+".yaml", targets)
 	}
 	if targets.Lookup(name) != nil {
 		return nil, results.Usagef("%s is a target, not an experiment; measure it with --set target=%[1]s", name)

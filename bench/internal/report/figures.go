@@ -10,23 +10,26 @@ import (
 // figuresDigest is the [Digest] of a single run that has [Findings.Figures]. Its preface consists of
 // [LoadConditions].
 func figuresDigest(r *Report) doc.Document {
-	f := &r.Findings
 	reports := []*Report{r}
-	notes := doc.Section{Blocks: []doc.Block{
-		failuresNote(f.Failures),
-		doc.Note{Severity: doc.Warning, Label: "INCOMPLETE:", Text: f.Incomplete},
-		briefChecks(reports),
-	}}
 	files := doc.Commands{Items: slices.Concat(viewSteps(reports), profileSteps(reports))}
 	return doc.Document{
-		Compact: true,
-		Preface: LoadConditions(r),
-		Sections: slices.Concat(f.Figures, []doc.Section{
-			{Blocks: []doc.Block{operationsTable(r, 1)}},
-			notes,
-			{Blocks: []doc.Block{files}},
-		}),
+		Compact:  true,
+		Preface:  LoadConditions(r),
+		Sections: append(figuresSections(r, briefChecks(reports)), doc.Section{Blocks: []doc.Block{files}}),
 	}
+}
+
+// figuresSections returns the results of a run that has [Findings.Figures]. The checks follow its failures.
+func figuresSections(r *Report, checks ...doc.Block) []doc.Section {
+	f := &r.Findings
+	notes := []doc.Block{
+		failuresNote(f.Failures),
+		doc.Note{Severity: doc.Warning, Label: "INCOMPLETE:", Text: f.Incomplete},
+	}
+	return slices.Concat(f.Figures, []doc.Section{
+		{Blocks: []doc.Block{operationsTable(r, 1)}},
+		{Blocks: append(notes, checks...)},
+	})
 }
 
 // LoadConditions describes a run with a single variant. It needs only r.Run, which may have no trials yet.

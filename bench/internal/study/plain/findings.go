@@ -60,7 +60,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	}
 	belowStages := []doc.Property{missingStages(r.Run)}
 	belowStages = append(belowStages, report.Resources(m.VariantSummary).Items...)
-	belowStages = append(belowStages, m.cpu(r))
+	belowStages = append(belowStages, m.cpu(r), m.requestedUsage(r.Run))
 	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(belowStages...)}})
 	return f
 }
@@ -225,6 +225,16 @@ func (m measurement) cpu(r *report.Report) doc.Property {
 		return doc.Property{}
 	}
 	return doc.Property{Name: name, Value: phrase.Join(": ", perOperation+" per op", layers)}
+}
+
+// requestedUsage states the metric that the run asks for, if that is the usage of a resource such as
+// memory. The other figures cover the remaining metrics.
+func (m measurement) requestedUsage(run *results.Run) doc.Property {
+	metric, ok := results.LookupMetric(run.Experiment.Metric)
+	if !ok || metric.Placement != results.InResources {
+		return doc.Property{}
+	}
+	return doc.Property{Name: phrase.Capitalize(metric.Name), Value: report.MetricCell(m.VariantSummary, metric.Key).Text}
 }
 
 // layerLabels has a short name for each layer whose key does not serve as one.

@@ -1,4 +1,4 @@
-// Package plain is the study of "run" without an experiment. It sends one load to one cluster, as wrk or
+// Package plain is the study of a run with a single variant. It sends one load to one cluster, as wrk or
 // ghz would, and reports what it measured without comparing or advising anything.
 package plain
 

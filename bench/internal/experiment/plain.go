@@ -1,0 +1,39 @@
+package experiment
+
+import (
+	"slices"
+
+	"raftlab/kv/setting"
+)
+
+// PlainLoad is the name of the built-in experiment that sets nothing but the defaults of a plain load.
+const PlainLoad = "load"
+
+// MakePlain makes the experiment [Experiment.Plain], and takes whatever its text does not say about the
+// measurement from [PlainLoad]. Call it before applying flags.
+func (e *Experiment) MakePlain() error {
+	defaults, err := Load(PlainLoad, e.targets)
+	if err != nil {
+		return err
+	}
+	e.Plain = true
+	e.SkipAA = true
+	if e.Question == "" || e.Varies() { // one variant cannot answer a question about several
+		e.Question = defaults.Question
+	}
+	for _, key := range defaults.measureKeys {
+		if slices.Contains(e.measureKeys, key) {
+			continue
+		}
+		from, _ := setting.Lookup(&defaults.Measure, key)
+		to, _ := setting.Lookup(&e.Measure, key)
+		if err := to.Set(from.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Varies reports whether the experiment asks for several combinations of settings. They may still
+// expand to a single variant.
+func (e *Experiment) Varies() bool { return len(e.combinations()) > 1 }

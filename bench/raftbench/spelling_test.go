@@ -1,0 +1,109 @@
+package raftbench
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/study/all"
+)
+
+// spelling is a way to write a run: flags, and a built-in experiment or the body of a file.
+type spelling struct{ builtIn, file, flags string }
+
+// meaning returns what decides how a run is measured and reported.
+func (s spelling) meaning(t *testing.T) map[string]any {
+	t.Helper()
+	name := cmp.Or(s.builtIn, experiment.PlainLoad)
+	if s.file != "" {
+		name = experimentFile(t, "name: x\n"+s.file)
+	}
+	f := &runFlags{targets: experiment.NewRegistry()}
+	cmd := f.command()
+	require.NoError(t, cmd.ParseFlags(strings.Fields(s.flags)))
+	e, m, err := f.expand(cmd, name)
+	require.NoError(t, err, s)
+	meaning := map[string]any{"study": all.For(f.newRun(cmd, name, e, m)), "question": e.Question, "measure": e.Measure}
+	for _, v := range m.Variants {
+		meaning[v.ID] = []any{v.Config, v.Settings.LoadConfig(), v.BaselineID}
+	}
+	return meaning
+}
+
+func TestOneLoadGivesOneReportHoweverItIsWritten(t *testing.T) {
+	const (
+		measure  = " --warmup 1s -d 2s --repetitions 2"
+		compared = " --rate 500 --chunking fragment,paced"
+	)
+	for name, spellings := range map[string][]spelling{
+		"one variant": {
+			{flags: "-c 8 --rate 50"},
+			{flags: "--vary clients=8 --rate 50"},
+			{file: "fixed: {clients: 8, rate: 50}"},
+			{file: "include: [{clients: 8, rate: 50}]\nbaseline: {clients: 8}"},
+			{file: "question: How many?\nvary: {clients: [1, 2]}", flags: "-c 8 --rate 50"},
+			{file: "vary: {batching: [greedy, linger], linger: [1ms, 2ms]}", flags: "-c 8 --rate 50 --batching greedy"},
+		},
+		"a narrowed experiment": {
+			{flags: "-c 8" + measure},
+			{builtIn: "quick", flags: "-c 8 --op put --calls unary" + measure},
+			{file: "fixed: {clients: 8}\nmeasure: {warmup: 1s, duration: 2s, repetitions: 2}"},
+		},
+		"two sizes": {
+			{flags: "--value-size 1-9 --large-value-size 1MiB --large-value-ratio 0.25"},
+			{flags: "--value-size 1-9:3+1MiB:1"},
+			{file: "fixed: {value-size: '1MiB:25+1-9:75'}"},
+		},
+		"two sizes in a comparison": {
+			{flags: "--large-value-size 1MiB" + compared},
+			{flags: "--value-size 256:99+1MiB:1" + compared},
+			{flags: "--value-size 1MiB:0.01+256:0.99" + compared},
+		},
+		"numbers": {
+			{flags: "--rate 1500000 -c 1000 --keys 20000 --op scan --scan-length 1000-2500"},
+			{flags: "--rate 1.5M -c 1k --keys 20k --op scan --scan-length 1k-2.5k"},
+			{file: "fixed: {rate: 1.5M, clients: 1k, keys: 20k, op: scan, scan-length: 1k-2.5k}"},
+		},
+		"lists of numbers": {{flags: "--rate 500,10000"}, {flags: "--rate 0.5k,10k"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			want := spellings[0].meaning(t)
+			for _, s := range spellings[1:] {
+				assert.Equal(t, want, s.meaning(t), s)
+			}
+		})
+	}
+}
+
+func TestMixesKeepTheirNames(t *testing.T) {
+	_, m, err := expandWith(t, "", "--value-size 256,256:9+1KiB:1,256:1+1KiB:1,1:1+2:1+3:1 --op put,insert")
+	require.NoError(t, err)
+	var split []string
+	for _, v := range m.Measured() {
+		if v.Mixed() {
+			split = append(split, v.Name)
+		}
+	}
+	assert.Equal(t, []string{"value-size=256:9+1KiB:1/op=put", "value-size=256:1+1KiB:1/op=put"}, split)
+	assert.Empty(t, m.Skipped)
+}
+
+func TestFilesWithOneVariantGetTheReportOfAPlainLoad(t *testing.T) {
+	file := experimentFile(t, `
+name: prod
+fixed: {topology: simulated, cores: 0, link-delay: 20ms, storage: wal, clients: 8, keys: 4, value-size: '1:1+9:1'}
+metric: fsyncs/op
+measure: {warmup: 100ms, duration: 500ms}`)
+	dir := newRunPath(t)
+	code, alone, stderr := raftbench(t.Context(), "run", file, "--out", dir)
+	require.Equal(t, exitDone, code, stderr)
+	_, twice, _ := raftbench(t.Context(), "report", dir, dir)
+	for _, output := range []string{alone, twice} {
+		assert.NotContains(t, output, "Peak")
+		assert.Regexp(t, `(?s)Latency +p50.*█.*Where a write's time goes.*Fsyncs/op.*small.*large`, output)
+	}
+}
