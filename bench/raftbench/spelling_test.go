@@ -53,6 +53,10 @@ func TestOneLoadGivesOneReportHoweverItIsWritten(t *testing.T) {
 			{builtIn: "quick", flags: "-c 8 --op put --calls unary" + measure},
 			{file: "fixed: {clients: 8}\nmeasure: {warmup: 1s, duration: 2s, repetitions: 2}"},
 		},
+		"a narrowed experiment at a rate": {
+			{flags: "-c 8 --rate 50 --warmup 1s --repetitions 2"},
+			{builtIn: "quick", flags: "-c 8 --rate 50 --warmup 1s --repetitions 2 --op put --calls unary"},
+		},
 		"two sizes": {
 			{flags: "--value-size 1-9 --large-value-size 1MiB --large-value-ratio 0.25"},
 			{flags: "--value-size 1-9:3+1MiB:1"},

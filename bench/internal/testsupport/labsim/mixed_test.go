@@ -26,13 +26,13 @@ func TestMixedLoad(t *testing.T) {
 			name:  "the report has each type",
 			truth: groundTruth{PutDelay: always},
 			args:  rare,
-			want:  `By operation type op ops/s errors p50 p99 max put [\d.]+ 0 2\d\d ms – 2\d\d ms get \d+ 0 \d\d(\.\d)? ms`,
+			want:  `op ops/s errors p50 p99 max put [\d.]+ 0 2\d\d ms – 2\d\d ms get \d+ 0 \d\d(\.\d)? ms`,
 		},
 		{
 			name:  "a fixed rate",
 			truth: groundTruth{PutDelay: always},
 			args:  rare + "--set rate=250",
-			want:  `=> Measured put p99 latency: 2\d\d ms`,
+			want:  `p50 p99 max put [\d.]+ 0 2\d\d ms 2\d\d ms`,
 		},
 		{
 			name:  "a percentile is that of the slowest type",
