@@ -47,6 +47,15 @@ func TestEachPutTakesAnFsyncWithOpenRaftPreset(t *testing.T) {
 	assert.InEpsilon(t, 1/0.010, simulateMetric(t, results.MetricThroughput, load), 0.05)
 }
 
+// With batch-count=1 in a preset, a comparison would call all batching strategies equivalent.
+func TestBatchingFlagTakesEffectWithLibraryPresets(t *testing.T) {
+	const load = " --batching linger --linger 50ms --link-delay 1ms --disk-delay 1ms -c 2 --warmup 100ms -d 500ms"
+	for _, preset := range []string{"etcd", "hashicorp-raft", "openraft-0.9"} {
+		p50 := simulateMetric(t, results.MetricP50, "--preset "+preset+load)
+		assert.Greater(t, p50, float64(50*time.Millisecond), preset)
+	}
+}
+
 // Two appends of 64 entries are in flight for a round trip and an fsync, whatever their size.
 func TestHashicorpPresetCountsEntries(t *testing.T) {
 	testutil.SkipIfShort(t)
@@ -59,7 +68,7 @@ func TestHashicorpPresetCountsEntries(t *testing.T) {
 func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
 	for _, preset := range []string{"etcd", "hashicorp-raft", "openraft-0.9"} {
 		for _, flags := range []string{
-			"--batch-count 1", "--inflight-messages 2,128", "--op get", "--value-size 8MiB -c 2", "--nodes 1",
+			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 8MiB -c 2", "--nodes 1",
 			"--storage memory", "--raft-loop async,serial", "--peer-transport unary --chunk-size 3MiB",
 		} {
 			_, _, err := expandWith(t, "", "--topology simulated --preset "+preset+" "+flags)

@@ -14,8 +14,8 @@ storage: wal
 # raftNode.start in etcdserver/raft.go sends a leader's messages, and then waits in storage.Save.
 raft-loop: blocking
 # Each request is one proposal and one entry: processInternalRaftRequestOnce in
-# etcdserver/v3_server.go. To try any kind of batching, raise batch-count.
-batch-count: 1
+# etcdserver/v3_server.go.
+batching: none
 packing: entry
 # These are maxSizePerMsg and maxInflightMsgs in etcdserver/raft.go.
 append-size: 1MiB

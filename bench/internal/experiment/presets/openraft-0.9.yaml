@@ -16,8 +16,8 @@ storage: wal
 # append_to_log in core/raft_core.rs waits for the flush before the command to replicate runs.
 raft-loop: serial
 # process_raft_msg in that file runs these commands after each request, so each write has its own
-# entry and its own fsync. To try any kind of batching, raise batch-count.
-batch-count: 1
+# entry and its own fsync.
+batching: none
 packing: entry
 # This is max_payload_entries in config/config.rs.
 append-count: 300
