@@ -154,6 +154,7 @@ func TestPresetErrors(t *testing.T) {
 		"keys: 5\n---\nkeys: 6": "found a second YAML document",
 		"keys: 5\nkeys: 6":      "line 2: keys=6 conflicts with keys=5",
 		"keys: 5\nlingr: 1ms":   `line 2: unknown setting "lingr" (did you mean linger?)`,
+		"duration: 3s":          `line 1: "duration" describes the measurement`,
 		"keys: many":            `line 1: keys="many" is not an integer`,
 		"keys:":                 "line 1: keys must have a single value",
 		"keys: {a: 1}":          "line 1: keys must have a single value",

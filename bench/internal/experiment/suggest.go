@@ -33,6 +33,11 @@ func ParseMetric(name string) (key string, err error) {
 // of which name looks like a typo, or else those that share a word with it, as log-retention does
 // with log-limit. As a last resort it lists all settings.
 func unknownSettingError(name string, all []setting.Setting) error {
+	if _, ok := setting.Lookup(new(Measure), name); ok {
+		return fmt.Errorf(`%q describes the measurement, not the system or its load; `+
+			`put it under "measure" in an experiment, or see "run --help" for a flag`, name)
+	}
+
 	var known, related []string
 	words := strings.Split(name, "-")
 	isWordOfName := func(word string) bool { return slices.Contains(words, word) }
