@@ -6,7 +6,7 @@
 #   needs two.
 # - The library sends appends and heartbeats from goroutines of their own, and its followers respond
 #   to heartbeats during an fsync. In raftkv, all of these wait for the Raft loop, so gets beside
-#   puts wait for more fsyncs.
+#   puts wait for more fsyncs, and a leader whose disk stalls is replaced.
 # - The library's pipeline sends only one append for each proposal or CommitTimeout, so it drains a
 #   backlog more slowly.
 # - The library has no limits in bytes. raftkv keeps its batch-size, append-size, inflight-bytes and
