@@ -47,6 +47,7 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 		"codec":          "it encodes every append",
 		"storage":        "it stores every entry",
 		"sync":           "every entry waits for it",
+		"raft-loop":      "it decides what happens during every fsync",
 		"read":           "every read takes the path that it selects",
 	}
 	trivial := []string{setting.Always, results.CounterCommands, "appends_sent", results.CounterReads}
