@@ -204,6 +204,8 @@ type Trial struct {
 	Logs []string `json:"logs,omitempty"`
 	// Hlog is the name of the HdrHistogram log, relative to the run directory.
 	Hlog string `json:"hlog,omitempty"`
+	// Recording is the name of the file with a stretch of the messages, relative to the run directory.
+	Recording string `json:"recording,omitempty"`
 	// Profiles lists the names of the pprof files and execution traces, relative to the run directory.
 	Profiles []string `json:"profiles,omitempty"`
 	// LeaderProfile summarizes the leader's CPU profile. It is set only in [Run.ProfiledTrials],

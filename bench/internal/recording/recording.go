@@ -1,0 +1,102 @@
+// Package recording describes what a cluster and its clients did during a short stretch of one trial, message
+// by message. It stores such a recording in the Trace Event Format, which https://ui.perfetto.dev opens.
+//
+// A recording holds no keys and no values. All its times are offsets from the start of the trial's window.
+package recording
+
+import "time"
+
+// Recording is one stretch of a trial. Each of its lists is sorted by the time at which the items begin.
+type Recording struct {
+	// Start and End bound the stretch. Everything that both began and ended in it is listed, except for what
+	// the nodes in Lost did. An item that crosses a bound may be listed too.
+	Start, End time.Duration
+	// Nodes holds the IDs of all nodes, in ascending order.
+	Nodes []uint64
+	// Lost lists the nodes whose own part is missing or incomplete, as after their process was killed.
+	Lost []uint64
+
+	Messages []Message
+	Writes   []Write
+	Roles    []Role
+	Faults   []Fault
+	Requests []Request
+}
+
+// Message is one gRPC message between two nodes.
+type Message struct {
+	From, To uint64
+	// Sent is when the sender passed the message to gRPC, and Received when the receiver got it from gRPC.
+	// They are equal if only one of them is known.
+	Sent, Received time.Duration
+	// Seen says which of these times are known.
+	Seen Seen
+	// Type is the name of a Raft message, such as "MsgApp", or else TypeResponse.
+	Type string
+	// Bytes is the encoded size.
+	Bytes int
+	// Entries is the number of log entries.
+	Entries int
+	// Chunk counts from 1 to Chunks. Both are 0 if nothing was split, and Chunks also if it is unknown.
+	Chunk, Chunks int
+}
+
+// Some values of [Message.Type].
+const (
+	TypeAppend   = "MsgApp"
+	TypeSnapshot = "MsgSnap"
+	// TypeResponse is the response of a unary RPC.
+	TypeResponse = "response"
+)
+
+// Seen says which ends of a message were recorded.
+type Seen string
+
+// The values of [Seen].
+const (
+	BothEnds Seen = ""
+	// OnlySent means that the message was dropped or still in flight, or that the receiver's part is lost.
+	OnlySent Seen = "only sent"
+	// OnlyReceived means that the message was sent before the stretch, or that the sender's part is lost.
+	OnlyReceived Seen = "only received"
+)
+
+// Write is one write to the WAL of a node, including its fsync.
+type Write struct {
+	Node           uint64
+	Start, End     time.Duration
+	Bytes, Entries int
+}
+
+// Role says that a node has a role from a time on. The first one of a node is the role that it already had.
+type Role struct {
+	Node uint64
+	At   time.Duration
+	// Name is "leader", "follower", "pre-candidate" or "candidate".
+	Name string
+	Term uint64
+}
+
+// Fault is an event that the lab has injected.
+type Fault struct {
+	// Node is 0 if the event applies to no single node.
+	Node uint64
+	At   time.Duration
+	// Action is a verb of the events setting, such as "kill".
+	Action      string
+	Description string
+}
+
+// Request is one operation as its client saw it, including any retries.
+type Request struct {
+	// Client counts from 0. The requests of one client do not overlap.
+	Client int
+	// Start is when the client sent the request, which in an open loop may be later than it was due.
+	Start, End time.Duration
+	// Class is put, get, scan, insert or rmw or, with large values, small-put, large-put and so on.
+	Class string
+	// Bytes is the size of the values that were written or read.
+	Bytes int
+	// Error is the name of a gRPC status code, or empty if the request succeeded.
+	Error string
+}
