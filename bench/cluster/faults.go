@@ -28,13 +28,13 @@ func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, faults
 		}
 	}
 	var err error
-	switch {
-	case n.local != nil:
+	if n.local != nil {
 		err = n.local.SetFaults(peers, faults)
-	case n.DebugAddr != "":
-		err = c.setRemoteFaults(ctx, n, peers, faults)
-	default:
-		err = ErrUnsupported
+	} else {
+		err = c.callLab(n, func(lab labv1.LabClient) error {
+			_, err := lab.SetFaults(ctx, &labv1.SetFaultsRequest{PeerIds: peers, Faults: node.FaultsToProto(faults)})
+			return err
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("set faults on node %d: %w", n.ID, err)
@@ -42,14 +42,16 @@ func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, faults
 	return nil
 }
 
-func (c *Cluster) setRemoteFaults(ctx context.Context, n *Node, peers []uint64, faults transport.Faults) error {
+// callLab connects to the debug port of n for one call. It returns [ErrUnsupported] if n has no such port.
+func (c *Cluster) callLab(n *Node, call func(labv1.LabClient) error) error {
+	if n.DebugAddr == "" {
+		return ErrUnsupported
+	}
 	conn, err := dial.To(n.DebugAddr, c.cfg.Certificate.DialOption(0))
 	if err != nil {
 		return err
 	}
-	req := &labv1.SetFaultsRequest{PeerIds: peers, Faults: node.FaultsToProto(faults)}
-	_, err = labv1.NewLabClient(conn).SetFaults(ctx, req)
-	return errors.Join(err, conn.Close())
+	return errors.Join(call(labv1.NewLabClient(conn)), conn.Close())
 }
 
 // SetFaultsAround replaces the faults on all links from and to n, for example to partition it from
@@ -111,28 +113,18 @@ func (c *Cluster) setLinksFrom(ctx context.Context, n *Node, faultsTo func(peer 
 // [ErrUnsupported] unless n is a raftkv node that runs in this process or has a debug port.
 func (c *Cluster) SetDiskFaults(ctx context.Context, n *Node, faults node.DiskFaults) error {
 	var err error
-	switch {
-	case n.local != nil:
+	if n.local != nil {
 		err = n.local.SetDiskFaults(faults)
-	case n.DebugAddr != "":
-		err = c.setRemoteDiskFaults(ctx, n, faults)
-	default:
-		err = ErrUnsupported
+	} else {
+		err = c.callLab(n, func(lab labv1.LabClient) error {
+			_, err := lab.SetDiskFaults(ctx, &labv1.SetDiskFaultsRequest{DelayNanos: int64(faults.Delay), Stall: faults.Stall})
+			return err
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("set disk faults on node %d: %w", n.ID, err)
 	}
 	return nil
-}
-
-func (c *Cluster) setRemoteDiskFaults(ctx context.Context, n *Node, faults node.DiskFaults) error {
-	conn, err := dial.To(n.DebugAddr, c.cfg.Certificate.DialOption(0))
-	if err != nil {
-		return err
-	}
-	req := &labv1.SetDiskFaultsRequest{DelayNanos: int64(faults.Delay), Stall: faults.Stall}
-	_, err = labv1.NewLabClient(conn).SetDiskFaults(ctx, req)
-	return errors.Join(err, conn.Close())
 }
 
 // Signal sends a signal to every running node that has its own process on this host. Use SIGSTOP

@@ -37,6 +37,7 @@ func startSimulatedNode(network *simnet.Network, cpu *simcpu.CPU, cfg node.Confi
 		PeerDial:       network.Dialer(host),
 		UnsafeNoFsync:  true,
 		WrapDiskWait:   cpu.Block,
+		RecordingClock: cpu.Charge,
 	}
 	if cfg.HTTPAddr != "" {
 		opts.Config.HTTPAddr = host + ":3"

@@ -794,6 +794,786 @@ func (x *UsageResponse) GetAllocatedObjects() uint64 {
 	return 0
 }
 
+type StartRecordingRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When to begin. A time that has passed, such as 0, means now.
+	StartUnixNanos int64 `protobuf:"varint,1,opt,name=start_unix_nanos,json=startUnixNanos,proto3" json:"start_unix_nanos,omitempty"`
+	// The budget, from 1 to 100,000. Each element of a list in Recording is one event.
+	MaxEvents     int64 `protobuf:"varint,2,opt,name=max_events,json=maxEvents,proto3" json:"max_events,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartRecordingRequest) Reset() {
+	*x = StartRecordingRequest{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartRecordingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartRecordingRequest) ProtoMessage() {}
+
+func (x *StartRecordingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartRecordingRequest.ProtoReflect.Descriptor instead.
+func (*StartRecordingRequest) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *StartRecordingRequest) GetStartUnixNanos() int64 {
+	if x != nil {
+		return x.StartUnixNanos
+	}
+	return 0
+}
+
+func (x *StartRecordingRequest) GetMaxEvents() int64 {
+	if x != nil {
+		return x.MaxEvents
+	}
+	return 0
+}
+
+type StartRecordingResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartRecordingResponse) Reset() {
+	*x = StartRecordingResponse{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartRecordingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartRecordingResponse) ProtoMessage() {}
+
+func (x *StartRecordingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartRecordingResponse.ProtoReflect.Descriptor instead.
+func (*StartRecordingResponse) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{14}
+}
+
+type StopRecordingRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StopRecordingRequest) Reset() {
+	*x = StopRecordingRequest{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StopRecordingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StopRecordingRequest) ProtoMessage() {}
+
+func (x *StopRecordingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StopRecordingRequest.ProtoReflect.Descriptor instead.
+func (*StopRecordingRequest) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{15}
+}
+
+type StopRecordingResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if no recording has begun.
+	Recording     *Recording `protobuf:"bytes,1,opt,name=recording,proto3" json:"recording,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StopRecordingResponse) Reset() {
+	*x = StopRecordingResponse{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StopRecordingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StopRecordingResponse) ProtoMessage() {}
+
+func (x *StopRecordingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StopRecordingResponse.ProtoReflect.Descriptor instead.
+func (*StopRecordingResponse) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *StopRecordingResponse) GetRecording() *Recording {
+	if x != nil {
+		return x.Recording
+	}
+	return nil
+}
+
+// Recording is what one node did during a stretch of time. Each list is ordered by time.
+//
+// It has no keys or values. It also leaves out forwarded requests, which use the client port,
+// and the upkeep of connections: handshakes, fillers and the acknowledgments on a Channel.
+type Recording struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All events that began between these two times are included.
+	StartUnixNanos int64 `protobuf:"varint,1,opt,name=start_unix_nanos,json=startUnixNanos,proto3" json:"start_unix_nanos,omitempty"`
+	EndUnixNanos   int64 `protobuf:"varint,2,opt,name=end_unix_nanos,json=endUnixNanos,proto3" json:"end_unix_nanos,omitempty"`
+	// Whether the recording ended because its budget was used.
+	Full      bool               `protobuf:"varint,3,opt,name=full,proto3" json:"full,omitempty"`
+	Sent      []*SentMessage     `protobuf:"bytes,4,rep,name=sent,proto3" json:"sent,omitempty"`
+	Received  []*ReceivedMessage `protobuf:"bytes,5,rep,name=received,proto3" json:"received,omitempty"`
+	WalWrites []*WalWrite        `protobuf:"bytes,6,rep,name=wal_writes,json=walWrites,proto3" json:"wal_writes,omitempty"`
+	// The first element is the role at the start.
+	Roles         []*RoleChange `protobuf:"bytes,7,rep,name=roles,proto3" json:"roles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recording) Reset() {
+	*x = Recording{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recording) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recording) ProtoMessage() {}
+
+func (x *Recording) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recording.ProtoReflect.Descriptor instead.
+func (*Recording) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Recording) GetStartUnixNanos() int64 {
+	if x != nil {
+		return x.StartUnixNanos
+	}
+	return 0
+}
+
+func (x *Recording) GetEndUnixNanos() int64 {
+	if x != nil {
+		return x.EndUnixNanos
+	}
+	return 0
+}
+
+func (x *Recording) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+func (x *Recording) GetSent() []*SentMessage {
+	if x != nil {
+		return x.Sent
+	}
+	return nil
+}
+
+func (x *Recording) GetReceived() []*ReceivedMessage {
+	if x != nil {
+		return x.Received
+	}
+	return nil
+}
+
+func (x *Recording) GetWalWrites() []*WalWrite {
+	if x != nil {
+		return x.WalWrites
+	}
+	return nil
+}
+
+func (x *Recording) GetRoles() []*RoleChange {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+// MessageId is the same in the recordings of a message's sender and receiver. Its fields
+// together are unique, also across reconnects and restarts.
+type MessageId struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	From  uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To    uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	// The epoch of the connection or snapshot transfer, which the node that opened it chose.
+	Epoch uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// Counts from 1 in each epoch and direction. A FrameAck has the number of its request.
+	Sequence uint64 `protobuf:"varint,4,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// Whether the message goes to the node that opened the connection.
+	Response      bool `protobuf:"varint,5,opt,name=response,proto3" json:"response,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessageId) Reset() {
+	*x = MessageId{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessageId) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessageId) ProtoMessage() {}
+
+func (x *MessageId) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessageId.ProtoReflect.Descriptor instead.
+func (*MessageId) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *MessageId) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *MessageId) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *MessageId) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *MessageId) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *MessageId) GetResponse() bool {
+	if x != nil {
+		return x.Response
+	}
+	return false
+}
+
+// SentMessage is one gRPC message to a peer, after any merging and splitting.
+type SentMessage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When it was passed to gRPC. It may then have waited for flow control and for the link.
+	UnixNanos int64      `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	Id        *MessageId `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// A raftpb.MessageType, such as MsgApp, or FrameAck for the response of a unary RPC. A
+	// snapshot transfer consists of the types MsgSnap, SnapshotChunk and SnapshotAck.
+	Type string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
+	// Encoded size before compression.
+	Bytes uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// These three are fields of the Raft message. A MsgAppResp acknowledges or rejects the
+	// index, and a MsgSnap has the index of its snapshot.
+	Term     uint64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	Index    uint64 `protobuf:"varint,6,opt,name=index,proto3" json:"index,omitempty"`
+	Rejected bool   `protobuf:"varint,7,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	// The log entries that it carries. Each fragment of an entry names that entry, but only
+	// the last one counts its writes.
+	Entries *Entries `protobuf:"bytes,8,opt,name=entries,proto3" json:"entries,omitempty"`
+	// Which chunk of how many this is, from 1, if the transport has split an append or a
+	// snapshot; otherwise both are 0. A snapshot is streamed, so only the last chunk of a
+	// transfer has the total.
+	Chunk  uint32 `protobuf:"varint,9,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	Chunks uint32 `protobuf:"varint,10,opt,name=chunks,proto3" json:"chunks,omitempty"`
+	// An injected fault dropped it before it was queued, so its ID has no epoch or sequence.
+	Dropped       bool `protobuf:"varint,11,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SentMessage) Reset() {
+	*x = SentMessage{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SentMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SentMessage) ProtoMessage() {}
+
+func (x *SentMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SentMessage.ProtoReflect.Descriptor instead.
+func (*SentMessage) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *SentMessage) GetUnixNanos() int64 {
+	if x != nil {
+		return x.UnixNanos
+	}
+	return 0
+}
+
+func (x *SentMessage) GetId() *MessageId {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *SentMessage) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *SentMessage) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *SentMessage) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *SentMessage) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *SentMessage) GetRejected() bool {
+	if x != nil {
+		return x.Rejected
+	}
+	return false
+}
+
+func (x *SentMessage) GetEntries() *Entries {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *SentMessage) GetChunk() uint32 {
+	if x != nil {
+		return x.Chunk
+	}
+	return 0
+}
+
+func (x *SentMessage) GetChunks() uint32 {
+	if x != nil {
+		return x.Chunks
+	}
+	return 0
+}
+
+func (x *SentMessage) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
+}
+
+// ReceivedMessage says when gRPC delivered a whole message.
+type ReceivedMessage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	UnixNanos     int64                  `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	Id            *MessageId             `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReceivedMessage) Reset() {
+	*x = ReceivedMessage{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReceivedMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReceivedMessage) ProtoMessage() {}
+
+func (x *ReceivedMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReceivedMessage.ProtoReflect.Descriptor instead.
+func (*ReceivedMessage) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ReceivedMessage) GetUnixNanos() int64 {
+	if x != nil {
+		return x.UnixNanos
+	}
+	return 0
+}
+
+func (x *ReceivedMessage) GetId() *MessageId {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+// Entries summarizes the log entries of a message or of a write to the WAL.
+type Entries struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Count      uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	FirstIndex uint64                 `protobuf:"varint,2,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
+	LastIndex  uint64                 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	// Number of commands in them. A paced write counts with its last chunk.
+	Writes uint32 `protobuf:"varint,4,opt,name=writes,proto3" json:"writes,omitempty"`
+	// Number of entries that are chunks of a write (chunking=paced).
+	PacedCount uint32 `protobuf:"varint,5,opt,name=paced_count,json=pacedCount,proto3" json:"paced_count,omitempty"`
+	// Which chunk of how many of its write the first of those is, from 1. Both are 0 if a node
+	// with another chunk-size has cut the write.
+	PacedChunk    uint32 `protobuf:"varint,6,opt,name=paced_chunk,json=pacedChunk,proto3" json:"paced_chunk,omitempty"`
+	PacedChunks   uint32 `protobuf:"varint,7,opt,name=paced_chunks,json=pacedChunks,proto3" json:"paced_chunks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Entries) Reset() {
+	*x = Entries{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Entries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Entries) ProtoMessage() {}
+
+func (x *Entries) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Entries.ProtoReflect.Descriptor instead.
+func (*Entries) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Entries) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Entries) GetFirstIndex() uint64 {
+	if x != nil {
+		return x.FirstIndex
+	}
+	return 0
+}
+
+func (x *Entries) GetLastIndex() uint64 {
+	if x != nil {
+		return x.LastIndex
+	}
+	return 0
+}
+
+func (x *Entries) GetWrites() uint32 {
+	if x != nil {
+		return x.Writes
+	}
+	return 0
+}
+
+func (x *Entries) GetPacedCount() uint32 {
+	if x != nil {
+		return x.PacedCount
+	}
+	return 0
+}
+
+func (x *Entries) GetPacedChunk() uint32 {
+	if x != nil {
+		return x.PacedChunk
+	}
+	return 0
+}
+
+func (x *Entries) GetPacedChunks() uint32 {
+	if x != nil {
+		return x.PacedChunks
+	}
+	return 0
+}
+
+// WalWrite is one write to the WAL, including its fsync.
+type WalWrite struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	StartUnixNanos int64                  `protobuf:"varint,1,opt,name=start_unix_nanos,json=startUnixNanos,proto3" json:"start_unix_nanos,omitempty"`
+	// 0 if the write failed or has not finished, as on a stalled disk.
+	EndUnixNanos int64 `protobuf:"varint,2,opt,name=end_unix_nanos,json=endUnixNanos,proto3" json:"end_unix_nanos,omitempty"`
+	// Whether it has completed an fsync. A write of only the commit index needs none.
+	Synced bool `protobuf:"varint,3,opt,name=synced,proto3" json:"synced,omitempty"`
+	// Size of the entries' data.
+	Bytes         uint64   `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Entries       *Entries `protobuf:"bytes,5,opt,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WalWrite) Reset() {
+	*x = WalWrite{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WalWrite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WalWrite) ProtoMessage() {}
+
+func (x *WalWrite) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WalWrite.ProtoReflect.Descriptor instead.
+func (*WalWrite) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *WalWrite) GetStartUnixNanos() int64 {
+	if x != nil {
+		return x.StartUnixNanos
+	}
+	return 0
+}
+
+func (x *WalWrite) GetEndUnixNanos() int64 {
+	if x != nil {
+		return x.EndUnixNanos
+	}
+	return 0
+}
+
+func (x *WalWrite) GetSynced() bool {
+	if x != nil {
+		return x.Synced
+	}
+	return false
+}
+
+func (x *WalWrite) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *WalWrite) GetEntries() *Entries {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+// RoleChange is a change of the node's role or term.
+type RoleChange struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	UnixNanos int64                  `protobuf:"varint,1,opt,name=unix_nanos,json=unixNanos,proto3" json:"unix_nanos,omitempty"`
+	// follower, pre-candidate, candidate or leader. A learner is a follower.
+	Role          string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	Term          uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoleChange) Reset() {
+	*x = RoleChange{}
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoleChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoleChange) ProtoMessage() {}
+
+func (x *RoleChange) ProtoReflect() protoreflect.Message {
+	mi := &file_raftlab_lab_v1_lab_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoleChange.ProtoReflect.Descriptor instead.
+func (*RoleChange) Descriptor() ([]byte, []int) {
+	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *RoleChange) GetUnixNanos() int64 {
+	if x != nil {
+		return x.UnixNanos
+	}
+	return 0
+}
+
+func (x *RoleChange) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *RoleChange) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 var File_raftlab_lab_v1_lab_proto protoreflect.FileDescriptor
 
 const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
@@ -848,12 +1628,79 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\x0epeak_rss_bytes\x18\x03 \x01(\x04R\fpeakRssBytes\x12&\n" +
 	"\x0fheap_live_bytes\x18\x04 \x01(\x04R\rheapLiveBytes\x12'\n" +
 	"\x0fallocated_bytes\x18\x05 \x01(\x04R\x0eallocatedBytes\x12+\n" +
-	"\x11allocated_objects\x18\x06 \x01(\x04R\x10allocatedObjects2\xc4\x02\n" +
+	"\x11allocated_objects\x18\x06 \x01(\x04R\x10allocatedObjects\"`\n" +
+	"\x15StartRecordingRequest\x12(\n" +
+	"\x10start_unix_nanos\x18\x01 \x01(\x03R\x0estartUnixNanos\x12\x1d\n" +
+	"\n" +
+	"max_events\x18\x02 \x01(\x03R\tmaxEvents\"\x18\n" +
+	"\x16StartRecordingResponse\"\x16\n" +
+	"\x14StopRecordingRequest\"P\n" +
+	"\x15StopRecordingResponse\x127\n" +
+	"\trecording\x18\x01 \x01(\v2\x19.raftlab.lab.v1.RecordingR\trecording\"\xc8\x02\n" +
+	"\tRecording\x12(\n" +
+	"\x10start_unix_nanos\x18\x01 \x01(\x03R\x0estartUnixNanos\x12$\n" +
+	"\x0eend_unix_nanos\x18\x02 \x01(\x03R\fendUnixNanos\x12\x12\n" +
+	"\x04full\x18\x03 \x01(\bR\x04full\x12/\n" +
+	"\x04sent\x18\x04 \x03(\v2\x1b.raftlab.lab.v1.SentMessageR\x04sent\x12;\n" +
+	"\breceived\x18\x05 \x03(\v2\x1f.raftlab.lab.v1.ReceivedMessageR\breceived\x127\n" +
+	"\n" +
+	"wal_writes\x18\x06 \x03(\v2\x18.raftlab.lab.v1.WalWriteR\twalWrites\x120\n" +
+	"\x05roles\x18\a \x03(\v2\x1a.raftlab.lab.v1.RoleChangeR\x05roles\"}\n" +
+	"\tMessageId\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1a\n" +
+	"\bsequence\x18\x04 \x01(\x04R\bsequence\x12\x1a\n" +
+	"\bresponse\x18\x05 \x01(\bR\bresponse\"\xc2\x02\n" +
+	"\vSentMessage\x12\x1d\n" +
+	"\n" +
+	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12)\n" +
+	"\x02id\x18\x02 \x01(\v2\x19.raftlab.lab.v1.MessageIdR\x02id\x12\x12\n" +
+	"\x04type\x18\x03 \x01(\tR\x04type\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x12\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\x12\x1a\n" +
+	"\brejected\x18\a \x01(\bR\brejected\x121\n" +
+	"\aentries\x18\b \x01(\v2\x17.raftlab.lab.v1.EntriesR\aentries\x12\x14\n" +
+	"\x05chunk\x18\t \x01(\rR\x05chunk\x12\x16\n" +
+	"\x06chunks\x18\n" +
+	" \x01(\rR\x06chunks\x12\x18\n" +
+	"\adropped\x18\v \x01(\bR\adropped\"[\n" +
+	"\x0fReceivedMessage\x12\x1d\n" +
+	"\n" +
+	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12)\n" +
+	"\x02id\x18\x02 \x01(\v2\x19.raftlab.lab.v1.MessageIdR\x02id\"\xdc\x01\n" +
+	"\aEntries\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\x1f\n" +
+	"\vfirst_index\x18\x02 \x01(\x04R\n" +
+	"firstIndex\x12\x1d\n" +
+	"\n" +
+	"last_index\x18\x03 \x01(\x04R\tlastIndex\x12\x16\n" +
+	"\x06writes\x18\x04 \x01(\rR\x06writes\x12\x1f\n" +
+	"\vpaced_count\x18\x05 \x01(\rR\n" +
+	"pacedCount\x12\x1f\n" +
+	"\vpaced_chunk\x18\x06 \x01(\rR\n" +
+	"pacedChunk\x12!\n" +
+	"\fpaced_chunks\x18\a \x01(\rR\vpacedChunks\"\xbb\x01\n" +
+	"\bWalWrite\x12(\n" +
+	"\x10start_unix_nanos\x18\x01 \x01(\x03R\x0estartUnixNanos\x12$\n" +
+	"\x0eend_unix_nanos\x18\x02 \x01(\x03R\fendUnixNanos\x12\x16\n" +
+	"\x06synced\x18\x03 \x01(\bR\x06synced\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x121\n" +
+	"\aentries\x18\x05 \x01(\v2\x17.raftlab.lab.v1.EntriesR\aentries\"S\n" +
+	"\n" +
+	"RoleChange\x12\x1d\n" +
+	"\n" +
+	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x12\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term2\x83\x04\n" +
 	"\x03Lab\x12D\n" +
 	"\x05Usage\x12\x1c.raftlab.lab.v1.UsageRequest\x1a\x1d.raftlab.lab.v1.UsageResponse\x12P\n" +
 	"\tSetFaults\x12 .raftlab.lab.v1.SetFaultsRequest\x1a!.raftlab.lab.v1.SetFaultsResponse\x12\\\n" +
 	"\rSetDiskFaults\x12$.raftlab.lab.v1.SetDiskFaultsRequest\x1a%.raftlab.lab.v1.SetDiskFaultsResponse\x12G\n" +
-	"\x06Stages\x12\x1d.raftlab.lab.v1.StagesRequest\x1a\x1e.raftlab.lab.v1.StagesResponse2S\n" +
+	"\x06Stages\x12\x1d.raftlab.lab.v1.StagesRequest\x1a\x1e.raftlab.lab.v1.StagesResponse\x12_\n" +
+	"\x0eStartRecording\x12%.raftlab.lab.v1.StartRecordingRequest\x1a&.raftlab.lab.v1.StartRecordingResponse\x12\\\n" +
+	"\rStopRecording\x12$.raftlab.lab.v1.StopRecordingRequest\x1a%.raftlab.lab.v1.StopRecordingResponse2S\n" +
 	"\tGenerator\x12F\n" +
 	"\x05Drive\x12\x1c.raftlab.lab.v1.DriveRequest\x1a\x1d.raftlab.lab.v1.DriveResponse0\x01B$Z\"raftlab/proto/raftlab/lab/v1;labv1b\x06proto3"
 
@@ -869,41 +1716,65 @@ func file_raftlab_lab_v1_lab_proto_rawDescGZIP() []byte {
 	return file_raftlab_lab_v1_lab_proto_rawDescData
 }
 
-var file_raftlab_lab_v1_lab_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_raftlab_lab_v1_lab_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_raftlab_lab_v1_lab_proto_goTypes = []any{
-	(*DriveRequest)(nil),          // 0: raftlab.lab.v1.DriveRequest
-	(*DriveResponse)(nil),         // 1: raftlab.lab.v1.DriveResponse
-	(*Faults)(nil),                // 2: raftlab.lab.v1.Faults
-	(*SetFaultsRequest)(nil),      // 3: raftlab.lab.v1.SetFaultsRequest
-	(*SetFaultsResponse)(nil),     // 4: raftlab.lab.v1.SetFaultsResponse
-	(*SetDiskFaultsRequest)(nil),  // 5: raftlab.lab.v1.SetDiskFaultsRequest
-	(*SetDiskFaultsResponse)(nil), // 6: raftlab.lab.v1.SetDiskFaultsResponse
-	(*StagesRequest)(nil),         // 7: raftlab.lab.v1.StagesRequest
-	(*StagesResponse)(nil),        // 8: raftlab.lab.v1.StagesResponse
-	(*Histogram)(nil),             // 9: raftlab.lab.v1.Histogram
-	(*Bucket)(nil),                // 10: raftlab.lab.v1.Bucket
-	(*UsageRequest)(nil),          // 11: raftlab.lab.v1.UsageRequest
-	(*UsageResponse)(nil),         // 12: raftlab.lab.v1.UsageResponse
+	(*DriveRequest)(nil),           // 0: raftlab.lab.v1.DriveRequest
+	(*DriveResponse)(nil),          // 1: raftlab.lab.v1.DriveResponse
+	(*Faults)(nil),                 // 2: raftlab.lab.v1.Faults
+	(*SetFaultsRequest)(nil),       // 3: raftlab.lab.v1.SetFaultsRequest
+	(*SetFaultsResponse)(nil),      // 4: raftlab.lab.v1.SetFaultsResponse
+	(*SetDiskFaultsRequest)(nil),   // 5: raftlab.lab.v1.SetDiskFaultsRequest
+	(*SetDiskFaultsResponse)(nil),  // 6: raftlab.lab.v1.SetDiskFaultsResponse
+	(*StagesRequest)(nil),          // 7: raftlab.lab.v1.StagesRequest
+	(*StagesResponse)(nil),         // 8: raftlab.lab.v1.StagesResponse
+	(*Histogram)(nil),              // 9: raftlab.lab.v1.Histogram
+	(*Bucket)(nil),                 // 10: raftlab.lab.v1.Bucket
+	(*UsageRequest)(nil),           // 11: raftlab.lab.v1.UsageRequest
+	(*UsageResponse)(nil),          // 12: raftlab.lab.v1.UsageResponse
+	(*StartRecordingRequest)(nil),  // 13: raftlab.lab.v1.StartRecordingRequest
+	(*StartRecordingResponse)(nil), // 14: raftlab.lab.v1.StartRecordingResponse
+	(*StopRecordingRequest)(nil),   // 15: raftlab.lab.v1.StopRecordingRequest
+	(*StopRecordingResponse)(nil),  // 16: raftlab.lab.v1.StopRecordingResponse
+	(*Recording)(nil),              // 17: raftlab.lab.v1.Recording
+	(*MessageId)(nil),              // 18: raftlab.lab.v1.MessageId
+	(*SentMessage)(nil),            // 19: raftlab.lab.v1.SentMessage
+	(*ReceivedMessage)(nil),        // 20: raftlab.lab.v1.ReceivedMessage
+	(*Entries)(nil),                // 21: raftlab.lab.v1.Entries
+	(*WalWrite)(nil),               // 22: raftlab.lab.v1.WalWrite
+	(*RoleChange)(nil),             // 23: raftlab.lab.v1.RoleChange
 }
 var file_raftlab_lab_v1_lab_proto_depIdxs = []int32{
 	2,  // 0: raftlab.lab.v1.SetFaultsRequest.faults:type_name -> raftlab.lab.v1.Faults
 	9,  // 1: raftlab.lab.v1.StagesResponse.histograms:type_name -> raftlab.lab.v1.Histogram
 	10, // 2: raftlab.lab.v1.Histogram.buckets:type_name -> raftlab.lab.v1.Bucket
-	11, // 3: raftlab.lab.v1.Lab.Usage:input_type -> raftlab.lab.v1.UsageRequest
-	3,  // 4: raftlab.lab.v1.Lab.SetFaults:input_type -> raftlab.lab.v1.SetFaultsRequest
-	5,  // 5: raftlab.lab.v1.Lab.SetDiskFaults:input_type -> raftlab.lab.v1.SetDiskFaultsRequest
-	7,  // 6: raftlab.lab.v1.Lab.Stages:input_type -> raftlab.lab.v1.StagesRequest
-	0,  // 7: raftlab.lab.v1.Generator.Drive:input_type -> raftlab.lab.v1.DriveRequest
-	12, // 8: raftlab.lab.v1.Lab.Usage:output_type -> raftlab.lab.v1.UsageResponse
-	4,  // 9: raftlab.lab.v1.Lab.SetFaults:output_type -> raftlab.lab.v1.SetFaultsResponse
-	6,  // 10: raftlab.lab.v1.Lab.SetDiskFaults:output_type -> raftlab.lab.v1.SetDiskFaultsResponse
-	8,  // 11: raftlab.lab.v1.Lab.Stages:output_type -> raftlab.lab.v1.StagesResponse
-	1,  // 12: raftlab.lab.v1.Generator.Drive:output_type -> raftlab.lab.v1.DriveResponse
-	8,  // [8:13] is the sub-list for method output_type
-	3,  // [3:8] is the sub-list for method input_type
-	3,  // [3:3] is the sub-list for extension type_name
-	3,  // [3:3] is the sub-list for extension extendee
-	0,  // [0:3] is the sub-list for field type_name
+	17, // 3: raftlab.lab.v1.StopRecordingResponse.recording:type_name -> raftlab.lab.v1.Recording
+	19, // 4: raftlab.lab.v1.Recording.sent:type_name -> raftlab.lab.v1.SentMessage
+	20, // 5: raftlab.lab.v1.Recording.received:type_name -> raftlab.lab.v1.ReceivedMessage
+	22, // 6: raftlab.lab.v1.Recording.wal_writes:type_name -> raftlab.lab.v1.WalWrite
+	23, // 7: raftlab.lab.v1.Recording.roles:type_name -> raftlab.lab.v1.RoleChange
+	18, // 8: raftlab.lab.v1.SentMessage.id:type_name -> raftlab.lab.v1.MessageId
+	21, // 9: raftlab.lab.v1.SentMessage.entries:type_name -> raftlab.lab.v1.Entries
+	18, // 10: raftlab.lab.v1.ReceivedMessage.id:type_name -> raftlab.lab.v1.MessageId
+	21, // 11: raftlab.lab.v1.WalWrite.entries:type_name -> raftlab.lab.v1.Entries
+	11, // 12: raftlab.lab.v1.Lab.Usage:input_type -> raftlab.lab.v1.UsageRequest
+	3,  // 13: raftlab.lab.v1.Lab.SetFaults:input_type -> raftlab.lab.v1.SetFaultsRequest
+	5,  // 14: raftlab.lab.v1.Lab.SetDiskFaults:input_type -> raftlab.lab.v1.SetDiskFaultsRequest
+	7,  // 15: raftlab.lab.v1.Lab.Stages:input_type -> raftlab.lab.v1.StagesRequest
+	13, // 16: raftlab.lab.v1.Lab.StartRecording:input_type -> raftlab.lab.v1.StartRecordingRequest
+	15, // 17: raftlab.lab.v1.Lab.StopRecording:input_type -> raftlab.lab.v1.StopRecordingRequest
+	0,  // 18: raftlab.lab.v1.Generator.Drive:input_type -> raftlab.lab.v1.DriveRequest
+	12, // 19: raftlab.lab.v1.Lab.Usage:output_type -> raftlab.lab.v1.UsageResponse
+	4,  // 20: raftlab.lab.v1.Lab.SetFaults:output_type -> raftlab.lab.v1.SetFaultsResponse
+	6,  // 21: raftlab.lab.v1.Lab.SetDiskFaults:output_type -> raftlab.lab.v1.SetDiskFaultsResponse
+	8,  // 22: raftlab.lab.v1.Lab.Stages:output_type -> raftlab.lab.v1.StagesResponse
+	14, // 23: raftlab.lab.v1.Lab.StartRecording:output_type -> raftlab.lab.v1.StartRecordingResponse
+	16, // 24: raftlab.lab.v1.Lab.StopRecording:output_type -> raftlab.lab.v1.StopRecordingResponse
+	1,  // 25: raftlab.lab.v1.Generator.Drive:output_type -> raftlab.lab.v1.DriveResponse
+	19, // [19:26] is the sub-list for method output_type
+	12, // [12:19] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_raftlab_lab_v1_lab_proto_init() }
@@ -921,7 +1792,7 @@ func file_raftlab_lab_v1_lab_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftlab_lab_v1_lab_proto_rawDesc), len(file_raftlab_lab_v1_lab_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

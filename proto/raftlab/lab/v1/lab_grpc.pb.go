@@ -21,10 +21,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Lab_Usage_FullMethodName         = "/raftlab.lab.v1.Lab/Usage"
-	Lab_SetFaults_FullMethodName     = "/raftlab.lab.v1.Lab/SetFaults"
-	Lab_SetDiskFaults_FullMethodName = "/raftlab.lab.v1.Lab/SetDiskFaults"
-	Lab_Stages_FullMethodName        = "/raftlab.lab.v1.Lab/Stages"
+	Lab_Usage_FullMethodName          = "/raftlab.lab.v1.Lab/Usage"
+	Lab_SetFaults_FullMethodName      = "/raftlab.lab.v1.Lab/SetFaults"
+	Lab_SetDiskFaults_FullMethodName  = "/raftlab.lab.v1.Lab/SetDiskFaults"
+	Lab_Stages_FullMethodName         = "/raftlab.lab.v1.Lab/Stages"
+	Lab_StartRecording_FullMethodName = "/raftlab.lab.v1.Lab/StartRecording"
+	Lab_StopRecording_FullMethodName  = "/raftlab.lab.v1.Lab/StopRecording"
 )
 
 // LabClient is the client API for Lab service.
@@ -44,6 +46,11 @@ type LabClient interface {
 	SetDiskFaults(ctx context.Context, in *SetDiskFaultsRequest, opts ...grpc.CallOption) (*SetDiskFaultsResponse, error)
 	// Stages returns the node's histograms, including the latency of each stage of a write.
 	Stages(ctx context.Context, in *StagesRequest, opts ...grpc.CallOption) (*StagesResponse, error)
+	// StartRecording makes the node record its part of a sequence diagram, and discards any
+	// earlier recording. It fails with INVALID_ARGUMENT if max_events is out of range.
+	StartRecording(ctx context.Context, in *StartRecordingRequest, opts ...grpc.CallOption) (*StartRecordingResponse, error)
+	// StopRecording ends the recording, returns it and releases its memory.
+	StopRecording(ctx context.Context, in *StopRecordingRequest, opts ...grpc.CallOption) (*StopRecordingResponse, error)
 }
 
 type labClient struct {
@@ -94,6 +101,26 @@ func (c *labClient) Stages(ctx context.Context, in *StagesRequest, opts ...grpc.
 	return out, nil
 }
 
+func (c *labClient) StartRecording(ctx context.Context, in *StartRecordingRequest, opts ...grpc.CallOption) (*StartRecordingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StartRecordingResponse)
+	err := c.cc.Invoke(ctx, Lab_StartRecording_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *labClient) StopRecording(ctx context.Context, in *StopRecordingRequest, opts ...grpc.CallOption) (*StopRecordingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StopRecordingResponse)
+	err := c.cc.Invoke(ctx, Lab_StopRecording_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // LabServer is the server API for Lab service.
 // All implementations must embed UnimplementedLabServer
 // for forward compatibility.
@@ -111,6 +138,11 @@ type LabServer interface {
 	SetDiskFaults(context.Context, *SetDiskFaultsRequest) (*SetDiskFaultsResponse, error)
 	// Stages returns the node's histograms, including the latency of each stage of a write.
 	Stages(context.Context, *StagesRequest) (*StagesResponse, error)
+	// StartRecording makes the node record its part of a sequence diagram, and discards any
+	// earlier recording. It fails with INVALID_ARGUMENT if max_events is out of range.
+	StartRecording(context.Context, *StartRecordingRequest) (*StartRecordingResponse, error)
+	// StopRecording ends the recording, returns it and releases its memory.
+	StopRecording(context.Context, *StopRecordingRequest) (*StopRecordingResponse, error)
 	mustEmbedUnimplementedLabServer()
 }
 
@@ -132,6 +164,12 @@ func (UnimplementedLabServer) SetDiskFaults(context.Context, *SetDiskFaultsReque
 }
 func (UnimplementedLabServer) Stages(context.Context, *StagesRequest) (*StagesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Stages not implemented")
+}
+func (UnimplementedLabServer) StartRecording(context.Context, *StartRecordingRequest) (*StartRecordingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StartRecording not implemented")
+}
+func (UnimplementedLabServer) StopRecording(context.Context, *StopRecordingRequest) (*StopRecordingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StopRecording not implemented")
 }
 func (UnimplementedLabServer) mustEmbedUnimplementedLabServer() {}
 func (UnimplementedLabServer) testEmbeddedByValue()             {}
@@ -226,6 +264,42 @@ func _Lab_Stages_Handler(srv interface{}, ctx context.Context, dec func(interfac
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Lab_StartRecording_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StartRecordingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LabServer).StartRecording(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Lab_StartRecording_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LabServer).StartRecording(ctx, req.(*StartRecordingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Lab_StopRecording_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StopRecordingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LabServer).StopRecording(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Lab_StopRecording_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LabServer).StopRecording(ctx, req.(*StopRecordingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Lab_ServiceDesc is the grpc.ServiceDesc for Lab service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -248,6 +322,14 @@ var Lab_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Stages",
 			Handler:    _Lab_Stages_Handler,
+		},
+		{
+			MethodName: "StartRecording",
+			Handler:    _Lab_StartRecording_Handler,
+		},
+		{
+			MethodName: "StopRecording",
+			Handler:    _Lab_StopRecording_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
