@@ -103,6 +103,8 @@ type Config struct {
 	MaxCompletions int
 	// SampledKeys is the maximum number of Recording.Histories. Each history takes 56 KB.
 	SampledKeys int
+	// Requests, if not nil, receives single operations of Run or of a Pool.
+	Requests *RequestLog `json:"-"`
 
 	// DrainTimeout limits the wait for operations that are in flight when the window ends. In a
 	// closed loop, Run restarts it with each response. The default is ten seconds.

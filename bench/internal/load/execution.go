@@ -311,6 +311,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			e.classTimes.end(op.class(), end, e.cfg.bytesOf(op, &result))
 		}
 		e.growth.endOperation(end, result.Err)
+		e.logRequest(client, op, &result, start, end)
 		e.complete(client, op.class(), due, start, end, result.Err)
 		if result.Err != nil {
 			if e.pacer != nil && start >= e.windowEnd() && e.stopped.Load() && e.recovered.Load() {

@@ -97,6 +97,7 @@ func (e *execution) probe(ctx context.Context, client int, sender Sender, work *
 		}
 		start := e.now()
 		result, end := e.perform(ctx, client, sender, work, start)
+		e.logRequest(client, &work.op, &result, start, end)
 		e.complete(client, class, start, start, end, result.Err)
 		if result.Err != nil && timer.Sleep(ctx, probeInterval) != nil {
 			return

@@ -1,0 +1,76 @@
+package load
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Request is one operation as its client saw it.
+type Request struct {
+	Client     int
+	Start, End time.Time
+	// Class is the tag that the operation has in an HdrHistogram log, such as "small-put".
+	Class string
+	// Bytes is the size of its values.
+	Bytes int
+	// Error is the name of a gRPC status code, or empty if the operation succeeded.
+	Error string
+}
+
+// RequestLog keeps the operations of a load that complete after [RequestLog.Start], up to a budget. Those
+// that are in flight when the budget runs out are kept too, or else the slowest would be missing. The zero
+// value is ready to use, and it is safe for concurrent use.
+type RequestLog struct {
+	isStarted atomic.Bool
+	fullAt    atomic.Pointer[time.Time]
+
+	mu       sync.Mutex
+	budget   int
+	requests []Request
+}
+
+// Start begins to keep operations. It must be called at most once.
+func (l *RequestLog) Start(budget int) {
+	l.budget = budget
+	l.isStarted.Store(true)
+}
+
+// Requests returns the operations so far, and the time at which the budget ran out, which is zero if it has not.
+func (l *RequestLog) Requests() (requests []Request, fullAt time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if at := l.fullAt.Load(); at != nil {
+		fullAt = *at
+	}
+	return l.requests, fullAt
+}
+
+// logRequest adds an operation that has ended to Config.Requests, if that wants it.
+func (e *execution) logRequest(client int, op *Op, result *Result, start, end time.Duration) {
+	l := e.cfg.Requests
+	if l == nil || !l.isStarted.Load() {
+		return
+	}
+	if fullAt := l.fullAt.Load(); fullAt != nil && start > fullAt.Sub(e.base) {
+		return
+	}
+	r := Request{
+		Client: client,
+		Start:  e.base.Add(start),
+		End:    e.base.Add(end),
+		Class:  e.cfg.classTags()[op.class()],
+		Bytes:  int(e.cfg.bytesOf(op, result)),
+	}
+	if result.Err != nil {
+		r.Error = errorCode(result.Err).String()
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.requests = append(l.requests, r)
+	if len(l.requests) == l.budget {
+		fullAt := r.End
+		l.fullAt.Store(&fullAt)
+	}
+}
