@@ -18,22 +18,21 @@ type Request struct {
 	Error string
 }
 
-// RequestLog keeps the operations of a load that complete after [RequestLog.Start], up to a budget. Those
+// RequestLog keeps the operations of a load that complete after a given time, up to a budget. Those
 // that are in flight when the budget runs out are kept too, or else the slowest would be missing. The zero
 // value is ready to use, and it is safe for concurrent use.
 type RequestLog struct {
-	isStarted atomic.Bool
-	fullAt    atomic.Pointer[time.Time]
+	from, fullAt atomic.Pointer[time.Time] // nil before Start, and while there is room
 
 	mu       sync.Mutex
 	budget   int
 	requests []Request
 }
 
-// Start begins to keep operations. It must be called at most once.
-func (l *RequestLog) Start(budget int) {
+// Start sets the time and the budget. It must be called at most once.
+func (l *RequestLog) Start(from time.Time, budget int) {
 	l.budget = budget
-	l.isStarted.Store(true)
+	l.from.Store(&from)
 }
 
 // Requests returns the operations so far, and the time at which the budget ran out, which is zero if it has not.
@@ -49,7 +48,10 @@ func (l *RequestLog) Requests() (requests []Request, fullAt time.Time) {
 // logRequest adds an operation that has ended to Config.Requests, if that wants it.
 func (e *execution) logRequest(client int, op *Op, result *Result, start, end time.Duration) {
 	l := e.cfg.Requests
-	if l == nil || !l.isStarted.Load() {
+	if l == nil {
+		return
+	}
+	if from := l.from.Load(); from == nil || end < from.Sub(e.base) {
 		return
 	}
 	if fullAt := l.fullAt.Load(); fullAt != nil && start > fullAt.Sub(e.base) {
