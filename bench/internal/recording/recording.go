@@ -25,28 +25,40 @@ type Recording struct {
 
 // Message is one gRPC message between two nodes.
 type Message struct {
-	From, To uint64
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
 	// Sent is when the sender passed the message to gRPC, and Received when the receiver got it from gRPC.
 	// They are equal if only one of them is known.
-	Sent, Received time.Duration
+	Sent, Received time.Duration `json:"-"`
 	// Seen says which of these times are known.
-	Seen Seen
-	// Type is the name of a Raft message, such as "MsgApp", or else TypeResponse.
-	Type string
+	Seen Seen `json:"seen,omitempty"`
+	// Type is the name of a Raft message, such as "MsgApp", or else TypeResponse or TypeUnknown.
+	Type string `json:"type"`
 	// Bytes is the encoded size.
-	Bytes int
+	Bytes int `json:"bytes"`
 	// Entries is the number of log entries.
-	Entries int
+	Entries int `json:"entries,omitempty"`
+	// Writes is the number of the clients' writes in them. One that is split counts with its last chunk.
+	Writes int `json:"writes,omitempty"`
 	// Chunk counts from 1 to Chunks. Both are 0 if nothing was split, and Chunks also if it is unknown.
-	Chunk, Chunks int
+	Chunk  int `json:"chunk,omitempty"`
+	Chunks int `json:"chunks,omitempty"`
+	// Paced reports that the chunks are those of a write with chunking=paced, rather than those of an append.
+	Paced bool `json:"paced,omitempty"`
+	// Rejected reports that the message rejects an append or a vote.
+	Rejected bool `json:"rejected,omitempty"`
+	// Dropped reports that an injected fault dropped the message.
+	Dropped bool `json:"dropped,omitempty"`
 }
 
 // Some values of [Message.Type].
 const (
 	TypeAppend   = "MsgApp"
 	TypeSnapshot = "MsgSnap"
-	// TypeResponse is the response of a unary RPC.
+	// TypeResponse is the response of a unary RPC, or an acknowledgment within the transfer of a snapshot.
 	TypeResponse = "response"
+	// TypeUnknown is the type of a message that is [OnlyReceived], because only the sender describes it.
+	TypeUnknown = "unknown"
 )
 
 // Seen says which ends of a message were recorded.
@@ -63,40 +75,47 @@ const (
 
 // Write is one write to the WAL of a node, including its fsync.
 type Write struct {
-	Node           uint64
-	Start, End     time.Duration
-	Bytes, Entries int
+	Node       uint64        `json:"node"`
+	Start, End time.Duration `json:"-"`
+	Bytes      int           `json:"bytes"`
+	Entries    int           `json:"entries,omitempty"`
+	// Writes is the number of the clients' writes in the entries.
+	Writes int `json:"writes,omitempty"`
+	// Synced is false for a write without an fsync.
+	Synced bool `json:"synced,omitempty"`
+	// Unfinished reports that the write failed or never ended. End is then that of the stretch.
+	Unfinished bool `json:"unfinished,omitempty"`
 }
 
 // Role says that a node has a role from a time on. The first one of a node is the role that it already had.
 type Role struct {
-	Node uint64
-	At   time.Duration
+	Node uint64        `json:"node"`
+	At   time.Duration `json:"-"`
 	// Name is "leader", "follower", "pre-candidate" or "candidate".
-	Name string
-	Term uint64
+	Name string `json:"name"`
+	Term uint64 `json:"term"`
 }
 
-// Fault is an event that the lab has injected.
+// Fault is an event that the lab has injected, or a consequence of one, such as the end of a partition.
 type Fault struct {
 	// Node is 0 if the event applies to no single node.
-	Node uint64
-	At   time.Duration
-	// Action is a verb of the events setting, such as "kill".
-	Action      string
-	Description string
+	Node uint64        `json:"node"`
+	At   time.Duration `json:"-"`
+	// Action is a verb of the events setting, such as "kill". It is empty for a consequence.
+	Action      string `json:"action,omitempty"`
+	Description string `json:"description"`
 }
 
 // Request is one operation as its client saw it, including any retries.
 type Request struct {
 	// Client counts from 0. The requests of one client do not overlap.
-	Client int
+	Client int `json:"client"`
 	// Start is when the client sent the request, which in an open loop may be later than it was due.
-	Start, End time.Duration
+	Start, End time.Duration `json:"-"`
 	// Class is put, get, scan, insert or rmw or, with large values, small-put, large-put and so on.
-	Class string
+	Class string `json:"class"`
 	// Bytes is the size of the values that were written or read.
-	Bytes int
+	Bytes int `json:"bytes"`
 	// Error is the name of a gRPC status code, or empty if the request succeeded.
-	Error string
+	Error string `json:"error,omitempty"`
 }
