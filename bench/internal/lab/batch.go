@@ -22,6 +22,9 @@ type Job struct {
 	Focus results.Focus
 	// Profile, if not nil, makes the trial take profiles. Its window replaces that of the batch.
 	Profile *profile.Options
+	// RecordingBudget, if not 0, makes the trial record a stretch of its messages. It is the number of
+	// events for each node; see [Planner.RecordingBudget].
+	RecordingBudget int
 	// Failure, if not empty, is a problem that makes the trial pointless. The trial is recorded as
 	// having failed with it, and no cluster is started.
 	Failure string

@@ -191,6 +191,7 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 	if err := t.unlessServerExits(ctx, t.connect); err != nil {
 		return err
 	}
+	t.prepareRecording()
 	return fault.Prepare(ctx, t.bed, &t.variant.Settings)
 }
 
@@ -209,6 +210,7 @@ func (l *Lab) provideData(ctx context.Context, t *trial) error {
 // finish closes a trial and completes its result. measureErr is the error that the measurement
 // returned, if any. It returns an error only if the run must stop, and the trial then has no result.
 func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
+	t.saveRecording(ctx)
 	err := errors.Join(measureErr, t.close())
 	switch fatal := cmp.Or(ctx.Err(), t.fatal(err)); {
 	case fatal != nil:

@@ -155,7 +155,7 @@ func (l *Lab) startSimulation(ctx context.Context, b *Batch, job Job, attempt in
 	if err != nil {
 		return nil, err
 	}
-	jobs := []Job{{Kind: job.Kind, Repetition: job.Repetition, Focus: job.Focus}}
+	jobs := []Job{{Kind: job.Kind, Repetition: job.Repetition, Focus: job.Focus, RecordingBudget: job.RecordingBudget}}
 	request := simulatorRequest{
 		Excerpt:     l.planner.matrix.Excerpt(job.Variant),
 		Batch:       Batch{Jobs: jobs, Window: b.Window, Policy: b.Policy, Seed: b.Seed, Attempt: attempt},

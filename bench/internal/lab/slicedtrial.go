@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/bench/internal/lab/capture"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
@@ -54,6 +55,7 @@ func (t *slicedTrial) abandon(err error) {
 // warmUp connects the clients, runs the warm-up, and suspends the cluster.
 func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	cfg := t.trial.loadConfig()
+	cfg.Requests = t.trial.bed.Capture.Requests()
 	if t.pool, err = t.trial.generator.newPool(ctx, cfg); err != nil {
 		return err
 	}
@@ -120,7 +122,7 @@ func (t *slicedTrial) runLongSlice(ctx context.Context, length time.Duration) er
 		return nil
 	}
 	skip, length := longSliceTimes(length, t.meanLatency)
-	iv, err := t.runSlice(ctx, t.pool.RunSlice, t.trial.bed.RPCs, skip, length)
+	iv, err := t.runSlice(ctx, t.pool.RunSlice, t.trial.bed.RPCs, t.trial.bed.Capture, skip, length)
 	t.timeOwed -= iv.Length
 	return err
 }
@@ -129,9 +131,9 @@ func (t *slicedTrial) runLongSlice(ctx context.Context, length time.Duration) er
 type sliceFunc func(ctx context.Context, skip, length time.Duration) (load.Interval, error)
 
 // runSlice resumes the trial's servers, runs its load for one slice, and suspends them again. It
-// returns an error only if the run must stop. rpcs is nil for a short slice, which times nothing.
+// returns an error only if the run must stop. rpcs and messages are nil for a short slice, which only counts.
 func (t *slicedTrial) runSlice(
-	ctx context.Context, run sliceFunc, rpcs *testbed.RPCMeter, skip, length time.Duration,
+	ctx context.Context, run sliceFunc, rpcs *testbed.RPCMeter, messages *capture.Capture, skip, length time.Duration,
 ) (load.Interval, error) {
 	if err := t.signal(syscall.SIGCONT); err != nil {
 		return load.Interval{}, err
@@ -140,6 +142,7 @@ func (t *slicedTrial) runSlice(
 	defer cancel()
 
 	resumed := time.Now()
+	messages.Begin(alive, resumed.Add(skip), 0)
 	rpcs.Begin(alive)
 	busyBefore := t.busyTimes(alive)
 	before := process.Usage(nil)
@@ -147,6 +150,7 @@ func (t *slicedTrial) runSlice(
 	t.followers.Resume()
 	start := time.Now()
 	t.pool.OnSliceEnd = func() {
+		messages.End()
 		t.trial.loadTime += time.Since(start)
 		after := process.Usage(nil)
 		used := testbed.UsageBetween(before, after)

@@ -65,6 +65,7 @@ func (l *Lab) measureUntilInterrupt(ctx context.Context, t *trial) ([]results.Tr
 func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task := t.newTask(generator.Measure, t.loadConfig())
 	task.Load.Interrupt = t.interrupt
+	task.Load.Requests = t.bed.Capture.Requests()
 	early := earlyEnd{served: make(chan struct{}), reached: make(chan struct{})}
 	markServed := sync.OnceFunc(func() { close(early.served) })
 	task.Load.EndWindow = early.reached
@@ -122,6 +123,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	defer cancel()
 	defer context.AfterFunc(alive, stopMonitor)() // after the window, it may still await a catch-up
 	result, err := t.run(alive, task)
+	t.bed.Capture.End()
 	if err != nil {
 		stopMonitor()
 	}
@@ -177,6 +179,7 @@ func (t *trial) monitorWindow(
 	defer cancelWindow()
 	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(cfg.RecoveryTimeout))
 	defer cancelRecovery()
+	t.bed.Capture.Begin(ctx, start, t.recordingOffset()) // before the sample, which would count its allocation
 	var first sync.WaitGroup
 	first.Go(func() { t.bed.RPCs.Begin(ctx) })
 	m := measurement{before: t.sample(ctx), followers: followers}

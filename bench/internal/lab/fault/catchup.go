@@ -49,7 +49,9 @@ func (inj *Injector) join(s *step) {
 	inj.logEvent(s.Action, 0, "an empty node joined")
 	c := catchUp{lacksAllKeys: true}
 	inj.inBackground(s, func() (err error) {
-		c.node, err = inj.bed.Nodes.StartEmptyNode(inj.recovery)
+		if c.node, err = inj.bed.Nodes.StartEmptyNode(inj.recovery); err == nil {
+			inj.bed.Capture.Add(inj.recovery, c.node)
+		}
 		return err
 	}, func(ctx context.Context) error {
 		s.node = c.node

@@ -247,7 +247,9 @@ func (inj *Injector) restart(ctx context.Context, s *step) error {
 	c.start = time.Now()
 	inj.logEvent(s.Action, id, "node %d was restarted", id)
 	inj.inBackground(s, func() (err error) {
-		c.node, err = inj.bed.Nodes.Restart(inj.recovery, id)
+		if c.node, err = inj.bed.Nodes.Restart(inj.recovery, id); err == nil {
+			inj.bed.Capture.Add(inj.recovery, c.node)
+		}
 		return inj.unlessAbandoned(err)
 	}, func(context.Context) error {
 		s.node = c.node

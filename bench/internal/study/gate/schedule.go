@@ -20,6 +20,7 @@ func (Study) Schedule(runner *study.Runner) study.Schedule {
 	r := study.NewRepetitions(runner)
 	r.NoShortSlices = true // a gate has statistics of its own
 	r.KeepsTrying = true   // it must distinguish a flaky start from a regression
+	r.NoRecordings = true  // nothing but the change may affect its verdict
 	// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
 	r.Policy.Pacing = lab.StrictlyOnSchedule
 	r.Policy.Lengths = lab.EqualLengths // a build that is slow after its start must not get more time for it
