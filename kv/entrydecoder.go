@@ -114,6 +114,33 @@ func (d *entryDecoder) next() (*Command, error) {
 	return &d.command, nil
 }
 
+// InspectEntry returns the number of commands that take effect with an entry, and the entry's chunk if it has
+// one. It neither decodes the commands nor allocates, and stops counting at anything malformed.
+func InspectEntry(data []byte) (commands int, chunk Chunk) {
+	var d entryDecoder
+	if len(data) == 0 || d.reset(data) != nil {
+		return 0, Chunk{}
+	}
+	if d.hasChunk {
+		c, err := d.chunk()
+		if err != nil {
+			return 0, Chunk{}
+		}
+		if isLast := c.Size > 0 && c.Offset+uint64(len(c.Data)) == c.Size; isLast {
+			return 1, c
+		}
+		return 0, c
+	}
+	for rest := d.rest; len(rest) > 0 && rest[0] == tagEntryCommand; commands++ {
+		_, n := protowire.ConsumeBytes(rest[1:])
+		if n < 0 {
+			break
+		}
+		rest = rest[1+n:]
+	}
+	return commands, Chunk{}
+}
+
 // peekKeys appends the keys of the upcoming commands to keys, up to its capacity, without consuming
 // the commands. The keys only serve as prefetch hints, so peekKeys validates nothing and simply
 // stops at the first byte that it does not expect.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"raftlab/internal/recorder"
 	"raftlab/transport/auth"
 )
 
@@ -74,6 +75,8 @@ type Config struct {
 	// Certificate enables mutual TLS: each peer must present a certificate for the node ID that it
 	// claims. If it is nil, connections are plaintext.
 	Certificate *auth.Certificate
+	// Recorder, if not nil, is told of the messages to and from peers.
+	Recorder *recorder.Recorder
 	// Logger receives connection failures, rejections and snapshot transfers.
 	Logger *slog.Logger
 }

@@ -29,8 +29,9 @@ type frame struct {
 	Entries  []*pb.Entry // owned by Raft; must not be modified
 	Fragment fragment
 
-	unordered bool // see isUnordered; not encoded
-	size      int  // cached by encodedSize
+	cutFrom   *pb.Entry // the entry that Fragment is a part of; not encoded
+	unordered bool      // see isUnordered; not encoded
+	size      int       // cached by encodedSize
 }
 
 // fragment is a part of one encoded entry.

@@ -93,6 +93,9 @@ func (u *unarySender) call(conn *grpc.ClientConn, f *frame) error {
 	start := u.conn.unaryRPCs.Begin()
 	err := u.invoke(conn, transportv1.RaftTransport_Send_FullMethodName, req, new(transportv1.FrameAck))
 	u.conn.unaryRPCs.End(start, err)
+	if r := u.conn.cfg.Recorder; r.IsOn() && err == nil {
+		r.Received(f.id().ResponseID())
+	}
 	return err
 }
 

@@ -34,8 +34,9 @@ type snapshotReceiver struct {
 
 	codec    peerCodec
 	timeout  time.Duration
-	watchdog *time.Timer   // ends the RPC when it fires
-	chunk    incomingChunk // the latest frame
+	watchdog *time.Timer      // ends the RPC when it fires
+	chunk    incomingChunk    // the latest frame
+	record   snapshotRecorder // valid once the offer has been checked
 
 	acksChunks bool // whether the sender waits for an acknowledgment of each chunk
 }
@@ -50,6 +51,11 @@ func (r *snapshotReceiver) next() (*incomingChunk, error) {
 		err = streamError{err}
 	}
 	return &r.chunk, err
+}
+
+func (r *snapshotReceiver) sendAck(ack *transportv1.SnapshotAck) error {
+	r.record.sentAck(ack)
+	return r.Send(ack)
 }
 
 // Snapshot serves one snapshot transfer.
@@ -93,6 +99,8 @@ func (t *Transport) receiveSnapshot(
 	if err != nil {
 		return from, err
 	}
+	r.record = t.newSnapshotRecorder(offer)
+	r.record.received()
 
 	if err := t.inbound.register(ctx, cancel, from, offer.GetEpoch()); err != nil {
 		return from, err
@@ -169,7 +177,7 @@ func (t *Transport) receiveAndCommit(clusterID uint64, m *pb.Message, r *snapsho
 			return snapshotError("commit", err)
 		}
 	}
-	return r.Send(&transportv1.SnapshotAck{Done: true})
+	return r.sendAck(&transportv1.SnapshotAck{Done: true})
 }
 
 // receiveChunks tells the sender where to start, and writes chunks until it has written the last.
@@ -182,7 +190,7 @@ func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *sna
 			t.log.Info("resuming snapshot transfer", "from", from, "index", snapshot.id.index, "offset", snapshot.offset)
 		})
 	}
-	if err := r.Send(&transportv1.SnapshotAck{Offset: snapshot.offset, AcksChunks: r.acksChunks}); err != nil {
+	if err := r.sendAck(&transportv1.SnapshotAck{Offset: snapshot.offset, AcksChunks: r.acksChunks}); err != nil {
 		return streamError{err}
 	}
 
@@ -194,6 +202,7 @@ func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *sna
 		if err != nil {
 			return err
 		}
+		r.record.received()
 		if err := validateChunk(chunk, snapshot.offset); err != nil {
 			return err
 		}
@@ -204,7 +213,7 @@ func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *sna
 			return nil
 		}
 		if r.acksChunks {
-			if err := r.Send(&transportv1.SnapshotAck{Offset: snapshot.offset}); err != nil {
+			if err := r.sendAck(&transportv1.SnapshotAck{Offset: snapshot.offset}); err != nil {
 				return streamError{err}
 			}
 		}

@@ -241,6 +241,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		remoteNode: s.remoteNode,
 		ctx:        ctx,
 		stream:     stream,
+		record:     s.newSnapshotRecorder(offer.GetOffer()),
 		onProgress: func() { watchdog.Reset(timeout) },
 		chunkSize:  min(maxSnapshotChunk(limit), s.maxChunk),
 		peerLimit:  limit,
@@ -280,6 +281,7 @@ type snapshotTransfer struct {
 
 	ctx        context.Context
 	stream     transportv1.RaftTransport_SnapshotClient
+	record     snapshotRecorder
 	onProgress func() // resets the watchdog
 	chunkSize  int
 	peerLimit  int // the peer's usable size
@@ -297,6 +299,7 @@ type snapshotTransfer struct {
 // run offers the snapshot and sends the part that the peer lacks. It returns nil once the peer has
 // the snapshot or a newer state, which can happen before all bytes have been sent.
 func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, m *pb.Message) error {
+	t.record.sentOffer(offer, m)
 	if err := t.send(offer); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -392,6 +395,7 @@ func (t *snapshotTransfer) sendChunk(isLast bool) error {
 	if t.awaitsAcks {
 		t.chunkStart = t.unaryRPCs.Begin()
 	}
+	t.record.sentChunk(chunk)
 	if err := t.codec.sendChunk(t.send, chunk); err != nil {
 		return err
 	}
@@ -453,6 +457,9 @@ func (t *snapshotTransfer) send(frame any) error {
 
 func (t *snapshotTransfer) receiveAck() (*transportv1.SnapshotAck, error) {
 	ack, err := t.stream.Recv()
+	if err == nil {
+		t.record.received()
+	}
 	if errors.Is(err, io.EOF) {
 		err = status.Error(codes.Unavailable, "the peer closed the stream before it had the whole snapshot")
 	}

@@ -138,11 +138,15 @@ func appendFragments(dst []frame, m *pb.Message, i, limit int) []frame {
 	dst = append(dst, frame{
 		Header:   encodeHeader(m, i),
 		Fragment: fragment{Total: uint64(total), Data: [][]byte{prefix, e.Data[:firstDataSize]}},
+		cutFrom:  e,
 	})
 
 	offset := len(prefix) + firstDataSize
 	for data := range slices.Chunk(e.Data[firstDataSize:], fullSize) {
-		dst = append(dst, frame{Fragment: fragment{Offset: uint64(offset), Total: uint64(total), Data: [][]byte{data}}})
+		dst = append(dst, frame{
+			Fragment: fragment{Offset: uint64(offset), Total: uint64(total), Data: [][]byte{data}},
+			cutFrom:  e,
+		})
 		offset += len(data)
 	}
 	return dst

@@ -19,6 +19,9 @@ import (
 // above the default tick, so that a shared lane normally needs nothing but its heartbeats.
 const maxIdleTime = 150 * time.Millisecond
 
+// fillerEntrySize is the size of the entry that a filler claims to begin. No real entry is that small.
+const fillerEntrySize = 2
+
 // startIdleTimer returns a channel that receives after maxIdleTime, or nil if the lane may go cold.
 func (l *lane) startIdleTimer() <-chan time.Time {
 	switch {
@@ -45,11 +48,15 @@ func (l *lane) keepWarm(sender frameSender) error {
 	// A stream gets the first half of an entry whose second half never follows. The peer acknowledges it, and
 	// discards it when the next fragmented entry begins. Unlike a separate RPC, this also keeps a proxy from
 	// closing the stream as idle.
-	return l.sendFrame(sender, &frame{
+	filler := &frame{
 		Header:   encodeHeader(&pb.Message{Type: pb.MsgApp.Enum()}, 0),
-		Fragment: fragment{Total: 2, Data: [][]byte{{0}}},
-	})
+		Fragment: fragment{Total: fillerEntrySize, Data: [][]byte{{0}}},
+	}
+	l.prepareFrame(filler)
+	return sender.send(filler)
 }
+
+func (f *frame) isFiller() bool { return f.Fragment.Total == fillerEntrySize }
 
 // repeatHello repeats the handshake, which is idempotent, in the background. If that fails, so does the sender.
 func (u *unarySender) repeatHello() error {

@@ -4,10 +4,15 @@ import (
 	"context"
 	"time"
 
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/recorder"
+	"raftlab/kv"
+	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
@@ -42,10 +47,67 @@ func (s labService) StopRecording(context.Context, *labv1.StopRecordingRequest) 
 	return &labv1.StopRecordingResponse{Recording: s.n.StopRecording()}, nil
 }
 
-func (n *Node) setUpRecorder(opts Options) {
-	cfg := recorder.Config{Now: opts.RecordingClock}
+func (n *Node) setUpRecorder(opts Options, raftLog *storage.Memory) {
+	chunkSize := n.cfg.commandChunkSize()
+	cfg := recorder.Config{
+		Now:           opts.RecordingClock,
+		DescribeEntry: func(data []byte) recorder.Entries { return describeEntry(data, chunkSize) },
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
 	n.recorder = recorder.New(cfg)
+	hardState, _, _ := raftLog.InitialState() // never fails
+	n.recordRole(raft.StateFollower, hardState.GetTerm())
+}
+
+func describeEntry(data []byte, chunkSize int) recorder.Entries {
+	writes, chunk := kv.InspectEntry(data)
+	entry := recorder.Entries{Writes: uint32(writes)}
+	if chunk.Size > 0 {
+		number, total := replica.ChunkPosition(chunk, chunkSize)
+		entry.PacedCount, entry.PacedChunk, entry.PacedChunks = 1, uint32(number), uint32(total)
+	}
+	return entry
+}
+
+var recordedRoles = map[raft.StateType]string{
+	raft.StateFollower:     "follower",
+	raft.StatePreCandidate: "pre-candidate",
+	raft.StateCandidate:    "candidate",
+	raft.StateLeader:       "leader",
+}
+
+func (n *Node) recordRole(role raft.StateType, term uint64) {
+	n.recorder.SetRole(recordedRoles[role], term)
+}
+
+// recordedWAL tells the recorder of each write.
+type recordedWAL struct {
+	walAdapter
+
+	recorder *recorder.Recorder
+}
+
+// Write implements replica.WAL.
+func (w recordedWAL) Write(appends []*raftpb.Message) error {
+	if !w.recorder.IsOn() {
+		return w.Disk.Write(appends)
+	}
+	var entries recorder.Entries
+	bytes := 0
+	for _, m := range appends {
+		entries.Add(w.recorder.Summarize(m.GetEntries()...))
+		for _, e := range m.GetEntries() {
+			bytes += len(e.GetData())
+		}
+	}
+
+	fsyncs := w.FsyncCount()
+	w.recorder.BeginWALWrite(entries, bytes)
+	if err := w.Disk.Write(appends); err != nil {
+		return err
+	}
+	w.recorder.EndWALWrite(w.FsyncCount() > fsyncs)
+	return nil
 }

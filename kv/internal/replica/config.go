@@ -83,7 +83,7 @@ type Config struct {
 	// Memory reports on the node's memory. If it is nil, memory is unlimited.
 	Memory Memory
 
-	// Send passes messages to the transport, and must not retain the slice. Like the three callbacks
+	// Send passes messages to the transport, and must not retain the slice. Like the four callbacks
 	// below, it runs on the goroutine that drives Raft and must not block.
 	Send func([]*raftpb.Message)
 	// AbandonSnapshot, if not nil, tells the transport to stop sending a snapshot that has become
@@ -94,6 +94,9 @@ type Config struct {
 	OnMembershipChange func(*kvv1.Membership)
 	// OnLeaderChange, if not nil, is called with the ID of the new leader, or 0 if there is none.
 	OnLeaderChange func(id uint64)
+	// OnRoleChange, if not nil, is called with a new role or term before any message is sent in it. A
+	// replica starts as a follower in the term of its log.
+	OnRoleChange func(role raft.StateType, term uint64)
 
 	// Logger receives the log output of the replica and of Raft. It must not be nil.
 	Logger *slog.Logger

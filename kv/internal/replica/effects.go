@@ -24,6 +24,7 @@ type effects struct {
 	completedReads []completedReads
 	membership     *kvv1.Membership // nil if unchanged
 	leader         *uint64          // nil if unchanged
+	roleChanged    bool             // whether core.role or core.term has changed
 
 	abandonedSnapshots []uint64 // the IDs of their recipients
 }
@@ -82,5 +83,6 @@ func (e *effects) isEmpty() bool {
 		len(e.failedWrites) == 0 &&
 		len(e.completedReads) == 0 &&
 		e.membership == nil &&
-		e.leader == nil
+		e.leader == nil &&
+		!e.roleChanged
 }

@@ -233,6 +233,9 @@ func (r *Replica) dispatchRequests(work *coreWork) {
 
 // executeEffects performs the I/O that the core has requested. An error is fatal.
 func (r *Replica) executeEffects(eff *effects) error {
+	if eff.roleChanged && r.cfg.OnRoleChange != nil {
+		r.cfg.OnRoleChange(r.core.role, r.core.term)
+	}
 	if eff.membership != nil {
 		r.membership.Store(eff.membership)
 		if r.cfg.OnMembershipChange != nil {

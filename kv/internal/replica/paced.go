@@ -160,9 +160,7 @@ func (c *core) proposeChunk(w *pacedWrite) bool {
 	if w.Encoded == nil {
 		w.Encoded = kv.AppendCommand(make([]byte, kv.HeaderSize, kv.HeaderSize+w.size), &w.Command)
 	}
-	// The chunks are of equal size, because a tiny last one would understate the base latency.
-	chunks := (w.remaining()-1)/c.cfg.ChunkSize + 1
-	size := w.remaining() / chunks
+	size := nextChunkSize(w.remaining(), c.cfg.ChunkSize)
 	data := w.Encoded[kv.HeaderSize+w.offset:][:size]
 	p := c.proposeChunkEntry(kv.Chunk{ID: w.id, Offset: uint64(w.offset), Size: uint64(w.size), Data: data})
 	if p == nil {
@@ -182,6 +180,23 @@ func (c *core) proposeChunk(w *pacedWrite) bool {
 		c.removePaced(w)
 	}
 	return true
+}
+
+// nextChunkSize returns how many of a write's remaining bytes its next chunk takes. The chunks are of equal
+// size, because a tiny last one would understate the base latency.
+func nextChunkSize(remaining, limit int) int { return remaining / chunkCount(remaining, limit) }
+
+func chunkCount(bytes, limit int) int { return (bytes-1)/limit + 1 }
+
+// ChunkPosition returns which chunk of how many c is, from 1, if a leader with the given [Config.ChunkSize]
+// has cut it. It returns zeros for a chunk that such a leader cannot have cut.
+func ChunkPosition(c kv.Chunk, chunkSize int) (number, total int) {
+	remaining := int(c.Size - c.Offset)
+	if chunkSize == 0 || remaining == 0 || len(c.Data) != nextChunkSize(remaining, chunkSize) {
+		return 0, 0
+	}
+	total = chunkCount(int(c.Size), chunkSize)
+	return total - chunkCount(remaining, chunkSize) + 1, total
 }
 
 // abort gives up a write whose client no longer waits for it. It returns false if Raft drops the

@@ -9,7 +9,7 @@ import (
 
 // handleReady converts a Ready from Raft into effects.
 func (c *core) handleReady(rd raft.Ready, eff *effects) {
-	prevTerm := c.term
+	prevRole, prevTerm := c.role, c.term
 	if rd.HardState != nil {
 		c.term = rd.GetTerm()
 		c.committed = rd.GetCommit()
@@ -48,6 +48,9 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 
 	if rd.SoftState != nil {
 		c.handleSoftState(*rd.SoftState, prevTerm, eff)
+	}
+	if c.role != prevRole || c.term != prevTerm {
+		eff.roleChanged = true
 	}
 	if c.role == raft.StateLeader {
 		c.countFlowLimits(eff)

@@ -26,7 +26,7 @@ type Counters struct {
 func (d *Disk) Stats() Counters {
 	return Counters{
 		Bytes:         d.wal.bytesWritten.Load(),
-		Fsyncs:        d.wal.fsyncLatency.Snapshot().Count(),
+		Fsyncs:        d.FsyncCount(),
 		Transfers:     uint64(d.faultyFS.transfers.Total()),
 		Free:          uint64(d.free.Load()),
 		Reserve:       uint64(d.reserve.Load()),
@@ -34,6 +34,9 @@ func (d *Disk) Stats() Counters {
 		FsyncDuration: &d.wal.fsyncLatency,
 	}
 }
+
+// FsyncCount returns the number of completed fsyncs of WAL segments. It is safe for concurrent use.
+func (d *Disk) FsyncCount() uint64 { return d.wal.fsyncCount.Load() }
 
 // Fsyncs returns the live log of the recent fsyncs of WAL segments.
 func (d *Disk) Fsyncs() *metric.SpanLog { return &d.wal.fsyncs }

@@ -105,6 +105,7 @@ type wal struct {
 	// degraded.
 	recentFsyncLatency movingMedian
 	fsyncs             metric.SpanLog
+	fsyncCount         atomic.Uint64
 	syncTime           metric.BusyTime           // only with wrapWait
 	lastActive         atomic.Pointer[time.Time] // when an fsync of entries last began or ended, or nil
 }
@@ -311,6 +312,7 @@ func (w *wal) timeFsync(file File, path string) error {
 	if err != nil {
 		return &syncError{path: path, err: err}
 	}
+	w.fsyncCount.Add(1)
 	w.fsyncLatency.Record(int64(latency))
 	w.recentFsyncLatency.add(latency)
 	return nil

@@ -1169,7 +1169,8 @@ type SentMessage struct {
 	// transfer has the total.
 	Chunk  uint32 `protobuf:"varint,9,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	Chunks uint32 `protobuf:"varint,10,opt,name=chunks,proto3" json:"chunks,omitempty"`
-	// An injected fault dropped it before it was queued, so its ID has no epoch or sequence.
+	// An injected fault dropped it before it was queued, so its ID has no epoch or sequence,
+	// and its size is approximate.
 	Dropped       bool `protobuf:"varint,11,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
