@@ -177,6 +177,7 @@ measure: {warmup: 50ms, duration: 400ms, repetitions: 2, profile-duration: 0s}
 			assert.GreaterOrEqual(try, trial.WindowS, 0.3, name)
 			assert.Positive(try, trial.Processes[results.ProcessGenerator].CPUS, name)
 			assert.Zero(try, trial.Counters["elections_won"], name)
+			assert.Equal(try, trial.Repetition == 1, trial.Recording != "", "%s: only the first trial records", name)
 			if trial.AckedKeys > 0 {
 				assert.Positive(try, trial.VerifiedKeys, name)
 			}

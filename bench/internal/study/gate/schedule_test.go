@@ -38,6 +38,7 @@ func TestGateStopsEarly(t *testing.T) {
 		assert.Equal(t, want, s.Run.Experiment.Repetitions, "the baseline is %vx as fast", baselineSpeedup)
 		require.Len(t, l.Batches, want)
 		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
+		assert.Zero(t, l.Batches[0].Jobs[0].RecordingBudget)
 		assert.Equal(t, lab.Long, l.Batches[0].Slicing)
 		assert.Equal(t, lab.Policy{Pacing: lab.StrictlyOnSchedule, Lengths: lab.EqualLengths}, l.Batches[0].Policy)
 	}

@@ -1,0 +1,29 @@
+package lab
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+)
+
+func TestAllVariantsOfAComparisonRecordOrNone(t *testing.T) {
+	for name, change := range map[string]func(*experiment.Settings){
+		"another build": func(s *experiment.Settings) { s.Cluster.ServerBin = "older" },
+		"kubernetes":    func(s *experiment.Settings) { s.Cluster.Topology = cluster.Kubernetes },
+		"external":      func(s *experiment.Settings) { s.Cluster.Topology = cluster.External },
+	} {
+		p := newTestPlanner(t, "vary: {batching: [greedy, none]}")
+		variants := p.matrix.Measured()
+		assert.Equal(t, steadyBudget, p.RecordingBudget(variants))
+		change(&variants[1].Settings)
+		assert.Zero(t, p.RecordingBudget(variants), name)
+	}
+}
+
+func TestVariantsShareTheBudgetOfTheRun(t *testing.T) {
+	p := newTestPlanner(t, "vary: {clients: [1, 2, 3, 4, 5, 6], keys: [10, 20, 30, 40, 50, 60]}")
+	assert.InDelta(t, runBudget, p.RecordingBudget(p.matrix.Measured())*len(p.matrix.Variants), 100)
+}
