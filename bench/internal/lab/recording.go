@@ -71,5 +71,6 @@ func (t *trial) saveRecording(ctx context.Context) {
 	name := "messages/" + t.result.FilePrefix() + ".json.gz"
 	if t.config.Dir.CreateFile(name, rec.Write) == nil { // the directory keeps the error
 		t.result.Recording = name
+		t.result.Appends = capture.CountAppends(rec)
 	}
 }

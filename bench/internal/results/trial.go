@@ -206,6 +206,8 @@ type Trial struct {
 	Hlog string `json:"hlog,omitempty"`
 	// Recording is the name of the file with a stretch of the messages, relative to the run directory.
 	Recording string `json:"recording,omitempty"`
+	// Appends summarizes that stretch.
+	Appends Appends `json:"appends,omitzero"`
 	// Profiles lists the names of the pprof files and execution traces, relative to the run directory.
 	Profiles []string `json:"profiles,omitempty"`
 	// LeaderProfile summarizes the leader's CPU profile. It is set only in [Run.ProfiledTrials],

@@ -58,7 +58,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	for _, table := range report.StageTables(m.VariantSummary) {
 		f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{table}})
 	}
-	belowStages := []doc.Property{missingStages(r.Run)}
+	belowStages := []doc.Property{missingStages(r.Run), m.messages(r)}
 	belowStages = append(belowStages, report.Resources(m.VariantSummary).Items...)
 	belowStages = append(belowStages, m.cpu(r), m.requestedUsage(r.Run))
 	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(belowStages...)}})

@@ -1,0 +1,101 @@
+package lab_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/recording"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/study/all"
+	"raftlab/internal/simnet"
+)
+
+// record runs a simulated load with the given settings, and reads its recording from the run directory.
+func record(t *testing.T, settings string) (*recording.Recording, *report.Report) {
+	t.Helper()
+	var dir string
+	_, _, err := tryExecute(t, "fixed: {topology: simulated, cores: 0, keys: 4, "+settings+"}\n"+
+		"measure: {warmup: 100ms, duration: 500ms, repetitions: 1}", func(o *options) {
+		dir = o.Dir.Path
+		o.run.Experiment.Plain = true
+	})
+	require.NoError(t, err)
+	r, err := all.Load(dir)
+	require.NoError(t, err)
+	rec := r.Recording("v01")
+	require.NotNil(t, rec)
+	return rec, r
+}
+
+func TestRecordingMatchesArithmetic(t *testing.T) {
+	const linkDelay, diskDelay = 10 * time.Millisecond, 30 * time.Millisecond
+	const hopJitter = simnet.MeanHopDelay - simnet.MinHopDelay // a link-delay is the mean
+	rec, r := record(t, "clients: 1, value-size: 1MiB, chunk-size: 256KiB, link-delay: 10ms, "+
+		"storage: wal, disk-delay: 30ms")
+	assert.Equal(t, []uint64{1, 2, 3}, rec.Nodes)
+	assert.Empty(t, rec.Lost)
+
+	puts := slices.DeleteFunc(rec.Requests, func(q recording.Request) bool { return q.Start < rec.Start })
+	require.GreaterOrEqual(t, len(puts), 5)
+	for _, put := range puts {
+		assert.Equal(t, recording.Request{Start: put.Start, End: put.End, Class: "put", Bytes: 1 << 20}, put)
+		chunks := map[uint64][]int{}
+		for _, m := range rec.Messages {
+			if m.Entries > 0 && put.Start <= m.Sent && m.Sent < put.End {
+				chunks[m.To] = append(chunks[m.To], m.Chunk)
+				assert.GreaterOrEqual(t, m.Received-m.Sent, linkDelay-hopJitter)
+			}
+		}
+		assert.Equal(t, map[uint64][]int{2: {1, 2, 3, 4, 5}, 3: {1, 2, 3, 4, 5}}, chunks)
+
+		durable := map[uint64]bool{}
+		for _, w := range rec.Writes {
+			if w.Synced && w.Writes == 1 && put.Start <= w.Start && w.End <= put.End {
+				durable[w.Node] = true
+				assert.GreaterOrEqual(t, w.End-w.Start, diskDelay)
+			}
+		}
+		assert.GreaterOrEqual(t, len(durable), 2, "a quorum has completed its fsync")
+	}
+
+	var text strings.Builder
+	require.NoError(t, report.Digest(r).WriteText(&text))
+	assert.Regexp(t, `\nMessages +1 write per append, in 5 chunks\n`, text.String())
+
+	file := filepath.Join(r.Dir, r.RecordedTrial("v01").Recording)
+	require.NoError(t, os.Truncate(file, 100))
+	assert.Nil(t, r.Recording("v01"))
+	assert.NoError(t, r.Save(), "with a damaged recording")
+	require.NoError(t, os.Remove(file))
+	assert.NoError(t, r.Save(), "without the recording")
+}
+
+func TestRecordingShowsAFailoverAndARestart(t *testing.T) {
+	rec, _ := record(t, "clients: 2, link-delay: 1ms, storage: wal, disk-delay: 1ms, "+
+		"events: kill leader at 100ms; restart killed at 300ms")
+	assert.Equal(t, 90*time.Millisecond, rec.Start)
+	assert.Equal(t, "kill", rec.Faults[0].Action)
+	assert.Empty(t, rec.Lost)
+
+	roles := map[uint64][]string{}
+	for _, role := range rec.Roles {
+		roles[role.Node] = append(roles[role.Node], role.Name)
+	}
+	assert.Subset(t, roles[1], []string{"leader", "follower"}, "both runs of the node have recorded")
+	assert.Subset(t, slices.Concat(roles[2], roles[3]), []string{"candidate", "leader"})
+}
+
+func TestRecordingShowsTheSnapshotOfAJoiningNode(t *testing.T) {
+	rec, _ := record(t, "rate: 100, value-size: 16KiB, log-retention: 16KiB, link-delay: 1ms, events: join at 100ms")
+	assert.NotEmpty(t, rec.Requests)
+	assert.True(t, slices.ContainsFunc(rec.Messages, func(m recording.Message) bool {
+		return m.Type == recording.TypeSnapshot && m.To == 4 && m.Seen == recording.BothEnds
+	}))
+}
