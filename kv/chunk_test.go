@@ -145,3 +145,23 @@ func TestMalformedChunks(t *testing.T) {
 		assert.ErrorContains(t, err, "malformed", name)
 	}
 }
+
+func TestInspectEntry(t *testing.T) {
+	command := &Command{Key: []byte("key")}
+	two := AppendCommand(AppendCommand(AppendHeader(nil, 0), command), command)
+	for name, tt := range map[string]struct {
+		data []byte
+		want int
+	}{
+		"empty":       {},
+		"packed":      {data: two, want: 2},
+		"truncated":   {data: two[:len(two)-1], want: 1},
+		"first chunk": {data: AppendChunkEntry(nil, 0, Chunk{ID: 1, Size: 2, Data: []byte{0}})},
+		"last chunk":  {data: AppendChunkEntry(nil, 0, Chunk{ID: 1, Offset: 1, Size: 2, Data: []byte{0}}), want: 1},
+		"abort":       {data: AppendChunkEntry(nil, 0, Chunk{ID: 1})},
+	} {
+		var got int
+		assert.Zero(t, testing.AllocsPerRun(100, func() { got, _ = InspectEntry(tt.data) }), name)
+		assert.Equal(t, tt.want, got, name)
+	}
+}

@@ -206,3 +206,23 @@ func TestWindowIgnoresChunksOfAnEarlierTerm(t *testing.T) {
 	deliverUntil(func() bool { return leader.applied > lastChunk })
 	assert.Equal(t, newChunkWindow(testChunkSize), leader.pacer.window)
 }
+
+func TestChunkPosition(t *testing.T) {
+	const limit = 7
+	for size := limit + 1; size < 100; size++ {
+		var chunks []kv.Chunk
+		for offset := 0; offset < size; {
+			data := make([]byte, nextChunkSize(size-offset, limit))
+			chunks = append(chunks, kv.Chunk{Offset: uint64(offset), Size: uint64(size), Data: data})
+			offset += len(data)
+		}
+		for i, c := range chunks {
+			number, total := ChunkPosition(c, limit)
+			require.Equal(t, [2]int{i + 1, len(chunks)}, [2]int{number, total}, "%d bytes", size)
+		}
+		for _, otherLimit := range []int{0, 2 * limit} {
+			_, total := ChunkPosition(chunks[0], otherLimit)
+			require.Zero(t, total, "%d bytes", size)
+		}
+	}
+}
