@@ -46,6 +46,8 @@ type traceEvent[Args any] struct {
 
 	Timestamp microseconds `json:"ts"`
 	Duration  microseconds `json:"dur"`
+	// Shift is by how much Timestamp is later than the true time; see addMessageEnd. Viewers ignore it.
+	Shift time.Duration `json:"shift_ns,omitempty"`
 }
 
 // microseconds is the unit of the format. Its fraction keeps the nanoseconds.
@@ -74,7 +76,7 @@ const (
 
 // Write writes the recording in the Trace Event Format, compressed with gzip.
 func (r *Recording) Write(w io.Writer) error {
-	b := traceBuilder{threads: map[track]uint64{}}
+	b := traceBuilder{threads: map[track]uint64{}, ends: map[instant]int{}}
 	b.Header = traceHeader{Origin: min(0, r.earliest()), Start: r.Start, End: r.End, Nodes: r.Nodes, Lost: r.Lost}
 	b.addName("process_name", labProcess, 0, "raftbench")
 	for _, id := range r.Nodes {
@@ -119,9 +121,16 @@ type track struct {
 	name    string
 }
 
+// instant is a point on a track.
+type instant struct {
+	track track
+	at    time.Duration
+}
+
 type traceBuilder struct {
 	traceFile[any]
 	threads map[track]uint64
+	ends    map[instant]int // the number of ends of messages so far
 }
 
 func (b *traceBuilder) addName(kind string, process, thread uint64, name string) {
@@ -148,15 +157,25 @@ func (b *traceBuilder) addMessage(flow string, m Message) {
 	receiver := track{m.To, fmt.Sprint("from node ", m.From)}
 	switch m.Seen {
 	case OnlySent:
-		b.add(sender, categorySent, m.Type, m.Sent, m.Sent, m)
+		b.addMessageEnd(sender, categorySent, m.Type, m.Sent, m)
 	case OnlyReceived:
-		b.add(receiver, categoryReceived, m.Type, m.Received, m.Received, m)
+		b.addMessageEnd(receiver, categoryReceived, m.Type, m.Received, m)
 	default:
-		sent := b.add(sender, categorySent, m.Type, m.Sent, m.Sent, m)
+		sent := b.addMessageEnd(sender, categorySent, m.Type, m.Sent, m)
 		sent.Flow, sent.FlowOut = flow, true
-		received := b.add(receiver, categoryReceived, m.Type, m.Received, m.Received, nil)
+		received := b.addMessageEnd(receiver, categoryReceived, m.Type, m.Received, nil)
 		received.Flow, received.FlowIn = flow, true
 	}
+}
+
+// addMessageEnd adds an empty slice. In virtual time, all chunks of an append can leave at the same instant.
+// Perfetto would stack them, with a row for each, so they are set a nanosecond apart.
+func (b *traceBuilder) addMessageEnd(t track, category, name string, at time.Duration, args any) *traceEvent[any] {
+	shift := time.Duration(b.ends[instant{t, at}])
+	b.ends[instant{t, at}]++
+	e := b.add(t, category, name, at+shift, at+shift, args)
+	e.Shift = shift
+	return e
 }
 
 // Read reads what [Recording.Write] has written. It fails if the file is damaged or contradicts itself.
@@ -178,7 +197,7 @@ func Read(r io.Reader) (*Recording, error) {
 	rec := &Recording{Start: h.Start, End: h.End, Nodes: h.Nodes, Lost: h.Lost}
 	flows := map[string]int{} // indexes of rec.Messages
 	for i, e := range file.Events {
-		start := h.Origin + e.Timestamp.duration()
+		start := h.Origin + e.Timestamp.duration() - e.Shift
 		end := start + e.Duration.duration()
 		switch e.Category {
 		case categorySent, categoryReceived:
