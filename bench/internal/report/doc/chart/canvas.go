@@ -22,7 +22,11 @@ type canvas struct {
 }
 
 // path is a path element. Title is its tooltip.
-type path struct{ Class, D, Title string }
+type path struct {
+	Class, D, Title string
+	Width           float64 // of the stroke, for the bars of a Sequence
+	Dashes          string  // likewise
+}
 
 // marker is a symbol at a data point. Shape is one of markerShapes, and Title is its tooltip.
 type marker struct{ Class, Shape, X, Y, Title string }

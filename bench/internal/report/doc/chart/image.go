@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// Image is a standalone SVG file with either one chart of lines or several of bars. It shows neither
-// their captions nor their legends.
+// Image is a standalone SVG file with one chart of lines, several of bars, or a sequence diagram. It shows
+// no captions, and a legend only for the diagram.
 type Image struct {
 	Title, Subtitle, Footer string
 	// Lines is a chart with Series, or nil. Annotations label it.
@@ -18,6 +18,8 @@ type Image struct {
 	// Panels all have Bars with the same number of labels. They need no axes, because the longest bar
 	// fills its panel. A row has two panels, unless long labels would leave them no room for their bars.
 	Panels []*Chart
+	// Sequence is a diagram with at least one panel, or nil.
+	Sequence *Sequence
 }
 
 // Annotation is a text at a point, in the color of a Style. It is above the point and to its left, or else
@@ -29,7 +31,7 @@ type Annotation struct {
 	Below bool
 }
 
-// Dashed returns the style for a dashed line in an [Image].
+// Dashed returns the style for a dashed line in an [Image], or for a dashed [Arrow].
 func (s Style) Dashed() Style { return s + " dashed" }
 
 // The layout of an image, in pixels. Its width is that of a page on GitHub.
@@ -65,6 +67,7 @@ type sheet struct {
 	canvas
 	Title         string
 	Width, Height float64
+	Sequence      *drawnSequence
 }
 
 // WriteSVG draws the image. It fails only if w does.
@@ -74,6 +77,9 @@ func (img *Image) WriteSVG(w io.Writer) error {
 	s.addSubtitle(img.Subtitle)
 	if img.Lines != nil {
 		s.Height = s.addLines(img.Lines, img.Annotations)
+	}
+	if img.Sequence != nil {
+		s.Height = s.addSequence(img.Sequence)
 	}
 	bars := newBarLayout(img.Panels)
 	for row := range slices.Chunk(img.Panels, bars.panelsPerRow) {
