@@ -35,6 +35,8 @@ type Part struct {
 
 	title   string
 	present func(*report.Report) finding // nil for the first part, which has several sections and no advice
+	// showsMessages adds a sequence diagram to the page. It suits the parts that a link or a disk limits.
+	showsMessages bool
 }
 
 // finding is what a part shows of its run. Any field may be empty.
@@ -57,7 +59,7 @@ var Parts = []Part{
 	{
 		ID: AppendSizeID, Experiment: "append-size-short", Pointless: pointlessAppendSizes,
 		RecordedTime: 43 * time.Second,
-		title:        "Batching on a slow disk", present: comparing(presentAppendSizes),
+		title:        "Batching on a slow disk", present: comparing(presentAppendSizes), showsMessages: true,
 	},
 	{
 		ID: ChunkingID, Experiment: "chunking-short", Pointless: pointlessChunking,
@@ -67,7 +69,7 @@ var Parts = []Part{
 	{
 		ID: MessageLimitID, Experiment: "message-limit-short", Pointless: pointlessLimits,
 		RecordedTime: 48 * time.Second,
-		title:        "Message-size limit", present: comparing(presentLimits),
+		title:        "Message-size limit", present: comparing(presentLimits), showsMessages: true,
 	},
 	{
 		ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes,
@@ -77,7 +79,7 @@ var Parts = []Part{
 	{
 		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,
 		RecordedTime: 12 * time.Second,
-		title:        "Mixed value sizes", present: comparing(presentMixedSizes),
+		title:        "Mixed value sizes", present: comparing(presentMixedSizes), showsMessages: true,
 	},
 }
 
@@ -94,6 +96,11 @@ func (p Part) sections(r *report.Report) []doc.Section {
 	blocks = append(blocks, f.table)
 	if conclusion := phrase.Join(" ", f.advice, f.reason); conclusion != "" {
 		blocks = append(blocks, doc.Conclusions{{Text: conclusion}})
+	}
+	if p.showsMessages {
+		for _, diagram := range report.SequenceDiagrams(r) {
+			blocks = append(blocks, doc.InFull(doc.Charts{diagram}))
+		}
 	}
 	return []doc.Section{{ID: p.ID, Title: heading(p.title, r), Blocks: append(blocks, doc.InFull(detailsLink(r)))}}
 }

@@ -1,0 +1,125 @@
+package sequence
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/recording"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+)
+
+// The colors of marks. Large and small writes, which matter most, are blue and orange, because color-blind
+// readers can tell those apart.
+var (
+	blue, orange, green, pink = chart.Fill(0), chart.Fill(1), chart.Fill(2), chart.Fill(3)
+	olive, ink, red, violet   = chart.Fill(4), chart.Fill(5), chart.Fill(6), chart.Fill(7)
+)
+
+var classStyles = map[string]chart.Style{
+	"put": blue, "large-put": blue, "small-put": orange,
+	"get": ink, "small-get": ink, "large-get": violet,
+	"scan": olive, "insert": green, "rmw": pink,
+}
+
+func className(class string) string {
+	if class == "rmw" {
+		return "read-modify-write"
+	}
+	return strings.ReplaceAll(class, "-", " ")
+}
+
+func requestBar(r recording.Request) chart.Interval {
+	name, took := className(r.Class), humanize.Latency(latency(r))
+	bar := chart.Interval{Kind: chart.Kind{Name: name, Style: classStyles[r.Class]}, Start: r.Start, End: r.End}
+	if r.Bytes > 0 {
+		name += " of " + size(r.Bytes)
+	}
+	if r.Error != "" {
+		bar.Kind = chart.Kind{Name: "failed request", Style: red}
+		took = r.Error + " after " + took
+	}
+	bar.Label = name + ": " + took
+	bar.Tooltip = bar.Label
+	return bar
+}
+
+func writeBar(w recording.Write) chart.Interval {
+	label := size(w.Bytes)
+	return chart.Interval{
+		Kind: chart.Kind{Name: "WAL write and fsync", Style: green}, Start: w.Start, End: w.End, Label: label,
+		Tooltip: phrase.Join(", ", "WAL", entries(w.Entries), size(w.Bytes), humanize.Latency(w.End-w.Start)),
+	}
+}
+
+// largeValueSize returns the size of the large values of a mixed load. No message of another load reaches it.
+func largeValueSize(rec *recording.Recording) int {
+	for _, r := range rec.Requests {
+		if r.Class == "large-put" && r.Bytes > 0 {
+			return r.Bytes
+		}
+	}
+	return math.MaxInt
+}
+
+func messageArrow(m recording.Message, from, to, largeSize int) chart.Arrow {
+	a := chart.Arrow{From: from, To: to, NoEnd: m.Seen == recording.OnlySent, NoStart: m.Seen == recording.OnlyReceived}
+	chunk, took := "", string(m.Seen)
+	if m.Chunk > 0 {
+		chunk = fmt.Sprint("chunk ", m.Chunk)
+	}
+	if m.Chunks > 0 {
+		chunk += fmt.Sprint(" of ", m.Chunks)
+	}
+	if m.Seen == recording.BothEnds {
+		took = humanize.Latency(m.Received - m.Sent)
+	}
+	a.Interval = chart.Interval{
+		Kind: messageKind(m, largeSize), Start: m.Sent, End: m.Received,
+		Tooltip: phrase.Join(", ", m.Type, chunk, entries(m.Entries), size(m.Bytes), took),
+	}
+	return a
+}
+
+func messageKind(m recording.Message, largeSize int) chart.Kind {
+	idle := chart.Kind{Name: "heartbeat or empty append", Style: chart.Background}
+	switch m.Type {
+	case recording.TypeAppend:
+		switch {
+		case m.Chunk > 0:
+			return chart.Kind{Name: "chunk", Style: blue}
+		case m.Bytes >= largeSize:
+			return chart.Kind{Name: "large append", Style: blue}
+		case m.Entries > 0:
+			return chart.Kind{Name: "append", Style: orange}
+		}
+		return idle
+	case "MsgHeartbeat", "MsgHeartbeatResp":
+		return idle
+	case "MsgAppResp":
+		return chart.Kind{Name: "acknowledgment", Style: chart.Reply}
+	case recording.TypeResponse:
+		return chart.Kind{Name: "RPC response", Style: ink.Dashed()}
+	case recording.TypeSnapshot:
+		return chart.Kind{Name: "snapshot chunk", Style: violet}
+	case "MsgPreVote", "MsgPreVoteResp":
+		return chart.Kind{Name: "pre-vote", Style: violet.Dashed()}
+	case "MsgVote", "MsgVoteResp":
+		return chart.Kind{Name: "vote", Style: ink}
+	}
+	return chart.Kind{Name: "other message", Style: pink}
+}
+
+func size(bytes int) string { return humanize.Bytes(float64(bytes)) }
+
+func entries(n int) string {
+	switch n {
+	case 0:
+		return ""
+	case 1:
+		return "1 entry"
+	}
+	return fmt.Sprint(n, " entries")
+}

@@ -1,0 +1,112 @@
+package sequence
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/recording"
+)
+
+// scene is the part of a recording that one panel is about.
+type scene struct {
+	rec           *recording.Recording
+	focus         recording.Request
+	start, length time.Duration
+}
+
+func sceneOf(rec *recording.Recording, r recording.Request) scene {
+	return scene{rec: rec, focus: r, start: r.Start, length: latency(r)}
+}
+
+// bounds returns the range to draw, which includes a little of what came before and after.
+func (s scene) bounds() (from, to time.Duration) {
+	length := max(s.length, time.Microsecond) // in virtual time, a request can take no time at all
+	from = max(s.start-length/10, s.rec.Start)
+	return from, from + length*7/5
+}
+
+func (s scene) when() string { return humanize.Latency(max(0, s.start)) + " into the measurement" }
+
+func latency(r recording.Request) time.Duration { return r.End - r.Start }
+
+func byLatency(a, b recording.Request) int { return cmp.Compare(latency(a), latency(b)) }
+
+// byClass returns the requests of each class from fast to slow. It has failed ones only if none succeeded.
+func byClass(rec *recording.Recording) map[string][]recording.Request {
+	classes, succeeded := map[string][]recording.Request{}, map[string][]recording.Request{}
+	for _, r := range slices.SortedStableFunc(slices.Values(rec.Requests), byLatency) {
+		classes[r.Class] = append(classes[r.Class], r)
+		if r.Error == "" {
+			succeeded[r.Class] = append(succeeded[r.Class], r)
+		}
+	}
+	maps.Copy(classes, succeeded)
+	return classes
+}
+
+func median(sorted []recording.Request) time.Duration { return latency(sorted[(len(sorted)-1)/2]) }
+
+// slowestClass returns the class with the highest median latency, among those that all recordings have.
+func slowestClass(recs ...*recording.Recording) (class string, ok bool) {
+	medians := map[string][]time.Duration{}
+	for _, rec := range recs {
+		for name, requests := range byClass(rec) {
+			medians[name] = append(medians[name], median(requests))
+		}
+	}
+	maps.DeleteFunc(medians, func(_ string, all []time.Duration) bool { return len(all) < len(recs) })
+	if len(medians) == 0 {
+		return "", false
+	}
+	return slices.MaxFunc(slices.Sorted(maps.Keys(medians)), func(a, b string) int {
+		return cmp.Compare(slices.Max(medians[a]), slices.Max(medians[b]))
+	}), true
+}
+
+// typical returns a request within 2% of the median latency of a class, which must have been recorded.
+// It keeps away from faults, and from the ends of the recording, where messages are missing.
+func typical(rec *recording.Recording, class string) scene {
+	requests := byClass(rec)[class]
+	usual := median(requests)
+	requests = slices.DeleteFunc(requests, func(r recording.Request) bool { return (latency(r) - usual).Abs() > usual/50 })
+	end := rec.End
+	if len(rec.Faults) > 0 {
+		end = rec.Faults[0].At
+	}
+	middle := (rec.Start + end) / 2
+	return sceneOf(rec, slices.MinFunc(requests, func(a, b recording.Request) int {
+		return cmp.Compare((a.End - middle).Abs(), (b.End - middle).Abs())
+	}))
+}
+
+// slowest returns the slowest request of a recording, which must have one.
+func slowest(rec *recording.Recording) scene {
+	return sceneOf(rec, slices.MaxFunc(rec.Requests, byLatency))
+}
+
+// snapshotTransfer returns the first transfer of a snapshot. Its focus is the request that started closest to it.
+func snapshotTransfer(rec *recording.Recording) (s scene, ok bool) {
+	i := slices.IndexFunc(rec.Messages, func(m recording.Message) bool { return m.Type == recording.TypeSnapshot })
+	if i < 0 || len(rec.Requests) == 0 {
+		return scene{}, false
+	}
+	first := rec.Messages[i]
+	end := first.Received
+	for _, m := range rec.Messages[i+1:] {
+		if m.Type != recording.TypeSnapshot || m.To != first.To {
+			continue
+		}
+		if startsAnother := m.Chunk <= 1; startsAnother {
+			break
+		}
+		end = max(end, m.Received)
+	}
+	focus := slices.MinFunc(rec.Requests, func(a, b recording.Request) int {
+		return cmp.Compare((a.Start - first.Sent).Abs(), (b.Start - first.Sent).Abs())
+	})
+	start := min(focus.Start, first.Sent)
+	return scene{rec: rec, focus: focus, start: start, length: max(end, focus.End) - start}, true
+}

@@ -1,0 +1,113 @@
+package sequence
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/recording"
+	"raftlab/bench/internal/report/doc/chart"
+)
+
+const ms = time.Millisecond
+
+// puts returns a recording of consecutive puts with the given latencies in milliseconds.
+func puts(latencies ...int) *recording.Recording {
+	rec := &recording.Recording{Nodes: []uint64{1, 2, 3}, Roles: []recording.Role{{Node: 1, Name: "leader"}}}
+	return add(rec, "put", latencies...)
+}
+
+func add(rec *recording.Recording, class string, latencies ...int) *recording.Recording {
+	for _, l := range latencies {
+		start := rec.End
+		rec.End += time.Duration(l) * ms
+		rec.Requests = append(rec.Requests, recording.Request{Class: class, Start: start, End: rec.End})
+	}
+	return rec
+}
+
+func withKill(rec *recording.Recording) *recording.Recording {
+	rec.Faults = []recording.Fault{{Node: 1, At: 25 * ms, Action: "kill"}}
+	return rec
+}
+
+func highlighted(d *chart.Sequence) []string {
+	if d == nil {
+		return nil
+	}
+	var labels []string
+	for _, p := range d.Panels {
+		labels = append(labels, p.Focus.Label)
+	}
+	return labels
+}
+
+func TestSingle(t *testing.T) {
+	rejected := puts(1, 1, 10)
+	rejected.Requests[0].Error, rejected.Requests[1].Error = "Unavailable", "Unavailable"
+	for name, tt := range map[string]struct {
+		rec  *recording.Recording
+		want []string
+	}{
+		"no requests":   {puts(), nil},
+		"median":        {puts(12, 10, 19), []string{"put: 12 ms"}},
+		"slowest class": {add(puts(1, 1, 1, 40), "scan", 30), []string{"scan: 30 ms"}},
+		"outlier":       {puts(10, 90, 10), []string{"put: 10 ms", "put: 90 ms"}},
+		"fast failures": {rejected, []string{"put: 10 ms"}},
+	} {
+		assert.Equal(t, tt.want, highlighted(Single(tt.rec)), name)
+	}
+}
+
+func TestPair(t *testing.T) {
+	for name, tt := range map[string]struct {
+		a, b *recording.Recording
+		want []string
+	}{
+		"typical":      {puts(10, 10, 90), puts(30), []string{"put: 10 ms", "put: 30 ms"}},
+		"common class": {add(puts(10), "scan", 50), puts(30), []string{"put: 10 ms", "put: 30 ms"}},
+		"far apart":    {puts(10), puts(900), []string{"put: 10 ms", "put: 900 ms, continues →"}},
+		"fault":        {withKill(puts(10, 10, 15)), withKill(puts(10, 10, 900)), []string{"put: 15 ms", "put: 900 ms"}},
+	} {
+		d := Pair(Variant{Recording: tt.a}, Variant{Recording: tt.b})
+		require.Equal(t, tt.want, highlighted(d), name)
+		assert.Equal(t, d.Panels[0].To-d.Panels[0].From, d.Panels[1].To-d.Panels[1].From, name)
+	}
+	assert.Nil(t, Pair(Variant{Recording: puts(10)}, Variant{Recording: puts()}))
+}
+
+func TestKilledLeaderIsInTheMiddle(t *testing.T) {
+	p := Single(withKill(puts(10, 10, 90))).Panels[1]
+	want := chart.Lifeline{Name: "node 1", State: "leader", Changes: []chart.Moment{{At: 25 * ms, Label: "down"}}}
+	assert.Equal(t, want, p.Lifelines[1])
+}
+
+func TestSnapshotsCoverTheFirstTransfer(t *testing.T) {
+	rec := puts(10, 10)
+	assert.Nil(t, Snapshots(Variant{Recording: rec}))
+	for i, sent := range []time.Duration{10 * ms, 100 * ms, 200 * ms, 900 * ms} {
+		rec.Messages = append(rec.Messages, recording.Message{
+			From: 1, To: 3, Type: recording.TypeSnapshot, Chunk: i%3 + 1, Sent: sent, Received: sent + ms,
+		})
+	}
+	assert.Len(t, Snapshots(Variant{Recording: rec}).Panels[0].Arrows, 3)
+}
+
+func TestBusyDiagramTakesAbout100kB(t *testing.T) {
+	rec := puts(1000)
+	rec.Nodes = []uint64{1, 2, 3, 4, 5}
+	for i := range 7000 {
+		start, node := time.Duration(i)*ms/5, uint64(2+i%4)
+		end := start + 12345*time.Microsecond
+		rec.Requests = append(rec.Requests, recording.Request{Class: "small-put", Bytes: 256, Start: start, End: end})
+		rec.Writes = append(rec.Writes, recording.Write{Node: node, Start: start, End: end, Bytes: 12345, Entries: 12})
+		rec.Messages = append(rec.Messages,
+			recording.Message{
+				From: 1, To: node, Sent: start, Received: end, Type: "MsgApp", Bytes: 12345, Entries: 12, Chunk: 12, Chunks: 33,
+			},
+			recording.Message{From: node, To: 1, Sent: start, Received: end, Type: "MsgAppResp", Bytes: 20})
+	}
+	assert.Less(t, len(Pair(Variant{Recording: rec}, Variant{Recording: rec}).HTML()), 110_000)
+}

@@ -1,0 +1,119 @@
+package report
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/sequence"
+	"raftlab/bench/internal/results"
+)
+
+// sequenceSection shows the recorded messages, and says where to see all of them.
+func sequenceSection(r *Report) doc.Section {
+	var charts doc.Charts
+	for _, diagram := range SequenceDiagrams(r) {
+		charts = append(charts, diagram)
+	}
+	if len(charts) == 0 {
+		return doc.Section{}
+	}
+	var files []string
+	for _, v := range sequenceVariants(r) {
+		files = append(files, r.RecordedTrial(v.Variant.ID).Recording)
+	}
+	hint := doc.Paragraph{
+		Text: "To zoom and search, open " + phrase.Join(" or ", files...) + " from the run directory at ui.perfetto.dev.",
+		Tone: doc.Soft,
+	}
+	return doc.Section{ID: "messages", Title: "Messages", Detail: doc.Full, Blocks: []doc.Block{charts, hint}}
+}
+
+// SequenceDiagrams draws the requests of a run's baseline, beside those of the variant that differs most, and
+// then any transfer of a snapshot. It reads the recordings, and returns nil if there are none.
+func SequenceDiagrams(r *Report) []*chart.Sequence {
+	variants := sequenceVariants(r)
+	var sides []sequence.Variant
+	for i, v := range variants {
+		if rec := r.Recording(v.Variant.ID); rec != nil {
+			sides = append(sides, sequence.Variant{
+				Name: distinguishingSettings(r, v, variants[len(variants)-1-i]), Result: primaryResult(r, v), Recording: rec,
+			})
+		}
+	}
+	var requests *chart.Sequence
+	switch len(sides) {
+	case 0:
+		return nil
+	case 1:
+		requests = sequence.Single(sides[0].Recording)
+	default:
+		requests = sequence.Pair(sides[0], sides[1])
+	}
+	conditions := r.sharedLabel(variants...)
+	if len(sides) == 1 {
+		conditions = phrase.Join(", ", conditions, sides[0].Name)
+	}
+	var diagrams []*chart.Sequence
+	for _, d := range []*chart.Sequence{requests, sequence.Snapshots(sides...)} {
+		if d != nil {
+			d.Title = phrase.Join(", with ", d.Title, conditions)
+			diagrams = append(diagrams, d)
+		}
+	}
+	return diagrams
+}
+
+// sequenceVariants returns the baseline and the variant of the comparison with the largest ratio, up or down,
+// of which both sides were recorded. If there is none, it returns one recorded variant, or nil.
+func sequenceVariants(r *Report) []*analysis.VariantSummary {
+	var comparisons []analysis.Comparison
+	for i := range r.Summary.Results {
+		for _, c := range r.Summary.Results[i].Comparisons {
+			if r.RecordedTrial(c.Baseline) != nil && r.RecordedTrial(c.Variant) != nil {
+				comparisons = append(comparisons, c)
+			}
+		}
+	}
+	if len(comparisons) > 0 {
+		c := slices.MaxFunc(comparisons, func(a, b analysis.Comparison) int {
+			return cmp.Compare(sizeOfChange(&a), sizeOfChange(&b))
+		})
+		return []*analysis.VariantSummary{r.Variant(c.Baseline), r.Variant(c.Variant)}
+	}
+	for _, v := range r.Run.MeasuredVariants() {
+		if r.RecordedTrial(v.ID) != nil {
+			return []*analysis.VariantSummary{r.Variant(v.ID)}
+		}
+	}
+	return nil
+}
+
+// sizeOfChange ranks a halving like a doubling, and a comparison without a ratio last.
+func sizeOfChange(c *analysis.Comparison) float64 {
+	if c.Ratio.Center <= 0 {
+		return -1
+	}
+	return math.Abs(math.Log(c.Ratio.Center))
+}
+
+// distinguishingSettings names the settings of v that differ from those of other, even if they are defaults.
+func distinguishingSettings(r *Report, v, other *analysis.VariantSummary) string {
+	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
+		return agreeOn(axis, v, []*analysis.VariantSummary{other})
+	})
+	return phrase.Label(&v.Variant, axes)
+}
+
+// primaryResult states the value by which a variant is compared, such as "throughput: 12.3k ops/s".
+func primaryResult(r *Report, v *analysis.VariantSummary) string {
+	if !v.Worked() {
+		return "no valid result"
+	}
+	result := r.ResultOf(v.Variant.ID)
+	return results.MetricByKey(result.Metric).Quantity + ": " + r.PrimaryValue(result, v.Variant.ID)
+}
