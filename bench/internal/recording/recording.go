@@ -34,6 +34,8 @@ type Message struct {
 	Seen Seen `json:"seen,omitempty"`
 	// Type is the name of a Raft message, such as "MsgApp", or else TypeResponse or TypeUnknown.
 	Type string `json:"type"`
+	// RespondsTo is the Type of the request, if this is the response of a unary RPC and the request was recorded.
+	RespondsTo string `json:"responds_to,omitempty"`
 	// Bytes is the encoded size.
 	Bytes int `json:"bytes"`
 	// Entries is the number of log entries.

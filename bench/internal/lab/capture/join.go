@@ -127,6 +127,13 @@ func (s *sources) messages() []recording.Message {
 		}
 	}
 	for _, p := range s.parts {
+		for _, sent := range p.GetSent() {
+			id := idOf(sent.GetId())
+			request, ok := indexes[messageID{from: id.to, to: id.from, epoch: id.epoch, sequence: id.sequence}]
+			if ok && sent.GetType() == "FrameAck" && !sent.GetDropped() {
+				messages[indexes[id]].RespondsTo = messages[request].Type
+			}
+		}
 		for _, received := range p.GetReceived() {
 			id, at := idOf(received.GetId()), s.offset(received.GetUnixNanos())
 			if i, ok := indexes[id]; ok {
