@@ -115,5 +115,6 @@ func primaryResult(r *Report, v *analysis.VariantSummary) string {
 		return "no valid result"
 	}
 	result := r.ResultOf(v.Variant.ID)
-	return results.MetricByKey(result.Metric).Quantity + ": " + r.PrimaryValue(result, v.Variant.ID)
+	metric := results.MetricByKey(result.Metric)
+	return metric.Quantity + ": " + phrase.WithUnit(metric, v.Metrics[metric.Key])
 }

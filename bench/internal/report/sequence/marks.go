@@ -1,6 +1,7 @@
 package sequence
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -47,11 +48,17 @@ func requestBar(r recording.Request) chart.Interval {
 }
 
 func writeBar(w recording.Write) chart.Interval {
-	label := size(w.Bytes)
-	return chart.Interval{
-		Kind: chart.Kind{Name: "WAL write and fsync", Style: green}, Start: w.Start, End: w.End, Label: label,
-		Tooltip: phrase.Join(", ", "WAL", entries(w.Entries), size(w.Bytes), humanize.Latency(w.End-w.Start)),
+	bar := chart.Interval{Kind: chart.Kind{Name: "WAL write with fsync", Style: green}, Start: w.Start, End: w.End}
+	if !w.Synced {
+		bar.Kind = chart.Kind{Name: "WAL write without fsync", Style: olive}
 	}
+	took := humanize.Latency(w.End - w.Start)
+	if w.Unfinished {
+		took = "unfinished after " + took
+	}
+	bar.Label = cmp.Or(writes(w.Writes), size(w.Bytes))
+	bar.Tooltip = phrase.Join(", ", writes(w.Writes), size(w.Bytes), took)
+	return bar
 }
 
 // largeValueSize returns the size of the large values of a mixed load. No message of another load reaches it.
@@ -76,15 +83,18 @@ func messageArrow(m recording.Message, from, to, largeSize int) chart.Arrow {
 	if m.Seen == recording.BothEnds {
 		took = humanize.Latency(m.Received - m.Sent)
 	}
+	if m.Rejected {
+		took += ", rejects"
+	}
 	a.Interval = chart.Interval{
 		Kind: messageKind(m, largeSize), Start: m.Sent, End: m.Received,
-		Tooltip: phrase.Join(", ", m.Type, chunk, entries(m.Entries), size(m.Bytes), took),
+		Tooltip: phrase.Join(", ", m.Type, chunk, writes(m.Writes), entries(m.Entries), size(m.Bytes), took),
 	}
 	return a
 }
 
 func messageKind(m recording.Message, largeSize int) chart.Kind {
-	idle := chart.Kind{Name: "heartbeat or empty append", Style: chart.Background}
+	idle := chart.Kind{Name: "heartbeat or similar", Style: chart.Background}
 	switch m.Type {
 	case recording.TypeAppend:
 		switch {
@@ -98,9 +108,17 @@ func messageKind(m recording.Message, largeSize int) chart.Kind {
 		return idle
 	case "MsgHeartbeat", "MsgHeartbeatResp":
 		return idle
+	case recording.TypeUnknown:
+		return chart.Kind{Name: "no departure recorded", Style: chart.Reply}
 	case "MsgAppResp":
+		if m.Rejected {
+			return chart.Kind{Name: "rejection", Style: red}
+		}
 		return chart.Kind{Name: "acknowledgment", Style: chart.Reply}
 	case recording.TypeResponse:
+		if m.RespondsTo != "" && m.RespondsTo != recording.TypeAppend {
+			return idle
+		}
 		return chart.Kind{Name: "RPC response", Style: ink.Dashed()}
 	case recording.TypeSnapshot:
 		return chart.Kind{Name: "snapshot chunk", Style: violet}
@@ -109,10 +127,17 @@ func messageKind(m recording.Message, largeSize int) chart.Kind {
 	case "MsgVote", "MsgVoteResp":
 		return chart.Kind{Name: "vote", Style: ink}
 	}
-	return chart.Kind{Name: "other message", Style: pink}
+	return chart.Kind{Name: m.Type, Style: pink}
 }
 
 func size(bytes int) string { return humanize.Bytes(float64(bytes)) }
+
+func writes(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return humanize.Plural(n, "write")
+}
 
 func entries(n int) string {
 	switch n {

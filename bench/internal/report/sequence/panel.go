@@ -35,6 +35,9 @@ func (s scene) panel(title, subtitle string) chart.Panel {
 		}
 	}
 	for _, f := range s.rec.Faults {
+		if f.Action == "" { // a consequence, such as a new leader, which the lab notices later than the nodes record it
+			continue
+		}
 		label := f.Action
 		if f.Node != 0 {
 			label += " " + nodeName(f.Node)
@@ -76,7 +79,8 @@ func (s scene) lifeline(node uint64, p *chart.Panel) chart.Lifeline {
 		}
 	}
 	for _, w := range s.rec.Writes {
-		if w.Node == node && p.Shows(w.Start, w.End) {
+		delaysRequests := w.Synced || w.Unfinished || w.Entries > 0 // unlike a note of the commit index
+		if w.Node == node && delaysRequests && p.Shows(w.Start, w.End) {
 			line.Bars = append(line.Bars, writeBar(w))
 		}
 	}

@@ -67,24 +67,28 @@ func slowestClass(recs ...*recording.Recording) (class string, ok bool) {
 }
 
 // typical returns a request within 2% of the median latency of a class, which must have been recorded.
-// It keeps away from faults, and from the ends of the recording, where messages are missing.
+// It keeps away from the ends of the recording, where messages are missing.
 func typical(rec *recording.Recording, class string) scene {
 	requests := byClass(rec)[class]
 	usual := median(requests)
 	requests = slices.DeleteFunc(requests, func(r recording.Request) bool { return (latency(r) - usual).Abs() > usual/50 })
-	end := rec.End
-	if len(rec.Faults) > 0 {
-		end = rec.Faults[0].At
-	}
-	middle := (rec.Start + end) / 2
+	idealStart := rec.Start + (rec.End-rec.Start)/3
 	return sceneOf(rec, slices.MinFunc(requests, func(a, b recording.Request) int {
-		return cmp.Compare((a.End - middle).Abs(), (b.End - middle).Abs())
+		return cmp.Compare((a.Start - idealStart).Abs(), (b.Start - idealStart).Abs())
 	}))
 }
 
-// slowest returns the slowest request of a recording, which must have one.
+// slowest returns the slowest request of a recording, which must have one. The scene includes a fault shortly
+// before it, because the requests in flight at a crash fail at once, and it is the next ones that wait.
 func slowest(rec *recording.Recording) scene {
-	return sceneOf(rec, slices.MaxFunc(rec.Requests, byLatency))
+	s := sceneOf(rec, slices.MaxFunc(rec.Requests, byLatency))
+	for _, f := range rec.Faults {
+		if lead := s.start - f.At; lead > 0 && lead < s.length {
+			s.start, s.length = f.At, s.length+lead
+			break
+		}
+	}
+	return s
 }
 
 // snapshotTransfer returns the first transfer of a snapshot. Its focus is the request that started closest to it.
@@ -99,7 +103,7 @@ func snapshotTransfer(rec *recording.Recording) (s scene, ok bool) {
 		if m.Type != recording.TypeSnapshot || m.To != first.To {
 			continue
 		}
-		if startsAnother := m.Chunk <= 1; startsAnother {
+		if startsAnother := m.Chunk == 0; startsAnother { // a header precedes the chunks
 			break
 		}
 		end = max(end, m.Received)

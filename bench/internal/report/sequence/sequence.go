@@ -3,6 +3,7 @@
 package sequence
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,8 +14,8 @@ import (
 const (
 	// outlierFactor is the multiple of a typical latency from which the slowest request is shown.
 	outlierFactor = 2
-	// maxZoomOut limits a shared time scale to this multiple of the faster request, whose messages would
-	// otherwise blur. The slower request then runs out of its panel.
+	// maxZoomOut is the largest ratio of two latencies at which a shared time scale fits the slower request.
+	// Beyond it, the messages of the faster one would blur, so the slower one runs out of its panel instead.
 	maxZoomOut = 4
 )
 
@@ -56,7 +57,10 @@ func Pair(a, b Variant) *chart.Sequence {
 		scenes = []scene{slowest(a.Recording), slowest(b.Recording)}
 		return sideBySide("The slowest recorded request", []Variant{a, b}, scenes, longest(scenes))
 	}
-	length := min(longest(scenes), maxZoomOut*min(scenes[0].length, scenes[1].length))
+	length := longest(scenes)
+	if faster := min(scenes[0].length, scenes[1].length); faster > 0 && length > maxZoomOut*faster {
+		length = faster * 3 / 2
+	}
 	return sideBySide("A typical "+className(class), []Variant{a, b}, scenes, length)
 }
 
@@ -76,7 +80,7 @@ func Snapshots(variants ...Variant) *chart.Sequence {
 	return sideBySide("The transfer of a snapshot", shown, scenes, longest(scenes))
 }
 
-func isOutlier(s, usual scene) bool { return s.length > outlierFactor*usual.length }
+func isOutlier(s, usual scene) bool { return latency(s.focus) > outlierFactor*latency(usual.focus) }
 
 func longest(scenes []scene) time.Duration {
 	var length time.Duration
@@ -94,7 +98,7 @@ func sideBySide(title string, variants []Variant, scenes []scene, length time.Du
 	}
 	for i, s := range scenes {
 		s.length = length
-		d.Panels = append(d.Panels, s.panel(variants[i].Name, variants[i].Result))
+		d.Panels = append(d.Panels, s.panel(cmp.Or(variants[i].Name, s.when()), variants[i].Result))
 	}
 	return d
 }

@@ -78,8 +78,8 @@ func TestPair(t *testing.T) {
 	assert.Nil(t, Pair(Variant{Recording: puts(10)}, Variant{Recording: puts()}))
 }
 
-func TestKilledLeaderIsInTheMiddle(t *testing.T) {
-	p := Single(withKill(puts(10, 10, 90))).Panels[1]
+func TestSlowestRequestShowsTheKillBeforeIt(t *testing.T) {
+	p := Single(withKill(puts(20, 20, 90))).Panels[1]
 	want := chart.Lifeline{Name: "node 1", State: "leader", Changes: []chart.Moment{{At: 25 * ms, Label: "down"}}}
 	assert.Equal(t, want, p.Lifelines[1])
 }
@@ -89,10 +89,17 @@ func TestSnapshotsCoverTheFirstTransfer(t *testing.T) {
 	assert.Nil(t, Snapshots(Variant{Recording: rec}))
 	for i, sent := range []time.Duration{10 * ms, 100 * ms, 200 * ms, 900 * ms} {
 		rec.Messages = append(rec.Messages, recording.Message{
-			From: 1, To: 3, Type: recording.TypeSnapshot, Chunk: i%3 + 1, Sent: sent, Received: sent + ms,
+			From: 1, To: 3, Type: recording.TypeSnapshot, Chunk: i % 3, Sent: sent, Received: sent + ms,
 		})
 	}
 	assert.Len(t, Snapshots(Variant{Recording: rec}).Panels[0].Arrows, 3)
+}
+
+func TestOnlyResponsesToAppendsStandOut(t *testing.T) {
+	for request, isFaint := range map[string]bool{"MsgApp": false, "MsgHeartbeat": true, "MsgAppResp": true} {
+		kind := messageKind(recording.Message{Type: recording.TypeResponse, RespondsTo: request}, 0)
+		assert.Equal(t, isFaint, kind.Style == chart.Background, request)
+	}
 }
 
 func TestBusyDiagramTakesAbout100kB(t *testing.T) {

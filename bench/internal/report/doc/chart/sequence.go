@@ -45,6 +45,8 @@ const (
 	Background Style = "rest background"
 )
 
+func (k Kind) isMinor() bool { return k.Style == Reply || k.Style == Background }
+
 // Interval is something that takes time. A bar on a lifeline shows its Label if that fits.
 type Interval struct {
 	Kind           Kind
@@ -124,7 +126,7 @@ func (s *Sequence) draw(panelWidth float64) *drawnSequence {
 
 // addSequence draws a diagram with its legend, and returns its bottom edge.
 func (s *sheet) addSequence(sequence *Sequence) float64 {
-	const headingHeight, rowHeight, keyGap = 42.0, 19.0, 10.0
+	const headingHeight, rowHeight, keyGap = 42.0, 19.0, 20.0
 	pitch := (imageWidth - imageMargin) / float64(len(sequence.Panels))
 	s.Sequence = sequence.draw(pitch - imageMargin)
 	bottom := 0.0

@@ -9,9 +9,9 @@ import (
 // The limits of a panel, which keep it readable and small.
 const (
 	maxRequestRows = 20
-	maxRequestBars = 120
-	maxNodeBars    = 90
-	maxArrows      = 200
+	maxRequestBars = 80
+	maxNodeBars    = 110
+	maxArrows      = 180
 )
 
 // stroke is a bar or an arrow with its ends in pixels. It stands for count intervals, and embeds the first.
@@ -38,7 +38,7 @@ func (s *stroke) tooltip() string {
 }
 
 // thinOut merges neighboring strokes until at most limit remain, or none are within maxDistance pixels of
-// each other. It always takes from the most numerous kind, so that a few votes survive among many appends.
+// each other. It takes from the most numerous kind, so that a few votes survive among many appends.
 // The result is ordered by kind.
 func thinOut(strokes []stroke, limit int, maxDistance float64) []stroke {
 	type group struct {
@@ -58,9 +58,15 @@ func thinOut(strokes []stroke, limit int, maxDistance float64) []stroke {
 		g.all = append(g.all, s)
 		g.merged = g.all
 	}
+	crowding := func(g *group) int {
+		if g.all[0].Kind.isMinor() {
+			return 3 * len(g.merged) // these say less, so they give way sooner
+		}
+		return len(g.merged)
+	}
 	open := slices.Clone(groups)
 	for total := len(strokes); total > limit && len(open) > 0; {
-		g := slices.MaxFunc(open, func(a, b *group) int { return cmp.Compare(len(a.merged), len(b.merged)) })
+		g := slices.MaxFunc(open, func(a, b *group) int { return cmp.Compare(crowding(a), crowding(b)) })
 		total -= len(g.merged)
 		g.merged = mergeWithin(g.all, g.distance)
 		total += len(g.merged)

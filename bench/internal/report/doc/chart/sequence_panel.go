@@ -13,7 +13,7 @@ import (
 const (
 	panelLeft       = 64.0 // after the names of the lifelines
 	requestsTop     = 24.0 // below the label of the highlighted request
-	requestsHeight  = 84.0 // at most
+	requestsHeight  = 90.0 // at most
 	maxRequestPitch = 10.0
 	lifelineMargin  = 28.0 // above the first lifeline and below the last
 	lifelinesHeight = 136.0
@@ -127,17 +127,18 @@ func (p *drawnPanel) addFocus(pitch, bottom float64) {
 	width := max(1, p.x(p.Focus.End)-left)
 	style := string(p.Focus.Kind.Style)
 	p.addPath("shade", rectangle(left, requestsTop, width, bottom-requestsTop), "")
-	p.addPath("solid "+style, rectangle(left, requestsTop-4, width, 4+0.7*pitch), p.Focus.Tooltip)
+	p.addPath("solid "+style, rectangle(left, requestsTop-4, max(1, width-1.5), 4+0.7*pitch), p.Focus.Tooltip)
 	p.addLabel("focus", left+width/2, requestsTop-9, p.Focus.Label)
 	p.addKey(requestLayer, p.Focus.Kind.Name, "span request "+style, barSample)
 }
 
 func (p *drawnPanel) addTimeAxis(y float64) {
 	outline := fmt.Sprintf("M%v %vH%v", panelLeft, y, p.Width)
-	// Ticks that are round for most of the range continue over the rest, which gives from three to six.
+	// Ticks that are round for most of the range continue over the rest, which gives up to seven.
 	step := max(1, time.Duration(Linear(0.8 * float64(max(1, p.To-p.From))).round[1]))
-	for t := (p.From - p.Focus.Start).Truncate(step); p.Focus.Start+t < p.To; t += step {
-		if p.Focus.Start+t < p.From {
+	for i := range (p.To-p.From)/step + 2 {
+		t := (p.From - p.Focus.Start).Truncate(step) + i*step
+		if at := p.Focus.Start + t; !p.Shows(at, at) {
 			continue
 		}
 		x, label := p.x(p.Focus.Start+t), "0"
@@ -202,16 +203,17 @@ var barSample = fmt.Sprint("M0 0H", keyWidth)
 func (p *drawnPanel) addBars(
 	l layer, class string, strokes []stroke, y func(int) float64, height float64,
 ) (total, merged int) {
-	const gap, minWidth = 1.0, 1.0
+	const minGap, maxGap, minWidth = 1.0, 2.5, 1.0
 	for _, s := range strokes {
-		width := s.lastRight - s.left
+		width, meanWidth := s.lastRight-s.left, s.totalWidth/float64(s.count)
+		gap := min(maxGap, max(minGap, meanWidth/12)) // sets off consecutive bars
 		bar := path{
 			Class: class + string(s.Kind.Style), Title: s.tooltip(), Width: snap(height),
 			D: fmt.Sprintf("M%v %vh%v", s.left, snap(y(s.from)), snap(max(minWidth, width-gap))),
 		}
 		if total += s.count; s.count > 1 {
 			merged += s.count
-			stripe := max(minWidth, s.totalWidth/float64(s.count)-gap)
+			stripe := max(minWidth, meanWidth-gap)
 			space := gap + max(0, width-s.totalWidth)/float64(s.count-1)
 			bar.Dashes = fmt.Sprint(snap(stripe), snap(space))
 		}
@@ -236,7 +238,9 @@ func (p *drawnPanel) addArrows() {
 	for _, s := range merged {
 		p.addKey(arrowLayer, s.Kind.Name, "arrow "+string(s.Kind.Style), barSample+arrowhead(1, 0))
 	}
-	for _, s := range slices.Backward(merged) { // the gray styles sort last, and belong behind the others
+	// The minor kinds sort last, but belong behind the others.
+	minor := max(0, slices.IndexFunc(merged, func(s stroke) bool { return s.Kind.isMinor() }))
+	for _, s := range slices.Concat(merged[minor:], merged[:minor]) {
 		p.addPath("arrow "+string(s.Kind.Style), p.arrowOutline(&s), s.tooltip())
 		if s.noEnd {
 			p.addKey(arrowLayer, "no arrival recorded", "arrow "+string(Rest), "M0 0H18"+cross)

@@ -1,0 +1,45 @@
+package report
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/recording"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{Axes: []string{"batching"}, Repetitions: 4})
+	baseline := b.AddMeasured(1000, 1e6, "batching=greedy")
+	baseline.Baseline = true
+	b.AddMeasured(2000, 1e6, "batching=adaptive").BaselineID = baseline.ID
+	b.AddMeasured(300, 1e6, "batching=none").BaselineID = baseline.ID
+	b.AddTrials()
+	for i := range b.Run.Trials {
+		b.Run.Trials[i].Recording = "messages.json.gz"
+	}
+	r := newReport(b.Run)
+	r.Dir = t.TempDir()
+	file := filepath.Join(r.Dir, "messages.json.gz")
+	rec := &recording.Recording{
+		End: time.Second, Nodes: []uint64{1}, Requests: []recording.Request{{Class: "put", End: time.Millisecond}},
+	}
+	require.NoError(t, results.WriteFile(file, rec.Write))
+
+	diagrams := SequenceDiagrams(r)
+	require.Len(t, diagrams, 1)
+	require.Len(t, diagrams[0].Panels, 2)
+	assert.Equal(t, "batching=greedy", diagrams[0].Panels[0].Title)
+	assert.Equal(t, "batching=none", diagrams[0].Panels[1].Title)
+	assert.Contains(t, renderHTML(t, r), "A typical put")
+	assert.NotContains(t, renderText(t, r), "A typical put")
+
+	require.NoError(t, os.Remove(file))
+	assert.NotContains(t, renderHTML(t, r), `id="messages"`)
+}
