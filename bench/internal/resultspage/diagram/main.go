@@ -1,0 +1,46 @@
+// Command diagram writes the sequence diagram of a run as an SVG image. scripts/diagrams calls it for each
+// diagram of the documentation.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
+)
+
+func main() {
+	var img chart.Image
+	run := flag.String("run", "profiles/latest", "`directory` of the run")
+	out := flag.String("out", "diagram.svg", "`file` to write")
+	flag.StringVar(&img.Title, "title", "", "what the diagram shows")
+	flag.StringVar(&img.Subtitle, "subtitle", "", "the conditions of the run")
+	flag.Parse()
+	if err := write(&img, *run, *out); err != nil {
+		fmt.Fprintln(os.Stderr, "diagram:", err)
+		os.Exit(1)
+	}
+}
+
+func write(img *chart.Image, run, out string) error {
+	r, err := all.Load(run)
+	if err != nil {
+		return err
+	}
+	diagrams := report.SequenceDiagrams(r)
+	if len(diagrams) == 0 {
+		return fmt.Errorf("%s has no recording of its messages", run)
+	}
+	img.Sequence = diagrams[0]
+	if panels := img.Sequence.Panels; len(r.Run.MeasuredVariants()) == 1 {
+		img.Sequence.Panels = panels[len(panels)-1:] // the slowest request, if it stands out, gets the whole width
+	}
+	method := results.SimulationOf(r.Run).Note()
+	img.Footer = phrase.Join(" · ", "Arrows are the gRPC messages of a recorded run", method)
+	return results.WriteFile(out, img.WriteSVG)
+}
