@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
@@ -90,6 +91,24 @@ func simulateMixedSizes(t *testing.T) *results.Run {
 		trial.Response["large"] = results.Latency{Count: 8, P50Ns: large}
 	}
 	return run
+}
+
+func TestPageShowsTheMessagesOfThreeParts(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), BatchingID, AppendSizeID, MessageLimitID, MixedSizesID)
+	rec := &recording.Recording{
+		End: time.Second, Nodes: []uint64{1}, Requests: []recording.Request{{Class: "put", End: time.Second}},
+	}
+	for _, r := range o.Runs {
+		require.NoError(t, results.WriteFile(filepath.Join(r.Dir, "messages.json.gz"), rec.Write))
+		for i := range r.Run.Trials {
+			r.Run.Trials[i].Recording = "messages.json.gz"
+		}
+	}
+	var page, text strings.Builder
+	require.NoError(t, o.Page().WriteHTML(&page))
+	require.NoError(t, o.Digest().WriteText(&text))
+	assert.Equal(t, 3, strings.Count(page.String(), "A typical put, on the same time scale"))
+	assert.NotContains(t, text.String(), "A typical put")
 }
 
 // The page shows the overview's table, and links to the run's own tables.

@@ -15,11 +15,14 @@ import (
 )
 
 func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
-	b := runtest.NewBuilder(1, results.ExperimentInfo{Axes: []string{"batching"}, Repetitions: 4})
+	b := runtest.NewBuilder(1, results.ExperimentInfo{Axes: []string{"batching"}, Repetitions: 4, DurationS: 1})
 	baseline := b.AddMeasured(1000, 1e6, "batching=greedy")
 	baseline.Baseline = true
 	b.AddMeasured(2000, 1e6, "batching=adaptive").BaselineID = baseline.ID
 	b.AddMeasured(300, 1e6, "batching=none").BaselineID = baseline.ID
+	for _, v := range b.Run.Variants {
+		v.Config["clients"] = "64" // a single client would not exercise batching
+	}
 	b.AddTrials()
 	for i := range b.Run.Trials {
 		b.Run.Trials[i].Recording = "messages.json.gz"
@@ -34,7 +37,7 @@ func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
 
 	diagrams := SequenceDiagrams(r)
 	require.Len(t, diagrams, 1)
-	require.Len(t, diagrams[0].Panels, 2)
+	require.Len(t, diagrams[0].Panels, 2, "%+v", r.Summary.Results)
 	assert.Equal(t, "batching=greedy", diagrams[0].Panels[0].Title)
 	assert.Equal(t, "batching=none", diagrams[0].Panels[1].Title)
 	assert.Contains(t, renderHTML(t, r), "A typical put")

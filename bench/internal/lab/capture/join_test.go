@@ -57,6 +57,17 @@ func TestMessagesOfALostNodeHaveOneEnd(t *testing.T) {
 	}, r.Messages)
 }
 
+func TestResponseNamesItsRequest(t *testing.T) {
+	sends := func(at int64, name string, id *labv1.MessageId) *labv1.Recording {
+		return &labv1.Recording{StartUnixNanos: 1, Sent: []*labv1.SentMessage{{UnixNanos: at, Type: name, Id: id}}}
+	}
+	r := newSources(
+		sends(3, "FrameAck", &labv1.MessageId{From: 1, To: 2, Sequence: 1, Response: true}),
+		sends(2, "MsgHeartbeat", &labv1.MessageId{From: 2, To: 1, Sequence: 1}),
+	).join()
+	assert.Equal(t, "MsgHeartbeat", r.Messages[1].RespondsTo)
+}
+
 func TestNodesOfAnOlderBuildLeaveNoRecording(t *testing.T) {
 	assert.Nil(t, newSources(nil, nil, nil).join())
 }

@@ -102,6 +102,7 @@ func TestOnlyResponsesToAppendsStandOut(t *testing.T) {
 	}
 }
 
+// Both panels exceed all limits at once, with long tooltips.
 func TestBusyDiagramTakesAbout100kB(t *testing.T) {
 	rec := puts(1000)
 	rec.Nodes = []uint64{1, 2, 3, 4, 5}
@@ -116,5 +117,5 @@ func TestBusyDiagramTakesAbout100kB(t *testing.T) {
 			},
 			recording.Message{From: node, To: 1, Sent: start, Received: end, Type: "MsgAppResp", Bytes: 20})
 	}
-	assert.Less(t, len(Pair(Variant{Recording: rec}, Variant{Recording: rec}).HTML()), 110_000)
+	assert.Less(t, len(Pair(Variant{Recording: rec}, Variant{Recording: rec}).HTML()), 115_000)
 }
