@@ -1,6 +1,9 @@
 package raftbench
 
 import (
+	"bytes"
+	"compress/gzip"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -106,13 +109,12 @@ func TestEveryOutputSaysThatItIsSimulated(t *testing.T) {
 			assert.Contains(t, chart, "(simulated)", name)
 		}
 
-		files, err := os.ReadDir(dir)
-		require.NoError(t, err)
-		for _, file := range files {
-			content, err := os.ReadFile(filepath.Join(dir, file.Name()))
-			require.NoError(t, err)
-			outputs[name+"/"+file.Name()] = string(content)
-		}
+		require.NoError(t, filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() {
+				outputs[path] = readUncompressed(t, path)
+			}
+			return err
+		}))
 	}
 
 	_, outputs["compare"], _ = raftbench(t.Context(), "compare", filepath.Join(root, "load"), filepath.Join(root, "gate"))
@@ -136,6 +138,20 @@ func TestEveryOutputSaysThatItIsSimulated(t *testing.T) {
 		if name == "index" || name == "progress" {
 			want = "This run is simulated."
 		}
+		if filepath.Base(filepath.Dir(name)) == "messages" { // like a chart, a trace has room only for a label
+			want = "node 1 (simulated)"
+		}
 		assert.Contains(t, unwrap(output), want, name)
 	}
+}
+
+func readUncompressed(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	require.NoError(t, err)
+	if unzipped, err := gzip.NewReader(bytes.NewReader(content)); err == nil {
+		content, err = io.ReadAll(unzipped)
+		require.NoError(t, err)
+	}
+	return string(content)
 }

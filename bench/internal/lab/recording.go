@@ -68,6 +68,7 @@ func (t *trial) saveRecording(ctx context.Context) {
 	if rec == nil {
 		return
 	}
+	rec.Simulated = t.variant.Settings.IsSimulated()
 	name := "messages/" + t.result.FilePrefix() + ".json.gz"
 	if t.config.Dir.CreateFile(name, rec.Write) == nil { // the directory keeps the error
 		t.result.Recording = name

@@ -15,6 +15,8 @@ type Recording struct {
 	Nodes []uint64
 	// Lost lists the nodes whose own part is missing or incomplete, as after their process was killed.
 	Lost []uint64
+	// Simulated reports that the times are virtual.
+	Simulated bool
 
 	Messages []Message
 	Writes   []Write

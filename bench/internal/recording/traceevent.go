@@ -30,6 +30,8 @@ type traceHeader struct {
 	End    time.Duration `json:"end_ns"`
 	Nodes  []uint64      `json:"nodes"`
 	Lost   []uint64      `json:"lost,omitempty"`
+
+	Simulated bool `json:"simulated,omitempty"`
 }
 
 type traceEvent[Args any] struct {
@@ -78,9 +80,13 @@ const (
 func (r *Recording) Write(w io.Writer) error {
 	b := traceBuilder{threads: map[track]uint64{}, ends: map[instant]int{}}
 	b.Header = traceHeader{Origin: min(0, r.earliest()), Start: r.Start, End: r.End, Nodes: r.Nodes, Lost: r.Lost}
-	b.addName("process_name", labProcess, 0, "raftbench")
+	var suffix string
+	if r.Simulated {
+		b.Header.Simulated, suffix = true, " (simulated)"
+	}
+	b.addName("process_name", labProcess, 0, "raftbench"+suffix)
 	for _, id := range r.Nodes {
-		b.addName("process_name", id, 0, fmt.Sprint("node ", id))
+		b.addName("process_name", id, 0, fmt.Sprint("node ", id, suffix))
 	}
 	for _, f := range r.Faults {
 		b.add(track{labProcess, "events"}, categoryFault, f.Description, f.At, f.At, f)
@@ -194,7 +200,7 @@ func Read(r io.Reader) (*Recording, error) {
 	}
 
 	h := file.Header
-	rec := &Recording{Start: h.Start, End: h.End, Nodes: h.Nodes, Lost: h.Lost}
+	rec := &Recording{Start: h.Start, End: h.End, Nodes: h.Nodes, Lost: h.Lost, Simulated: h.Simulated}
 	flows := map[string]int{} // indexes of rec.Messages
 	for i, e := range file.Events {
 		start := h.Origin + e.Timestamp.duration() - e.Shift

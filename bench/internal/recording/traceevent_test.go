@@ -14,7 +14,7 @@ import (
 func sample() *Recording {
 	const late = 100*time.Hour + time.Nanosecond
 	return &Recording{
-		Start: 1, End: late, Nodes: []uint64{1, 2, 3}, Lost: []uint64{3},
+		Start: 1, End: late, Nodes: []uint64{1, 2, 3}, Lost: []uint64{3}, Simulated: true,
 		Messages: []Message{
 			{From: 1, To: 2, Sent: 1, Received: late, Type: TypeAppend, Bytes: 9, Entries: 2, Writes: 3, Chunk: 4, Chunks: 5},
 			{From: 1, To: 3, Sent: 2, Received: 2, Seen: OnlySent, Type: TypeAppend, Paced: true, Dropped: true},
