@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/bench/internal/humanize"
@@ -133,7 +134,8 @@ func (p *drawnPanel) addFocus(pitch, bottom float64) {
 }
 
 func (p *drawnPanel) addTimeAxis(y float64) {
-	outline := fmt.Sprintf("M%v %vH%v", panelLeft, y, p.Width)
+	var outline strings.Builder
+	fmt.Fprintf(&outline, "M%v %vH%v", panelLeft, y, p.Width)
 	// Ticks that are round for most of the range continue over the rest, which gives up to seven.
 	step := max(1, time.Duration(Linear(0.8 * float64(max(1, p.To-p.From))).round[1]))
 	for i := range (p.To-p.From)/step + 2 {
@@ -145,12 +147,12 @@ func (p *drawnPanel) addTimeAxis(y float64) {
 		if t != 0 {
 			label = humanize.Latency(t)
 		}
-		outline += fmt.Sprintf("M%v %vv4", x, y)
+		fmt.Fprintf(&outline, "M%v %vv4", x, y)
 		if t >= 0 && x+labelWidth(label)/2 <= p.Width {
 			p.addText("middle", x, y+18, label)
 		}
 	}
-	p.addPath("axis", outline, "")
+	p.addPath("axis", outline.String(), "")
 }
 
 // addRequests returns the same as addBars.
