@@ -58,7 +58,7 @@ func (s scene) nodeOrder(at time.Duration) []uint64 {
 			leader = role
 		}
 	}
-	nodes := slices.Clone(s.rec.Nodes)
+	nodes := slices.Clone(s.nodes)
 	if i := slices.Index(nodes, leader.Node); i >= 0 {
 		nodes = slices.Delete(nodes, i, i+1)
 		nodes = slices.Insert(nodes, len(nodes)/2, leader.Node)

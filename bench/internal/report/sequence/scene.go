@@ -15,10 +15,18 @@ type scene struct {
 	rec           *recording.Recording
 	focus         recording.Request
 	start, length time.Duration
+	nodes         []uint64 // those that get a line
 }
 
 func sceneOf(rec *recording.Recording, r recording.Request) scene {
-	return scene{rec: rec, focus: r, start: r.Start, length: latency(r)}
+	return scene{rec: rec, focus: r, start: r.Start, length: latency(r), nodes: rec.Nodes}
+}
+
+// including returns the scene, extended to cover a range of time.
+func (s scene) including(from, to time.Duration) scene {
+	start, end := min(s.start, from), max(s.start+s.length, to)
+	s.start, s.length = start, end-start
+	return s
 }
 
 // bounds returns the range to draw, which includes a little of what came before and after.
@@ -84,11 +92,37 @@ func slowest(rec *recording.Recording) scene {
 	s := sceneOf(rec, slices.MaxFunc(rec.Requests, byLatency))
 	for _, f := range rec.Faults {
 		if lead := s.start - f.At; lead > 0 && lead < s.length {
-			s.start, s.length = f.At, s.length+lead
-			break
+			return s.including(f.At, f.At)
 		}
 	}
 	return s
+}
+
+// election returns the time from a fault until the first new leader, with the slowest request in it. That need
+// not be the slowest of all, nor last until the end: an election can be quick, and requests can fail sooner.
+func election(rec *recording.Recording) (s scene, ok bool) {
+	hadRole := map[uint64]bool{} // a node's first role is no change, even if it began to record late
+	i := slices.IndexFunc(rec.Roles, func(r recording.Role) bool {
+		isChange := hadRole[r.Node]
+		hadRole[r.Node] = true
+		return isChange && r.Name == "leader" && len(rec.Faults) > 0 && r.At > rec.Faults[0].At
+	})
+	if i < 0 {
+		return scene{}, false
+	}
+	from, to := rec.Faults[0].At, rec.Roles[i].At
+	for _, f := range rec.Faults {
+		if f.Action != "" && f.At < to {
+			from = f.At
+		}
+	}
+	during := slices.DeleteFunc(slices.Clone(rec.Requests), func(r recording.Request) bool {
+		return r.End < from || r.Start > to
+	})
+	if len(during) == 0 {
+		return scene{}, false
+	}
+	return sceneOf(rec, slices.MaxFunc(during, byLatency)).including(from, to), true
 }
 
 // snapshotTransfer returns the first transfer of a snapshot. Its focus is the request that started closest to it.
@@ -111,6 +145,7 @@ func snapshotTransfer(rec *recording.Recording) (s scene, ok bool) {
 	focus := slices.MinFunc(rec.Requests, func(a, b recording.Request) int {
 		return cmp.Compare((a.Start - first.Sent).Abs(), (b.Start - first.Sent).Abs())
 	})
-	start := min(focus.Start, first.Sent)
-	return scene{rec: rec, focus: focus, start: start, length: max(end, focus.End) - start}, true
+	s = sceneOf(rec, focus).including(first.Sent, end)
+	s.nodes = []uint64{first.From, first.To}
+	return s, true
 }

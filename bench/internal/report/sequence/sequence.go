@@ -19,6 +19,11 @@ const (
 	maxZoomOut = 4
 )
 
+const (
+	slowestTitle  = "The slowest recorded request"
+	electionTitle = "The slowest request during the election"
+)
+
 const caption = "An arrow runs from when a node passed a message to gRPC until the other node received it. " +
 	"The shade marks the time of the labeled request. Hover over a mark for details."
 
@@ -28,8 +33,8 @@ type Variant struct {
 	Recording    *recording.Recording
 }
 
-// Single draws a typical request of the slowest class, beside the slowest request if that took much longer.
-// It returns nil if no request was recorded.
+// Single draws a typical request of the slowest class, beside the election that followed a fault, or else the
+// slowest request if that took much longer. It returns nil if no request was recorded.
 func Single(rec *recording.Recording) *chart.Sequence {
 	class, ok := slowestClass(rec)
 	if !ok {
@@ -38,24 +43,35 @@ func Single(rec *recording.Recording) *chart.Sequence {
 	usual, worst := typical(rec, class), slowest(rec)
 	d := &chart.Sequence{Title: "The messages behind a request", Caption: caption}
 	d.Panels = append(d.Panels, usual.panel("A typical "+className(class), usual.when()))
-	if isOutlier(worst, usual) {
+	if s, ok := election(rec); ok {
+		d.Panels = append(d.Panels, s.panel(electionTitle, s.when()))
+	} else if isOutlier(worst, usual) {
+		d.Panels = append(d.Panels, worst.panel(slowestTitle, worst.when()))
+	}
+	if len(d.Panels) > 1 {
 		d.Takeaway = "Each panel has its own time scale."
-		d.Panels = append(d.Panels, worst.panel("The slowest recorded request", worst.when()))
 	}
 	return d
 }
 
-// Pair draws a typical request of each variant on the same time scale. If a fault held up a request, it
-// draws the slowest ones instead. It returns nil if the recordings have no class of requests in common.
+// Pair draws a typical request of each variant on the same time scale. After a fault, it draws the elections
+// instead if both variants had one, or else the slowest requests if one was held up.
+// It returns nil if the recordings have no class of requests in common.
 func Pair(a, b Variant) *chart.Sequence {
 	class, ok := slowestClass(a.Recording, b.Recording)
 	if !ok {
 		return nil
 	}
+	electionA, okA := election(a.Recording)
+	electionB, okB := election(b.Recording)
+	if okA && okB {
+		scenes := []scene{electionA, electionB}
+		return sideBySide(electionTitle, []Variant{a, b}, scenes, longest(scenes))
+	}
 	scenes := []scene{typical(a.Recording, class), typical(b.Recording, class)}
 	if slices.ContainsFunc(scenes, func(s scene) bool { return len(s.rec.Faults) > 0 && isOutlier(slowest(s.rec), s) }) {
 		scenes = []scene{slowest(a.Recording), slowest(b.Recording)}
-		return sideBySide("The slowest recorded request", []Variant{a, b}, scenes, longest(scenes))
+		return sideBySide(slowestTitle, []Variant{a, b}, scenes, longest(scenes))
 	}
 	length := longest(scenes)
 	if faster := min(scenes[0].length, scenes[1].length); faster > 0 && length > maxZoomOut*faster {
@@ -77,7 +93,9 @@ func Snapshots(variants ...Variant) *chart.Sequence {
 	if len(scenes) == 0 {
 		return nil
 	}
-	return sideBySide("The transfer of a snapshot", shown, scenes, longest(scenes))
+	d := sideBySide("The transfer of a snapshot", shown, scenes, longest(scenes))
+	d.Takeaway = "Only the nodes that send and receive the snapshot are shown."
+	return d
 }
 
 func isOutlier(s, usual scene) bool { return latency(s.focus) > outlierFactor*latency(usual.focus) }

@@ -84,6 +84,21 @@ func TestSlowestRequestShowsTheKillBeforeIt(t *testing.T) {
 	assert.Equal(t, want, p.Lifelines[1])
 }
 
+// After a crash, an election takes milliseconds, so an unrelated stall can be longer.
+func TestElectionIsShownWhicheverRequestIsSlowest(t *testing.T) {
+	rec := withKill(puts(10, 10, 12, 10, 10, 10, 10, 10, 10, 90))
+	rec.Roles[0].At = 26 * ms
+	assert.Equal(t, slowestTitle, Single(rec).Panels[1].Title, "a leader that began to record late was not elected")
+
+	rec.Roles = []recording.Role{{Node: 2, Name: "follower"}, {Node: 2, At: 60 * ms, Name: "leader", Term: 2}}
+	for _, d := range []*chart.Sequence{Single(rec), Pair(Variant{Recording: rec}, Variant{Recording: rec})} {
+		p := d.Panels[1]
+		assert.Equal(t, "put: 12 ms", p.Focus.Label)
+		assert.Less(t, p.From, 25*ms)
+		assert.Greater(t, p.To, 60*ms)
+	}
+}
+
 func TestSnapshotsCoverTheFirstTransfer(t *testing.T) {
 	rec := puts(10, 10)
 	assert.Nil(t, Snapshots(Variant{Recording: rec}))
@@ -92,7 +107,9 @@ func TestSnapshotsCoverTheFirstTransfer(t *testing.T) {
 			From: 1, To: 3, Type: recording.TypeSnapshot, Chunk: i % 3, Sent: sent, Received: sent + ms,
 		})
 	}
-	assert.Len(t, Snapshots(Variant{Recording: rec}).Panels[0].Arrows, 3)
+	p := Snapshots(Variant{Recording: rec}).Panels[0]
+	assert.Len(t, p.Arrows, 3)
+	assert.Len(t, p.Lifelines, 2, "the messages of other nodes would hide the chunks")
 }
 
 func TestOnlyResponsesToAppendsStandOut(t *testing.T) {
