@@ -40,8 +40,11 @@ func SequenceDiagrams(r *Report) []*chart.Sequence {
 	var sides []sequence.Variant
 	for i, v := range variants {
 		if rec := r.Recording(v.Variant.ID); rec != nil {
+			other := variants[len(variants)-1-i]
 			sides = append(sides, sequence.Variant{
-				Name: distinguishingSettings(r, v, variants[len(variants)-1-i]), Result: primaryResult(r, v), Recording: rec,
+				Name:      distinguishingSettings(r, v, other),
+				Result:    phrase.Join(", ", primaryResult(r, v), distinguishingBatchSize(r, v, other)),
+				Recording: rec,
 			})
 		}
 	}
@@ -107,6 +110,19 @@ func distinguishingSettings(r *Report, v, other *analysis.VariantSummary) string
 		return agreeOn(axis, v, []*analysis.VariantSummary{other})
 	})
 	return phrase.Label(&v.Variant, axes)
+}
+
+// distinguishingBatchSize states the writes per append of v if they differ from those of other by a factor of
+// two or more. The arrows don't show that, because many small appends that leave together look like a large one.
+func distinguishingBatchSize(r *Report, v, other *analysis.VariantSummary) string {
+	a, b := r.RecordedTrial(v.Variant.ID).Appends, r.RecordedTrial(other.Variant.ID).Appends
+	if a.Writes == 0 || b.Writes == 0 {
+		return ""
+	}
+	if ratio := meanWrites(a) / meanWrites(b); max(ratio, 1/ratio) < 2 {
+		return ""
+	}
+	return WritesPerAppend(a)
 }
 
 // primaryResult states the value by which a variant is compared, such as "throughput: 12.3k ops/s".

@@ -26,6 +26,7 @@ func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
 	b.AddTrials()
 	for i := range b.Run.Trials {
 		b.Run.Trials[i].Recording = "messages.json.gz"
+		b.Run.Trials[i].Appends = results.Appends{Count: 10, Writes: 10}
 	}
 	r := newReport(b.Run)
 	r.Dir = t.TempDir()
@@ -40,8 +41,14 @@ func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
 	require.Len(t, diagrams[0].Panels, 2, "%+v", r.Summary.Results)
 	assert.Equal(t, "batching=greedy", diagrams[0].Panels[0].Title)
 	assert.Equal(t, "batching=none", diagrams[0].Panels[1].Title)
+	assert.NotContains(t, diagrams[0].Panels[0].Subtitle, "per append")
 	assert.Contains(t, renderHTML(t, r), "A typical put")
 	assert.NotContains(t, renderText(t, r), "A typical put")
+
+	r.RecordedTrial(baseline.ID).Appends.Writes = 125
+	panels := SequenceDiagrams(r)[0].Panels
+	assert.Contains(t, panels[0].Subtitle, ", 12.5 writes per append")
+	assert.Contains(t, panels[1].Subtitle, ", 1 write per append")
 
 	require.NoError(t, os.Remove(file))
 	assert.NotContains(t, renderHTML(t, r), `id="messages"`)

@@ -1,7 +1,6 @@
 package plain
 
 import (
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -19,13 +18,7 @@ func (m measurement) messages(r *report.Report) doc.Property {
 
 // describeAppends returns a text such as "1 write per append, in 65 chunks", or "" without any writes.
 func describeAppends(a results.Appends) string {
-	var text string
-	if a.Writes > 0 {
-		text = "1 write per append"
-		if writes := humanize.Number(float64(a.Writes) / float64(a.Count)); writes != humanize.Number(1) {
-			text = writes + " writes per append"
-		}
-	}
+	text := report.WritesPerAppend(a)
 	switch chunks := count(uint64(a.MaxChunks), "chunk"); {
 	case a.MaxChunks <= 1:
 	case a.Writes == 0: // no append fit into the stretch
