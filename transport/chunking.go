@@ -24,6 +24,9 @@ type ChunkingStrategy struct {
 	Help string
 	// ChunkSize declares what the chunk size limits, and thereby makes it do so.
 	ChunkSize ChunkSizeEffect
+	// SuggestedChunkSize, if not 0, is a chunk size in bytes with which to try the strategy, because it gains
+	// little with the default.
+	SuggestedChunkSize int
 	// CutsEntries is true if the strategy can send an entry that is larger than a frame. Otherwise a
 	// node rejects the writes that do not fit into one.
 	CutsEntries bool

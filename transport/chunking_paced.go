@@ -9,7 +9,8 @@ var pacedChunking = ChunkingStrategy{
 	Name: ChunkingPaced,
 	Help: "is like fragment, but cuts large commands into log entries and proposes them only as fast as they " +
 		"commit, so small writes can overtake them",
-	ChunkSize:   LimitsCommands,
-	CutsEntries: true,
-	splitAppend: fragmentChunking.splitAppend,
+	ChunkSize:          LimitsCommands,
+	SuggestedChunkSize: 32 << 10,
+	CutsEntries:        true,
+	splitAppend:        fragmentChunking.splitAppend,
 }

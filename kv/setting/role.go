@@ -7,6 +7,8 @@ type Role string
 const (
 	// RoleTuning changes only the performance of a store, so the fastest value is the best.
 	RoleTuning Role = "tuning"
+	// RoleDesign is like RoleTuning, but stands for a choice that the authors of a store make, and not its users.
+	RoleDesign Role = "design"
 	// RoleGuarantee changes what a store promises, such as durability, consistency or the time to detect
 	// a failure. Its value must not be chosen by speed alone.
 	RoleGuarantee Role = "guarantee"
@@ -22,4 +24,6 @@ const (
 	RoleIdentity Role = "identity"
 )
 
-var roles = []Role{RoleTuning, RoleGuarantee, RoleLoad, RoleHardware, RoleScenario, RoleSystem, RoleIdentity}
+var roles = []Role{
+	RoleTuning, RoleDesign, RoleGuarantee, RoleLoad, RoleHardware, RoleScenario, RoleSystem, RoleIdentity,
+}

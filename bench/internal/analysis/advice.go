@@ -54,6 +54,7 @@ const (
 	ReasonRivalUnknown   Reason = "rival-unknown"       // a variant that cannot be compared may be better
 	ReasonTradeOff       Reason = "trade-off"           // it differs in guarantees, or wins only by some metrics
 	ReasonUnexercised    Reason = "unexercised"         // the load cannot tell it from another variant
+	ReasonNotASetting    Reason = "not-a-setting"       // it changes the hardware, the load or the design
 )
 
 // IsGood reports whether the variant with the given ID is among the good ones.

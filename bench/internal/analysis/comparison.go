@@ -111,6 +111,16 @@ func (c *Comparison) clearLoss() *Comparison {
 	return nil
 }
 
+// ClearGain returns c, or else the first of [Comparison.Secondary], if it shows a gain that matters.
+// It returns nil if none does.
+func (c *Comparison) ClearGain() *Comparison {
+	inverse := c.inverse(c.Name)
+	if loss := inverse.clearLoss(); loss != nil {
+		return c.By(loss.Metric)
+	}
+	return nil
+}
+
 var opposites = map[stats.Verdict]stats.Verdict{stats.Better: stats.Worse, stats.Worse: stats.Better}
 
 // inverse returns the comparison of the baseline, which has the given name, with the variant.

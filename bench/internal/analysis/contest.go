@@ -18,6 +18,7 @@ var guaranteeAxes = results.SettingsWithRole(setting.RoleGuarantee, setting.Role
 func (a *Analyzer) advise(r *Result) {
 	var candidates []string
 	r.Advice.Failed, candidates = a.separateFailures(r)
+	candidates, references := a.separateReferences(candidates)
 	candidates, twins := a.separateTwins(r, candidates)
 
 	var undecided []Judgment
@@ -44,7 +45,20 @@ func (a *Analyzer) advise(r *Result) {
 	r.Advice = advice
 	r.Best = cmp.Or(best, r.Baseline)
 	r.Kind = kindOf(&advice, a.declaredBaseline(r))
+	r.Advice.Undecided = append(r.Advice.Undecided, references...)
 	a.findLargeEnough(r)
+}
+
+// separateReferences takes the variants that are not [results.Variant.IsAdvisable] out of the contest.
+func (a *Analyzer) separateReferences(ids []string) (advisable []string, references []Judgment) {
+	for _, id := range ids {
+		if a.samples[id].Variant.IsAdvisable() {
+			advisable = append(advisable, id)
+		} else {
+			references = append(references, Judgment{Variant: id, Reason: ReasonNotASetting})
+		}
+	}
+	return advisable, references
 }
 
 // declaredBaseline returns the baseline of a result if the experiment has declared it, and
@@ -65,7 +79,7 @@ func (a *Analyzer) separateFailures(r *Result) (failed []Judgment, others []stri
 		v := a.samples[id]
 		problem := v.findProblem(r.Metric, cmp.Or(a.samples[r.Baseline], v))
 		for _, other := range working {
-			if problem == nil && a.groups.loadAxis == "" && !a.differInGuarantees(v, other) {
+			if problem == nil && a.groups.loadAxis == "" && other.Variant.IsAdvisable() && !a.differInGuarantees(v, other) {
 				problem = v.findProblem(r.Metric, other)
 			}
 		}

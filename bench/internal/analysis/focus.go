@@ -23,8 +23,8 @@ func (a *Analyzer) Focus(v *results.Variant) results.Focus {
 		return results.FocusCatchUpUsage
 	case metric != results.MetricAuto, isSweep, isGate:
 		return results.FocusLoad
-	case len(a.Run.MeasuredVariants()) == 1: // its report has both the load and the catch-up
-		return results.FocusCatchUpUsage
+	case len(a.Run.MeasuredVariants()) == 1 && a.Run.Experiment.Explanation == nil:
+		return results.FocusCatchUpUsage // its report has both the load and the catch-up
 	}
 	return results.FocusCatchUpTime
 }

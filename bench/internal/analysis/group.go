@@ -55,6 +55,9 @@ func ComparesStores(run *results.Run) bool {
 // LoadAxis returns "value-size" or "clients" if the experiment is a sweep over that setting and
 // compares nothing else. Otherwise it returns "".
 func LoadAxis(run *results.Run) string {
+	if run.Experiment.Explanation != nil {
+		return ""
+	}
 	loadAxis := ""
 	for _, axis := range run.Experiment.Axes {
 		switch {
@@ -81,7 +84,7 @@ func LoadValue(value string) float64 {
 
 // isCondition reports whether an axis separates groups, as opposed to being compared within them.
 func (g *grouping) isCondition(axis string) bool {
-	isCompared := g.loadAxis != "" || axis == "nodes" && g.comparesSizes
+	isCompared := g.loadAxis != "" || g.run.Experiment.Explanation != nil || axis == "nodes" && g.comparesSizes
 	return slices.Contains(g.groupBy, axis) || results.IsWorkloadSetting(axis) && !isCompared
 }
 

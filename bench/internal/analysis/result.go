@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"slices"
 
 	"raftlab/bench/internal/results"
@@ -77,6 +78,28 @@ func (r *Result) MaxPossibleGain() float64 {
 		}
 	}
 	return gain
+}
+
+// Remedy returns the ID of the variant with which to replace the first one, or "". If the first has failed,
+// that is a good variant. If it is to be avoided, that is one with a clear gain and no clear loss, and Best
+// if possible.
+func (r *Result) Remedy() string {
+	if r.Baseline != r.Variants[0] {
+		if r.Advice.IsGood(r.Best) {
+			return r.Best
+		}
+		return ""
+	}
+	excluded := VariantsOf(slices.Concat(r.Advice.Avoid, r.Advice.Failed, r.Advice.UndecidedFor(ReasonNotASetting)))
+	remedy := ""
+	for _, row := range r.Comparisons {
+		c := cmp.Or(row.BestCase, &row)
+		helps := c.ClearGain() != nil && c.clearLoss() == nil && !slices.Contains(excluded, c.Variant)
+		if helps && r.Advice.Avoids(r.Baseline) && (remedy == "" || c.Variant == r.Best) {
+			remedy = c.Variant
+		}
+	}
+	return remedy
 }
 
 // Unmeasured returns the comparisons of the variants that did not fail but have no valid trial.

@@ -74,12 +74,16 @@ func (a *Analyzer) addSideEffects(comparisons []Comparison, primary string, leve
 
 // areComparableBy reports whether two variants have the same load, and enough samples for a metric.
 func areComparableBy(metric string, v, w *Samples) bool {
+	return haveSameLoad(v, w) && v.knows(metric) && w.knows(metric)
+}
+
+func haveSameLoad(v, w *Samples) bool {
 	for name, value := range v.Variant.Config {
 		if other, ok := w.Variant.Config[name]; ok && other != value && results.IsWorkloadSetting(name) {
 			return false
 		}
 	}
-	return v.knows(metric) && w.knows(metric)
+	return true
 }
 
 // knows reports whether a metric has enough samples, and is more than a bound.

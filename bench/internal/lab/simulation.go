@@ -146,7 +146,7 @@ func (l *Lab) concurrentJobs(b *Batch) []Job {
 // shared caches and hyperthreads, so a variant with cores does until its trials have shown otherwise.
 func (l *Lab) runsAlone(j Job) bool {
 	depends, isKnown := l.dependsOnMachine[j.Variant.ID]
-	return depends || !isKnown && !j.Variant.HasFreeCPU()
+	return depends || !isKnown && !j.Variant.HasFreeCPU() && !j.Variant.CanShareMachine
 }
 
 // startSimulation starts a trial with the window, the policy and the seed of b.

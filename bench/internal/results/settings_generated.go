@@ -66,7 +66,7 @@ var declarations = []declaration{
 	{name: "inflight-read-rounds", role: "tuning", limit: []string{"inflight_read_rounds_reached"}},
 	{name: "storage", role: "guarantee"},
 	{name: "sync", role: "guarantee"},
-	{name: "raft-loop", role: "tuning"},
+	{name: "raft-loop", role: "design"},
 	{name: "log-retention", role: "tuning"},
 	{name: "snapshot-threshold-size", role: "tuning"},
 	{name: "snapshot-rate", role: "tuning", limit: []string{"snapshot_rate_reached"}},

@@ -6,6 +6,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
+	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/study/plain"
 	"raftlab/bench/internal/study/ratecurve"
@@ -16,6 +17,8 @@ func For(run *results.Run) study.Study {
 	switch {
 	case run.Experiment.MaxRegression > 0:
 		return gate.Study{}
+	case run.Experiment.Explanation != nil:
+		return explain.Study{}
 	case run.Experiment.RateCurve:
 		return ratecurve.Study{}
 	case run.Experiment.Plain:

@@ -1,0 +1,41 @@
+package analysis
+
+import (
+	"math"
+
+	"raftlab/bench/internal/stats"
+)
+
+// Speedups says how much better a variant was than its baseline, without a confidence interval, so that a
+// single trial can select what to measure properly. primary refers to the metric that judges the two, and
+// secondary to the best of those that count beside it. Both are 1 if there is no difference or no value.
+// primary is 0 if the variant cannot handle the load, and infinite if only the baseline cannot.
+func (a *Analyzer) Speedups(id string) (primary, secondary float64) {
+	v := a.samples[id]
+	baseline := a.samples[v.Variant.BaselineID]
+	metric := a.primaryMetric(&baseline.Variant)
+	switch {
+	case v.findProblem(metric, baseline) != nil:
+		return 0, 1
+	case baseline.findProblem(metric, v) != nil:
+		return math.Inf(1), 1
+	}
+
+	speedup := func(metric string) float64 {
+		value, usual := v.statistic(metric).Value, baseline.statistic(metric).Value
+		switch hasValues := value > 0 && usual > 0; {
+		case !hasValues:
+			return 1
+		case Direction(metric) == stats.HigherIsBetter:
+			return value / usual
+		}
+		return usual / value
+	}
+	secondary = 1
+	for _, other := range a.sideEffectMetrics(metric, baseline, nil) {
+		if haveSameLoad(v, baseline) {
+			secondary = max(secondary, speedup(other))
+		}
+	}
+	return speedup(metric), secondary
+}

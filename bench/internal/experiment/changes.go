@@ -1,0 +1,180 @@
+package experiment
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
+	"raftlab/transport"
+)
+
+// The factors by which [Variant.Changes] varies a number. Doubling a limit often changes nothing, because
+// what it limits comes in large pieces.
+const (
+	limitFactor    = 4
+	hardwareFactor = 2
+)
+
+// Change is something to try on a variant.
+type Change struct {
+	// Fields are the new values. The first one names the change.
+	Fields Fields
+	// Role is the value of [results.Change.Role].
+	Role setting.Role
+	// Relaxes reports that the change loosens a limit or improves the hardware, so that it can be combined
+	// with others that do.
+	Relaxes bool
+}
+
+// Name returns the name of the setting that the change is about.
+func (c Change) Name() string { return setting.NameOf(c.Fields[0].Key) }
+
+// Combine returns the change that makes all of the given ones.
+func Combine(changes []Change) Change {
+	all := Change{Role: setting.RoleTuning}
+	for _, c := range changes {
+		all.Fields = append(all.Fields, c.Fields...)
+		if c.Role == setting.RoleHardware {
+			all.Role = c.Role
+		}
+	}
+	return all
+}
+
+// Changes returns what might improve a variant of raftkv, given the counters of one of its trials. They
+// follow from the declarations of the settings, and give up no guarantee. Some may be infeasible.
+func (v *Variant) Changes(counters map[string]uint64) []Change {
+	var changes []Change
+	add := func(role setting.Role, fields Fields, relaxes bool) {
+		if len(fields) > 0 {
+			changes = append(changes, Change{Fields: fields, Role: role, Relaxes: relaxes})
+		}
+	}
+	for _, s := range raftkvSettings() {
+		switch {
+		case s.Role == setting.RoleHardware:
+			add(s.Role, v.relaxed(s.Name, hardwareFactor), true)
+		case s.Role != setting.RoleTuning && s.Role != setting.RoleDesign:
+		case len(s.Values) > 0:
+			for _, value := range s.Values {
+				if fields := v.withStrategy(s.Name, value); v.mayExercise(s, fields, counters) {
+					add(s.Role, fields, false)
+				}
+			}
+		// A trial has no counters if it has failed, or if a node has exited.
+		case hasCounted(s, counters), len(counters) == 0 && len(s.Limit) > 0:
+			add(s.Role, v.relaxed(s.Name, limitFactor), true)
+			add(s.Role, v.relaxed(s.Name, 1.0/limitFactor), false)
+		}
+	}
+	if v.Settings.Load.MaxClients == 0 { // otherwise the load adds clients itself
+		add(setting.RoleLoad, v.relaxed("clients", hardwareFactor), false)
+	}
+	return changes
+}
+
+func hasCounted(s setting.Setting, counters map[string]uint64) bool {
+	return slices.ContainsFunc(s.Evidence, func(counter string) bool { return counters[counter] > 0 })
+}
+
+// keysOf returns the keys through which the named setting has an effect, on all nodes or on some.
+func (v *Variant) keysOf(name string) []string {
+	keys := append([]string{name}, v.PerNodeKeys(name)...)
+	return slices.DeleteFunc(keys, func(key string) bool { return !v.uses(key) })
+}
+
+// relaxed applies [setting.Setting.Relaxed] to the named setting on each node.
+func (v *Variant) relaxed(name string, factor float64) Fields {
+	var fields Fields
+	for _, key := range v.keysOf(name) {
+		s, _ := v.Settings.lookup(key)
+		if value := s.Relaxed(factor); value != "" {
+			fields = append(fields, Field{Key: key, Value: value})
+		}
+	}
+	return fields
+}
+
+// withStrategy gives all nodes one value of the named setting, together with what that value needs.
+func (v *Variant) withStrategy(name, value string) Fields {
+	var fields Fields
+	for _, key := range v.keysOf(name) {
+		if v.Settings.Get(key) != value {
+			fields = append(fields, Field{Key: key, Value: value})
+		}
+	}
+	if name == "chunking" && len(fields) > 0 {
+		size := setting.Size(transport.LookupChunking(value).SuggestedChunkSize)
+		if size > 0 && size < v.Settings.Node.ChunkSize {
+			fields = append(fields, Field{Key: "chunk-size", Value: size.String()})
+		}
+	}
+	return fields
+}
+
+// mayExercise reports whether the load could tell the strategy in fields from the variant's. Counters at
+// zero do not rule that out, because batching=none, for example, never counts a batch.
+func (v *Variant) mayExercise(s setting.Setting, fields Fields, counters map[string]uint64) bool {
+	load := v.Settings.LoadConfig()
+	switch evidence := results.EvidenceOf(s.Evidence[0]); {
+	case hasCounted(s, counters):
+		return true
+	case evidence.NeedsWrites && !load.Writes():
+		return false
+	case s.Evidence[0] == results.CounterCompressionSaved:
+		return v.Settings.isOn(s.Name) || v.Settings.isOn("value-compressibility")
+	case evidence.SizeSetting != "" && len(counters) > 0:
+		limit, _ := setting.ParseSize(cmp.Or(fields.Map()[evidence.SizeSetting], v.Settings.Get(evidence.SizeSetting)))
+		_, largest := v.Settings.footprint().largestValue()
+		return largest >= limit
+	}
+	return true
+}
+
+// WithChanges returns a matrix whose baseline is the first variant of m, and which has a further variant
+// for each feasible change. It also returns the ID of each change's variant, or "". What the baseline has
+// derived from its load, such as the number of keys, stays the same. m is not modified.
+func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
+	derived = newMatrix(m.experiment)
+	derived.Warnings = m.Warnings
+	base := m.Variants[0].requested
+	derived.add(&base)
+	derived.Variants[0].Baseline = true
+	derived.Variants[0].Name = "baseline"
+
+	for _, change := range changes {
+		ids = append(ids, derived.addChange(base.settings, change))
+	}
+	derived.Skipped = m.Skipped // the user has not asked for the infeasible changes
+	if !m.experiment.SkipAA && len(derived.Variants) > 1 {
+		derived.addAAControls()
+	}
+	return derived, ids
+}
+
+// addChange adds the variant for a change of the baseline's settings. It returns its ID, or "" if the change
+// is infeasible or leads to a variant that exists.
+func (m *Matrix) addChange(base Settings, change Change) string {
+	changed, err := base.With(change.Fields...)
+	if effective := changed.Effective(); err != nil || effective.HasOversizedValues() {
+		return ""
+	}
+	axes, count := m.Axes, len(m.Variants)
+	for _, f := range change.Fields {
+		if !slices.Contains(m.Axes, f.Key) {
+			m.Axes = append(m.Axes, f.Key)
+		}
+	}
+	if m.add(&candidate{fields: change.Fields, settings: changed}); len(m.Variants) == count {
+		m.Axes = axes
+		return ""
+	}
+
+	v := &m.Variants[count]
+	v.BaselineID = m.Variants[0].ID
+	given := slices.Sorted(maps.Keys(m.experiment.Fixed.Map()))
+	v.Change = &results.Change{Role: change.Role, Obsolete: slices.DeleteFunc(given, changed.Uses)}
+	return v.ID
+}

@@ -1,0 +1,37 @@
+// Package explain is the study that finds what would help a load by trying it. [Screen] changes one thing
+// at a time, and measures each change once. The promising ones become an ordinary comparison with new
+// trials, so that luck in the screening is no evidence.
+package explain
+
+import (
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/compare"
+)
+
+// Kind is the kind of the summary.
+const Kind analysis.ExperimentKind = "explanation"
+
+// Question is the question of every such run.
+const Question = "What would help this load?"
+
+// Study compares the promising changes with the load as the user gave it.
+type Study struct{ compare.Study }
+
+// Schedule implements [study.Study].
+func (Study) Schedule(runner *study.Runner) study.Schedule { return newRepetitions(runner) }
+
+func newRepetitions(runner *study.Runner) *study.Repetitions {
+	r := study.NewRepetitions(runner)
+	r.Policy.Pacing = lab.TolerateOverload // overload may be the symptom to explain
+	return r
+}
+
+// Summarize implements [study.Study].
+func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
+	summary := a.Summarize()
+	summary.Kind = Kind
+	summary.Curves = nil // they would lack the points that the screening has dropped
+	return summary
+}

@@ -1,0 +1,169 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/compare"
+	"raftlab/internal/cli"
+	"raftlab/kv/setting"
+)
+
+// kinds are the parts of the table, in order.
+var kinds = []struct {
+	role setting.Role
+	name string
+}{
+	{role: setting.RoleTuning, name: "settings"},
+	{role: setting.RoleDesign, name: "design"},
+	{role: setting.RoleHardware, name: "hardware"},
+	{role: setting.RoleLoad, name: "load"},
+}
+
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings {
+	result := &r.Summary.Results[0]
+	f := compare.Study{}.Findings(r)
+	f.Stats = nil
+	f.Chart = nil
+	if remedy := result.Remedy(); remedy != "" {
+		f.Next = doc.Command{Purpose: "Go on from there", Line: commandWith(r, &r.Variant(remedy).Variant)}
+		f.Repetitions = 0
+	}
+	// If the load fails as it is, the usual words name the variants that can handle it.
+	if !r.Variant(result.Baseline).Variant.Baseline || result.Confidence == 0 {
+		return f
+	}
+
+	f.Results[0] = phrase.Join(" ", describeBaseline(r, result), conclude(r, result))
+	t := table(r, result)
+	f.Tables = []doc.Table{t}
+	f.Lead = doc.InFull(t)
+	return f
+}
+
+// describeBaseline says what the table cannot.
+func describeBaseline(r *report.Report, result *analysis.Result) string {
+	var text string
+	if baseline := r.Variant(result.Baseline); baseline.Overloaded {
+		text = "The cluster is overloaded at " + phrase.Setting("rate", baseline.Variant.Setting("rate")) + "."
+	}
+	if r.Run.Experiment.Explanation.IsCPUBound {
+		text = phrase.Join(" ", text, "The simulated CPU is a limit.")
+	}
+	return text
+}
+
+// conclude names the setting to change or, if there is none, what else helps.
+func conclude(r *report.Report, result *analysis.Result) string {
+	for _, c := range comparisonsOf(r, result, setting.RoleTuning) {
+		switch {
+		case c.Variant != result.Remedy():
+		case result.Advice.IsGood(c.Variant):
+			return fmt.Sprintf("Use %s, which %s.", c.Name, phrase.Change(c.ClearGain()))
+		default:
+			return fmt.Sprintf("Try %s, which %s. Another of the settings below may be better still.",
+				c.Name, phrase.Change(c.ClearGain()))
+		}
+	}
+	if text := r.StateTradeOff(result); text != "" {
+		return text
+	}
+	text := "No setting was shown to help"
+	for _, c := range comparisonsOf(r, result, setting.RoleHardware) {
+		if gain := c.ClearGain(); gain != nil {
+			return fmt.Sprintf("%s, but hardware with %s %s.", text, c.Name, phrase.Change(gain))
+		}
+	}
+	return text + "."
+}
+
+// comparisonsOf returns the comparisons of the changes with one role, from the best to the worst.
+func comparisonsOf(r *report.Report, result *analysis.Result, role setting.Role) []analysis.Comparison {
+	var all []analysis.Comparison
+	for _, c := range result.WithoutFailures() {
+		if r.Variant(c.Variant).Variant.Change.Role == role {
+			all = append(all, *cmp.Or(c.BestCase, &c))
+		}
+	}
+	slices.SortStableFunc(all, func(a, b analysis.Comparison) int { return cmp.Compare(b.Speedup(), a.Speedup()) })
+	return all
+}
+
+// table has a row for each change that helps or still may. A note names the other settings that were tried.
+func table(r *report.Report, result *analysis.Result) doc.Table {
+	metric := results.MetricByKey(result.Metric)
+	value := func(id string) string { return report.MetricCell(r.Variant(id), metric.Key).PlainText() }
+	t := doc.Table{Columns: slices.Concat(
+		doc.TextColumns("kind", "change"),
+		doc.NumberColumns(metric.Name, "vs baseline ["+phrase.CILabel+"]"),
+		doc.TextColumns(""),
+	)}
+	t.AddRow("", "baseline", value(result.Baseline), "", "")
+
+	explanation := r.Run.Experiment.Explanation
+	isMentioned := map[string]bool{results.CoresKey: explanation.IsCPUBound}
+	for _, kind := range kinds {
+		for _, c := range comparisonsOf(r, result, kind.role) {
+			if c.ClearGain() == nil && c.Verdict != stats.Inconclusive && c.Verdict != stats.Better {
+				continue
+			}
+			t.AddRow(kind.name, c.Name, value(c.Variant), formatRatio(&c), sideEffects(&c))
+			for key := range r.Variant(c.Variant).Variant.Params {
+				isMentioned[setting.NameOf(key)] = true
+			}
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(explanation.Tried), func(name string) bool { return isMentioned[name] })
+	if len(others) > 0 {
+		t.Notes = []string{"No gain was seen from " + humanize.Alternatives(others) + "."}
+	}
+	return t
+}
+
+func formatRatio(c *analysis.Comparison) string {
+	switch {
+	case c.IsBound:
+		return phrase.Delta(c.Ratio) + " " + phrase.Bound(c)
+	case c.Significant():
+		return phrase.Delta(c.Ratio) + " " + phrase.DeltaBounds(c.Ratio)
+	case c.Ratio.HasInterval():
+		return string(c.Verdict) + " " + phrase.DeltaBounds(c.Ratio)
+	}
+	return string(c.Verdict)
+}
+
+// sideEffects states the changes in other metrics that the primary one does not suggest.
+func sideEffects(c *analysis.Comparison) string {
+	var effects []string
+	for _, other := range c.Secondary() {
+		if other.Matters() && (other.Verdict != c.Verdict || !c.Matters()) {
+			effects = append(effects, results.MetricByKey(other.Metric).Name+" "+phrase.Delta(other.Ratio))
+		}
+	}
+	return strings.Join(effects, ", ")
+}
+
+// commandWith returns the run's command with the settings of a variant.
+func commandWith(r *report.Report, v *results.Variant) string {
+	keys := slices.Sorted(maps.Keys(v.Params))
+	dropped := []string{"--out"}
+	for _, key := range slices.Concat(keys, v.Change.Obsolete) {
+		dropped = append(dropped, "--"+key)
+	}
+	words := report.CommandWithout(r, dropped...)
+	for _, key := range keys {
+		words = append(words, "--"+key, cli.ShellQuote(v.Params[key]))
+	}
+	return strings.Join(words, " ")
+}

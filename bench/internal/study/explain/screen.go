@@ -1,0 +1,208 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study"
+	"raftlab/kv/setting"
+)
+
+// A change is promising if one trial shows a gain that would matter. A tail needs a larger one, because
+// a trial has few samples of it, and it counts only if its whole interval lies beyond the margin.
+const (
+	minSpeedup     = 1 + stats.EquivalenceMargin
+	minTailSpeedup = 1.5
+)
+
+// Executor carries out one round of a screening, as [study.Runner.Execute] does.
+type Executor func(ctx context.Context, round *study.Runner) error
+
+// screening holds what the rounds so far have found.
+type screening struct {
+	load     *study.Runner // is never executed
+	execute  Executor
+	baseline *results.Trial // nil before the first round
+}
+
+// attempt is a change with the result of its trial. Its speedups are those of [analysis.Analyzer.Speedups].
+type attempt struct {
+	experiment.Change
+
+	wasTried             bool // false if it is infeasible
+	speedup, tailSpeedup float64
+	dependsOnMachine     bool
+}
+
+func (a attempt) gains() bool { return a.speedup >= minSpeedup }
+
+func (a attempt) isPromising() bool {
+	return a.gains() || a.speedup > 1/minSpeedup && a.tailSpeedup >= minTailSpeedup
+}
+
+// Screen tries the changes that might help the only variant of load, and returns the runner that compares
+// the promising ones. It adapts the experiment of load to that comparison. It fails if execute does, or if
+// the load fails for a reason other than a limit.
+func Screen(ctx context.Context, load *study.Runner, execute Executor) (*study.Runner, error) {
+	s := &screening{load: load, execute: execute}
+	if err := s.measureBaseline(ctx); err != nil {
+		return nil, err
+	}
+	attempts, err := s.try(ctx, load.Matrix.Variants[0].Changes(s.baseline.Counters))
+	if err != nil {
+		return nil, err
+	}
+
+	explanation := &results.Explanation{}
+	for _, a := range attempts {
+		if a.wasTried && !slices.Contains(explanation.Tried, a.Name()) {
+			explanation.Tried = append(explanation.Tried, a.Name())
+		}
+		if a.Name() == results.CoresKey {
+			explanation.IsCPUBound = a.gains() && s.dependsOnMachine()
+		}
+	}
+	// The gain from more cores would only repeat the assumption of the simulation.
+	attempts = slices.DeleteFunc(attempts, func(a attempt) bool { return a.Name() == results.CoresKey })
+
+	// Two limits can hide each other even where better hardware helps, so they get a round of their own.
+	for _, roles := range [][]setting.Role{{setting.RoleTuning}, {setting.RoleTuning, setting.RoleHardware}} {
+		combined, err := s.tryTogether(ctx, attempts, roles)
+		if err != nil {
+			return nil, err
+		}
+		attempts = append(attempts, combined...)
+	}
+	promising := slices.DeleteFunc(attempts, func(a attempt) bool { return !a.isPromising() })
+	return s.comparison(promising, explanation), nil
+}
+
+// measureBaseline measures the load as the user gave it.
+func (s *screening) measureBaseline(ctx context.Context) error {
+	e := s.load.Experiment
+	e.SkipAA = true
+	m, _ := s.load.Matrix.WithChanges(nil)
+	run, err := s.measure(ctx, m)
+	if len(run.Trials) == 0 || err != nil && run.Trials[0].Limit == nil {
+		return err
+	}
+	t := &run.Trials[0]
+	if t.Operations == 0 && t.Limit == nil {
+		return fmt.Errorf("nothing was measured: %s", t.Problem)
+	}
+	if t.Overloaded && e.Metric == results.MetricAuto { // its latency only grows with the window
+		e.Metric = results.MetricThroughput
+	}
+	s.baseline = t
+	return nil
+}
+
+// dependsOnMachine reports whether the speed of the machine matters to the baseline.
+func (s *screening) dependsOnMachine() bool {
+	return s.load.Matrix.Variants[0].DependsOnMachine(s.baseline, s.load.Experiment.Metric)
+}
+
+// try measures each change once.
+func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]attempt, error) {
+	m, ids := s.load.Matrix.WithChanges(changes)
+	for i := range m.Variants { // a change that leaves the CPU as the limit has gained or lost clearly
+		m.Variants[i].CanShareMachine = !s.dependsOnMachine()
+	}
+	run, err := s.measure(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+
+	analyzer := analysis.New(run)
+	attempts := make([]attempt, len(changes))
+	for i, id := range ids {
+		a := attempt{Change: changes[i], wasTried: id != ""}
+		if a.wasTried {
+			a.speedup, a.tailSpeedup = analyzer.Speedups(id)
+			a.dependsOnMachine = slices.Contains(run.MachineDependentVariants(), id)
+		}
+		attempts[i] = a
+	}
+	return attempts, nil
+}
+
+// tryTogether relaxes everything with the given roles at once, unless one such change helps alone. If that
+// helps, it leaves each part out in turn, and returns the combination of those that were missed.
+func (s *screening) tryTogether(ctx context.Context, alone []attempt, roles []setting.Role) ([]attempt, error) {
+	var parts []experiment.Change
+	for _, a := range alone {
+		switch {
+		case !slices.Contains(roles, a.Role):
+		case a.gains():
+			return nil, nil
+		case a.Relaxes:
+			parts = append(parts, a.Change)
+		}
+	}
+	if len(parts) < 2 {
+		return nil, nil
+	}
+	all, err := s.try(ctx, []experiment.Change{experiment.Combine(parts)})
+	if err != nil || !all[0].gains() || len(parts) == 2 {
+		return all, err
+	}
+
+	var allButOne, needed []experiment.Change
+	for i := range parts {
+		allButOne = append(allButOne, experiment.Combine(slices.Concat(parts[:i], parts[i+1:])))
+	}
+	without, err := s.try(ctx, allButOne)
+	for i, a := range without {
+		if a.speedup*minSpeedup < all[0].speedup {
+			needed = append(needed, parts[i])
+		}
+	}
+	if len(needed) > 1 { // otherwise some parts can replace each other
+		all[0].Change = experiment.Combine(needed)
+	}
+	return all, err
+}
+
+// measure executes a round, whose record begins with the trial of the baseline.
+func (s *screening) measure(ctx context.Context, m *experiment.Matrix) (*results.Run, error) {
+	run := s.newRun(m, &results.Explanation{})
+	run.Seed++ // the comparison must not repeat these trials
+	if s.baseline != nil {
+		run.Trials = append(run.Trials, *s.baseline)
+	}
+	return run, s.execute(ctx, study.NewRunner(round{}, run, s.load.Experiment, m))
+}
+
+// comparison returns the runner that compares some changes with the baseline.
+func (s *screening) comparison(promising []attempt, explanation *results.Explanation) *study.Runner {
+	var changes []experiment.Change
+	for _, a := range promising {
+		changes = append(changes, a.Change)
+	}
+	e := s.load.Experiment
+	e.SkipAA = !s.dependsOnMachine() // a control shows the noise of the machine
+	m, ids := s.load.Matrix.WithChanges(changes)
+	m.Variants[0].CanShareMachine = !s.dependsOnMachine()
+	for i, a := range promising {
+		if v := m.Variant(ids[i]); v != nil {
+			v.CanShareMachine = !a.dependsOnMachine
+		}
+	}
+	return study.NewRunner(Study{}, s.newRun(m, explanation), e, m)
+}
+
+// newRun returns the record of a run with the identity of the load's.
+func (s *screening) newRun(m *experiment.Matrix, explanation *results.Explanation) *results.Run {
+	run := study.NewRun(s.load.Experiment, m)
+	run.ID = s.load.Run.ID
+	run.Command = s.load.Run.Command
+	run.Environment = s.load.Run.Environment
+	run.Seed = s.load.Run.Seed
+	run.Experiment.Explanation = explanation
+	return run
+}

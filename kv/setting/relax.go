@@ -1,0 +1,44 @@
+package setting
+
+import (
+	"math"
+	"reflect"
+	"strings"
+	"time"
+)
+
+// Relaxed returns the value that is less restrictive than the current one by a factor, in the syntax of
+// [Setting.Set]: a duration or a probability is divided by it, and any other number is multiplied. The
+// result stays within the setting's limits. Relaxed returns "" if there is no such other value, or if the
+// current one is zero, which means "off" or "unlimited". It does not modify the setting.
+func (s Setting) Relaxed(factor float64) string {
+	float := reflect.TypeFor[float64]()
+	if !s.field.CanConvert(float) || s.field.IsZero() {
+		return ""
+	}
+	switch s.field.Interface().(type) {
+	case time.Duration, Probability:
+		factor = 1 / factor
+	}
+	value := s.field.Convert(float).Float() * factor
+	if !s.field.CanFloat() {
+		value = math.Ceil(value)
+	}
+
+	relaxed := s
+	relaxed.field = reflect.New(s.field.Type()).Elem()
+	relaxed.field.Set(reflect.ValueOf(value).Convert(s.field.Type()))
+	if relaxed.Validate() != nil {
+		limit := s.maxTag
+		if factor < 1 {
+			limit = strings.TrimPrefix(s.minTag, "0|")
+		}
+		if relaxed.Set(limit) != nil {
+			return ""
+		}
+	}
+	if relaxed.field.Equal(s.field) {
+		return ""
+	}
+	return relaxed.String()
+}
