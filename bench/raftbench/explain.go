@@ -64,7 +64,8 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 			progress.Notify("trying " + humanize.Plural(round.Plan().Trials(), "change"))
 		}
 		config := p.config
-		if config.Dir, err = results.CreateRunDir(filepath.Join(config.Dir.Path, "screening", fmt.Sprint(rounds))); err != nil {
+		path := filepath.Join(config.Dir.Path, "screening", fmt.Sprint(rounds))
+		if config.Dir, err = results.CreateRunDir(path); err != nil {
 			return err
 		}
 		err = round.Execute(ctx, config, progress)

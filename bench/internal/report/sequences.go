@@ -77,7 +77,8 @@ func sequenceVariants(r *Report) []*analysis.VariantSummary {
 	var comparisons []analysis.Comparison
 	for i := range r.Summary.Results {
 		for _, c := range r.Summary.Results[i].Comparisons {
-			if r.RecordedTrial(c.Baseline) != nil && r.RecordedTrial(c.Variant) != nil {
+			isEligible := r.Findings.Drawn == "" || c.Variant == r.Findings.Drawn
+			if isEligible && r.RecordedTrial(c.Baseline) != nil && r.RecordedTrial(c.Variant) != nil {
 				comparisons = append(comparisons, c)
 			}
 		}
@@ -109,7 +110,11 @@ func distinguishingSettings(r *Report, v, other *analysis.VariantSummary) string
 	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		return agreeOn(axis, v, []*analysis.VariantSummary{other})
 	})
-	return phrase.Label(&v.Variant, axes)
+	label := phrase.Label(&v.Variant, axes)
+	if label == "" { // only the other variant has chosen a value
+		return phrase.Settings(v.Variant.Config, axes)
+	}
+	return label
 }
 
 // distinguishingBatchSize states the writes per append of v if they differ from those of other by a factor of

@@ -50,6 +50,13 @@ func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
 	assert.Contains(t, panels[0].Subtitle, ", 12.5 writes per append")
 	assert.Contains(t, panels[1].Subtitle, ", 1 write per append")
 
+	r.Findings.Drawn = b.Run.Variants[1].ID
+	delete(r.Summary.Variants[0].Variant.Params, "batching") // as in a run whose variants are generated
+	r.Summary.Variants[0].Variant.Config["batching"] = "greedy"
+	panels := SequenceDiagrams(r)[0].Panels
+	assert.Equal(t, "batching=greedy", panels[0].Title)
+	assert.Equal(t, "batching=adaptive", panels[1].Title)
+
 	require.NoError(t, os.Remove(file))
 	assert.NotContains(t, renderHTML(t, r), `id="messages"`)
 }

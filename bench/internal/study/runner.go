@@ -118,7 +118,7 @@ func (r *Runner) begin(dir *results.RunDir, observer Observer) {
 	r.dir = dir
 	r.observer = observer
 	run := r.Run
-	run.Started = time.Now()
+	run.Started = cmp.Or(run.Started, time.Now()) // a study may have begun before its runner
 	r.adopt(r.Plan())
 	for _, v := range r.Matrix.Variants {
 		run.Variants = append(run.Variants, v.Variant)

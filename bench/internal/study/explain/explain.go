@@ -4,8 +4,11 @@
 package explain
 
 import (
+	"slices"
+
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 )
@@ -33,5 +36,8 @@ func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	summary := a.Summarize()
 	summary.Kind = Kind
 	summary.Curves = nil // they would lack the points that the screening has dropped
+	summary.Warnings = slices.DeleteFunc(summary.Warnings, func(w results.Warning) bool {
+		return w.Kind == results.WarnClientLimit && slices.Contains(a.Run.Experiment.Explanation.Tried, "clients")
+	})
 	return summary
 }

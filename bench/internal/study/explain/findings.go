@@ -39,6 +39,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	if remedy := result.Remedy(); remedy != "" {
 		f.Next = doc.Command{Purpose: "Go on from there", Line: commandWith(r, &r.Variant(remedy).Variant)}
 		f.Repetitions = 0
+		f.Drawn = remedy
 	}
 	// If the load fails as it is, the usual words name the variants that can handle it.
 	if !r.Variant(result.Baseline).Variant.Baseline || result.Confidence == 0 {
@@ -124,9 +125,15 @@ func table(r *report.Report, result *analysis.Result) doc.Table {
 			}
 		}
 	}
+	for _, twins := range result.Unexercised { // they looked promising, but the judge withholds their figures
+		isMentioned[setting.NameOf(twins.Setting)] = true
+	}
 	others := slices.DeleteFunc(slices.Clone(explanation.Tried), func(name string) bool { return isMentioned[name] })
 	if len(others) > 0 {
 		t.Notes = []string{"No gain was seen from " + humanize.Alternatives(others) + "."}
+	}
+	if text := r.ExplainUnexercised(result); text != "" {
+		t.Notes = append(t.Notes, text)
 	}
 	return t
 }

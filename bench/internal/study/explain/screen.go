@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
@@ -27,6 +28,7 @@ type Executor func(ctx context.Context, round *study.Runner) error
 type screening struct {
 	load     *study.Runner // is never executed
 	execute  Executor
+	started  time.Time
 	baseline *results.Trial // nil before the first round
 }
 
@@ -49,7 +51,7 @@ func (a attempt) isPromising() bool {
 // the promising ones. It adapts the experiment of load to that comparison. It fails if execute does, or if
 // the load fails for a reason other than a limit.
 func Screen(ctx context.Context, load *study.Runner, execute Executor) (*study.Runner, error) {
-	s := &screening{load: load, execute: execute}
+	s := &screening{load: load, execute: execute, started: time.Now()}
 	if err := s.measureBaseline(ctx); err != nil {
 		return nil, err
 	}
@@ -144,7 +146,7 @@ func (s *screening) tryTogether(ctx context.Context, alone []attempt, roles []se
 			parts = append(parts, a.Change)
 		}
 	}
-	if len(parts) < 2 {
+	if len(parts) < 2 || experiment.Combine(parts).Role != roles[len(roles)-1] { // there is nothing new to try
 		return nil, nil
 	}
 	all, err := s.try(ctx, []experiment.Change{experiment.Combine(parts)})
@@ -202,6 +204,7 @@ func (s *screening) newRun(m *experiment.Matrix, explanation *results.Explanatio
 	run.ID = s.load.Run.ID
 	run.Command = s.load.Run.Command
 	run.Environment = s.load.Run.Environment
+	run.Started = s.started
 	run.Seed = s.load.Run.Seed
 	run.Experiment.Explanation = explanation
 	return run

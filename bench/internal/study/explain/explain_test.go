@@ -1,0 +1,176 @@
+package explain_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/explain"
+	"raftlab/bench/internal/testsupport/labtest"
+)
+
+// system is a fake cluster under a load.
+type system struct {
+	settings     string             // in YAML
+	reached      string             // the counters that are not zero, besides that of the writes
+	gains        map[string]float64 // the factor for a variant that has all of some settings
+	lucky        string             // a setting that doubles the throughput in the screening alone
+	isOverloaded bool
+}
+
+func (s system) complete(j lab.Job, t *results.Trial) {
+	t.Counters = map[string]uint64{results.CounterCommands: 1}
+	for counter := range strings.FieldsSeq(s.reached) {
+		t.Counters[counter] = 1
+	}
+	t.Overloaded = s.isOverloaded
+	for settings, factor := range s.gains {
+		if !slices.ContainsFunc(strings.Fields(settings), func(s string) bool { return !has(j, s) }) {
+			t.OpsPerS *= factor
+		}
+	}
+	t.OpsPerS += float64(j.Repetition * len(j.Variant.Name) % 3) // an interval needs some noise
+}
+
+func has(j lab.Job, setting string) bool {
+	key, value, _ := strings.Cut(setting, "=")
+	return value != "" && j.Variant.Params[key] == value
+}
+
+// explain returns the report, and the jobs of the screening.
+func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
+	t.Helper()
+	load := labtest.NewRunner(t, explain.Study{},
+		"measure: {repetitions: 4}\nfixed: {topology: simulated, "+s.settings+"}")
+	load.Run.Command = strings.Fields("raftbench run --explain --out x --set batching=linger --linger 9ms")
+	screening := &labtest.Lab{Complete: func(j lab.Job, t *results.Trial) {
+		if s.complete(j, t); has(j, s.lucky) {
+			t.OpsPerS *= 2
+		}
+	}}
+	runner, err := explain.Screen(t.Context(), load, func(_ context.Context, round *study.Runner) error {
+		screening.Run(t, round)
+		return nil
+	})
+	require.NoError(t, err)
+
+	comparison := &labtest.Lab{Complete: s.complete}
+	comparison.Run(t, runner)
+	assert.NotEqual(t, screening.Batches[0].Seed, comparison.Batches[0].Seed)
+	return all.NewReport(t.TempDir(), runner.Run), screening.Jobs()
+}
+
+func TestConclusions(t *testing.T) {
+	type gains = map[string]float64
+	const links = "link-delay: 2ms, link-bandwidth: 2MB/s, nic-bandwidth: 4MB/s"
+	for name, tt := range map[string]struct {
+		system system
+		want   string
+		rows   []string
+	}{
+		"nothing helps": {system: system{settings: links}, want: `^No setting was shown to help\.$`},
+		"luck is no evidence": {
+			system: system{settings: links, lucky: "calls=batched"}, want: `^No setting was shown to help\.$`,
+		},
+		"only a setting is advised": {
+			system: system{settings: "storage: wal, raft-loop: serial", gains: gains{
+				"calls=batched": 1.5, "raft-loop=async": 9, "disk-delay=500µs": 2, "clients=128": 2,
+			}},
+			want: `^Use calls=batched, which raises throughput \(\+50%`,
+			rows: []string{"settings calls=batched", "design raft-loop=async", "hardware disk-delay=500µs", "load clients=128"},
+		},
+		"a lower limit": {
+			system: system{reached: "inflight_messages_reached", gains: gains{"inflight-messages=64": 2}},
+			want:   "^Use inflight-messages=64,",
+			rows:   []string{"settings inflight-messages=64"},
+		},
+		"two pieces of hardware": {
+			system: system{settings: links, gains: gains{"link-bandwidth=4MB/s nic-bandwidth=8MB/s": 2}},
+			want:   "^No setting was shown to help, but hardware with nic-bandwidth=8MB/s link-bandwidth=4MB/s raises",
+			rows:   []string{"hardware nic-bandwidth=8MB/s link-bandwidth=4MB/s"},
+		},
+		"two limits beside hardware that helps": {
+			system: system{
+				settings: links, reached: "tcp_buffer_reached grpc_window_reached batch_count_reached",
+				gains: gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "link-delay=1ms": 2},
+			},
+			want: "^Use tcp-buffer=16MiB grpc-window=32MiB,",
+			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB", "hardware link-delay=1ms"},
+		},
+		"no factor for cores": {
+			system: system{gains: gains{"cores=4": 2}}, want: `^The simulated CPU is a limit\. No setting .* help\.$`,
+		},
+		"overload": {
+			system: system{settings: "rate: 5000", isOverloaded: true, gains: gains{"calls=batched": 2}},
+			want:   `^The cluster is overloaded at rate=5000\. Use calls=batched, which raises throughput`,
+			rows:   []string{"settings calls=batched"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, _ := tt.system.explain(t)
+			require.Len(t, r.Conclusions(), 1)
+			assert.Regexp(t, tt.want, r.Conclusions()[0].Text)
+			require.Len(t, r.Findings.Tables, 1)
+			var rows []string
+			for _, row := range r.Findings.Tables[0].Rows[1:] {
+				rows = append(rows, row[0]+" "+row[1])
+			}
+			assert.Equal(t, tt.rows, rows)
+		})
+	}
+}
+
+func TestWhatIsTried(t *testing.T) {
+	const guarantees = " storage sync read tls nodes tick election-ticks failure-detector"
+	for _, tt := range []struct {
+		system system
+		tried  string // names of variants
+		left   string // names of settings
+	}{
+		{
+			system: system{settings: "storage: wal, op: mixed, tls: on", reached: "reads elections_won lease_reads"},
+			tried:  "batching=adaptive peer-transport=unary raft-loop=serial calls=batched clients=128 cores=4",
+			left:   "chunking compression inflight-messages link-delay link-bandwidth",
+		},
+		{system: system{settings: "op: get, rate: 100"}, left: "batching raft-loop clients"},
+		{system: system{settings: "batching: none"}, tried: "batching=greedy"},
+		{system: system{settings: "batching: linger", reached: "linger_reached"}, tried: "linger=250µs linger=4ms"},
+		{system: system{settings: "value-size: 256KiB"}, tried: "chunking=paced/chunk-size=32KiB"},
+		{system: system{settings: "value-size: 4MiB"}, tried: "clients=4"},
+		{system: system{settings: "value-compressibility: 0.5"}, tried: "compression=zstd"},
+		{system: system{settings: "compression: gzip"}, tried: "compression=none"},
+		{system: system{settings: "link-delay@2+3: 8ms"}, tried: "link-delay@2+3=4ms"},
+		{system: system{settings: "link-delay: 8ms, link-loss: 0.02"}, tried: "link-loss=0.01"},
+		{ // the lowest values are 1 and 64KiB
+			system: system{
+				settings: "inflight-messages: 2, grpc-window: 128KiB", reached: "inflight_messages_reached client_window_reached",
+			},
+			tried: "inflight-messages=1 inflight-messages=8 grpc-window=64KiB grpc-window=512KiB",
+		},
+	} {
+		_, jobs := tt.system.explain(t)
+		var names []string
+		for _, j := range jobs {
+			assert.NotContains(t, names, j.Variant.Name, tt.system.settings)
+			names = append(names, j.Variant.Name)
+			for name := range strings.FieldsSeq(tt.left + guarantees + " keys") {
+				assert.Equal(t, jobs[0].Variant.Config[name], j.Variant.Config[name], "%s of %s", name, j.Variant.Name)
+			}
+		}
+		assert.Subset(t, names, strings.Fields(tt.tried), tt.system.settings)
+	}
+}
+
+func TestNextCommandDropsWhatLosesItsEffect(t *testing.T) {
+	r, _ := system{settings: "batching: linger, linger: 9ms", gains: map[string]float64{"batching=greedy": 2}}.explain(t)
+	assert.Equal(t, "raftbench run --explain --batching greedy", r.Findings.Next.Line)
+}
