@@ -7,7 +7,6 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/kv/setting"
 )
 
 // Two values of a setting measure alike if the load gives the setting nothing to do, and that is no
@@ -25,8 +24,6 @@ type Unexercised struct {
 	// Lacks is the counter that the load would have to raise; see [results.EvidenceOf]. It is empty with
 	// IsTooSmall.
 	Lacks string `json:"lacks,omitempty"`
-	// ValueSize is the size in bytes of values that would reach all limits, if Lacks is about a size.
-	ValueSize int64 `json:"value_size,omitempty"`
 	// IsLargeEnough reports that these are the largest values of a limit, and that a smaller one
 	// had an effect.
 	IsLargeEnough bool `json:"large_enough,omitempty"`
@@ -101,15 +98,8 @@ func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
 		return nil
 	}
 
-	switch lacking := results.EvidenceOf(found.Lacks); {
-	case lacking.NeedsWrites && !a.mayHaveCounted([]string{results.CounterCommands}, v, twin):
+	if results.EvidenceOf(found.Lacks).NeedsWrites && !a.mayHaveCounted([]string{results.CounterCommands}, v, twin) {
 		found.Lacks = results.CounterCommands
-	case lacking.SizeSetting != "":
-		key := lacking.SizeSetting
-		if setting.NameOf(found.Setting) == key {
-			key = found.Setting
-		}
-		found.ValueSize = int64(max(LoadValue(v.Setting(key)), LoadValue(twin.Setting(key))))
 	}
 	return found
 }
@@ -158,7 +148,6 @@ func (r *Result) addUnexercised(u *Unexercised) {
 		entry := &r.Unexercised[i]
 		if entry.Variants[0] == u.Variants[0] && entry.Setting == u.Setting && entry.IsTooSmall == u.IsTooSmall {
 			entry.Variants = append(entry.Variants, u.Variants[1])
-			entry.ValueSize = max(entry.ValueSize, u.ValueSize)
 			return
 		}
 	}

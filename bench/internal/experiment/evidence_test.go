@@ -27,7 +27,6 @@ func TestEverySettingDeclaresItsEvidence(t *testing.T) {
 		}
 		first := results.EvidenceOf(s.Evidence[0])
 		assert.NotEmpty(t, first.Observed, "describe %s in results/evidence.go", s.Evidence[0])
-		assert.NotEmpty(t, first.Load+first.SizeSetting, "name a load for %s in results/evidence.go", s.Evidence[0])
 	}
 }
 

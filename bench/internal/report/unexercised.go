@@ -10,29 +10,14 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/kv/setting"
 	"raftlab/transport"
 )
-
-// maxSuggestedValueSize keeps a suggested value well below the default of max-request-size.
-const maxSuggestedValueSize = 32 << 20
-
-// suggestLoad names a load that would raise a counter.
-func suggestLoad(counter string, valueSize int64) string {
-	evidence := results.EvidenceOf(counter)
-	if evidence.SizeSetting == "" {
-		return evidence.Load
-	}
-	size := setting.Size(min(valueSize, maxSuggestedValueSize))
-	return phrase.Join(" with ", phrase.Setting("value-size", size.String()), evidence.Load)
-}
 
 // ExplainUnexercised has a sentence for each counter that the load of a result did not raise, and
 // for each value that is large enough or too small. It returns "" if the load exercised all settings.
 func (r *Report) ExplainUnexercised(result *analysis.Result) string {
 	var sentences, counters []string
 	subjects := map[string][]string{}
-	valueSizes := map[string]int64{}
 	for _, u := range result.Unexercised {
 		if u.IsTooSmall {
 			if sentence := r.describeTooSmall(&u); !slices.Contains(sentences, sentence) {
@@ -54,12 +39,11 @@ func (r *Report) ExplainUnexercised(result *analysis.Result) string {
 		if !slices.Contains(subjects[u.Lacks], names[0]) {
 			subjects[u.Lacks] = append(subjects[u.Lacks], names...)
 		}
-		valueSizes[u.Lacks] = max(valueSizes[u.Lacks], u.ValueSize)
 	}
 
 	for _, counter := range counters {
-		sentences = append(sentences, fmt.Sprintf("No advice on %s: %s. Try %s.",
-			humanize.List(subjects[counter]), results.EvidenceOf(counter).Observed, suggestLoad(counter, valueSizes[counter])))
+		sentences = append(sentences, fmt.Sprintf("No advice on %s: %s.",
+			humanize.List(subjects[counter]), results.EvidenceOf(counter).Observed))
 	}
 	return strings.Join(sentences, " ")
 }
@@ -88,9 +72,8 @@ func (r *Report) describeLargeEnough(result *analysis.Result, u *analysis.Unexer
 	values := r.unexercisedValues(u)
 	otherAxes := slices.DeleteFunc(r.comparedAxes(result), func(axis string) bool { return axis == u.Setting })
 	conditions := phrase.Join(" and ", "this load", phrase.Settings(r.Variant(u.Variants[0]).Variant.Params, otherAxes))
-	return fmt.Sprintf("With %s, %s is large enough: %s. To compare %s, try %s.",
-		conditions, phrase.Setting(u.Setting, values[0]), results.EvidenceOf(u.Lacks).Observed,
-		humanize.List(values), suggestLoad(u.Lacks, u.ValueSize))
+	return fmt.Sprintf("With %s, %s is large enough: %s.",
+		conditions, phrase.Setting(u.Setting, values[0]), results.EvidenceOf(u.Lacks).Observed)
 }
 
 // ExplainSnapshots names the settings that did not apply to the snapshots that the variants of some

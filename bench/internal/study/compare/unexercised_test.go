@@ -40,7 +40,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		stalls       string   // name of a variant that stalls
 		want         string
 	}{
-		{name: "small values", source: chunks, want: `^No advice on chunk-size: .* split\. Try value-size=1MiB\.\s*$`},
+		{name: "small values", source: chunks, want: `^No advice on chunk-size: .* split\.\s*$`},
 		{name: "split appends", source: chunks, counters: split, only: "chunk-size=16KiB", want: exercised},
 		{
 			name: "derived append size", source: chunks + "; fixed: {chunking: raft}",
@@ -65,8 +65,8 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{
 			name: "top of a curve", source: curve, counters: split,
 			only: "chunk-size=512 chunk-size=16KiB", slow: "chunk-size=512 chunk-size=16KiB",
-			want: `^Keep chunk-size=1MiB; avoid 512 and 16KiB\. .* With this load, chunk-size=1MiB is large enough: .* ` +
-				`To compare 1MiB and 4MiB, try value-size=4MiB\.`,
+			want: `^Keep chunk-size=1MiB; avoid 512 and 16KiB\. .* With this load, chunk-size=1MiB is large enough: ` +
+				`no append was split\.\s*$`,
 		},
 		{
 			name: "top of a curve is beaten", source: curve, counters: split,
@@ -87,7 +87,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		},
 		{
 			name: "one node", source: "vary: {batch-size@1: [8MiB, 1MiB]}",
-			want: "^No advice on batch-size@1: .* value-size=8MiB",
+			want: "^No advice on batch-size@1: no batch reached",
 		},
 		{
 			name: "derived on one node", source: oneNode + "; fixed: {chunking: raft}",
@@ -128,13 +128,16 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{name: "small requests", source: "vary: {max-request-size: [1MiB, 64MiB]}", want: "^No advice on max-request-size: "},
 		{name: "no timeout", source: "vary: {attempt-timeout: [0s, 1s]}", want: "^No advice on attempt-timeout: "},
 		{name: "strategies", source: "vary: {chunking: [fragment, raft]}", want: "^No advice on chunking: "},
-		{name: "short batches", source: counts, want: "^No advice on batch-count: .* Try more clients"},
+		{name: "short batches", source: counts, want: "^No advice on batch-count: no batch reached"},
 		{name: "long batches", source: counts, counters: counters{"batch_count_reached": 9}, want: exercised},
 		{
 			name: "no writes", source: counts + "; fixed: {op: get}",
-			counters: counters{results.CounterCommands: 0}, want: "Try op=put",
+			counters: counters{results.CounterCommands: 0}, want: "nothing was written",
 		},
-		{name: "no reads", source: "fixed: {op: mixed, read-ratio: 0}; vary: {read: [stale, lease]}", want: "Try op=get"},
+		{
+			name: "no reads", source: "fixed: {op: mixed, read-ratio: 0}; vary: {read: [stale, lease]}",
+			want: "nothing was read",
+		},
 		{name: "no snapshot", source: snapshots, want: "^No advice on snapshot-threshold-size: "},
 		{name: "snapshot", source: snapshots, counters: counters{results.CounterSnapshotsSaved: 1}, want: exercised},
 		{
@@ -142,14 +145,17 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			source:   "fixed: {op: get}; vary: {log-retention: [64MiB, 1MiB]}; baseline: {log-retention: 64MiB}",
 			counters: counters{results.CounterCommands: 0, results.CounterSnapshotsTaken: 1}, want: exercised,
 		},
-		{name: "window", source: "vary: {grpc-window: [8MiB, 64KiB]}", want: "^No advice on grpc-window: .* value-size=8MiB"},
+		{
+			name: "window", source: "vary: {grpc-window: [8MiB, 64KiB]}",
+			want: "^No advice on grpc-window: .* never filled",
+		},
 		{
 			name: "pipelining", source: "vary: {inflight-messages: [256, 2]}",
-			want: "^No advice on inflight-messages: .* more clients",
+			want: "^No advice on inflight-messages: no write had to wait",
 		},
 		{
 			name: "random values", source: zstd, counters: counters{results.CounterCompressionSaved: 20e3},
-			slow: "compression=zstd", want: "^No advice on compression: .* Try value-compressibility",
+			slow: "compression=zstd", want: "^No advice on compression: the messages hardly shrank",
 		},
 		{
 			name: "compressible values", source: zstd, counters: counters{results.CounterCompressionSaved: 200e3},
