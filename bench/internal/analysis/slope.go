@@ -59,8 +59,6 @@ const (
 	// minCPUShare is the part of the additional time per operation that the leader must spend on the
 	// CPU for that to count as a cause. The followers' share of the same work comes on top.
 	minCPUShare = 0.25
-	// minSaturation is the utilization from which a link counts as saturated.
-	minSaturation = 0.85
 )
 
 // Names of the leader's histograms that describe messages and batches.
@@ -140,10 +138,10 @@ func (a *Analyzer) explainSlope(metric string, loss Comparison) Slope {
 		worst.QueueNs-best.QueueNs > max(0, worst.latencyNs-best.latencyNs)/2
 	// A saturated bandwidth sets the pace whatever the CPU time is, and so does an open loop.
 	isLinkBound := slices.ContainsFunc(slower.Utilization, func(u results.Utilization) bool {
-		return (u.Kind == results.ResourceLink || u.Kind == results.ResourceNIC) && u.Busy >= minSaturation
+		return (u.Kind == results.ResourceLink || u.Kind == results.ResourceNIC) && u.IsSaturated()
 	})
 	disks := slower.Utilization.Of(results.ResourceDiskBandwidth)
-	isDiskBound := len(disks) > 0 && disks[0].Busy >= minSaturation
+	isDiskBound := len(disks) > 0 && disks[0].IsSaturated()
 	isPaced := isLinkBound || isDiskBound || slower.Variant.Rate() > 0
 	fillsLink := isLinkBound && best.WireBytes > 0 &&
 		worst.WireBytes/best.WireBytes-1 > max(0, worst.intervalNs/best.intervalNs-1)/2

@@ -45,6 +45,12 @@ type Utilization struct {
 	Busy float64 `json:"busy"`
 }
 
+// minSaturation is the utilization from which a resource counts as a bottleneck.
+const minSaturation = 0.85
+
+// IsSaturated reports whether the resource was busy enough to be a bottleneck.
+func (u Utilization) IsSaturated() bool { return u.Busy >= minSaturation }
+
 // Utilizations lists the utilization of some resources.
 type Utilizations []Utilization
 

@@ -195,7 +195,7 @@ var wordings = []wording{
 		kind: WarnBacklog,
 		fact: "clients={{.clients}} did not keep up with rate={{.rate}}, so the load ended with a backlog, which the " +
 			"errors and latencies omit",
-		remedy: "try --clients {{.suggested}} or a lower rate",
+		remedy: "set a lower rate",
 	},
 	{kind: WarnElection, fact: "a leader election occurred during the measurement window"},
 	{kind: WarnNoCounters, fact: "counters are missing because a node exited or did not respond"},
