@@ -11,11 +11,14 @@ import (
 // [LoadConditions].
 func figuresDigest(r *Report) doc.Document {
 	reports := []*Report{r}
-	files := doc.Commands{Items: slices.Concat(viewSteps(reports), profileSteps(reports))}
+	steps := doc.Commands{Items: slices.Concat(viewSteps(reports), profileSteps(reports))}
+	if r.Findings.Next.Line != "" {
+		steps.Items = append(steps.Items, r.Findings.Next)
+	}
 	return doc.Document{
 		Compact:  true,
 		Preface:  LoadConditions(r),
-		Sections: append(figuresSections(r, briefChecks(reports)), doc.Section{Blocks: []doc.Block{files}}),
+		Sections: append(figuresSections(r, briefChecks(reports)), doc.Section{Blocks: []doc.Block{steps}}),
 	}
 }
 

@@ -29,6 +29,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 	f.Stats = m.stats(r)
 	f.Repetitions = 0
 	f.Duration = 0
+	f.Next = doc.Command{Purpose: "Explain", Line: r.Run.ExplainCommand}
 	if !r.Run.Complete {
 		f.Incomplete = m.incomplete(r.Run, len(f.Failures) > 0)
 	}
