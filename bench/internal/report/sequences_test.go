@@ -53,7 +53,7 @@ func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
 	r.Findings.Drawn = b.Run.Variants[1].ID
 	delete(r.Summary.Variants[0].Variant.Params, "batching") // as in a run whose variants are generated
 	r.Summary.Variants[0].Variant.Config["batching"] = "greedy"
-	panels := SequenceDiagrams(r)[0].Panels
+	panels = SequenceDiagrams(r)[0].Panels
 	assert.Equal(t, "batching=greedy", panels[0].Title)
 	assert.Equal(t, "batching=adaptive", panels[1].Title)
 
