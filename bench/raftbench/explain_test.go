@@ -1,0 +1,217 @@
+package raftbench
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/study/all"
+	"raftlab/internal/testutil"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+)
+
+// bottleneck is a load that one limit slows down.
+type bottleneck struct {
+	limit, planted, relaxed string // the name of the setting, its value, and the value to be found
+	flags, events           string // the load, in addition to bottleneckFlags
+	runsByDefault           bool
+}
+
+// bottleneckFlags make a trial cheap, and independent of the speed of the machine.
+const bottleneckFlags = "--cores 0 --seed 1 --link-delay 10ms --keys 8 --warmup 200ms -d 500ms --repetitions 4"
+
+var bottlenecks = []bottleneck{
+	{limit: "admission-bytes", planted: "4KiB", relaxed: "16KiB", flags: "-c 4 --value-size 2KiB"},
+	{
+		limit: "append-count", planted: "1", relaxed: "4",
+		flags: "-c 8 --inflight-messages 1 --storage wal --disk-delay 1ms --raft-loop serial --packing entry -d 1s",
+	},
+	{limit: "append-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 8 --value-size 1KiB --inflight-messages 1 -d 1s"},
+	{ // These gets take between 20 ms and 40 ms, so most are needlessly repeated.
+		limit: "attempt-timeout", planted: "25ms", relaxed: "100ms",
+		flags: "--op get --rate 110 --arrivals even --inflight-read-rounds 1 -d 2s",
+	},
+	{limit: "batch-count", planted: "1", relaxed: "4", flags: "-c 8 --preset hashicorp-raft --disk-delay 20ms -d 1s"},
+	{
+		limit: "batch-size", planted: "1KiB", relaxed: "4KiB",
+		flags: "-c 8 --value-size 1KiB --preset hashicorp-raft --disk-delay 20ms -d 1s",
+	},
+	{limit: "chunk-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 1 --value-size 1KiB --peer-transport unary"},
+	{limit: "grpc-window", planted: "64KiB", relaxed: "256KiB", flags: "-c 1 --value-size 128KiB"},
+	{
+		limit: "inflight-bytes", planted: "1KiB", relaxed: "4KiB",
+		flags: "-c 4 --value-size 1KiB --append-size 1KiB", runsByDefault: true,
+	},
+	{limit: "inflight-messages", planted: "1", relaxed: "4", flags: "-c 4 --value-size 1KiB --append-size 1KiB"},
+	{
+		limit: "inflight-read-rounds", planted: "1", relaxed: "4",
+		flags: "--op get --rate 110 --arrivals even", runsByDefault: true,
+	},
+	{limit: "linger", planted: "40ms", relaxed: "10ms", flags: "-c 1 --batching linger"},
+	{limit: "max-message-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 1 --value-size 1KiB --peer-transport unary"},
+	{
+		limit: "max-request-size", planted: "4KiB", relaxed: "16KiB",
+		flags: "-c 16 --op get --value-size 3KiB --calls batched --client-delay 5ms",
+	},
+	{
+		limit: "snapshot-rate", planted: "64KiB/s", relaxed: "256KiB/s", events: "join at 100ms",
+		flags: "--op get --rate 20 --value-size 8KiB --chunk-size 4KiB --log-retention 1KiB -d 2s",
+	},
+	{limit: "tcp-buffer", planted: "64KiB", relaxed: "256KiB", flags: "-c 1 --value-size 128KiB"},
+}
+
+// limitsWithoutBottleneck gives the reason for each limit that cannot slow a load down.
+var limitsWithoutBottleneck = map[string]string{}
+
+func skipUnlessExplainSoak(t *testing.T) {
+	t.Helper()
+	if os.Getenv("RAFTLAB_EXPLAIN") == "" {
+		t.Skip("the tests of --explain take minutes in all; set RAFTLAB_EXPLAIN=1 to run this one, as make soak does")
+	}
+}
+
+// explainLoad runs a load with --explain, and returns its run directory, its output and its summary.
+func explainLoad(t *testing.T, flags ...string) (dir, stdout string, summary analysis.Summary) {
+	t.Helper()
+	dir = newRunPath(t)
+	code, stdout, stderr := raftbench(t.Context(), append([]string{"run", "--explain", "--out", dir}, flags...)...)
+	require.Equal(t, exitDone, code, "%s%s", stdout, stderr)
+	summary = all.Summarize(readRun(t, dir))
+	require.Len(t, summary.Results, 1, stdout)
+	return dir, stdout, summary
+}
+
+func TestExplainHasBottleneckForEachLimit(t *testing.T) {
+	var limits, covered []string
+	for _, config := range []any{&node.Config{}, &cluster.Config{}, &load.Config{}, &driver.Options{}} {
+		for _, s := range setting.List(config) {
+			if len(s.Limit) > 0 {
+				limits = append(limits, s.Name)
+			}
+		}
+	}
+	for _, b := range bottlenecks {
+		covered = append(covered, b.limit)
+	}
+	for limit, reason := range limitsWithoutBottleneck {
+		assert.NotEmpty(t, reason, limit)
+		covered = append(covered, limit)
+	}
+	slices.Sort(covered)
+	assert.ElementsMatch(t, limits, slices.Compact(covered),
+		"each setting with a limit tag needs a case in bottlenecks, or a reason in limitsWithoutBottleneck")
+}
+
+func TestExplainFindsPlantedBottleneck(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for _, b := range bottlenecks {
+		t.Run(b.limit, func(t *testing.T) {
+			if !b.runsByDefault {
+				skipUnlessExplainSoak(t)
+			}
+			flags := append(strings.Fields(bottleneckFlags+" "+b.flags), "--"+b.limit, b.planted)
+			if b.events != "" {
+				flags = append(flags, "--events", b.events)
+			}
+			dir, stdout, summary := explainLoad(t, flags...)
+			result := &summary.Results[0]
+
+			// The recommendation may be another one, since a strategy can avoid the limit altogether.
+			want := b.limit + "=" + b.relaxed
+			isFound := slices.ContainsFunc(result.Comparisons, func(c analysis.Comparison) bool {
+				return c.Name == want && c.ClearGain() != nil
+			})
+			require.True(t, isFound, "%s should be a clear gain:\n%s", want, stdout)
+			assert.Regexp(t, `settings +`+regexp.QuoteMeta(want), stdout)
+			require.NotEmpty(t, result.Remedy(), stdout)
+			checkRecommendation(t, dir, stdout, summary.Variant(result.Remedy()))
+		})
+	}
+}
+
+// checkRecommendation checks that a run and a later report of it recommend the remedy in the same words,
+// and print a valid command that applies it.
+func checkRecommendation(t *testing.T, dir, stdout string, remedy *analysis.VariantSummary) {
+	t.Helper()
+	conclusion := regexp.MustCompile(`(Use|Try) ` + regexp.QuoteMeta(remedy.Name) + `, .*?\. `).FindString(unwrap(stdout))
+	require.NotEmpty(t, conclusion, stdout)
+	t.Log(conclusion)
+	commands := findAll(regexp.MustCompile(`Go on from there +\S+ (.*)`), stdout)
+	require.Len(t, commands, 1, stdout)
+
+	code, reported, stderr := raftbench(t.Context(), "report", dir)
+	require.Equal(t, exitDone, code, stderr)
+	assert.Contains(t, unwrap(reported), conclusion)
+	assert.Contains(t, reported, commands[0])
+
+	var args []string
+	for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(commands[0], -1) {
+		args = append(args, strings.Trim(word, "'"))
+	}
+	requireValid(t, args)
+	assert.Contains(t, args, "--explain")
+	assert.NotContains(t, args, "--out", "that directory is taken")
+	for key, value := range remedy.Variant.Params {
+		assert.Equal(t, value, args[slices.Index(args, "--"+key)+1], commands[0])
+	}
+}
+
+// Each put of a lone client takes one round trip, whatever the settings. The default cores let the noise
+// of the machine into the trials, and the screening must not turn it into advice.
+func TestExplainRarelyRecommendsWhatCannotHelp(t *testing.T) {
+	skipUnlessExplainSoak(t)
+	const (
+		runs  = 20
+		flags = "-c 1 --link-delay 75ms --keys 8 --warmup 300ms -d 2s"
+	)
+	recommendations := 0
+	for seed := 1; seed <= runs; seed++ {
+		_, stdout, summary := explainLoad(t, strings.Fields(fmt.Sprint(flags, " --seed ", seed))...)
+		if summary.Results[0].Remedy() != "" {
+			recommendations++
+			t.Log(stdout)
+			continue
+		}
+		assert.Contains(t, unwrap(stdout), "No setting was shown to help, but hardware with link-delay=37.5ms")
+	}
+	t.Logf("%d of %d runs recommended a setting", recommendations, runs)
+	assert.LessOrEqual(t, recommendations, 1)
+}
+
+func TestExplainRejects(t *testing.T) {
+	const otherTopology = "--explain implies topology=simulated, so it cannot use "
+	registerMapStore(t, nil)
+	for _, tt := range []struct{ args, want string }{
+		{args: "--topology in-process", want: otherTopology + "topology=in-process"},
+		{args: "--topology multi-process", want: otherTopology + "topology=multi-process"},
+		{args: "--set topology=kubernetes", want: otherTopology + "topology=kubernetes"},
+		{args: "--preset " + presetFile(t, "topology: in-process"), want: otherTopology + "topology=in-process"},
+		{args: "--endpoints 127.0.0.1:1", want: otherTopology + "--endpoints"},
+		{args: "--topology simulated,in-process", want: "topology=simulated,in-process must be a single value"},
+		{args: "-c 1,2", want: "clients=1,2 must be a single value"},
+		{args: "--vary batching=none,greedy", want: "batching=none,greedy must be a single value"},
+		{args: "--link-delay@3 1ms,2ms", want: "link-delay@3=1ms,2ms must be a single value"},
+		{args: "quick", want: "not the experiment quick"},
+		{args: experimentFile(t, "name: mine"), want: "not the experiment"},
+		{args: "--max-regression 2%", want: "--max-regression has no effect with --explain"},
+		{args: "--target map", want: "cannot use target=map"},
+		{args: "--preset " + presetFile(t, "target: map"), want: "cannot use target=map"},
+	} {
+		code, stdout, stderr := raftbench(testutil.Context(t), strings.Fields("run --explain "+tt.args)...)
+		assert.Equal(t, exitUsage, code, tt.args)
+		assert.Contains(t, unwrap(stderr), tt.want, tt.args)
+		assert.Empty(t, stdout, tt.args)
+	}
+	assert.NoDirExists(t, "profiles", "a rejected command records nothing")
+}
