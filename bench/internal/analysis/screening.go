@@ -10,6 +10,7 @@ import (
 // single trial can select what to measure properly. primary refers to the metric that judges the two, and
 // secondary to the best of those that count beside it. Both are 1 if there is no difference or no value.
 // primary is 0 if the variant cannot handle the load, and infinite if only the baseline cannot.
+// secondary is infinite if the variant ends an overload, under which latency grows without bound.
 func (a *Analyzer) Speedups(id string) (primary, secondary float64) {
 	v := a.samples[id]
 	baseline := a.samples[v.Variant.BaselineID]
@@ -30,6 +31,9 @@ func (a *Analyzer) Speedups(id string) (primary, secondary float64) {
 			return value / usual
 		}
 		return usual / value
+	}
+	if baseline.Overloaded && !v.Overloaded {
+		return speedup(metric), math.Inf(1)
 	}
 	secondary = 1
 	for _, other := range a.sideEffectMetrics(metric, baseline, nil) {

@@ -1,0 +1,37 @@
+package explain_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/explain"
+	"raftlab/bench/internal/testsupport/labtest"
+)
+
+// No change can exceed the rate, so none gains much over a baseline that has almost reached it.
+func TestEndingAnOverloadIsPromising(t *testing.T) {
+	screening := &labtest.Lab{Complete: func(j lab.Job, t *results.Trial) {
+		system{gains: map[string]float64{"calls=batched": 1.04}}.complete(j, t)
+		t.Overloaded = !has(j, "calls=batched")
+	}}
+	load := labtest.NewRunner(t, explain.Study{}, "fixed: {topology: simulated, rate: 5000}")
+	runner, err := explain.Screen(t.Context(), load, func(_ context.Context, round *study.Runner) error {
+		screening.Run(t, round)
+		return nil
+	})
+	require.NoError(t, err)
+
+	var promising []string
+	for _, v := range runner.Matrix.Variants {
+		if v.Change != nil {
+			promising = append(promising, v.Name)
+		}
+	}
+	assert.Equal(t, []string{"calls=batched"}, promising)
+}
