@@ -58,7 +58,7 @@ func (v *Variant) Changes(counters map[string]uint64) []Change {
 			add(s.Role, v.relaxed(s.Name, hardwareFactor), true)
 		case s.Role != setting.RoleTuning && s.Role != setting.RoleDesign:
 		case len(s.Values) > 0:
-			for _, value := range s.Values {
+			for _, value := range s.ValuesFromDefault() { // of those that measure alike, the first is recommended
 				if fields := v.withStrategy(s.Name, value); v.mayExercise(s, fields, counters) {
 					add(s.Role, fields, false)
 				}

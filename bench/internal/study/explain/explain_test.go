@@ -22,6 +22,7 @@ import (
 type system struct {
 	settings     string             // in YAML
 	reached      string             // the counters that are not zero, besides that of the writes
+	unreached    string             // the counters that are known to be zero
 	gains        map[string]float64 // the factor for a variant that has all of some settings
 	lucky        string             // a setting that doubles the throughput in the screening alone
 	isOverloaded bool
@@ -29,8 +30,14 @@ type system struct {
 
 func (s system) complete(j lab.Job, t *results.Trial) {
 	t.Counters = map[string]uint64{results.CounterCommands: 1}
+	for counter := range strings.FieldsSeq(s.unreached) {
+		t.Counters[counter] = 0
+	}
 	for counter := range strings.FieldsSeq(s.reached) {
 		t.Counters[counter] = 1
+	}
+	if j.Variant.Setting("batching") != "linger" {
+		t.Counters["linger_reached"] = 0
 	}
 	t.Overloaded = s.isOverloaded
 	for settings, factor := range s.gains {
@@ -173,4 +180,15 @@ func TestWhatIsTried(t *testing.T) {
 func TestNextCommandDropsWhatLosesItsEffect(t *testing.T) {
 	r, _ := system{settings: "batching: linger, linger: 9ms", gains: map[string]float64{"batching=greedy": 2}}.explain(t)
 	assert.Equal(t, "raftbench run --explain --batching greedy", r.Findings.Next.Line)
+}
+
+func TestDefaultIsPreferredToItsTwins(t *testing.T) {
+	r, _ := system{
+		settings: "batching: linger, linger: 9ms", reached: "linger_reached",
+		unreached: "proposals_batched proposals_delayed",
+		gains:     map[string]float64{"batching=none": 2, "batching=greedy": 2, "batching=adaptive": 2},
+	}.explain(t)
+	require.NotEmpty(t, r.Summary.Results[0].Unexercised)
+	assert.Regexp(t, "^Use batching=greedy,", r.Conclusions()[0].Text)
+	assert.NotContains(t, strings.Join(r.Findings.Tables[0].Notes, " "), "No advice", "the twins have their rows")
 }

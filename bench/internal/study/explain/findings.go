@@ -125,14 +125,20 @@ func table(r *report.Report, result *analysis.Result) doc.Table {
 			}
 		}
 	}
-	for _, twins := range result.Unexercised { // they looked promising, but the judge withholds their figures
+	// The judge withholds the figures of the baseline's twins, although they looked promising. The twins of
+	// another change have their rows.
+	withheld := *result
+	withheld.Unexercised = slices.DeleteFunc(slices.Clone(result.Unexercised), func(u analysis.Unexercised) bool {
+		return !slices.Contains(u.Variants, result.Baseline)
+	})
+	for _, twins := range withheld.Unexercised {
 		isMentioned[setting.NameOf(twins.Setting)] = true
 	}
 	others := slices.DeleteFunc(slices.Clone(explanation.Tried), func(name string) bool { return isMentioned[name] })
 	if len(others) > 0 {
 		t.Notes = []string{"No gain was seen from " + humanize.Alternatives(others) + "."}
 	}
-	if text := r.ExplainUnexercised(result); text != "" {
+	if text := r.ExplainUnexercised(&withheld); text != "" {
 		t.Notes = append(t.Notes, text)
 	}
 	return t
