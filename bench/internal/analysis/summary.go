@@ -26,6 +26,8 @@ type Summary struct {
 	Overall *Result `json:"overall,omitempty"`
 	// Curves has the curves of the ordered settings. A regression gate has none.
 	Curves []Curve `json:"curves,omitempty"`
+	// Screening says what a run with generated variants has tried. It is nil for other runs.
+	Screening *results.Explanation `json:"screening,omitempty"`
 	// Profiles is nil unless the run has taken profiles.
 	Profiles *Profiles `json:"profiles,omitempty"`
 	// Gate is the outcome of a regression gate. It is empty for other runs.

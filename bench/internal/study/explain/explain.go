@@ -35,9 +35,10 @@ func newRepetitions(runner *study.Runner) *study.Repetitions {
 func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	summary := a.Summarize()
 	summary.Kind = Kind
+	summary.Screening = a.Run.Experiment.Explanation
 	summary.Curves = nil // they would lack the points that the screening has dropped
 	summary.Warnings = slices.DeleteFunc(summary.Warnings, func(w results.Warning) bool {
-		return w.Kind == results.WarnClientLimit && slices.Contains(a.Run.Experiment.Explanation.Tried, "clients")
+		return w.Kind == results.WarnClientLimit && slices.Contains(summary.Screening.Tried, "clients")
 	})
 	return summary
 }

@@ -192,3 +192,10 @@ func TestDefaultIsPreferredToItsTwins(t *testing.T) {
 	assert.Regexp(t, "^Use batching=greedy,", r.Conclusions()[0].Text)
 	assert.NotContains(t, strings.Join(r.Findings.Tables[0].Notes, " "), "No advice", "the twins have their rows")
 }
+
+func TestSummaryHasTheScreening(t *testing.T) {
+	r, _ := system{gains: map[string]float64{"cores=4": 2}}.explain(t)
+	require.NotNil(t, r.Summary.Screening)
+	assert.Contains(t, r.Summary.Screening.Tried, "batching")
+	assert.True(t, r.Summary.Screening.IsCPUBound)
+}
