@@ -57,6 +57,7 @@ func applyExplain(e *experiment.Experiment) error {
 func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) error {
 	defer progress.clear()
 	rounds := 0
+	dir := filepath.Join(p.config.Dir.Path, "screening")
 	comparison, err := explain.Screen(ctx, p.runner, func(ctx context.Context, round *study.Runner) (err error) {
 		if rounds++; rounds == 1 {
 			progress.Notify("measuring the load as it is")
@@ -64,7 +65,7 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 			progress.Notify("trying " + humanize.Plural(round.Plan().Trials(), "change"))
 		}
 		config := p.config
-		path := filepath.Join(config.Dir.Path, "screening", fmt.Sprint(rounds))
+		path := filepath.Join(dir, fmt.Sprint(rounds))
 		if config.Dir, err = results.CreateRunDir(path); err != nil {
 			return err
 		}
@@ -72,6 +73,7 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 		return cmp.Or(checkViolations(round.Run), err)
 	})
 	if err != nil {
+		progress.Notify("the screening did not finish, so there is no report; its trials are in " + dir)
 		p.config.Dir.Close()
 		return err
 	}
