@@ -47,6 +47,22 @@ func (a *Analyzer) advise(r *Result) {
 	r.Kind = kindOf(&advice, a.declaredBaseline(r))
 	r.Advice.Undecided = append(r.Advice.Undecided, references...)
 	a.findLargeEnough(r)
+	if r.Baseline != r.Variants[0] {
+		r.substitute = a.findSubstitute(r, comparable)
+	}
+}
+
+// findSubstitute returns one of some variants that is reliable and not beaten, or "". It need not be known as
+// the best, because any of them is better than a failure.
+func (a *Analyzer) findSubstitute(r *Result, ids []string) string {
+	substitute := ""
+	for _, id := range ids {
+		isSuitable := !r.Advice.Avoids(id) && checkReliable(a.samples[id]) == nil
+		if isSuitable && (substitute == "" || id == r.Best) {
+			substitute = id
+		}
+	}
+	return substitute
 }
 
 // separateReferences takes the variants that are not [results.Variant.IsAdvisable] out of the contest.

@@ -46,6 +46,9 @@ type Result struct {
 	Confidence float64 `json:"confidence"`
 	// Attribution names the stage of a request that explains the difference, if it is known.
 	Attribution *Attribution `json:"attribution,omitempty"`
+
+	// substitute is the result of Remedy if the first variant has failed.
+	substitute string
 }
 
 // ResultKind is the type of conclusion that a [Result] draws.
@@ -81,14 +84,11 @@ func (r *Result) MaxPossibleGain() float64 {
 }
 
 // Remedy returns the ID of the variant with which to replace the first one, or "". If the first has failed,
-// that is a good variant. If it is to be avoided, that is one with a clear gain and no clear loss, and Best
-// if possible.
+// that is one that handles the load and is not beaten. If it is to be avoided, that is one with a clear gain
+// and no clear loss. Either is Best if possible.
 func (r *Result) Remedy() string {
 	if r.Baseline != r.Variants[0] {
-		if r.Advice.IsGood(r.Best) {
-			return r.Best
-		}
-		return ""
+		return r.substitute
 	}
 	excluded := VariantsOf(slices.Concat(r.Advice.Avoid, r.Advice.Failed, r.Advice.UndecidedFor(ReasonNotASetting)))
 	remedy := ""

@@ -25,6 +25,7 @@ type system struct {
 	unreached    string             // the counters that are known to be zero
 	gains        map[string]float64 // the factor for a variant that has all of some settings
 	lucky        string             // a setting that doubles the throughput in the screening alone
+	cures        string             // if set, the load stalls unless it has one of these settings
 	isOverloaded bool
 }
 
@@ -46,6 +47,16 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		}
 	}
 	t.OpsPerS += float64(j.Repetition * len(j.Variant.Name) % 3) // an interval needs some noise
+	if s.cures == "" {
+		return
+	}
+	if i := slices.IndexFunc(strings.Fields(s.cures), func(cure string) bool { return has(j, cure) }); i >= 0 {
+		t.OpsPerS *= float64(1 + (i+j.Repetition)%2) // too much noise to rank them
+		return
+	}
+	t.Downgrade(results.OutcomeFailed, "replication stalls")
+	t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}
+	t.Counters = nil
 }
 
 func has(j lab.Job, setting string) bool {
@@ -198,4 +209,11 @@ func TestSummaryHasTheScreening(t *testing.T) {
 	require.NotNil(t, r.Summary.Screening)
 	assert.Contains(t, r.Summary.Screening.Tried, "batching")
 	assert.True(t, r.Summary.Screening.IsCPUBound)
+}
+
+func TestStalledLoadGetsRemedyWithoutRanking(t *testing.T) {
+	r, _ := system{settings: "chunking: none", cures: "chunking=reactive chunking=fragment"}.explain(t)
+	require.Empty(t, r.Summary.Results[0].Advice.Good)
+	assert.Regexp(t, "^Try chunking=fragment, which handled the load in these trials", r.Conclusions()[0].Text)
+	assert.Contains(t, r.Findings.Next.Line, "--chunking fragment")
 }

@@ -36,13 +36,18 @@ func (Study) Findings(r *report.Report) report.Findings {
 	f := compare.Study{}.Findings(r)
 	f.Stats = nil
 	f.Chart = nil
+	hasFailed := !r.Variant(result.Baseline).Variant.Baseline
 	if remedy := result.Remedy(); remedy != "" {
 		f.Next = doc.Command{Purpose: "Go on from there", Line: commandWith(r, &r.Variant(remedy).Variant)}
 		f.Repetitions = 0
 		f.Drawn = remedy
+		if hasFailed && !result.Advice.IsGood(remedy) { // the usual words would only rank the changes
+			f.Results[0] = fmt.Sprintf("Try %s, which handled the load in these trials. %s",
+				r.Variant(remedy).Name, f.Results[0])
+		}
 	}
 	// If the load fails as it is, the usual words name the variants that can handle it.
-	if !r.Variant(result.Baseline).Variant.Baseline || result.Confidence == 0 {
+	if hasFailed || result.Confidence == 0 {
 		return f
 	}
 
