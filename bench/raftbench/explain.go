@@ -59,17 +59,19 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 	rounds := 0
 	dir := filepath.Join(p.config.Dir.Path, "screening")
 	comparison, err := explain.Screen(ctx, p.runner, func(ctx context.Context, round *study.Runner) (err error) {
+		var observer study.Observer = progress
 		if rounds++; rounds == 1 {
 			progress.Notify("measuring the load as it is")
 		} else {
 			progress.Notify("trying " + humanize.Plural(round.Plan().Trials(), "change"))
+			observer = withoutNotices{progress}
 		}
 		config := p.config
 		path := filepath.Join(dir, fmt.Sprint(rounds))
 		if config.Dir, err = results.CreateRunDir(path); err != nil {
 			return err
 		}
-		err = round.Execute(ctx, config, progress)
+		err = round.Execute(ctx, config, observer)
 		return cmp.Or(checkViolations(round.Run), err)
 	})
 	if err != nil {
@@ -80,3 +82,10 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 	p.runner = comparison
 	return nil
 }
+
+// withoutNotices shows only the progress. A change that fails is merely not promising, and under a load that
+// stalls, most changes would repeat its error.
+type withoutNotices struct{ study.Observer }
+
+// Notify implements [study.Observer].
+func (withoutNotices) Notify(string) {}
