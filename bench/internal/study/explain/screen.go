@@ -122,8 +122,9 @@ func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]att
 
 	analyzer := analysis.New(run)
 	attempts := make([]attempt, len(changes))
-	for i, id := range ids {
-		a := attempt{Change: changes[i], wasTried: id != ""}
+	for i, change := range changes {
+		id := ids[i]
+		a := attempt{Change: change, wasTried: id != ""}
 		if a.wasTried {
 			a.speedup, a.tailSpeedup = analyzer.Speedups(id)
 			a.dependsOnMachine = slices.Contains(run.MachineDependentVariants(), id)
