@@ -42,3 +42,6 @@ func (s Setting) Relaxed(factor float64) string {
 	}
 	return relaxed.String()
 }
+
+// IsDuration reports whether the value is a [time.Duration].
+func (s Setting) IsDuration() bool { return s.field.Type() == reflect.TypeFor[time.Duration]() }

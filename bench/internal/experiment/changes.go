@@ -65,7 +65,8 @@ func (v *Variant) Changes(counters map[string]uint64) []Change {
 			}
 		// A trial has no counters if it has failed, or if a node has exited.
 		case hasCounted(s, counters), len(counters) == 0 && len(s.Limit) > 0:
-			add(s.Role, v.relaxed(s.Name, limitFactor), true)
+			// A shorter linger restricts less, but a shorter timeout more, so no wait is combined with others.
+			add(s.Role, v.relaxed(s.Name, limitFactor), !s.IsDuration())
 			add(s.Role, v.relaxed(s.Name, 1.0/limitFactor), false)
 		}
 	}

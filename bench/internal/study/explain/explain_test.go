@@ -124,6 +124,15 @@ func TestConclusions(t *testing.T) {
 			want: "^Use tcp-buffer=16MiB grpc-window=32MiB,",
 			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB", "hardware link-delay=1ms"},
 		},
+		"two limits beside a timeout": {
+			system: system{
+				settings: links + ", attempt-timeout: 1s",
+				reached:  "tcp_buffer_reached grpc_window_reached attempt_timeout_reached",
+				gains:    gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "attempt-timeout=250ms": 0.1},
+			},
+			want: "^Use tcp-buffer=16MiB grpc-window=32MiB,",
+			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB"},
+		},
 		"no factor for cores": {
 			system: system{gains: gains{"cores=4": 2}}, want: `^The simulated CPU is a limit\. No setting .* help\.$`,
 		},
