@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/internal/cli"
@@ -31,6 +32,9 @@ func (f *runFlags) checkExplain(names []string) error {
 	case len(f.endpoints) > 0:
 		return cli.Usagef("--explain implies topology=simulated, so it cannot use --endpoints; " +
 			"describe that cluster with flags or --preset")
+	case f.repetitions > 0 && f.repetitions < stats.MinRepetitions:
+		return cli.Usagef("--repetitions %d is too few for --explain, whose confidence intervals need at least %d",
+			f.repetitions, stats.MinRepetitions)
 	case f.isGate():
 		return cli.Usagef("--max-regression has no effect with --explain; remove one of the two")
 	}

@@ -205,6 +205,7 @@ func TestExplainRejects(t *testing.T) {
 		{args: "quick", want: "not the experiment quick"},
 		{args: experimentFile(t, "name: mine"), want: "not the experiment"},
 		{args: "--max-regression 2%", want: "--max-regression has no effect with --explain"},
+		{args: "--repetitions 3", want: "--repetitions 3 is too few for --explain"},
 		{args: "--target map", want: "cannot use target=map"},
 		{args: "--preset " + presetFile(t, "target: map"), want: "cannot use target=map"},
 	} {
