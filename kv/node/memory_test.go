@@ -13,28 +13,31 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/kvtest"
 	"raftlab/kv/internal/memlimit"
+	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
 // fillMemory puts the process under memory pressure that no node can relieve, until the test ends or
 // calls free.
+//
+// What earlier tests have left behind can be freed at any time. The ballast therefore exceeds 80% of the
+// limit by itself, and the limit is so high that both together stay below the critical 90%.
 func fillMemory(t *testing.T) (free func()) {
 	t.Helper()
-	cfg := DefaultConfig()
-	cfg.MemoryLimit = 400 << 20
 	runtime.GC()
 	runtime.GC() // empties the buffer pools of earlier tests
+	cfg := DefaultConfig()
+	cfg.MemoryLimit = setting.Size(max(400<<20, 16*memlimit.ReadStats().Live))
 	t.Cleanup(cfg.ConfigureRuntime())
-	var ballast [][]byte
+	ballast := make([]byte, cfg.MemoryLimit*81/100)
 	free = func() {
 		runtime.KeepAlive(ballast)
 		ballast = nil
 	}
+	t.Cleanup(runtime.GC) // or the next test would find the ballast in the size of the live heap
 	t.Cleanup(free)
 	testutil.Eventually(t, "memory pressure", func() bool {
-		// What earlier tests have left behind may be freed in the meantime.
-		ballast = append(ballast, make([]byte, max(0, 345<<20-int64(memlimit.ReadStats().Live))))
 		runtime.GC()
 		return memlimit.UnderPressure()
 	})
@@ -136,10 +139,14 @@ func TestRejectionNamesASnapshotThatHoldsMemory(t *testing.T) {
 	require.NoError(t, m.SetDiskFaults(DiskFaults{Stall: true}))
 	defer func() { assert.NoError(t, m.SetDiskFaults(DiskFaults{})) }()
 	require.True(t, m.replica.SaveSnapshot())
+	leftover := make([]byte, 32<<20) // stands for what a timer of an earlier test holds
 	fillMemory(t)
 	testutil.Eventually(t, "a full node that is saving", func() bool {
 		return m.replica.HoldsSnapshot() && m.capacity.check(0) != nil
 	})
+	runtime.KeepAlive(leftover)
+	runtime.GC()
+	runtime.GC()
 
 	_, err := m.kv.Put(testutil.Context(t), &kvv1.PutRequest{Key: []byte("k")})
 	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "retry when it is complete")
