@@ -65,6 +65,9 @@ func SequenceDiagrams(r *Report) []*chart.Sequence {
 	for _, d := range []*chart.Sequence{requests, sequence.Snapshots(sides...)} {
 		if d != nil {
 			d.Title = phrase.Join(", with ", d.Title, conditions)
+			if simulation := results.SimulationOf(r.Run); simulation.IsTotal() { // see Figures
+				d.Caption = phrase.Join(" ", d.Caption, "("+simulation.Label()+")")
+			}
 			diagrams = append(diagrams, d)
 		}
 	}
