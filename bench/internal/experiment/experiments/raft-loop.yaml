@@ -12,7 +12,7 @@ fixed: {topology: simulated, storage: wal, keys: 100}
 vary:
   raft-loop: [async, blocking, serial]
 include:
-  # A lone put takes a round trip and one fsync (12 ms), or two fsyncs with raft-loop=serial (22 ms).
+  # One client waits a round trip and one fsync (12 ms), or two fsyncs with raft-loop=serial (22 ms).
   - {disk-delay: 10ms, link-delay: 1ms, clients: 1, batching: greedy}
   # On busy disks, a put first waits for the fsync in progress (20 ms). If the loop waits, so does the
   # followers' acknowledgment (30 ms), and a serial leader adds its own fsync (40 ms).
