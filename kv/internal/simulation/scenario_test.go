@@ -400,7 +400,7 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 		}
 	}
 	oneInbound := in[s.rng.IntN(len(in))]
-	switch s.rng.IntN(13) {
+	switch s.rng.IntN(15) {
 	case 0:
 		fault = "is partitioned"
 		s.net.SetLinks(simnet.Link{Partitioned: true}, append(in, out...)...)
@@ -438,6 +438,9 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 	case 10:
 		fault = "loses its large packets"
 		s.net.SetLinks(simnet.Link{MTU: 200 + s.rng.IntN(1200)}, out...)
+	case 11, 12:
+		fault = "is partitioned from " + oneInbound.From
+		s.net.SetLinks(simnet.Link{Partitioned: true}, oneInbound, simnet.Route{From: m.host, To: oneInbound.From})
 	default:
 		fault = []string{stopped, killed, powerOff}[s.rng.IntN(3)]
 		m.stop(fault)
