@@ -144,8 +144,11 @@ func removeNodeCommand(opts *globalOptions) *cobra.Command {
 func transferCommand(opts *globalOptions) *cobra.Command {
 	var to uint64
 	cmd := &cobra.Command{
-		Use:     "transfer-leadership --to N",
-		Short:   "Transfer leadership to a voter and wait until it is the leader",
+		Use:   "transfer-leadership --to N",
+		Short: "Transfer leadership to a voter and wait until it is the leader",
+		Long: "Transfer leadership to a voter and wait until it is the leader. Writes wait while that node " +
+			"catches up. The transfer fails after five election timeouts (5s by default), or after one in which " +
+			"the node acknowledges no entry.",
 		Example: `  raftkv cluster transfer-leadership --to 2`,
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			r, err := s.TransferLeadership(ctx, to)

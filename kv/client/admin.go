@@ -65,6 +65,8 @@ func invokeMembershipChange[R any, P membershipResponse[R]](
 
 // TransferLeadership transfers leadership to the voter with the given ID and returns once that node
 // is the leader. After an error, [Applied] tells whether the transfer may still have happened.
+//
+// Writes wait while the voter catches up, for at most five election timeouts (5s by default).
 func (c *Client) TransferLeadership(ctx context.Context, to uint64) (*clusterv1.TransferLeadershipResponse, error) {
 	req := &clusterv1.TransferLeadershipRequest{To: to}
 	return invoke[clusterv1.TransferLeadershipResponse](ctx, c, methodTransferLeadership, destination{}, req)

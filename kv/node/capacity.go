@@ -176,7 +176,7 @@ func (c *capacityMonitor) transferIfDiskIsFull(ctx context.Context, voters voter
 	if successor == 0 {
 		return
 	}
-	if _, err := c.replica.TransferLeadership(ctx, successor); err == nil {
+	if err := c.replica.HandOver(ctx, successor); err == nil {
 		c.log.Warn("transferred leadership because the disk is full", "to", successor, "free_bytes", free)
 	}
 }

@@ -281,3 +281,47 @@ func TestRestartedFollowerGetsANewSnapshot(t *testing.T) {
 		c.assertOneSnapshot(m)
 	})
 }
+
+func TestTransferToATrailingFollower(t *testing.T) {
+	const valuesPerSecond = 8
+	for name, tt := range map[string]struct {
+		lagSeconds    int
+		isAutomatic   bool
+		isPartitioned bool
+		wantSeconds   float64
+		wantErr       string
+	}{
+		"catches up":     {lagSeconds: 3, wantSeconds: 3},
+		"too far behind": {lagSeconds: 8, wantSeconds: 5, wantErr: "still catching up after the limit of 5s"},
+		"partitioned":    {lagSeconds: 3, isPartitioned: true, wantSeconds: 1, wantErr: "nor acknowledged an entry"},
+		"automatic":      {lagSeconds: 3, isAutomatic: true, wantSeconds: 1, wantErr: "the limit of 1s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startCatchUpCluster(t, 3, 16<<10, "log-retention 4MiB")
+				leader := c.members[0]
+				link := transport.Faults{Bandwidth: valuesPerSecond * int64(len(c.value)), Partition: tt.isPartitioned}
+				require.NoError(t, leader.SetFaults([]uint64{2}, link))
+				for i := range tt.lagSeconds * valuesPerSecond {
+					c.put(i)
+				}
+
+				start := time.Now()
+				var err error
+				if tt.isAutomatic {
+					err = leader.replica.HandOver(t.Context(), 2)
+				} else {
+					_, err = c.client.TransferLeadership(t.Context(), 2)
+				}
+				if tt.wantErr == "" {
+					require.NoError(t, err)
+				} else {
+					require.ErrorContains(t, err, tt.wantErr)
+				}
+				_, err = c.client.Put(t.Context(), []byte("key"), nil)
+				require.NoError(t, err)
+				assert.InDelta(t, tt.wantSeconds, time.Since(start).Seconds(), 0.3, "time until writes resume")
+			})
+		})
+	}
+}

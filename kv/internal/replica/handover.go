@@ -162,7 +162,7 @@ func (c *core) checkProgress() {
 	} else {
 		h.successor = successors[0]
 		c.cfg.Logger.Warn("transferring leadership, because this node holds up writes", "to", h.successor, "cause", cause)
-		c.TransferLeadership(h.successor, func(err error) {
+		c.TransferLeadership(h.successor, 1, func(err error) {
 			if err != nil {
 				h.failedAt[successors[0]] = c.now
 			}

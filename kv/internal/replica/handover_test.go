@@ -348,7 +348,7 @@ func TestLostQuorumIsNotBlamedOnTheLeader(t *testing.T) {
 func TestLeaderTriesAnotherSuccessor(t *testing.T) {
 	fsync := func(n *testNode, at time.Duration) time.Duration {
 		if n.id == 2 {
-			n.core.TransferLeadership(1, func(error) {})
+			n.core.TransferLeadership(1, 1, func(error) {})
 		}
 		return steadyDisks(100*time.Millisecond, 0, 0)(n, at)
 	}

@@ -165,7 +165,7 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 	case "remove":
 		n.core.ChangeMembership(RemoveNode(to), n.printChange("remove"))
 	case "transfer":
-		n.core.TransferLeadership(to, func(err error) { env.printf("%d: transfer to %d: err=%v\n", id, to, err) })
+		n.core.TransferLeadership(to, 1, func(err error) { env.printf("%d: transfer to %d: err=%v\n", id, to, err) })
 	case "compact":
 		n.core.compactNow()
 	case "partition":

@@ -268,7 +268,7 @@ func TestTransferRevokesLeaseForTheTerm(t *testing.T) {
 	}
 	read() // this read's round acquires the lease
 	require.True(t, read(), "the leader has no lease before the transfer")
-	transfer := leader.core.TransferLeadership(2, func(error) {})
+	transfer := leader.core.TransferLeadership(2, 1, func(error) {})
 	for range leader.core.cfg.ElectionTicks { // until Raft aborts the transfer
 		env.tickDropping(raftpb.MsgTimeoutNow)
 	}
@@ -320,13 +320,11 @@ func TestRandomLeases(t *testing.T) {
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			env := &leaseCluster{testCluster: votingCluster(t, 3+2*int(seed/2%2), 5, seed)}
-			env.brokenLinks = make(map[[2]uint64]bool)
 			env.chooseLoops(seed)
 			for range 20000 {
 				env.step()
 				env.checkLeases()
 			}
-			clear(env.brokenLinks)
 			env.healAndVerify()
 			leaders += len(env.leaders)
 			pipelined += env.lostWhilePipelining
@@ -351,7 +349,6 @@ func TestRandomLeases(t *testing.T) {
 // leaseCluster is a testCluster with one-way link failures and a schedule that stresses leases.
 type leaseCluster struct {
 	*testCluster
-	brokenLinks map[[2]uint64]bool // links that drop messages, as {from, to}
 
 	leaseReadsPaused    bool
 	lostWhilePipelining int // heartbeats that were lost while their sender had several rounds in flight
@@ -404,7 +401,7 @@ func (env *leaseCluster) step() {
 		clear(env.brokenLinks)
 	case p < 9362:
 		n = env.presumedLeader()
-		n.core.TransferLeadership(env.randomNode().id, func(error) {})
+		n.core.TransferLeadership(env.randomNode().id, maxTransferAttempts, func(error) {})
 	case p < 9370:
 		env.leaseReadsPaused = !env.leaseReadsPaused
 	case p < 9385:
@@ -419,8 +416,7 @@ func (env *leaseCluster) step() {
 func (env *leaseCluster) resetAndRefuse(leader *testNode) {
 	for _, n := range env.nodes {
 		if n != leader && env.rng.IntN(5) > 0 {
-			env.brokenLinks[[2]uint64{leader.id, n.id}] = true
-			env.brokenLinks[[2]uint64{n.id, leader.id}] = true
+			env.cutLink(leader.id, n.id)
 			n.suspectCrash(leader.id)
 		}
 	}
@@ -441,7 +437,7 @@ func (env *leaseCluster) deliverOne() {
 	if isLostHeartbeat && len(env.nodes[m.GetFrom()-1].core.reads.rounds) > 1 {
 		env.lostWhilePipelining++
 	}
-	if isLostHeartbeat || env.brokenLinks[[2]uint64{m.GetFrom(), m.GetTo()}] {
+	if isLostHeartbeat {
 		// Drop the message by partitioning its recipient for this one delivery.
 		partitioned := env.partitioned
 		env.partitioned = m.GetTo()

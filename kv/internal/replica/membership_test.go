@@ -75,7 +75,7 @@ func TestChangeAfterCanceledChange(t *testing.T) {
 			require.ErrorIs(t, first.err, ErrUnknownOutcome, "result of the canceled change")
 
 			// Raft accepts no proposals during a leadership transfer.
-			leader.core.TransferLeadership(2, func(error) {})
+			leader.core.TransferLeadership(2, 1, func(error) {})
 			require.NotNil(t, leader.core.ChangeMembership(test.second, second.done))
 			for range 4 * leader.core.cfg.ElectionTicks {
 				env.tickDropping(raftpb.MsgTimeoutNow)

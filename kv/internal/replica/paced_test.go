@@ -113,7 +113,7 @@ func TestTransferBetweenChunks(t *testing.T) {
 	c.put("large", 500, 1)
 	c.put("behind", 0, 1)
 	c.settle()
-	c.first.core.TransferLeadership(2, func(err error) { assert.NoError(t, err) })
+	c.first.core.TransferLeadership(2, 1, func(err error) { assert.NoError(t, err) })
 	c.finish()
 	assert.EqualValues(t, 2, c.leader())
 	assert.Equal(t, map[string]error{"large": ErrNotLeader, "behind": ErrNotLeader}, c.errs)
@@ -129,7 +129,7 @@ func TestChunksResumeAfterFailedTransfer(t *testing.T) {
 		c.settle()
 
 		c.partitioned = 2
-		transfer := c.first.core.TransferLeadership(2, func(err error) { assert.Error(t, err) })
+		transfer := c.first.core.TransferLeadership(2, 1, func(err error) { assert.Error(t, err) })
 		if cancelsTransfer {
 			c.first.core.CancelTransfer(transfer, context.Canceled)
 		}

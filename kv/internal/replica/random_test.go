@@ -88,8 +88,9 @@ type testCluster struct {
 	inFlight            []*raftpb.Message
 	addsAndRemovesNodes bool // whether changeMembership may add and remove nodes
 	electionTicks       int
-	partitioned         uint64  // the node that can neither send nor receive, or 0
-	lossRate            float64 // fraction of messages that are dropped
+	partitioned         uint64             // the node that can neither send nor receive, or 0
+	brokenLinks         map[[2]uint64]bool // links that drop messages, as {from, to}
+	lossRate            float64            // fraction of messages that are dropped
 
 	submitted          int // writes submitted
 	unknown            int // writes with an unknown outcome
@@ -132,6 +133,7 @@ func newTestCluster(t *testing.T, count, electionTicks int, seed uint64) *testCl
 		t:              t,
 		rng:            rand.New(rand.NewPCG(seed, 0)),
 		now:            time.Unix(1700000000, 0),
+		brokenLinks:    make(map[[2]uint64]bool),
 		acked:          make(map[string]uint64),
 		rejected:       make(map[string]bool),
 		entryHashes:    make(map[uint64][sha256.Size]byte),
@@ -322,10 +324,11 @@ func (env *testCluster) step() {
 	case p < 970:
 		env.changeMembership()
 	case p < 975:
-		n.core.TransferLeadership(env.randomNode().id, func(error) {})
+		n.core.TransferLeadership(env.randomNode().id, maxTransferAttempts, func(error) {})
 	case p < 985:
-		env.partitioned = 0
-		env.lossRate = 0
+		env.heal()
+	case p < 987:
+		env.cutLink(n.id, env.randomNode().id)
 	case p < 990:
 		env.partitioned = env.randomNode().id
 	case p < 992:
@@ -542,13 +545,27 @@ func copyMessage(m *raftpb.Message) *raftpb.Message {
 	}
 }
 
+// cutLink drops the messages between two nodes in both directions.
+func (env *testCluster) cutLink(a, b uint64) {
+	env.brokenLinks[[2]uint64{a, b}] = true
+	env.brokenLinks[[2]uint64{b, a}] = true
+}
+
+// heal ends all faults of the network.
+func (env *testCluster) heal() {
+	env.partitioned = 0
+	env.lossRate = 0
+	clear(env.brokenLinks)
+}
+
 // deliver delivers the i-th message in flight, unless a partition or random loss drops it.
 func (env *testCluster) deliver(i int) {
 	m := env.inFlight[i]
 	env.inFlight = slices.Delete(env.inFlight, i, i+1)
 	from := env.nodes[m.GetFrom()-1]
 	to := env.nodes[m.GetTo()-1]
-	lost := from.id == env.partitioned || to.id == env.partitioned || env.rng.Float64() < env.lossRate
+	isCut := from.id == env.partitioned || to.id == env.partitioned || env.brokenLinks[[2]uint64{from.id, to.id}]
+	lost := isCut || env.rng.Float64() < env.lossRate
 	if m.GetType() == raftpb.MsgSnap {
 		view := from.core.snapshots.viewFor(m)
 		lost = lost || view == nil
@@ -865,8 +882,7 @@ func (env *testCluster) joinBehindSnapshot() {
 func (env *testCluster) healAndVerify() {
 	t := env.t
 	t.Helper()
-	env.partitioned = 0
-	env.lossRate = 0
+	env.heal()
 	done := func() bool {
 		leader := env.leader()
 		if leader == 0 {

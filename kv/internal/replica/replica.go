@@ -389,10 +389,24 @@ func (r *Replica) ChangeMembership(ctx context.Context, next ChangeFunc) (*kvv1.
 // TransferLeadership transfers leadership to a voter and returns the term once that node is the
 // leader. It fails with ErrNotLeader on a follower, and with ErrRejected if the transfer is not
 // allowed or does not succeed. If ctx is done first, the voter may still take over.
+//
+// Writes wait during the transfer. It goes on while the voter is catching up, for at most five
+// election timeouts.
 func (r *Replica) TransferLeadership(ctx context.Context, to uint64) (term uint64, err error) {
+	return r.transferLeadership(ctx, to, maxTransferAttempts)
+}
+
+// HandOver is like TransferLeadership, but gives up after one election timeout. It is for a node
+// that decides by itself to give up leadership, and can try another successor.
+func (r *Replica) HandOver(ctx context.Context, to uint64) error {
+	_, err := r.transferLeadership(ctx, to, 1)
+	return err
+}
+
+func (r *Replica) transferLeadership(ctx context.Context, to uint64, maxAttempts int) (term uint64, err error) {
 	var transfer *pendingTransfer
 	start := func(c *core, reply func(uint64, error)) {
-		transfer = c.TransferLeadership(to, func(err error) { reply(c.term, err) })
+		transfer = c.TransferLeadership(to, maxAttempts, func(err error) { reply(c.term, err) })
 	}
 	cancel := func(c *core, cause error) { c.CancelTransfer(transfer, cause) }
 	return callCore(ctx, r, start, cancel)

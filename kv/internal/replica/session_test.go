@@ -36,7 +36,7 @@ func TestSessionsSurviveLeaderChange(t *testing.T) {
 	for range 40 { // 2 seconds
 		env.execute(renew)
 	}
-	env.nodes[env.leader()-1].core.TransferLeadership(env.leader()%3+1, func(err error) { assert.NoError(t, err) })
+	env.nodes[env.leader()-1].core.TransferLeadership(env.leader()%3+1, 1, func(err error) { assert.NoError(t, err) })
 	env.settle()
 	assert.Zero(t, env.execute(renew).Rejection)
 }

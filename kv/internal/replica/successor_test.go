@@ -69,7 +69,7 @@ func TestRequestedTransferIsNoFailure(t *testing.T) {
 	const s = time.Second
 	moveBack := func(env *testCluster, at time.Duration) {
 		if at == 10*s {
-			env.nodes[2].core.TransferLeadership(1, func(error) {})
+			env.nodes[2].core.TransferLeadership(1, 1, func(error) {})
 		}
 	}
 	fsync := stallingDisks(stall{node: 1, from: 1 * s, until: 5 * s}, stall{node: 1, from: 15 * s, until: 19 * s})

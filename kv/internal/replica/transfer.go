@@ -3,20 +3,29 @@ package replica
 import (
 	"context"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 )
 
-// pendingTransfer is a leadership transfer in progress.
+// maxTransferAttempts is the number of election timeouts for which a requested leadership transfer
+// may last. Writes wait meanwhile, so the default of 5 s is half of the time for which clients retry.
+const maxTransferAttempts = 5
+
+// pendingTransfer is a leadership transfer in progress. Raft aborts each attempt after an election
+// timeout.
 type pendingTransfer struct {
-	to   uint64
-	done func(error)
+	to          uint64
+	done        func(error)
+	attempts    int
+	maxAttempts int
+	match       uint64 // the end of the target's log when the last attempt started
 }
 
 // TransferLeadership starts a leadership transfer to a voter, and calls done when that node is the
-// leader or the transfer has failed. It returns a handle for CancelTransfer, or nil if it has
-// already called done.
-func (c *core) TransferLeadership(to uint64, done func(error)) *pendingTransfer {
+// leader or the transfer has failed, which takes at most maxAttempts election timeouts. It returns a
+// handle for CancelTransfer, or nil if it has already called done.
+func (c *core) TransferLeadership(to uint64, maxAttempts int, done func(error)) *pendingTransfer {
 	switch {
 	case c.role != raft.StateLeader:
 		done(ErrNotLeader)
@@ -27,11 +36,17 @@ func (c *core) TransferLeadership(to uint64, done func(error)) *pendingTransfer 
 	case c.transfer != nil:
 		done(rejectf("a leadership transfer to node %d is already in progress", c.transfer.to))
 	default:
-		c.transfer = &pendingTransfer{to: to, done: done}
-		c.rn.TransferLeader(to)
+		c.transfer = &pendingTransfer{to: to, done: done, maxAttempts: maxAttempts}
+		c.attemptTransfer(c.transfer)
 		return c.transfer
 	}
 	return nil
+}
+
+func (c *core) attemptTransfer(t *pendingTransfer) {
+	t.attempts++
+	t.match = c.rn.Status().Progress[t.to].Match
+	c.rn.TransferLeader(t.to)
 }
 
 // CancelTransfer stops waiting for a transfer and completes it with cause, so that another one can
@@ -43,8 +58,8 @@ func (c *core) CancelTransfer(t *pendingTransfer, cause error) {
 	}
 }
 
-// maybeFinishTransfer completes the transfer in progress if another node has become leader or Raft
-// has aborted the transfer.
+// maybeFinishTransfer completes the transfer in progress if another node has become leader, and retries
+// or fails it if Raft has aborted an attempt.
 func (c *core) maybeFinishTransfer() {
 	t := c.transfer
 	if t == nil {
@@ -56,7 +71,24 @@ func (c *core) maybeFinishTransfer() {
 	case c.leader != raft.None && c.leader != c.cfg.ID:
 		c.CancelTransfer(t, rejectf("node %d became leader instead", c.leader))
 	case c.role == raft.StateLeader && c.rn.BasicStatus().LeadTransferee == raft.None:
-		c.CancelTransfer(t, rejectf("node %d did not take over within an election timeout", t.to))
+		c.retryTransfer(t)
+	}
+}
+
+// retryTransfer makes another attempt if the target advanced during the last one. The log does not
+// grow during a transfer, so such a node is about to catch up. Otherwise the transfer fails.
+func (c *core) retryTransfer(t *pendingTransfer) {
+	hasAdvanced := c.rn.Status().Progress[t.to].Match > t.match
+	timeout := c.cfg.electionTimeout()
+	switch {
+	case !hasAdvanced:
+		c.CancelTransfer(t, rejectf("node %d neither took over nor acknowledged an entry for an election timeout (%v)",
+			t.to, timeout))
+	case t.attempts == t.maxAttempts:
+		c.CancelTransfer(t, rejectf("node %d was still catching up after the limit of %v: "+
+			"reduce the load, or choose another node", t.to, time.Duration(t.attempts)*timeout))
+	default:
+		c.attemptTransfer(t)
 	}
 }
 
@@ -101,7 +133,7 @@ func (r *Replica) transferBeforeStop(ctx context.Context) {
 
 	for _, to := range candidates {
 		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
-		_, err := r.TransferLeadership(attemptCtx, to)
+		err := r.HandOver(attemptCtx, to)
 		cancel()
 		if err == nil {
 			return
