@@ -90,7 +90,8 @@
 //
 // When a connection breaks, the lane drops its queued messages, reports the peer once, and
 // reconnects with exponential backoff of up to one second. A connection that dies silently is
-// replaced after [Config.DeadConnTimeout].
+// replaced after [Config.DeadConnTimeout]. If it had carried entries, [PeerStats.LinkBroken] stays
+// set until a padded handshake shows that large packets arrive too.
 //
 // With [Config.DetectCrashes], a node whose last stream from a peer has ended dials that peer. If
 // the connection is refused, it calls [Handler.SuspectCrash].

@@ -248,6 +248,7 @@ type testServer struct {
 	grpc      *grpc.Server
 	address   string
 	restart   func() *testServer // only for servers from startPairInMemory
+	network   *simnet.Network    // likewise
 	wire      *wireStats
 	logs      *logBuffer
 }
@@ -408,6 +409,7 @@ func startMixedPairInMemory(t *testing.T, cfgA, cfgB Config) (a, b *testServer) 
 		host := fmt.Sprint("node", node.identity.NodeID)
 		cfg.Dial = network.Dialer(host)
 		s := startServerOn(t, node, cfg, network.Listen(host+":1"))
+		s.network = network
 		s.restart = func() *testServer { return start(node, cfg) }
 		return s
 	}

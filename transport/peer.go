@@ -94,10 +94,11 @@ func (p *peer) stats() PeerStats {
 		Counters:                &p.counters.Counters,
 	}
 
-	var connProblem, sizeProblem *string
+	var connProblem, pathProblem, sizeProblem *string
 	for _, l := range p.lanes {
 		stats.Connected = stats.Connected && l.connected.Load()
 		stats.QueueBytes += uint64(max(0, l.queue.bytes.Load()))
+		pathProblem = cmp.Or(pathProblem, l.pathProblem.Load())
 		sizeProblem = cmp.Or(sizeProblem, l.sizeProblem.Load())
 
 		// A rejection is more informative than a broken connection, so it takes precedence.
@@ -109,7 +110,8 @@ func (p *peer) stats() PeerStats {
 		}
 	}
 
-	if problem := cmp.Or(connProblem, sizeProblem, p.counters.snapshotProblem.Load()); problem != nil {
+	stats.LinkBroken = connProblem != nil || pathProblem != nil || faults.Partition
+	if problem := cmp.Or(connProblem, pathProblem, sizeProblem, p.counters.snapshotProblem.Load()); problem != nil {
 		stats.Problem = *problem
 	} else if faults.Partition {
 		stats.Problem = "partitioned: an injected fault drops all messages to this peer"

@@ -39,6 +39,8 @@ type PeerStats struct {
 
 	// Connected is true if all lanes are connected.
 	Connected bool `gauge:"connected" usage:"1 if all lanes to the peer are connected"`
+	// LinkBroken is true if Problem concerns the link itself, and not just one append or snapshot.
+	LinkBroken bool `gauge:"link_broken" usage:"1 if the link to the peer has failed, even if only for large packets"`
 	// Rejected is true if the peer is reachable but rejects this node.
 	Rejected bool `gauge:"rejected" usage:"1 if the peer is reachable but rejects this node"`
 	// LinkDelay is the current Faults.Delay.
