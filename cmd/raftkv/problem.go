@@ -34,6 +34,7 @@ const (
 // problem is something that is wrong with a node.
 type problem struct {
 	node        uint64
+	peer        uint64 // the other end of a broken link, or 0
 	cause       cause
 	description string // names the node, says what is wrong and, if possible, what to do
 }
@@ -88,14 +89,39 @@ func nodeProblems(st *clusterv1.StatusResponse) []problem {
 	return problems
 }
 
-// peerProblems returns the problems that a node, normally the leader, has with its peers. running
-// holds the members that responded to this command.
+// brokenLinks returns a problem for each direction in which a link between running voters is broken.
+// The leader can't know them all: a link between followers is idle until an election needs it.
+func brokenLinks(voters []uint64, running statuses) []problem {
+	var problems []problem
+	for _, from := range voters {
+		for _, peer := range running[from].GetTransport() {
+			to := peer.GetId()
+			// Releases up to 0.6.0 don't report link_broken.
+			isBroken := peer.GetCounters()["link_broken"] != 0 || peer.GetCounters()["connected"] == 0
+			isRunningVoter := running[to] != nil && slices.Contains(voters, to)
+			if isBroken && isRunningVoter {
+				p := problemf(from, cause(fmt.Sprintf("its link to node %d is broken", to)),
+					"its link to node %d at %s is broken: %s", to, peer.GetPeerAddress(),
+					cmp.Or(peer.GetProblem(), "not connected yet"))
+				p.peer = to
+				problems = append(problems, p)
+			}
+		}
+	}
+	return problems
+}
+
+// peerProblems returns the problems that a node, normally the leader, has with its peers, followed by
+// the broken links between all voters. running holds the members that responded to this command.
 func peerProblems(st *clusterv1.StatusResponse, running statuses) []problem {
 	var problems []problem
+	voters := allVoters(st)
+	links := brokenLinks(voters, running)
 	progress := progressByID(st)
 	for _, peer := range st.GetTransport() {
 		id := peer.GetId()
-		if slices.Contains(st.GetMembership().GetRemovedIds(), id) {
+		isNamed := slices.ContainsFunc(links, func(p problem) bool { return p.node == st.GetNodeId() && p.peer == id })
+		if isNamed || slices.Contains(st.GetMembership().GetRemovedIds(), id) {
 			continue
 		}
 		reported := peer.GetProblem()
@@ -109,13 +135,18 @@ func peerProblems(st *clusterv1.StatusResponse, running statuses) []problem {
 			}
 			problems = append(problems, problemf(id, causePeerInactive, "%s. %s", cmp.Or(reported, "no response"), advice))
 		case reported == "":
+			// collectStatuses reports an unreachable leader.
+			if running[id] == nil && slices.Contains(voters, id) && id != st.GetLeaderId() {
+				problems = append(problems, problemf(id, causeUnreachable,
+					"its links were not checked, because it is unreachable from this host"))
+			}
 		case rejects:
 			problems = append(problems, problemf(id, causePeerRejects, "%s", reported))
 		default:
 			problems = append(problems, problemf(id, causePeerStalled, "%s", reported))
 		}
 	}
-	return problems
+	return append(problems, links...)
 }
 
 // otherClusterProblem describes the node at address, which belongs to a different cluster than the

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -27,9 +29,11 @@ func statusCommand(opts *globalOptions) *cobra.Command {
 		Use:   "status",
 		Short: "Show the leader, the replication lag of each member, and any problems",
 		Long: "Show the leader, the replication lag of each member, and any problems with advice on how to fix " +
-			"them. For nodes with a WAL, also show the fsync latency, as the median of the last five fsyncs.\n\n" +
+			"them. These include each broken link between running voters. " +
+			"For nodes with a WAL, also show the fsync latency, as the median of the last five fsyncs.\n\n" +
 			"With -o json, print the full status of the first endpoint that knows a leader: its progress and that " +
-			"of its peers, its settings and metrics, and the latency of each stage of a write.",
+			"of its peers, its settings and metrics, and the latency of each stage of a write. " +
+			`The field "problems" lists the problems of the whole cluster.`,
 		Example: `  raftkv cluster status
   raftkv cluster status --watch`,
 		PreRunE: func(*cobra.Command, []string) error {
@@ -49,11 +53,11 @@ func statusCommand(opts *globalOptions) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			best, running, problems := s.collectStatuses(ctx, st)
 			if opts.json() {
-				return printJSON(s.cmd.OutOrStdout(), st)
+				return printStatusJSON(s.cmd.OutOrStdout(), st, append(problems, peerProblems(best, running)...))
 			}
-			st, running, problems := s.collectStatuses(ctx, st)
-			return printStatus(s.cmd.OutOrStdout(), st, running, problems)
+			return printStatus(s.cmd.OutOrStdout(), best, running, problems)
 		}),
 	}
 	cmd.Flags().BoolVar(&watch, "watch", false, "print each change until interrupted")
@@ -160,7 +164,7 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 	_, _ = fmt.Fprintln(out, headline)
 
 	members := st.GetMembership()
-	voters := slices.Concat(members.GetVoters(), members.GetVotersOutgoing())
+	voters := allVoters(st)
 	progress := progressByID(st)
 	for _, m := range members.GetNodes() {
 		role := "learner"
@@ -180,6 +184,36 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 		_, _ = fmt.Fprintln(out, "! "+p.description)
 	}
 	return out.Flush()
+}
+
+// printStatusJSON prints st with the additional field "problems". IDs are strings, as in protojson.
+func printStatusJSON(w io.Writer, st *clusterv1.StatusResponse, problems []problem) error {
+	type jsonProblem struct {
+		NodeID      uint64 `json:"node_id,string"`
+		PeerID      uint64 `json:"peer_id,string"`
+		Description string `json:"description"`
+	}
+	list := make([]jsonProblem, len(problems))
+	for i, p := range problems {
+		list[i] = jsonProblem{NodeID: p.node, PeerID: p.peer, Description: p.description}
+	}
+	encoded, err := json.Marshal(list)
+	if err != nil {
+		return err
+	}
+	var object bytes.Buffer
+	if err := printJSON(&object, st); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(w, "%s,\"problems\":%s}\n", bytes.TrimSuffix(object.Bytes(), []byte("}\n")), encoded)
+	return err
+}
+
+// allVoters returns the sorted IDs of the voters, including the outgoing ones of a joint configuration.
+func allVoters(st *clusterv1.StatusResponse) []uint64 {
+	voters := slices.Concat(st.GetMembership().GetVoters(), st.GetMembership().GetVotersOutgoing())
+	slices.Sort(voters)
+	return slices.Compact(voters)
 }
 
 // formatLag says how far a follower is behind the leader's last index. progress may be nil.

@@ -32,6 +32,8 @@ type Node struct {
 	WriteRejection string
 	// Counters are reported in the node's status.
 	Counters map[string]uint64
+	// Transport is reported in the node's status.
+	Transport []*clusterv1.PeerTransport
 
 	kvv1.KVServer // the backend's service
 	clusterv1.UnimplementedClusterServer
@@ -116,6 +118,7 @@ func (n *Node) handleAdmin(req any) any {
 			Problem:        n.Problem,
 			WriteRejection: n.WriteRejection,
 			Counters:       n.Counters,
+			Transport:      n.Transport,
 		}
 	}
 	return nil
