@@ -55,8 +55,8 @@ func (c *Cluster) callLab(n *Node, call func(labv1.LabClient) error) error {
 }
 
 // SetFaultsAround replaces the faults on all links from and to n, for example to partition it from
-// the rest of the cluster. It skips nodes that have exited. It retries each node for about five
-// seconds, and returns the errors of [Cluster.SetFaults] for those that still fail.
+// the rest of the cluster. It skips nodes that have exited. It returns the errors of
+// [Cluster.SetFaults] for all nodes that fail.
 func (c *Cluster) SetFaultsAround(ctx context.Context, n *Node, faults transport.Faults) error {
 	return c.ChangeLinksAround(ctx, n, func(f *transport.Faults) { *f = faults })
 }
@@ -81,6 +81,24 @@ func (c *Cluster) ChangeLinksAround(ctx context.Context, n *Node, change func(*t
 			errs = append(errs, c.setLinksFrom(ctx, from, faultsTo))
 		} else {
 			errs = append(errs, c.SetFaults(ctx, from, []uint64{n.ID}, faultsTo(from.ID)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// ChangeLinksBetween is like [Cluster.ChangeLinksAround], but affects only the links from a to b and
+// from b to a, for example to partition two nodes that both still reach the others. change starts from
+// the link-* settings, so a function that changes nothing heals the links.
+func (c *Cluster) ChangeLinksBetween(ctx context.Context, a, b *Node, change func(*transport.Faults)) error {
+	faults := c.cfg.LinkConfig(a.ID, b.ID).Faults()
+	change(&faults)
+	var errs []error
+	for _, from := range c.Nodes() {
+		switch from.ID {
+		case a.ID:
+			errs = append(errs, c.SetFaults(ctx, from, []uint64{b.ID}, faults))
+		case b.ID:
+			errs = append(errs, c.SetFaults(ctx, from, []uint64{a.ID}, faults))
 		}
 	}
 	return errors.Join(errs...)

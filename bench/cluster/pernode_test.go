@@ -83,6 +83,12 @@ func TestPerNodeSettingsOutlastEvents(t *testing.T) {
 			require.NoError(t, c.RestoreLinksAround(ctx, c.Node(2)))
 			check("after a fault")
 
+			slow := func(f *transport.Faults) { f.Delay += time.Millisecond }
+			require.NoError(t, c.ChangeLinksBetween(ctx, c.Node(1), c.Node(2), slow))
+			assert.Equal(t, "[[0 3 2] [3 0 0] [2 0 0]]", linkDelays(t, c))
+			require.NoError(t, c.ChangeLinksBetween(ctx, c.Node(2), c.Node(1), func(*transport.Faults) {}))
+			check("after a fault of one link")
+
 			require.NoError(t, c.Node(3).Kill())
 			_, err = c.Restart(ctx, 3)
 			require.NoError(t, err)
