@@ -13,15 +13,34 @@ const firstLeader = 1
 // returns, while a cluster with the given number of voters keeps serving. A script that may take
 // the leader or the quorum away is about downtime instead, although its nodes catch up too.
 func (sc Script) IsAboutCatchUp(voters int) bool {
+	sc = sc.seenByLeader()
 	for _, step := range sc {
 		if !step.disablesNode() {
 			continue
 		}
-		if step.mayStrikeLeader() || 2*sc.disabledAt(step.At) >= voters {
+		if mayBeLeader(step.Node) || 2*sc.disabledAt(step.At) >= voters {
 			return false
 		}
 	}
 	return sc.HasCatchUp() && !sc.HasAction(ActionTransferLeadership)
+}
+
+// seenByLeader replaces each partial partition with its effect on replication: a follower that loses
+// the leader is as good as partitioned, and a link between two followers is not needed.
+func (sc Script) seenByLeader() Script {
+	var seen Script
+	for _, step := range sc {
+		switch {
+		case step.Peer == "", mayBeLeader(step.Peer):
+		case mayBeLeader(step.Node):
+			step.Node = step.Peer
+		default:
+			continue
+		}
+		step.Peer = ""
+		seen = append(seen, step)
+	}
+	return seen
 }
 
 // disablesNode reports whether the step keeps its node from taking part in the cluster.
@@ -29,12 +48,12 @@ func (s Step) disablesNode() bool {
 	return slices.Contains([]string{ActionKill, ActionPause, ActionPartition, ActionStallDisk}, s.Action)
 }
 
-// mayStrikeLeader reports whether the step's node may be the leader, if none of the earlier steps has
+// mayBeLeader reports whether a step's node may be the leader, if none of the earlier steps has
 // replaced it.
-func (s Step) mayStrikeLeader() bool {
-	id, err := strconv.ParseUint(s.Node, 10, 64)
+func mayBeLeader(node string) bool {
+	id, err := strconv.ParseUint(node, 10, 64)
 	if err != nil {
-		return s.Node == NodeLeader
+		return node == NodeLeader
 	}
 	return id == firstLeader
 }

@@ -11,6 +11,8 @@ func TestIsAboutCatchUp(t *testing.T) {
 	for want, scripts := range map[bool][]string{
 		true: {
 			"join at 1s",
+			"partition leader from follower at 1s for 1s",
+			"partition 3 from 1 at 1s for 1s; partition 2 from 3 at 1s for 1s",
 			"reconnect at 1s",
 			"kill follower at 1s; restart killed at 2s",
 			"kill 2 at 1s; restart killed at 2s; pause 3 at 3s for 1s",
@@ -19,6 +21,8 @@ func TestIsAboutCatchUp(t *testing.T) {
 		},
 		false: {
 			"none",
+			"partition follower from follower at 1s for 1s",
+			"partition 1 from 2 at 1s for 1s; partition 1 from 3 at 1s for 1s",
 			"transfer-leadership at 1s; partition follower at 2s for 1s",
 			"kill follower at 1s",
 			"slow follower by 1ms at 1s for 1s",

@@ -26,6 +26,9 @@ type Step struct {
 	Action string
 	// Node is NodeLeader, NodeFollower or a node ID. It is empty if the action takes no node.
 	Node string
+	// Peer is the other end of the only link that a partial partition cuts, in the same form as Node.
+	// It is empty for all other steps.
+	Peer string
 	// Delay is the link delay that ActionSlow adds.
 	Delay time.Duration
 	// At is the time of the event, relative to the start of the window.
@@ -41,7 +44,7 @@ const (
 	ActionKill               = "kill"                // kill a node without a clean shutdown
 	ActionRestart            = "restart"             // restart the node that was killed last
 	ActionPause              = "pause"               // suspend a process; its connections stay open
-	ActionPartition          = "partition"           // cut a node's links to its peers
+	ActionPartition          = "partition"           // cut a node's links to its peers, or to one of them
 	ActionSlow               = "slow"                // add a delay to a node's links
 	ActionStallDisk          = "stall-disk"          // block a node's fsyncs
 	ActionTransferLeadership = "transfer-leadership" // make another node the leader
@@ -55,12 +58,13 @@ const (
 	NodeFollower = "follower" // the follower with the lowest ID, preferably one without a fault
 )
 
-// stepSyntax lists the syntax of each action. NODE is NodeLeader, NodeFollower or a node ID.
+// stepSyntax lists the forms of each action. NODE is NodeLeader, NodeFollower or a node ID.
 var stepSyntax = []string{
 	"kill NODE at TIME",
 	"restart killed at TIME",
 	"pause NODE at TIME for TIME",
 	"partition NODE at TIME for TIME",
+	"partition NODE from NODE at TIME for TIME",
 	"slow NODE by TIME at TIME for TIME",
 	"stall-disk NODE at TIME for TIME",
 	"transfer-leadership at TIME",
@@ -94,15 +98,20 @@ func Parse(text string) (Script, error) {
 // parseStep matches a step against the syntax of its action, word by word.
 func parseStep(text string) (Step, error) {
 	words := strings.Fields(text)
-	index := slices.IndexFunc(stepSyntax, func(syntax string) bool {
-		return len(words) > 0 && strings.HasPrefix(syntax, words[0]+" ")
-	})
-	if index < 0 {
+	var forms, syntax []string
+	for _, form := range stepSyntax {
+		if fields := strings.Fields(form); len(words) > 0 && fields[0] == words[0] {
+			forms = append(forms, strconv.Quote(form))
+			if len(fields) == len(words) {
+				syntax = fields
+			}
+		}
+	}
+	if forms == nil {
 		return Step{}, fmt.Errorf("has an unknown event %q; the valid events are: %s", text, strings.Join(stepSyntax, "; "))
 	}
-	syntax := strings.Fields(stepSyntax[index])
-	errMalformed := fmt.Errorf("has a malformed event %q; expected %q", text, stepSyntax[index])
-	if len(words) != len(syntax) {
+	errMalformed := fmt.Errorf("has a malformed event %q; expected %s", text, strings.Join(forms, " or "))
+	if syntax == nil {
 		return Step{}, errMalformed
 	}
 
@@ -111,7 +120,7 @@ func parseStep(text string) (Step, error) {
 		var err error
 		switch syntax[i] {
 		case "NODE":
-			err = step.setNode(word)
+			err = step.setNode(words[i-1], word)
 		case "TIME":
 			err = step.setTime(words[i-1], word)
 		case word:
@@ -126,13 +135,21 @@ func parseStep(text string) (Step, error) {
 	return step, nil
 }
 
-func (s *Step) setNode(word string) error {
+// setNode parses the node that follows the action or the keyword "from".
+func (s *Step) setNode(keyword, word string) error {
 	id, err := strconv.Atoi(word)
 	isID := err == nil && id >= 1
 	if !isID && word != NodeLeader && word != NodeFollower {
 		return fmt.Errorf("has an invalid node %q; expected leader, follower or a node ID", word)
 	}
-	s.Node = word
+	switch {
+	case keyword != "from":
+		s.Node = word
+	case word == s.Node && word != NodeFollower:
+		return fmt.Errorf("partitions a node from itself in %q; name two different nodes", s.Text)
+	default:
+		s.Peer = word
+	}
 	return nil
 }
 
@@ -154,10 +171,10 @@ func (s *Step) setTime(keyword, word string) error {
 	return nil
 }
 
-// validateOrder checks that every restart follows a kill, and that link faults do not overlap.
+// validateOrder checks that every restart follows a kill, and that there is at most one reconnect.
 func (sc Script) validateOrder() error {
 	killed := 0
-	var linkFault Step // the most recent one
+	hasReconnected := false
 	for _, step := range sc {
 		switch step.Action {
 		case ActionKill:
@@ -167,19 +184,11 @@ func (sc Script) validateOrder() error {
 				return fmt.Errorf("restarts a node at %v, when no node has been killed", step.At)
 			}
 			killed--
-		case ActionSlow, ActionPartition:
-			// Nodes share links, so undoing one fault would also undo part of the other.
-			if step.At < linkFault.At+linkFault.Duration {
-				return fmt.Errorf("starts %q before %q has ended; %s and %s events must not overlap",
-					step, linkFault, ActionSlow, ActionPartition)
-			}
-			linkFault = step
 		case ActionReconnect:
-			if linkFault.Action != "" {
-				return fmt.Errorf("has %q before %q, whose follower is partitioned from the start; "+
-					"faults of the links must not overlap", linkFault, step)
+			if hasReconnected {
+				return fmt.Errorf("has a second reconnect at %v, but only one follower is partitioned from the start", step.At)
 			}
-			linkFault = step
+			hasReconnected = true
 		}
 	}
 	return nil
@@ -249,12 +258,12 @@ func (sc Script) HasAction(actions ...string) bool {
 	return slices.ContainsFunc(sc, func(s Step) bool { return slices.Contains(actions, s.Action) })
 }
 
-// ChangesLinks reports whether any step gives the links of one node faults of their own.
+// ChangesLinks reports whether any step gives some links faults of their own.
 func (sc Script) ChangesLinks() bool {
 	return sc.HasAction(ActionPartition, ActionSlow, ActionReconnect)
 }
 
-// HasCatchUp reports whether any step ends with a node that has to catch up.
+// HasCatchUp reports whether any step may end with a node that has to catch up.
 func (sc Script) HasCatchUp() bool {
 	return sc.HasAction(ActionJoin, ActionReconnect, ActionRestart, ActionPause, ActionPartition, ActionStallDisk)
 }

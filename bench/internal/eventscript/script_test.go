@@ -64,8 +64,13 @@ func TestParseErrors(t *testing.T) {
 		"pause leader at 1s for 0s":            `has an invalid duration "0s" after "for"` + expectedDuration,
 		"restart killed at 1s":                 "restarts a node at 1s, when no node has been killed",
 		"restart killed at 1s; kill 1 at 1.5s": "restarts a node at 1s, when no node has been killed",
-		"slow 1 by 5ms at 0s for 2s; partition 2 at 1s for 1s": `starts "partition 2 at 1s for 1s" ` +
-			`before "slow 1 by 5ms at 0s for 2s" has ended; slow and partition events must not overlap`,
+
+		"reconnect at 1s; reconnect at 2s": "has a second reconnect at 2s, " +
+			"but only one follower is partitioned from the start",
+		"partition 2 from 2 at 1s for 1s": `partitions a node from itself in "partition 2 from 2 at 1s for 1s"; ` +
+			"name two different nodes",
+		"partition 1 from 2 at 1s": malformed("partition 1 from 2 at 1s", "partition NODE at TIME for TIME") +
+			` or "partition NODE from NODE at TIME for TIME"`,
 	} {
 		_, err := Parse(text)
 		assert.EqualError(t, err, want, text)
@@ -91,8 +96,8 @@ func TestPlanProperties(t *testing.T) {
 		text := strings.Join(rapid.SliceOfN(rapid.Custom(drawStep), 1, 6).Draw(t, "script"), "; ")
 		script, err := Parse(text)
 		if err != nil {
-			// Only a restart before a kill and overlapping link faults can be invalid.
-			require.Regexp(t, "restart|slow|partition|reconnect", text, err)
+			// Only a restart before a kill, a node partitioned from itself and a second reconnect are invalid.
+			require.Regexp(t, "restart|from|reconnect", text, err)
 			return
 		}
 		reparsed, err := Parse(script.String())

@@ -5,14 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/bench/internal/eventscript"
 )
-
-func TestReconnectMustNotOverlapSlowLinks(t *testing.T) {
-	_, err := eventscript.Parse("slow 1 by 1ms at 1s for 1s; reconnect at 3s")
-	assert.ErrorContains(t, err, "must not overlap")
-}
 
 func TestAttemptTimeoutMustExceedRoundTrip(t *testing.T) {
 	_, err := expandWith(t, "failover", "link-delay=125ms", "attempt-timeout=200ms")

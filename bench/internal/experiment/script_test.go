@@ -56,6 +56,14 @@ func TestInfeasiblePlans(t *testing.T) {
 			source: "fixed: {events: stall-disk leader at 1s for 1s}",
 			want:   noVariant + "stalling a disk requires storage=wal; with storage=memory a node writes nothing to disk",
 		},
+		{
+			source: "fixed: {events: partition 1 from 4 at 1s for 1s}",
+			want:   noVariant + `event "partition 1 from 4 at 1s for 1s" refers to node 4, but nodes=3`,
+		},
+		{
+			source: "fixed: {nodes: 2, events: partition follower from follower at 1s for 1s}",
+			want:   noVariant + `event "partition follower from follower at 1s for 1s" requires two followers, but nodes=2`,
+		},
 		// These have at least one feasible variant.
 		{source: "fixed: {topology: kubernetes, storage: wal, events: stall-disk leader at 1s for 1s}"},
 		{source: "fixed: {topology: kubernetes, events: partition leader at 1s for 1s}"},

@@ -108,6 +108,8 @@ type Fault struct {
 	// Action is a verb of the events setting, such as "kill". It is empty for a consequence.
 	Action      string `json:"action,omitempty"`
 	Description string `json:"description"`
+	// Peer is the node from which a partial partition has separated Node, and otherwise 0.
+	Peer uint64 `json:"peer,omitempty"`
 }
 
 // Request is one operation as its client saw it, including any retries.

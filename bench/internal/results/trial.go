@@ -294,6 +294,8 @@ type Event struct {
 	FailedAction string `json:"failed_action,omitempty"`
 	// Node is the ID of the node that the action applied to. It is 0 for a consequence.
 	Node uint64 `json:"node,omitempty"`
+	// Peer is the node from which a partial partition has separated Node, and otherwise 0.
+	Peer uint64 `json:"peer,omitempty"`
 }
 
 // Point is one interval of a trial's time series.

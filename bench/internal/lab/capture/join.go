@@ -42,7 +42,9 @@ func (s *sources) join() *recording.Recording {
 		s.addNode(r, p)
 	}
 	for _, e := range s.events {
-		fault := recording.Fault{Node: e.Node, At: eventOffset(e), Action: e.Action, Description: e.Description}
+		fault := recording.Fault{
+			Node: e.Node, Peer: e.Peer, At: eventOffset(e), Action: e.Action, Description: e.Description,
+		}
 		r.Faults = append(r.Faults, fault)
 	}
 	for _, q := range s.requests {

@@ -3,6 +3,7 @@ package fault
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,7 +15,6 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
-	"raftlab/transport"
 )
 
 // trafficTimeout limits the wait for the counters of the nodes.
@@ -62,8 +62,8 @@ func (inj *Injector) join(s *step) {
 		inj.inBackground(s, func() error {
 			c.joinErr = inj.bed.Nodes.Join(inj.recovery, c.node)
 			return nil
-		}, func(context.Context) error {
-			inj.timeReturn(c)
+		}, func(ctx context.Context) error {
+			inj.timeReturn(ctx, c)
 			return nil
 		})
 		return nil
@@ -85,7 +85,12 @@ func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) 
 		return fmt.Errorf("partition a follower for the event %s: %w", eventscript.ActionReconnect, err)
 	}
 	bed.CutOff = followers[0]
-	return bed.Nodes.ChangeLinksAround(ctx, bed.CutOff, func(f *transport.Faults) { f.Partition = true })
+	for _, peer := range bed.Nodes.Nodes() {
+		if peer != bed.CutOff {
+			err = errors.Join(err, bed.Nodes.ChangeLinksBetween(ctx, bed.CutOff, peer, linkState{isCut: true}.addTo))
+		}
+	}
+	return err
 }
 
 // reconnect ends the partition that Prepare has begun.
@@ -99,16 +104,20 @@ func (inj *Injector) reconnect(ctx context.Context, s *step) error {
 	c.start = time.Now()
 	s.isActive = false
 	inj.logEvent(s.Action, id, "node %d, a follower that had missed all writes, was reconnected", id)
-	if err := inj.restoreLinks(ctx, n); err != nil {
+	if err := inj.applyLinkFaults(ctx); err != nil {
 		return err
 	}
-	inj.timeReturn(c)
+	inj.timeReturn(ctx, c)
 	return nil
 }
 
 // timeReturn measures the catch-up of a node, unless a fault still keeps it from following the leader.
-func (inj *Injector) timeReturn(c catchUp) {
+func (inj *Injector) timeReturn(ctx context.Context, c catchUp) {
 	isHeldBack := c.node.Exited() || slices.ContainsFunc(inj.stepsOn(c.node), func(s *step) bool {
+		if s.peer != nil {
+			leader, err := inj.leader(ctx)
+			return err == nil && s.separates(c.node, leader)
+		}
 		return s.Action != eventscript.ActionSlow && s.Action != eventscript.ActionTransferLeadership
 	})
 	if isHeldBack {

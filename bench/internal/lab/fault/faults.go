@@ -10,7 +10,6 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/eventscript"
 	"raftlab/kv/node"
-	"raftlab/transport"
 )
 
 // startFault starts a step that kills a node, or gives it a fault for a time.
@@ -18,7 +17,10 @@ func (inj *Injector) startFault(ctx context.Context, s *step) error {
 	if inj.isBlockedByPause(s) || inj.wouldBlockAnEnd(s) {
 		return errNotYet
 	}
-	n, err := inj.selectNode(ctx, s)
+	if s.Peer != "" {
+		return inj.startPartialPartition(ctx, s)
+	}
+	n, err := inj.selectNode(ctx, s, s.Node, nil)
 	if err != nil {
 		return err
 	}
@@ -77,6 +79,9 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 	if hadEnded {
 		return nil
 	}
+	if s.peer != nil {
+		return errors.Join(s.overrun, inj.endPartialPartition(ctx, s))
+	}
 
 	n := inj.bed.Nodes.Node(s.node.ID) // it may have been restarted
 	isLast := !slices.ContainsFunc(inj.stepsOn(n), func(other *step) bool { return other.Action == s.Action })
@@ -88,10 +93,8 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 	var err error
 	switch {
 	case s.changesLinks():
-		if isLast {
-			inj.logEvent("", n.ID, "the links of node %d were restored", n.ID)
-		}
-		err = inj.restoreLinks(ctx, n)
+		inj.logRestored(s, fmt.Sprintf("the links of node %d were restored", n.ID))
+		err = inj.applyLinkFaults(ctx)
 	case isLast && s.Action == eventscript.ActionPause:
 		inj.logEvent("", n.ID, "node %d resumed", n.ID)
 		err = n.Resume()
@@ -104,7 +107,7 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 		if c.usage == nil { // the node may have been paused until now
 			c.usage = inj.startMeter(ctx, n.ID)
 		}
-		inj.timeReturn(c)
+		inj.timeReturn(ctx, c)
 	}
 	return errors.Join(s.overrun, err)
 }
@@ -125,37 +128,4 @@ func (inj *Injector) wouldBlockAnEnd(s *step) bool {
 
 func (inj *Injector) hasPausedNode() bool {
 	return slices.ContainsFunc(inj.bed.Nodes.Nodes(), (*cluster.Node).Paused)
-}
-
-// restoreLinks removes the faults from the links of a node, except for those of other steps.
-func (inj *Injector) restoreLinks(ctx context.Context, n *cluster.Node) error {
-	return errors.Join(inj.bed.Nodes.RestoreLinksAround(ctx, n), inj.applyLinkFaults(ctx))
-}
-
-// applyLinkFaults applies the link faults of all active steps. There can be several if one of them
-// has started late. Partitions come last, so that they prevail on a link between two faulty nodes.
-func (inj *Injector) applyLinkFaults(ctx context.Context) error {
-	var errs []error
-	for _, isPartition := range []bool{false, true} {
-		for _, s := range inj.steps {
-			if s.isActive && s.changesLinks() && isPartition == (s.Action != eventscript.ActionSlow) {
-				errs = append(errs, inj.bed.Nodes.ChangeLinksAround(ctx, s.node, func(f *transport.Faults) {
-					f.Delay += s.Delay
-					f.Partition = isPartition
-				}))
-			}
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// extendLinkFaults applies the active link faults to a node that a step has just started, which
-// knows nothing of them.
-func (inj *Injector) extendLinkFaults(s *step) {
-	inj.schedule(task{step: s, phase: phaseContinue, at: time.Now(), run: func(ctx context.Context) error {
-		if inj.hasPausedNode() {
-			return errNotYet
-		}
-		return inj.applyLinkFaults(ctx)
-	}})
 }

@@ -41,9 +41,10 @@ type Injector struct {
 
 	// Until done is closed, only the goroutine that executes the tasks may use these fields.
 	steps      []*step
-	queue      []task    // in the order of their execution
-	operations int       // the number of operations in the background
-	finished   chan task // receives a task for each of them
+	links      map[link]linkState // the faults that the nodes have been given
+	queue      []task             // in the order of their execution
+	operations int                // the number of operations in the background
+	finished   chan task          // receives a task for each of them
 	catchUps   []*catchUp
 	missed     []string       // steps that were skipped because the window had ended
 	err        error          // once a step has failed, no further step starts
@@ -93,6 +94,7 @@ func Start(
 		finished:    make(chan task),
 		done:        make(chan struct{}),
 	}
+	inj.links = inj.faultyLinks() // those of Prepare
 	for _, step := range inj.steps {
 		start := func(ctx context.Context) error { return inj.startStep(ctx, step) }
 		inj.schedule(task{step: step, phase: phaseStart, at: windowStart.Add(step.At), run: start})
@@ -251,11 +253,11 @@ func (inj *Injector) restart(ctx context.Context, s *step) error {
 			inj.bed.Capture.Add(inj.recovery, c.node)
 		}
 		return inj.unlessAbandoned(err)
-	}, func(context.Context) error {
+	}, func(ctx context.Context) error {
 		s.node = c.node
 		inj.extendLinkFaults(s)
 		if len(inj.bed.Nodes.Nodes()) > 1 {
-			inj.timeReturn(c)
+			inj.timeReturn(ctx, c)
 		} else {
 			inj.logEvent("", id, "node %d accepted connections again", id)
 		}

@@ -18,6 +18,10 @@ type step struct {
 
 	// node is the node that the step has chosen or started, or nil until then.
 	node *cluster.Node
+	// peer is the other end of the link that a partial partition cuts, and otherwise nil.
+	peer *cluster.Node
+	// leader is the node that led when a partial partition began, or nil.
+	leader *cluster.Node
 	// isActive is true between the start and the end of a temporary fault or a leadership transfer.
 	isActive bool
 	// started is when a fault began. It lasts as long as planned from then, even if that was late.
@@ -61,25 +65,31 @@ func (s *step) isInEffect() bool { return s.isActive && (s.changesLinks() || !s.
 
 // stepsOn returns the steps that affect a node now.
 func (inj *Injector) stepsOn(n *cluster.Node) []*step {
-	return slices.DeleteFunc(slices.Clone(inj.steps), func(s *step) bool { return !s.isInEffect() || s.node.ID != n.ID })
+	return slices.DeleteFunc(slices.Clone(inj.steps), func(s *step) bool { return !s.isInEffect() || !s.involves(n) })
+}
+
+// involves reports whether a step that has started has chosen n, which may have been restarted since.
+func (s *step) involves(n *cluster.Node) bool {
+	return s.node.ID == n.ID || s.peer != nil && s.peer.ID == n.ID
 }
 
 // selectNode returns the node that a step names by its ID or its role. It returns errNotYet if there
-// is no leader to select, or if an earlier step has yet to start the node.
-func (inj *Injector) selectNode(ctx context.Context, s *step) (*cluster.Node, error) {
+// is no leader to select, or if an earlier step has yet to start the node. It never chooses
+// taken, which may be nil, as a follower.
+func (inj *Injector) selectNode(ctx context.Context, s *step, name string, taken *cluster.Node) (*cluster.Node, error) {
 	var n *cluster.Node
 	var errNoNode error
-	if id, err := strconv.ParseUint(s.Node, 10, 64); err == nil {
+	if id, err := strconv.ParseUint(name, 10, 64); err == nil {
 		n = inj.bed.Nodes.Node(id)
 		errNoNode = fmt.Errorf("node %d does not exist or has exited", id)
-	} else if s.Node == eventscript.NodeLeader {
+	} else if name == eventscript.NodeLeader {
 		return inj.leader(ctx)
 	} else {
 		leader, err := inj.bed.Nodes.CurrentLeader(ctx)
 		if err != nil {
 			return nil, err
 		}
-		n = inj.selectFollower(leader)
+		n = inj.selectFollower(leader, taken)
 		errNoNode = errNoFollower
 	}
 	if n == nil || n.Exited() {
@@ -111,11 +121,13 @@ func (inj *Injector) leader(ctx context.Context) (*cluster.Node, error) {
 	return n, err
 }
 
-// selectFollower returns a running node other than the leader, which may be nil. It prefers a voter
+// selectFollower returns a running node that is not excluded, as the leader must be. It prefers a voter
 // to a learner, then a node that no other step affects, and then the lowest ID. It returns nil if
 // there is none.
-func (inj *Injector) selectFollower(leader *cluster.Node) *cluster.Node {
-	followers := slices.DeleteFunc(inj.bed.Nodes.Nodes(), func(n *cluster.Node) bool { return n == leader })
+func (inj *Injector) selectFollower(excluded ...*cluster.Node) *cluster.Node {
+	followers := slices.DeleteFunc(inj.bed.Nodes.Nodes(), func(n *cluster.Node) bool {
+		return slices.Contains(excluded, n)
+	})
 	voters := slices.DeleteFunc(slices.Clone(followers), func(n *cluster.Node) bool { return n.ID > inj.lastVoter })
 	if len(voters) > 0 {
 		followers = voters

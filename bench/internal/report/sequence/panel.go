@@ -42,6 +42,9 @@ func (s scene) panel(title, subtitle string) chart.Panel {
 		if f.Node != 0 {
 			label += " " + nodeName(f.Node)
 		}
+		if f.Peer != 0 {
+			label += " from " + nodeName(f.Peer)
+		}
 		p.Events = append(p.Events, chart.Moment{At: f.At, Label: label, Tooltip: f.Description})
 	}
 	p.Events = append(p.Events, chart.Moment{At: s.rec.End, Label: "recording ends"})

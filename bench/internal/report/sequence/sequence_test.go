@@ -136,3 +136,9 @@ func TestBusyDiagramTakesAbout100kB(t *testing.T) {
 	}
 	assert.Less(t, len(Pair(Variant{Recording: rec}, Variant{Recording: rec}).HTML()), 115_000)
 }
+
+func TestPartialPartitionNamesBothNodes(t *testing.T) {
+	rec := puts(10)
+	rec.Faults = []recording.Fault{{Node: 1, Peer: 3, At: ms, Action: "partition"}}
+	assert.Equal(t, "partition node 1 from node 3", Single(rec).Panels[0].Events[0].Label)
+}

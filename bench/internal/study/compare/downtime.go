@@ -64,11 +64,19 @@ func formatFirstEvent(events string) string {
 	if !ok {
 		return fmt.Sprintf("the event %q", event)
 	}
+	if near, far, isPartial := strings.Cut(node, " from "); isPartial {
+		return formatNode(near) + " " + predicate + " from " + formatNode(far)
+	}
+	return formatNode(node) + " " + predicate
+}
+
+// formatNode describes the node that an event names.
+func formatNode(node string) string {
 	switch node {
 	case "leader":
-		return "the leader " + predicate
+		return "the leader"
 	case "follower":
-		return "a follower " + predicate
+		return "a follower"
 	}
-	return "node " + node + " " + predicate
+	return "node " + node
 }

@@ -158,6 +158,10 @@ func TestWording(t *testing.T) {
 	runs["downtime: a longer election"] = afterKill(1100 * time.Millisecond)
 	runs["downtime: no new leader"] = afterKill(900*time.Millisecond, results.MetricLeaderless)
 
+	partial := afterKill(0)
+	partial.Variants[0].Config["events"] = "partition leader from 3 at 1s for 1s"
+	runs["downtime: a partial partition"] = partial
+
 	twoFaults := runtest.Failover()
 	twoFaults.Variants[1].Config["events"] = "pause leader at 1s for 2s"
 	runs["downtime: different faults"] = twoFaults
