@@ -116,6 +116,11 @@ func TestNotesNameTheStore(t *testing.T) {
 	assert.Regexp(t, `The variant “[^”]+, NATS” was not warmed up`, notes)
 }
 
+func TestPartialPartitionHasAName(t *testing.T) {
+	config := map[string]string{"events": "partition leader from follower at 1s for 2s"}
+	assert.Contains(t, describeEvent(&results.Variant{Config: config}), "leader loses one follower for 2")
+}
+
 // The rows of the failover experiment that share an event and an election timeout can be told apart.
 func TestEventNamesWhatDelaysRecovery(t *testing.T) {
 	for want, config := range map[string]map[string]string{

@@ -171,6 +171,8 @@ var (
 		"pause leader":        "leader paused",
 		"partition leader":    "leader partitioned",
 		"transfer-leadership": "leadership transfer",
+
+		"partition leader from follower": "leader loses one follower",
 	}
 )
 
