@@ -265,7 +265,9 @@ func (h *handover) markVoteRequest(m *raftpb.Message) {
 // keeps leadership, or that recently did and may do so again.
 //
 // A follower cannot tell whether its appends would still be lost. But it goes on comparing its disk
-// with those of a quorum, and counts as recovered once the lost time is well below the limit.
+// with those of a quorum, and counts as recovered once the lost time is well below the limit. A
+// frozen disk escapes that comparison: the node never acknowledges the new leader's probe, so it does
+// not learn that the others have committed the probe's entries.
 func (c *core) handoverProblem() string {
 	h := &c.handover
 	if c.role == raft.StateLeader {
@@ -274,7 +276,7 @@ func (c *core) handoverProblem() string {
 		}
 		return ""
 	}
-	hasRecovered := h.cause == causeSlowWAL && c.walLoss() < c.walLossLimit()/2
+	hasRecovered := h.cause == causeSlowWAL && c.walLoss() < c.walLossLimit()/2 && !c.isWALStalled()
 	if age := c.now.Sub(h.startedAt); age < handoverMemory && !hasRecovered {
 		return fmt.Sprintf("gave up leadership %v ago, because %s", age.Round(time.Second), h.cause)
 	}
