@@ -21,7 +21,7 @@ const (
 // messages of other types, but never another append. The size of the result is what the caller must
 // release for all of them.
 //
-// Nothing is merged into an append that starts with an entry in sent. A follower ignores the whole
+// No entry is merged into an append that starts with an entry in sent. A follower ignores the whole
 // of an append that starts below its commit index, so it would lose the new entries too.
 func (q *sendQueue) dequeueMerged(maxSize, maxCount int, sent sentRange) (batch []queuedMessage, reached mergeLimit) {
 	q.mu.Lock()
@@ -33,10 +33,11 @@ func (q *sendQueue) dequeueMerged(maxSize, maxCount int, sent sentRange) (batch 
 	first := q.pending[0]
 	q.pending[0] = queuedMessage{}
 	q.pending = q.pending[1:]
-	if m := first.message; m.GetType() != pb.MsgApp || sent.contains(m.GetTerm(), m.GetIndex()+1) {
+	if first.message.GetType() != pb.MsgApp {
 		return []queuedMessage{first}, noMergeLimit
 	}
 
+	isResent := sent.contains(first.message.GetTerm(), first.message.GetIndex()+1)
 	run := []*pb.Message{first.message}
 	frameSize := first.size
 	count := len(first.message.Entries)
@@ -46,7 +47,7 @@ func (q *sendQueue) dequeueMerged(maxSize, maxCount int, sent sentRange) (batch 
 			continue
 		}
 		frameSize += next.size - appendOverhead
-		if !continues(next.message, run[len(run)-1]) {
+		if !continues(next.message, run[len(run)-1]) || isResent && hasLogEntries(next.message) {
 			break
 		}
 		if frameSize > maxSize {

@@ -180,3 +180,17 @@ func TestUnorderedCallFailsTheSender(t *testing.T) {
 		assert.Equal(t, codes.PermissionDenied, status.Code(sender.send(misaddressed)))
 	})
 }
+
+// Each ReadIndex round adds an empty probe to the queue while the original crosses a slow link.
+func TestRepeatedProbesShareAnRPC(t *testing.T) {
+	var sent sentRange
+	sent.add(appendMessage(5, 10))
+	q := newSendQueue(1<<20, new(peerCounters))
+	for range 100 {
+		m := appendMessage(5)
+		q.enqueue(queuedMessage{message: m, size: maxEncodedSize(m)})
+	}
+	batch, _ := q.dequeueMerged(1024, 0, sent)
+	assert.Len(t, batch, 1)
+	assert.Zero(t, len(q.dequeueAll()), "messages left")
+}

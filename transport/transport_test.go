@@ -127,19 +127,18 @@ func TestChunkingAgainstGRPCLimit(t *testing.T) {
 					a.waitFor(t, "problem", func() bool { return strings.HasPrefix(a.peerStats().Problem, "message too large: ") })
 					// Raft keeps probing, but none of the probes is sent. The only exception is the first message
 					// with chunking=reactive, which learns the limit from its rejection.
-					for i := range uint64(50) {
-						probe := proto.CloneOf(m)
-						probe.Index = &i // the queue ignores duplicates
-						a.transport.Send([]*pb.Message{probe})
+					for i := range uint64(2) {
+						a.waitFor(t, "a drop", func() bool { return a.peerStats().DroppedTooLarge.Load() == i+1 })
+						a.transport.Send([]*pb.Message{appendMessage(5)})
 					}
-					a.waitFor(t, "drops", func() bool { return a.peerStats().DroppedTooLarge.Load() == 51 })
+					a.waitFor(t, "drops", func() bool { return a.peerStats().DroppedTooLarge.Load() == 3 })
 					rejected := uint64(0)
 					if LookupChunking(name).LearnsLimit {
 						rejected = 1
 					}
 					assert.Equal(t, traffic{
 						messages:    rejected,
-						dropped:     51,
+						dropped:     3,
 						rejected:    rejected,
 						unreachable: 1,
 						problem:     a.peerStats().Problem,
