@@ -24,13 +24,13 @@ func BenchmarkLoopback(b *testing.B) {
 				from, to := startPair(b, Config{PeerTransport: peerTransport, ChunkSize: s.chunkSize, GRPCWindow: 1 << 20})
 				slots := make(chan struct{}, window)
 				to.transport.handler = &countingNode{fakeNode: to.fakeNode, step: func() { <-slots }}
-				messages := alternatingAppends(s.entrySize)
+				messages := []*pb.Message{appendMessage(5, s.entrySize)}
 				b.SetBytes(int64(s.entrySize))
 				b.ReportAllocs()
 				b.ResetTimer() // b.Loop would stop the timer with messages in flight
-				for i := range b.N {
+				for range b.N {
 					slots <- struct{}{}
-					from.transport.Send(messages[i%2:][:1])
+					from.transport.Send(messages)
 				}
 				for range window {
 					slots <- struct{}{}
@@ -38,11 +38,6 @@ func BenchmarkLoopback(b *testing.B) {
 			})
 		}
 	}
-}
-
-// alternatingAppends returns two appends to send in turn, because the queue ignores duplicates.
-func alternatingAppends(entrySize int) []*pb.Message {
-	return []*pb.Message{appendMessage(5, entrySize), appendMessage(6, entrySize)}
 }
 
 // countingNode calls a function for each message instead of recording it.
@@ -63,12 +58,12 @@ func BenchmarkSend(b *testing.B) {
 	from, to := startPair(b, Config{})
 	arrived := make(chan struct{}, burst)
 	to.transport.handler = &countingNode{fakeNode: to.fakeNode, step: func() { arrived <- struct{}{} }}
-	messages := alternatingAppends(256)
+	messages := []*pb.Message{appendMessage(5, 256)}
 	var inSend time.Duration
 	for b.Loop() {
 		start := time.Now()
-		for i := range burst {
-			from.transport.Send(messages[i%2:][:1])
+		for range burst {
+			from.transport.Send(messages)
 		}
 		inSend += time.Since(start)
 		for range burst {

@@ -47,13 +47,6 @@ type sendQueue struct {
 	spare      []queuedMessage // the previous batch, whose memory dequeueAll reuses
 	closed     bool
 	overflowed bool // since the last dequeueAll
-	lastAppend struct {
-		term      uint64
-		prevIndex uint64 // the index that precedes its entries
-		// bytesAfter is the size of the messages that were enqueued after the append. As long as the
-		// queue holds more than that, the append itself has not been sent.
-		bytesAfter int64
-	}
 }
 
 func newSendQueue(maxBytes int64, counters *peerCounters) *sendQueue {
@@ -62,25 +55,15 @@ func newSendQueue(maxBytes int64, counters *peerCounters) *sendQueue {
 
 // enqueue adds a message, or drops it if the queue is closed or full. It returns true for the first
 // overflow since the last dequeueAll. An empty queue accepts a message of any size.
-//
-// While Raft probes a lagging peer, it retransmits the same append with every heartbeat. On a slow
-// link these duplicates would fill the queue, so enqueue ignores them while the original is unsent.
 func (q *sendQueue) enqueue(m queuedMessage) (firstOverflow bool) {
-	term := m.message.GetTerm()
-	prevIndex := m.message.GetIndex()
-	hasEntries := hasLogEntries(m.message)
 	wasEmpty := false
 
 	q.mu.Lock()
 	bytes := q.bytes.Load()
-	last := &q.lastAppend
-	isDuplicate := hasEntries && term == last.term && prevIndex == last.prevIndex
 	exceedsBytes := bytes > 0 && bytes+int64(m.size) > q.maxBytes
 	switch {
 	case q.closed:
 		q.counters.DroppedDisconnected.Add(1)
-	case isDuplicate && bytes > last.bytesAfter:
-		// The original has not been sent yet.
 	case exceedsBytes || len(q.pending) >= maxQueuedMessages:
 		q.counters.DroppedQueueFull.Add(1)
 		firstOverflow = !q.overflowed
@@ -89,12 +72,6 @@ func (q *sendQueue) enqueue(m queuedMessage) (firstOverflow bool) {
 		wasEmpty = len(q.pending) == 0
 		q.acquire(m.size)
 		q.pending = append(q.pending, m)
-		last.bytesAfter += int64(m.size)
-		if hasEntries {
-			last.term = term
-			last.prevIndex = prevIndex
-			last.bytesAfter = 0
-		}
 	}
 	q.mu.Unlock()
 

@@ -64,29 +64,6 @@ func TestQueue(t *testing.T) {
 	}
 }
 
-// While Raft probes a lagging peer, it retransmits the same append with every heartbeat. On a slow
-// link, these duplicates must not crowd out the appends that follow.
-func TestQueueIgnoresDuplicateAppends(t *testing.T) {
-	count := new(peerCounters)
-	q := newSendQueue(1000, count)
-	push := func(prevIndex uint64) {
-		overflowed := q.enqueue(queuedMessage{message: appendMessage(prevIndex, 400), size: 400})
-		assert.False(t, overflowed, "after index %d", prevIndex)
-	}
-	push(7)
-	sent := q.dequeueAll()
-	for range 5 {
-		push(7)
-	}
-	push(8)
-	assert.Len(t, q.dequeueAll(), 1)
-	q.enqueue(queuedMessage{message: heartbeat(1, 2), size: 10})
-	q.release(400 * (len(sent) + 1))
-	push(8)
-	assert.Len(t, q.dequeueAll(), 2, "a duplicate is accepted once the original has been sent")
-	assert.Zero(t, count.dropped())
-}
-
 // brokenSender fails on the first frame.
 type brokenSender struct{ frameSender }
 

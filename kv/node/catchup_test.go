@@ -242,6 +242,50 @@ func TestBacklogAfterASnapshotIsSentOnce(t *testing.T) {
 	})
 }
 
+// The probe takes several heartbeat intervals to cross the link.
+func TestSlowProbeIsSentOnce(t *testing.T) {
+	for _, settings := range []string{
+		"chunking fragment", "chunking none", "peer-transport unary", "raft-loop blocking", "raft-loop serial",
+	} {
+		t.Run(settings, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startCatchUpCluster(t, 1, 48<<10,
+					"log-retention 1MiB append-size 64KiB chunk-size 128KiB storage wal disk-delay 5ms "+settings)
+				for i := range 3 {
+					c.put(i)
+				}
+				c.await(c.join(2, catchUpLink))
+				assert.Less(t, c.members[0].transport.PeerStats()[0].EntryBytesResent.Load(), uint64(len(c.value)))
+			})
+		})
+	}
+}
+
+// Empty probes would fit the follower's limit, and so would the appends after the oversized one.
+func TestOversizedProbeWaitsForAHigherLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 1, 96<<10, "log-retention 1MiB inflight-bytes 1MiB chunking none storage wal")
+		c.put(0)
+		c.value = c.value[:1024]
+		c.put(1)
+		c.settings = append(c.settings, "max-message-size", "64KiB")
+		m := c.join(2, catchUpLink)
+		sent := func() uint64 { return c.members[0].transport.PeerStats()[0].AppendsSent.Load() }
+		time.Sleep(time.Second)
+		before := sent()
+		time.Sleep(time.Second)
+		assert.Equal(t, before, sent(), "appends")
+		assert.Contains(t, c.peer(m).GetProblem(), "too large")
+
+		require.NoError(t, m.Stop(testutil.ContextWithTimeout(t, 0)))
+		disk := c.disks[2]
+		c.await(startNode(t, 2, func(o *Options) {
+			c.withSettings(t, append(c.settings, "max-message-size", "1MiB")...)(o)
+			o.fs = disk
+		}))
+	})
+}
+
 // Nothing is written, so no compaction ends the first transfer.
 func TestFormerLeaderStopsSendingItsSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

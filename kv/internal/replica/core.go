@@ -117,10 +117,10 @@ type membershipState struct {
 	voterBarrierIndex uint64           // see proposeVoterBarrier; 0 if the proposal failed
 
 	// The following maps are keyed by node ID. The last two are cleared on becoming leader.
-	lastContact   map[uint64]uint64  // tick of the last message from the node
-	lastProbe     map[uint64]probeID // see isRepeatedProbe
-	lastSentIndex map[uint64]uint64  // index of the last entry sent to the node
-	compactedPast map[uint64]string  // why compaction dropped entries that the node still needed
+	lastContact   map[uint64]uint64   // tick of the last message from the node
+	lastAppend    map[uint64]appendID // see emptyRepeatedProbe
+	lastSentIndex map[uint64]uint64   // index of the last entry sent to the node
+	compactedPast map[uint64]string   // why compaction dropped entries that the node still needed
 }
 
 // newCore returns a core that takes ownership of log. The state and membership must be the store's.
@@ -135,7 +135,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 		membershipState: membershipState{
 			membership:    membership,
 			lastContact:   make(map[uint64]uint64),
-			lastProbe:     make(map[uint64]probeID),
+			lastAppend:    make(map[uint64]appendID),
 			lastSentIndex: make(map[uint64]uint64),
 			compactedPast: make(map[uint64]string),
 		},
@@ -204,6 +204,7 @@ func (c *core) step(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgAppResp && m.GetTerm() == c.term {
 		c.ackMonitor.recordResponse(m)
 		c.flow.recordResponse(m)
+		c.allowRetransmission(m)
 		c.recordAcknowledgment(m)
 	}
 	if isVoteResponse(m) && m.GetCommit() > c.committed {

@@ -47,21 +47,33 @@ func (c *core) emptyProbeAfterSnapshot(m *raftpb.Message) {
 	}
 }
 
-// probeID identifies a probe and the tick in which it was sent.
-type probeID struct{ term, index, tick uint64 }
+// appendID identifies an append by the leader's term and the index that precedes its entries.
+type appendID struct{ term, index uint64 }
 
-// isRepeatedProbe reports whether the append m is a probe that has already been resent in this
-// tick. Raft resends a probe for each heartbeat response, and pipelined ReadIndex rounds cause many
-// of those per round trip.
-func (c *core) isRepeatedProbe(m *raftpb.Message) bool {
-	to := m.GetTo()
-	if len(m.Entries) == 0 || m.GetIndex() >= c.lastSentIndex[to] || !c.isProbing(to) {
-		return false
+// emptyRepeatedProbe removes all entries from the append m if they start where the last ones sent to
+// that peer did. Raft repeats a probe for each heartbeat response, even if the original is still on
+// its way, and each ReadIndex round causes such a response (pitfall 27).
+//
+// The response to an empty probe ends the probing just as well, so a lost original costs one more
+// round trip. isProbing cannot tell which appends are repetitions, because the probing may have ended
+// between the creation of m and its Ready.
+func (c *core) emptyRepeatedProbe(m *raftpb.Message) {
+	if len(m.Entries) == 0 {
+		return
 	}
-	id := probeID{term: m.GetTerm(), index: m.GetIndex(), tick: c.ticks}
-	repeated := c.lastProbe[to] == id
-	c.lastProbe[to] = id
-	return repeated
+	id := appendID{term: m.GetTerm(), index: m.GetIndex()}
+	if c.lastAppend[m.GetTo()] == id {
+		m.Entries = nil
+	}
+	c.lastAppend[m.GetTo()] = id
+}
+
+// allowRetransmission lets the last entries that were sent to a peer pass emptyRepeatedProbe again if
+// the MsgAppResp m acknowledges only what precedes them, as the response to an empty probe does.
+func (c *core) allowRetransmission(m *raftpb.Message) {
+	if !m.GetReject() && c.lastAppend[m.GetFrom()].index == m.GetIndex() {
+		delete(c.lastAppend, m.GetFrom())
+	}
 }
 
 // isProbing reports whether the leader is waiting for a peer to confirm where its log ends.

@@ -103,26 +103,52 @@ func TestTruncatedProbeIsRetransmitted(t *testing.T) {
 	}
 }
 
-// However many ReadIndex rounds a follower responds to, its probe is resent once per tick.
-func TestProbeIsResentOncePerTick(t *testing.T) {
-	env := votingCluster(t, 3, 10, 1)
+// probeFollower makes the leader probe node 2, which has missed two appends. From that probe on, the
+// appends to node 2 are collected in held instead of being delivered.
+func probeFollower(t *testing.T) (env *testCluster, held *[]*raftpb.Message) {
+	t.Helper()
+	env = votingCluster(t, 3, 10, 1)
 	leader := env.nodes[0]
-	leader.propose(1)
-	leader.runUntilIdle()
-	env.inFlight = nil
-	leader.core.ReportUnreachable(2)
-
-	probes := 0
+	held = new([]*raftpb.Message)
 	leader.cfg.Send = func(messages []*raftpb.Message) {
 		for _, m := range messages {
 			if m.GetTo() == 2 && m.GetType() == raftpb.MsgApp {
-				probes++
+				*held = append(*held, m)
 			} else {
 				leader.send([]*raftpb.Message{m})
 			}
 		}
 	}
-	for tick := 1; tick <= 2; tick++ {
+	for range 2 {
+		leader.propose(1)
+		leader.runUntilIdle()
+		env.deliverInChunks(neverLost)
+	}
+	*held = nil
+	leader.core.ReportUnreachable(2)
+	leader.core.Tick()
+	leader.runUntilIdle()
+	env.deliverInChunks(neverLost)
+	require.Len(t, *held, 1)
+	require.NotEmpty(t, (*held)[0].Entries)
+	return env, held
+}
+
+// countCopies returns how many of the appends carry the entries with which the first one starts.
+func countCopies(appends []*raftpb.Message) (copies int) {
+	for _, m := range appends {
+		if len(m.Entries) > 0 && m.GetIndex() == appends[0].GetIndex() {
+			copies++
+		}
+	}
+	return copies
+}
+
+// Both ticks and ReadIndex rounds make Raft repeat a probe.
+func TestRepeatedProbeIsEmpty(t *testing.T) {
+	env, held := probeFollower(t)
+	leader := env.nodes[0]
+	for range 2 {
 		leader.core.Tick()
 		for range 10 {
 			_, env.inFlight = leader.startRead()
@@ -131,6 +157,31 @@ func TestProbeIsResentOncePerTick(t *testing.T) {
 			leader.runUntilIdle()
 			env.deliverAll()
 		}
-		require.Equal(t, tick, probes)
+	}
+	assert.Greater(t, len(*held), 2, "probes")
+	assert.Equal(t, 1, countCopies(*held))
+}
+
+// A leader that was busy handles heartbeat responses and the end of the probing in a single Ready.
+func TestProbeIsSentAgainOnlyIfItWasLost(t *testing.T) {
+	for _, isLost := range []bool{false, true} {
+		env, held := probeFollower(t)
+		leader := env.nodes[0]
+		probe := (*held)[0]
+		respond := func(kind raftpb.MessageType, index uint64) {
+			leader.core.Step(&raftpb.Message{Type: &kind, From: probe.To, To: probe.From, Term: probe.Term, Index: &index})
+		}
+		respond(raftpb.MsgHeartbeatResp, 0)
+		respond(raftpb.MsgHeartbeatResp, 0)
+		want := 1
+		if isLost {
+			respond(raftpb.MsgAppResp, probe.GetIndex())
+			want = 2
+		} else {
+			respond(raftpb.MsgAppResp, probe.GetIndex()+uint64(len(probe.Entries)))
+		}
+		leader.runUntilIdle()
+		assert.False(t, leader.core.isProbing(2), "lost: %t", isLost)
+		assert.Equal(t, want, countCopies(*held), "lost: %t", isLost)
 	}
 }

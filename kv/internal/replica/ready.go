@@ -62,9 +62,7 @@ func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 	switch m.GetType() { //nolint:exhaustive // other types are sent as they are
 	case raftpb.MsgApp:
 		c.emptyProbeAfterSnapshot(m)
-		if c.isRepeatedProbe(m) {
-			return
-		}
+		c.emptyRepeatedProbe(m)
 		c.truncateProbe(m)
 		c.ackMonitor.recordSend(m, c.now)
 	case raftpb.MsgTimeoutNow:
