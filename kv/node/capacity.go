@@ -51,8 +51,8 @@ type capacityMonitor struct {
 // of disk space or memory. inFlightBytes is the size of the writes in flight.
 func (c *capacityMonitor) check(inFlightBytes int64) error {
 	if c.disk != nil {
-		if free, reserve := c.disk.Space(); free-inFlightBytes < reserve || c.disk.Stalled() {
-			return diskFullError(c.dataDir, free, reserve+inFlightBytes)
+		if err := checkDisk(c.dataDir, c.disk.Space(), c.disk.Stalled(), inFlightBytes); err != nil {
+			return err
 		}
 	}
 	if err := c.checkMemory(); err != nil {
@@ -65,10 +65,22 @@ func (c *capacityMonitor) check(inFlightBytes int64) error {
 	return nil
 }
 
-func diskFullError(dir string, free, reserve int64) error {
-	return fmt.Errorf("the disk is %w: %s has %d MiB free, and writes are rejected below %d MiB, "+
-		"which is reserved for deletes and a snapshot: delete keys or free up disk space",
-		replica.ErrFull, dir, free>>20, reserve>>20)
+// checkDisk is the part of [capacityMonitor.check] that concerns the data directory dir.
+func checkDisk(dir string, space storage.Space, stalled bool, inFlightBytes int64) error {
+	if space.Free-inFlightBytes < space.Reserve() {
+		// Rounding up keeps the total above the free space.
+		toMiB := func(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
+		snapshot, deletes, writes := toMiB(space.NextSnapshot), toMiB(space.Margin), toMiB(inFlightBytes)
+		return fmt.Errorf("the disk is %w: %s has %d MiB free, but %d MiB is reserved (%d MiB for the next snapshot, "+
+			"which can be as large as the last one plus all writes since, %d MiB for deletes, "+
+			"and %d MiB for writes in flight): delete keys or add disk space",
+			replica.ErrFull, dir, space.Free>>20, snapshot+deletes+writes, snapshot, deletes, writes)
+	}
+	if stalled {
+		return fmt.Errorf("the disk is %w: %s has %d MiB free, but a write to the WAL is waiting for space: "+
+			"check the file system's quotas and free inodes", replica.ErrFull, dir, space.Free>>20)
+	}
+	return nil
 }
 
 // watchMemory responds to memory pressure until ctx is done.
@@ -162,8 +174,8 @@ func (c *capacityMonitor) transferIfDiskIsFull(ctx context.Context, voters voter
 	if c.disk == nil {
 		return
 	}
-	free, reserve := c.disk.Space()
-	if free >= reserve && !c.disk.Stalled() {
+	space := c.disk.Space()
+	if space.Free >= space.Reserve() && !c.disk.Stalled() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, memberRPCTimeout)
@@ -172,12 +184,12 @@ func (c *capacityMonitor) transferIfDiskIsFull(ctx context.Context, voters voter
 	if err != nil {
 		return
 	}
-	successor := voters.chooseSuccessor(status.Successors, 2*free+minSuccessorFreeBytes)
+	successor := voters.chooseSuccessor(status.Successors, 2*space.Free+minSuccessorFreeBytes)
 	if successor == 0 {
 		return
 	}
 	if err := c.replica.HandOver(ctx, successor); err == nil {
-		c.log.Warn("transferred leadership because the disk is full", "to", successor, "free_bytes", free)
+		c.log.Warn("transferred leadership because the disk is full", "to", successor, "free_bytes", space.Free)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/kvtest"
+	"raftlab/kv/internal/storage"
 	"raftlab/kv/internal/storage/storagetest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -57,6 +58,16 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 		require.NoError(t, err, "a delete while full")
 	}
 	testutil.Eventually(t, "writes after the deletes", func() bool { return put(0) == nil })
+}
+
+func TestDiskFullErrorExplainsTheReserve(t *testing.T) {
+	space := storage.Space{Free: 450 << 20, NextSnapshot: 400 << 20, Margin: 48 << 20}
+	assert.NoError(t, checkDisk("/data", space, false, 2<<20))
+	assert.EqualError(t, checkDisk("/data", space, false, 2<<20+1),
+		"the disk is full: /data has 450 MiB free, but 451 MiB is reserved (400 MiB for the next snapshot, "+
+			"which can be as large as the last one plus all writes since, 48 MiB for deletes, "+
+			"and 3 MiB for writes in flight): delete keys or add disk space")
+	assert.ErrorContains(t, checkDisk("/data", space, true, 0), "450 MiB free, but a write to the WAL is waiting")
 }
 
 // The leader rejects writes if too few voters have disk space to form a quorum, even though it has

@@ -45,11 +45,10 @@ type Disk struct {
 	waitCtx     context.Context // canceled when calls must no longer wait for free space or for faults
 	cancelWaits context.CancelFunc
 
-	free       atomic.Int64 // see Space
-	reserve    atomic.Int64 // see Space
-	lowSpace   atomic.Bool  // see CheckSpace
-	stalled    atomic.Bool  // see Stalled
-	hasBallast atomic.Bool  // see ballastSize
+	space      atomic.Pointer[Space] // never nil after Open
+	lowSpace   atomic.Bool           // see CheckSpace
+	stalled    atomic.Bool           // see Stalled
+	hasBallast atomic.Bool           // see ballastSize
 
 	snapshotsCreated atomic.Uint64 // numbers the temporary files of snapshots
 

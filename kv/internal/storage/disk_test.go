@@ -570,7 +570,7 @@ func TestFreeSpaceAfterAFailedSnapshot(t *testing.T) {
 		return errors.Join(err, broken)
 	}), broken)
 	d.CheckSpace()
-	got, _ := d.Space()
+	got := d.Space().Free
 	want, err := disk.Free("/d")
 	require.NoError(t, err)
 	assert.Equal(t, want, got)

@@ -28,8 +28,8 @@ func (d *Disk) Stats() Counters {
 		Bytes:         d.wal.bytesWritten.Load(),
 		Fsyncs:        d.FsyncCount(),
 		Transfers:     uint64(d.faultyFS.transfers.Total()),
-		Free:          uint64(d.free.Load()),
-		Reserve:       uint64(d.reserve.Load()),
+		Free:          uint64(d.Space().Free),
+		Reserve:       uint64(d.Space().Reserve()),
 		RecentFsync:   uint64(d.wal.recentFsyncLatency.median.Load()),
 		FsyncDuration: &d.wal.fsyncLatency,
 	}

@@ -30,10 +30,23 @@ const (
 	spacePollInterval = 100 * time.Millisecond
 )
 
-// Space returns the free space at the last measurement and the reserve, which is the space needed
-// for deletes and for the next snapshot. Both are in bytes. The ballast file and a partially
-// written snapshot count as free space. It is safe for concurrent use.
-func (d *Disk) Space() (free, reserve int64) { return d.free.Load(), d.reserve.Load() }
+// Space is a measurement of the free space and of what it is needed for, in bytes.
+type Space struct {
+	// Free includes the ballast file and partially written snapshots.
+	Free int64
+	// NextSnapshot is an upper bound on the size of the next snapshot: the size of the latest one plus
+	// everything that has been written to the WAL since.
+	NextSnapshot int64
+	// Margin is set aside for deletes, votes and other small writes.
+	Margin int64
+}
+
+// Reserve returns the free space in bytes below which no more data should be stored. "Disk size" in
+// docs/operating.md derives from it how large a disk must be.
+func (s Space) Reserve() int64 { return s.NextSnapshot + s.Margin }
+
+// Space returns the last measurement. It is safe for concurrent use.
+func (d *Disk) Space() Space { return *d.space.Load() }
 
 // Stalled reports whether a write to the WAL is waiting for free space. It is safe for concurrent
 // use.
@@ -70,14 +83,12 @@ func (d *Disk) checkSpaceLocked() {
 		d.opts.Logger.Warn("failed to reclaim disk space", "dir", d.opts.Dir, "error", err)
 	}
 	d.measureSpaceLocked()
-	if !d.hasBallast.Load() && !d.Stalled() && d.free.Load() >= 2*ballastSize {
+	if !d.hasBallast.Load() && !d.Stalled() && d.Space().Free >= 2*ballastSize {
 		d.createBallast()
 	}
 }
 
-// measureSpaceLocked updates the free space and the reserve. The reserve is a margin plus an upper
-// bound on the size of the next snapshot, namely the size of the latest one plus everything that
-// has been written to the WAL since. The caller must hold d.writeMu.
+// measureSpaceLocked updates the result of [Disk.Space]. The caller must hold d.writeMu.
 func (d *Disk) measureSpaceLocked() {
 	free, err := d.freeIncludingBallast()
 	if err != nil {
@@ -88,14 +99,14 @@ func (d *Disk) measureSpaceLocked() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.walBytesAtMeasure = int64(d.wal.bytesWritten.Load())
-	free += min(d.partialSnapshotBytes, math.MaxInt64-free)
-	margin := minSpaceMargin + d.snapshot.size/8
-	maxNextSnapshotSize := d.snapshot.size + d.walBytesAtMeasure - d.walBytesAtSnapshot
-	reserve := maxNextSnapshotSize + margin
-	isLow := free-reserve < margin
+	space := Space{
+		Free:         free + min(d.partialSnapshotBytes, math.MaxInt64-free),
+		NextSnapshot: d.snapshot.size + d.walBytesAtMeasure - d.walBytesAtSnapshot,
+		Margin:       minSpaceMargin + d.snapshot.size/8,
+	}
+	isLow := space.Free-space.Reserve() < space.Margin
 
-	d.free.Store(free)
-	d.reserve.Store(reserve)
+	d.space.Store(&space)
 	d.lowSpace.Store(isLow)
 	d.wal.lowSpace = isLow
 }

@@ -39,7 +39,7 @@ func TestWALWaitsForSpace(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				require.True(t, d.Stalled(), "the WAL is not waiting")
 				require.Empty(t, written)
-				free, reserve := d.Space()
+				free, reserve := d.Space().Free, d.Space().Reserve()
 				assert.Less(t, free, reserve, "%d bytes are free, the reserve is %d", free, reserve)
 				if freed {
 					f.fs.SetCapacity(0)
@@ -89,13 +89,13 @@ func TestLowSpaceRemovesSpares(t *testing.T) {
 	assert.True(t, d.CheckSpace(), "space is not low")
 	assert.Zero(t, countSpares())
 	// The reserve covers the last snapshot and everything written since it began.
-	_, reserve := d.Space()
+	reserve := d.Space().Reserve()
 	require.GreaterOrEqual(t, reserve, int64(16<<20+1000+80))
 	require.LessOrEqual(t, reserve, int64(17<<20))
 	f.fs.Kill()
 	d = open(t, f.opts)
 	requireLog(t, d, 8, 9, 1, 1, 8)
-	_, after := d.Space()
+	after := d.Space().Reserve()
 	assert.GreaterOrEqual(t, after, reserve, "the reserve must include segments from before the restart")
 }
 
@@ -110,7 +110,7 @@ func TestBallastCountsAsFree(t *testing.T) {
 		require.NoError(t, err)
 		for range 3 {
 			require.True(t, d.CheckSpace(), "space is not low")
-			free, reserve := d.Space()
+			free, reserve := d.Space().Free, d.Space().Reserve()
 			assert.Equal(t, freeBefore, free)
 			assert.Greater(t, free, reserve)
 		}
