@@ -44,6 +44,7 @@ func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 
 		Bandwidth:         int64(n.cfg.DiskBandwidth),
 		WrapWait:          opts.WrapDiskWait,
+		SegmentSize:       opts.segmentSize,
 		SnapshotThreshold: int64(n.cfg.SnapshotThresholdSize),
 	})
 	if err != nil {
