@@ -14,6 +14,11 @@ const ClusterHeader = "raftlab-cluster"
 // Its value is ignored. Nodes set it on the requests that they forward, which prevents loops.
 const NoForwardHeader = "raftlab-no-forward"
 
+// FailFastHeader is the gRPC metadata key with which a client says that it can retry reads at another
+// node. A node that has lost its leader then rejects them instead of holding them through an election.
+// Its value is ignored.
+const FailFastHeader = "raftlab-fail-fast"
+
 // ObserverUserAgent is the gRPC user agent of a client that only prepares or observes a benchmark. The
 // responses to it bypass a node's emulated network interface.
 const ObserverUserAgent = "raftlab-observer"

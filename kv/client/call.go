@@ -151,15 +151,20 @@ func (c *Client) invokeWithRetries(
 // reroute steers later attempts, also those of other calls, away from n, where an attempt failed
 // with e. It reports whether it followed a leader hint.
 func (c *Client) reroute(m method, n *node, dest destination, e *Error) (redirected bool) {
+	isRejectedRead := m.failsFast && e.hasOutcome && e.isUnavailable()
+	// A node that keeps rejecting reads during an election must not rank as low as a silent one.
+	isExpected := isRejectedRead && !n.isAtLeast(healthy)
 	// The caller's deadline may just have been too short, so in that case only a failed probe moves
 	// the target.
-	if !m.anyCluster && (e.isUnavailable() || e.Code == codes.DeadlineExceeded) {
+	if !m.anyCluster && !isExpected && (e.isUnavailable() || e.Code == codes.DeadlineExceeded) {
 		c.suspect(n)
 	}
 	switch {
 	case dest.pinned != nil, dest.loadBalanced:
 	case e.NotLeader != nil && c.router.followHint(n, e.NotLeader):
 		return true
+	case isRejectedRead:
+		c.raceForTarget(n)
 	case e.NotLeader != nil, e.isUnavailable():
 		c.router.failOver(n)
 	}
@@ -228,6 +233,9 @@ func (c *Client) sendUnary(ctx context.Context, m method, n *node, req, resp pro
 	var server peer.Peer // gRPC fills it in once the request has a connection
 	var trailers metadata.MD
 	conn := n.conns[n.nextConnIndex()]
+	if m.failsFast {
+		ctx = c.withFailFast(ctx)
+	}
 	err := conn.Invoke(c.withClusterID(ctx), m.path, req, resp, grpc.Peer(&server), grpc.Trailer(&trailers))
 	if server.Addr == nil {
 		return notConnected, err
@@ -236,6 +244,14 @@ func (c *Client) sendUnary(ctx context.Context, m method, n *node, req, resp pro
 		return notDelivered, err
 	}
 	return maybeDelivered, err
+}
+
+// withFailFast adds the [dial.FailFastHeader] to the outgoing metadata unless retries are disabled.
+func (c *Client) withFailFast(ctx context.Context) context.Context {
+	if c.cfg.RetryTimeout < 0 {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, dial.FailFastHeader, "1")
 }
 
 // withOptionalTimeout is like context.WithTimeout, but returns ctx itself if timeout is not

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -74,6 +75,28 @@ func (c *Client) probeUntilHealthy(n *node) {
 			return
 		case <-time.After(probeInterval):
 		}
+	}
+}
+
+// raceForTarget probes all nodes in the background, and moves the target from the node that has
+// rejected a read to the first one that serves a read. The next node in the ring would be a poor
+// guess: it may be the lost leader, where a call would hang for much longer than the election takes.
+func (c *Client) raceForTarget(from *node) {
+	ring := *c.router.ring.Load()
+	if len(ring) == 1 && ring[0] == from {
+		return // calls have nowhere else to go
+	}
+	var first sync.Once
+	for _, n := range ring {
+		if n.isRacing.Swap(true) {
+			continue
+		}
+		c.spawn(func() {
+			defer n.isRacing.Store(false)
+			if c.probe(n, ReadLinearizable, max(c.cfg.AttemptTimeout, probeTimeout)) {
+				first.Do(func() { c.router.target.CompareAndSwap(from, n) })
+			}
+		})
 	}
 }
 

@@ -29,16 +29,17 @@ type method struct {
 	forceUnary bool // never batch the call
 	anyCluster bool // the node may belong to any cluster, or to none
 	isAdmin    bool // changes the cluster; with TLS, a follower may be unable to forward it
+	failsFast  bool // a node without a leader may reject the call early; see Client.withFailFast
 }
 
 func (m method) name() string { return path.Base(m.path) }
 
 var (
 	methodPut            = method{path: kvv1.KV_Put_FullMethodName, kind: kindWrite}
-	methodGet            = method{path: kvv1.KV_Get_FullMethodName, kind: kindRead}
+	methodGet            = method{path: kvv1.KV_Get_FullMethodName, kind: kindRead, failsFast: true}
 	methodDelete         = method{path: kvv1.KV_Delete_FullMethodName, kind: kindWrite}
 	methodCompareAndSwap = method{path: kvv1.KV_CompareAndSwap_FullMethodName, kind: kindWrite}
-	methodScan           = method{path: kvv1.KV_Scan_FullMethodName, kind: kindRead}
+	methodScan           = method{path: kvv1.KV_Scan_FullMethodName, kind: kindRead, failsFast: true}
 	methodBatch          = method{path: kvv1.KV_Batch_FullMethodName, kind: kindWrite}
 
 	// A probe must not queue behind the calls on a busy stream.

@@ -22,6 +22,7 @@ type node struct {
 	streams     []atomic.Pointer[stream] // for batched calls; one per connection, opened on demand
 	connCounter atomic.Uint32            // for nextConnIndex
 	health      atomic.Uint32            // a health; see Client.suspect
+	isRacing    atomic.Bool              // a probe of Client.raceForTarget is in flight
 	id          atomic.Uint64            // the member that last responded at this address, or 0 if unknown
 }
 
@@ -208,7 +209,7 @@ func (r *router) updateMembers(membership *kvv1.Membership) {
 }
 
 // roundRobin returns the next node for a load-balanced read. It spreads reads evenly over the nodes
-// that dest allows, or over all nodes if none is healthy enough.
+// that dest allows, or over the healthiest if none is healthy enough.
 func (r *router) roundRobin(dest destination) *node {
 	ring := *r.ring.Load()
 	candidates := make([]*node, 0, 16) // stays on the stack
@@ -222,7 +223,8 @@ func (r *router) roundRobin(dest destination) *node {
 		}
 	}
 	if len(candidates) == 0 {
-		candidates = ring
+		// During an election no node is healthy, but those that respond are the better choice.
+		return r.roundRobin(destination{minHealth: dest.minHealth + 1, anyDistance: true})
 	}
 	return candidates[r.roundRobinCounter.Add(1)%uint32(len(candidates))]
 }

@@ -72,7 +72,7 @@ func TestRouterAvoidsFailedNodes(t *testing.T) {
 			health: [3]health{healthy, staleOnly, healthy}, follower: [3]int{3, 0, 3}, stale: [3]int{2, 2, 2}, next: 2,
 		},
 		"no quorum": {
-			health: [3]health{suspected, suspected, staleOnly}, follower: [3]int{2, 2, 2}, stale: [3]int{0, 0, 6}, next: 2,
+			health: [3]health{suspected, suspected, staleOnly}, follower: [3]int{0, 0, 6}, stale: [3]int{0, 0, 6}, next: 2,
 		},
 		"all are down": {
 			health: [3]health{suspected, suspected, suspected}, follower: [3]int{2, 2, 2}, stale: [3]int{2, 2, 2}, next: 1,

@@ -93,7 +93,7 @@ func (c *Client) streamTo(n *node) *stream {
 
 // run opens the RPC and serves it until it fails or is canceled.
 func (s *stream) run(conn *grpc.ClientConn) {
-	ctx := s.client.withClusterID(s.ctx)
+	ctx := s.client.withFailFast(s.client.withClusterID(s.ctx))
 	rpc, err := conn.NewStream(ctx, &streamDesc, kvv1.KV_Stream_FullMethodName, grpc.ForceCodecV2(passthroughCodec{}))
 	if err != nil {
 		s.close(err)

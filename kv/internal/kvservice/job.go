@@ -7,6 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
+	"raftlab/internal/dial"
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/kvcodec"
@@ -22,6 +25,7 @@ type job struct {
 	done     func(kv.Result, error) // called once, on any goroutine; must not block
 	nextRead *job                   // the next read that waits for the same barrier
 	gets     uint64                 // the number of gets among this read and those that follow it
+	failFast bool                   // applies to this read and those that follow it
 
 	// The remaining fields are only for an operation on a stream, which has no goroutine of its own.
 	readKey     []byte // the key of a get, which is read once the job is done
@@ -50,6 +54,14 @@ func (j *job) Ready(err error) {
 
 // Gets implements replica.ReadWaiter.
 func (j *job) Gets() uint64 { return j.gets }
+
+// FailsFast implements replica.ReadWaiter.
+func (j *job) FailsFast() bool { return j.failFast }
+
+// asksToFailFast reports whether the RPC that ctx belongs to has the [dial.FailFastHeader].
+func asksToFailFast(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, dial.FailFastHeader)) > 0
+}
 
 // shareBarrier puts j in front of the reads that start with next, which may be nil, and returns j.
 // A read without a key starts a scan, and does not count as a get.
@@ -87,6 +99,7 @@ func (j *job) dropValue() {
 // share one barrier per consistency level. Every client operation passes through a batch.
 type batch struct {
 	streamID          uint64 // see replica.Write.Stream
+	failFast          bool   // see replica.ReadWaiter.FailsFast
 	writes            []replica.Write
 	linearizableReads *job // linked through nextRead
 	leaseReads        *job // linked through nextRead
@@ -117,6 +130,7 @@ func (b *batch) add(j *job, command kv.Command, consistency kvv1.Consistency) {
 		return
 	}
 
+	j.failFast = b.failFast
 	switch consistency {
 	case kvv1.Consistency_CONSISTENCY_STALE:
 		j.done(kv.Result{}, nil)
@@ -221,7 +235,7 @@ func (s *Service) execute(ctx context.Context, command kv.Command, consistency k
 	}
 	arrived := time.Now()
 	c := newCall()
-	var b batch
+	b := batch{failFast: command.Kind == kv.KindGet && asksToFailFast(ctx)}
 	b.add(&c.job, command, consistency)
 	if command.Kind != kv.KindGet {
 		b.writes[0].Canceled = &c.canceled

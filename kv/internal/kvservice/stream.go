@@ -117,6 +117,7 @@ func (s *Service) receiveLoop(
 	ctx := stream.Context()
 	flight := inflight.FromContext(ctx)
 	id := s.lastStreamID.Add(1)
+	failFast := asksToFailFast(ctx)
 	for {
 		var req *kvv1.StreamRequest
 		room, err := inflight.Receive(ctx, func() (err error) {
@@ -142,6 +143,7 @@ func (s *Service) receiveLoop(
 		x := exchangePool.Get().(*exchange)
 		x.stream = stream
 		x.streamID = id
+		x.failFast = failFast
 		x.flight = flight
 		x.requestRoom = room
 		x.errors = s.errors

@@ -462,6 +462,8 @@ type sharedBarrier struct{ chanWaiter }
 
 func (sharedBarrier) Gets() uint64 { return 3 }
 
+func (sharedBarrier) FailsFast() bool { return false }
+
 func TestStagesOfGets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startDelayedCluster(t, delays{link: 2 * time.Millisecond, disks: []int{1, 1, 30}})

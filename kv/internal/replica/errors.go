@@ -26,7 +26,7 @@ var (
 	// ErrRejected means that a membership change or leadership transfer is not possible in the
 	// current state of the cluster.
 	ErrRejected = errors.New("rejected")
-	// ErrNoLeader means that a read timed out waiting for a leader to confirm it.
+	// ErrNoLeader means that a read gave up waiting for a leader to confirm it.
 	ErrNoLeader = errors.New("no leader")
 	// ErrBehind means that a read timed out waiting for this node's store to catch up. Another node
 	// may be able to serve it.

@@ -336,6 +336,8 @@ func (w printReadWaiter) Ready(err error) {
 
 func (printReadWaiter) Gets() uint64 { return 1 }
 
+func (printReadWaiter) FailsFast() bool { return false }
+
 // stabilize delivers messages in order until none are in flight. Messages that a node is delaying
 // are not sent until the clock advances.
 func (env *transcriptEnv) stabilize(quiet bool) {

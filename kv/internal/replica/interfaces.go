@@ -105,4 +105,7 @@ type ReadWaiter interface {
 	// Gets returns the number of gets that share the barrier, each of which is a sample in the
 	// histograms. It is not called after Ready.
 	Gets() uint64
+	// FailsFast reports whether the client can retry at another node. If so, a node that has lost its
+	// leader fails the read instead of holding it through an election. It is not called after Ready.
+	FailsFast() bool
 }

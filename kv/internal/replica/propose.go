@@ -308,19 +308,22 @@ func (c *core) failPending(beforeTerm uint64, err error, eff *effects) {
 // learn the outcome of its proposals.
 const maxOutcomeTimeouts = 5
 
+// isLeaderless reports whether there has been no sign of a leader for an election timeout. A leader
+// that stepped down because it lost its quorum has already waited that long.
+func (c *core) isLeaderless() bool {
+	return c.role != raft.StateLeader && c.ticks >= max(c.failPendingTick, c.noVoteBefore)
+}
+
 // maybeFailPending fails a former leader's pending proposals with ErrUnknownOutcome once the new
 // leader's entries are unlikely to reveal their outcome soon (see handleCommitted).
 func (c *core) maybeFailPending(eff *effects) {
 	if c.role == raft.StateLeader {
 		return
 	}
-	// There has been no sign of another leader for an election timeout. A leader that stepped down
-	// because it lost its quorum has already waited that long.
-	leaderless := c.ticks >= max(c.failPendingTick, c.noVoteBefore)
 	// Heartbeats may get through while entries do not. Raft also does not apply an entry before it
 	// is in this node's own WAL, which may be stalled.
 	overdue := c.ticks >= c.deposedTick+maxOutcomeTimeouts*uint64(c.cfg.ElectionTicks)
-	if leaderless || overdue || c.isWALStalled() {
+	if c.isLeaderless() || overdue || c.isWALStalled() {
 		c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)
 		c.abandonChange(ErrNotLeader, errChangeUnknown)
 	}

@@ -820,6 +820,7 @@ type checkedRead struct {
 	node        *testNode
 	waiter      int
 	minRevision uint64
+	failsFast   bool
 }
 
 // newRead returns a waiter for a read on n that must observe at least minRevision.
@@ -843,9 +844,12 @@ func (r *checkedRead) Ready(err error) {
 
 func (*checkedRead) Gets() uint64 { return 1 }
 
+func (r *checkedRead) FailsFast() bool { return r.failsFast }
+
 // read requests either a ReadIndex read or a lease read, at random.
 func (n *testNode) read() {
 	r := n.newRead(n.env.maxRevisionSeen)
+	r.failsFast = r.waiter%2 == 0
 	if n.env.rng.IntN(2) == 0 {
 		n.core.Read(r, 0)
 		return

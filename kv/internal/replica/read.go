@@ -283,6 +283,47 @@ func (q *readIndexQueue) expire(c *core, eff *effects) {
 	if q.lastExpiryTick != q.ticks {
 		q.lastExpiryTick = q.ticks
 		q.expireConfirmed(c, eff)
+		if c.isLeaderless() || c.hasLostQuorum() {
+			q.failFast(c, eff)
+		}
+	}
+}
+
+// hasLostQuorum reports whether this node is a leader that has not heard from a majority of the voters
+// for an election timeout. Raft's CheckQuorum takes up to twice as long to notice.
+func (c *core) hasLostQuorum() bool {
+	voters := c.membership.GetVoters()
+	heard := 0
+	for _, id := range voters {
+		if id == c.cfg.ID || c.isResponsivePeer(id) {
+			heard++
+		}
+	}
+	return c.role == raft.StateLeader && heard <= len(voters)/2
+}
+
+// failFast fails the reads that depend on a leader and that their clients can retry at another node.
+// This node can't tell an election from a partition, in which the others may well have a leader.
+func (q *readIndexQueue) failFast(c *core, eff *effects) {
+	var failed []pendingRead
+	fail := func(read pendingRead) bool {
+		if !read.waiter.FailsFast() {
+			return false
+		}
+		failed = append(failed, read)
+		return true
+	}
+	q.waiting = slices.DeleteFunc(q.waiting, fail)
+	for i := range q.rounds {
+		q.rounds[i].reads = slices.DeleteFunc(q.rounds[i].reads, fail)
+	}
+	for i := range q.confirmedBatches {
+		if batch := &q.confirmedBatches[i]; batch.index > c.committed {
+			batch.reads = slices.DeleteFunc(batch.reads, fail)
+		}
+	}
+	if len(failed) > 0 {
+		eff.completeReads(failed, ErrNoLeader)
 	}
 }
 

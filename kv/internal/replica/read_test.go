@@ -18,6 +18,8 @@ import (
 type readResult struct {
 	calls int
 	err   error
+
+	failsFast bool
 }
 
 func (r *readResult) Ready(err error) {
@@ -26,6 +28,8 @@ func (r *readResult) Ready(err error) {
 }
 
 func (*readResult) Gets() uint64 { return 1 }
+
+func (r *readResult) FailsFast() bool { return r.failsFast }
 
 // Reads succeed even if a round trip takes longer than the initial retry timeout.
 func TestReadsWithHighLatency(t *testing.T) {
@@ -282,4 +286,23 @@ func TestFollowerWithStalledWALFailsReadsEarly(t *testing.T) {
 		_, err := readDuring(time.Second)
 		assert.NoError(t, err)
 	})
+}
+
+// After an election timeout without a leader, a node fails the reads that ask for it, at any stage.
+func TestLeaderlessNodeFailsReadsFast(t *testing.T) {
+	n := votingCluster(t, 3, 10, 1).nodes[1]
+	unconfirmed, confirmed, patient := &readResult{failsFast: true}, &readResult{failsFast: true}, new(readResult)
+	n.core.Read(patient, 0)
+	n.core.Read(unconfirmed, 0)
+	n.core.reads.waitForIndex(n.core.committed+1, []pendingRead{{waiter: confirmed}}, 0)
+	for n.core.ticks < n.core.noVoteBefore {
+		require.Zero(t, unconfirmed.calls+confirmed.calls)
+		n.core.Tick()
+		n.runUntilIdle()
+	}
+	n.env.settle()
+	failed := readResult{calls: 1, err: ErrNoLeader, failsFast: true}
+	assert.Equal(t, failed, *unconfirmed)
+	assert.Equal(t, failed, *confirmed)
+	assert.Equal(t, readResult{calls: 1}, *patient)
 }

@@ -163,6 +163,8 @@ func (w chanWaiter) Ready(err error)                    { w <- waiterResult{err:
 
 func (chanWaiter) Gets() uint64 { return 1 }
 
+func (chanWaiter) FailsFast() bool { return false }
+
 // newPut returns a put with its size set, so that it can also be passed directly to core.Enqueue.
 func newPut(key string, value []byte, w Waiter) Write {
 	command := kv.Command{Kind: kv.KindPut, Key: []byte(key), Value: value}
@@ -231,6 +233,8 @@ type panickingWaiter struct{}
 func (panickingWaiter) Ready(error) { panic("broken") }
 
 func (panickingWaiter) Gets() uint64 { return 1 }
+
+func (panickingWaiter) FailsFast() bool { return false }
 
 // A leader that is out of memory rejects commands that add data. Followers that are out of memory
 // still accept the leader's entries.

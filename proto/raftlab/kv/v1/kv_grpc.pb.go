@@ -52,6 +52,10 @@ const (
 //
 // The optional metadata raftlab-cluster holds the hexadecimal ID of the cluster that a
 // request is meant for. Nodes of other clusters respond with UNAVAILABLE.
+//
+// A read waits up to three election timeouts for a leader. A client that can retry at
+// another node should send the metadata raftlab-fail-fast, with any value. A node that
+// has heard from no leader for one election timeout then responds with UNAVAILABLE.
 type KVClient interface {
 	// Put writes a key.
 	Put(ctx context.Context, in *PutRequest, opts ...grpc.CallOption) (*WriteResponse, error)
@@ -214,6 +218,10 @@ func (c *kVClient) CloseSession(ctx context.Context, in *CloseSessionRequest, op
 //
 // The optional metadata raftlab-cluster holds the hexadecimal ID of the cluster that a
 // request is meant for. Nodes of other clusters respond with UNAVAILABLE.
+//
+// A read waits up to three election timeouts for a leader. A client that can retry at
+// another node should send the metadata raftlab-fail-fast, with any value. A node that
+// has heard from no leader for one election timeout then responds with UNAVAILABLE.
 type KVServer interface {
 	// Put writes a key.
 	Put(context.Context, *PutRequest) (*WriteResponse, error)
