@@ -289,17 +289,11 @@ func (q *readIndexQueue) expire(c *core, eff *effects) {
 	}
 }
 
-// hasLostQuorum reports whether this node is a leader that has not heard from a majority of the voters
-// for an election timeout. Raft's CheckQuorum takes up to twice as long to notice.
+// hasLostQuorum reports whether this node is a leader that has not heard from a quorum for an election
+// timeout. Raft's CheckQuorum takes up to twice as long to notice.
 func (c *core) hasLostQuorum() bool {
-	voters := c.membership.GetVoters()
-	heard := 0
-	for _, id := range voters {
-		if id == c.cfg.ID || c.isResponsivePeer(id) {
-			heard++
-		}
-	}
-	return c.role == raft.StateLeader && heard <= len(voters)/2
+	isResponsive := func(id uint64) bool { return id == c.cfg.ID || c.isResponsivePeer(id) }
+	return c.role == raft.StateLeader && !c.hasQuorumOf(isResponsive)
 }
 
 // failFast fails the reads that depend on a leader and that their clients can retry at another node.

@@ -306,3 +306,10 @@ func TestLeaderlessNodeFailsReadsFast(t *testing.T) {
 	assert.Equal(t, failed, *confirmed)
 	assert.Equal(t, readResult{calls: 1}, *patient)
 }
+
+func TestLeaderNeedsBothQuorumsOfAJointConfiguration(t *testing.T) {
+	c := votingCluster(t, 3, 10, 1).nodes[0].core
+	require.False(t, c.hasLostQuorum())
+	c.membership.VotersOutgoing = []uint64{1, 4, 5}
+	assert.True(t, c.hasLostQuorum())
+}
