@@ -152,11 +152,12 @@ func (c *Client) invokeWithRetries(
 // with e. It reports whether it followed a leader hint.
 func (c *Client) reroute(m method, n *node, dest destination, e *Error) (redirected bool) {
 	isRejectedRead := m.failsFast && e.hasOutcome && e.isUnavailable()
-	// A node that keeps rejecting reads during an election must not rank as low as a silent one.
-	isExpected := isRejectedRead && !n.isAtLeast(healthy)
-	// The caller's deadline may just have been too short, so in that case only a failed probe moves
-	// the target.
-	if !m.anyCluster && !isExpected && (e.isUnavailable() || e.Code == codes.DeadlineExceeded) {
+	switch {
+	case isRejectedRead && dest.minHealth == healthy:
+		c.suspectLeaderOf(n)
+	case !m.anyCluster && (e.isUnavailable() || e.Code == codes.DeadlineExceeded):
+		// The caller's deadline may just have been too short, so in that case only a failed probe moves
+		// the target.
 		c.suspect(n)
 	}
 	switch {

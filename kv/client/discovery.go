@@ -179,7 +179,12 @@ func (c *Client) Refresh(ctx context.Context) error {
 	if st.GetNodeId() == st.GetLeaderId() || st.GetLeaderId() == 0 {
 		return nil
 	}
-	if leader := c.locateLeader(ctx, st); leader != nil && leader.isAtLeast(healthy) {
+	leader := c.locateLeader(ctx, st)
+	if leader == nil || !leader.isAtLeast(healthy) {
+		return nil
+	}
+	// A follower goes on naming a leader that has fallen silent, where calls would hang.
+	if resp, _ := c.describe(ctx, leader.address); resp != nil {
 		c.router.target.CompareAndSwap(n, leader)
 	}
 	return nil

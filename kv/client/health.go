@@ -48,6 +48,28 @@ func (c *Client) suspect(n *node) {
 	}
 }
 
+// suspectLeaderOf handles a read that n has rejected for lack of a leader. That leader may be silent,
+// so it ranks below n, which does respond, until it has passed a probe. The leader is presumably the
+// target. If n itself is the target, it may be any other node.
+func (c *Client) suspectLeaderOf(n *node) {
+	ring := *c.router.ring.Load()
+	if len(ring) == 1 && ring[0] == n || !n.isAtLeast(healthy) {
+		return
+	}
+	demote := func(n *node, to health) {
+		if n.health.CompareAndSwap(uint32(healthy), uint32(to)) {
+			c.spawn(func() { c.probeUntilHealthy(n) })
+		}
+	}
+	target := c.router.target.Load()
+	for _, other := range ring {
+		if other != n && (other == target || n == target) {
+			demote(other, suspected)
+		}
+	}
+	demote(n, staleOnly)
+}
+
 // probeUntilHealthy runs for as long as n is not healthy, and only it makes n healthy again.
 func (c *Client) probeUntilHealthy(n *node) {
 	defer n.health.Store(uint32(healthy))

@@ -223,7 +223,8 @@ func (r *router) roundRobin(dest destination) *node {
 		}
 	}
 	if len(candidates) == 0 {
-		// During an election no node is healthy, but those that respond are the better choice.
+		// During an election no node is healthy, but those that respond are the better choice. The
+		// recursion ends at suspected, which admits every node, and the ring always has the first endpoint.
 		return r.roundRobin(destination{minHealth: dest.minHealth + 1, anyDistance: true})
 	}
 	return candidates[r.roundRobinCounter.Add(1)%uint32(len(candidates))]

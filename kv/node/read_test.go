@@ -107,21 +107,37 @@ func TestReadsLeaveAPartitionedLeader(t *testing.T) {
 
 // A read that a follower rejects during the election must not go to the leader that has gone silent.
 func TestRejectedReadsAvoidASilentLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := startVirtualCluster(t, 3)
-		endpoints := []string{threeEndpoints[1], threeEndpoints[0], threeEndpoints[2]}
-		cfg := client.Config{Endpoints: endpoints, RefreshInterval: -1} // a refresh would move reads to the leader
-		stop := c.startReaders(t, cfg, client.ReadLinearizable)
-		c.Disconnect(hostOf(1), true)
-		defer c.Disconnect(hostOf(1), false) // lets the network drop what it holds
-		election := c.untilNewLeader(t)
-		for kind, latency := range stop() {
-			// After repeated split votes even the probes time out, and the client tries every node.
-			if election < 3*time.Second {
-				assert.Less(t, latency, election+500*time.Millisecond, kind)
+	cfg := client.Config{
+		Endpoints: []string{threeEndpoints[1], threeEndpoints[0], threeEndpoints[2]},
+		Distance: func(address string) time.Duration {
+			if address == threeEndpoints[1] {
+				return 0
 			}
-		}
-	})
+			return time.Millisecond
+		},
+	}
+	for name, tt := range map[string]struct {
+		mode   client.ReadMode
+		warmUp time.Duration
+	}{
+		"first refresh during the election": {mode: client.ReadLinearizable},
+		"nearest follower":                  {mode: client.ReadFollower, warmUp: time.Second},
+		"nearest follower of a new client":  {mode: client.ReadFollower},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startVirtualCluster(t, 3)
+				stop := c.startReaders(t, cfg, tt.mode)
+				time.Sleep(tt.warmUp)
+				c.Disconnect(hostOf(1), true)
+				defer c.Disconnect(hostOf(1), false) // lets the network drop what it holds
+				election := c.untilNewLeader(t)
+				for kind, latency := range stop() {
+					assert.Less(t, latency, election+500*time.Millisecond, kind)
+				}
+			})
+		})
+	}
 }
 
 // Each outage of a link holds up follower reads for one election timeout, however long it lasts.
