@@ -12,16 +12,12 @@ import (
 // incarnation, both as little-endian uint64.
 const readContextSize = 16
 
-// These constants limit how closely overlapping rounds follow each other; see minInterval.
-const (
-	roundInterval = time.Millisecond
-	// roundsPerRoundTrip makes the average read wait for an eighth of a round trip.
-	roundsPerRoundTrip = 4
-	// localRoundTrip separates the round trips within a host or a zone from those between zones.
-	localRoundTrip = 500 * time.Microsecond
-	// localRoundMemory is the window over which BBR, too, looks for a round trip without queueing.
-	localRoundMemory = 10 * time.Second
-)
+// minRoundInterval returns the minimum time between the starts of two rounds that overlap: a quarter
+// of the round trip, within bounds. Reads that follow each other more closely gain more from sharing
+// a round than from starting it early.
+func minRoundInterval(roundTrip time.Duration) time.Duration {
+	return min(max(roundTrip/4, 250*time.Microsecond), time.Millisecond)
+}
 
 // walStallMemory is how long after a stall of its WAL a follower expects another.
 const walStallMemory = time.Minute
@@ -49,7 +45,6 @@ type readIndexQueue struct {
 	roundTrip time.Duration // duration of the last confirmed round
 	wakeAt    time.Time     // when the next round is due, if only its start time holds it back
 	lastStart time.Time     // of the last round
-	lastLocal time.Time     // when a round last took less than localRoundTrip
 	isHeld    bool          // the next round has had to wait for those in flight
 
 	confirmedBatches []confirmedBatch // sorted by index
@@ -137,18 +132,6 @@ func (c *core) isReadIndexUnsafe() bool {
 	return voters[0] != c.cfg.ID || c.committedTerm != c.term
 }
 
-// minInterval returns the minimum time between the starts of two rounds that overlap.
-//
-// Overlapping rounds hide the network's delay, but cost CPU time. A single fast round shows that the
-// network has little delay to hide. Slower rounds are then waiting for a CPU, and reads gain more
-// from sharing a round than from starting it early.
-func (q *readIndexQueue) minInterval(now time.Time) time.Duration {
-	if q.roundTrip < localRoundTrip || now.Sub(q.lastLocal) < localRoundMemory {
-		return roundInterval
-	}
-	return min(roundInterval, q.roundTrip/roundsPerRoundTrip)
-}
-
 // maybeStartRound starts a round if reads are waiting or the lease needs to be renewed, and the
 // rounds in flight leave room for another.
 func (q *readIndexQueue) maybeStartRound(c *core) {
@@ -166,7 +149,7 @@ func (q *readIndexQueue) maybeStartRound(c *core) {
 	if c.role == raft.StateLeader && c.isReadIndexUnsafe() {
 		return
 	}
-	minInterval := q.minInterval(c.now)
+	minInterval := minRoundInterval(q.roundTrip)
 	if n := len(q.rounds); n > 0 {
 		interval := max(minInterval, q.roundTrip/time.Duration(q.maxRounds))
 		if due := q.rounds[n-1].start.Add(interval); c.now.Before(due) {
@@ -233,9 +216,6 @@ func (q *readIndexQueue) handleReadState(c *core, rs raft.ReadState) {
 		c.renewLease(round)
 	}
 	q.roundTrip = c.now.Sub(round.start)
-	if q.roundTrip < localRoundTrip {
-		q.lastLocal = c.now
-	}
 	q.retryAfterTicks = min(max(q.minRetryTicks, 2*(q.ticks-round.startTick+1)), q.maxRetryTicks)
 
 	// The reads of earlier rounds, whose messages were lost, also arrived before this one started.

@@ -176,7 +176,7 @@ func TestReadAfterACrashOfTheOnlyVoter(t *testing.T) {
 // startRead queues a read on n once another round may start. It returns the read and the messages
 // that it causes, which are not delivered.
 func (n *testNode) startRead() (*readResult, []*raftpb.Message) {
-	n.env.now = n.env.now.Add(2 * roundInterval)
+	n.env.now = n.env.now.Add(2 * time.Millisecond)
 	w := new(readResult)
 	n.core.Read(w, 0)
 	n.runUntilIdle()
@@ -222,32 +222,26 @@ func TestPipelinedRounds(t *testing.T) {
 	}
 }
 
-// Overlapping rounds are spread over the round trip, unless a recent round shows that the network is fast.
+// Overlapping rounds are spread over the round trip, and are at least minRoundInterval apart.
 func TestRoundsArePaced(t *testing.T) {
-	const loopback = 100 * time.Microsecond
-	for name, tt := range map[string]struct{ earlier, pause, last, want time.Duration }{
-		"loopback":      {earlier: loopback, last: loopback, want: roundInterval},
-		"busy loopback": {earlier: loopback, last: time.Millisecond, want: roundInterval},
-		"zones":         {earlier: time.Millisecond, last: time.Millisecond, want: time.Millisecond / 4},
-		"moved":         {earlier: loopback, pause: localRoundMemory, last: time.Millisecond, want: time.Millisecond / 4},
-		"regions":       {earlier: loopback, last: 20 * time.Millisecond, want: 5 * time.Millisecond},
+	for roundTrip, want := range map[time.Duration]time.Duration{
+		100 * time.Microsecond: 250 * time.Microsecond,
+		2 * time.Millisecond:   500 * time.Microsecond,
+		20 * time.Millisecond:  5 * time.Millisecond,
 	} {
 		env := votingCluster(t, 3, 10, 1)
 		n := env.nodes[0]
 		n.clock = func() time.Time { return env.now }
-		for _, roundTrip := range []time.Duration{tt.earlier, tt.last} {
-			env.now = env.now.Add(tt.pause)
-			_, env.inFlight = n.startRead()
-			env.now = env.now.Add(roundTrip)
-			env.deliverAll()
-		}
+		_, env.inFlight = n.startRead()
+		env.now = env.now.Add(roundTrip)
+		env.deliverAll()
 
 		n.startRead()
 		n.core.Read(new(readResult), 0)
 		n.runUntilIdle()
 		require.Len(t, n.core.reads.rounds, 1)
-		require.Equal(t, tt.want, n.core.WakeAt().Sub(env.now), name)
-		env.now = env.now.Add(tt.want)
+		require.Equal(t, want, n.core.WakeAt().Sub(env.now))
+		env.now = env.now.Add(want)
 		n.runUntilIdle()
 		assert.Len(t, n.core.reads.rounds, 2)
 		assert.Zero(t, n.core.WakeAt())
