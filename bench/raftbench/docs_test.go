@@ -269,10 +269,10 @@ func TestDocumentedNamesExist(t *testing.T) {
 		}
 	}
 
-	const eventName = "stall-disk"
+	notSettings := []string{"stall-disk", "raftlab-fail-fast"}
 	for _, path := range []string{"docs/settings.md", "docs/other-software.md"} {
 		for _, name := range findAll(settingPattern, readDocument(t, path)) {
-			assert.True(t, isSetting[name] || name == eventName, "%s: there is no setting %s", path, name)
+			assert.True(t, isSetting[name] || slices.Contains(notSettings, name), "%s: there is no setting %s", path, name)
 		}
 	}
 	for _, s := range nodeSettings {
