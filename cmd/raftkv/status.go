@@ -16,6 +16,7 @@ import (
 
 	"raftlab/internal/cli"
 	"raftlab/internal/dial"
+	"raftlab/internal/wrap"
 	"raftlab/kv/client"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
@@ -161,7 +162,7 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 	if advice != "" {
 		headline += ". " + advice
 	}
-	_, _ = fmt.Fprintln(out, headline)
+	_, _ = fmt.Fprintln(out, wrap.Lines(headline, wrap.Width(w)))
 
 	members := st.GetMembership()
 	voters := allVoters(st)
@@ -181,7 +182,7 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 		_, _ = fmt.Fprintf(out, "  node %d\t%s\t%s\t%s\n", m.GetId(), role, m.GetAddress(), state)
 	}
 	for _, p := range append(problems, peerProblems(st, running)...) {
-		_, _ = fmt.Fprintln(out, "! "+p.description)
+		_, _ = fmt.Fprintln(out, wrap.Lines("! "+p.description, wrap.Width(w)))
 	}
 	return out.Flush()
 }

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
+
+	"raftlab/internal/wrap"
 )
 
 // Widths of help texts, in columns.
@@ -52,16 +51,11 @@ func printHelp(cmd *cobra.Command) {
 
 // helpWidth returns the width of the terminal that out writes to.
 func helpWidth(out io.Writer) int {
-	if file, ok := out.(*os.File); ok {
-		if width, _, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
-			return max(width, minHelpWidth)
-		}
-	}
-	return defaultHelpWidth
+	return max(cmp.Or(wrap.Width(out), defaultHelpWidth), minHelpWidth)
 }
 
-// formatHelp returns the help of cmd, wrapped at width. Examples are not wrapped, so that they can
-// be pasted into a shell. [GroupFlags] describes the short help.
+// formatHelp returns the help of cmd, wrapped at width. The examples still work when they are
+// pasted into a shell. [GroupFlags] describes the short help.
 func formatHelp(cmd *cobra.Command, width int, isShort bool) string {
 	var b strings.Builder
 	section := func(heading, body string) {
@@ -82,7 +76,7 @@ func formatHelp(cmd *cobra.Command, width int, isShort bool) string {
 		usage = cmd.CommandPath() + " COMMAND [flags]"
 	}
 	section("Usage", wrapLine("  ", usage, width))
-	section("Examples", strings.Join(examples, "\n\n"))
+	section("Examples", wrap.Script(strings.Join(examples, "\n\n"), width))
 	section("Commands", formatCommands(cmd, width))
 
 	var described, named []flagSection
@@ -218,23 +212,4 @@ func wrapParagraphs(text string, width int) string {
 
 // wrapLine wraps text at width and ends it with a newline. The first line starts with prefix, and
 // the following lines are indented by as much. A word that is too long gets a line of its own.
-func wrapLine(prefix, text string, width int) string {
-	var b strings.Builder
-	b.WriteString(prefix)
-	column := len(prefix)
-	for i, word := range strings.Fields(text) {
-		length := utf8.RuneCountInString(word)
-		switch {
-		case i == 0:
-		case column+1+length > width:
-			b.WriteString("\n" + strings.Repeat(" ", len(prefix)))
-			column = len(prefix)
-		default:
-			b.WriteByte(' ')
-			column++
-		}
-		b.WriteString(word)
-		column += length
-	}
-	return b.String() + "\n"
-}
+func wrapLine(prefix, text string, width int) string { return wrap.Text(prefix, text, width) + "\n" }
