@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/internal/cli"
+	"raftlab/internal/wrap"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 	"raftlab/transport/auth"
@@ -139,7 +140,7 @@ func runCluster(cmd *cobra.Command, cfg cluster.Config, presets experiment.Prese
 	defer func() { err = errors.Join(err, os.RemoveAll(cfg.LogDir)) }()
 
 	for _, p := range presets {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "Preset %s\n", p.Summary())
+		wrap.Printf(cmd.ErrOrStderr(), "Preset %s\n", p.Summary())
 	}
 	startCtx, cancel := context.WithTimeout(cmd.Context(), clusterStartTimeout)
 	defer cancel()

@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
+	"raftlab/internal/wrap"
 )
 
 // intervalColumns is the format of the heading and the rows that an intervalPrinter prints.
@@ -47,7 +48,7 @@ func (ip *intervalPrinter) printHeading(repetition int) {
 	if !ip.hasConditions {
 		ip.hasConditions = true
 		conditions := doc.Document{Compact: true, Preface: report.LoadConditions(&report.Report{Run: ip.run})}
-		ip.Notify(strings.TrimSuffix(conditions.Text(), "\n"))
+		ip.Notify(strings.TrimSuffix(conditions.TextFor(wrap.Width(ip.out)), "\n"))
 	}
 	ip.Notify("")
 	if total := ip.run.Experiment.Repetitions; total > 1 {

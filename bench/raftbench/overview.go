@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
+	"raftlab/internal/wrap"
 )
 
 // overviewFlags are the flags of the run command that also apply to an overview.
@@ -89,9 +90,9 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 	if err := results.CreateOverviewDir(o.Dir, plan...); err != nil {
 		return err
 	}
-	stdout := &continuation{out: cmd.OutOrStdout()}
+	stdout := &continuation{out: cmd.OutOrStdout(), width: wrap.Width(cmd.OutOrStdout())}
 	stderr := cmd.ErrOrStderr()
-	_, _ = fmt.Fprintf(stderr, "Running %s (about %v by default) into %s\n",
+	wrap.Printf(stderr, "Running %s (about %v by default) into %s\n",
 		humanize.Plural(len(parts), "experiment"), remaining.Round(10*time.Second), o.Dir)
 
 	began := time.Now()
@@ -143,13 +144,14 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 // continuation prints a document that grows at its end.
 type continuation struct {
 	out     io.Writer
+	width   int // fixed, so that resizing the terminal does not change what has been printed
 	printed string
 }
 
 // print prints what d has gained since the last call. The results have been saved, so a closed output
 // is not a failure.
 func (c *continuation) print(d doc.Document) error {
-	text := d.Text()
+	text := d.TextFor(c.width)
 	_, err := io.WriteString(c.out, strings.TrimPrefix(text, c.printed))
 	c.printed = text
 	return ignoreClosedPipe(err)

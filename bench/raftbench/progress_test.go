@@ -77,7 +77,8 @@ func TestProgressFields(t *testing.T) {
 func TestStatusLineShowsThatItIsCut(t *testing.T) {
 	fields := [][2]string{{"p50", "1 µs"}, {"variant", "clients=16"}}
 	assert.Equal(t, "p50 1 µs  variant clients=16", statusLine(fields, 28))
-	assert.Equal(t, "p50 1 µs  variant clients=…", statusLine(fields, 27))
+	assert.Equal(t, "p50 1 µs  variant …", statusLine(fields, 27))
+	assert.Equal(t, "p50 …", statusLine(fields, 7))
 }
 
 func TestStatusLineAppearsBetweenRows(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
+	"raftlab/internal/wrap"
 	"raftlab/kv/setting"
 )
 
@@ -67,6 +68,7 @@ func listTargetSettings(out io.Writer, name string, targets *driver.Registry) er
 
 func listSettings(out io.Writer, settings []setting.Setting) error {
 	table := newTable(out)
+	width := wrap.Width(out)
 	for _, s := range settings {
 		if s.AffectsGuarantee {
 			s.Usage += " (affects a guarantee)"
@@ -75,7 +77,13 @@ func listSettings(out io.Writer, settings []setting.Setting) error {
 		if s.Name == results.CoresKey { // only a simulation has its default, which the usage states
 			value = ""
 		}
-		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", s.Name, s.Type(), value, s.Usage)
+		if width == 0 {
+			_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", s.Name, s.Type(), value, s.Usage)
+			continue
+		}
+		// On a terminal, three columns would leave too little room for the usage.
+		heading := wrap.Lines(fmt.Sprintf("%s=%s (%s)", s.Name, value, s.Type()), width)
+		_, _ = fmt.Fprintf(table, "%s\n%s\n", heading, wrap.Text("    ", s.Usage, width))
 	}
 	return table.Flush()
 }

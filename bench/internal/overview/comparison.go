@@ -104,6 +104,9 @@ func (c comparison) table(
 	)}
 	for _, other := range others {
 		t.Columns = append(t.Columns, doc.NumberColumns(other.heading)...)
+		if !results.IsLatency(other.metric) {
+			t.SetPriority(doc.Useful, other.heading)
+		}
 	}
 	for _, v := range c.variants {
 		change, interval := changeCells(v)

@@ -29,6 +29,7 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/texttest"
 )
 
 // simulateBuiltIn returns a run with the variants of a built-in experiment, so that the overview is
@@ -123,6 +124,14 @@ func TestPercentilesAreThoseOfTheRun(t *testing.T) {
 func TestThroughputRunShowsLatency(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID]
 	assert.Regexp(t, `variant .* p50 +p99`, report.Digest(r).Text())
+}
+
+func TestFitsNarrowTerminal(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), allParts...)
+	texttest.CheckNarrow(t, o.Digest())
+	for _, r := range o.Runs {
+		texttest.CheckNarrow(t, report.Digest(r))
+	}
 }
 
 // The run's metric, the terminal's line and the profile's section agree.

@@ -61,6 +61,7 @@ func throughputTable(r *report.Report) doc.Table {
 			doc.NumberColumns("RTT", "clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
 		),
 	}
+	t.SetPriority(doc.Minor, phrase.IntervalHeading(rates), "p99.9 ms")
 	for i, v := range variants {
 		config := v.Variant.Config
 		row := []string{

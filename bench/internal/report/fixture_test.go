@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/texttest"
 )
 
 // referenceRun is a real run that is part of the repository.
@@ -41,6 +42,7 @@ func render(t *testing.T, write func(io.Writer) error) string {
 
 func renderText(t *testing.T, reports ...*Report) string {
 	t.Helper()
+	texttest.CheckNarrow(t, Digest(reports...))
 	return render(t, Digest(reports...).WriteText)
 }
 

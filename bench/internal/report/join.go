@@ -37,6 +37,6 @@ func joinTable(r *Report, maxVariants int) doc.Table {
 	if variants == 0 {
 		return doc.Table{}
 	}
-	t.Fit(len(t.Columns))
+	t.DropEmptyColumns()
 	return t
 }

@@ -72,7 +72,8 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 			t.AddRow(append(row, delta.Text, delta.Range)...)
 		}
 	}
-	t.Fit(len(t.Columns))
+	t.SetPriority(doc.Minor, "max")
+	t.DropEmptyColumns()
 	return t
 }
 

@@ -369,7 +369,7 @@ func profileSteps(reports []*Report) []doc.Command {
 		}
 		file := filepath.Join(dir, results.CPUProfileFile)
 		line := PprofViewer + " " + cli.ShellQuote(file)
-		steps = append(steps, doc.Command{Purpose: name, Line: line, BreakAfter: PprofViewer})
+		steps = append(steps, doc.Command{Purpose: name, Line: line})
 	}
 	return steps
 }

@@ -41,9 +41,8 @@ func recordingCommands(r *Report, variant string) []doc.Command {
 		for _, dir := range dirs {
 			if location := profilePath(r.Dir, dir, file); location != "" {
 				commands = append(commands, doc.Command{
-					Purpose:    recording.name,
-					Line:       recording.viewer + " " + cli.ShellQuote(location),
-					BreakAfter: recording.viewer,
+					Purpose: recording.name,
+					Line:    recording.viewer + " " + cli.ShellQuote(location),
 				})
 			}
 		}

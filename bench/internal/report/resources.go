@@ -50,6 +50,7 @@ func resourcesBlock(r *Report) doc.Block {
 		numberColumns(results.MetricWritesPerFsync, results.MetricLongestRPC),
 		doc.TextColumns("limits hit"),
 	)
+	columns[1].Priority = doc.Minor
 	return resourcesTable(r, columns, func(v *analysis.VariantSummary) []string {
 		busiest := BusiestResource(v)
 		if !onlyCatchUps {
@@ -84,7 +85,7 @@ func resourcesTable(r *Report, columns []doc.Column, cellsOf func(*analysis.Vari
 			t.AddRow(append([]string{name}, cells...)...)
 		}
 	}
-	t.Fit(len(t.Columns)) // only drops the empty columns
+	t.DropEmptyColumns()
 	return t
 }
 

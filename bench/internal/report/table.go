@@ -58,9 +58,9 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 // metrics, so that they become subheadings.
 const maxConditionColumns = 2
 
-// variantsTable returns the variants of some results for the brief report, with as many columns as
-// fit. It omits those that curves show. If abridge is set, it shows only baselines and the
-// best variants, and isComplete says whether those were all.
+// variantsTable returns the variants of some results for the brief report. It omits those that
+// curves show. If abridge is set, it shows only baselines and the best variants, and isComplete
+// says whether those were all.
 func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table, isComplete bool) {
 	list := newVariantList(r, all)
 	// The number of keys merely follows from the value size.
@@ -74,13 +74,11 @@ func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table,
 		list.hasLimits() && len(axes) > 0 || slices.ContainsFunc(all, saysMoreThanColumns)
 	if !useSubheadings {
 		t, isComplete = fillVariantsTable(r, all, axes, false, abridge)
-		if fitVariantsTable(&t, all, len(axes)) || len(axes) == 0 {
+		if t.FitsTerminal() || len(axes) == 0 {
 			return t, isComplete
 		}
 	}
-	t, isComplete = fillVariantsTable(r, all, nil, true, abridge)
-	fitVariantsTable(&t, all, 0)
-	return t, isComplete
+	return fillVariantsTable(r, all, nil, true, abridge)
 }
 
 // fillVariantsTable returns a [variantsTable] with all its columns. It has the conditions either in a column
@@ -103,6 +101,14 @@ func fillVariantsTable(
 	t = doc.Table{Columns: slices.Concat(
 		doc.TextColumns(axes...), doc.TextColumns("variant"), doc.NumberColumns(headings...),
 	)}
+	ranges := &t.Columns[len(axes)+2]
+	ranges.Priority = doc.Useful
+	if slices.ContainsFunc(all, hasIntervals) {
+		ranges.Priority = doc.Redundant
+	}
+	for _, c := range columns[1:] {
+		t.SetPriority(priorityOf(r, c.Key), c.Name)
+	}
 	if hasLimits {
 		t.Columns[len(t.Columns)-1].Numeric = false
 	}
@@ -124,29 +130,21 @@ func fillVariantsTable(
 	if hasLimits { // make room for its text
 		moveSettingToHeading(&t, len(axes))
 	}
+	t.DropEmptyColumns()
 	return t, isComplete
 }
 
-// fitVariantsTable makes a table fit the terminal, and reports whether it has kept all metrics. The changes
-// and the p99 are the evidence for the advice, so other columns make room for them.
-func fitVariantsTable(t *doc.Table, all []analysis.Result, numConditions int) (keptAll bool) {
-	required := numConditions + 2 // the conditions, the name and the primary metric
-	fits := func() bool {
-		trial := doc.Table{Columns: t.Columns, Rows: slices.Clone(t.Rows)}
-		return trial.Fit(required)
+// priorityOf returns the priority of a column other than that of the primary metric. The evidence for
+// the advice is essential.
+func priorityOf(r *Report, key string) doc.Priority {
+	switch {
+	case key == deltaKey, key == limitKey, key == results.MetricFailedOps,
+		strings.HasSuffix(key, results.MetricP99), isWeighed(r, key):
+		return doc.Essential
+	case key == results.MetricP50, key == results.MetricLeaderCPU:
+		return doc.Minor
 	}
-	if !fits() && slices.ContainsFunc(all, hasIntervals) {
-		clearColumn(t, required) // the range of the primary metric
-	}
-	keptAll = fits()
-	for _, metric := range []string{results.MetricLeaderCPU, results.MetricP50} {
-		i := slices.IndexFunc(t.Columns, func(c doc.Column) bool { return c.Heading == columnOf(metric).Name })
-		if i > required && !fits() {
-			clearColumn(t, i)
-		}
-	}
-	t.Fit(required)
-	return keptAll
+	return doc.Useful
 }
 
 func (l *variantList) hasLimits() bool { return l.Columns[len(l.Columns)-1].Key == limitKey }
@@ -157,15 +155,6 @@ func hasIntervals(result analysis.Result) bool {
 
 // deltaHeading heads a column of changes that are followed by their intervals.
 const deltaHeading = "vs baseline [" + phrase.CILabel + "]"
-
-// clearColumn removes the values of a column, so that [doc.Table.Fit] drops it.
-func clearColumn(t *doc.Table, i int) {
-	for _, row := range t.Rows {
-		if !doc.IsSubheading(row) {
-			row[i] = doc.Missing
-		}
-	}
-}
 
 // plainCells returns the row's conditions, name and values. The first value and the change are
 // followed by their ranges.

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/texttest"
 )
 
 // newRun returns a run with one trial for each value of clients, in which each client has the given
@@ -47,6 +48,7 @@ func text(t *testing.T, a, b Side) string {
 	t.Helper()
 	d, err := Digest(a, b)
 	require.NoError(t, err)
+	texttest.CheckNarrow(t, d)
 	return d.Text()
 }
 

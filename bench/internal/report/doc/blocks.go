@@ -146,9 +146,6 @@ func (p Properties) isEmpty(Detail) bool { return len(p.Items) == 0 }
 type Command struct {
 	Purpose string
 	Line    string
-	// BreakAfter is a prefix of Line that ends with a whole word. If the command is too wide for the
-	// terminal, the rest moves to a continuation line.
-	BreakAfter string
 }
 
 // Commands is a list of commands that work when pasted.

@@ -146,13 +146,11 @@ func (m *markdown) code(text string) {
 // table appends a table without the columns that have no values.
 func (m *markdown) table(t Table, level int) {
 	m.heading(level, t.Title)
-	var keep []int
 	var alignments []string
 	for i, c := range t.Columns {
 		if !t.hasValues(i) {
 			continue
 		}
-		keep = append(keep, i)
 		alignment := "---"
 		if c.Numeric {
 			alignment = "--:"
@@ -160,10 +158,10 @@ func (m *markdown) table(t Table, level int) {
 		alignments = append(alignments, alignment)
 	}
 
-	if len(keep) > 0 {
+	if len(alignments) > 0 {
 		formatRow := func(cells []string) string { return "| " + strings.Join(cells, " | ") + " |" }
 		escapeRow := func(row []string) []string {
-			cells := pick(row, keep)
+			cells := pick(row, t.hasValues)
 			for i, cell := range cells {
 				cells[i] = EscapeMarkdown(cell)
 			}
@@ -174,7 +172,9 @@ func (m *markdown) table(t Table, level int) {
 			if !IsSubheading(row) {
 				lines = append(lines, formatRow(escapeRow(row)))
 			} else if subheading := strings.TrimSpace(EscapeMarkdown(row[0])); subheading != "" {
-				lines = append(lines, formatRow(append([]string{"**" + subheading + "**"}, make([]string, len(keep)-1)...)))
+				cells := make([]string, len(alignments))
+				cells[0] = "**" + subheading + "**"
+				lines = append(lines, formatRow(cells))
 			}
 		}
 		m.add(lines...)

@@ -33,7 +33,21 @@ type Column struct {
 	Stacked []string
 	// Hint explains the heading of an [ExpandableTable] in a tooltip.
 	Hint string
+	// Priority says whether a terminal may drop the column.
+	Priority Priority
 }
+
+// Priority orders the columns that a terminal drops if a table is too wide. Bars go first, and then
+// the columns of the lowest priority, from the right. The other formats show all columns.
+type Priority int
+
+// The priorities. The zero Priority is Essential.
+const (
+	Redundant Priority = iota - 3 // another column says much the same
+	Minor                         // background
+	Useful                        // helps to explain the result
+	Essential                     // never dropped
+)
 
 // ColumnGroup is a heading above several columns. It extends to the next group.
 type ColumnGroup struct {
@@ -81,64 +95,16 @@ func (t Table) hasValues(column int) bool {
 	})
 }
 
-// maxReservedWidth is the most that a last column of text takes from the columns before it.
-const maxReservedWidth = 42
+// DropEmptyColumns removes the columns that have no values.
+func (t *Table) DropEmptyColumns() { *t = t.keep(t.hasValues) }
 
-// Fit removes the columns that have no values, and those that don't fit into the terminal. The
-// columns with an index below required are never dropped for their width. Nor is a last column of
-// text, which can wrap. Fit reports whether it has kept all columns that have values.
-func (t *Table) Fit(required int) (keptAll bool) {
-	keptAll = true
-	var keep []int
-	total := len(indent)
-	widths := t.widths()
-	last := len(widths) - 1
-	endsWithText := last >= required && !t.Columns[last].Numeric
-	if endsWithText {
-		total += columnGap + min(widths[last], maxReservedWidth)
-	}
-	for i, width := range widths {
-		fits := i < required || i == last && endsWithText || total+columnGap+width <= TextWidth
-		switch {
-		case !t.hasValues(i):
-		case fits:
-			keep = append(keep, i)
-			total += columnGap + width
-		default:
-			keptAll = false
+// SetPriority sets the priority of the columns that have one of the headings.
+func (t *Table) SetPriority(p Priority, headings ...string) {
+	for i, c := range t.Columns {
+		if slices.Contains(headings, c.Heading) {
+			t.Columns[i].Priority = p
 		}
 	}
-	t.Columns = pick(t.Columns, keep)
-	for i, row := range t.Rows {
-		if !IsSubheading(row) {
-			t.Rows[i] = pick(row, keep)
-		}
-	}
-	return keptAll
-}
-
-// minWrappedWidth is the width that a last column of text needs to stay readable when it wraps.
-const minWrappedWidth = 32
-
-// FitsTerminal reports whether the terminal has room for all columns.
-func (t Table) FitsTerminal() bool {
-	total := len(indent)
-	for i, width := range t.widths() {
-		if i == len(t.Columns)-1 && !t.Columns[i].Numeric {
-			width = min(width, minWrappedWidth)
-		}
-		total += columnGap + width
-	}
-	return total <= TextWidth
-}
-
-// pick returns the elements at the given indexes.
-func pick[T any](elements []T, indexes []int) []T {
-	var picked []T
-	for _, i := range indexes {
-		picked = append(picked, elements[i])
-	}
-	return picked
 }
 
 // barBlocks are the characters of a [Bar], from one eighth of a character's width to all of it.

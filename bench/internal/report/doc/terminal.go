@@ -4,15 +4,20 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"raftlab/internal/printable"
+	"raftlab/internal/wrap"
 )
 
-// TextWidth is the number of characters at which the terminal's text wraps.
-const TextWidth = 100
+// Widths of the terminal's text, in characters.
+const (
+	// TextWidth is the most that prose takes. Tables keep to it if the output is not a terminal.
+	TextWidth = 100
+	// MinTextWidth is the width of the narrowest terminal that the layout follows.
+	MinTextWidth = 80
+)
 
 const (
 	// indent is one level of indentation.
@@ -30,28 +35,35 @@ const conclusionMark = "=>"
 
 var terminalMarks = map[Severity]string{Passed: "✓", Warning: "!", Alert: "!!"}
 
-// WriteText writes the brief form of the document for a terminal. It replaces control characters,
-// and fails only if w does.
+// WriteText writes the brief form of the document as text, which fits w if that is a terminal. It
+// replaces control characters, and fails only if w does.
 func (d Document) WriteText(w io.Writer) error {
-	_, err := io.WriteString(w, d.Text())
+	_, err := io.WriteString(w, d.TextFor(wrap.Width(w)))
 	return err
 }
 
-// Text returns what [Document.WriteText] writes.
-func (d Document) Text() string {
+// Text returns what [Document.WriteText] writes to a file or a pipe, where each command and each
+// heading stays on one line.
+func (d Document) Text() string { return d.TextFor(0) }
+
+// TextFor returns what [Document.WriteText] writes to an output of the given [wrap.Width].
+func (d Document) TextFor(width int) string {
 	t := terminal{compact: d.Compact, margin: indent}
+	if width > 0 {
+		t.width = max(width, MinTextWidth)
+	}
 	if d.Compact {
 		t.margin = ""
 	}
 	for _, b := range shown(d.Preface, Brief) {
 		if p, ok := b.(Paragraph); ok {
-			t.line(printable.Line(p.Text))
+			t.heading(p.Text)
 		} else {
 			t.block(b)
 		}
 	}
 	if d.Title != "" {
-		t.line(printable.Line(d.Title))
+		t.heading(d.Title)
 	}
 	t.blocks(d.Intro)
 	for _, s := range d.Sections {
@@ -66,10 +78,13 @@ func (d Document) Text() string {
 type terminal struct {
 	out     strings.Builder
 	compact bool
+	width   int    // 0 if the output is not a terminal
 	margin  string // precedes marks and commands; all other text is indented once more
 }
 
 func (t *terminal) line(text string) { t.out.WriteString(text + "\n") }
+
+func (t *terminal) heading(text string) { t.line(wrap.Lines(printable.Line(text), t.width)) }
 
 // separate writes the blank line before a section.
 func (t *terminal) separate(s Section) {
@@ -91,7 +106,7 @@ func (t *terminal) topSection(s Section) {
 	case title != "" && s.Subtitle != "":
 		t.wrap(title+"   ", s.Subtitle)
 	case title != "":
-		t.line(title)
+		t.heading(title)
 	}
 	t.blocks(blocks)
 }
@@ -167,27 +182,10 @@ func (t *terminal) paragraph(mark, text string) {
 	}
 }
 
-// wrap writes text after a prefix, and wraps it at TextWidth. Continuation lines are indented by the
-// width of the prefix.
+// wrap writes prose after a prefix. Continuation lines are indented by the width of the prefix.
 func (t *terminal) wrap(prefix, text string) {
-	line := prefix
-	for i, word := range unbreakable.FindAllString(printable.Line(text), -1) {
-		switch {
-		case i == 0:
-			line += word
-		case width(line)+1+width(word) <= TextWidth:
-			line += " " + word
-		default:
-			t.line(line)
-			line = spaces(width(prefix)) + word
-		}
-	}
-	t.line(strings.TrimRight(line, " "))
+	t.line(wrap.Text(prefix, printable.Line(text), min(cmp.Or(t.width, TextWidth), TextWidth)))
 }
-
-// unbreakable matches the units that line wrapping keeps together: an interval such as
-// [-88%, -85%], a number with its unit, or else a word.
-var unbreakable = regexp.MustCompile(`\[[^\[\]]{1,24}\]\S*|\S*\d (?:[nµm]?s|ops/s|MB/s|[KMG]iB)\b\S*|\S+`)
 
 func (t *terminal) commands(list Commands) {
 	t.paragraph("", list.Title)
@@ -200,23 +198,23 @@ func (t *terminal) commands(list Commands) {
 	}
 	for _, c := range list.Items {
 		label := fmt.Sprintf("%s%-*s  ", t.margin, labelWidth, printable.Line(c.Purpose))
-		rest, canBreak := strings.CutPrefix(c.Line, c.BreakAfter+" ")
-		if c.BreakAfter != "" && canBreak && width(label+c.Line) > TextWidth {
-			t.line(label + printable.Line(c.BreakAfter) + ` \`)
-			t.line(t.margin + indent + printable.Line(rest))
-		} else {
-			t.line(label + printable.Line(c.Line))
-		}
+		t.line(wrap.Command(label, t.margin+indent, printable.Line(c.Line), t.width))
 	}
 }
 
 func (t *terminal) table(table Table) {
 	t.paragraph("", table.Title)
 	if len(table.Rows) > 0 {
-		widths := table.widths()
-		t.columnGroups(table.Groups, widths)
-		for _, row := range append(table.headingRows(), table.Rows...) {
-			t.row(row, table.Columns, widths)
+		room := cmp.Or(t.width, TextWidth) - len(t.margin)
+		for i, part := range table.fit(room) {
+			if i > 0 {
+				t.line("")
+			}
+			widths := part.wrappedWidths(room)
+			t.columnGroups(part.Groups, widths)
+			for _, row := range append(part.headingRows(), part.Rows...) {
+				t.row(row, part.Columns, widths)
+			}
 		}
 	}
 	for _, note := range table.Notes {
@@ -240,28 +238,42 @@ func (t *terminal) columnGroups(groups []ColumnGroup, widths []int) {
 	t.line(line.String())
 }
 
-// row writes one aligned row. If the last column holds text, it wraps within that column.
+// row writes one aligned row. Text wraps within its column. After a word that is too long for that,
+// the row continues on the next line.
 func (t *terminal) row(cells []string, columns []Column, widths []int) {
 	gap := spaces(columnGap)
 	if IsSubheading(cells) {
-		t.line(t.margin + gap + printable.Line(cells[0]))
+		t.heading(t.margin + gap + cells[0])
 		return
 	}
-	var line strings.Builder
-	line.WriteString(t.margin)
+	var lines []string
+	top := 0 // the line on which the next cell starts
 	for i, cell := range cells {
-		padding := spaces(widths[i] - width(cell))
-		switch {
-		case columns[i].Numeric:
-			line.WriteString(gap + padding + printable.Line(cell))
-		case i < len(cells)-1:
-			line.WriteString(gap + printable.Line(cell) + padding)
-		default:
-			t.wrap(line.String()+gap, cell)
-			return
+		cell = printable.Line(cell)
+		if i < len(cells)-1 { // the indentation tells the rest of a name from the next row
+			cell = wrap.Lines(cell, widths[i])
+		} else if width(cell) > widths[i] {
+			cell = wrap.Text("", cell, widths[i])
+		}
+		j := top
+		for part := range strings.SplitSeq(cell, "\n") {
+			if j == len(lines) {
+				lines = append(lines, "")
+			}
+			start := span(widths[:i]) + columnGap
+			if columns[i].Numeric {
+				start += widths[i] - width(part)
+			}
+			lines[j] += spaces(max(0, start-width(lines[j]))) + part
+			j++
+			if width(part) > widths[i] {
+				top = j
+			}
 		}
 	}
-	t.line(strings.TrimRight(line.String(), " "))
+	for _, line := range lines {
+		t.line(strings.TrimRight(t.margin+line, " "))
+	}
 }
 
 // headingRows returns the headings as the terminal shows them, aligned at the bottom.

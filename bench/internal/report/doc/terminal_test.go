@@ -1,6 +1,7 @@
 package doc
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,7 +21,8 @@ func TestWrapping(t *testing.T) {
 
 func TestLongCommandContinues(t *testing.T) {
 	command := func(path string) string {
-		return text(Commands{Items: []Command{{Purpose: "Open", Line: "go tool " + path, BreakAfter: "go tool"}}})
+		open := Commands{Items: []Command{{Purpose: "Open", Line: "go tool " + path}}}
+		return Document{Intro: []Block{open}}.TextFor(TextWidth)
 	}
 	path := strings.Repeat("x", TextWidth-len("  Open  go tool "))
 	assert.Equal(t, "  Open  go tool "+path+"\n", command(path))
@@ -45,20 +47,40 @@ func TestCompactLayout(t *testing.T) {
 }
 
 func TestFit(t *testing.T) {
-	wide := strings.Repeat("x", TextWidth/2)
-	fit := func(required int, last Column) []string {
-		table := Table{
-			Columns: append(NumberColumns("first", "empty", "second", "narrow"), last),
-			Rows:    [][]string{{wide + wide}, {wide, Missing, wide, "1", wide}},
-		}
-		table.Fit(required)
-		assert.Len(t, table.Rows[1], len(table.Columns))
-		return table.Headings()
+	table := Table{
+		Columns: slices.Concat(TextColumns("name"), NumberColumns("rate", "bar", "p50", "CPU", "p99")),
+		Rows: [][]string{
+			{"heading"},
+			{"a name that is long enough to wrap", "1000", Bar(1, 1, 12), "1 ms", "2 ms", "3 ms"},
+		},
 	}
-	number := Column{Heading: "number", Numeric: true}
-	assert.Equal(t, []string{"first", "narrow"}, fit(1, number))
-	assert.Equal(t, []string{"first", "second"}, fit(3, number))
-	assert.Equal(t, []string{"first", "text"}, fit(1, Column{Heading: "text"}), "text wraps, and has priority")
+	table.SetPriority(Minor, "p50")
+	table.SetPriority(Useful, "CPU")
+	for room, want := range map[int]string{
+		74: "name rate bar p50 CPU p99",
+		70: "name rate bar p50 CPU p99",
+		69: "name rate p50 CPU p99",
+		59: "name rate CPU p99",
+		53: "name rate p99",
+		34: "name rate p99",
+		33: "name rate; name p99",
+	} {
+		var headings []string
+		for _, part := range table.fit(room) {
+			headings = append(headings, strings.Join(part.Headings(), " "))
+			assert.LessOrEqual(t, span(part.wrappedWidths(room)), room)
+		}
+		assert.Equal(t, want, strings.Join(headings, "; "), "in %d characters", room)
+	}
+	assert.Equal(t, Bar(1, 1, 12), table.Rows[1][2], "the table itself is unchanged")
+}
+
+func TestNamesWrapInNarrowTerminal(t *testing.T) {
+	word := strings.Repeat("x", 36)
+	table := Table{Columns: append(TextColumns(""), NumberColumns("p99")...)}
+	table.AddRow(word+" "+word, "1 ms")
+	want := spaces(77) + "p99\n    " + word + spaces(36) + "1 ms\n      " + word + "\n"
+	assert.Equal(t, want, Document{Intro: []Block{table}}.TextFor(80))
 }
 
 func TestBar(t *testing.T) {

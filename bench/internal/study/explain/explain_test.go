@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/bench/internal/testsupport/texttest"
 )
 
 // system is a fake cluster under a load.
@@ -84,7 +85,9 @@ func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
 	comparison := &labtest.Lab{Complete: s.complete}
 	comparison.Run(t, runner)
 	assert.NotEqual(t, screening.Batches[0].Seed, comparison.Batches[0].Seed)
-	return all.NewReport(t.TempDir(), runner.Run), screening.Jobs()
+	r := all.NewReport(t.TempDir(), runner.Run)
+	texttest.CheckNarrow(t, report.Digest(r))
+	return r, screening.Jobs()
 }
 
 func TestConclusions(t *testing.T) {

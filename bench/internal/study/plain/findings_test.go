@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/texttest"
 )
 
 // newLoad returns a plain load of one trial of 5 s, which has no stages.
@@ -33,6 +34,7 @@ func digest(t *testing.T, run *results.Run) string {
 	all.Analyze(r)
 	var out strings.Builder
 	require.NoError(t, report.Digest(r).WriteText(&out))
+	texttest.CheckNarrow(t, report.Digest(r))
 	return strings.Join(strings.Fields(out.String()), " ")
 }
 

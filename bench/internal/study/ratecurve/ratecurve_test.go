@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/study/ratecurve"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/texttest"
 )
 
 // twoCurves has rates out of order, two overloaded points and one that failed.
@@ -82,6 +83,7 @@ func TestOutput(t *testing.T) {
 	r := twoCurves()
 	var out strings.Builder
 	require.NoError(t, report.Digest(r).WriteText(&out))
+	texttest.CheckNarrow(t, report.Digest(r))
 	require.NoError(t, report.WriteCSV(&out, []*report.Report{r}))
 	golden.Check(t, "testdata/curves.txt", out.String())
 }
