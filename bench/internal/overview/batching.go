@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -31,29 +32,28 @@ func pointlessBatching(m *experiment.Matrix) string {
 func presentBatching(r *report.Report) finding {
 	const cpu = results.MetricLeaderCPU
 	f := finding{
-		setup: "The leader proposes each put alone (none), or all that are queued (greedy). It can also wait for more, " +
-			"either for a fixed time (linger) or if that saves an fsync (adaptive). The experiment " +
-			`"batching" also compares them on disks.`,
+		setup: "The leader proposes each put alone (none), proposes all queued puts together (greedy), waits a " +
+			"fixed time for more puts (linger), or waits only when that saves an fsync (adaptive).",
 	}
+	tables := doc.Section{Attached: true}
 	for _, c := range comparisonsOf(r) {
 		load := phrase.Clients(c.baseline.Variant.Config["clients"])
 		if len(r.Summary.Results) > 1 {
 			load = r.Heading(c.result)
-			f.table.AddRow(load)
 		}
-		t := c.table("strategy", nameWithDefault, "ops/s", tableColumn{heading: "CPU per put", metric: cpu})
-		f.table.Columns = t.Columns
-		f.table.Rows = append(f.table.Rows, t.Rows...)
+		t := c.table("with "+load, nameWithDefault, "ops/s", c.latency(), tableColumn{heading: "CPU per put", metric: cpu})
+		tables.Blocks = append(tables.Blocks, t)
 		f.advice = phrase.Join(" ", f.advice, "With "+load+": "+c.advice())
 		if f.chart == nil {
 			f.chart = c.bars("throughput with "+load+" (ops/s)", nameWithDefault)
 		}
 		none := c.with("batching", "none")
 		if c.avoidsAll(none) && none[0].Metrics[cpu].Center > c.baseline.Metrics[cpu].Center {
-			f.reason = fmt.Sprintf("Without batching, each put from %s cost the leader %s of CPU time instead of %s.",
-				load, value(none[0], cpu), value(c.baseline, cpu))
+			f.reason = fmt.Sprintf("Batching cut the leader's CPU time per put from %s to %s with %s.",
+				value(none[0], cpu), value(c.baseline, cpu), load)
 		}
 	}
+	f.table = tables
 	return f
 }
 
@@ -74,20 +74,22 @@ func pointlessAppendSizes(m *experiment.Matrix) string {
 // presentAppendSizes compares limits on the entries per append with the default.
 func presentAppendSizes(c comparison) finding {
 	f := finding{
-		setup: "An append is the message that carries log entries to a follower. Except in the default, each put is " +
-			"one entry, append-size limits the entries, and one append is in flight (packing=entry inflight-messages=1).",
-		table: c.table("appends", describeAppends, "ops/s",
+		setup: "An append carries log entries to a follower. The default sends large appends without waiting for " +
+			"responses. The other rows send one small append at a time (inflight-messages=1), with one put per entry " +
+			"(packing=entry).",
+		table: c.table("appends", describeAppends, "ops/s", c.latency(),
 			tableColumn{heading: "writes per fsync", metric: results.MetricWritesPerFsync}),
 		chart:  c.bars("throughput (ops/s)", describeAppends),
 		advice: c.advice(),
+		aside: "Not measured here: on a slow disk, batching=adaptive raises throughput if clients send their next " +
+			`writes together, but can otherwise raise p99 by half. See "raftbench run batching".`,
 	}
 	// The variants are in ascending order, so larger appends win if those to avoid come first.
 	n := slices.IndexFunc(c.variants, func(v *analysis.VariantSummary) bool { return !c.avoids(v) })
 	if n > 0 && c.recommendsDefault() && !slices.ContainsFunc(c.variants[n:], c.avoids) {
-		f.advice = fmt.Sprintf("Keep the default's large, pipelined appends: with one append in flight, %s per append "+
-			"cannot keep up with %s.",
+		f.advice = fmt.Sprintf("Keep the default's large, pipelined appends. Sent one at a time, appends of %s "+
+			"cannot keep up with %s, because each append waits for an fsync.",
 			describeAppends(c.variants[n-1]), phrase.Clients(c.baseline.Variant.Config["clients"]))
-		f.reason = "Each such append waits for one fsync, so throughput grows with the entries in it."
 	}
 	return f
 }

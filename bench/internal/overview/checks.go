@@ -44,7 +44,7 @@ func partChecks(r *report.Report, shown map[string]bool) doc.Section {
 	)
 }
 
-// briefChecks ends the brief form with what concerns all parts, and says where to find more.
+// briefChecks has what concerns all parts, and says where to find more.
 func briefChecks(o *Overview) doc.Section {
 	return doc.Section{ID: report.ChecksID, Blocks: []doc.Block{
 		doc.Note{Severity: doc.Warning, Items: missingParts(o)},

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -46,7 +47,7 @@ func TestSpeedDoesNotChangeOutcomesAtTheLimit(t *testing.T) {
 	assert.Empty(t, harmless)
 }
 
-// Noise in any number of parts gets the last line, whose command repeats them with the user's settings.
+// Noise in any number of parts gets one line, whose command repeats them with the user's settings.
 func TestNoiseGetsOneLine(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID, ChunkSizeID)
 	for _, r := range o.Reports() {
@@ -62,7 +63,7 @@ func TestNoiseGetsOneLine(t *testing.T) {
 	const command = "bin/raftbench run throughput --tls on --repetitions 24; " +
 		"bin/raftbench run chunk-size-short --repetitions 12 --tls on --duration 3s"
 	const line = `Noise may affect "Throughput and latency" and "Chunk size". To measure again:  ` + command
-	assert.Equal(t, quiet+line+"\n", o.Digest().Text())
+	assert.Equal(t, strings.Replace(quiet, "\nSummary", line+"\n\nSummary", 1), o.Digest().Text())
 
 	page := renderPage(t, o)
 	assert.Contains(t, page, "the machine was busy")

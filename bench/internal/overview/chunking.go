@@ -115,8 +115,8 @@ func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
 	for _, other := range report.WorkingVariants(r) {
 		config := other.Variant.Config
 		if config["chunking"] == v.Variant.Config["chunking"] && config["value-size"] == v.Variant.Config["value-size"] {
-			return "Without chunking, small values added up to appends above the limit, unless append-size was " +
-				config["append-size"] + "."
+			return "Without chunking, even small values stall replication once an append exceeds the limit. Setting " +
+				phrase.Setting("append-size", config["append-size"]) + " prevented that."
 		}
 	}
 	return ""

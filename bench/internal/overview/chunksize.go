@@ -48,7 +48,7 @@ func presentChunkSizes(c comparison) finding {
 	cpu := tableColumn{heading: "CPU per put", metric: results.MetricLeaderCPU}
 	return finding{
 		setup:  "The leader sends a large append in chunks, each of which is one gRPC message.",
-		table:  c.table("size", nameWithDefault, "MB/s", cpu),
+		table:  c.table("size", nameWithDefault, "MB/s", c.latency(), cpu),
 		chart:  chunkSizeChart(c),
 		advice: c.advice(),
 		reason: describeCliff(c),
@@ -93,6 +93,6 @@ func describeCliff(c comparison) string {
 	if !isDip || v.Variant.Config["codec"] != "proto" {
 		return ""
 	}
-	return "Small chunks cost the leader more CPU time per put. So do those of 64KiB, because grpc-go's buffer pool " +
-		"clears 1MiB for every message above 32KiB."
+	return "Chunks of 64KiB are slow with codec=proto (stock grpc-go), because grpc-go's buffer pool zeroes 1MiB " +
+		"for each of them."
 }

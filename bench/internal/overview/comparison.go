@@ -93,6 +93,16 @@ func (c comparison) advice() string {
 // tableColumn is a metric under a heading.
 type tableColumn struct{ heading, metric string }
 
+// latency returns the column of the p99, or that of the p50 if any variant has too few samples for a p99.
+func (c comparison) latency() tableColumn {
+	for _, v := range c.variants {
+		if p99 := v.Metrics[results.MetricP99]; p99.Center == 0 || !v.Supports(results.MetricP99, p99) {
+			return tableColumn{heading: "p50", metric: results.MetricP50}
+		}
+	}
+	return tableColumn{heading: "p99", metric: results.MetricP99}
+}
+
 // table has a row for each variant, with its primary metric, a bar, its change, and some further metrics.
 func (c comparison) table(
 	subject string, label func(*analysis.VariantSummary) string, primary string, others ...tableColumn,

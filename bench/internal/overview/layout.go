@@ -43,10 +43,10 @@ func (o *Overview) Page() doc.Document {
 }
 
 // Digest returns the overview as a document for the terminal or Markdown: its [Overview.Progress], the
-// checks that cover all parts, and the paths of the report and the profile.
+// checks that cover all parts, the paths of the report and the profile, and the summary.
 func (o *Overview) Digest() doc.Document {
 	d := o.Progress()
-	d.Sections = append(d.Sections, briefChecks(o))
+	d.Sections = append(d.Sections, briefChecks(o), summarySection(o))
 	return d
 }
 
@@ -63,7 +63,7 @@ func (o *Overview) Progress() doc.Document {
 	return d
 }
 
-// resultSection leads the page with large numbers, whatever limits them, and the charts.
+// resultSection leads the page with large numbers, whatever limits them, the summary, and the charts.
 func resultSection(o *Overview) doc.Section {
 	var blocks []doc.Block
 	for _, r := range o.Reports() {
@@ -72,6 +72,7 @@ func resultSection(o *Overview) doc.Section {
 	caveats := report.Caveats(len(warnings(o.Reports(), true)))
 	blocks = append(blocks, leadingStats(o))
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
+	blocks = append(blocks, summarySection(o))
 	blocks = append(blocks, leadingCharts(o)...)
 	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }

@@ -32,9 +32,9 @@ func presentLimits(c comparison) finding {
 		return describeTransport(&v.Variant) + ", " + v.Variant.Config[limitSetting]
 	}
 	f := finding{
-		setup: "chunk-size is as large as the limit. A stream is the default, and one RPC per chunk is " +
-			"peer-transport=unary.",
-		table:  c.table("transport, "+limitSetting, label, "MB/s"),
+		setup: "Each chunk is as large as the limit allows. The leader sends the chunks on a stream (the default), " +
+			"or makes one RPC per chunk (peer-transport=unary).",
+		table:  c.table("transport, "+limitSetting, label, "MB/s", c.latency()),
 		chart:  limitsChart(c),
 		advice: c.advice(),
 	}
@@ -44,7 +44,8 @@ func presentLimits(c comparison) finding {
 		}
 		f.advice = "Send the chunks on a stream, and keep gRPC's default limit of " +
 			c.baseline.Variant.Config[limitSetting] + "."
-		f.reason = fmt.Sprintf("A stream carried %s. One RPC per chunk waits a round trip for each, and carried %s.",
+		f.reason = fmt.Sprintf(
+			"A stream carried %s. Unary RPCs wait a round trip after each chunk, and carried only %s.",
 			describe(streams[0]), describe(rpcs[len(rpcs)-1]))
 	}
 	return f
@@ -79,6 +80,14 @@ func limitsChart(c comparison) *chart.Chart {
 	plot.X.Title = limitSetting
 	plot.AddSeries(lines...)
 	return plot
+}
+
+// nameLimit names a variant in a sentence.
+func nameLimit(v *results.Variant) string {
+	if v.LeaderSetting("peer-transport") == "unary" {
+		return "one RPC per " + v.Config[limitSetting]
+	}
+	return v.Config[limitSetting] + " on a stream"
 }
 
 // describeTransport says how a variant sends its chunks.

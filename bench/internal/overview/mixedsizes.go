@@ -23,6 +23,11 @@ func pointlessMixedSizes(m *experiment.Matrix) string {
 	return keepsOwnLoad(m, "mixed-sizes", conditions...)
 }
 
+// nameChunking names a variant in a sentence. What pacing gains depends on the size of its chunks.
+func nameChunking(v *results.Variant) string {
+	return phrase.Settings(v.Config, []string{"chunking", "chunk-size"})
+}
+
 // presentMixedSizes puts the tail latency of small puts beside the latency of the large ones.
 func presentMixedSizes(c comparison) finding {
 	large := tableColumn{heading: "large puts, p50", metric: results.CostToLarge("small-" + results.MetricP99)}
@@ -31,7 +36,7 @@ func presentMixedSizes(c comparison) finding {
 		c.avoids(c.baseline) {
 		f.advice = "If small and large puts share a slow link, use chunking=paced with " +
 			phrase.Setting("chunk-size", paced[0].Variant.Config["chunk-size"]) + "."
-		f.reason = "It proposes a large value a few chunks at a time, so small puts can commit in between."
+		f.reason = "The leader then proposes a large value a few chunks at a time, so small puts can commit in between."
 	}
 	return f
 }

@@ -222,7 +222,7 @@ func TestAdviceFollowsTheRun(t *testing.T) {
 		run           *results.Run
 		want, wantNot string
 	}{
-		{part: BatchingID, run: simulateBatching(t, nil), want: "Use ", wantNot: "Without batching"},
+		{part: BatchingID, run: simulateBatching(t, nil), want: "Use ", wantNot: "Batching cut"},
 		{
 			part: BatchingID, run: simulateBatching(t, map[string]float64{"none": 6e3, "linger": 15e3}),
 			want: "With 64 clients: Use batching=linger linger=1ms; avoid batching=none", wantNot: "the default",
@@ -294,7 +294,7 @@ func TestNamesAppendSizeThatAvoidsStall(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkingID).Runs[ChunkingID]
 	table := chunkingTable(r)
 	assert.Equal(t, []string{"none, append-size=32KiB", "works", "rejects values above 63.7 KiB"}, table.Rows[1])
-	assert.Contains(t, presentChunking(r).reason, "unless append-size was 32KiB")
+	assert.Contains(t, presentChunking(r).reason, "append-size=32KiB prevented")
 
 	r.Run = runtest.FailVariant(r.Run, "v02", "node 1 has exited")
 	all.Analyze(r)
@@ -397,9 +397,9 @@ func renderPage(t *testing.T, o *Overview) string {
 	return b.String()
 }
 
-func assertFitsOnTwoScreens(t *testing.T, text string) {
+func assertIsBrief(t *testing.T, text string) {
 	t.Helper()
-	assert.LessOrEqual(t, strings.Count(text, "\n"), 130, text)
+	assert.LessOrEqual(t, strings.Count(text, "\n"), 145, text)
 	for line := range strings.SplitSeq(text, "\n") {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
 	}
@@ -414,7 +414,7 @@ func TestDigest(t *testing.T) {
 
 	require.NoError(t, results.LinkLatest(o.Dir))
 	text := o.Digest().Text()
-	assertFitsOnTwoScreens(t, text)
+	assertIsBrief(t, text)
 	golden.Check(t, path+".txt", text)
 	var markdown strings.Builder
 	require.NoError(t, o.Digest().WriteMarkdown(&markdown))
@@ -430,7 +430,7 @@ func TestPage(t *testing.T) {
 		" ms</dd><dd>put, 8 clients, WAL, 1 ms RTT",
 		"k <small>ops/s</small></dd><dd>put, 256 clients, in-memory log",
 		"Batching (in real time)", "avoid batching=none",
-		"Batching on a slow disk (simulated)", "in flight, 64 entries per append", "up to 16MiB (default)",
+		"Append size on a slow disk (simulated)", "appends of 64 entries", "up to 16MiB (default)",
 		"Message-size limit (simulated)", "Send the chunks on a stream",
 		"Chunk size (in real time)", "avoid 4KiB and 64KiB", ">default<",
 		"Latency: put, 8 clients, WAL, 1 ms RTT",
@@ -466,7 +466,7 @@ func TestWithManyWarnings(t *testing.T) {
 	}
 
 	text := o.Digest().Text()
-	assertFitsOnTwoScreens(t, text)
+	assertIsBrief(t, text)
 	shown := strings.Count(text, "! problem")
 	assert.Positive(t, shown)
 	assert.Contains(t, text, fmt.Sprintf("! The HTML report has %d more warnings", 30-shown))

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 )
 
 // The IDs of the parts that other code refers to.
@@ -37,14 +38,19 @@ type Part struct {
 	present func(*report.Report) finding // nil for the first part, which has several sections and no advice
 	// showsMessages adds a sequence diagram to the page. It suits the parts that a link or a disk limits.
 	showsMessages bool
+
+	topic string                        // labels the part's line in the summary; empty if it has none
+	scope string                        // says where the choice in that line applies, if not everywhere
+	name  func(*results.Variant) string // names a variant in that line; nil for its compared settings
 }
 
 // finding is what a part shows of its run. Any field may be empty.
 type finding struct {
 	setup  string // explains the variants
-	table  doc.Table
+	table  doc.Block
 	advice string // what to use and to avoid
 	reason string
+	aside  string       // related advice that does not come from the run
 	chart  *chart.Chart // gets its wording from the other fields
 }
 
@@ -55,11 +61,12 @@ var Parts = []Part{
 		ID: BatchingID, Experiment: "batching-short", Pointless: pointlessBatching,
 		RecordedTime: 33 * time.Second,
 		title:        "Batching", present: presentBatching,
+		topic: "Batching",
 	},
 	{
 		ID: AppendSizeID, Experiment: "append-size-short", Pointless: pointlessAppendSizes,
 		RecordedTime: 43 * time.Second,
-		title:        "Batching on a slow disk", present: comparing(presentAppendSizes), showsMessages: true,
+		title:        "Append size on a slow disk", present: comparing(presentAppendSizes), showsMessages: true,
 	},
 	{
 		ID: ChunkingID, Experiment: "chunking-short", Pointless: pointlessChunking,
@@ -70,16 +77,19 @@ var Parts = []Part{
 		ID: MessageLimitID, Experiment: "message-limit-short", Pointless: pointlessLimits,
 		RecordedTime: 48 * time.Second,
 		title:        "Message-size limit", present: comparing(presentLimits), showsMessages: true,
+		topic: "Size limit", name: nameLimit,
 	},
 	{
 		ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes,
 		RecordedTime: 45 * time.Second,
 		title:        "Chunk size", present: comparing(presentChunkSizes),
+		topic: "Chunk size",
 	},
 	{
 		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,
 		RecordedTime: 12 * time.Second,
 		title:        "Mixed value sizes", present: comparing(presentMixedSizes), showsMessages: true,
+		topic: "Mixed sizes", scope: "on a slow link", name: nameChunking,
 	},
 }
 
@@ -97,6 +107,7 @@ func (p Part) sections(r *report.Report) []doc.Section {
 	if conclusion := phrase.Join(" ", f.advice, f.reason); conclusion != "" {
 		blocks = append(blocks, doc.Conclusions{{Text: conclusion}})
 	}
+	blocks = append(blocks, doc.Paragraph{Text: f.aside, Tone: doc.Soft})
 	if p.showsMessages {
 		for _, diagram := range report.SequenceDiagrams(r) {
 			blocks = append(blocks, doc.InFull(doc.Charts{diagram}))

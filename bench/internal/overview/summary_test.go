@@ -1,0 +1,68 @@
+package overview
+
+import (
+	"html"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+func TestSummaryFollowsTheAdvice(t *testing.T) {
+	batching := func(strategy string, opsPerS float64) *results.Run {
+		return simulateBatching(t, map[string]float64{strategy: opsPerS})
+	}
+	lingerAlwaysWins := simulateBuiltIn(t, "batching-short", nil, func(c map[string]string) float64 {
+		return 10e3 + map[string]float64{"linger": 5e3}[c["batching"]]
+	})
+	sizes := simulateBuiltIn(t, "chunk-size-short", nil, func(map[string]string) float64 { return 50 })
+	lost, interrupted := simulateMixedSizes(t), simulateMixedSizes(t)
+	lost.Trials[0].Violations = []string{"key k1 was lost"}
+	interrupted.Complete = false
+
+	for _, tt := range []struct {
+		part string
+		run  *results.Run
+		want string
+	}{
+		{BatchingID, batching("none", 6e3), `Keep batching=greedy; batching=none lowers throughput by \d+%`},
+		{
+			BatchingID, batching("linger", 15e3),
+			`Keep batching=greedy; batching=linger linger=1ms wins with 64 clients, but lowers throughput by 50% with 2`,
+		},
+		{BatchingID, lingerAlwaysWins, `Use batching=linger linger=1ms; it raises throughput by \d+%`},
+		{BatchingID, batching("adaptive", 15e3), `No clear winner, but batching=adaptive raises .* with 64 clients`},
+		{BatchingID, disturb(batching("none", 6e3), "v03", 1, 0.8), `It may not be the best with 64 clients`},
+		{ChunkSizeID, sizes, `Keep chunk-size=1MiB; no variant is clearly better`},
+		{ChunkSizeID, disturb(sizes, "v02", 1, 0.8), `Chunk size\S* ?Inconclusive: the confidence intervals`},
+		{MixedSizesID, runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"), `No advice: .* failed`},
+		{MixedSizesID, lost, `No advice: the run found a consistency violation`},
+		{MixedSizesID, interrupted, `No advice: the run is incomplete`},
+	} {
+		o := &Overview{
+			Plan: []results.OverviewPart{{Dir: MessageLimitID, Skipped: "it has its own conditions"}},
+			Runs: map[string]*report.Report{tt.part: all.NewReport(tt.part, tt.run)},
+		}
+		_, summary, _ := strings.Cut(o.Digest().Text(), "\nSummary\n")
+		_, page, _ := strings.Cut(html.UnescapeString(renderPage(t, o)), ">Summary<")
+		for _, text := range []string{summary, page} {
+			for _, want := range []string{tt.want, "Skipped with these settings", "Not measured", ownLoadArgs} {
+				assert.Regexp(t, want, strings.Join(strings.Fields(text), " "))
+			}
+		}
+	}
+}
+
+func TestComparisonsShowTheLatencyThatTheSamplesSupport(t *testing.T) {
+	for opsPerS, want := range map[float64]string{1000: "p99", 10: "p50"} {
+		run := simulateBuiltIn(t, "chunk-size-short", nil, func(map[string]string) float64 { return opsPerS })
+		runtest.EditTrials(run, "", func(t *results.Trial) { t.Histograms = nil })
+		c := comparisonsOf(all.NewReport(ChunkSizeID, run))[0]
+		assert.Equal(t, want, c.latency().heading)
+	}
+}
