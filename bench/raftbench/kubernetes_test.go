@@ -142,7 +142,7 @@ func testOperatingGuide(t *testing.T, image string) {
 
 	_, start, _ := strings.Cut(blocks[0].commands, "\n") // skip "make image"
 	beforeApply, afterApply, _ := strings.Cut(start, apply)
-	shell(beforeApply + "sed -i 's/cpu: 500m/cpu: 100m/' raftkv.yaml") // so that five pods fit on a small host
+	shell(beforeApply + "sed -i.bak 's/cpu: 500m/cpu: 100m/' raftkv.yaml") // so that five pods fit on a small host
 	shell("sed 's,image: .*,image: localhost:1/none:1,' raftkv.yaml | kubectl apply -f -")
 	kubectl(t, "wait", "--for=create", "pod/raftkv-3", "--timeout=60s")
 	shell(apply + afterApply)
