@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"fmt"
 	"os"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/internal/testsupport/clustertest"
+	"raftlab/internal/testutil"
 )
 
 // environmentOf returns the environment of a process as the kernel reports it.
@@ -24,9 +24,7 @@ func environmentOf(t *testing.T, pid int) []string {
 }
 
 func TestServersGetAMinimalEnvironment(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("the test reads /proc")
-	}
+	testutil.SkipWithoutProc(t)
 	for _, name := range []string{"ETCD_WAL_DIR", "RAFTKV_ENDPOINTS", "HTTPS_PROXY", "GRPC_GO_LOG_SEVERITY_LEVEL"} {
 		t.Setenv(name, "from-the-shell")
 	}

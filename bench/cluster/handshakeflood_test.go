@@ -42,6 +42,7 @@ import (
 // ops/s sees no errors and new clients can connect. The leader frees the memory afterward.
 func TestHandshakeFlood(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipWithoutProc(t)
 	for _, tls := range []string{cluster.TLSOff, cluster.TLSOn} {
 		t.Run("tls="+tls, func(t *testing.T) { testHandshakeFlood(t, tls) })
 	}

@@ -21,6 +21,7 @@ import (
 // timer.ShortenTimeSlices applies to all threads of this process, including later ones, but not to
 // its child processes.
 func TestShortTimeSlices(t *testing.T) {
+	testutil.SkipWithoutProc(t)
 	baseline := timeSlice(t, 0)
 	if !setTimeSlices(t, 2*baseline) || timeSlice(t, 0) != 2*baseline {
 		t.Skip("this kernel does not support custom time slices")

@@ -190,6 +190,7 @@ measure: {warmup: 50ms, duration: 400ms, repetitions: 2, profile-duration: 0s}
 // processes behind, although some of its nodes are suspended at that moment.
 func TestInterruptedRun(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipWithoutProc(t)
 	file := experimentFile(t, `
 name: long
 fixed: {topology: multi-process, keys: 100}

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // This file holds the checks that end-to-end tests apply to recorded trials. They report the
@@ -86,7 +87,8 @@ func checkJoinEvents(try *attempt, name string, trial *results.Trial, v *results
 	}
 	if planned && trial.Kind == results.TrialMeasured && assert.NotNil(try, trial.CatchUpUsage, name) {
 		assert.EqualValues(try, 4, trial.CatchUpUsage.Node, name)
-		assert.Equal(try, v.Config["topology"] == cluster.MultiProcess, trial.CatchUpUsage.RSSBytes > 0, name)
+		hasRSS := v.Config["topology"] == cluster.MultiProcess && testutil.HasProc()
+		assert.Equal(try, hasRSS, trial.CatchUpUsage.RSSBytes > 0, name)
 		assert.False(try, trial.Processes["node4"].Unavailable, name)
 	}
 }

@@ -78,7 +78,7 @@ func TestUsageErrors(t *testing.T) {
 		// The run directory.
 		{args: "run quick reads --out x", want: "--out x can hold only one experiment, not 2"},
 		{args: "run FILE --out NONEMPTY", want: "is not empty"},
-		{args: "run FILE --out /proc/nothing/here", want: "create run directory"},
+		{args: "run FILE --out /dev/null/run", want: "create run directory"},
 
 		// Metrics and regression gates.
 		{args: "run --max-regression=", want: `--max-regression "" is not a fraction`},

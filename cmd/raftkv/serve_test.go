@@ -234,8 +234,8 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 			"endpoints=a:1,b:1 has no effect on serve: use --join to name the nodes of a cluster",
 		},
 		{
-			"serve --id 1 --addr 127.0.0.1:0 --debug-addr 0.0.0.0:1", 2,
-			`debug-addr=0.0.0.0:1 is reachable from other machines but has no TLS: set tls-cert, tls-key and tls-ca ` +
+			"serve --id 1 --addr 127.0.0.1:0 --debug-addr 0.0.0.0:0", 2,
+			`debug-addr=0.0.0.0:0 is reachable from other machines but has no TLS: set tls-cert, tls-key and tls-ca ` +
 				`('raftkv certs' creates them)`,
 		},
 		{"serve --id 1 --zebra red", 2, "unknown flag --zebra; see raftkv serve --help"},

@@ -15,6 +15,7 @@ import (
 // accepts their writes but fails their fsyncs with EINVAL, which shows whether an fsync reaches it.
 func BreakFsyncs(tb testing.TB, dir string) {
 	tb.Helper()
+	SkipWithoutProc(tb)
 	dir, err := filepath.EvalSymlinks(dir)
 	require.NoError(tb, err)
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)

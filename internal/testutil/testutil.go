@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"runtime"
 	"runtime/debug"
@@ -21,6 +22,30 @@ func SkipIfShort(t testing.TB) {
 	if testing.Short() {
 		t.Skip("skipped with -short because it takes several seconds")
 	}
+}
+
+// HasProc reports whether the system describes its processes in /proc, which macOS does not.
+func HasProc() bool {
+	_, err := os.Stat("/proc/self/stat")
+	return err == nil
+}
+
+// SkipWithoutProc skips a test unless [HasProc] is true.
+func SkipWithoutProc(t testing.TB) {
+	t.Helper()
+	if !HasProc() {
+		t.Skip("skipped because it needs /proc")
+	}
+}
+
+// SkipWithOneLoopbackAddress skips a test if it cannot listen on 127.0.0.2, as on macOS.
+func SkipWithOneLoopbackAddress(t testing.TB) {
+	t.Helper()
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.2:0")
+	if err != nil {
+		t.Skipf("skipped because it needs several loopback addresses: %v", err)
+	}
+	require.NoError(t, l.Close())
 }
 
 // ConfigureForSimulation suits the Go runtime to a test binary that computes in fake time. Such

@@ -139,7 +139,7 @@ func TestDebugPort(t *testing.T) {
 	u, err := lab.Usage(ctx, &labv1.UsageRequest{CollectGarbage: true})
 	require.NoError(t, err)
 	assert.NotZero(t, u.GetCpuUserNanos())
-	assert.NotZero(t, u.GetPeakRssBytes())
+	assert.Equal(t, testutil.HasProc(), u.GetPeakRssBytes() > 0, "whether the peak RSS is known")
 	assert.NotZero(t, u.GetHeapLiveBytes())
 	assert.NotZero(t, u.GetAllocatedBytes())
 	later, err := lab.Usage(ctx, &labv1.UsageRequest{CollectGarbage: true})

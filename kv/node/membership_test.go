@@ -146,6 +146,7 @@ func TestMemberMoves(t *testing.T) {
 // once.
 func TestAllMembersMove(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipWithOneLoopbackAddress(t)
 	dir := t.TempDir()
 	ip := "127.0.0.1"
 	ports := map[string]string{} // the client and peer port of each node
@@ -186,12 +187,14 @@ func TestAllMembersMove(t *testing.T) {
 func TestLearnerKeepsItsName(t *testing.T) {
 	leader := startCluster(t, 1, nil)[0]
 	ctx := testutil.Context(t)
+	withHost := func(host, address string) string { return host + address[strings.LastIndex(address, ":"):] }
 	for id, ip := range map[uint64]string{2: "127.0.0.1", 3: "127.0.0.2"} {
 		n := startNode(t, id, func(o *Options) {
-			o.Config.Addr = ip + ":0"
-			o.Config.PeerAddr = ip + ":0"
+			o.ClientListener, o.PeerListener = testutil.Listen(t), testutil.Listen(t)
+			o.Config.Advertise = withHost(ip, o.ClientListener.Addr().String())
+			o.Config.AdvertisePeer = withHost(ip, o.PeerListener.Addr().String())
 		})
-		named := func(address string) string { return strings.Replace(address, ip, "localhost", 1) }
+		named := func(address string) string { return withHost("localhost", address) }
 		want := &kvv1.Member{
 			Id: id, Incarnation: n.self.GetIncarnation(), Address: named(n.Addr()), PeerAddress: named(n.PeerAddr()),
 		}

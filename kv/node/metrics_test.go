@@ -190,6 +190,9 @@ func checkDashboard(t *testing.T, families map[string]*dto.MetricFamily) {
 		if f == nil && known[string(name[1])] && bytes.HasSuffix(name[0], []byte("_expires_in_seconds")) {
 			continue // exported only with TLS
 		}
+		if f == nil && bytes.HasPrefix(name[0], []byte("process_")) && !testutil.HasProc() {
+			continue
+		}
 		if assert.NotNil(t, f, "the dashboard has %s", name[0]) {
 			assert.Equal(t, f.GetType() == dto.MetricType_HISTOGRAM, len(name[2]) > 0, "%s is a %s", name[0], f.GetType())
 		}

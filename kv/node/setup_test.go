@@ -57,8 +57,8 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 	dir := t.TempDir()
 	for _, test := range []struct{ set, component, want string }{
 		{"id=7", "node", "id 7,"},
-		{"addr=127.0.0.2:0", "node", "at 127.0.0.2:"},
-		{"peer-addr=127.0.0.2:0", "node", "and 127.0.0.2:"},
+		{"addr=localhost:0", "node", "at localhost:"},
+		{"peer-addr=localhost:0", "node", "and localhost:"},
 		{"advertise=a:1", "node", "at a:1 "},
 		{"advertise-peer=a:1", "node", "and a:1,"},
 		{"debug-addr=127.0.0.1:0", "node", `debug "127`},

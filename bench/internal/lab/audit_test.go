@@ -50,6 +50,7 @@ func TestAuditMachine(t *testing.T) {
 // The CPU time of a child process counts as the run's own once the child has exited.
 func TestCPUMonitorCountsChildren(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipWithoutProc(t)
 	start := readCPUTimes()
 	child := exec.CommandContext(t.Context(), "sh", "-c", "i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done")
 	require.NoError(t, child.Run())

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sync"
 	"syscall"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/internal/process"
+	"raftlab/internal/testutil"
 )
 
 // trialsInProgress returns the number of trials that have begun and have not been recorded yet.
@@ -210,9 +210,7 @@ measure: {warmup: 0s, duration: 300ms, repetitions: 2}`, nil)
 }
 
 func TestRunEndsWithTheStacksOfABrokenSimulation(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("finding the child process needs /proc")
-	}
+	testutil.SkipWithoutProc(t)
 	var path string
 	_, _, err := tryExecute(t, `
 fixed: {topology: simulated, rate: 100}

@@ -25,6 +25,7 @@ func (s *timeSliceTarget) Do(context.Context, *Op) Result {
 // Short scheduler slices help an open loop to keep its schedule. In a closed loop, they would only
 // preempt the nodes and lower their throughput.
 func TestOnlyOpenLoopShortensSchedulerSlices(t *testing.T) {
+	testutil.SkipWithoutProc(t)
 	slice := func(rate float64) time.Duration {
 		c := testConfig()
 		c.Clients = 1
