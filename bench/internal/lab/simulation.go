@@ -27,6 +27,8 @@ type simulation struct {
 	kill func()
 	done chan struct{} // closed once the child has exited
 
+	sharers int // the number of trials, including this one, among which the memory was divided
+
 	result simulatorResult // valid once done is closed, as is err
 	err    error
 
@@ -142,6 +144,25 @@ func (l *Lab) concurrentJobs(b *Batch) []Job {
 	return jobs
 }
 
+// memorySharers returns how many trials may run at once, of those that have begun and those that may begin
+// with a batch. One that has ended counts until it is adopted, because it may have to be repeated.
+func (l *Lab) memorySharers(b *Batch) int {
+	if l.runsAlone(b.Jobs[0]) {
+		return 1
+	}
+	trials := map[simulationKey]bool{}
+	for key := range l.simulations {
+		key.attempt = 0
+		trials[key] = true
+	}
+	for _, job := range l.concurrentJobs(b) {
+		if l.failures.known(job) == "" {
+			trials[keyOf(job, 0)] = true
+		}
+	}
+	return min(len(trials), l.maxSimulations)
+}
+
 // runsAlone reports whether a trial needs the machine to itself. Processes slow each other down through
 // shared caches and hyperthreads, so a variant with cores does until its trials have shown otherwise.
 func (l *Lab) runsAlone(j Job) bool {
@@ -156,6 +177,7 @@ func (l *Lab) startSimulation(ctx context.Context, b *Batch, job Job, attempt in
 		return nil, err
 	}
 	jobs := []Job{{Kind: job.Kind, Repetition: job.Repetition, Focus: job.Focus, RecordingBudget: job.RecordingBudget}}
+	sharers := l.memorySharers(b)
 	request := simulatorRequest{
 		Excerpt:     l.planner.matrix.Excerpt(job.Variant),
 		Batch:       Batch{Jobs: jobs, Window: b.Window, Policy: b.Policy, Seed: b.Seed, Attempt: attempt},
@@ -163,14 +185,14 @@ func (l *Lab) startSimulation(ctx context.Context, b *Batch, job Job, attempt in
 		Verify:      l.config.Verify,
 		Lengths:     l.pairedLengths[job.pairing()],
 		Dir:         dir.Path,
-		MemoryLimit: l.planner.memoryShare(l.maxSimulations),
+		MemoryLimit: l.planner.memoryShare(sharers),
 	}
 	interrupt := ctx.Done()
 	if b.Policy.Ending == Interruptible {
 		ctx = context.WithoutCancel(ctx)
 	}
 	ctx, kill := context.WithCancel(ctx)
-	s := &simulation{dir: dir, kill: kill, done: make(chan struct{})}
+	s := &simulation{dir: dir, kill: kill, done: make(chan struct{}), sharers: sharers}
 
 	started := time.Now()
 	loadStarted := started
@@ -218,7 +240,7 @@ func (l *Lab) adoptSimulation(ctx context.Context, b *Batch, s *simulation) ([]r
 	case s.err != nil && ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(s.err, bubble.ErrOutOfMemory):
-		return nil, fmt.Errorf("%s: %w %s", job.Variant.Label(), s.err, l.describeMemoryShare())
+		return nil, fmt.Errorf("%s: %w %s", job.Variant.Label(), s.err, l.describeMemoryShare(s))
 	case s.err != nil:
 		return nil, fmt.Errorf("%s: %w", job.Variant.Label(), l.saveStacks(s.err))
 	}
@@ -237,11 +259,11 @@ func (l *Lab) adoptSimulation(ctx context.Context, b *Batch, s *simulation) ([]r
 }
 
 // describeMemoryShare completes bubble.ErrOutOfMemory with the limit and the remedies.
-func (l *Lab) describeMemoryShare() string {
+func (l *Lab) describeMemoryShare(s *simulation) string {
 	const mebibyte = 1 << 20
-	share := l.planner.memoryShare(l.maxSimulations)
+	share := l.planner.memoryShare(s.sharers)
 	text := fmt.Sprintf("at %dMiB; reduce duration, value-size or keys", share/mebibyte)
-	if l.maxSimulations > 1 {
+	if s.sharers > 1 {
 		text += ", or set GOMAXPROCS=1 to give one trial all the memory"
 	}
 	return text

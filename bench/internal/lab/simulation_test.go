@@ -36,3 +36,26 @@ func TestSimulationRunsAloneIfItMayDependOnTheMachine(t *testing.T) {
 	require.NoError(t, l.startSimulations(t.Context(), &Batch{Jobs: []Job{charged}}))
 	assert.Len(t, l.simulations, 1, "it waits for a trial that has begun early")
 }
+
+func TestSimulationsShareMemoryOnlyWithThoseThatRun(t *testing.T) {
+	p := newTestPlanner(t, "fixed: {topology: simulated, rate: 100}\nvary: {cores: [0, 2]}")
+	for _, cores := range []int{1, 2, 16} {
+		l := New(Config{}, p, &results.Run{}, nil)
+		l.maxSimulations = p.maxSimulations(cores)
+		sharers := func(variant, repetitions int) int {
+			var jobs []Job
+			for i := range repetitions {
+				jobs = append(jobs, Job{Variant: &p.matrix.Variants[variant], Repetition: i})
+			}
+			return l.memorySharers(&Batch{Jobs: jobs[:1], Next: jobs[1:]})
+		}
+		assert.Equal(t, 1, sharers(0, 1), "a lone trial on %d cores", cores)
+		assert.Equal(t, min(3, cores), sharers(0, 3))
+		assert.Equal(t, cores, sharers(0, 20))
+
+		l.simulations[keyOf(Job{Variant: &p.matrix.Variants[0], Repetition: 2}, 0)] = &simulation{}
+		assert.Equal(t, min(2, cores), sharers(0, 1), "another trial has begun early")
+		assert.Equal(t, min(3, cores), sharers(0, 3), "it counts once")
+		assert.Equal(t, 1, sharers(1, 20), "these run one at a time")
+	}
+}
