@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report/phrase"
@@ -84,6 +85,8 @@ func WriteCSVWarnings(w io.Writer, reports []*Report) error {
 func csvColumns(rows []csvRow) []csvColumn {
 	columns := []csvColumn{
 		csvTextColumn("run", func(row csvRow) string { return row.report.Run.ID }),
+		csvTextColumn("date", func(row csvRow) string { return row.report.Run.Started.UTC().Format(time.RFC3339) }),
+		csvTextColumn("commit", func(row csvRow) string { return ShortCommit(row.report.Run.Environment) }),
 		csvTextColumn("experiment", func(row csvRow) string { return row.report.Run.Experiment.Name }),
 		csvTextColumn("variant", func(row csvRow) string { return row.Variant.Label() }),
 	}

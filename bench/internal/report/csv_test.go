@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -98,4 +99,16 @@ func TestCSVWarnings(t *testing.T) {
 
 	run.Trials[0].Violations = []string{"key x\nwas lost"}
 	assert.Regexp(t, `^! VIOLATION: .*key x.+was lost\n`, write(newReport(run)))
+}
+
+func TestCSVHasDateAndCommit(t *testing.T) {
+	first := runtest.OneLoad(runtest.Quiet)
+	first.Started = time.Date(2026, 3, 1, 0, 30, 0, 0, time.FixedZone("", 3600))
+	first.Environment = results.Environment{Commit: "aaaaaaa"}
+	second := runtest.OneLoad(runtest.Quiet)
+	second.Environment = results.Environment{Commit: "aaaaaaa", ServerInfo: "bbbbbbb-dirty"}
+
+	rows := readCSV(t, first, second)
+	assert.Subset(t, rows[0], map[string]string{"date": "2026-02-28T23:30:00Z", "commit": "aaaaaaa"})
+	assert.Equal(t, "bbbbbbb-dirty", rows[1]["commit"], "the servers are what was measured")
 }
