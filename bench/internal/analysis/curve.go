@@ -257,6 +257,7 @@ func (c *Curve) setMetric(metric string, variants []*Samples) {
 		}
 		// A variant has the same value everywhere in a report, even if the band lacks some of its trials.
 		metrics := c.Point(banded[i].Variant.ID).Metrics
+		e.Optimistic = metrics[metric].Optimistic
 		metrics[metric] = e.WithCenter(metrics[metric].Center)
 	}
 }

@@ -37,6 +37,7 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 	if s.IsCensored(metric) && !IsFailedLatency(metric, e.Center) {
 		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
 	}
+	e.Optimistic = slices.Contains(s.optimisticRates, metric)
 	return e
 }
 

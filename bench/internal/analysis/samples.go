@@ -46,6 +46,7 @@ type Samples struct {
 	shortSliceTrials []*results.Trial   // the valid trials that were measured in short slices
 	emptyTrials      []*results.Trial   // those whose window was too short for any operation
 	censoredMetrics  []string           // metrics for which some trial has only a bound
+	optimisticRates  []string           // see results.Variant.IsOptimistic
 	shortWindows     []results.Warning  // one of each trial whose window was too short
 	followerWarnings []results.Warning  // one of each valid trial that ended with a follower behind
 	latentStall      *results.Warning   // see checkLatentStall
@@ -146,6 +147,9 @@ func (s *Samples) addTrial(t *results.Trial, metrics []*results.Metric) {
 	s.trials = append(s.trials, t)
 	for _, m := range metrics {
 		s.record(m.Key, m.Rule, t)
+		if s.Variant.IsOptimistic(t, m) {
+			s.optimisticRates = append(s.optimisticRates, m.Key)
+		}
 		if t.Censored(m.Key) {
 			s.censoredMetrics = append(s.censoredMetrics, m.Key)
 		}

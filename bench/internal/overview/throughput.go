@@ -64,10 +64,14 @@ func throughputTable(r *report.Report) doc.Table {
 	t.SetPriority(doc.Minor, phrase.IntervalHeading(rates), "p99.9 ms")
 	for i, v := range variants {
 		config := v.Variant.Config
+		rate := formatRate(rates[i].Center)
+		if rates[i].Optimistic {
+			rate = "at most " + rate
+		}
 		row := []string{
 			v.Variant.LoadName(), cmp.Or(config["calls"], doc.Missing),
 			cmp.Or(config["topology"], doc.Missing), storageCell(&v.Variant),
-			cmp.Or(formatRoundTrip(&v.Variant), doc.Missing), config["clients"], formatRate(rates[i].Center),
+			cmp.Or(formatRoundTrip(&v.Variant), doc.Missing), config["clients"], rate,
 			cmp.Or(phrase.Range(rates[i], formatRate), doc.Missing),
 		}
 		for _, metric := range latencies {

@@ -105,6 +105,7 @@ func csvColumns(rows []csvRow) []csvColumn {
 	return slices.Concat(columns, csvComparisonColumns(), []csvColumn{
 		{heading: "advice", isOptional: true, cell: csvRow.advice},
 		csvTextColumn("censored", csvRow.censoredMetrics),
+		{heading: "at most", isOptional: true, cell: csvRow.optimisticMetrics},
 		csvTextColumn("problem", func(row csvRow) string { return row.Error }),
 		{heading: "note", isOptional: true, cell: func(row csvRow) string { return csvText(row.Variant.Note) }},
 	})
@@ -211,6 +212,17 @@ func (row csvRow) censoredMetrics() string {
 	var names []string
 	for _, m := range results.Metrics {
 		if e := row.Metrics[m.Key]; !row.Failed && (e.Censored || analysis.IsFailedLatency(m.Key, e.Center)) {
+			names = append(names, m.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// optimisticMetrics names the rates that a simulated CPU has limited.
+func (row csvRow) optimisticMetrics() string {
+	var names []string
+	for _, m := range results.Metrics {
+		if row.Worked() && row.Metrics[m.Key].Optimistic {
 			names = append(names, m.Name)
 		}
 	}

@@ -130,3 +130,25 @@ func chartsOf(blocks []doc.Block) []*chart.Chart {
 	}
 	return charts
 }
+
+func TestThroughputOfASaturatedSimulatedCPUIsAtMost(t *testing.T) {
+	withCPU := func(kind results.ResourceKind, busy float64) *Report {
+		run := runtest.ChunkSizes()
+		for i := range run.Trials {
+			run.Trials[i].Utilization = results.Utilizations{{Resource: results.Resource{Kind: kind}, Busy: busy}}
+		}
+		return newReport(run)
+	}
+	r := withCPU(results.ResourceNodeCPU, 0.99)
+	for format, output := range renderBoth(t, r) {
+		assert.Regexp(t, `at most 2\d\d`, output, format)
+		assert.Regexp(t, adviceOfCurveReport, output, format)
+	}
+	assert.Contains(t, renderJSON(t, r), `"optimistic"`)
+	assert.Equal(t, "ops/s, MB/s", readCSV(t, r.Run)[0]["at most"])
+
+	for _, exact := range []*Report{withCPU(results.ResourceNodeCPU, 0.5), withCPU(results.ResourceCPU, 0.99)} {
+		assert.NotContains(t, renderText(t, exact), "at most")
+		assert.Equal(t, exact.Summary.Results, r.Summary.Results)
+	}
+}

@@ -99,6 +99,9 @@ func writeBenchfmtLine(b *strings.Builder, run *Run, v *Variant, t *Trial) {
 		fmt.Fprintf(b, " %s %s", strconv.FormatFloat(value, 'f', -1, 64), unit)
 	}
 
+	if v.IsOptimistic(t, MetricByKey(MetricThroughput)) {
+		b.WriteString("# the simulated CPU is the limit, so the throughput is at most:\n")
+	}
 	fmt.Fprintf(b, "%s %d", benchmarkName(run, v), t.Operations)
 	writeValue(1e9/t.OpsPerS, "ns/op")
 	for _, m := range Metrics {

@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -102,6 +103,23 @@ func (v *Variant) DependsOnMachine(t *Trial, metric string) bool {
 	// with an operation in flight counts, which follows from Little's law.
 	inFlight := t.OpsPerS * float64(t.Response[AllOperations].P50Ns) / 1e9
 	return cpus[0].Busy >= minCPUShare*min(1, inFlight)
+}
+
+// IsOptimistic reports whether a metric is a rate that a simulated CPU has limited in a trial of the
+// variant. That model leaves out the kernel and scales perfectly with cores, so the rate is an upper bound.
+func (v *Variant) IsOptimistic(t *Trial, m *Metric) bool {
+	var usage Utilizations
+	switch cmp.Or(m.ShareOf, m.Key) {
+	case MetricThroughput, MetricBytesPerSecond:
+		if v.Rate() == 0 || t.Overloaded { // otherwise the offered rate is the limit
+			usage = t.Utilization
+		}
+	case MetricJoinBytes, MetricJoinKeys:
+		if t.CatchUpUsage != nil {
+			usage = t.CatchUpUsage.Utilization
+		}
+	}
+	return slices.ContainsFunc(usage.Of(ResourceNodeCPU), Utilization.IsSaturated)
 }
 
 // MachineDependentVariants returns the IDs of the variants for which [Variant.DependsOnMachine] holds in

@@ -61,3 +61,19 @@ func TestDependsOnMachine(t *testing.T) {
 		assert.Equal(t, tt.want, simulatedWith(tt.settings).DependsOnMachine(trial, tt.metric), name)
 	}
 }
+
+func TestOnlyRatesThatTheCPULimitsAreOptimistic(t *testing.T) {
+	saturated := Utilizations{{Resource: Resource{Kind: ResourceNodeCPU}, Busy: 0.9}}
+	closed := &Variant{}
+	open := &Variant{Config: map[string]string{"rate": "100"}}
+	trial := &Trial{Utilization: saturated}
+	assert.True(t, closed.IsOptimistic(trial, MetricByKey("get-ops/s")))
+	assert.False(t, closed.IsOptimistic(trial, MetricByKey(MetricP99)))
+	assert.False(t, closed.IsOptimistic(trial, MetricByKey(MetricJoinBytes)))
+	assert.False(t, open.IsOptimistic(trial, MetricByKey(MetricThroughput)))
+
+	trial.Overloaded = true
+	trial.CatchUpUsage = &CatchUpUsage{Utilization: saturated}
+	assert.True(t, open.IsOptimistic(trial, MetricByKey(MetricThroughput)))
+	assert.True(t, open.IsOptimistic(trial, MetricByKey(MetricJoinBytes)))
+}

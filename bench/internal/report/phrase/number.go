@@ -39,7 +39,7 @@ func Value(m *results.Metric, value float64) string {
 
 // Estimate formats the center of an estimate, and marks it if it is only a bound.
 func Estimate(m *results.Metric, e stats.Estimate) string {
-	if e.Censored {
+	if e.Censored || e.Optimistic {
 		return m.FormatBound(e.Center)
 	}
 	return Value(m, e.Center)

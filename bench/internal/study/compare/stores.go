@@ -102,7 +102,7 @@ func storesHeadline(r *report.Report, result *analysis.Result) string {
 	value := phrase.WithUnit(metric, baseline.Metrics[metric.Key])
 	text := fmt.Sprintf("With %s, the %s of %s is %s.", load, metric.Quantity, storeOf(result.Baseline), value)
 	if result.Metric == results.MetricThroughput {
-		rate := humanize.Count(baseline.Metrics[results.MetricThroughput].Center)
+		rate := phrase.Estimate(metric, baseline.Metrics[metric.Key])
 		value = phrase.Join(" ", rate, baseline.Variant.LoadName(), "ops/s")
 		text = fmt.Sprintf("With %s, %s reaches %s.", load, storeOf(result.Baseline), value)
 	}

@@ -10,19 +10,21 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // throughputHeadline states the peak throughput of each operation for each call mode, and the
 // single-client latency.
 func throughputHeadline(r *report.Report) string {
 	type workload struct{ calls, op string }
-	peak := map[workload]float64{}
+	peak := map[workload]stats.Estimate{}
 	var ops []string
 	var singleClient string
 	label := "Peak throughput"
 	if len(analysis.NotableFailures(r.Run)) > 0 { // the store's limits were exceeded, not found
 		label = "Throughput of the successful operations"
 	}
+	throughput := results.MetricByKey(results.MetricThroughput)
 	separator := ": "
 	for _, variant := range r.Run.MeasuredVariants() {
 		v := r.Variant(variant.ID)
@@ -37,7 +39,9 @@ func throughputHeadline(r *report.Report) string {
 			ops = append(ops, op)
 		}
 		key := workload{calls: variant.Params["calls"], op: op}
-		peak[key] = max(peak[key], v.Metrics[results.MetricThroughput].Center)
+		if e := v.Metrics[throughput.Key]; e.Center > peak[key].Center {
+			peak[key] = e
+		}
 
 		p50 := v.Metrics[results.MetricP50].Center
 		hasP50 := p50 > 0 && !analysis.IsFailedLatency(results.MetricP50, p50)
@@ -52,8 +56,8 @@ func throughputHeadline(r *report.Report) string {
 	for _, mode := range append([]phrase.CallMode{otherStores}, phrase.CallModes...) {
 		var rates []string
 		for _, op := range ops {
-			if rate := peak[workload{calls: mode.Value, op: op}]; rate > 0 {
-				rates = append(rates, phrase.Join(" ", humanize.Count(rate), op))
+			if rate := peak[workload{calls: mode.Value, op: op}]; rate.Center > 0 {
+				rates = append(rates, phrase.Join(" ", phrase.Estimate(throughput, rate), op))
 			}
 		}
 		if len(rates) > 0 {
