@@ -84,6 +84,7 @@ func variantsAt(points []CurvePoint) []string {
 func (a *Analyzer) findCurves(groups []Result) []Curve {
 	var curves []Curve
 	for _, axis := range a.Run.Experiment.Axes {
+		var lines [][]CurvePoint
 		remaining := a.Run.MeasuredVariants()
 		for len(remaining) > 0 {
 			first := remaining[0]
@@ -91,11 +92,22 @@ func (a *Analyzer) findCurves(groups []Result) []Curve {
 			aligned := slices.DeleteFunc(slices.Clone(remaining), func(v *results.Variant) bool { return !isAligned(v) })
 			remaining = slices.DeleteFunc(remaining, isAligned)
 			if points := orderedPoints(axis, aligned); points != nil {
-				curves = append(curves, a.newCurve(axis, points, groups))
+				lines = append(lines, points)
 			}
+		}
+		// The curves of a setting share a chart, so they need the same units.
+		perMB := slices.ContainsFunc(slices.Concat(lines...), a.hasLargeValues)
+		for _, points := range lines {
+			curves = append(curves, a.newCurve(axis, points, groups, perMB))
 		}
 	}
 	return curves
+}
+
+func (a *Analyzer) hasLargeValues(p CurvePoint) bool {
+	v := a.samples[p.Variant]
+	return v.Worked() &&
+		v.Estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.Estimate(results.MetricThroughput).Center
 }
 
 // settingOf returns a variant's value of an axis, even if the variant leaves it at its default.
@@ -173,7 +185,7 @@ func parseOrdered(value string) (x float64, ok bool) {
 }
 
 // newCurve estimates the metrics of the points and, if users tune the setting, explains its slopes.
-func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result) Curve {
+func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result, perMB bool) Curve {
 	c := Curve{Setting: axis, Conditions: map[string]string{}, Points: points}
 	var working []*Samples
 	for _, p := range points {
@@ -188,7 +200,7 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result) C
 	first := &a.samples[points[0].Variant].Variant
 	c.Simulated = first.IsSimulated()
 	primary := a.primaryMetric(first)
-	c.Metrics = curveMetrics(primary, working)
+	c.Metrics = curveMetrics(primary, perMB)
 	if slices.Contains(AppendSettings, setting.NameOf(axis)) { // the appends need not be full
 		c.Metrics = slices.Insert(c.Metrics, 1, results.MetricEntriesPerAppend)
 	}
@@ -214,13 +226,10 @@ func (a *Analyzer) isTunable(axis string) bool {
 // curveMetrics returns the primary metric, followed by throughput, p99 latency, the leader's CPU
 // time and peak memory. If the primary metric is about small requests, the cost to the large ones
 // replaces the p99 of all.
-func curveMetrics(primary string, variants []*Samples) []string {
+func curveMetrics(primary string, perMB bool) []string {
 	throughput := results.MetricThroughput
 	cpu := results.MetricLeaderCPU
-	hasLargeValues := func(v *Samples) bool {
-		return v.Estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.Estimate(results.MetricThroughput).Center
-	}
-	if primary == results.MetricBytesPerSecond || slices.ContainsFunc(variants, hasLargeValues) {
+	if primary == results.MetricBytesPerSecond || perMB {
 		throughput = results.MetricBytesPerSecond
 		cpu = results.MetricLeaderCPUPerMB
 	}

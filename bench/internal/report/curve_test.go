@@ -93,7 +93,7 @@ func TestCurveChart(t *testing.T) {
 	wide := curve.Points[1].Metrics[metric.Key]
 	wide.Hi = 900e6
 	curve.Points[1].Metrics[metric.Key] = wide
-	c := curveChart(curve, metric)
+	c := curveChart(metric, curveLine{Curve: curve})
 	assert.Zero(t, c.Y.At(0))
 	assert.GreaterOrEqual(t, c.Y.At(1), wide.Hi)
 	assert.True(t, c.X.IsLog(), "the values grow by factors")
@@ -105,7 +105,37 @@ func TestCurveChart(t *testing.T) {
 	for i := range curve.Points {
 		curve.Points[i].X = float64(i + 1)
 	}
-	assert.False(t, curveChart(curve, metric).X.IsLog())
+	assert.False(t, curveChart(metric, curveLine{Curve: curve}).X.IsLog())
+}
+
+func TestSweepOfTwoSettingsHasOneChart(t *testing.T) {
+	sweep := func(sizes ...string) []doc.Section {
+		b := runtest.NewBuilder(3, results.ExperimentInfo{
+			Axes: []string{"value-size", "chunk-size"}, Metric: "ops/s", Repetitions: 6, DurationS: 1,
+		})
+		for _, size := range sizes {
+			baseline := b.AddMeasured(100, 1e6, "value-size="+size, "chunk-size=16KiB")
+			baseline.Baseline = true
+			b.AddMeasured(200, 1e6, "value-size="+size, "chunk-size=64KiB").BaselineID = baseline.ID
+			b.AddMeasured(300, 1e6, "value-size="+size, "chunk-size=256KiB").BaselineID = baseline.ID
+		}
+		b.AddTrials()
+		r := newReport(b.Run)
+		last := &r.Summary.Curves[len(r.Summary.Curves)-1]
+		last.Peak, last.Slopes = "", nil // as if its trials were too short
+		return curveSections(r, false)
+	}
+	sections := sweep("4KiB", "256KiB", "4MiB")
+	require.Len(t, sections, 1)
+	assert.Equal(t, "By chunk-size", sections[0].Title)
+	c := chartsOf(sections[0].Blocks)[0]
+	require.Len(t, c.Series, 3)
+	assert.Contains(t, c.Y.Title, "MB/s")
+	assert.Regexp(t, "4 ?MiB", c.Legend[2].Text)
+	assert.True(t, c.Y.IsLog(), "the smallest values would lie on the x axis")
+
+	assert.False(t, chartsOf(sweep("1MiB", "2MiB")[0].Blocks)[0].Y.IsLog())
+	assert.Len(t, sweep("1KiB", "2KiB", "3KiB", "4KiB", "5KiB", "6KiB", "7KiB"), 2, "no two lines look the same")
 }
 
 // Curves over the load must not push the comparison of topologies off the top of the page.

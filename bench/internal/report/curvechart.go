@@ -14,32 +14,89 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// curveSections returns the curves that have something to draw, and that are side curves or not.
-func curveSections(r *Report, side bool) []doc.Section {
+// curveLine is a curve with the name that sets it apart from the others in its chart.
+type curveLine struct {
+	*analysis.Curve
+	name string
+}
+
+// curveSections returns a section for each family of curves that has something to draw, and that the
+// page collapses or not.
+func curveSections(r *Report, collapsed bool) []doc.Section {
 	var sections []doc.Section
-	hasLoadChart := r.Findings.Chart != nil
-	for i := range r.Summary.Curves {
-		c := &r.Summary.Curves[i]
-		isInLoadChart := hasLoadChart && c.Setting == analysis.LoadAxis(r.Run)
-		if isSide := isSideCurve(&r.Summary, c) || isInLoadChart; isSide != side {
-			continue
+	for _, family := range curveFamilies(r, collapsed) {
+		var variants, firsts []*analysis.VariantSummary
+		for _, i := range family {
+			onCurve := r.variantsOf(&r.Summary.Curves[i])
+			variants = append(variants, onCurve...)
+			firsts = append(firsts, onCurve[0])
+		}
+		first := &r.Summary.Curves[family[0]]
+		var lines []curveLine
+		var explanations []string
+		for i, name := range r.Labels(firsts, first.Setting) {
+			c := &r.Summary.Curves[family[i]]
+			lines = append(lines, curveLine{Curve: c, name: name})
+			for _, sentence := range explainCurve(r, c) {
+				if name != "" {
+					sentence = withCondition(name, sentence)
+				}
+				explanations = append(explanations, sentence)
+			}
 		}
 		var charts []*chart.Chart
-		for _, metric := range c.Metrics {
-			if plot := curveChart(c, columnOf(metric)); plot != nil {
+		for _, metric := range first.Metrics {
+			if plot := curveChart(columnOf(metric), lines...); plot != nil {
 				charts = append(charts, plot)
 			}
 		}
 		if len(charts) > 0 {
 			sections = append(sections, doc.Section{
-				ID:     fmt.Sprint("curve-", i+1),
+				ID:     fmt.Sprint("curve-", family[0]+1),
 				Detail: doc.Full,
-				Title:  phrase.Join(" with ", "By "+c.Setting, r.sharedLabel(r.variantsOf(c)...)),
-				Blocks: append(doc.Paragraphs(explainCurve(r, c)...), curveCharts(r.Run, charts)...),
+				Title:  phrase.Join(" with ", "By "+first.Setting, r.sharedLabel(variants...)),
+				Blocks: append(doc.Paragraphs(explanations...), curveCharts(r.Run, charts)...),
 			})
 		}
 	}
 	return sections
+}
+
+// curveFamilies groups the indexes of the curves that can share their charts: those with the same setting
+// and metrics, as long as each can have a style of its own.
+func curveFamilies(r *Report, collapsed bool) [][]int {
+	var families [][]int
+	for i, c := range r.Summary.Curves {
+		if isCollapsed(r, &c) != collapsed {
+			continue
+		}
+		j := slices.IndexFunc(families, func(family []int) bool {
+			first := &r.Summary.Curves[family[0]]
+			return first.Setting == c.Setting && slices.Equal(first.Metrics, c.Metrics) && len(family) < chart.MaxSeries
+		})
+		if j < 0 {
+			j = len(families)
+			families = append(families, nil)
+		}
+		families[j] = append(families[j], i)
+	}
+	return families
+}
+
+// isCollapsed reports whether a curve is a side curve, or only repeats the points of the load chart or of
+// the curves along which variants are compared.
+func isCollapsed(r *Report, c *analysis.Curve) bool {
+	compares := func(c *analysis.Curve) bool {
+		covers := func(result analysis.Result) bool { return c.Covers(&result) }
+		return c.Peak != "" || slices.ContainsFunc(r.Summary.Results, covers)
+	}
+	isNew := func(p analysis.CurvePoint) bool {
+		return !slices.ContainsFunc(r.Summary.Curves, func(other analysis.Curve) bool {
+			return other.Point(p.Variant) != nil && compares(&other)
+		})
+	}
+	isInLoadChart := r.Findings.Chart != nil && c.Setting == analysis.LoadAxis(r.Run)
+	return isSideCurve(&r.Summary, c) || isInLoadChart || !compares(c) && !slices.ContainsFunc(c.Points, isNew)
 }
 
 // curveCharts shows the charts of a curve's most important metrics, and the others on demand.
@@ -59,12 +116,13 @@ func curveCharts(run *results.Run, charts []*chart.Chart) []doc.Block {
 
 // PrimaryCurveChart plots the primary metric of a curve. It returns nil if fewer than two points have a
 // value.
-func PrimaryCurveChart(c *analysis.Curve) *chart.Chart { return curveChart(c, columnOf(c.Metrics[0])) }
+func PrimaryCurveChart(c *analysis.Curve) *chart.Chart {
+	return curveChart(columnOf(c.Metrics[0]), curveLine{Curve: c})
+}
 
-// curveChart plots one metric of a curve with its confidence band, on a y axis that starts at zero.
-// It returns nil if fewer than two points have a value.
-func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
-	line := chart.Series{Name: metric.Title, Style: chart.Color(0), Band: true}
+// series returns the points that have a value of a metric, with their confidence band.
+func (c curveLine) series(metric *column, style chart.Style) chart.Series {
+	line := chart.Series{Name: cmp.Or(c.name, metric.Title), Style: style, Band: true}
 	hasGood := slices.ContainsFunc(c.Points, func(p analysis.CurvePoint) bool { return p.IsGood })
 	for _, p := range c.Points {
 		if PlottedValue(&p, metric.Key) <= 0 {
@@ -79,35 +137,78 @@ func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
 		line.Points = append(line.Points, chart.Point{
 			X:       p.X,
 			Y:       e,
-			Tooltip: phrase.Setting(c.Setting, p.Value) + ": " + value,
+			Tooltip: phrase.Join(", ", c.name, phrase.Setting(c.Setting, p.Value)) + ": " + value,
 			Hollow:  hasGood && !p.IsGood,
 		})
 	}
-	if len(line.Points) < 2 {
+	return line
+}
+
+// curveChart plots one metric of some curves over the same setting. It returns nil if none of them has
+// two points with a value.
+func curveChart(metric *column, lines ...curveLine) *chart.Chart {
+	out := &chart.Chart{Title: phrase.Capitalize(metric.Title)}
+	all := &analysis.Curve{Setting: lines[0].Setting}
+	widestSpread := 0.0
+	for i, l := range lines {
+		s := l.series(metric, chart.Color(i))
+		if len(s.Points) == 0 {
+			continue
+		}
+		out.Series = append(out.Series, s)
+		all.Points = append(all.Points, l.Points...)
+		if l.name != "" {
+			out.Legend = append(out.Legend, chart.Key{Text: l.name, Style: s.Style})
+		}
+		// The takeaway is about the line on which the setting matters most.
+		byY := func(a, b chart.Point) int { return cmp.Compare(a.Y.Center, b.Y.Center) }
+		spread := slices.MaxFunc(s.Points, byY).Y.Center / slices.MinFunc(s.Points, byY).Y.Center
+		if len(s.Points) > 1 && spread > widestSpread {
+			widestSpread = spread
+			out.Takeaway = withCondition(l.name, describeExtremes(l.Curve, metric))
+		}
+	}
+	if widestSpread == 0 {
 		return nil
 	}
 
-	y := chart.Linear(chart.Highest(line))
-	if metric.Unit == results.UnitBytes {
-		y = chart.Binary(chart.Highest(line))
-	}
-	out := &chart.Chart{
-		Title:    phrase.Capitalize(metric.Title),
-		Takeaway: describeExtremes(c, metric),
-		X:        CurveAxis(c),
-		Y:        y.Labeled(axisTitle(metric), metric.format),
-		Series:   []chart.Series{line},
-	}
-	if hasGood {
+	style := out.Series[0].Style
+	switch hasGood := slices.ContainsFunc(all.Points, func(p analysis.CurvePoint) bool { return p.IsGood }); {
+	case hasGood && len(lines) == 1:
 		out.Legend = []chart.Key{
-			{Text: "recommended", Style: line.Style},
-			{Text: "other values", Sample: chart.HollowLine, Style: line.Style},
+			{Text: "recommended", Style: style},
+			{Text: "other values", Sample: chart.HollowLine, Style: style},
 		}
+	case slices.ContainsFunc(chart.Points(out.Series), func(p chart.Point) bool { return p.Hollow }):
+		out.AddCaption("On a line with hollow markers, the filled ones are recommended.")
 	}
 	if ErrorBarCaption(out.Series) != "" {
-		out.Legend = append(out.Legend, chart.Key{Text: bandHeading(c, metric.Key), Sample: chart.Band, Style: line.Style})
+		out.Legend = append(out.Legend, chart.Key{Text: bandHeading(all, metric.Key), Sample: chart.Band, Style: style})
 	}
+
+	slices.SortStableFunc(all.Points, func(a, b analysis.CurvePoint) int { return cmp.Compare(a.X, b.X) })
+	all.Points = slices.CompactFunc(all.Points, func(a, b analysis.CurvePoint) bool { return a.X == b.X })
+	out.X = CurveAxis(all)
+	out.Y = curveYAxis(out.Series, metric).Labeled(axisTitle(metric), metric.format)
 	return out
+}
+
+// curveYAxis starts at zero, unless that would squeeze a whole line against the x axis.
+func curveYAxis(all []chart.Series, metric *column) chart.Axis {
+	hi := chart.Highest(all...)
+	lo := hi
+	for _, p := range chart.Points(all) {
+		lower, _ := chart.Extent(p.Y)
+		lo = min(lo, lower)
+	}
+	isSqueezed := func(s chart.Series) bool { return hi > maxLinearTail*chart.Highest(s) }
+	switch {
+	case lo > 0 && slices.ContainsFunc(all, isSqueezed):
+		return chart.Log(lo, hi)
+	case metric.Unit == results.UnitBytes:
+		return chart.Binary(hi)
+	}
+	return chart.Linear(hi)
 }
 
 // describeExtremes says where one metric of a curve is lowest and highest.
@@ -122,12 +223,12 @@ func describeExtremes(c *analysis.Curve, metric *column) string {
 	highest := points[len(points)-1]
 	value := phrase.WithUnit(&metric.Metric, lowest.Metrics[metric.Key])
 	if value == phrase.WithUnit(&metric.Metric, highest.Metrics[metric.Key]) {
-		return fmt.Sprintf("%s is %s at every value of %s.", phrase.Capitalize(metric.Quantity), value, c.Setting)
+		return fmt.Sprintf("%s is %s at every value of %s.", metric.Quantity, value, c.Setting)
 	}
 	describe := func(p analysis.CurvePoint) string {
 		return phrase.WithUnit(&metric.Metric, p.Metrics[metric.Key]) + " at " + phrase.Setting(c.Setting, p.Value)
 	}
-	text := fmt.Sprintf("%s ranges from %s to %s", phrase.Capitalize(metric.Quantity), describe(lowest), describe(highest))
+	text := fmt.Sprintf("%s ranges from %s to %s", metric.Quantity, describe(lowest), describe(highest))
 	if low := lowest.Metrics[metric.Key]; low.Hi > low.Lo && low.Hi >= highest.Metrics[metric.Key].Lo {
 		text += ", but their intervals overlap"
 	}
