@@ -31,7 +31,8 @@ func (f *Firewall) Accept() (net.Conn, error) {
 }
 
 // DropState makes the kernel discard all packets on the open connections, without an acknowledgment
-// or a reset. New connections still work. It returns the number of affected connections.
+// or a reset. New connections still work. It returns the number of affected connections. It skips the
+// test if the kernel does not permit this, so it must be called from the goroutine of the test.
 func (f *Firewall) DropState(t testing.TB) (dropped int) {
 	t.Helper()
 	f.mu.Lock()
@@ -40,10 +41,15 @@ func (f *Firewall) DropState(t testing.TB) (dropped int) {
 	for _, conn := range f.conns {
 		raw, err := conn.SyscallConn()
 		require.NoError(t, err)
+		var filterErr error
 		err = raw.Control(func(fd uintptr) {
-			assert.NoError(t, unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll))
+			filterErr = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll)
 			dropped++
 		})
+		if errors.Is(filterErr, unix.EPERM) {
+			t.Skip("skipped because this kernel requires privileges to filter a TCP socket")
+		}
+		assert.NoError(t, filterErr)
 		if !errors.Is(err, net.ErrClosed) {
 			assert.NoError(t, err)
 		}
