@@ -17,7 +17,7 @@ const testDeadTimeout = 3 * time.Second
 func startPairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *testutil.Firewall) {
 	t.Helper()
 	cfg.DeadConnTimeout = testDeadTimeout
-	wall = &testutil.Firewall{Listener: testutil.Listen(t)}
+	wall = testutil.NewFirewall(t)
 	a = startServer(t, 1, cfg)
 	b = startServerOn(t, newFakeNode(2), cfg, wall)
 	connect(t, a, b)

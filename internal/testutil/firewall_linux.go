@@ -19,6 +19,20 @@ type Firewall struct {
 	conns []*net.TCPConn
 }
 
+var dropAll = &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+
+// NewFirewall listens on a free port. It skips the test if the kernel does not let it discard packets.
+func NewFirewall(t testing.TB) *Firewall {
+	t.Helper()
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, unix.Close(fd)) }()
+	if errors.Is(unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll), unix.EPERM) {
+		t.Skip("skipped because this kernel requires privileges to filter a TCP socket")
+	}
+	return &Firewall{Listener: Listen(t)}
+}
+
 // Accept implements net.Listener.
 func (f *Firewall) Accept() (net.Conn, error) {
 	conn, err := f.Listener.Accept()
@@ -31,25 +45,18 @@ func (f *Firewall) Accept() (net.Conn, error) {
 }
 
 // DropState makes the kernel discard all packets on the open connections, without an acknowledgment
-// or a reset. New connections still work. It returns the number of affected connections. It skips the
-// test if the kernel does not permit this, so it must be called from the goroutine of the test.
+// or a reset. New connections still work. It returns the number of affected connections.
 func (f *Firewall) DropState(t testing.TB) (dropped int) {
 	t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
 	for _, conn := range f.conns {
 		raw, err := conn.SyscallConn()
 		require.NoError(t, err)
-		var filterErr error
 		err = raw.Control(func(fd uintptr) {
-			filterErr = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll)
+			assert.NoError(t, unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll))
 			dropped++
 		})
-		if errors.Is(filterErr, unix.EPERM) {
-			t.Skip("skipped because this kernel requires privileges to filter a TCP socket")
-		}
-		assert.NoError(t, filterErr)
 		if !errors.Is(err, net.ErrClosed) {
 			assert.NoError(t, err)
 		}

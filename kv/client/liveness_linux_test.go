@@ -14,7 +14,7 @@ import (
 // the kernel's timeout or to a ping, and the next write gets a new one.
 func TestDeadConnectionIsReplaced(t *testing.T) {
 	testutil.SkipIfShort(t)
-	wall := &testutil.Firewall{Listener: testutil.Listen(t)}
+	wall := testutil.NewFirewall(t)
 	testutil.TCPProxyOn(t, wall, clienttest.Start(t, 1).Node(1).Address)
 	c := newClientWithConfig(t, client.Config{Endpoints: []string{wall.Addr().String()}, RefreshInterval: -1})
 	put := func() error {

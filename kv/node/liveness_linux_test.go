@@ -28,7 +28,7 @@ func (c *deadConnCounter) Write(line []byte) (int, error) {
 // peer connections, rather than waiting for pings to fail.
 func TestDeadForwardingConnectionsAreReplaced(t *testing.T) {
 	testutil.SkipIfShort(t)
-	wall := &testutil.Firewall{Listener: testutil.Listen(t)}
+	wall := testutil.NewFirewall(t)
 	leader := startCluster(t, 1, nil)[0]
 	testutil.TCPProxyOn(t, wall, leader.Addr())
 	var dead deadConnCounter
