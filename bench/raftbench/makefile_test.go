@@ -54,6 +54,13 @@ func TestMakeQuotesThePathOfTheClone(t *testing.T) {
 	}
 }
 
+func TestMakeAcceptsToolsOutsideTheClone(t *testing.T) {
+	tools := t.TempDir()
+	commands := runMake(t, "../..", "", "--dry-run", "TOOLS="+tools, "lint", "lint-stores", "proto", "check-generate")
+	require.Contains(t, commands, tools)
+	assert.NotContains(t, commands, "/"+tools)
+}
+
 // Before version 4.3, make takes # for the start of a comment even within a function call.
 func TestMakeVariablesHaveNoNumberSign(t *testing.T) {
 	for line := range strings.Lines(strings.ReplaceAll(readDocument(t, "Makefile"), "\\\n", "")) {
