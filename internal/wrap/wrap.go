@@ -72,7 +72,12 @@ func Command(prefix, indent, command string, width int) string {
 	}
 	var words []string
 	followsFlag := false
-	for _, word := range shellWord.FindAllString(command, -1) {
+	all := shellWord.FindAllString(command, -1)
+	for i, word := range all {
+		if strings.HasSuffix(word, ";") && i < len(all)-1 { // the next command of a list starts a line
+			return Command(prefix, indent, strings.Join(all[:i+1], " ")+continues, width) + "\n" +
+				Command(indent, indent, strings.Join(all[i+1:], " "), width)
+		}
 		isFlag := strings.HasPrefix(word, "-")
 		if last := len(words) - 1; followsFlag && !isFlag && fits(indent+words[last]+" "+word+continues, width) {
 			words[last] += " " + word

@@ -38,3 +38,7 @@ func TestScriptMeansTheSameAtEveryWidth(t *testing.T) {
 		}
 	}
 }
+
+func TestListBreaksBetweenCommands(t *testing.T) {
+	assert.Equal(t, "run a; \\\n  run --events 'b; c'", Command("", "  ", "run a; run --events 'b; c'", 24))
+}
