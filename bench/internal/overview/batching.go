@@ -81,8 +81,8 @@ func presentAppendSizes(c comparison) finding {
 			tableColumn{heading: "writes per fsync", metric: results.MetricWritesPerFsync}),
 		chart:  c.bars("throughput (ops/s)", describeAppends),
 		advice: c.advice(),
-		aside: "Not measured here: on a slow disk, batching=adaptive raises throughput if clients send their next " +
-			`writes together, but can otherwise raise p99 by half. See "raftbench run batching".`,
+		aside: "On a slow disk, also try batching=adaptive. It raises throughput if clients write without pausing, " +
+			`but can raise p99 by half. To measure it, use "raftbench run batching".`,
 	}
 	// The variants are in ascending order, so larger appends win if those to avoid come first.
 	n := slices.IndexFunc(c.variants, func(v *analysis.VariantSummary) bool { return !c.avoids(v) })

@@ -36,8 +36,8 @@ func pointlessStrategies(m *experiment.Matrix) string {
 // presentChunking shows which strategies work if messages exceed the limit.
 func presentChunking(r *report.Report) finding {
 	f := finding{
-		setup: "An append can be split after gRPC has rejected one (reactive), or be built to fit (raft). A large " +
-			"value can be cut into messages (fragment) or into log entries (paced).",
+		setup: "The leader can split an append that gRPC has rejected (reactive), or build appends that fit (raft). " +
+			"It can also cut a large value into several messages (fragment) or log entries (paced).",
 		table: chunkingTable(r),
 	}
 	isDefaultSafe := true

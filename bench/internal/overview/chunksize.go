@@ -81,6 +81,9 @@ func chunkSizeChart(c comparison) *chart.Chart {
 	return plot
 }
 
+// nameCodec names the codec, whose buffer pool decides which chunk sizes are slow.
+func nameCodec(v *results.Variant) string { return "with codec=" + v.LeaderSetting("codec") }
+
 // describeCliff explains why chunks of 64KiB are slower than both smaller and larger ones, if they are
 // and grpc-go's buffer pool is in use. See "The cliff above 32 KiB" in docs/chunking.md.
 func describeCliff(c comparison) string {

@@ -34,7 +34,7 @@ func presentLimits(c comparison) finding {
 	f := finding{
 		setup: "Each chunk is as large as the limit allows. The leader sends the chunks on a stream (the default), " +
 			"or makes one RPC per chunk (peer-transport=unary).",
-		table:  c.table("transport, "+limitSetting, label, "MB/s", c.latency()),
+		table:  c.table("transport, size limit", label, "MB/s", c.latency()),
 		chart:  limitsChart(c),
 		advice: c.advice(),
 	}
@@ -85,9 +85,9 @@ func limitsChart(c comparison) *chart.Chart {
 // nameLimit names a variant in a sentence.
 func nameLimit(v *results.Variant) string {
 	if v.LeaderSetting("peer-transport") == "unary" {
-		return "one RPC per " + v.Config[limitSetting]
+		return "a limit of " + v.Config[limitSetting] + " with one RPC per chunk"
 	}
-	return v.Config[limitSetting] + " on a stream"
+	return "a limit of " + v.Config[limitSetting] + " with streamed chunks"
 }
 
 // describeTransport says how a variant sends its chunks.

@@ -40,7 +40,7 @@ type Part struct {
 	showsMessages bool
 
 	topic string                        // labels the part's line in the summary; empty if it has none
-	scope string                        // says where the choice in that line applies, if not everywhere
+	scope func(*results.Variant) string // says where the choice in that line applies; nil for everywhere
 	name  func(*results.Variant) string // names a variant in that line; nil for its compared settings
 }
 
@@ -83,13 +83,13 @@ var Parts = []Part{
 		ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes,
 		RecordedTime: 45 * time.Second,
 		title:        "Chunk size", present: comparing(presentChunkSizes),
-		topic: "Chunk size",
+		topic: "Chunk size", scope: nameCodec,
 	},
 	{
 		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,
 		RecordedTime: 12 * time.Second,
 		title:        "Mixed value sizes", present: comparing(presentMixedSizes), showsMessages: true,
-		topic: "Mixed sizes", scope: "on a slow link", name: nameChunking,
+		topic: "Mixed sizes", scope: func(*results.Variant) string { return "on a slow link" }, name: nameChunking,
 	},
 }
 

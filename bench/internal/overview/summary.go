@@ -14,8 +14,9 @@ import (
 	"raftlab/internal/cli"
 )
 
-// ownLoadArgs is an example for users to adapt to their own system.
-const ownLoadArgs = "run --preset three-zones -c 16 --value-size 1KiB --explain"
+// ownLoadArgs is an example for users to adapt to their own system. A slow disk makes it quick to
+// simulate, and leaves something for a setting to gain.
+const ownLoadArgs = "run --preset three-zones --storage wal --disk-delay 10ms -c 8 --explain"
 
 // summarySection has a choice and one figure for each part with a topic, and the command to try next.
 func summarySection(o *Overview) doc.Section {
@@ -32,8 +33,7 @@ func summarySection(o *Overview) doc.Section {
 	return doc.Section{ID: "summary", Title: "Summary", Blocks: []doc.Block{
 		choices,
 		doc.Section{Blocks: []doc.Block{
-			doc.Paragraph{Text: "To find what would help your own load, adapt this command:"},
-			doc.Code(program + " " + ownLoadArgs),
+			doc.Commands{Items: []doc.Command{{Purpose: "Try your load", Line: program + " " + ownLoadArgs}}},
 		}},
 	}}
 }
@@ -92,8 +92,8 @@ func (c chooser) choose() string {
 		}
 	}
 	if evidence := c.evidence(losses); evidence != nil {
-		return fmt.Sprintf("No clear winner, but %s %s%s.",
-			c.name(evidence.Variant), c.effect(evidence), c.under(evidence.Variant))
+		return c.scoped(fmt.Sprintf("there is no clear winner, but %s %s%s.",
+			c.name(evidence.Variant), c.effect(evidence), c.under(evidence.Variant)))
 	}
 	switch first.result.Kind {
 	case analysis.TradeOff:
@@ -113,7 +113,7 @@ func (c chooser) recommend(id string) string {
 	if c.Variant(id).Variant.Baseline {
 		choice = "keep " + c.name(id)
 	}
-	choice = phrase.Capitalize(phrase.Join(", ", c.part.scope, choice))
+	choice = c.scoped(choice)
 	switch evidence := c.evidence(c.judgments(standard, avoided)); {
 	case evidence == nil:
 		return choice + "; no variant is clearly better."
@@ -124,7 +124,16 @@ func (c chooser) recommend(id string) string {
 	}
 }
 
-// evidence returns that of the first of the given losses or else of the largest loss, or nil if there is none.
+// scoped begins a sentence with the condition under which it holds, if the part has one.
+func (c chooser) scoped(text string) string {
+	if c.part.scope != nil {
+		text = phrase.Join(", ", c.part.scope(&c.loads[0].baseline.Variant), text)
+	}
+	return phrase.Capitalize(text)
+}
+
+// evidence returns the comparison behind the first of the given losses. If there are none, it uses the
+// part's largest loss. It returns nil if no variant has lost.
 func (c chooser) evidence(losses []analysis.Judgment) *analysis.Comparison {
 	for _, load := range c.loads {
 		losses = slices.Concat(losses, load.result.Advice.Avoid)

@@ -94,7 +94,8 @@ func (m *markdown) block(b Block, level int) {
 		m.heading(level, b.Title)
 		var items []string
 		for _, c := range b.Items {
-			items = append(items, "- "+escapeLine(c.Purpose+":")+" "+codeSpan(printable.Line(c.Line)))
+			label := strings.TrimSuffix(c.Purpose, ":") + ":"
+			items = append(items, "- "+escapeLine(label)+" "+codeSpan(printable.Line(c.Line)))
 		}
 		m.list(items)
 	case Code:
