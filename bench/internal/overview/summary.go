@@ -102,8 +102,9 @@ func (c chooser) choose() string {
 		return "No advice: the load did not exercise the setting."
 	case analysis.Inconclusive:
 		return "Inconclusive: " + c.WhyUndecided(first.result) + "."
+	default:
+		return "Inconclusive: no variant is known to suit every load."
 	}
-	return "Inconclusive: no variant is known to suit every load."
 }
 
 // recommend names a choice, with what it gains over the default or else with the cost of a wrong choice.
