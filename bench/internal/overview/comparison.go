@@ -82,7 +82,7 @@ func (c comparison) advice() string {
 	switch c.result.Kind {
 	case analysis.UseGood, analysis.KeepBaseline, analysis.AvoidLosers:
 		return phrase.Join(" ", c.Recommend(c.result)+".", c.DescribeUndecided(c.result),
-			c.StateSecondaryEvidence(c.result))
+			c.StateEvidenceBeyondTable(c.result))
 	case analysis.Inconclusive:
 		return "Inconclusive: " + c.WhyUndecided(c.result) + "."
 	default:

@@ -612,3 +612,15 @@ func TestTitlesFollowTheSettings(t *testing.T) {
 		assert.Empty(t, regexp.MustCompile(`in-memory log|, loopback|256 B|(,| and) fsync`).FindString(output))
 	}
 }
+
+// Against a noisy baseline, the rows of both the winner and a loser are inconclusive, so the advice needs a figure.
+func TestAdviceQuotesALossThatTheTableDoesNotShow(t *testing.T) {
+	run := simulateBuiltIn(t, "chunk-size-short", nil, func(c map[string]string) float64 {
+		return 50 + map[string]float64{"32KiB": 7, "64KiB": -7}[c["chunk-size"]]
+	})
+	quiet := comparisonsOf(all.NewReport(ChunkSizeID, run))[0]
+	assert.NotContains(t, quiet.advice(), "Compared with")
+
+	noisy := comparisonsOf(all.NewReport(ChunkSizeID, disturb(run, quiet.baseline.Variant.ID, 1, 0.8)))[0]
+	assert.Contains(t, noisy.advice(), "Compared with 32KiB, chunk-size=256KiB lowers throughput")
+}

@@ -38,13 +38,26 @@ func decidingEvidence(result *analysis.Result) (primary, secondary *analysis.Com
 // StateEvidence words the figures that decide the advice of a result. It returns "" if there are none.
 func (r *Report) StateEvidence(result *analysis.Result) string {
 	primary, _ := decidingEvidence(result)
-	return phrase.Join(" ", r.stateComparison(result, primary), r.StateSecondaryEvidence(result))
+	return phrase.Join(" ", r.stateComparison(result, primary), r.StateSecondaryLoss(result), r.StateTradeOff(result))
 }
 
-// StateSecondaryEvidence returns the part of [Report.StateEvidence] that a table of the primary metric
-// does not show.
-func (r *Report) StateSecondaryEvidence(result *analysis.Result) string {
-	return phrase.Join(" ", r.StateSecondaryLoss(result), r.StateTradeOff(result))
+// StateEvidenceBeyondTable words the figures behind the advice that a table does not show, if it only compares
+// the primary metric with the baseline. It returns "" if there are none.
+func (r *Report) StateEvidenceBeyondTable(result *analysis.Result) string {
+	return phrase.Join(" ",
+		r.stateComparison(result, r.lossBeyondTable(result)), r.StateSecondaryLoss(result), r.StateTradeOff(result))
+}
+
+// lossBeyondTable returns the largest loss in the primary metric between two variants of which neither
+// differs significantly from the baseline, or nil.
+func (r *Report) lossBeyondTable(result *analysis.Result) *analysis.Comparison {
+	differs := func(id string) bool { return id != result.Baseline && r.Variant(id).Ratio.Significant() }
+	for _, j := range result.Advice.Avoid {
+		if e := j.Evidence; e.Metric == result.Metric && !e.IsBound && !differs(e.Variant) && !differs(e.Baseline) {
+			return e
+		}
+	}
+	return nil
 }
 
 // StateSecondaryLoss words the main reason to avoid a variant that is not in the primary metric, or returns "".
