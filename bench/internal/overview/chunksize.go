@@ -81,6 +81,9 @@ func chunkSizeChart(c comparison) *chart.Chart {
 	return plot
 }
 
+// nameChunkSize names a variant in a sentence about chunk sizes.
+func nameChunkSize(v *results.Variant) string { return v.Config["chunk-size"] }
+
 // nameCodec names the codec, whose buffer pool decides which chunk sizes are slow.
 func nameCodec(v *results.Variant) string { return "with codec=" + v.LeaderSetting("codec") }
 

@@ -82,12 +82,12 @@ func limitsChart(c comparison) *chart.Chart {
 	return plot
 }
 
-// nameLimit names a variant in a sentence.
+// nameLimit names a variant in a sentence about size limits.
 func nameLimit(v *results.Variant) string {
 	if v.LeaderSetting("peer-transport") == "unary" {
-		return "a limit of " + v.Config[limitSetting] + " with one RPC per chunk"
+		return v.Config[limitSetting] + " per RPC"
 	}
-	return "a limit of " + v.Config[limitSetting] + " with streamed chunks"
+	return v.Config[limitSetting] + " on a stream"
 }
 
 // describeTransport says how a variant sends its chunks.

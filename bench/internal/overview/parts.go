@@ -83,7 +83,7 @@ var Parts = []Part{
 		ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes,
 		RecordedTime: 45 * time.Second,
 		title:        "Chunk size", present: comparing(presentChunkSizes),
-		topic: "Chunk size", scope: nameCodec,
+		topic: "Chunk size", scope: nameCodec, name: nameChunkSize,
 	},
 	{
 		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,

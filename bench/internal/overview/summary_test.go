@@ -38,7 +38,7 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 		{BatchingID, lingerAlwaysWins, `Use batching=linger linger=1ms; it raises throughput by \d+%`},
 		{BatchingID, batching("adaptive", 15e3), `no clear winner, but batching=adaptive raises .* with 64 clients`},
 		{BatchingID, disturb(batching("none", 6e3), "v03", 1, 0.8), `It may not be the best with 64 clients`},
-		{ChunkSizeID, sizes, `With codec=proto, keep chunk-size=1MiB; no variant is clearly better`},
+		{ChunkSizeID, sizes, `With codec=proto, keep 1MiB; no variant is clearly better`},
 		{ChunkSizeID, disturb(sizes, "v02", 1, 0.8), `Chunk size\S* ?Inconclusive: the confidence intervals`},
 		{MixedSizesID, runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"), `No advice: .* failed`},
 		{MixedSizesID, lost, `No advice: the run found a consistency violation`},
