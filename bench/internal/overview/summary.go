@@ -65,7 +65,8 @@ type chooser struct {
 }
 
 // choose recommends a variant that is good under every load, if possible the default. Failing that, it keeps a
-// default that is good under some load, unless it loses to a variant that has no known drawback.
+// default that is good under some load, unless it loses to a variant that has no known drawback. If there
+// is nothing to recommend, it says what to avoid.
 func (c chooser) choose() string {
 	if len(c.loads) == 0 {
 		return "No advice: there are no valid trials."
@@ -82,7 +83,7 @@ func (c chooser) choose() string {
 	if len(c.judgments(standard, good)) > 0 {
 		if len(losses) == 0 {
 			open := slices.IndexFunc(c.loads, func(load comparison) bool { return !load.recommendsDefault() })
-			return c.recommend(standard) + " It may not be the best" + c.under(c.loads[open].baseline.Variant.ID) + "."
+			return c.recommend(standard) + " There is no clear winner" + c.under(c.loads[open].baseline.Variant.ID) + "."
 		}
 		winner := losses[0].Evidence.Variant
 		if drawbacks := c.judgments(winner, avoided); len(drawbacks) > 0 {
@@ -92,8 +93,11 @@ func (c chooser) choose() string {
 		}
 	}
 	if evidence := c.evidence(losses); evidence != nil {
-		return c.scoped(fmt.Sprintf("there is no clear winner, but %s %s%s.",
-			c.name(evidence.Variant), c.effect(evidence), c.under(evidence.Variant)))
+		name, load := c.name(evidence.Variant), c.under(evidence.Variant)
+		if len(losses) == 0 { // otherwise the evidence is about a variant that beats the default
+			return c.scoped("avoid " + name + load + "; it " + c.effect(evidence) + ".")
+		}
+		return c.scoped("there is no clear winner, but " + name + " " + c.effect(evidence) + load + ".")
 	}
 	switch first.result.Kind {
 	case analysis.TradeOff:
