@@ -20,10 +20,14 @@ func (v *Variant) Cores() []float64 {
 	nodes, _ := strconv.ParseUint(v.Config["nodes"], 10, 8)
 	var all []float64
 	for i := range max(1, nodes) {
-		cores, _ := strconv.ParseFloat(v.Config[setting.KeyFor(v.Config, CoresKey, i+1)], 64)
-		all = append(all, cores)
+		all = append(all, v.coresOf(i+1))
 	}
 	return all
+}
+
+func (v *Variant) coresOf(node uint64) float64 {
+	cores, _ := strconv.ParseFloat(v.Config[setting.KeyFor(v.Config, CoresKey, node)], 64)
+	return cores
 }
 
 // HasFreeCPU reports whether the variant is simulated, and computing takes no time on any of its nodes.
@@ -105,8 +109,13 @@ func (v *Variant) DependsOnMachine(t *Trial, metric string) bool {
 	return cpus[0].Busy >= minCPUShare*min(1, inFlight)
 }
 
+// maxUsableCores is about how many cores a real leader can keep busy before Raft's single goroutine is its
+// limit. "The simulated CPU" in docs/methodology.md derives it from profiles.
+const maxUsableCores = 8
+
 // IsOptimistic reports whether a metric is a rate that a simulated CPU has limited in a trial of the
-// variant. That model leaves out the kernel and scales perfectly with cores, so the rate is an upper bound.
+// variant, or that took more cores than a real node can use. That model leaves out the kernel and
+// scales perfectly with cores, so the rate is an upper bound.
 func (v *Variant) IsOptimistic(t *Trial, m *Metric) bool {
 	var usage Utilizations
 	switch cmp.Or(m.ShareOf, m.Key) {
@@ -119,7 +128,9 @@ func (v *Variant) IsOptimistic(t *Trial, m *Metric) bool {
 			usage = t.CatchUpUsage.Utilization
 		}
 	}
-	return slices.ContainsFunc(usage.Of(ResourceNodeCPU), Utilization.IsSaturated)
+	return slices.ContainsFunc(usage.Of(ResourceNodeCPU), func(cpu Utilization) bool {
+		return cpu.IsSaturated() || cpu.Busy*v.coresOf(cpu.Node) > maxUsableCores
+	})
 }
 
 // MachineDependentVariants returns the IDs of the variants for which [Variant.DependsOnMachine] holds in

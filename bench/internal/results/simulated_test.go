@@ -77,3 +77,14 @@ func TestOnlyRatesThatTheCPULimitsAreOptimistic(t *testing.T) {
 	assert.True(t, open.IsOptimistic(trial, MetricByKey(MetricThroughput)))
 	assert.True(t, open.IsOptimistic(trial, MetricByKey(MetricJoinBytes)))
 }
+
+func TestARateThatTakesManyCoresIsOptimistic(t *testing.T) {
+	isOptimistic := func(settings string, busy float64) bool {
+		trial := &Trial{Utilization: Utilizations{{Resource: Resource{Kind: ResourceNodeCPU, Node: 1}, Busy: busy}}}
+		return simulatedWith(settings).IsOptimistic(trial, MetricByKey(MetricThroughput))
+	}
+	assert.True(t, isOptimistic("cores=64", 0.67))
+	assert.True(t, isOptimistic("cores=2 cores@1=64", 0.67))
+	assert.False(t, isOptimistic("cores=64", 0.05))
+	assert.False(t, isOptimistic("cores=2 cores@2=64", 0.67))
+}
