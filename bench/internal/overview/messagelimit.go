@@ -85,9 +85,9 @@ func limitsChart(c comparison) *chart.Chart {
 // nameLimit names a variant in a sentence about size limits.
 func nameLimit(v *results.Variant) string {
 	if v.LeaderSetting("peer-transport") == "unary" {
-		return v.Config[limitSetting] + " per RPC"
+		return v.Config[limitSetting] + " (unary RPCs)"
 	}
-	return v.Config[limitSetting] + " on a stream"
+	return v.Config[limitSetting] + " (streamed)"
 }
 
 // describeTransport says how a variant sends its chunks.

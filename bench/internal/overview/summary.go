@@ -82,22 +82,20 @@ func (c chooser) choose() string {
 	losses := c.judgments(standard, avoided)
 	if len(c.judgments(standard, good)) > 0 {
 		if len(losses) == 0 {
-			open := slices.IndexFunc(c.loads, func(load comparison) bool { return !load.recommendsDefault() })
-			return c.recommend(standard) + " There is no clear winner" + c.under(c.loads[open].baseline.Variant.ID) + "."
+			return c.recommend(standard) + " Some variants could not be ranked."
 		}
 		winner := losses[0].Evidence.Variant
 		if drawbacks := c.judgments(winner, avoided); len(drawbacks) > 0 {
-			loss := drawbacks[0]
-			return fmt.Sprintf("Keep %s; %s wins%s, but %s%s.",
-				c.name(standard), c.name(winner), c.under(winner), c.effect(loss.Evidence), c.under(loss.Variant))
+			return fmt.Sprintf("Keep %s; %s wins%s, but %s.",
+				c.name(standard), c.name(winner), c.under(winner), c.effect(drawbacks[0].Evidence))
 		}
 	}
 	if evidence := c.evidence(losses); evidence != nil {
-		name, load := c.name(evidence.Variant), c.under(evidence.Variant)
+		name := c.name(evidence.Variant)
 		if len(losses) == 0 { // otherwise the evidence is about a variant that beats the default
-			return c.scoped("avoid " + name + load + "; it " + c.effect(evidence) + ".")
+			return c.scoped("avoid " + name + "; it " + c.effect(evidence) + ".")
 		}
-		return c.scoped("there is no clear winner, but " + name + " " + c.effect(evidence) + load + ".")
+		return c.scoped("there is no clear winner, but " + name + " " + c.effect(evidence) + ".")
 	}
 	switch first.result.Kind {
 	case analysis.TradeOff:
@@ -119,14 +117,15 @@ func (c chooser) recommend(id string) string {
 		choice = "keep " + c.name(id)
 	}
 	choice = c.scoped(choice)
-	switch evidence := c.evidence(c.judgments(standard, avoided)); {
-	case evidence == nil:
+	evidence := c.evidence(c.judgments(standard, avoided))
+	if evidence == nil {
 		return choice + "; no variant is clearly better."
-	case c.name(evidence.Variant) == c.name(id):
-		return choice + "; it " + c.effect(evidence) + "."
-	default:
-		return choice + "; " + c.name(evidence.Variant) + " " + c.effect(evidence) + "."
 	}
+	subject := c.name(evidence.Variant)
+	if subject == c.name(id) {
+		subject = "it"
+	}
+	return choice + "; " + subject + " " + c.effect(evidence) + "."
 }
 
 // scoped begins a sentence with the condition under which it holds, if the part has one.
@@ -181,7 +180,8 @@ func (c chooser) under(id string) string {
 	return " with " + c.Heading(c.ResultOf(id))
 }
 
-// effect words a comparison as in "lowers throughput by 39%". It names the other side unless that is the default.
+// effect words a comparison as in "lowers throughput by 39% with 64 clients". It names the other side unless
+// that is the default.
 func (c chooser) effect(e *analysis.Comparison) string {
 	quantity := results.MetricByKey(e.Metric).Quantity
 	if e.Metric == "small-"+results.MetricP99 {
@@ -199,5 +199,5 @@ func (c chooser) effect(e *analysis.Comparison) string {
 	if !c.Variant(e.Baseline).Variant.Baseline {
 		amount += " against " + c.name(e.Baseline)
 	}
-	return verb + " " + quantity + " by " + amount
+	return verb + " " + quantity + " by " + amount + c.under(e.Variant)
 }
