@@ -309,7 +309,7 @@ func histogramChartOf(r *Report, v *analysis.VariantSummary, all *results.Histog
 		humanize.Count(float64(h.Count())), requests, phrase.Join(" to ", middle...), phrase.Slowest(h.MaxNs))
 	c.AddCaption(describeRepetitions(v))
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
-		c.AddCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",
+		c.AddCaption(fmt.Sprintf("The chart omits %s that took over %s.",
 			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))
 	}
 	if all.Failed > 0 {
