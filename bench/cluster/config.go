@@ -45,9 +45,9 @@ type Config struct {
 	Topology string `setting:"topology" group:"cluster" role:"scenario" values:"in-process,multi-process,simulated,kubernetes,external" aliases:"processes=multi-process" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; multi-process: each in a child process; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
 	// Nodes is the number of nodes. The default is 3.
 	Nodes int `setting:"nodes" group:"cluster" role:"guarantee" when:"managed-cluster" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
-	// Cores is the number of this machine's cores that each node of the [Simulated] topology has. It can
+	// Cores is the number of standard cores that each node of the [Simulated] topology has. It can
 	// also be a key of PerNode. With the default of 0, computing takes no time. Other values require Meter.
-	Cores float64 `setting:"cores" group:"hardware" role:"hardware" scope:"host" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each node with topology=simulated. Each core is as fast as one of this machine, and fractions are allowed. With 0, computing takes no time (default: 2)"`
+	Cores float64 `setting:"cores" group:"hardware" role:"hardware" scope:"host" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each node with topology=simulated. These are standard cores, about as fast as one of a shared 2 GHz Xeon whatever this machine has, and fractions are allowed. With 0, computing takes no time (default: 2)"`
 	// Meter measures the CPU time for Cores, which takes a process that runs nothing else. raftbench
 	// provides it.
 	Meter *simcpu.Meter

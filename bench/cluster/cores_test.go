@@ -20,6 +20,9 @@ func (p *steadyProcess) CPUTime() time.Duration {
 	return time.Duration(p.readings.Add(1)) * 100 * time.Microsecond
 }
 
+// Time returns 0, which leaves the CPU times unscaled.
+func (*steadyProcess) Time(func()) time.Duration { return 0 }
+
 func (*steadyProcess) Collect() time.Duration { return 0 }
 
 // A wait for the CPU under a mutex of TLS or gRPC would stop the clock, at the latest when a node exits.

@@ -29,7 +29,7 @@ type call struct {
 	fn  func()
 }
 
-// NewCPU returns a CPU with a number of this machine's cores, or nil if m is nil. With 0 cores, its work
+// NewCPU returns a CPU with a number of standard cores, or nil if m is nil. With 0 cores, its work
 // is free. Even such a host needs a CPU, or its work would be charged to others.
 func (m *Meter) NewCPU(cores float64) *CPU {
 	if m == nil {
@@ -38,7 +38,7 @@ func (m *Meter) NewCPU(cores float64) *CPU {
 	return &CPU{meter: m, cores: cores}
 }
 
-// addLocked adds work, in nanoseconds on one core, that can begin at the given time.
+// addLocked adds work, in nanoseconds on one standard core, that can begin at the given time.
 func (c *CPU) addLocked(at time.Time, work float64) {
 	if c.cores > 0 {
 		duration := time.Duration(work / c.cores)

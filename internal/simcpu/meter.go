@@ -1,5 +1,5 @@
 // Package simcpu gives the hosts of a simulation a CPU. It measures the CPU time that their work really
-// takes, and makes them wait for as long in the virtual time of testing/synctest.
+// takes, and makes them wait in the virtual time of testing/synctest for as long as a standard core would need.
 //
 // Go has no CPU clock for a goroutine, so the package divides that of the process by virtual instants.
 // Hosts affect each other only after a random delay, and nearly all work of one instant therefore belongs
@@ -10,6 +10,10 @@
 //
 // The process must have GOMAXPROCS=1, and must run nothing but the simulation. An instant in which no host
 // reads, writes or syncs is free, unless it directly precedes one that begins with [CPU.Charge].
+//
+// The speed of a real core differs between machines, and on a shared one from moment to moment. Between two
+// instants, the package therefore times a fixed piece of work, and scales the CPU time by its recent speed. That
+// removes most of the difference, but less of it for work that mostly waits for memory.
 package simcpu
 
 import (
@@ -17,13 +21,15 @@ import (
 	"time"
 )
 
-// collectInterval is the CPU time between two calls of [Process.Collect].
-const collectInterval = time.Millisecond
+// checkInterval is the CPU time after which the meter checks the speed of the core, and calls [Process.Collect].
+const checkInterval = 2 * time.Millisecond
 
 // Process is the real process in which a simulation runs.
 type Process interface {
 	// CPUTime returns the CPU time that the process has used so far.
 	CPUTime() time.Duration
+	// Time calls work, and returns the CPU time that it took.
+	Time(work func()) time.Duration
 	// Collect collects garbage if that is due, and returns the CPU time that the collection took, or 0.
 	// Any other time that it takes is free.
 	Collect() time.Duration
@@ -40,6 +46,10 @@ type Meter struct {
 	instant time.Time     // valid if there is an owner
 	end     *time.Timer   // fires right after that instant
 
+	core     *speedometer
+	measured time.Duration // CPU time of all instants that had an owner
+	standard float64       // the same in nanoseconds on a standard core
+
 	// All hosts share one heap, so a collection would stall whichever of them it happened to hit. It runs
 	// between two instants instead, and all work pays a surcharge for it.
 	surcharge   float64       // CPU time of the latest collection, per CPU time since the one before
@@ -49,7 +59,8 @@ type Meter struct {
 
 // NewMeter returns a meter for the work that a process does from now on.
 func NewMeter(process Process) *Meter {
-	m := &Meter{process: process, reading: process.CPUTime()}
+	m := &Meter{process: process, core: newSpeedometer(process)}
+	m.reading = process.CPUTime()
 	m.checkedAt = m.reading
 	m.end = time.AfterFunc(time.Hour, m.endInstant)
 	m.end.Stop()
@@ -69,6 +80,17 @@ func (m *Meter) Skip() {
 	}
 }
 
+// MeanSpeed returns how many standard cores the real one was worth during the hosts' work so far, or 0 if they
+// have done none.
+func (m *Meter) MeanSpeed() float64 {
+	if m == nil {
+		return 0
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.standard / float64(max(1, m.measured))
+}
+
 // assignLocked gives the rest of the current instant to a CPU.
 func (m *Meter) assignLocked(c *CPU, now time.Time) {
 	if m.owner == nil || !m.instant.Equal(now) {
@@ -82,9 +104,14 @@ func (m *Meter) assignLocked(c *CPU, now time.Time) {
 func (m *Meter) chargeOwnerLocked() {
 	previous := m.reading
 	m.reading = m.process.CPUTime()
-	if m.owner != nil {
-		m.owner.addLocked(m.instant, float64(m.reading-previous)*(1+m.surcharge))
+	if m.owner == nil {
+		return
 	}
+	measured := m.reading - previous
+	standard := float64(measured) * m.core.speed
+	m.measured += measured
+	m.standard += standard
+	m.owner.addLocked(m.instant, standard*(1+m.surcharge))
 }
 
 func (m *Meter) endInstant() {
@@ -95,7 +122,8 @@ func (m *Meter) endInstant() {
 	}
 	m.chargeOwnerLocked()
 	m.owner = nil
-	if m.reading-m.checkedAt >= collectInterval {
+	if m.reading-m.checkedAt >= checkInterval {
+		m.core.update()
 		m.collectLocked()
 	}
 }

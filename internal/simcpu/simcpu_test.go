@@ -23,11 +23,18 @@ const ms = time.Millisecond
 type fakeProcess struct {
 	clock      atomic.Int64
 	collection atomic.Int64 // how long the next one takes, or 0 if none is due
+	timing     atomic.Int64 // how long the reference work takes, or 0 if the clock is too coarse to tell
 }
 
 func (p *fakeProcess) work(d time.Duration) { p.clock.Add(int64(d)) }
 
 func (p *fakeProcess) CPUTime() time.Duration { return time.Duration(p.clock.Load()) }
+
+func (p *fakeProcess) Time(func()) time.Duration {
+	timing := time.Duration(p.timing.Load())
+	p.work(timing)
+	return timing
+}
 
 func (p *fakeProcess) Collect() time.Duration {
 	collection := time.Duration(p.collection.Swap(0))

@@ -75,6 +75,7 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 1}`, nil)
 	require.NotEmpty(t, run.Trials)
 	trial := &run.Trials[0]
 	assert.Positive(t, trial.Processes["node1"].CPUS)
+	assert.Positive(t, trial.HostSpeed)
 	assert.NotContains(t, trial.Processes, "node3")
 	assert.Len(t, trial.Utilization.Of(results.ResourceNodeCPU), 1)
 }

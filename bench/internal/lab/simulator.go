@@ -103,6 +103,9 @@ func (r *simulatorRequest) measure(ctx context.Context, host *bubble.Host[simula
 	if err == nil {
 		err = cfg.Dir.Err()
 	}
+	for i := range trials {
+		trials[i].HostSpeed = cfg.Meter.MeanSpeed()
+	}
 	return simulatorResult{
 		Trials:           trials,
 		Warnings:         run.Warnings,

@@ -20,13 +20,17 @@ type process struct {
 
 func (*process) CPUTime() time.Duration { return cpuTime() }
 
+func (*process) Time(work func()) time.Duration {
+	start := cpuTime()
+	work()
+	return cpuTime() - start
+}
+
 func (p *process) Collect() time.Duration {
 	if readMetric("/memory/classes/heap/objects:bytes") < p.goal {
 		return 0
 	}
-	start := cpuTime()
-	runtime.GC()
-	collection := cpuTime() - start
+	collection := p.Time(runtime.GC)
 
 	live := readMetric("/gc/heap/live:bytes")
 	garbage := p.nodes * gcpolicy.MaxGarbage(live/p.nodes, readMetric("/gc/scan/total:bytes")/p.nodes)

@@ -1,0 +1,6 @@
+package simcpu
+
+const (
+	StandardTime  = standardTime
+	RecentTimings = recentTimings
+)
