@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"runtime"
-	"slices"
 	"time"
 
 	"raftlab/bench/internal/lab/external"
@@ -46,8 +44,8 @@ type Lab struct {
 
 	pairedLengths     map[pairing]lengths // see EqualLengths
 	cpuAtStart        cpuTimes
-	dependsOnMachine  map[string]bool // in any trial so far, by the ID of each variant that has had one
-	shortSliceBatches int             // so far
+	dependsOnMachine  bool // in any trial so far
+	shortSliceBatches int  // so far
 
 	simulations    map[simulationKey]*simulation
 	maxSimulations int             // that run at once
@@ -71,8 +69,7 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 		failures: failures{matrix: planner.matrix, permanent: map[string]string{}},
 		store:    external.NewStore(run.ID, cfg.Endpoints, notify),
 
-		pairedLengths:    map[pairing]lengths{},
-		dependsOnMachine: map[string]bool{},
+		pairedLengths: map[pairing]lengths{},
 
 		simulations:    map[simulationKey]*simulation{},
 		maxSimulations: planner.maxSimulations(runtime.GOMAXPROCS(0)),
@@ -99,7 +96,7 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 func (l *Lab) Close(ctx context.Context) {
 	l.discardSimulations()
 	l.notes.warn(l.store.CleanUp(ctx)...)
-	if l.config.Pods == nil && slices.Contains(slices.Collect(maps.Values(l.dependsOnMachine)), true) {
+	if l.config.Pods == nil && l.dependsOnMachine {
 		auditMachine(l.notes, l.cpuAtStart, len(l.config.Endpoints) > 0)
 	}
 }
@@ -117,14 +114,11 @@ func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	}
 	trials, err := measure(ctx, &b)
 	for i := range trials {
-		l.noteDependence(&b.Jobs[i].Variant.Variant, &trials[i])
+		if b.Jobs[i].Variant.DependsOnMachine(&trials[i], l.notes.run.Experiment.Metric) {
+			l.dependsOnMachine = true
+		}
 	}
 	return trials, cmp.Or(err, l.failures.checkAll())
-}
-
-// noteDependence records whether a trial has depended on the machine.
-func (l *Lab) noteDependence(v *results.Variant, t *results.Trial) {
-	l.dependsOnMachine[v.ID] = l.dependsOnMachine[v.ID] || v.DependsOnMachine(t, l.notes.run.Experiment.Metric)
 }
 
 // measureReal measures a batch in real time, with the machine to itself.

@@ -17,9 +17,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// Each simulated trial uses one core. So while the lab waits for one, it already runs those of Batch.Next,
-// unless they could disturb each other; see runsAlone. Such a trial leaves no trace in the run until the
-// study asks for it.
+// Each simulated trial uses one core. So while the lab waits for one, it already runs those of Batch.Next, up
+// to the next trial in real time. Such a trial leaves no trace in the run until the study asks for it.
 
 // simulation is a simulated trial that has been started.
 type simulation struct {
@@ -106,11 +105,8 @@ func (l *Lab) startSimulations(ctx context.Context, b *Batch) error {
 			free--
 		}
 	}
-	if l.runsAlone(b.Jobs[0]) && free < l.maxSimulations {
-		return nil
-	}
 	awaitsLengths := map[pairing]bool{}
-	for i, job := range l.concurrentJobs(b) {
+	for i, job := range b.concurrentJobs() {
 		if free == 0 {
 			break
 		}
@@ -135,11 +131,11 @@ func (l *Lab) startSimulations(ctx context.Context, b *Batch) error {
 	return nil
 }
 
-// concurrentJobs returns the job of a batch, and those after it that may run at the same time.
-func (l *Lab) concurrentJobs(b *Batch) []Job {
+// concurrentJobs returns the job of a simulated batch, and those after it that may run at the same time.
+func (b *Batch) concurrentJobs() []Job {
 	jobs := slices.Concat(b.Jobs, b.Next)
-	if i := slices.IndexFunc(jobs, l.runsAlone); i >= 0 {
-		return jobs[:max(1, i)]
+	if i := slices.IndexFunc(jobs, func(j Job) bool { return !j.Variant.IsSimulated() }); i >= 0 {
+		return jobs[:i]
 	}
 	return jobs
 }
@@ -147,27 +143,17 @@ func (l *Lab) concurrentJobs(b *Batch) []Job {
 // memorySharers returns how many trials may run at once, of those that have begun and those that may begin
 // with a batch. One that has ended counts until it is adopted, because it may have to be repeated.
 func (l *Lab) memorySharers(b *Batch) int {
-	if l.runsAlone(b.Jobs[0]) {
-		return 1
-	}
 	trials := map[simulationKey]bool{}
 	for key := range l.simulations {
 		key.attempt = 0
 		trials[key] = true
 	}
-	for _, job := range l.concurrentJobs(b) {
+	for _, job := range b.concurrentJobs() {
 		if l.failures.known(job) == "" {
 			trials[keyOf(job, 0)] = true
 		}
 	}
 	return min(len(trials), l.maxSimulations)
-}
-
-// runsAlone reports whether a trial needs the machine to itself. Processes slow each other down through
-// shared caches and hyperthreads, so a variant with cores does until its trials have shown otherwise.
-func (l *Lab) runsAlone(j Job) bool {
-	depends, isKnown := l.dependsOnMachine[j.Variant.ID]
-	return depends || !isKnown && !j.Variant.HasFreeCPU() && !j.Variant.CanShareMachine
 }
 
 // startSimulation starts a trial with the window, the policy and the seed of b.

@@ -4,37 +4,21 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
 )
 
-func TestSimulationRunsAloneIfItMayDependOnTheMachine(t *testing.T) {
-	p := newTestPlanner(t, "fixed: {topology: simulated, rate: 100}\nvary: {cores: [0, 2]}")
-	l := New(Config{}, p, &results.Run{}, nil)
+func TestSimulationsRunInParallelUpToTheNextRealTrial(t *testing.T) {
+	p := newTestPlanner(t, `fixed: {rate: 100}
+include: [{topology: simulated, cores: [0, 2]}, {topology: in-process}]`)
 	free := Job{Variant: &p.matrix.Variants[0]}
 	charged := Job{Variant: &p.matrix.Variants[1]}
-	concurrent := func(jobs ...Job) int { return len(l.concurrentJobs(&Batch{Jobs: jobs[:1], Next: jobs[1:]})) }
-	record := func(busy float64) {
-		l.noteDependence(&charged.Variant.Variant, &results.Trial{
-			OpsPerS:     100,
-			Response:    map[string]results.Latency{results.AllOperations: {P50Ns: 1e8}},
-			Utilization: results.Utilizations{{Resource: results.Resource{Kind: results.ResourceNodeCPU}, Busy: busy}},
-		})
-	}
+	inRealTime := Job{Variant: &p.matrix.Variants[2]}
+	concurrent := func(jobs ...Job) []Job { return (&Batch{Jobs: jobs[:1], Next: jobs[1:]}).concurrentJobs() }
 
-	assert.Equal(t, 2, concurrent(free, free, charged, free))
-	assert.Equal(t, 1, concurrent(charged, free))
-	record(0.1)
-	assert.Equal(t, 3, concurrent(charged, free, charged))
-	record(0.9)
-	record(0.1)
-	assert.Equal(t, 1, concurrent(charged, free), "one busy trial is enough")
-
-	l.maxSimulations = 2
-	l.simulations[keyOf(free, 0)] = &simulation{}
-	require.NoError(t, l.startSimulations(t.Context(), &Batch{Jobs: []Job{charged}}))
-	assert.Len(t, l.simulations, 1, "it waits for a trial that has begun early")
+	assert.Len(t, concurrent(charged, free, charged), 3)
+	assert.Len(t, concurrent(charged, charged, inRealTime, free), 2)
+	assert.Len(t, concurrent(free, inRealTime), 1)
 }
 
 func TestSimulationsShareMemoryOnlyWithThoseThatRun(t *testing.T) {
@@ -56,6 +40,6 @@ func TestSimulationsShareMemoryOnlyWithThoseThatRun(t *testing.T) {
 		l.simulations[keyOf(Job{Variant: &p.matrix.Variants[0], Repetition: 2}, 0)] = &simulation{}
 		assert.Equal(t, min(2, cores), sharers(0, 1), "another trial has begun early")
 		assert.Equal(t, min(3, cores), sharers(0, 3), "it counts once")
-		assert.Equal(t, 1, sharers(1, 20), "these run one at a time")
+		assert.Equal(t, cores, sharers(1, 20), "with a simulated CPU")
 	}
 }

@@ -20,7 +20,7 @@ type clock struct {
 	projectedEnd time.Time
 
 	// took has a moving average of the duration of each kind of trial. It forgets quickly, because the first
-	// repetition loads the keys of an external store, and runs its simulations one at a time.
+	// repetition loads the keys of an external store.
 	took map[plannedTrial]time.Duration
 }
 

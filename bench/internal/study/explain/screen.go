@@ -38,7 +38,6 @@ type attempt struct {
 
 	wasTried             bool // false if it is infeasible
 	speedup, tailSpeedup float64
-	dependsOnMachine     bool
 }
 
 func (a attempt) gains() bool { return a.speedup >= minSpeedup }
@@ -112,9 +111,6 @@ func (s *screening) dependsOnMachine() bool {
 // try measures each change once.
 func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]attempt, error) {
 	m, ids := s.load.Matrix.WithChanges(changes)
-	for i := range m.Variants { // a change that leaves the CPU as the limit has gained or lost clearly
-		m.Variants[i].CanShareMachine = !s.dependsOnMachine()
-	}
 	run, err := s.measure(ctx, m)
 	if err != nil {
 		return nil, err
@@ -127,7 +123,6 @@ func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]att
 		a := attempt{Change: change, wasTried: id != ""}
 		if a.wasTried {
 			a.speedup, a.tailSpeedup = analyzer.Speedups(id)
-			a.dependsOnMachine = slices.Contains(run.MachineDependentVariants(), id)
 		}
 		attempts[i] = a
 	}
@@ -189,13 +184,7 @@ func (s *screening) comparison(promising []attempt, explanation *results.Explana
 	}
 	e := s.load.Experiment
 	e.SkipAA = !s.dependsOnMachine() // a control shows the noise of the machine
-	m, ids := s.load.Matrix.WithChanges(changes)
-	m.Variants[0].CanShareMachine = !s.dependsOnMachine()
-	for i, a := range promising {
-		if v := m.Variant(ids[i]); v != nil {
-			v.CanShareMachine = !a.dependsOnMachine
-		}
-	}
+	m, _ := s.load.Matrix.WithChanges(changes)
 	return study.NewRunner(Study{}, s.newRun(m, explanation), e, m)
 }
 
