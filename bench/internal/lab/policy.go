@@ -5,6 +5,7 @@ package lab
 type Policy struct {
 	Pacing  Pacing
 	Lengths LengthPolicy
+	Samples SamplePolicy
 	Memory  MemoryPolicy
 	Ending  Ending
 }
@@ -38,6 +39,16 @@ const (
 	// EqualLengths gives a baseline and its variants the same warm-up and window in each repetition:
 	// those that the first of them needs.
 	EqualLengths
+)
+
+// SamplePolicy says how many operations a simulated trial counts before its window may end early.
+type SamplePolicy int
+
+const (
+	// SamplesForP99 counts enough for the p99 of each operation type.
+	SamplesForP99 SamplePolicy = iota
+	// SamplesForP999 counts enough for the p99.9 of all operations, which takes up to five times as long.
+	SamplesForP999
 )
 
 // MemoryPolicy says how much memory a node gets if its settings have no limit.

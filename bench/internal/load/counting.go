@@ -13,8 +13,10 @@ const (
 
 	// A window may end early once it has enoughOperations, which puts 20 of them above the 99.9th
 	// percentile, or has moved enoughBytes. It also needs enoughRare operations of the rarest kind, and must
-	// last enoughLatencies.
+	// last enoughLatencies. With Counting.EndsAtP99, it may instead have enoughForP99 operations of each class,
+	// which puts 40 of them above the 99th percentile.
 	enoughOperations = 20_000
+	enoughForP99     = 4_000
 	enoughBytes      = 1 << 30
 	enoughRare       = 200
 	enoughLatencies  = 40
@@ -50,6 +52,9 @@ const (
 type Counting struct {
 	// SetsInterval replaces Config.Interval by a tenth of the expected window.
 	SetsInterval bool
+	// EndsAtP99 lets the window end once it has enough operations for the p99 of each [Class], which can be
+	// too few for the p99.9.
+	EndsAtP99 bool
 	// Setbacks returns the target's setbacks so far, in a new slice that always has the same order.
 	Setbacks func() []Setback
 	// BacklogTimeout replaces Config.BacklogTimeout by one that suits the length of the window.
@@ -164,7 +169,7 @@ func (p phase) length(t *tally) time.Duration {
 		return p.limits.Clamp(extend(p.planned, p.latencies*t.latency))
 	}
 	enough := max(
-		t.timeForWork(p.share*enoughOperations, p.share*enoughBytes),
+		t.timeForWork(p.share*p.cfg.enoughOperations(), p.share*enoughBytes),
 		t.timeFor(t.operations*p.cfg.rarestShare(), p.share*enoughRare),
 		time.Duration(p.share*enoughLatencies)*t.latency,
 	)
@@ -285,25 +290,45 @@ func (c *windowCounter) check() {
 	}
 }
 
-// rarestShare returns the fraction of the operations that have the rarest type and the rarest size.
-func (c *Config) rarestShare() float64 {
-	rarest := func(weights ...float64) float64 {
-		const roundingError = 1e-9 // of a ratio that the others leave
-		lowest := math.Inf(1)
-		total := 0.0
-		for _, weight := range weights {
-			if total += weight; weight > roundingError {
-				lowest = min(lowest, weight)
-			}
-		}
-		return min(1, lowest/total)
+// enoughOperations returns how many operations give a counted window the samples for its percentiles.
+func (c *Config) enoughOperations() float64 {
+	if !c.Counting.EndsAtP99 {
+		return enoughOperations
 	}
+	return min(enoughOperations, enoughForP99/c.rarestClassShare())
+}
+
+// rarestClassShare returns the fraction of the operations that belong to the rarest [Class].
+func (c *Config) rarestClassShare() float64 {
+	size := smallestShare(c.Large.ratio(), 1-c.Large.ratio())
+	return size * c.rarestTypeShare()
+}
+
+// rarestShare returns the fraction of the operations that have the rarest type and the rarest size. Unlike a
+// class, that includes the sizes of ValueSizes.
+func (c *Config) rarestShare() float64 {
 	var sizes []float64
 	for _, part := range c.ValueSizes {
 		sizes = append(sizes, part.Weight)
 	}
-	size := min(rarest(sizes...), rarest(c.Large.ratio(), 1-c.Large.ratio()))
-	return size * rarest(c.PutRatio(), c.ReadRatio, c.ScanRatio, c.InsertRatio, c.RMWRatio)
+	return min(smallestShare(sizes...)*c.rarestTypeShare(), c.rarestClassShare())
+}
+
+func (c *Config) rarestTypeShare() float64 {
+	return smallestShare(c.PutRatio(), c.ReadRatio, c.ScanRatio, c.InsertRatio, c.RMWRatio)
+}
+
+// smallestShare returns the smallest positive weight as a fraction of their sum, or 1 if there is none.
+func smallestShare(weights ...float64) float64 {
+	const roundingError = 1e-9 // of a ratio that the others leave
+	lowest := math.Inf(1)
+	total := 0.0
+	for _, weight := range weights {
+		if total += weight; weight > roundingError {
+			lowest = min(lowest, weight)
+		}
+	}
+	return min(1, lowest/total)
 }
 
 // roundUp rounds a length up to two significant digits, and to a multiple of 10 ms.

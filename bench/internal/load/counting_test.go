@@ -33,6 +33,9 @@ func TestCountedLengths(t *testing.T) {
 		return base
 	}
 	large := func(c *Config) { c.Large = LargeValues{Size: 1 << 20, Ratio: 0.004} }
+	forP99 := func(change func(*Config)) func(*Config) {
+		return func(c *Config) { c.Counting.EndsAtP99 = true; change(c) }
+	}
 	for name, tt := range map[string]struct {
 		tally          tally
 		change         func(*Config)
@@ -52,6 +55,25 @@ func TestCountedLengths(t *testing.T) {
 			tally: fast, change: func(c *Config) { c.DurationRange = LengthRange{} }, warmup: 100 * ms, window: 10 * s,
 		},
 		"minimum": {tally: fast, change: func(c *Config) { c.WarmupRange.Min = s }, warmup: s, window: 400 * ms},
+
+		"4,000 for a p99": {tally: fast, change: forP99(func(*Config) {}), warmup: 20 * ms, window: 80 * ms},
+		"4,000 of each type": {
+			tally: fast, change: forP99(func(c *Config) { c.ReadRatio = 0.75 }), warmup: 80 * ms, window: 320 * ms,
+		},
+		"4,000 of each size class": {
+			tally:  fast,
+			change: forP99(func(c *Config) { c.Large = LargeValues{Size: 1024, Ratio: 0.5} }),
+			warmup: 40 * ms, window: 160 * ms,
+		},
+		"4,000 of a mix, whose sizes have no p99": {
+			tally:  fast,
+			change: forP99(func(c *Config) { c.ValueSizes = SizeMix{{Weight: 3}, {Weight: 1}} }),
+			warmup: 20 * ms, window: 80 * ms,
+		},
+		"at most 20,000 for a p99": {
+			tally: fast, change: forP99(func(c *Config) { c.ReadRatio = 0.95 }), warmup: 100 * ms, window: 400 * ms,
+		},
+		"200 large values for a p99": {tally: fast, change: forP99(large), warmup: 250 * ms, window: s},
 
 		"200 large values": {tally: fast, change: large, warmup: 250 * ms, window: s},
 		"100 large values": {tally: slow, change: large, warmup: 62500 * ms, window: 250 * s},

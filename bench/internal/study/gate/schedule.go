@@ -24,6 +24,8 @@ func (Study) Schedule(runner *study.Runner) study.Schedule {
 	// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
 	r.Policy.Pacing = lab.StrictlyOnSchedule
 	r.Policy.Lengths = lab.EqualLengths // a build that is slow after its start must not get more time for it
+	// Its limit is a few percent, and shorter trials would only need more repetitions to resolve that.
+	r.Policy.Samples = lab.SamplesForP999
 	return schedule{Repetitions: r}
 }
 

@@ -49,7 +49,7 @@ func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
 // Schedule implements [study.Study].
 func (Study) Schedule(runner *study.Runner) study.Schedule {
 	s := schedule{Repetitions: study.NewRepetitions(runner)}
-	s.Policy = lab.Policy{Pacing: lab.TolerateLag, Ending: lab.Interruptible}
+	s.Policy = lab.Policy{Pacing: lab.TolerateLag, Samples: lab.SamplesForP999, Ending: lab.Interruptible}
 	return s
 }
 

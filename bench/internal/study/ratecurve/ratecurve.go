@@ -64,7 +64,7 @@ func Prepare(e *experiment.Experiment) error {
 // Schedule implements [study.Study].
 func (Study) Schedule(runner *study.Runner) study.Schedule {
 	s := study.NewRepetitions(runner)
-	s.Policy = lab.Policy{Pacing: lab.TolerateOverload, Ending: lab.BriefReadBack}
+	s.Policy = lab.Policy{Pacing: lab.TolerateOverload, Samples: lab.SamplesForP999, Ending: lab.BriefReadBack}
 	return s
 }
 
