@@ -17,7 +17,7 @@ import (
 )
 
 const explainUsage = "find what would help the load by trying it. Each limit that the load reaches, each other " +
-	"strategy and each piece of emulated hardware gets one trial, and the promising changes are then compared. " +
+	"strategy and each piece of emulated hardware gets one trial, and the best changes are then compared. " +
 	"It implies --topology simulated"
 
 // checkExplain rejects what --explain cannot be combined with. names are the arguments of the command.

@@ -6,6 +6,9 @@ import "raftlab/kv/setting"
 type Explanation struct {
 	// Tried names the settings that the screening has changed, whether or not they have a variant.
 	Tried []string `json:"tried"`
+	// Unconfirmed holds the new values of each change that looked promising in the screening, but has no
+	// variant because others looked better.
+	Unconfirmed []map[string]string `json:"unconfirmed,omitempty"`
 	// IsCPUBound reports that the simulated CPU limits the baseline.
 	IsCPUBound bool `json:"cpu_bound,omitempty"`
 }

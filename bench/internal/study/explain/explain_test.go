@@ -1,6 +1,7 @@
 package explain_test
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -25,6 +26,7 @@ type system struct {
 	reached      string             // the counters that are not zero, besides that of the writes
 	unreached    string             // the counters that are known to be zero
 	gains        map[string]float64 // the factor for a variant that has all of some settings
+	tailGains    map[string]float64 // the factor by which one setting lowers the p99
 	lucky        string             // a setting that doubles the throughput in the screening alone
 	cures        string             // if set, the load stalls unless it has one of these settings
 	isOverloaded bool
@@ -46,6 +48,10 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		if !slices.ContainsFunc(strings.Fields(settings), func(s string) bool { return !has(j, s) }) {
 			t.OpsPerS *= factor
 		}
+	}
+	if s.tailGains != nil {
+		p99 := 1e7 / cmp.Or(s.tailGains[j.Variant.Name], 1)
+		t.Response = map[string]results.Latency{results.AllOperations: {Count: t.Operations, P99Ns: int64(p99)}}
 	}
 	t.OpsPerS += float64(j.Repetition * len(j.Variant.Name) % 3) // an interval needs some noise
 	if s.cures == "" {

@@ -106,7 +106,7 @@ func comparisonsOf(r *report.Report, result *analysis.Result, role setting.Role)
 	return all
 }
 
-// table has a row for each change that helps or still may. A note names the other settings that were tried.
+// table has a row for each change that helps or still may. Its notes name the other settings that were tried.
 func table(r *report.Report, result *analysis.Result) doc.Table {
 	metric := results.MetricByKey(result.Metric)
 	value := func(id string) string { return report.MetricCell(r.Variant(id), metric.Key).PlainText() }
@@ -139,9 +139,20 @@ func table(r *report.Report, result *analysis.Result) doc.Table {
 	for _, twins := range withheld.Unexercised {
 		isMentioned[setting.NameOf(twins.Setting)] = true
 	}
+	var unconfirmed []string
+	for _, params := range explanation.Unconfirmed {
+		keys := slices.Sorted(maps.Keys(params))
+		unconfirmed = append(unconfirmed, phrase.Settings(params, keys))
+		for _, key := range keys {
+			isMentioned[setting.NameOf(key)] = true
+		}
+	}
+	if len(unconfirmed) > 0 {
+		t.Notes = append(t.Notes, "One trial suggested a smaller gain from "+humanize.List(unconfirmed)+".")
+	}
 	others := slices.DeleteFunc(slices.Clone(explanation.Tried), func(name string) bool { return isMentioned[name] })
 	if len(others) > 0 {
-		t.Notes = []string{"No gain was seen from " + humanize.Alternatives(others) + "."}
+		t.Notes = append(t.Notes, "No gain was seen from "+humanize.Alternatives(others)+".")
 	}
 	if text := r.ExplainUnexercised(&withheld); text != "" {
 		t.Notes = append(t.Notes, text)

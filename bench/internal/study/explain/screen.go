@@ -47,7 +47,7 @@ func (a attempt) isPromising() bool {
 }
 
 // Screen tries the changes that might help the only variant of load, and returns the runner that compares
-// the promising ones. It adapts the experiment of load to that comparison. It fails if execute does, or if
+// the best ones. It adapts the experiment of load to that comparison. It fails if execute does, or if
 // the load fails for a reason other than a limit.
 func Screen(ctx context.Context, load *study.Runner, execute Executor) (*study.Runner, error) {
 	s := &screening{load: load, execute: execute, started: time.Now()}
@@ -80,7 +80,11 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor) (*study.R
 		attempts = append(attempts, combined...)
 	}
 	promising := slices.DeleteFunc(attempts, func(a attempt) bool { return !a.isPromising() })
-	return s.comparison(promising, explanation), nil
+	best, rest := shortlist(promising)
+	for _, a := range rest {
+		explanation.Unconfirmed = append(explanation.Unconfirmed, a.Fields.Map())
+	}
+	return s.comparison(best, explanation), nil
 }
 
 // measureBaseline measures the load as the user gave it.
@@ -177,9 +181,9 @@ func (s *screening) measure(ctx context.Context, m *experiment.Matrix) (*results
 }
 
 // comparison returns the runner that compares some changes with the baseline.
-func (s *screening) comparison(promising []attempt, explanation *results.Explanation) *study.Runner {
+func (s *screening) comparison(attempts []attempt, explanation *results.Explanation) *study.Runner {
 	var changes []experiment.Change
-	for _, a := range promising {
+	for _, a := range attempts {
 		changes = append(changes, a.Change)
 	}
 	e := s.load.Experiment

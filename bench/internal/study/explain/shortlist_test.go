@@ -1,0 +1,69 @@
+package explain_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+)
+
+// changesOf returns the names of the variants that a run compares with its baseline.
+func changesOf(run *results.Run) []string {
+	var names []string
+	for _, v := range run.Variants {
+		if v.Change != nil {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
+	type gains = map[string]float64
+	for name, tt := range map[string]struct {
+		system system
+		want   []string
+	}{
+		"two settings of each kind": {
+			system: system{settings: "link-delay: 2ms, link-bandwidth: 2MB/s, storage: wal", gains: gains{
+				"calls=batched": 1.5, "codec=zero-copy": 1.2, "batching=adaptive": 1.3,
+				"link-delay=1ms": 1.6, "link-bandwidth=4MB/s": 1.7, "disk-delay=500µs": 1.8,
+			}},
+			want: []string{"calls=batched", "batching=adaptive", "link-bandwidth=4MB/s", "disk-delay=500µs"},
+		},
+		"all values of a setting": {
+			system: system{settings: "batching: none", gains: gains{
+				"batching=greedy": 2, "batching=linger": 2.1, "batching=adaptive": 2.2,
+			}},
+			want: []string{"batching=greedy", "batching=linger", "batching=adaptive"},
+		},
+		"the best tail": {
+			system: system{
+				gains:     gains{"calls=batched": 1.5, "codec=zero-copy": 1.2},
+				tailGains: gains{"calls=batched": 1.5, "batching=adaptive": 3, "peer-transport=unary": 2},
+			},
+			want: []string{"calls=batched", "codec=zero-copy", "batching=adaptive"},
+		},
+		"all that make the load work": {
+			system: system{settings: "chunking: none", cures: "chunking=fragment calls=batched batching=adaptive"},
+			want:   []string{"chunking=fragment", "calls=batched", "batching=adaptive"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, _ := tt.system.explain(t)
+			assert.ElementsMatch(t, tt.want, changesOf(r.Run))
+		})
+	}
+}
+
+func TestDroppedChangeIsNotReportedAsNoGain(t *testing.T) {
+	r, _ := system{gains: map[string]float64{
+		"calls=batched": 1.5, "batching=adaptive": 1.3, "codec=zero-copy": 1.2,
+	}}.explain(t)
+	assert.Equal(t, []map[string]string{{"codec": "zero-copy"}}, r.Summary.Screening.Unconfirmed)
+	notes := r.Findings.Tables[0].Notes
+	assert.Equal(t, "One trial suggested a smaller gain from codec=zero-copy.", notes[0])
+	assert.Regexp(t, "^No gain was seen from .*peer-transport", notes[1])
+	assert.NotContains(t, notes[1], "codec")
+}
