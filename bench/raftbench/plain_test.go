@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
+	"raftlab/internal/testutil"
 )
 
 func TestFlagsAdaptThePlainLoad(t *testing.T) {
@@ -87,23 +88,16 @@ func TestPlainLoadPrintsItsStages(t *testing.T) {
 // The chosen kind of profile replaces the CPU profile, and the report names it and its file.
 func TestProfileKind(t *testing.T) {
 	const lightLoad = "-d 300ms -c 4 --link-delay 1ms"
-	for _, test := range []struct {
-		kind, args, file string
-		isLong           bool // each variant is profiled for a whole second
-	}{
+	for _, test := range testutil.FewIfShort(t, []struct{ kind, args, file string }{
 		{kind: "mutex", args: lightLoad, file: "pprof/process/mutex.pb.gz"},
 		{kind: "trace", args: lightLoad, file: "pprof/process/trace.out"},
 		{kind: "block", args: lightLoad, file: "pprof/process/block.pb.gz"},
 		{
-			kind:   "block",
-			args:   "-d 100ms --repetitions 1 --vary link-delay@3=0,1ms --profile-variants all",
-			file:   "pprof/v02-link-delay@3=1ms/process/block.pb.gz",
-			isLong: true,
+			kind: "block",
+			args: "-d 100ms --repetitions 1 --vary link-delay@3=0,1ms --profile-variants all",
+			file: "pprof/v02-link-delay@3=1ms/process/block.pb.gz",
 		},
-	} {
-		if test.isLong && testing.Short() {
-			continue
-		}
+	}) {
 		retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
 			out := newRunPath(t)
 			args := strings.Fields("run --topology in-process --warmup 0s --profile-kind " + test.kind + " " + test.args)

@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/testsupport/fakestore"
+	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 )
 
@@ -58,7 +59,7 @@ func meaningOf(t *testing.T, args string) (meaning, []results.Preset) {
 }
 
 func TestBuiltInPresetsMeanTheirFlags(t *testing.T) {
-	for _, name := range experiment.PresetNames() {
+	for _, name := range testutil.FewIfShort(t, experiment.PresetNames()) {
 		preset, err := experiment.LoadPreset(name, experiment.NewRegistry())
 		require.NoError(t, err)
 		assert.NotEmpty(t, preset.Description, name)

@@ -16,14 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// SkipIfShort skips a test that takes seconds if -short is set. make check runs it.
-func SkipIfShort(t testing.TB) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("skipped with -short because it takes several seconds")
-	}
-}
-
 // HasProc reports whether the system describes its processes in /proc, which macOS does not.
 func HasProc() bool {
 	_, err := os.Stat("/proc/self/stat")

@@ -74,7 +74,8 @@ func TestDiskFullErrorExplainsTheReserve(t *testing.T) {
 // space itself.
 func TestQuorumOutOfDiskSpace(t *testing.T) {
 	t.Parallel()
-	for voters, full := range map[int]int{3: 2, 4: 2} {
+	const full = 2
+	for _, voters := range testutil.FewIfShort(t, []int{3, 4}) {
 		t.Run(fmt.Sprint(full, " of ", voters), func(t *testing.T) {
 			t.Parallel()
 			disks := map[uint64]*storagetest.FS{}

@@ -124,7 +124,7 @@ func maxCatchUpSeconds(share float64) float64 {
 }
 
 func TestOneSnapshotSufficesUnderLoad(t *testing.T) {
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		storage   string
 		share     float64 // of the link that writes take
 		valueSize int
@@ -135,11 +135,8 @@ func TestOneSnapshotSufficesUnderLoad(t *testing.T) {
 		{storage: "wal disk-delay 5ms", share: 0.5, valueSize: 4 << 10, returns: true},
 		{storage: "wal disk-delay 5ms", share: 0.7, valueSize: 4 << 10},
 		{storage: "memory", share: 0.7, valueSize: 16 << 10},
-	} {
+	}) {
 		t.Run(fmt.Sprintf("%+v", tt), func(t *testing.T) {
-			if tt.returns {
-				testutil.SkipIfShort(t)
-			}
 			synctest.Test(t, func(t *testing.T) {
 				var c *catchUpCluster
 				var follower *testNode

@@ -118,7 +118,7 @@ func TestClientAvoidsPartitionedFollower(t *testing.T) {
 // acknowledgments to go by, like a path through a proxy.
 func TestClientAvoidsUnreachableLeader(t *testing.T) {
 	const deadline = 2 * time.Second
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		call           clientCall
 		attemptTimeout time.Duration
 		want           int
@@ -128,7 +128,7 @@ func TestClientAvoidsUnreachableLeader(t *testing.T) {
 		"lease":              {call: clientGet(client.ReadLease), attemptTimeout: time.Second, want: 1},
 		"stale":              {call: clientGet(client.ReadStale), want: 1},
 		"no attempt timeout": {call: clientPut, want: 4}, // three more start before the probe times out
-	} {
+	}, "put", "linearizable") {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startVirtualCluster(t, 3)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv/internal/storage/storagetest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -58,10 +59,10 @@ func TestDocumentedDiskSizeSuffices(t *testing.T) {
 		wg.Wait()
 	}
 
-	for name, limit := range map[string][]string{
+	for name, limit := range testutil.OnlyIfShort(t, map[string][]string{
 		"latency-bound":   {"disk-delay", "1ms"},
 		"bandwidth-bound": {"disk-bandwidth", "200MB/s"},
-	} {
+	}, "bandwidth-bound") {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				on := func(disk *storagetest.FS) func(*Options) {

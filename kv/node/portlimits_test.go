@@ -208,7 +208,7 @@ func TestFloods(t *testing.T) {
 	call := func(c *rawClient, message []byte) error {
 		return errors.Join(c.tryOpen(headers), c.trySend(message, true))
 	}
-	for name, send := range map[string]func(*rawClient) error{
+	for name, send := range testutil.OnlyIfShort(t, map[string]func(*rawClient) error{
 		"calls":                   func(c *rawClient) error { return call(c, get) },
 		"failing calls":           func(c *rawClient) error { return call(c, nil) },
 		"calls without a message": func(c *rawClient) error { return c.tryOpen(headers) },
@@ -217,7 +217,7 @@ func TestFloods(t *testing.T) {
 		},
 		"pings":    func(c *rawClient) error { return c.WritePing(false, [8]byte{}) },
 		"settings": func(c *rawClient) error { return c.WriteSettings() },
-	} {
+	}, "calls", "pings") {
 		t.Run(name, func(t *testing.T) {
 			before := testutil.LiveHeap()
 			c := dialRaw(t, m.Addr())

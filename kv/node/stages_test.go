@@ -135,7 +135,7 @@ func TestStages(t *testing.T) {
 // The stages of a load that a link or a disk limits follow from arithmetic.
 func TestStagesMatchArithmetic(t *testing.T) {
 	type stages = map[string]time.Duration
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		name     string
 		settings string
 		load     flow
@@ -180,7 +180,7 @@ func TestStagesMatchArithmetic(t *testing.T) {
 			window:   15 * time.Millisecond,
 			want:     stages{"replication": (8 << 20) * time.Second / 1250e6},
 		},
-	} {
+	}) {
 		t.Run(tt.name, func(t *testing.T) {
 			load := virtualLoad{
 				settings: tt.settings,

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/internal/shaper"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 )
 
@@ -110,7 +111,7 @@ func TestThroughputMatchesArithmetic(t *testing.T) {
 		{name: "reads", cases: readCases()},
 		{name: "interface", cases: interfaceCases()},
 	} {
-		for _, tt := range group.cases {
+		for _, tt := range testutil.FewIfShort(t, group.cases) {
 			t.Run(group.name+"/"+tt.name, func(t *testing.T) {
 				for i, result := range tt.load.run(t) {
 					tt.want[i](t, result)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/testutil"
 )
 
 // The rates of the leader's busy times are the utilizations that follow from its links and its disk.
@@ -14,7 +16,7 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 		warmup = 100 * time.Millisecond
 		window = 500 * time.Millisecond
 	)
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		settings        string
 		flow            flow
 		nic, link, disk float64
@@ -39,7 +41,7 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 			flow:     flow{op: putOp(size), clients: 1},
 			link:     0.25,
 		},
-	} {
+	}, "link and interface", "round trips") {
 		t.Run(name, func(t *testing.T) {
 			var before, after map[string]uint64
 			load := virtualLoad{settings: tt.settings, flows: []flow{tt.flow}, warmup: warmup, duration: window}

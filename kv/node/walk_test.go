@@ -28,7 +28,7 @@ import (
 // A walk takes a cluster through everything that depends on the size of a message. It must succeed,
 // unless the settings predict a stall.
 func TestWalk(t *testing.T) {
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		settings walkSettings
 		stalls   bool
 	}{
@@ -48,7 +48,7 @@ func TestWalk(t *testing.T) {
 			"max-message-size=512",
 		}},
 		"unbounded appends": {settings: onAllNodes("max-message-size=1KiB chunking=none"), stalls: true},
-	} {
+	}, "different nodes", "unbounded appends") {
 		t.Run(name, func(t *testing.T) {
 			assert.Equal(t, tt.stalls, tt.settings.mayStall(), "predicted stall")
 			assert.Equal(t, tt.stalls, runWalk(t, tt.settings), "stall")

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 func TestFlagsAreNeverDroppedSilently(t *testing.T) {
@@ -50,7 +51,7 @@ func TestValueThatSuitsOnlySomeVariantsIsListed(t *testing.T) {
 
 // Users start their own files from the built-in experiments, whose values then count as given.
 func TestCopiesOfBuiltInExperimentsExpand(t *testing.T) {
-	for _, name := range Names() {
+	for _, name := range testutil.FewIfShort(t, Names()) {
 		e, err := Parse([]byte(mustLoad(t, name).Source), "copy.yaml", targets)
 		require.NoError(t, err, name)
 		_, err = Expand(e)

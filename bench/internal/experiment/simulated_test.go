@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
@@ -131,7 +132,7 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 	} {
 		rejections[name] = unlimited
 	}
-	for _, name := range Names() {
+	for _, name := range testutil.FewIfShort(t, Names()) {
 		_, err := expandWith(t, name, "topology=simulated")
 		assert.Equal(t, name == "memory", err != nil, "%s with cores: %v", name, err)
 

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // simulateEvents runs one trial of each variant with a window of 5 s. isGiven says whether the user has
@@ -48,7 +49,7 @@ func TestTrialEndsAfterItsCatchUp(t *testing.T) {
 
 func TestTrialOutlastsItsCatchUp(t *testing.T) {
 	const join = "events: join at 100ms, keys: 10, link-delay: 5ms, arrivals: even, "
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		fixed, metric string
 		windowS       float64
 	}{
@@ -57,7 +58,7 @@ func TestTrialOutlastsItsCatchUp(t *testing.T) {
 		"no catch-up in time": {
 			fixed: "rate: 10, op: get, value-size: 64KiB, link-bandwidth: 100kB/s", metric: "catch-up", windowS: 5,
 		},
-	} {
+	}, "another metric") {
 		run := simulateEvents(t, join+tt.fixed, "metric: "+tt.metric, false)
 		assert.InDelta(t, tt.windowS, run.Trials[0].WindowS, 0.01, name)
 	}
@@ -65,10 +66,10 @@ func TestTrialOutlastsItsCatchUp(t *testing.T) {
 
 func TestUtilizationIsThatOfTheCatchUp(t *testing.T) {
 	const data = "value-size: 100kB, keys: 10, rate: 1, arrivals: even, "
-	for fixed, want := range map[string]string{
+	for fixed, want := range testutil.OnlyIfShort(t, map[string]string{
 		"link-bandwidth: 10Mbit/s, events: join at 1s":     "link 1→4",
 		"nic-bandwidth: 10Mbit/s, events: reconnect at 1s": "nic of node 1",
-	} {
+	}, "link-bandwidth: 10Mbit/s, events: join at 1s") {
 		summary := analysis.Summarize(simulateEvents(t, data+fixed, "", true))
 		utilization := report.Resources(&summary.Variants[0]).Items[0]
 		assert.Regexp(t, "^"+want+" ([7-9].|100)% during the catch-up$", utilization.Value)
@@ -88,12 +89,12 @@ func TestInterruptedCatchUpLastsUntilTheNodeHasCaughtUp(t *testing.T) {
 func TestFailedAndLateEventsCount(t *testing.T) {
 	const noQuorum = "kill 2 at 1s; kill 3 at 1s; "
 	const slowSuccessor = "kill 3 at 0s; stall-disk 2 at 500ms for 2s; transfer-leadership at 1s; "
-	for _, tt := range []struct{ events, want string }{
+	for _, tt := range testutil.FewIfShort(t, []struct{ events, want string }{
 		{events: slowSuccessor + "transfer-leadership at 4500ms", want: "1 of 2 leadership transfers failed"},
 		{events: noQuorum + "join at 2s", want: "1 of 1 join failed"},
 		{events: "transfer-leadership at 4990ms"},
 		{events: "kill 3 at 1s; restart killed at 4990ms"},
-	} {
+	}) {
 		const fixed = "link-delay: 20ms, storage: wal, disk-delay: 20ms, rate: 10, arrivals: even, keys: 10, events: "
 		warnings := analysis.Summarize(simulateEvents(t, fixed+tt.events, "", true)).Warnings
 		assert.Equal(t, tt.want != "", warnings.Has(results.WarnEventsFailed), tt.events)

@@ -154,6 +154,7 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
 // generator. The trial is retried once another load generator listens on the same address, as
 // happens when a pod restarts.
 func TestGeneratorKilled(t *testing.T) {
+	testutil.SkipIfShort(t)
 	process := startGenerator(t, "127.0.0.1:0")
 	victim := process.Addr
 	killed := false

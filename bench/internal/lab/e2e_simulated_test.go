@@ -81,6 +81,7 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 1}`, nil)
 }
 
 func TestThinkTimeAndAppendSizeMatchArithmetic(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, clients: 8, keys: 8}
 include:
@@ -104,14 +105,14 @@ func TestClientDelaysMatchArithmetic(t *testing.T) {
 	const reads = "link-delay@3: 15ms, client-delay@1+2: 15ms, op: get, read: "
 	// The clients are next to the first leader, which has only one possible successor.
 	const puts = "nodes: 2, link-delay: 25ms, client-delay@2: 45ms"
-	for settings, wantMillis := range map[string]float64{
+	for settings, wantMillis := range testutil.OnlyIfShort(t, map[string]float64{
 		puts: 2 * 25,
 		puts + ", events: transfer-leadership at 100ms": 2*45 + 2*25,
 
 		reads + "linearizable": 30,
 		reads + "follower":     30,
 		reads + "stale":        0,
-	} {
+	}, reads+"follower") {
 		run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, keys: 8, rate: 20, arrivals: even, `+settings+`}
 measure: {warmup: 1s, duration: 3s, repetitions: 1}`, func(*options) {})
@@ -237,7 +238,7 @@ measure: {duration: 1h, repetitions: 1}`, func(o *options) {
 // The leader abandons each transfer, so the node installs no snapshot under load. At the lower rate,
 // the trial does not wait for the last one either.
 func TestNodeThatIsSlowerThanTheWritesDoesNotCatchUp(t *testing.T) {
-	for _, rate := range []string{"50kB/s", "1KiB/s"} {
+	for _, rate := range testutil.FewIfShort(t, []string{"50kB/s", "1KiB/s"}) {
 		run, _, err := tryExecute(t, fmt.Sprintf(`
 fixed: {topology: simulated, cores: 0, nodes: 1, rate: 50, clients: 4, keys: 40, value-size: 4KiB, log-retention: 8KiB,
   chunk-size: 8KiB, snapshot-rate: %s, events: join at 1ms}
@@ -278,6 +279,7 @@ measure: {warmup: 0s, duration: 1s, repetitions: 1}`, nil)
 
 // A connection carries 7/8 of its buffer per round trip. The planned warm-up is shorter than slow start.
 func TestTCPBufferMatchesArithmetic(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, link-delay: 100ms, value-size: 64KiB, keys: 1}
 include: [{tcp-buffer: 256KiB, clients: 8}, {rate: 50, arrivals: even}]
@@ -297,6 +299,7 @@ measure: {warmup: 10ms, duration: 2s, repetitions: 1}`,
 }
 
 func TestLossSlowsTCPDownAndFailsNoTrial(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, link-delay: 50ms, link-loss: 0.02, value-size: 16KiB, keys: 1, clients: 4}
 measure: {warmup: 5s, duration: 20s, repetitions: 2}`, func(*options) {})

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/testutil"
 )
 
 func TestSummaryOfAverage(t *testing.T) {
@@ -78,7 +80,7 @@ func TestIntervalsFamilywiseErrorRate(t *testing.T) {
 		variants    = 16
 		repetitions = 8
 	)
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		name  string
 		noise func(variant int) float64
 		// maxRelativeWidth limits the width of the intervals relative to plain t-intervals.
@@ -92,7 +94,7 @@ func TestIntervalsFamilywiseErrorRate(t *testing.T) {
 			return 0.05
 		}},
 		{name: "all different", noise: func(variant int) float64 { return 0.01 * float64(1+variant) }},
-	} {
+	}) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(9, 2))
 			falsePositives := 0

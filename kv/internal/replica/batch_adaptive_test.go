@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
 )
 
 // modelResults runs the phases with a strategy and limits that never bind. Unless a phase says
@@ -73,7 +75,7 @@ func TestAdaptiveBatchingDelaysNothingWhereItCannotHelp(t *testing.T) {
 
 func TestAdaptiveBatchingFollowsChanges(t *testing.T) {
 	const ms = time.Millisecond
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		from, to batchPhase
 		gains    bool
 	}{
@@ -85,7 +87,7 @@ func TestAdaptiveBatchingFollowsChanges(t *testing.T) {
 		"clients leave":        {from: batchPhase{clients: 32}, to: batchPhase{clients: 4}, gains: true},
 		"clients join":         {from: batchPhase{clients: 4}, to: batchPhase{clients: 32}, gains: true},
 		"the disk gets slow":   {from: batchPhase{clients: 8, fsync: ms}, to: batchPhase{clients: 8}, gains: true},
-	} {
+	}, "the loop opens", "the loop closes") {
 		t.Run(name, func(t *testing.T) {
 			transition := tt.to
 			transition.duration = 4 * time.Second

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/internal/testutil"
 )
 
 // diskLoad runs a closed loop of writes on a cluster with the default timeouts, whose disks and
@@ -165,14 +167,14 @@ var stallsInTurn = []stall{
 // In each case, the duration of the load is the time within which the leader must hand over.
 func TestLeaderWithSlowerDiskHandsOver(t *testing.T) {
 	const ms, s = time.Millisecond, time.Second
-	for name, load := range map[string]diskLoad{
+	for name, load := range testutil.OnlyIfShort(t, map[string]diskLoad{
 		"frozen":            {fsync: steadyDisks(time.Hour, 0, 0), duration: 3 * s},
 		"long stalls":       {fsync: firstDiskStalls(2500*ms, 4*s), duration: 3 * s},
 		"short stalls":      {fsync: firstDiskStalls(500*ms, s), duration: 10 * s},
 		"10 ms slower":      {fsync: steadyDisks(11*ms, ms, ms), clients: 4, step: ms, duration: 5 * s},
 		"distant followers": {fsync: firstDiskStalls(2500*ms, 4*s), delay: 40 * ms, duration: 8 * s},
 		"transfer fails":    {fsync: steadyDisks(s, 0, 0), dropped: raftpb.MsgTimeoutNow, duration: 8 * s},
-	} {
+	}, "frozen", "short stalls") {
 		t.Run(name, func(t *testing.T) { assert.Len(t, load.run(t), 1, "leader changes") })
 	}
 }
@@ -186,7 +188,7 @@ func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
 		}
 		return max(0, 10*s-at)
 	}
-	for name, load := range map[string]diskLoad{
+	for name, load := range testutil.OnlyIfShort(t, map[string]diskLoad{
 		"two slow nodes":      {fsync: steadyDisks(2*s, 2*s, 0)},
 		"slow followers":      {fsync: steadyDisks(0, 8*s, 8*s)},
 		"all slow":            {fsync: steadyDisks(2*s, 2*s, 2*s)},
@@ -197,7 +199,7 @@ func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
 		"rare stalls":         {fsync: firstDiskStalls(s, 10*s), delay: 20 * ms},
 		"distant followers":   {fsync: steadyDisks(0, 0, 0), delay: 300 * ms},
 		"shared disk freezes": {fsync: sharedFreeze, duration: 12 * s},
-	} {
+	}, "all slow and busy", "slightly slower") {
 		load.duration = cmp.Or(load.duration, time.Minute)
 		t.Run(name, func(t *testing.T) { assert.Empty(t, load.run(t), "leader changes") })
 	}
@@ -290,10 +292,10 @@ func TestOldFreezeDoesNotDelayHandover(t *testing.T) {
 		stall{node: 1, until: 30*s + 200*ms}, stall{node: 2, until: 30 * s}, stall{node: 3, until: 30 * s},
 		stall{node: 1, from: frozenAt, until: time.Hour},
 	)
-	for name, isIdle := range map[string]func(time.Duration) bool{
+	for name, isIdle := range testutil.OnlyIfShort(t, map[string]func(time.Duration) bool{
 		"busy in between": nil,
 		"idle in between": func(at time.Duration) bool { return 30*s <= at && at < frozenAt },
-	} {
+	}, "busy in between") {
 		t.Run(name, func(t *testing.T) {
 			load := diskLoad{fsync: fsync, isIdle: isIdle, clients: 4, delay: 20 * ms, duration: frozenAt + 3*s}
 			changes := load.run(t)
@@ -358,7 +360,7 @@ func TestLeaderTriesAnotherSuccessor(t *testing.T) {
 // Between two writes, a follower with a slow disk has as long a log as any other.
 func TestLeadershipLeavesSlowMinority(t *testing.T) {
 	const ms = time.Millisecond
-	for _, nodes := range []int{5, 7} {
+	for _, nodes := range testutil.FewIfShort(t, []int{5, 7}) {
 		var leader uint64
 		isSlow := func(id uint64) bool { return id <= uint64(nodes/2) }
 		fsync := func(n *testNode, _ time.Duration) time.Duration {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/testutil"
 )
 
 // modelLink is the path to a quorum: a queue in front of a link, and a disk with group commit.
@@ -102,7 +104,7 @@ func TestWindowFollowsTheLink(t *testing.T) {
 		{modelLink: modelLink{bytesPerSecond: 50e6, rtt: 15 * ms, jitter: 10 * ms}, maxWait: 25 * ms},
 		{modelLink: modelLink{bytesPerSecond: 50e6, rtt: ms, fsync: 10 * ms}, maxWait: 20 * ms},
 	}
-	for _, before := range links {
+	for _, before := range testutil.FewIfShort(t, links) {
 		for _, link := range links {
 			m := newWindowModel(64<<10, ms/5)
 			m.run(before.modelLink, time.Second)

@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/clustertest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 )
 
@@ -75,7 +76,7 @@ func timeOf(t *testing.T, events []results.Event, text string) float64 {
 const lookupTime = 0.005
 
 func TestNoEventDelaysAnother(t *testing.T) {
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		script  string
 		want    map[string]float64 // seconds, by a part of the description
 		mayPoll string             // an event that races with the one that it needs, and may be one poll late
@@ -103,7 +104,7 @@ func TestNoEventDelaysAnother(t *testing.T) {
 			want:    map[string]float64{"restarted": 0.1, "increased": 0.1},
 			mayPoll: "increased",
 		},
-	} {
+	}, "a transfer waits for a leader") {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, tt.script, func(t *testing.T, s simulation) {
 				events := s.finish(t)
@@ -136,6 +137,7 @@ func (s simulation) isPartitioned(t *testing.T, from, to uint64) bool {
 // A fault that has to wait for a leader records its true start, and keeps its length even if it now
 // overlaps with the next fault of the same links.
 func TestFaultThatWaitsForALeader(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const script = "kill 1 at 0s; partition leader at 10ms for 4s; slow follower by 1ms at 4010ms for 10ms"
 	simulate(t, script, func(t *testing.T, s simulation) {
 		time.Sleep(4100 * time.Millisecond)

@@ -18,12 +18,13 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
+	"raftlab/internal/testutil"
 )
 
 // Every built-in experiment asks a question, gets results with a confidence level, and has an A/A
 // control if it compares anything.
 func TestBuiltinExperiments(t *testing.T) {
-	for i, name := range experiment.Names() {
+	for i, name := range testutil.FewIfShort(t, experiment.Names()) {
 		t.Run(name, func(t *testing.T) {
 			e := studytest.LoadExperiment(t, name)
 			assert.Regexp(t, `\?$`, e.Question)

@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
 	"raftlab/bench/internal/testsupport/texttest"
+	"raftlab/internal/testutil"
 )
 
 // system is a fake cluster under a load.
@@ -167,7 +168,7 @@ func TestConclusions(t *testing.T) {
 
 func TestWhatIsTried(t *testing.T) {
 	const guarantees = " storage sync read tls nodes tick election-ticks failure-detector"
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		system system
 		tried  string // names of variants
 		left   string // names of settings
@@ -192,7 +193,7 @@ func TestWhatIsTried(t *testing.T) {
 			},
 			tried: "inflight-messages=1 inflight-messages=8 grpc-window=64KiB grpc-window=512KiB",
 		},
-	} {
+	}) {
 		_, jobs := tt.system.explain(t)
 		var names []string
 		for _, j := range jobs {

@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/internal/testutil"
 )
 
 var quiet, noisy = runtest.Quiet, runtest.Noisy
@@ -290,7 +291,7 @@ func simulateGate(seed uint64, speeds []float64, noise float64) (status analysis
 // RAFTLAB_GATES=200 to log precise error rates.
 func TestGateWithSevenLoads(t *testing.T) {
 	runs := runtest.Simulations("RAFTLAB_GATES", 4)
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		first, others float64 // the new build's speed under the first load and under the others
 		noise         float64
 		wrong         analysis.GateStatus
@@ -302,7 +303,7 @@ func TestGateWithSevenLoads(t *testing.T) {
 		{first: 1, others: 1, noise: 0.02, wrong: analysis.GateRegression},
 		{first: 1, others: 1, noise: 0.03, wrong: analysis.GateRegression},
 		{first: 1, others: 1, noise: 0.05, wrong: analysis.GateRegression},
-	} {
+	}) {
 		speeds := append([]float64{tt.first}, slices.Repeat([]float64{tt.others}, 6)...)
 		counts := map[analysis.GateStatus]int{}
 		totalRepetitions := 0

@@ -91,18 +91,6 @@ func runIn(t *testing.T, truth groundTruth, timeout time.Duration, line string) 
 	return o
 }
 
-// someInShortMode returns the rows of a table, but only every fifth with -short.
-func someInShortMode[Row any](rows []Row) []Row {
-	if !testing.Short() {
-		return rows
-	}
-	var some []Row
-	for chunk := range slices.Chunk(rows, 5) {
-		some = append(some, chunk[0])
-	}
-	return some
-}
-
 func TestMain(m *testing.M) {
 	// This starts the runtime's signal goroutine, which must not be started inside a synctest bubble.
 	cli.IgnoreSIGPIPE()
@@ -119,7 +107,7 @@ func TestMain(m *testing.M) {
 // TestLab checks the exit code, the JSON results and the advice for stores with known behavior.
 func TestLab(t *testing.T) {
 	large := map[string]float64{"cache=large": math.Log(1.3)}
-	for _, c := range someInShortMode([]struct {
+	for _, c := range testutil.FewIfShort(t, []struct {
 		name   string
 		truth  groundTruth
 		args   string

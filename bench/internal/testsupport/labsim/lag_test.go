@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/testutil"
 )
 
 // No study advises a setting that leaves a follower behind, although it is faster for the clients.
@@ -13,7 +15,7 @@ func TestFollowerFallsBehind(t *testing.T) {
 		Throughput: 100, Deterministic: true, Effects: map[string]float64{"shards=4": 0.3}, SlowFollower: "shards=4",
 	}
 	const fallsBehind = "shards=4 has a follower that falls behind"
-	for _, tt := range someInShortMode([]struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		args, want string
 		code       int
 	}{

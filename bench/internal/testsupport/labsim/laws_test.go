@@ -34,11 +34,17 @@ const (
 	lawFaults    = "timing of faults"
 )
 
-// fixedSeeds are cheap, and together put every law to the test. They include large values that
-// cross the edges of a window (2559 and 3294), trials with very different numbers of requests
-// (278), a join during a disk stall (452), and packet loss (1672 and 3294). A change to newScenario
+// fixedSeeds returns seeds that together put every law to the test, even the cheapest ones that -short keeps.
+// They include large values that cross the edges of a window (2559 and 3294), trials with very different numbers
+// of requests (278), a join during a disk stall (452), and packet loss (1672 and 3294). A change to newScenario
 // calls for new ones.
-var fixedSeeds = []uint64{278, 281, 452, 1088, 1672, 2559, 3294, 4196}
+func fixedSeeds() []uint64 {
+	cheapest := []uint64{281, 452, 1672, 3294, 4196}
+	if testing.Short() {
+		return cheapest
+	}
+	return append(cheapest, 278, 1088, 2559)
+}
 
 // seedsOr returns the fixed seeds of a test. RAFTLAB_LAWS_SEED replaces them with that one, and RAFTLAB_LAWS
 // with so many from there on.
@@ -61,7 +67,7 @@ func seedsOr(t *testing.T, fixed []uint64) []uint64 {
 
 // TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.
 func TestLaws(t *testing.T) {
-	seeds := seedsOr(t, fixedSeeds)
+	seeds := seedsOr(t, fixedSeeds())
 	tested := map[string]int{}
 	ran := 0
 	for _, seed := range seeds {
@@ -78,7 +84,7 @@ func TestLaws(t *testing.T) {
 		})
 	}
 	t.Logf("figures that put each law to the test: %v", tested)
-	if slices.Equal(seeds, fixedSeeds) && ran == len(seeds) { // other seeds may miss a law by chance
+	if slices.Equal(seeds, fixedSeeds()) && ran == len(seeds) { // other seeds may miss a law by chance
 		for _, law := range []string{lawLink, lawNIC, lawDisk, lawRoundTrip, lawLittle, lawStages, lawRemainder, lawFaults} {
 			assert.Positive(t, tested[law], "no scenario has put the %s to the test", law)
 		}

@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/raftbench"
 	"raftlab/internal/shaper"
+	"raftlab/internal/testutil"
 )
 
 // simulate returns the trial of a single load whose computing is free, and the output.
@@ -39,12 +40,17 @@ func simulateRun(t *testing.T, flags string, more ...string) (*results.Run, stri
 	return run, strings.Join(strings.Fields(output.String()), " ")
 }
 
-// checkLongRun checks the law that the throughput of a default trial agrees with that of one ten times as
-// long. It returns the reason if the law does not apply to a load.
+// asComparison turns the flags of a load into those of a comparison, whose trials are shorter. It applies
+// to any load, and no operation reaches this timeout.
+const asComparison = " --attempt-timeout 0,1h --repetitions 1"
+
+// checkLongRun checks the law that the default trials of a load agree with one ten times as long, in the metrics
+// with the given keys. kind is "" for a plain load, or asComparison. It returns the reason if the law does not
+// apply to the load.
 //
 // The law concerns bias, and the seed does not determine the losses. So while the means disagree, it adds seeds,
 // which only a bias outlasts.
-func checkLongRun(t *testing.T, flags string) (excuse string) {
+func checkLongRun(t *testing.T, flags, kind string, metrics ...string) (excuse string) {
 	t.Helper()
 	const (
 		tolerance     = 0.15
@@ -54,26 +60,47 @@ func checkLongRun(t *testing.T, flags string) (excuse string) {
 	tenTimes := func(seconds float64) time.Duration {
 		return min(time.Duration(10*seconds*float64(time.Second)), time.Hour).Round(time.Millisecond)
 	}
-	var short, long float64 // sums over the rounds
+	var short, long []*results.Trial
+	var disagreements []string
 	for round := range maxRounds {
-		var trial *results.Trial
 		for i := range seedsPerRound {
-			trial, _ = simulate(t, fmt.Sprint(flags, " --seed ", 1+round*seedsPerRound+i))
-			if trial.Outcome != results.OutcomeOK || trial.Warnings.Has(results.WarnBudgetSpent) {
-				return fmt.Sprint(trial.Problem, trial.Warnings.Strings())
+			run, _ := simulateRun(t, fmt.Sprint(flags, kind, " --seed ", 1+round*seedsPerRound+i))
+			for _, trial := range run.TrialsOf("", results.TrialMeasured) {
+				if trial.Outcome != results.OutcomeOK || trial.Warnings.Has(results.WarnBudgetSpent) {
+					return fmt.Sprint(trial.Problem, trial.Warnings.Strings())
+				}
+				short = append(short, trial)
 			}
-			short += trial.OpsPerS / seedsPerRound
 		}
-		trial, _ = simulate(t, fmt.Sprint(flags, " --seed ", 100+round,
-			" --warmup ", tenTimes(trial.LoadS-trial.WindowS), " --duration ", tenTimes(trial.WindowS)))
-		long += trial.OpsPerS
-		t.Logf("%s: %.3f times the throughput of the long run, which is %.4g ops/s", flags, short/long, long/float64(round+1))
-		if math.Abs(short/long-1) <= tolerance {
+		last := short[len(short)-1]
+		trial, _ := simulate(t, fmt.Sprint(flags, " --seed ", 100+round,
+			" --warmup ", tenTimes(last.LoadS-last.WindowS), " --duration ", tenTimes(last.WindowS)))
+		long = append(long, trial)
+
+		disagreements = nil
+		for _, metric := range metrics {
+			ratio := meanOf(metric, short) / meanOf(metric, long)
+			finding := fmt.Sprintf("%.3f times the %s of the long run, which is %.4g", ratio, metric, meanOf(metric, long))
+			t.Logf("%s: %s", flags+kind, finding)
+			if agrees := math.Abs(ratio-1) <= tolerance; !agrees {
+				disagreements = append(disagreements, finding)
+			}
+		}
+		if len(disagreements) == 0 {
 			return ""
 		}
 	}
-	t.Errorf("a default trial of %s has %.2f times the throughput of one ten times as long", flags, short/long)
+	t.Errorf("a default trial of %s has %s", flags+kind, strings.Join(disagreements, ", and "))
 	return ""
+}
+
+func meanOf(metric string, trials []*results.Trial) float64 {
+	total := 0.0
+	for _, trial := range trials {
+		value, _ := results.MetricByKey(metric).Value(trial)
+		total += value
+	}
+	return total / float64(len(trials))
 }
 
 // These loads are much faster for their planned length than in the long run.
@@ -86,6 +113,7 @@ const (
 
 // 40 losses take 20,000 segments, with a standard deviation of 16%. The planned window would have 1,400.
 func TestWindowCountsLosses(t *testing.T) {
+	testutil.SkipIfShort(t)
 	trial, _ := simulate(t, lossyLoad)
 	assert.Greater(t, trial.BytesPerS*trial.WindowS/shaper.SegmentSize, 7000.0)
 	assert.Empty(t, trial.Warnings)
@@ -104,19 +132,39 @@ func TestLongRunOfSetbacks(t *testing.T) {
 		t.Skip("takes minutes; make soak runs it")
 	}
 	for _, flags := range []string{lossyLoad, snapshotLoad, rareLossLoad} {
-		assert.Empty(t, checkLongRun(t, flags))
+		assert.Empty(t, checkLongRun(t, flags, "", results.MetricThroughput))
+		assert.Empty(t, checkLongRun(t, flags, asComparison, results.MetricThroughput))
 	}
 }
 
 func TestLongRunOfRandomLoads(t *testing.T) {
-	for _, seed := range seedsOr(t, []uint64{3, 7, 54}) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			flags := strings.Join(newSteadyScenario(seed).flags, " ")
-			if excuse := checkLongRun(t, flags); excuse != "" {
-				t.Skipf("%s: the report claims no lasting throughput: %s", flags, excuse)
-			}
-		})
+	kinds := testutil.OnlyIfShort(t, map[string]string{"plain": "", "comparison": asComparison}, "comparison")
+	for _, seed := range seedsOr(t, testutil.FewIfShort(t, []uint64{54, 3, 7})) {
+		for name, kind := range kinds {
+			t.Run(fmt.Sprint(seed, "/", name), func(t *testing.T) {
+				flags := strings.Join(newSteadyScenario(seed).flags, " ")
+				if excuse := checkLongRun(t, flags, kind, results.MetricThroughput); excuse != "" {
+					t.Skipf("%s: the report claims no lasting throughput: %s", flags, excuse)
+				}
+			})
+		}
 	}
+}
+
+// fastLoad has enough operations for a p99.9 well before its planned length.
+const fastLoad = "-c 32 --calls batched --storage wal --link-delay 200us --think-time 1ms"
+
+func TestComparisonCountsFewerOperations(t *testing.T) {
+	run, output := simulateRun(t, fastLoad+asComparison)
+	require.Len(t, run.Trials, 2, output)
+	for _, trial := range run.Trials {
+		assert.InDelta(t, 4400, trial.Operations, 500)
+	}
+}
+
+func TestLongRunOfAFastComparison(t *testing.T) {
+	testutil.SkipIfShort(t)
+	assert.Empty(t, checkLongRun(t, fastLoad, asComparison, results.MetricThroughput, results.MetricP99))
 }
 
 // newSteadyScenario returns a single load without events, whose lengths are the defaults.

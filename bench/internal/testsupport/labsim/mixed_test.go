@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/testutil"
 )
 
 // TestMixedLoad checks that slow puts are detected by a report, a comparison and a gate, even if
@@ -15,7 +17,7 @@ func TestMixedLoad(t *testing.T) {
 	const builds = "--vary build=old,new "
 	always := map[string]time.Duration{"build=old": 200 * time.Millisecond}
 	newBuild := map[string]time.Duration{"build=new": 200 * time.Millisecond}
-	for _, c := range someInShortMode([]struct {
+	for _, c := range testutil.FewIfShort(t, []struct {
 		name  string
 		truth groundTruth
 		args  string

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // slowPuts returns a store whose puts take the given time with each build, and complete in bursts.
@@ -18,13 +19,13 @@ func slowPuts(oldBuild, newBuild time.Duration) groundTruth {
 }
 
 func TestSlowVariantIsMeasured(t *testing.T) {
-	for _, args := range []string{
+	for _, args := range testutil.FewIfShort(t, []string{
 		"--set build=new",
 		"--vary build=old,new",
 		"--vary build=old,new --slices long",
 		"--vary build=old,new --slices off",
 		"--set build=new --vary target=sim,other",
-	} {
+	}) {
 		run := record(t, slowPuts(70*time.Millisecond, 2600*time.Millisecond), "--clients 2 "+args)
 		assert.Len(t, current.stores, len(run.Trials), args)
 		for _, trial := range run.Trials {
@@ -45,7 +46,8 @@ func TestSlowVariantIsMeasured(t *testing.T) {
 // The window of 1 s holds no response, and that of 6 s two for each client, which bounds the loss.
 func TestShortWindowGivesAtMostABound(t *testing.T) {
 	truth := slowPuts(70*time.Millisecond, 2600*time.Millisecond)
-	for _, flags := range []string{"old,new -d 1s", "new,old -d 1s", "old,new -d 6s", "new,old -d 6s"} {
+	rows := []string{"old,new -d 6s", "new,old -d 6s", "old,new -d 1s", "new,old -d 1s"}
+	for _, flags := range testutil.FewIfShort(t, rows) {
 		args := "--clients 2 --slices off --repetitions 4 --vary build=" + flags
 		o := runCommand(t, truth, 1, args)
 		want := `=> (Use|Keep) build=old; avoid build=new\. .* or (worse|better)\)`
@@ -61,7 +63,7 @@ func TestShortWindowGivesAtMostABound(t *testing.T) {
 // that takes 2.6 s, and that of 6 s two for each client, as it does if the build takes 2.2 s.
 func TestGateWithAShortWindow(t *testing.T) {
 	const fast, slow, slower = 50 * time.Millisecond, 2200 * time.Millisecond, 2600 * time.Millisecond
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		before, after time.Duration
 		flags         string
 		want          analysis.GateStatus
@@ -74,7 +76,7 @@ func TestGateWithAShortWindow(t *testing.T) {
 		{before: slow, after: slower, flags: "-d 6s --metric p50", want: analysis.GateInconclusive},
 		{before: slower, after: slower, flags: "-d 1s", want: analysis.GateInconclusive},
 		{before: slower, after: fast, flags: "-d 6s", want: analysis.GateInconclusive},
-	} {
+	}) {
 		args := "--clients 2 --slices off --repetitions 4 --vary build=old,new --max-regression 5% " + tt.flags
 		o := runCommand(t, slowPuts(tt.before, tt.after), 1, args)
 		assert.Equal(t, tt.want, o.results[0].Gate, "%+v\n%s", tt, o.stdout)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // record runs a command that must succeed, and returns its record.
@@ -40,12 +41,12 @@ func TestSlicedAndWholeTrialsAgree(t *testing.T) {
 func TestHeapsAreWarm(t *testing.T) {
 	const args = "--clients 1 --keys 1 --value-size 4MiB --duration 400ms --repetitions 1 "
 	truth := groundTruth{Throughput: 25, Deterministic: true, ColdOperations: 20}
-	for flags, want := range map[string]float64{
+	for flags, want := range testutil.OnlyIfShort(t, map[string]float64{
 		"":                                  25,
 		"--vary build=old,new":              25,
 		"--vary build=old,new --slices off": 25,
 		"--warmup 300ms":                    12.5,
-	} {
+	}, "") {
 		for _, trial := range record(t, truth, args+flags).Trials {
 			assert.InEpsilon(t, want, trial.OpsPerS, 0.01, flags)
 		}
@@ -68,11 +69,11 @@ func TestBuildsOfAGateGetTheSameDurations(t *testing.T) {
 func TestTrialsOfOtherStores(t *testing.T) {
 	const args = "--clients 4 --vary target=sim,other "
 	truth := groundTruth{Throughput: 100, Deterministic: true}
-	for flags, want := range map[string]struct{ warmupS, windowS float64 }{
+	for flags, want := range testutil.OnlyIfShort(t, map[string]struct{ warmupS, windowS float64 }{
 		"":                 {warmupS: 1, windowS: 2},
 		"--warmup 100ms":   {warmupS: 0.1, windowS: 2},
 		"--duration 500ms": {warmupS: 1, windowS: 0.5},
-	} {
+	}, "") {
 		run := record(t, truth, args+flags)
 		assert.False(t, run.Experiment.Interleaved)
 		assert.Equal(t, 4, run.Experiment.Repetitions)
