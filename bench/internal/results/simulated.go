@@ -87,12 +87,13 @@ func (s *Simulation) Note() string {
 	return s.Label() + ": computing takes no time"
 }
 
-// minCPUShare is the share of the time from which the CPU matters to a simulated result. A machine that is
-// 40% slower then moves the result by 10%, which is the margin of a verdict.
+// minCPUShare is the share of the time from which the CPU matters to a simulated result. An error of 40% in
+// the CPU time then moves the result by 10%, which is the margin of a verdict.
 const minCPUShare = 0.25
 
 // DependsOnMachine reports whether the speed and the load of the machine may have affected a trial of the
-// variant, in a run with the given primary metric. In a simulation, they act only through the nodes' cores.
+// variant, in a run with the given primary metric. In a simulation, they act only through the nodes' cores,
+// as far as the scaling to a standard core misses them.
 func (v *Variant) DependsOnMachine(t *Trial, metric string) bool {
 	if v.HasFreeCPU() {
 		return false
