@@ -148,7 +148,7 @@ func table(r *report.Report, result *analysis.Result) doc.Table {
 		}
 	}
 	if len(unconfirmed) > 0 {
-		t.Notes = append(t.Notes, "One trial suggested a smaller gain from "+humanize.List(unconfirmed)+".")
+		t.Notes = append(t.Notes, "One trial also suggested a gain from "+humanize.List(unconfirmed)+".")
 	}
 	others := slices.DeleteFunc(slices.Clone(explanation.Tried), func(name string) bool { return isMentioned[name] })
 	if len(others) > 0 {

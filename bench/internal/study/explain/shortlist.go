@@ -1,13 +1,24 @@
 package explain
 
-// shortlistedSettings is for how many settings of each role the comparison confirms the gain. A user changes
-// one setting at a time, and the second covers for one that was only lucky.
-const shortlistedSettings = 2
+const (
+	// shortlistedSettings is for how many settings of each role the comparison confirms the gain. A user changes
+	// one setting at a time, and the second covers for one that was only lucky.
+	shortlistedSettings = 2
+	// minLead is the factor by which a gain must exceed another to outrank it. Changes that remove the same
+	// bottleneck gain alike, and chance would decide which of them stays.
+	minLead = 1.02
+)
 
 // shortlist divides the promising changes into the best of each role and the rest. It keeps their order.
 func shortlist(promising []attempt) (best, rest []attempt) {
 	for _, a := range promising {
-		if a.isAmongBest(promising) {
+		var rivals []attempt
+		for _, other := range promising {
+			if other.Role == a.Role {
+				rivals = append(rivals, other)
+			}
+		}
+		if rankOfSetting(a.Name(), rivals) < shortlistedSettings || a.hasBestTail(rivals) {
 			best = append(best, a)
 		} else {
 			rest = append(rest, a)
@@ -16,25 +27,30 @@ func shortlist(promising []attempt) (best, rest []attempt) {
 	return best, rest
 }
 
-// isAmongBest reports whether a has one of the largest gains among the changes of its role, or improves a tail
-// the most.
-//
-// Only a larger gain outranks it, so all changes remain that make a failing load work or end an overload,
-// whose gains are infinite. The values of one setting do not outrank each other, because the judge has to see
-// the default to prefer it to a value that measures alike.
-func (a attempt) isAmongBest(all []attempt) bool {
-	betterSettings := map[string]bool{}
-	hasBestTail := a.tailSpeedup > 1
-	for _, other := range all {
-		if other.Role != a.Role {
-			continue
-		}
-		if other.speedup > a.speedup && other.Name() != a.Name() {
-			betterSettings[other.Name()] = true
-		}
-		if other.tailSpeedup > a.tailSpeedup {
-			hasBestTail = false
+// rankOfSetting returns how many settings gained more than the best value of the named one. Its values share a
+// rank, because the judge has to see the default to prefer it to a value that measures alike. Nothing outranks
+// a change that makes a failing load work, whose gain is infinite.
+func rankOfSetting(name string, attempts []attempt) int {
+	speedups := map[string]float64{}
+	for _, a := range attempts {
+		speedups[a.Name()] = max(speedups[a.Name()], a.speedup)
+	}
+	rank := 0
+	for _, speedup := range speedups {
+		if speedup > minLead*speedups[name] {
+			rank++
 		}
 	}
-	return len(betterSettings) < shortlistedSettings || hasBestTail
+	return rank
+}
+
+// hasBestTail reports whether a improves a tail, and no rival does so more. That holds for every change that ends
+// an overload.
+func (a attempt) hasBestTail(rivals []attempt) bool {
+	for _, other := range rivals {
+		if other.tailSpeedup > a.tailSpeedup {
+			return false
+		}
+	}
+	return a.tailSpeedup > 1
 }

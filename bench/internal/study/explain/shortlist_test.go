@@ -34,9 +34,13 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 		},
 		"all values of a setting": {
 			system: system{settings: "batching: none", gains: gains{
-				"batching=greedy": 2, "batching=linger": 2.1, "batching=adaptive": 2.2,
+				"batching=greedy": 2, "batching=adaptive": 2.3, "calls=batched": 2.2, "codec=zero-copy": 2.1,
 			}},
-			want: []string{"batching=greedy", "batching=linger", "batching=adaptive"},
+			want: []string{"batching=greedy", "batching=adaptive", "calls=batched"},
+		},
+		"a tie": {
+			system: system{gains: gains{"calls=batched": 2.02, "batching=adaptive": 2.01, "codec=zero-copy": 2}},
+			want:   []string{"calls=batched", "batching=adaptive", "codec=zero-copy"},
 		},
 		"the best tail": {
 			system: system{
@@ -63,7 +67,7 @@ func TestDroppedChangeIsNotReportedAsNoGain(t *testing.T) {
 	}}.explain(t)
 	assert.Equal(t, []map[string]string{{"codec": "zero-copy"}}, r.Summary.Screening.Unconfirmed)
 	notes := r.Findings.Tables[0].Notes
-	assert.Equal(t, "One trial suggested a smaller gain from codec=zero-copy.", notes[0])
+	assert.Equal(t, "One trial also suggested a gain from codec=zero-copy.", notes[0])
 	assert.Regexp(t, "^No gain was seen from .*peer-transport", notes[1])
 	assert.NotContains(t, notes[1], "codec")
 }
