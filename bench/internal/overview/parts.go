@@ -65,17 +65,17 @@ var Parts = []Part{
 	},
 	{
 		ID: AppendSizeID, Experiment: "append-size-short", Pointless: pointlessAppendSizes,
-		RecordedTime: 43 * time.Second,
+		RecordedTime: 29 * time.Second,
 		title:        "Append size on a slow disk", present: comparing(presentAppendSizes), showsMessages: true,
 	},
 	{
 		ID: ChunkingID, Experiment: "chunking-short", Pointless: pointlessChunking,
-		RecordedTime: 11 * time.Second,
+		RecordedTime: 7 * time.Second,
 		title:        "Messages above the size limit", present: presentChunking,
 	},
 	{
 		ID: MessageLimitID, Experiment: "message-limit-short", Pointless: pointlessLimits,
-		RecordedTime: 48 * time.Second,
+		RecordedTime: 44 * time.Second,
 		title:        "Message-size limit", present: comparing(presentLimits), showsMessages: true,
 		topic: "Size limit", name: nameLimit,
 	},
@@ -87,7 +87,7 @@ var Parts = []Part{
 	},
 	{
 		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,
-		RecordedTime: 12 * time.Second,
+		RecordedTime: 10 * time.Second,
 		title:        "Mixed value sizes", present: comparing(presentMixedSizes), showsMessages: true,
 		topic: "Mixed sizes", scope: func(*results.Variant) string { return "on a slow link" }, name: nameChunking,
 	},
