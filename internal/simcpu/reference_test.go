@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -18,6 +19,15 @@ func TestReferenceWorkIsSelfContained(t *testing.T) {
 
 	const runsToWrapAround = len(coldMemory[0])/bytesPerRun + 1
 	assert.Zero(t, testing.AllocsPerRun(runsToWrapAround, newReferenceWork().run))
+}
+
+func TestStandardCoreIsUnchanged(t *testing.T) {
+	const reason = "this changes the meaning of cores, and every result with them"
+	w := newReferenceWork()
+	w.run()
+	assert.EqualValues(t, 3, reflect.ValueOf(w.first).Elem().FieldByName("count").Uint(), reason)
+	assert.Equal(t, 48<<10, w.offset, reason)
+	assert.Equal(t, 50*time.Microsecond, standardTime, reason)
 }
 
 func TestEntryPassesThroughLayersOfDifferentTypes(t *testing.T) {

@@ -41,7 +41,7 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 			flow:     flow{op: putOp(size), clients: 1},
 			link:     0.25,
 		},
-	}, "link and interface", "round trips") {
+	}, "link and interface", "saturated disk") {
 		t.Run(name, func(t *testing.T) {
 			var before, after map[string]uint64
 			load := virtualLoad{settings: tt.settings, flows: []flow{tt.flow}, warmup: warmup, duration: window}

@@ -48,7 +48,7 @@ func TestWalk(t *testing.T) {
 			"max-message-size=512",
 		}},
 		"unbounded appends": {settings: onAllNodes("max-message-size=1KiB chunking=none"), stalls: true},
-	}, "different nodes", "unbounded appends") {
+	}, "different nodes", "lossy", "unbounded appends") {
 		t.Run(name, func(t *testing.T) {
 			assert.Equal(t, tt.stalls, tt.settings.mayStall(), "predicted stall")
 			assert.Equal(t, tt.stalls, runWalk(t, tt.settings), "stall")

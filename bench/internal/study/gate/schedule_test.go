@@ -40,7 +40,8 @@ func TestGateStopsEarly(t *testing.T) {
 		assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
 		assert.Zero(t, l.Batches[0].Jobs[0].RecordingBudget)
 		assert.Equal(t, lab.Long, l.Batches[0].Slicing)
-		assert.Equal(t, lab.Policy{Pacing: lab.StrictlyOnSchedule, Lengths: lab.EqualLengths, Samples: lab.SamplesForP999}, l.Batches[0].Policy)
+		policy := lab.Policy{Pacing: lab.StrictlyOnSchedule, Lengths: lab.EqualLengths, Samples: lab.SamplesForP999}
+		assert.Equal(t, policy, l.Batches[0].Policy)
 	}
 }
 

@@ -34,17 +34,14 @@ const (
 	lawFaults    = "timing of faults"
 )
 
-// fixedSeeds returns seeds that together put every law to the test, even the cheapest ones that -short keeps.
-// They include large values that cross the edges of a window (2559 and 3294), trials with very different numbers
-// of requests (278), a join during a disk stall (452), and packet loss (1672 and 3294). A change to newScenario
+// The fixed seeds together put every law to the test, and so do the cheapest ones, which -short keeps. They
+// include large values that cross the edges of a window (2559 and 3294), trials with very different numbers of
+// requests (278), a join during a disk stall (452), and packet loss (1672 and 3294). A change to newScenario
 // calls for new ones.
-func fixedSeeds() []uint64 {
-	cheapest := []uint64{281, 452, 1672, 3294, 4196}
-	if testing.Short() {
-		return cheapest
-	}
-	return append(cheapest, 278, 1088, 2559)
-}
+var (
+	cheapestSeeds = []uint64{281, 452, 1672, 3294, 4196}
+	fixedSeeds    = slices.Concat(cheapestSeeds, []uint64{278, 1088, 2559})
+)
 
 // seedsOr returns the fixed seeds of a test. RAFTLAB_LAWS_SEED replaces them with that one, and RAFTLAB_LAWS
 // with so many from there on.
@@ -67,7 +64,12 @@ func seedsOr(t *testing.T, fixed []uint64) []uint64 {
 
 // TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.
 func TestLaws(t *testing.T) {
-	seeds := seedsOr(t, fixedSeeds())
+	fixed := fixedSeeds
+	if testing.Short() {
+		t.Log("skipped the slower seeds with -short")
+		fixed = cheapestSeeds
+	}
+	seeds := seedsOr(t, fixed)
 	tested := map[string]int{}
 	ran := 0
 	for _, seed := range seeds {
@@ -84,7 +86,7 @@ func TestLaws(t *testing.T) {
 		})
 	}
 	t.Logf("figures that put each law to the test: %v", tested)
-	if slices.Equal(seeds, fixedSeeds()) && ran == len(seeds) { // other seeds may miss a law by chance
+	if slices.Equal(seeds, fixed) && ran == len(seeds) { // other seeds may miss a law by chance
 		for _, law := range []string{lawLink, lawNIC, lawDisk, lawRoundTrip, lawLittle, lawStages, lawRemainder, lawFaults} {
 			assert.Positive(t, tested[law], "no scenario has put the %s to the test", law)
 		}

@@ -64,7 +64,7 @@ func newScenario(seed uint64) *scenario {
 		s.drawSettings(r)
 		if s.isCheap() {
 			cores := oneOf(r, "0", "0.5", "2")
-			if slices.Contains(fixedSeeds(), seed) { // their results must not depend on the machine
+			if slices.Contains(fixedSeeds, seed) { // their results must not depend on the machine
 				cores = "0"
 			}
 			s.flags = append(s.flags, "--cores", cores)
