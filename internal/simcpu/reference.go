@@ -1,7 +1,7 @@
 package simcpu
 
 // The reference work defines the standard core, so changing it changes every result with cores. It uses no
-// library, no map and no allocation, whose speed would change with the next release of Go.
+// library, no map and no allocation, whose speed changes between releases of Go far more than that of plain code.
 //
 // Like a node, it passes log entries through many layers that encode and decode them, and copies values
 // between buffers that are not cached. Each layer has machine code of its own, because a node runs far more code
@@ -16,8 +16,8 @@ const (
 	warmupEntries = 2
 )
 
-// coldMemory is too large to stay in a cache. It is no part of the heap, whose size determines how often
-// garbage is collected.
+// coldMemory is too large to stay in most caches while a simulation runs. It is no part of the heap, whose size
+// determines how often garbage is collected.
 var coldMemory [2][16 << 20]byte
 
 // referenceWork is a fixed amount of work that resembles a node's. Only one may be in use at a time.

@@ -116,7 +116,7 @@ const maxUsableCores = 8
 
 // IsOptimistic reports whether a metric is a rate that a simulated CPU has limited in a trial of the
 // variant, or that took more cores than a real node can use. That model leaves out the kernel and
-// scales perfectly with cores, so the rate is an upper bound.
+// scales perfectly with cores, so a real node is usually slower.
 func (v *Variant) IsOptimistic(t *Trial, m *Metric) bool {
 	var usage Utilizations
 	switch cmp.Or(m.ShareOf, m.Key) {

@@ -191,7 +191,8 @@ type Trial struct {
 	// ProcessGenerator; or ProcessShared. A simulated trial has only the CPU time of the nodes with cores.
 	Processes map[string]Process `json:"processes,omitempty"`
 	// HostSpeed is how many standard cores one core of the machine was worth, on average over a whole simulated
-	// trial. The CPU times in Processes have been scaled by it. It is 0 in real time, and if computing is free.
+	// trial. The CPU times in Processes have been scaled by it. It is 0 in real time and if computing is free, and
+	// exactly 1 if the CPU clock was too coarse to measure it.
 	HostSpeed float64 `json:"host_speed,omitempty"`
 	// Counters holds the increase of each counter, summed over all nodes.
 	Counters map[string]uint64 `json:"counters,omitempty"`
