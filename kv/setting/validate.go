@@ -60,12 +60,6 @@ func (s Setting) Validate() error {
 	return nil
 }
 
-// IsAtLimit reports whether the current value equals the min or the max tag.
-func (s Setting) IsAtLimit() bool {
-	equals := func(limit string) bool { return limit != "" && s.numericValue() == s.parseLimit(limit) }
-	return equals(strings.TrimPrefix(s.minTag, "0|")) || equals(s.maxTag)
-}
-
 // numericValue returns the current value, or 0 if the field is not a number.
 func (s Setting) numericValue() float64 {
 	switch {

@@ -107,14 +107,14 @@ func TestQuotientsAreSumsOverSums(t *testing.T) {
 		batches := load.NewHistogram()
 		size := []uint64{8, 2}[i]
 		batches.Record(time.Duration(size), trial.Operations)
-		trial.Stages = &results.Stages{OnLeader: map[string]results.Distribution{analysis.HistogramProposals: {
+		trial.Stages = &results.Stages{OnLeader: map[string]results.Distribution{"commands_per_proposal": {
 			Count: trial.Operations, Mean: float64(size), P99: size, Histogram: results.NewHistogram(batches, 0),
 		}}}
 	}
 
 	metrics := analysis.Summarize(run).Variants[0].Metrics
 	throughput := metrics[results.MetricThroughput].Center
-	batches := analysis.LeaderHistogram(analysis.HistogramProposals)
+	batches := analysis.LeaderHistogram("commands_per_proposal")
 	for metric, want := range map[string]float64{
 		results.MetricFsyncs:  220.0 / 1100,
 		"get-mean-latency-ns": (450*1e6 + 100*10e6) / 550,

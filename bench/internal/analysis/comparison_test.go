@@ -110,9 +110,6 @@ func TestFiguresAgree(t *testing.T) {
 			comparisons = append(comparisons, r.Comparisons...)
 		}
 		for _, curve := range s.Curves {
-			for _, slope := range curve.Slopes {
-				comparisons = append(comparisons, slope.Comparison)
-			}
 			for _, p := range curve.Points {
 				for metric, e := range p.Metrics {
 					require.Equal(t, s.Variant(p.Variant).Metrics[metric].Center, e.Center, metric)

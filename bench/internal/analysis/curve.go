@@ -34,12 +34,8 @@ type Curve struct {
 	Metrics []string `json:"metrics"`
 	// Points are in ascending order of the setting.
 	Points []CurvePoint `json:"points"`
-	// Peak is the ID of the variant from which Slopes descend: the [Result.Best] of its group if
-	// that is on the curve, and otherwise the one with the best estimate. It is no advice. It is
-	// empty if the setting is a condition, such as the load, that users do not tune.
-	Peak string `json:"-"`
-	// Slopes describe the sides of Peak on which the primary metric gets clearly worse.
-	Slopes []Slope `json:"slopes,omitempty"`
+	// IsTuned reports that users choose the setting, as opposed to a condition such as the load.
+	IsTuned bool `json:"-"`
 }
 
 // CurvePoint is one variant on a [Curve].
@@ -184,7 +180,7 @@ func parseOrdered(value string) (x float64, ok bool) {
 	return float64(size), true
 }
 
-// newCurve estimates the metrics of the points and, if users tune the setting, explains its slopes.
+// newCurve estimates the metrics of the points.
 func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result, perMB bool) Curve {
 	c := Curve{Setting: axis, Conditions: map[string]string{}, Points: points}
 	var working []*Samples
@@ -207,12 +203,12 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result, p
 	for _, metric := range c.Metrics {
 		c.setMetric(metric, working)
 	}
-	if a.isTunable(axis) {
+	c.IsTuned = a.isTunable(axis)
+	if c.IsTuned {
 		group := &groups[slices.IndexFunc(groups, func(r Result) bool { return slices.Contains(r.Variants, first.ID) })]
 		for i := range c.Points {
 			c.Points[i].IsGood = group.Advice.IsGood(c.Points[i].Variant)
 		}
-		a.findSlopes(&c, group)
 	}
 	return c
 }

@@ -1,7 +1,6 @@
 package analysis_test
 
 import (
-	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -110,107 +109,11 @@ func TestCurveThroughTheDefault(t *testing.T) {
 	assert.Equal(t, []string{"1ms", "10ms", "100ms", "1s"}, valuesOf(curves[0]))
 }
 
-func TestSlopesDescendFromTheBest(t *testing.T) {
-	speeds := map[string]float64{
-		"chunk-size=4KiB": 700, "chunk-size=64KiB": 970, "chunk-size=1MiB": 1000, "chunk-size=4MiB": 800,
-	}
-	for _, metric := range []string{"ops/s", "p99-latency-ns"} {
-		run := runtest.Curve(1, 0.01, speeds)
-		run.Experiment.Metric = metric
-		c := onlyCurve(t, run)
-		var good []bool
-		for _, p := range c.Points {
-			good = append(good, p.IsGood)
-		}
-		assert.Equal(t, []bool{false, true, true, false}, good, metric)
-		assert.Equal(t, "1MiB", c.Point(c.Peak).Value, metric)
-		require.Len(t, c.Slopes, 2, metric)
-		assert.Equal(t, "4KiB", c.Point(c.Slopes[0].Comparison.Variant).Value, metric)
-		assert.Equal(t, "4MiB", c.Point(c.Slopes[1].Comparison.Variant).Value, metric)
-	}
-
-	run := runtest.Curve(1, 0.01, speeds)
-	runtest.FailVariant(run, "v01", "out of memory") // chunk-size=1MiB
-	c := onlyCurve(t, run)
-	assert.Equal(t, "64KiB", c.Point(c.Peak).Value)
-
-	load := onlyCurve(t, runtest.Curve(1, 0.01, map[string]float64{"clients=1": 10, "clients=4": 40, "clients=16": 41}))
-	assert.Empty(t, load.Peak, "the load is not tuned")
-}
-
-// writes describes the writes of a variant. Durations are in nanoseconds.
-type writes struct{ messages, batchCount, queue, leaderCPU, extraBytes, linkBusy, diskBusy float64 }
-
-func (w writes) record(t *results.Trial) {
-	const count = 1000
-	latency := 1e9 / t.OpsPerS
-	client := results.ClientTime{Count: count, MeanNs: latency}
-	t.Processes = map[string]results.Process{"node1": {CPUS: w.leaderCPU * float64(t.Operations) / 1e9}}
-	t.Counters = map[string]uint64{results.CounterWireBytes: 2 * uint64(1000+w.extraBytes) * t.Operations}
-	t.Utilization = results.Utilizations{
-		{Resource: results.Resource{Kind: results.ResourceLink}, Busy: w.linkBusy},
-		{Resource: results.Resource{Kind: results.ResourceDiskBandwidth}, Busy: w.diskBusy},
-	}
-	t.Stages = &results.Stages{
-		Leader: 1,
-		OnLeader: map[string]results.Distribution{
-			"frame_bytes":           {Count: uint64(2 * count * w.messages)},
-			"commands_per_proposal": {Count: count, Mean: w.batchCount},
-		},
-		Writes: &results.Breakdown{
-			Count: count, Stages: []string{"queue"}, Mean: []float64{w.queue}, Response: client, Service: client,
-		},
-	}
-}
-
-// A slope gets a cause only if both the settings and the measurements support it.
-func TestCausesOfSlopes(t *testing.T) {
-	// The best variant takes 1 ms per write, and the worst 4 ms.
-	best := writes{messages: 2, batchCount: 8, queue: 1e5, leaderCPU: 5e5}
-	unary := map[string]string{"peer-transport": "unary"}
-	linger := map[string]string{"batching": "linger"}
-	for name, tt := range map[string]struct {
-		config map[string]string
-		worst  writes
-		want   analysis.Cause
-	}{
-		"saturated link": {
-			worst: writes{messages: 8, leaderCPU: 2e6, extraBytes: 3000, linkBusy: 1},
-			want:  analysis.CauseWireBytes,
-		},
-		"many cores": {
-			config: map[string]string{"topology": "simulated", "cores": "8"},
-			worst:  writes{messages: 2, leaderCPU: 2e6},
-			want:   analysis.CauseStage,
-		},
-		"saturated disk":         {worst: writes{messages: 2, leaderCPU: 2e6, diskBusy: 1}, want: analysis.CauseStage},
-		"unary":                  {config: unary, worst: writes{messages: 8}, want: analysis.CauseRoundTrips},
-		"unary, slower messages": {config: unary, worst: writes{messages: 3}, want: analysis.CauseStage},
-		"streamed, no more CPU":  {worst: writes{messages: 8, leaderCPU: 6e5}, want: analysis.CauseStage},
-		"messages":               {worst: writes{messages: 8, leaderCPU: 2e6}, want: analysis.CauseMessages},
-		"batches":                {worst: writes{messages: 8, batchCount: 2, leaderCPU: 2e6}, want: analysis.CauseBatches},
-		"CPU":                    {worst: writes{messages: 2, leaderCPU: 2e6}, want: analysis.CauseCPU},
-		"linger":                 {config: linger, worst: writes{queue: 2.8e6}, want: analysis.CauseLinger},
-		"linger, short wait":     {config: linger, worst: writes{queue: 2e5}, want: analysis.CauseStage},
-	} {
-		run := runtest.Curve(1, 0.01, map[string]float64{"linger=1ms": 1000, "linger=2ms": 500, "linger=4ms": 250})
-		for i := range run.Variants {
-			v := &run.Variants[i]
-			v.Config["nodes"] = "3"
-			maps.Copy(v.Config, v.Params)
-			maps.Copy(v.Config, tt.config)
-		}
-		for _, trial := range runtest.TrialsOf(run, "v01") {
-			best.record(trial)
-		}
-		for _, trial := range runtest.TrialsOf(run, "v03") {
-			tt.worst.record(trial)
-		}
-		c := onlyCurve(t, run)
-		require.Len(t, c.Slopes, 1, name)
-		assert.Equal(t, tt.want, c.Slopes[0].Cause, name)
-		assert.InDelta(t, best.messages, c.Slopes[0].Best.Messages, 1e-9, name)
-	}
+func TestLoadIsNotTuned(t *testing.T) {
+	load := map[string]float64{"clients=1": 10, "clients=4": 40, "clients=16": 41}
+	assert.False(t, onlyCurve(t, runtest.Curve(1, 0.01, load)).IsTuned)
+	setting := map[string]float64{"tick=1ms": 10, "tick=4ms": 40, "tick=16ms": 41}
+	assert.True(t, onlyCurve(t, runtest.Curve(1, 0.01, setting)).IsTuned)
 }
 
 // A curve and the table of variants have the same value for a variant, even if an outlier moves its

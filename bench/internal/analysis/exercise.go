@@ -104,20 +104,12 @@ func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
 	return found
 }
 
-// isUnreached reports whether the counters show that v never reached its value of an axis, so that a
-// larger one would change nothing. That includes the defaults that are derived from the axis, which are
-// the settings in which v differs from its neighbor on it.
-func (a *Analyzer) isUnreached(axis string, v, neighbor *results.Variant) bool {
-	evidence := a.Run.Experiment.Evidence
-	if len(evidence[axis]) == 0 || v.Target() != results.TargetRaftkv {
-		return false
-	}
-	for name, counters := range evidence {
-		if (name == axis || v.Setting(name) != neighbor.Setting(name)) && a.mayHaveCounted(counters, v) {
-			return false
-		}
-	}
-	return true
+// pointsThrough returns the variants that differ from v at most in an axis, sorted by it.
+func (a *Analyzer) pointsThrough(axis string, v *results.Variant) []CurvePoint {
+	aligned := slices.DeleteFunc(a.Run.MeasuredVariants(), func(other *results.Variant) bool {
+		return !a.differOnlyIn(axis, other, v)
+	})
+	return sortedPoints(axis, aligned)
 }
 
 // separateTwins leaves the first of any variants that the load cannot tell apart, so that no advice

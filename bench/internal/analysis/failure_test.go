@@ -105,7 +105,6 @@ func TestOnlyWorkingVariantIsInDoubt(t *testing.T) {
 			}
 		}
 		assert.Equal(t, analysis.Inconclusive, analysis.Summarize(run).Results[0].Kind, survivor)
-		assert.Empty(t, onlyCurve(t, run).Peak, survivor)
 	}
 }
 

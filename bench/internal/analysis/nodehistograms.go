@@ -34,5 +34,4 @@ func (s *Samples) addNodeHistograms(t *results.Trial) {
 	for name, d := range t.Stages.OnFollowers {
 		add(FollowerHistogram(name), d)
 	}
-	s.addMessages(t)
 }

@@ -30,8 +30,6 @@ type Result struct {
 	// baseline. If no variant is good, it is only the one to examine further, and results.json
 	// omits it. It is empty if no variant has a value for the metric.
 	Best string `json:"best"`
-	// Edges are the settings in which a recommended Best has the largest or smallest value tried.
-	Edges []Edge `json:"-"`
 	// Baseline is the ID of the variant that the others are compared with: the experiment's baseline
 	// or, if that did not work, the first variant that did.
 	Baseline string `json:"baseline"`
@@ -67,8 +65,7 @@ const (
 	Inconclusive  ResultKind = "inconclusive" // the measurements support no advice
 )
 
-// MaxDetailedResults is the number of results that a report states one by one. If a run measures
-// one change under more loads than that, [Summary.Loads] summarizes them.
+// MaxDetailedResults is the number of results that a report states one by one.
 const MaxDetailedResults = 5
 
 // MaxPossibleGain returns the largest improvement over the baseline that the intervals of the
@@ -189,7 +186,6 @@ func (a *Analyzer) explain(r *Result) {
 	if r.Repetitions >= r.MinRepetitions && r.Warning() == nil {
 		r.Attribution = a.attribute(r)
 	}
-	r.Edges = a.edgesOf(r)
 }
 
 // withValues returns the variants of a result that worked and have values for its metric.

@@ -40,29 +40,17 @@ func TestMaxPossibleGain(t *testing.T) {
 
 // The mean over many loads is more precise than each of them.
 func TestGeomeanOverLoads(t *testing.T) {
-	loads := analysis.Summarize(runtest.SixLoads(nil)).Loads
-	require.Len(t, loads, 7)
-	mean := loads[6]
+	a := analysis.New(runtest.SixLoads(nil))
+	var loads []analysis.Comparison
+	for _, r := range a.Summarize().Results {
+		loads = append(loads, r.Comparisons...)
+	}
+	require.Len(t, loads, 6)
+	mean, _ := a.Geomean(loads)
 	assert.Equal(t, analysis.Geomean, mean.Load)
 	assert.Equal(t, stats.Better, mean.Verdict)
 	assert.InDeltaSlice(t, []float64{1.149, 1.149}, []float64{mean.Ratio.Lo, mean.Ratio.Hi}, 0.003)
 	assert.Greater(t, loads[0].Ratio.Hi-loads[0].Ratio.Lo, 0.1)
-}
-
-// Without a baseline, the first variant under each load takes its place.
-func TestGeomeanWithoutBaseline(t *testing.T) {
-	byName := runtest.Throughputs{"clients=1": runtest.Quiet}
-	for _, clients := range []string{"2", "4", "8", "16", "32", "64"} {
-		byName["clients="+clients+"/codec=a"] = runtest.Quiet
-		byName["clients="+clients+"/codec=b"] = runtest.Scaled(0.5, runtest.Quiet)
-	}
-	run := runtest.Of(byName)
-	run.Experiment.Axes = []string{"clients", "codec"}
-	run.Experiment.Repetitions = 6
-	loads := analysis.Summarize(run).Loads
-	require.Len(t, loads, 7)
-	assert.Equal(t, "codec=b", loads[6].Name)
-	assert.InDelta(t, 0.5, loads[6].Ratio.Center, 1e-9)
 }
 
 // An undecided comparison is no reason to keep the baseline.

@@ -18,12 +18,9 @@ type Summary struct {
 	Variants []VariantSummary `json:"variants"`
 	// Results has one entry for each group of variants that ran under the same conditions.
 	Results []Result `json:"results"`
-	// Loads is set if the run measures one change under many loads, or is a regression gate. It has
-	// one comparison per load, followed by their [Geomean] if there is one.
+	// Loads has the rows of a regression gate: one comparison per load, followed by their [Geomean] if there
+	// is one.
 	Loads []Comparison `json:"loads,omitempty"`
-	// Overall judges that change by the geometric mean, with the variants of the first load
-	// standing for those of all. It is nil if Loads is, and in a regression gate.
-	Overall *Result `json:"overall,omitempty"`
 	// Curves has the curves of the ordered settings. A regression gate has none.
 	Curves []Curve `json:"curves,omitempty"`
 	// Screening says what a run with generated variants has tried. It is nil for other runs.
@@ -34,8 +31,6 @@ type Summary struct {
 	Gate GateStatus `json:"-"`
 	// Warnings are the reasons to doubt the conclusions, the most serious first.
 	Warnings results.Warnings `json:"warnings"`
-	// Observations would be warnings, but are too small to change any conclusion.
-	Observations results.Warnings `json:"observations,omitempty"`
 }
 
 // Variant returns the summary of the variant with the given ID, or an empty one if there is none.

@@ -137,3 +137,11 @@ func TestVariantThatSlowsDownIsNotCompared(t *testing.T) {
 	assert.Equal(t, results.WarnSlowdown, summary.Variants[i].Warning.Kind)
 	assert.Equal(t, stats.Inconclusive, summary.Variants[i].Verdict)
 }
+
+func TestFewRepetitionsWarnOnlyIfVariantsAreCompared(t *testing.T) {
+	for setting, isWarning := range map[string]bool{"linger": true, "link-delay": false} {
+		run := runtest.Comparison(runtest.Throughputs{setting + "=1ms": {900, 910}, setting + "=5ms": {500, 510}})
+		run.Warnings.Add(results.WarnFewRepetitions.New("needed", 4, "repetitions", 2))
+		assert.Equal(t, isWarning, analysis.Summarize(run).Warnings.Has(results.WarnFewRepetitions), setting)
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -62,7 +61,7 @@ func fullChecks(o *Overview) doc.Section {
 		doc.Paragraph{Text: readBackCheck(reports)},
 		report.Warnings(warnings(reports, true)),
 		noiseLine(o),
-		report.Observations(observations(reports)),
+		report.PassedChecks(controlChecks(reports)),
 		report.Glossary(),
 		doc.Fold{Title: "Machine and build", Blocks: []doc.Block{machine}},
 	}}
@@ -105,31 +104,13 @@ func missingParts(o *Overview) []string {
 	return lines
 }
 
-// weigh returns the warnings and the observations of a part. The overview shows the absolute values of
-// its first part and the outcomes at the message-size limit, and none of the verdicts that the reports of
-// those parts have.
-func weigh(r *report.Report) (warnings, observations results.Warnings) {
-	switch filepath.Base(r.Dir) {
-	case ThroughputID:
-		return r.Summary.WeighForValues()
-	case ChunkingID:
-		return weighForOutcomes(r)
-	}
-	return r.Summary.Warnings, r.Summary.Observations
-}
-
-// observations returns the observations of all runs, and the intervals of the A/A controls that are
-// equivalent, each after the name of its experiment.
-func observations(reports []*report.Report) []string {
+// controlChecks returns the intervals of the A/A controls that are equivalent, each after the name of its
+// experiment.
+func controlChecks(reports []*report.Report) []string {
 	var texts []string
 	for _, r := range reports {
-		prefix := r.Run.Experiment.Name + ": "
-		_, harmless := weigh(r)
-		for _, w := range harmless {
-			texts = append(texts, prefix+w.Observation())
-		}
-		if control := analysis.WorstControl(r.Summary.Variants); control != nil && control.Ratio.Equivalent() {
-			texts = append(texts, prefix+report.ControlCheck(&r.Summary))
+		if check := report.ControlCheck(&r.Summary); check != "" {
+			texts = append(texts, r.Run.Experiment.Name+": "+check)
 		}
 	}
 	return texts
@@ -141,14 +122,13 @@ func warnings(reports []*report.Report, includesNoise bool) []string {
 	var warnings []string
 	experiments := map[string][]string{}
 	for _, r := range reports {
-		relevant, _ := weigh(r)
-		for _, w := range relevant {
+		for _, w := range r.Summary.Warnings {
 			text := w.Brief()
 			if isNoise(w) {
 				if !includesNoise {
 					continue
 				}
-				text = w.Observation()
+				text = w.WithoutRemedy()
 			}
 			if experiments[text] == nil {
 				warnings = append(warnings, text)

@@ -121,21 +121,3 @@ func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
 	}
 	return ""
 }
-
-// weighForOutcomes returns the warnings and the observations for a reader of the chunkingTable. No message
-// gets larger on a slow machine, so speed matters only if something has failed for another reason.
-func weighForOutcomes(r *report.Report) (warnings, observations results.Warnings) {
-	hasOtherFailure := slices.ContainsFunc(r.Run.MeasuredVariants(), func(measured *results.Variant) bool {
-		v := r.Variant(measured.ID)
-		return v.Limit == nil && (v.Failed || v.Errors > 0)
-	})
-	observations = r.Summary.Observations
-	for _, w := range r.Summary.Warnings {
-		if hasOtherFailure || !isNoise(w) && w.Kind != results.WarnFewRepetitions {
-			warnings.Add(w)
-		} else {
-			observations.Add(w)
-		}
-	}
-	return warnings, observations
-}

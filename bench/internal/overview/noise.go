@@ -27,9 +27,9 @@ func noiseLine(o *Overview) doc.Commands {
 	var titles, commands []string
 	for part, r := range o.measuredParts() {
 		givesAdvice := part.present != nil
-		if relevant, _ := weigh(r); givesAdvice && isTooImprecise(r) || slices.ContainsFunc(relevant, isNoise) {
+		if givesAdvice && isTooImprecise(r) || slices.ContainsFunc(r.Summary.Warnings, isNoise) {
 			titles = append(titles, strconv.Quote(part.title))
-			commands = append(commands, r.RemeasureCommand(relevant))
+			commands = append(commands, r.RemeasureCommand(r.Summary.Warnings))
 		}
 	}
 	if len(titles) == 0 {

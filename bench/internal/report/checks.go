@@ -132,11 +132,10 @@ func fullChecks(r *Report) doc.Section {
 	}
 	return doc.InFull(
 		Warnings(warningsBesides(r, conclusionTexts(r))),
-		Observations(observationTexts(r.Summary.Observations)),
 		foldedList("Leader changes after events", analysis.LeaderChangesAfterEvents(r.Run)),
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
-		foldedList("Passed checks", passedChecks(r)),
+		PassedChecks(passedChecks(r)),
 		doc.Fold{Title: "A/A controls and other references", Blocks: doc.Blocks(referencesTables(r))},
 		Glossary(),
 	)
@@ -150,18 +149,8 @@ func Warnings(warnings []string) doc.Fold {
 	return list
 }
 
-// Observations lists for a page what would be warnings if it could change a conclusion.
-func Observations(observations []string) doc.Fold {
-	return foldedList("Noise that changes no conclusion", observations)
-}
-
-func observationTexts(observations results.Warnings) []string {
-	var texts []string
-	for _, w := range observations {
-		texts = append(texts, w.Observation())
-	}
-	return texts
-}
+// PassedChecks lists for a page the checks that found nothing.
+func PassedChecks(checks []string) doc.Fold { return foldedList("Passed checks", checks) }
 
 func foldedList(title string, items []string) doc.Fold {
 	return doc.Fold{Title: fmt.Sprintf("%s (%d)", title, len(items)), Blocks: []doc.Block{doc.Note{Items: items}}}
@@ -244,16 +233,12 @@ func linearizabilityCheck(run *results.Run) string {
 	return text + "."
 }
 
-// ControlCheck gives the interval of the worst A/A control. It returns "" if there is none, or if a control
-// has a warning.
+// ControlCheck gives the interval of the worst A/A control. It returns "" unless there are controls, and all of
+// them are equivalent.
 func ControlCheck(summary *analysis.Summary) string {
 	control := analysis.WorstControl(summary.Variants)
-	switch {
-	case control == nil,
-		summary.Warnings.Has(results.WarnControlDiffers), summary.Warnings.Has(results.WarnControlInconclusive):
+	if control == nil || !control.Ratio.Equivalent() {
 		return ""
-	case control.Ratio.Equivalent():
-		return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
 	}
-	return fmt.Sprintf("A/A control: its noise changes no conclusion (%s).", phrase.CI(control.Ratio))
+	return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
 }

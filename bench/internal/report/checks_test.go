@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -167,19 +166,12 @@ func TestLeaderChanges(t *testing.T) {
 	}
 }
 
-// A noisy control beside a large effect is no warning, but every format has its interval.
-func TestHarmlessControlStaysInTheChecks(t *testing.T) {
+// However large an effect is, every format warns about a noisy control.
+func TestNoisyControlIsAWarning(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Scaled(2, runtest.Quiet)})
 	r := newReport(runtest.WithControl(run, "v01", runtest.MayGain))
-	outputs := renderAll(t, r)
-	for format, output := range outputs {
-		assert.Contains(t, output, "A/A control: its noise changes no conclusion (95% CI [-15%, ", format)
-		assert.NotContains(t, output, "--repetitions", format)
+	for format, output := range renderAll(t, r) {
+		assert.Contains(t, output, "A/A control is inconclusive (95% CI [-15%, ", format)
 	}
-	assert.Contains(t, outputs["HTML"], "Noise that changes no conclusion (1)")
-
-	document := newJSONDocument(r)
-	assert.Empty(t, document.Warnings)
-	require.Len(t, document.Observations, 1)
-	assert.Equal(t, "A/A control is inconclusive (95% CI [-15%, +15%])", document.Observations[0].Text)
+	assert.Len(t, newJSONDocument(r).Warnings, 1)
 }

@@ -46,7 +46,7 @@ func (r *Report) Conclusions() []doc.Conclusion {
 		if len(all) > 1 {
 			c.Conditions = append(c.Conditions, conditions)
 		}
-		if result.Attribution != nil && r.CurveOf(&result) == nil { // a curve explains its own slopes
+		if result.Attribution != nil {
 			attribution := formatAttribution(r, result.Attribution)
 			if len(c.Conditions) > 1 { // its numbers hold under only one of them
 				attribution = conditions + ": " + attribution

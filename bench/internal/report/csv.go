@@ -58,7 +58,7 @@ func WriteCSV(w io.Writer, reports []*Report) error {
 }
 
 // WriteCSVWarnings writes the presets, violations and warnings for which the table of [WriteCSV] has no
-// place, one per line. The table has absolute values, so they include the noise that changes no verdict.
+// place, one per line.
 func WriteCSVWarnings(w io.Writer, reports []*Report) error {
 	var text strings.Builder
 	for _, r := range reports {
@@ -72,9 +72,7 @@ func WriteCSVWarnings(w io.Writer, reports []*Report) error {
 		for _, violation := range r.Run.Violations() {
 			text.WriteString(printable.Line(prefix+"VIOLATION: "+violation) + "\n")
 		}
-		summary := analysis.Summary{Warnings: slices.Clone(r.Summary.Warnings), Observations: r.Summary.Observations}
-		summary.WarnAboutValues()
-		for _, warning := range summary.Warnings.Strings() {
+		for _, warning := range r.Summary.Warnings.Strings() {
 			text.WriteString(printable.Line(prefix+warning) + "\n")
 		}
 	}

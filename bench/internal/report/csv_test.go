@@ -93,7 +93,6 @@ func TestCSVWarnings(t *testing.T) {
 	steal.Estimate.Center = 0.05
 	run.Warnings.Add(steal)
 	r := newReport(run)
-	require.Empty(t, r.Summary.Warnings, "it cannot change the verdict, but it does change the values")
 	assert.Equal(t, "! "+steal.String()+"\n", write(r))
 	assert.Equal(t, strings.Repeat("! run "+run.ID+": "+steal.String()+"\n", 2), write(r, r))
 

@@ -24,7 +24,6 @@ func TestCurveInAllFormats(t *testing.T) {
 	outputs["JSON"] = renderJSON(t, r)
 	for format, output := range outputs {
 		assert.Regexp(t, adviceOfCurveReport, output, format)
-		assert.Regexp(t, `=4KiB \(-7\d% vs\. \w+\): leader CPU per MB rises from 1\S+ ms to 7\S+ ms`, output, format)
 	}
 	assert.Regexp(t, "=> "+adviceOfCurveReport, outputs["text"])
 	assert.Regexp(t, `MB/s vs baseline \[95% CI\] leader CPU/MB memory `+
@@ -120,10 +119,7 @@ func TestSweepOfTwoSettingsHasOneChart(t *testing.T) {
 			b.AddMeasured(300, 1e6, "value-size="+size, "chunk-size=256KiB").BaselineID = baseline.ID
 		}
 		b.AddTrials()
-		r := newReport(b.Run)
-		last := &r.Summary.Curves[len(r.Summary.Curves)-1]
-		last.Peak, last.Slopes = "", nil // as if its trials were too short
-		return curveSections(r, false)
+		return curveSections(newReport(b.Run), false)
 	}
 	sections := sweep("4KiB", "256KiB", "4MiB")
 	require.Len(t, sections, 1)

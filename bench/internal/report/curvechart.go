@@ -33,16 +33,8 @@ func curveSections(r *Report, collapsed bool) []doc.Section {
 		}
 		first := &r.Summary.Curves[family[0]]
 		var lines []curveLine
-		var explanations []string
 		for i, name := range r.Labels(firsts, first.Setting) {
-			c := &r.Summary.Curves[family[i]]
-			lines = append(lines, curveLine{Curve: c, name: name})
-			for _, sentence := range explainCurve(r, c) {
-				if name != "" {
-					sentence = withCondition(name, sentence)
-				}
-				explanations = append(explanations, sentence)
-			}
+			lines = append(lines, curveLine{Curve: &r.Summary.Curves[family[i]], name: name})
 		}
 		var charts []*chart.Chart
 		for _, metric := range first.Metrics {
@@ -55,7 +47,7 @@ func curveSections(r *Report, collapsed bool) []doc.Section {
 				ID:     fmt.Sprint("curve-", family[0]+1),
 				Detail: doc.Full,
 				Title:  phrase.Join(" with ", "By "+first.Setting, r.sharedLabel(variants...)),
-				Blocks: append(doc.Paragraphs(explanations...), curveCharts(r.Run, charts)...),
+				Blocks: curveCharts(r.Run, charts),
 			})
 		}
 	}
@@ -88,7 +80,7 @@ func curveFamilies(r *Report, collapsed bool) [][]int {
 func isCollapsed(r *Report, c *analysis.Curve) bool {
 	compares := func(c *analysis.Curve) bool {
 		covers := func(result analysis.Result) bool { return c.Covers(&result) }
-		return c.Peak != "" || slices.ContainsFunc(r.Summary.Results, covers)
+		return c.IsTuned || slices.ContainsFunc(r.Summary.Results, covers)
 	}
 	isNew := func(p analysis.CurvePoint) bool {
 		return !slices.ContainsFunc(r.Summary.Curves, func(other analysis.Curve) bool {

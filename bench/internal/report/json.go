@@ -14,10 +14,10 @@ import (
 const jsonFile = "results.json"
 
 // jsonSchema is the version of jsonDocument. Adding a field does not change it.
-const jsonSchema = 7
+const jsonSchema = 8
 
-// jsonDocument is the summary of a run together with the report's wording of it. Its Results, Overall,
-// Curves, Warnings and Observations take the place of the Summary's. Its own lists are never null.
+// jsonDocument is the summary of a run together with the report's wording of it. Its Results and
+// Warnings take the place of the Summary's. Its own lists are never null.
 type jsonDocument struct {
 	Schema     int                 `json:"schema"`
 	Run        string              `json:"run"`
@@ -33,22 +33,14 @@ type jsonDocument struct {
 	Violations []string            `json:"violations"`
 	Failures   []string            `json:"failures"` // one line per variant that failed
 	analysis.Summary
-	Results      []jsonResult  `json:"results"`
-	Overall      *jsonResult   `json:"overall,omitempty"`
-	Curves       []jsonCurve   `json:"curves,omitempty"`
-	Warnings     []jsonWarning `json:"warnings"`
-	Observations []jsonWarning `json:"observations,omitempty"`
+	Results  []jsonResult  `json:"results"`
+	Warnings []jsonWarning `json:"warnings"`
 }
 
 type jsonResult struct {
 	analysis.Result
 	Conclusion  string `json:"conclusion"`
 	Explanation string `json:"explanation,omitempty"` // the Attribution in words
-}
-
-type jsonCurve struct {
-	analysis.Curve
-	Explanations []string `json:"explanations,omitempty"` // the Slopes in words
 }
 
 type jsonWarning struct {
@@ -99,17 +91,8 @@ func newJSONDocument(r *Report) jsonDocument {
 	for i, result := range r.Summary.Results {
 		out.Results = append(out.Results, newJSONResult(r, result, r.Findings.conclusion(i)))
 	}
-	if overall := r.Summary.Overall; overall != nil {
-		out.Overall = new(newJSONResult(r, *overall, r.Findings.Headline))
-	}
-	for _, c := range r.Summary.Curves {
-		out.Curves = append(out.Curves, jsonCurve{Curve: c, Explanations: explainCurve(r, &c)})
-	}
 	for _, w := range r.Summary.Warnings {
 		out.Warnings = append(out.Warnings, jsonWarning{Warning: w, Text: w.String()})
-	}
-	for _, w := range r.Summary.Observations {
-		out.Observations = append(out.Observations, jsonWarning{Warning: w, Text: w.Observation()})
 	}
 	return out
 }

@@ -189,3 +189,13 @@ func TestCensoredDowntime(t *testing.T) {
 	}
 	assert.Contains(t, renderJSON(t, r), `"censored": true`)
 }
+
+func TestInconclusiveResultHasNoBestInJSON(t *testing.T) {
+	for want, variant := range map[string][]float64{"": runtest.MayGain, "v01": runtest.Quiet} {
+		r := newReport(runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": variant}))
+		var decoded struct{ Results []analysis.Result }
+		require.NoError(t, json.Unmarshal([]byte(renderJSON(t, r)), &decoded))
+		require.Len(t, decoded.Results, 1)
+		assert.Equal(t, want, decoded.Results[0].Best)
+	}
+}

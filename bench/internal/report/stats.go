@@ -129,21 +129,17 @@ func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 	return changes.Shown()
 }
 
-// GoodValuesStat shows the good values of a result whose variants lie on a curve.
-func GoodValuesStat(r *Report, result *analysis.Result, c *analysis.Curve) doc.Stat {
+// GoodValuesStat shows the good values on a curve.
+func GoodValuesStat(r *Report, c *analysis.Curve) doc.Stat {
 	var values []string
 	for _, p := range c.Points {
 		if p.IsGood {
 			values = append(values, phrase.SettingValue(c.Setting, p.Value))
 		}
 	}
-	stat := doc.Stat{
+	return doc.Stat{
 		Name:    "Recommended " + c.Setting,
 		Value:   humanize.Alternatives(values),
 		Subject: r.sharedLabel(r.variantsOf(c)...),
 	}
-	if len(values) == 1 && len(result.Edges) > 0 {
-		stat.Detail = describeEdge(&result.Edges[0])
-	}
-	return stat
 }

@@ -88,8 +88,8 @@ func (w Warning) Brief() string {
 	return w.String()
 }
 
-// Observation returns the subject and the fact, for a warning that needs no remedy.
-func (w Warning) Observation() string { return w.withSubject(w.Fact()) }
+// WithoutRemedy returns the subject and the fact.
+func (w Warning) WithoutRemedy() string { return w.withSubject(w.Fact()) }
 
 func (w Warning) withSubject(text string) string {
 	if w.Subject == "" {

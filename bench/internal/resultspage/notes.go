@@ -18,8 +18,7 @@ import (
 func (e excerpt) Notes() []string {
 	r := e.r
 	clauses := slices.Concat([]string{describeControl(r)}, r.Run.Violations(), r.Findings.Failures)
-	warnings, _ := r.Summary.WeighForValues() // the tables have absolute values
-	for _, w := range mergeFailedReadBacks(warnings) {
+	for _, w := range mergeFailedReadBacks(r.Summary.Warnings) {
 		clauses = append(clauses, describeWarning(r, w))
 	}
 	var sentences []string

@@ -129,8 +129,7 @@ func caveats(s Side, index int, pairs []pair) []doc.Block {
 		if problem := v.problem(); problem != "" {
 			warn(phrase.Join(" with ", label, p.name) + " has " + problem + ".")
 		}
-		// What changes no conclusion within a run may still explain a difference between two.
-		for _, w := range slices.Concat(v.report.Summary.Warnings, v.report.Summary.Observations) {
+		for _, w := range v.report.Summary.Warnings {
 			if slices.Contains(w.Variants, v.Variant.ID) && !slices.Contains(doubts, w.Fact()) {
 				doubts = append(doubts, w.Fact())
 			}

@@ -12,8 +12,5 @@ type Study struct{}
 func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	summary := a.Summarize()
 	summary.Kind = classify(a.Run, summary.Results)
-	if summary.Kind == Throughput || summary.Kind == Stores || summary.Kind == Downtime { // see headline
-		summary.WarnAboutValues()
-	}
 	return summary
 }

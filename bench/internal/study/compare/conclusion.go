@@ -35,8 +35,7 @@ func Conclude(r *report.Report, result *analysis.Result) string {
 // qualify completes the conclusion of a result. It names the variants that stall or reject the
 // values, but not other failures, which a report lists separately.
 func qualify(r *report.Report, result *analysis.Result, text string) string {
-	text = phrase.Join(" ", text, r.StateHiddenDifference(result), report.DescribeEdges(result.Edges...),
-		r.ExplainUnexercised(result))
+	text = phrase.Join(" ", text, r.StateHiddenDifference(result), r.ExplainUnexercised(result))
 	if result.Kind == analysis.Inconclusive { // lead with what is certain
 		return phrase.Join(" ", concludeLimits(r, result), text)
 	}

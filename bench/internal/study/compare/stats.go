@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"fmt"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
@@ -11,9 +10,6 @@ import (
 
 // leadingStats chooses the large numbers of a comparison's page.
 func leadingStats(r *report.Report) doc.Stats {
-	if mean := meanStat(r); mean.Value != "" {
-		return doc.Stats{mean}
-	}
 	all := slices.DeleteFunc(slices.Clone(r.Summary.Results), func(result analysis.Result) bool {
 		return result.Baseline == "" || isTooShort(&result)
 	})
@@ -39,24 +35,13 @@ func leadingStats(r *report.Report) doc.Stats {
 	return list
 }
 
-// meanStat shows the average of one change over many loads, unless it would hide an exception.
-func meanStat(r *report.Report) doc.Stat {
-	last := len(r.Summary.Loads) - 1
-	if last < 0 || len(exceptionsToMean(r)) > 0 {
-		return doc.Stat{}
-	}
-	stat := report.ChangeStat(r, &r.Summary.Loads[last])
-	stat.Subject += fmt.Sprintf(", on average over %d loads", last)
-	return stat
-}
-
 // resultStats returns at most limit large numbers: the good values of a curve, or else the values of
 // the baseline and the largest changes. Only one variant gets absolute values, because two of them
 // would suggest a difference whether or not it is significant.
 func resultStats(r *report.Report, result *analysis.Result, limit int) doc.Stats {
 	if curve := r.CurveOf(result); curve != nil && len(result.Advice.Good) > 0 {
 		list := report.VariantStats(r, r.Variant(result.Best), curve.Metrics[0])
-		list = slices.Insert(list, 0, report.GoodValuesStat(r, result, curve))
+		list = slices.Insert(list, 0, report.GoodValuesStat(r, curve))
 		return list[:min(len(list), limit)]
 	}
 

@@ -51,12 +51,8 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			only: "chunk-size=16KiB", slow: "chunk-size=16KiB", want: `^Use chunk-size=1MiB; .*\]\)\.\s*$`,
 		},
 		{
-			name: "largest value is reached", source: chunks, counters: split,
-			slow: "chunk-size=16KiB", want: "1MiB is the largest chunk-size value tried",
-		},
-		{
 			name: "derived value is reached", source: messages, counters: split,
-			slow: "max-message-size=64KiB", want: "4MiB is the largest max-message-size value tried",
+			slow: "max-message-size=64KiB", want: "^Keep max-message-size=4MiB; avoid 64KiB",
 		},
 		{name: "paced", source: chunks, counters: counters{"chunk_entries_proposed": 2}, want: exercised},
 		{name: "older build", source: chunks, missing: "chunk_size_reached", want: exercised},

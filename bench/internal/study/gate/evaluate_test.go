@@ -346,17 +346,6 @@ func TestGateHasNoCurves(t *testing.T) {
 	assert.Empty(t, all.Summarize(run).Curves)
 }
 
-// A loss of 50% is beyond doubt, but not whether it exceeds the limit.
-func TestGateKeepsWarningsAboutNoise(t *testing.T) {
-	run := runtest.TwoBuilds(runtest.OneLoad(runtest.Quiet), runtest.OneLoad(runtest.Scaled(0.5, runtest.Quiet)))
-	run.Warnings.Add(results.Warning{Kind: results.WarnBusyMachine, Estimate: stats.Estimate{Center: 0.2}})
-	assert.Empty(t, analysis.Summarize(run).Warnings)
-
-	run.Experiment.MaxRegression = 0.45
-	summary := gate.Study{}.Summarize(analysis.New(run))
-	assert.True(t, summary.Warnings.Has(results.WarnBusyMachine))
-}
-
 // A loss that other comparisons call equivalent fails a gate with a lower limit. An outlier moves neither
 // the change nor the throughput beside it.
 func TestGateKeepsItsStatistics(t *testing.T) {

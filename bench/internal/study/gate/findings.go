@@ -24,9 +24,7 @@ func (s Study) Findings(r *report.Report) report.Findings {
 	if g := Evaluate(r.Run); g == nil {
 		f = s.Study.Findings(r)
 	} else {
-		perLoad := *r
-		perLoad.Summary.Loads = nil // they are the gate's rows
-		f = compare.NewFindings(&perLoad, func(result *analysis.Result) string {
+		f = compare.NewFindings(r, func(result *analysis.Result) string {
 			if result.Kind != Gated {
 				return compare.Conclude(r, result)
 			}
@@ -35,7 +33,7 @@ func (s Study) Findings(r *report.Report) report.Findings {
 		f.Stats = leadingStats(r, g)
 		f.Verdict = formatVerdict(g)
 		f.Failures = nil // the table shows the problem of each row
-		compare.ShowLoads(&f, rowsTable(r, g))
+		showLoads(&f, rowsTable(r, g))
 	}
 	if f.Repetitions > 0 {
 		f.Repetitions = max(f.Repetitions, minSuggestedRepetitions)
@@ -74,7 +72,7 @@ func rowsTable(r *report.Report, g *Result) doc.Table {
 	if row := decisiveRow(g); row != nil && row.Problem != nil {
 		_, explained = phrase.DescribeProblem(row)
 	}
-	t := compare.LoadsTable(r, explained)
+	t := loadsTable(r, explained)
 	verdict := len(t.Columns) - 1
 	for i := range g.Rows {
 		switch row := &g.Rows[i]; {

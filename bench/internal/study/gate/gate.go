@@ -21,18 +21,15 @@ const Gated analysis.ResultKind = "gated"
 // Summarize implements [study.Study].
 func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
 	g := newEvaluator(a).evaluate()
-	a.KeepsWarnings = true // a gate compares with its limit, which can be close however large an effect is
 	summary := s.Study.Summarize(a)
 	if g != nil {
 		summary.Gate = g.Status
 		summary.Loads = g.Rows
-		summary.Overall = nil
 		summary.Curves = nil
 		for i := range summary.Results {
 			if r := &summary.Results[i]; len(r.Comparisons) > 0 {
 				r.Kind = Gated
 				r.Advice = analysis.Advice{Failed: r.Advice.Failed}
-				r.Edges = nil
 			}
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 )
@@ -44,11 +43,9 @@ func TestServerDoesNotLinkTheSimulation(t *testing.T) {
 	}
 }
 
-// Since the analysis does not link the server, it refers to a node's histograms by name. A wrong
-// name would silently leave slopes unexplained.
-func TestHistogramsOfTheAnalysisExist(t *testing.T) {
-	assert.Contains(t, node.MetricNames(), analysis.HistogramFrames)
-	assert.Contains(t, node.MetricNames(), analysis.HistogramProposals)
+// Since the analysis does not link the server, it refers to a node's counters by name. A wrong
+// name would silently read as zero.
+func TestCountersOfTheAnalysisExist(t *testing.T) {
 	for _, name := range []string{
 		results.CounterCommands, results.CounterReads, results.CounterCompressionSaved,
 		results.CounterSnapshotsTaken, results.CounterSnapshotsSaved, results.CounterElections,

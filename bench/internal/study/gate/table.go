@@ -1,4 +1,4 @@
-package compare
+package gate
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -14,11 +13,11 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// LoadsTable compares one change with its baseline under each load, and on average. It has a row
+// loadsTable compares one change with its baseline under each load, and on average. It has a row
 // for each of Summary.Loads, and the verdict is its last column. The detail of a problem is too
 // long for a cell, so it gets a note, unless it is the one that the conclusion has already
 // explained.
-func LoadsTable(r *report.Report, explained string) doc.Table {
+func loadsTable(r *report.Report, explained string) doc.Table {
 	rows := r.Summary.Loads
 	t := doc.Table{Columns: slices.Concat(
 		doc.TextColumns("load"),
@@ -72,44 +71,8 @@ func formatPreciseDelta(ratio stats.Estimate) string {
 	return fmt.Sprintf("%s [%s, %s]", percent(ratio.Center), percent(ratio.Lo), percent(ratio.Hi))
 }
 
-// ShowLoads makes a [LoadsTable] the main table of a report, and gives it a section on the page.
-func ShowLoads(f *report.Findings, t doc.Table) {
+// showLoads makes a table of loads the main table of a report, and gives it a section on the page.
+func showLoads(f *report.Findings, t doc.Table) {
 	f.Tables = []doc.Table{t}
 	f.Sections = []doc.Section{{ID: "loads", Title: "Change by load", Detail: doc.Full, Blocks: []doc.Block{t}}}
-}
-
-// loadsHeadline words the overall result of a run, and names the loads that differ from the mean.
-func loadsHeadline(r *report.Report) string {
-	overall := r.Summary.Overall
-	advice := cmp.Or(r.Recommend(overall), "Compared with "+r.NameOf(overall.Baseline))
-	text := fmt.Sprintf("%s: on average over %d loads, %s.",
-		advice, len(r.Summary.Loads)-1, phrase.Comparison(&overall.Comparisons[0]))
-	exceptions := exceptionsToMean(r)
-	if len(exceptions) > 0 {
-		text += " Exceptions: " + humanize.ShortList(exceptions, phrase.MaxNamed) + "."
-	}
-	for _, result := range r.Summary.Results {
-		if result.Kind == analysis.NotExercised {
-			return text + " The other loads did not exercise " + result.Unexercised[0].Setting + "."
-		}
-	}
-	return text
-}
-
-// exceptionsToMean describes the loads, operation types and tails that contradict the mean over all loads.
-func exceptionsToMean(r *report.Report) []string {
-	last := len(r.Summary.Loads) - 1
-	mean := &r.Summary.Loads[last]
-	var exceptions []string
-	for _, c := range r.Summary.Loads[:last] {
-		if c.Verdict != mean.Verdict && c.Ratio.Significant() {
-			exceptions = append(exceptions, phrase.Effect(&c)+" at "+c.Load)
-		}
-		for _, op := range c.Secondary() {
-			if op.Matters() && op.Verdict != mean.Verdict {
-				exceptions = append(exceptions, phrase.Effect(&op)+" at "+c.Load)
-			}
-		}
-	}
-	return exceptions
 }
